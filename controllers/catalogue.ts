@@ -32,6 +32,7 @@ import { appliedPatchesController } from "./safety/rollback/applied_patches.ts";
 import { configRollbackController } from "./safety/rollback/config_rollback.ts";
 import { autoRevertStatusController } from "./safety/rollback/auto_revert_status.ts";
 import { machineDiagnosisController } from "./safety/gate/machine_diagnosis.ts";
+import { rolloutWatchController } from "./safety/gate/rollout_watch.ts";
 import { healthGateFailureController } from "./safety/gate/health_gate_failure.ts";
 import {
   type GitSourcePorts,
@@ -310,6 +311,7 @@ function rolloutControllers(adapters: Adapters): Controller[] {
     rebootVerificationController(adapters),
     configVerificationController(adapters),
     healthGateFailureController(adapters),
+    rolloutWatchController(adapters),
     machineDiagnosisController(adapters),
     appliedPatchesController(adapters.installImages),
     configRollbackController(adapters),

@@ -225,6 +225,7 @@ export interface Resources {
   "restorechecks": Schemas["RestoreChecks.batuta.altlinux.org"];
   "riskacknowledgements": Schemas["RiskAcknowledgements.batuta.altlinux.org"];
   "riskpolicies": Schemas["RiskPolicies.batuta.altlinux.org"];
+  "rolloutwatches": Schemas["RolloutWatches.batuta.altlinux.org"];
   "rotatekubernetescas": Schemas["RotateKubernetesCAs.omni.sidero.dev"];
   "rotatetaloscas": Schemas["RotateTalosCAs.omni.sidero.dev"];
   "routestatuses.net.talos.dev": Schemas["RouteStatuses.net.talos.dev"];
@@ -601,6 +602,7 @@ export interface Schemas {
   "Result": { outcome: "created" | "updated" | "unchanged" | "deleted"; plan: Schemas["batuta.ChangePlan"] };
   "RiskAcknowledgements.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.RiskAcknowledgementSpec"]; protoSpec?: string; yamlSpec?: string };
   "RiskPolicies.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.RiskPolicySpec"]; protoSpec?: string; yamlSpec?: string };
+  "RolloutWatches.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.RolloutWatchSpec"]; protoSpec?: string; yamlSpec?: string };
   "RotateKubernetesCAs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.RotateKubernetesCASpec"]; protoSpec?: string; yamlSpec?: string };
   "RotateTalosCAs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.RotateTalosCASpec"]; protoSpec?: string; yamlSpec?: string };
   "RouteStatuses.net.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.network.RouteStatusSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -758,6 +760,7 @@ export interface Schemas {
   "batuta.KubernetesSessionSpec": { endpoints: string[]; withServices: boolean };
   "batuta.KubernetesTokenSpec": { cluster: string; clusterUuid: string; identity: string; userId: string; keyId: string; user: string; groups: string[]; expiration?: string; issuerKeyId: string };
   "batuta.LastConfigChange": { sha256: string; time?: string; diff: string };
+  "batuta.LateFailure": { verdict: "SUSPECTED" | "CONFIRMED" | "UNRELATED"; machine: string; changes: string[]; fault: string; failure?: Schemas["batuta.HealthGateFailureSpec"]; decided?: string; attempt: number; networkTrial: string };
   "batuta.ListBundlesReply": { enabled: boolean; offline: boolean; bundles: Schemas["batuta.BundleInfo"][]; versions: Schemas["batuta.BundledVersion"][]; problems: string[]; createOptions: string[] };
   "batuta.ListBundlesRequest": Record<string, never>;
   "batuta.ListChangesReply": { changes: Schemas["batuta.PastChange"][]; total: number };
@@ -868,6 +871,7 @@ export interface Schemas {
   "batuta.RiskAcknowledgementSpec": { comment: string };
   "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; confirmDisruptions: boolean; rolloutWaves: boolean; confirmDiskOverwrite: boolean; defaults: string; missingSettings: string[]; strictSettings: boolean; bootWithoutServer: boolean; confirmUntestedChanges: boolean };
   "batuta.RolloutBlocker": { kind: "RECONCILE" | "CONFIG" | "UPGRADE" | "HEALTH_GATE" | "MANIFESTS" | "CA_ROTATION" | "READINESS" | "REMOVAL"; id: string; message: string; isFailure: boolean };
+  "batuta.RolloutWatchSpec": { machines: Schemas["batuta.WatchedMachine"][]; failure?: Schemas["batuta.LateFailure"] };
   "batuta.RunRequest": { scale?: Schemas["batuta.ScaleOperation"]; upgrade?: Schemas["batuta.UpgradeOperation"]; revert?: Schemas["batuta.RevertOperation"]; dryRun: boolean; fingerprint: string; acceptRisks: string[] };
   "batuta.ScaleOperation": { cluster: string; set: string; controlPlanes?: number; workers?: number; selector: string; add: string[]; remove: string[]; move: string[]; createSet: boolean; machineClass: string; takeAll: boolean; autoscaleBy?: number };
   "batuta.SchedulingBaseline": { taints: string[]; selectedLabels: string[]; labels: Record<string, string>; allocatable: Record<string, number>; takenMs: number };
@@ -912,6 +916,7 @@ export interface Schemas {
   "batuta.UpgradeOperation": { cluster: string; talos: string; kubernetes: string; abort: boolean; retry: boolean; rebootAnyway: boolean };
   "batuta.UpgradeProgress": { talosVersion: string; kubernetesVersion: string; text: string; error: string; isDone: boolean; isComplete: boolean };
   "batuta.VolumeKeySlot": { slot: number; type: string; fingerprint: string };
+  "batuta.WatchedMachine": { slot?: Schemas["batuta.MachineSlot"]; changes: string[]; configSha256: string; boot: string; until?: string };
   "batuta.WipeRequest": { machine: string; dryRun: boolean; disks: string[]; dataDisks: string[]; zeroes: boolean; fingerprint: string };
   "batuta.usage.v1.Etcd": { leader: string; size: number; sizeInUse: number; hasLeader: boolean };
   "batuta.usage.v1.Filesystem": { device: string; mountedOn: string; size: number; used: number };

@@ -72,7 +72,7 @@ export function changedPatches(
 }
 
 /** The IDs of the patches whose change was rolled back; none if the rollback was skipped. */
-export function rolledBackPatches({ restored, failed }: ConfigRollbackSpec): string[] {
+function rolledBackPatches({ restored, failed }: ConfigRollbackSpec): string[] {
   return restored === undefined ? [] : changedPatches(restored, failed);
 }
 

@@ -58,7 +58,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     RemovalBlocked RepairBlocked RolloutStopped UpgradeCheckFailed UpgradeWaitsForMachine
     UpgradeWaitsForOtherOperation WaitingForRestoreCheck`,
   actionRequired: `
-    PatchRolledBack MachineSetOversized
+    PatchRolledBack RollbackProposed RollbackDidNotHeal MachineSetOversized
     AddressPoolExhausted HelmHookFailed MachineVariableMissing OverlayChanged
     CustomInstallerReplaced ImageArgumentsIgnored ImageLosesArguments ImageLosesExtensions
     ImageLosesOverlay JoinUrlNotServed SecureBootSignerChanged UnrequestedDowngrade

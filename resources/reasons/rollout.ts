@@ -122,9 +122,32 @@ export const RolloutReason = defineReasons({
     nextStep: 'Fix or revert the patch. If the cause was elsewhere, run "batuta ctl patch retry".',
     command: "batuta ctl patch retry <cluster>",
   },
+  RollbackProposed: {
+    severity: "actionRequired",
+    message: (summary: string, detail: string, blocker: string) =>
+      `a change has failed after the health gate: ${summary}${detail && `: ${detail}`}; ` +
+      `it is not rolled back, because ${blocker}`,
+    description: "A config patch seems to have degraded machines that had passed the health " +
+      "gate. It reaches no further machine, but Batuta cannot roll it back by itself now.",
+    nextStep: 'Revert or fix the patch. If the cause was elsewhere, run "batuta ctl patch retry".',
+    command: "batuta ctl revert configpatch <configpatch>",
+  },
+  RollbackDidNotHeal: {
+    severity: "actionRequired",
+    message: (machine: string, patches: readonly string[], summary: string) =>
+      `${machine} has degraded after a change: ${summary}; the rollback of ${
+        listedNames(patches)
+      } has not healed it, so it gets the change again`,
+    description: "Batuta rolled a config patch back on one machine, and the fault remained.",
+    nextStep: "Look for another cause. If the patch is the cause after all, revert it. This " +
+      "report blocks nothing, and ends by itself.",
+  },
   PatchHeld: {
     severity: "blocked",
-    message: (machine: string) => `the change is held, because it was rolled back on ${machine}`,
+    message: (machine: string, isRolledBack = true) =>
+      `the change is held, because it ${
+        isRolledBack ? "was rolled back" : "has failed"
+      } on ${machine}`,
     description: "The machine's next configuration has a patch that broke another machine.",
     nextStep: "Fix or revert the patch. If the cause was elsewhere, retry the patch.",
     command: "batuta ctl patch retry <cluster>",

@@ -36,6 +36,13 @@ const TRIALS: readonly BadPatch[] = [{
   risk: /too many pods/,
   outcome: "rolled back",
 }, {
+  // The Node is NotReady for a few seconds between two renewals of its Lease.
+  name: "long-lease",
+  patch: kubelet("extraConfig: {nodeLeaseDurationSeconds: 600}"),
+  scope: "workers",
+  outcome: "rolled back",
+  evidence: /is not ready/,
+}, {
   name: "wrong-cluster-dns",
   patch: kubelet("clusterDNS: [10.96.0.53]"),
   outcome: "rolled back",

@@ -38,7 +38,7 @@ export function findRollbackHold(
   for (const patch of config?.spec.origin?.heldPatches ?? []) pending.delete(patch);
   for (const { metadata, spec } of rollbacks) {
     const held = heldPatches(spec).filter((patch) => pending.has(patch));
-    if (held.length > 0) return RolloutReason.PatchHeld(metadata.id);
+    if (held.length > 0) return RolloutReason.PatchHeld(metadata.id, spec.restored !== undefined);
   }
 }
 

@@ -51,6 +51,18 @@ export interface Circumstances {
   readonly areOthersReady?: boolean;
 }
 
+/** Identifies a fault, as CHECK/ITEM. */
+export function keyOfFault({ check, item = "" }: Finding): string {
+  return `${check}/${item}`;
+}
+
+/** Whether the state of the Node and its pods is stale or unknown. */
+export function isUnobservable(findings: readonly Finding[]): boolean {
+  return findings.some(({ check, isInconclusive }) =>
+    PREREQUISITES.includes(check) || check === "node" && isInconclusive
+  );
+}
+
 /** Adds the regressions of one observation. */
 export function trackFaults(
   before: Faults,
@@ -71,7 +83,7 @@ export function trackFaults(
       : !isStale && (check === "node" ? areOthersReady : item !== undefined))
   );
   for (const finding of present) {
-    const key = `${finding.check}/${finding.item}`;
+    const key = keyOfFault(finding);
     faults.set(key, { finding, sinceMs: before.get(key)?.sinceMs ?? nowMs, seenMs: nowMs });
   }
   return faults;

@@ -20,7 +20,7 @@ import type { ClusterMachineConfigStatus } from "../../../resources/config/machi
 import type { ConfigVerification } from "../../../resources/config/config_verification.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { isGateOverdue } from "./return_plan.ts";
-import { type Check, OUTCOME_CHECKS, regressions } from "../evidence/checks.ts";
+import { type Check, type Observation, OUTCOME_CHECKS, regressions } from "../evidence/checks.ts";
 import type { LiveStatus } from "../../shared/live_status.ts";
 import {
   type Counters,
@@ -35,19 +35,28 @@ import {
   findLastingFault,
   trackFaults,
 } from "../evidence/lasting_faults.ts";
+import {
+  findFlapping,
+  hasStayedHealthy,
+  type Recoveries,
+  trackRecoveries,
+} from "../evidence/flapping.ts";
 import { FAILED_MS } from "../timers.ts";
 
 type Status = Resource<typeof ClusterMachineConfigStatus>;
-type Failure = Pick<
-  SpecOf<typeof HealthGateFailure>,
-  "evidence" | "component" | "summary" | "detail"
->;
+type Failure =
+  & Pick<
+    SpecOf<typeof HealthGateFailure>,
+    "evidence" | "component" | "summary" | "detail"
+  >
+  & { readonly isIntermittent?: boolean };
 
 /** What this process has seen of a machine in one boot with one configuration. */
 export interface Watch {
   readonly counters: Counters;
   readonly sample: Sample;
   readonly faults: Faults;
+  readonly recoveries: Recoveries;
   /** The machine has rebooted for this configuration, or has failed with an earlier one. */
   readonly isRecovering: boolean;
   /** When Talos was first seen to have finished its boot. */
@@ -116,20 +125,23 @@ function failedProbe({ spec }: Status, { verification }: Pick<FailureFacts, "ver
 export function advanceWatch(
   before: Watch | undefined,
   status: Status,
-  sample: Sample & Circumstances,
+  sample: Sample & Circumstances & Partial<Pick<Observation, "instances">>,
   facts: Pick<FailureFacts, "verification" | "live" | "nowMs" | "tolerated" | "current">,
 ): Watch {
   const { live, tolerated, current, nowMs } = facts;
+  const [earlier, findings] = [
+    before?.faults ?? new Map(),
+    regressions(sample.findings, tolerated),
+  ];
+  const faults = trackFaults(earlier, findings, sample, nowMs);
+  const isRecovering = before?.isRecovering ??
+    (status.spec.preRebootBootId !== "" || current !== undefined);
+  const step = { ...sample, earlier, faults, findings, isRecovering };
   return {
     sample,
-    faults: trackFaults(
-      before?.faults ?? new Map(),
-      regressions(sample.findings, tolerated),
-      sample,
-      nowMs,
-    ),
-    isRecovering: before?.isRecovering ??
-      (status.spec.preRebootBootId !== "" || current !== undefined),
+    faults,
+    recoveries: trackRecoveries(before?.recoveries, step, nowMs),
+    isRecovering,
     counters: countExits(before?.counters ?? new Map(), sample, nowMs),
     runningMs: live?.stage === Stage.MACHINE_STAGE_RUNNING ? before?.runningMs ?? nowMs : undefined,
     probeFailedMs: failedProbe(status, facts) && (before?.probeFailedMs ?? nowMs),
@@ -158,12 +170,12 @@ export function planFailure(
       ? { kind: "destroy", reason: "the machine has not failed", retryAfterMs: POLL_MS }
       : { ...write, spec: { ...before, configSha256: "" }, retryAfterMs: POLL_MS };
   }
-  const { evidence, component, summary, detail } = failure;
+  const { evidence, component, summary, detail, isIntermittent = false } = failure;
   const now = timestampFromMs(facts.nowMs);
   const isSame = stored?.evidence === evidence && stored.component === component;
   const spec = {
     ...before,
-    ...{ evidence, component, summary, detail },
+    ...{ evidence, component, summary, detail, isIntermittent },
     configSha256: sha256,
     since: before.since ?? lastChange?.time ?? now,
     ...!isSame && { detected: now, log: [], errorLine: "" },
@@ -205,7 +217,7 @@ function findFailure(
   ) {
     return stored;
   }
-  const outcome = findFailedOutcome(stored, watch, tolerated);
+  const outcome = findFailedOutcome(stored, facts);
   if (outcome !== undefined) return outcome;
   const probe = failedProbe(status, facts);
   if (
@@ -233,24 +245,26 @@ function findFailure(
 
 function findFailedOutcome(
   stored: Failure | undefined,
-  watch: Watch | undefined,
-  tolerated: readonly string[],
+  { watch, tolerated, nowMs }: FailureFacts,
 ): Failure | undefined {
   if (stored?.evidence === Evidence.OUTCOME) {
     const isDisproved = watch?.faults.size === 0 &&
+      (!stored.isIntermittent || hasStayedHealthy(watch.recoveries, nowMs)) &&
       !regressions(watch.sample.findings, tolerated).some(({ check }) =>
         ["talos-api", "kubelet", "node", "health-checks"].includes(check) ||
         OUTCOME_CHECKS.some((each) => each === check)
       );
     return isDisproved ? undefined : stored;
   }
-  const finding = watch && findLastingFault(watch.faults, watch.isRecovering);
+  const lasting = watch && findLastingFault(watch.faults, watch.isRecovering);
+  const finding = lasting ?? (watch && findFlapping(watch.faults, watch.recoveries));
   // A failing controller is the usual reason why a setting has no effect.
   const isLogged = watch?.sample.findings.some(({ check }) => check === "controllers");
   return finding && {
     evidence: Evidence.OUTCOME,
     component: isLogged ? "controller-runtime" : LOGS[finding.check] ?? "",
     summary: finding.message,
+    isIntermittent: lasting === undefined,
     detail: "",
   };
 }

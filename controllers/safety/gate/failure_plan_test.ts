@@ -22,6 +22,7 @@ interface Moment extends Circumstances {
   /** The seconds at which services have exited. */
   readonly exits?: Readonly<Record<string, readonly number[]>>;
   readonly pods?: Readonly<Record<string, { restarts: number; isDown: boolean }>>;
+  readonly instances?: { readonly kubelet: string };
   readonly isProbeFailed?: boolean;
   readonly status?: SpecInit<typeof ClusterMachineConfigStatus>;
   readonly isServerRestarted?: boolean;
@@ -192,7 +193,9 @@ Deno.test("a failed outcome check is reported once it has lasted, and until it i
   const cases: Readonly<Record<string, readonly [(second: number) => Moment, number[]]>> = {
     "lasting": [() => ({ outcomes }), [30]],
     "ready between crashes": [(second) => second % 9 === 6 ? {} : { outcomes }, [30]],
-    "passing": [(second) => second % 60 < 25 ? { outcomes } : {}, []],
+    "passing": [(second) => second < 85 && second % 60 < 25 ? { outcomes } : {}, []],
+    "returning": [(second) => second % 60 < 25 ? { outcomes } : {}, [126]],
+    "single missed probes": [(second) => second % 60 === 0 ? { outcomes } : {}, []],
     "recovered": [(second) => second <= 60 ? { outcomes } : {}, [30, 72]],
     "inconclusive": [() => ({ outcomes: unknown }), []],
     "unknown later": [(second) => ({ outcomes: second < 60 ? outcomes : unknown }), [30]],
@@ -236,6 +239,40 @@ Deno.test("a kubelet or a Node that stays unready fails, unless something else e
   deepStrictEqual(reports(() => ({ ...node, areOthersReady: false })), []);
   deepStrictEqual(reports(() => ({ ...kubelet, isKubeletUnhealthy: false })), []);
   deepStrictEqual(reports(() => ({ ...node, status: { preRebootBootId: "boot" } })), []);
+});
+
+Deno.test("a Node that is unready again after a recovery fails, unless a restart explains it", () => {
+  const flaps = (...starts: number[]) => (second: number): Moment => ({
+    failing: starts.some((start) => second >= start && second < start + 6) ? ["node"] : [],
+    areOthersReady: true,
+  });
+  const twice = flaps(54, 144);
+  const cases: Readonly<Record<string, readonly [(second: number) => Moment, number[]]>> = {
+    "twice, and then healthy for five minutes": [twice, [144, 447]],
+    "once": [flaps(54), []],
+    "once with the change, and once later": [flaps(3, 144), []],
+    "far apart": [flaps(54, 420), []],
+    "with a restart of the kubelet": [
+      (second) => ({ ...twice(second), instances: { kubelet: second < 144 ? "1" : "2" } }),
+      [],
+    ],
+    "with an outage of the API": [
+      (second) => second === 141 ? { failing: ["kube-apiserver-readyz"] } : twice(second),
+      [],
+    ],
+    "after a boot": [(second) => ({ ...twice(second), status: { preRebootBootId: "old" } }), []],
+    "like most other Nodes": [(second) => ({ ...twice(second), areOthersReady: false }), []],
+    "through a server restart": [
+      (second) => ({ ...twice(second), isServerRestarted: second === 180 }),
+      [144, 660],
+    ],
+  };
+  for (const [name, [at, seconds]] of Object.entries(cases)) {
+    const found = reports(at, [], 700).filter((_, index, all) =>
+      ![all[index - 1], all[index]].some((each) => each?.summary === "the health gate fails")
+    );
+    deepStrictEqual(found.map(({ second }) => second), seconds, name);
+  }
 });
 
 Deno.test("a failure ends if the machine recovers while its next change waits", () => {

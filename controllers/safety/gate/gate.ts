@@ -27,6 +27,7 @@ import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import type { OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
+import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
@@ -60,6 +61,7 @@ const INPUTS = {
   member: one(ClusterMachine),
   machine: one(Machine),
   applied: one(ClusterMachineConfigStatus),
+  failure: one(HealthGateFailure),
   secret: parent(ClusterSecret, LABEL_CLUSTER),
   live: LIVE_STATUS,
   target: TARGET,
@@ -192,7 +194,14 @@ export function createHealthGate(ports: HealthPorts): HealthGate {
     const key = `${boot} ${change}`;
     const before = tracked.get(id)?.key === key ? tracked.get(id) : undefined;
     const criteria = { tolerated, stabilizationMs };
-    const { progress, verdict } = advance(before?.progress ?? {}, observation, criteria, nowMs);
+    const { progress, verdict: own } = advance(
+      before?.progress ?? {},
+      observation,
+      criteria,
+      nowMs,
+    );
+    const flapping = own.isPassed ? await readFlapping(id, rest[0]) : undefined;
+    const verdict = flapping === undefined ? own : { isPassed: false, reason: flapping };
     const { firstObservedMs = nowMs, failures = [], failedMs } = before ?? {};
     const entry = {
       key,
@@ -260,6 +269,14 @@ export function createHealthGate(ports: HealthPorts): HealthGate {
       return { findings: entry.failures, isSettled };
     },
   };
+}
+
+/** A check that keeps failing with the present configuration is also healthy for a period now and then. */
+async function readFlapping(id: string, reader: HealthReader): Promise<string | undefined> {
+  const failure = (await reader.find(HealthGateFailure, id))?.spec;
+  if (!failure?.isIntermittent) return undefined;
+  const status = (await reader.find(ClusterMachineConfigStatus, id))?.spec;
+  return status?.clusterMachineConfigSha256 === failure.configSha256 ? failure.summary : undefined;
 }
 
 /** Forgets the machines that are no longer observed. The entries are in the order of observation. */

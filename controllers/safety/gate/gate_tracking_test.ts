@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
 import { createWorld } from "../disruption/testing_world.ts";
@@ -64,6 +66,15 @@ Deno.test("a new change, a long gap and a clock that is set back each start the 
       "call passed",
     ]);
   }
+});
+
+Deno.test("a machine whose check keeps returning does not pass between two failures", async () => {
+  const { check, world } = start();
+  world.put(ClusterMachineConfigStatus, "w", { clusterMachineConfigSha256: "bad" });
+  world.put(HealthGateFailure, "w", { configSha256: "bad", isIntermittent: true });
+  deepStrictEqual([await check(0), await check(10)], ["call", "call"]);
+  world.put(ClusterMachineConfigStatus, "w", { clusterMachineConfigSha256: "fixed" });
+  strictEqual(await check(10), "call passed");
 });
 
 Deno.test("a disconnected machine is not called, and is overdue after a minute", async () => {

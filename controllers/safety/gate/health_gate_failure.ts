@@ -78,10 +78,11 @@ export function healthGateFailureController(ports: FailurePorts): Controller {
         watches.delete(id);
         return { tolerated, watch: undefined, nowMs: ports.clock.nowMs() };
       }
-      const [{ evidence: { components }, observation: { findings } }, exits] = await Promise.all([
-        observe(ports, id, reader, signal, slotState.slot?.baseline, WATCHED_MS),
-        live && orNothing(ports.talos.readServiceExits(target, { signal }), signal),
-      ]);
+      const [{ evidence: { components }, observation: { findings, instances } }, exits] =
+        await Promise.all([
+          observe(ports, id, reader, signal, slotState.slot?.baseline, WATCHED_MS),
+          live && orNothing(ports.talos.readServiceExits(target, { signal }), signal),
+        ]);
       const { staticPods: pods = [], nodename: node = "", kubelet } = typeof components === "string"
         ? {}
         : components;
@@ -93,6 +94,7 @@ export function healthGateFailureController(ports: FailurePorts): Controller {
       const others = inputs.kubernetes?.spec.nodes.filter(({ nodename }) => nodename !== node);
       const sample = {
         findings,
+        instances,
         exits,
         pods,
         isKubeletUnhealthy: kubelet?.isHealthy === false,

@@ -9,7 +9,16 @@
 
 import { create } from "@bufbuild/protobuf";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
-import { every, first, group, one, quiet, readInputs, unread } from "../../../lib/cosi/inputs.ts";
+import {
+  every,
+  first,
+  group,
+  one,
+  partitioned,
+  quiet,
+  readInputs,
+  unread,
+} from "../../../lib/cosi/inputs.ts";
 import { GateState } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import type { AppliedPatchesSpec, PatchSet } from "../../../proto/gen/batuta/incident_pb.ts";
 import type { ClusterMachineConfigStatusSpec } from "../../../proto/gen/omni/specs_pb.ts";
@@ -23,6 +32,8 @@ import {
   changedPatches,
   toPatchSet,
 } from "../../../resources/config/config_rollback.ts";
+import { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { CONFIG_INPUTS, planClusterMachineConfig } from "../../config/generate/config_plan.ts";
 import type { InstallImageSource } from "../../config/install/install_image.ts";
@@ -38,6 +49,7 @@ export function appliedPatchesController(source: InstallImageSource): Controller
       config: quiet(one(ClusterMachineConfig)),
       patches: CONFIG_INPUTS.patches,
       policy: first(every(RiskPolicy)),
+      watch: partitioned(RolloutWatch, LABEL_CLUSTER, (spec) => ({ shared: !spec, own: [] })),
       sources: unread(quiet(group(CONFIG_INPUTS))),
     },
     output: AppliedPatches,
@@ -55,9 +67,13 @@ export function appliedPatchesController(source: InstallImageSource): Controller
       const data = plan.kind === "write" && !plan.spec.generationError && plan.spec.data;
       return data && isApplied(data, status) ? { running } : unknown;
     },
-    plan: ({ metadata: { labels } }, { policy, status, current, running }) =>
+    plan: ({ metadata: { labels } }, { policy, status, current, running, watch }) =>
       policy?.spec.automaticRollback && status?.spec.clusterMachineConfigSha256
-        ? { kind: "write", labels, spec: recordPatches(current?.spec, status.spec, running) }
+        ? {
+          kind: "write",
+          labels,
+          spec: recordPatches(current?.spec, status.spec, running, watch !== undefined),
+        }
         : {
           kind: "destroy",
           reason: "automatic rollback is off, or the machine is not configured",
@@ -68,8 +84,11 @@ export function appliedPatchesController(source: InstallImageSource): Controller
 /** The next record. `running` is absent if the applied configuration has other patches than desired. */
 export function recordPatches(
   before: AppliedPatchesSpec | undefined,
-  status: Pick<ClusterMachineConfigStatusSpec, "clusterMachineConfigSha256" | "gate">,
+  status: Pick<ClusterMachineConfigStatusSpec, "clusterMachineConfigSha256" | "gate"> & {
+    readonly preRebootBootId?: string;
+  },
   running: PatchSet | undefined,
+  isWatched = false,
 ): AppliedPatchesSpec {
   const { clusterMachineConfigSha256: configSha256, gate } = status;
   const same = before?.configSha256 === configSha256 ? before : undefined;
@@ -77,8 +96,15 @@ export function recordPatches(
   if (patches === undefined) return create(AppliedPatches.schema, { configSha256 });
   // The gate of the next change opens before its configuration is applied.
   const hasPassed = gate === GateState.NONE || same?.passed !== undefined && !same.pending;
+  const isChange = changedPatches(before?.passed, patches).length > 0;
+  const earlier = isChange && hasPassed ? before?.passed : before?.earlier;
+  const hasRebooted = isChange && !hasPassed
+    ? Boolean(same?.hasRebooted || status.preRebootBootId && same === undefined)
+    : before?.hasRebooted === true;
   return create(AppliedPatches.schema, {
     configSha256,
     ...hasPassed ? { passed: patches } : { pending: patches, passed: before?.passed },
+    ...isWatched && { earlier },
+    hasRebooted,
   });
 }

@@ -7,6 +7,7 @@ import { codeOf } from "../../../lib/base/errors.ts";
 import { messageOf } from "../../../lib/base/reason.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import {
+  every,
   group,
   lookup,
   one,
@@ -19,6 +20,7 @@ import {
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import { GateState } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import type { PatchSet } from "../../../proto/gen/batuta/incident_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   ClusterMachine,
@@ -38,13 +40,21 @@ import { HealthGateFailure } from "../../../resources/config/health_gate_failure
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findMachineHold } from "../../../resources/maintenance/hold.ts";
+import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
 import { CONFIG_INPUTS, planClusterMachineConfig } from "../../config/generate/config_plan.ts";
 import { WANTED_PATCHES } from "../../config/generate/held_patches.ts";
 import type { InstallImageSource } from "../../config/install/install_image.ts";
 import { CONFIG_RISK_SOURCES, readConfigRisks } from "../config_risk/machine_facts.ts";
+import { findChanges } from "../probes/deferred.ts";
 import { machineLockOf } from "../guards/slot_state.ts";
-import { type Candidate, findFailure, planRollback, type RollbackFacts } from "./rollback_plan.ts";
+import { LATE_VERDICT, mayReboot } from "./late_rollback.ts";
+import {
+  type Candidate,
+  findFailedChange,
+  planRollback,
+  type RollbackFacts,
+} from "./rollback_plan.ts";
 import { isUndoHeld } from "./undo.ts";
 
 /** The external dependencies of this controller. */
@@ -61,6 +71,8 @@ const INPUTS = {
   config: quiet(one(ClusterMachineConfig)),
   status: one(ClusterMachineConfigStatus),
   failure: one(HealthGateFailure),
+  watch: LATE_VERDICT,
+  policy: unread(quiet(every(RiskPolicy))),
   maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
   cluster: quiet(parent(Cluster, LABEL_CLUSTER)),
   node: quiet(one(MachineSetNode)),
@@ -86,12 +98,16 @@ export function configRollbackController(ports: RollbackPorts): Controller {
       const hold = findMachineHold(maintenance?.spec, machine.metadata.id, nowMs);
       const isHeld = isUndoHeld(cluster?.metadata, hold) || !!machineLockOf(node?.metadata);
       const facts = { ...inputs, isHeld, startedMs, nowMs };
+      const earlier = !current?.spec.restored &&
+        findFailedChange(machine.metadata.id, facts)?.before;
       const isRestored = current?.spec.restored && status?.spec.gate === GateState.NONE;
       return {
         isHeld,
         startedMs,
         nowMs,
-        candidate: findFailure(facts) && await generateCandidate(ports, machine, facts, reader),
+        candidate: earlier
+          ? await generateCandidate(ports, machine, earlier, facts, reader)
+          : undefined,
         pods: isRestored ? await listPods(ports, machine, reader, signal) : undefined,
       };
     },
@@ -102,19 +118,25 @@ export function configRollbackController(ports: RollbackPorts): Controller {
 async function generateCandidate(
   { installImages }: RollbackPorts,
   machine: Machine,
-  { applied, desired, status }: RollbackFacts,
+  earlier: PatchSet,
+  { desired, status }: RollbackFacts,
   reader: Reader,
 ): Promise<Candidate | undefined> {
-  if (!applied?.spec.passed || !desired || !status) return undefined;
+  if (!desired || !status) return undefined;
   const sources = await readInputs(CONFIG_INPUTS, machine, reader);
-  const patches = withPatchSet(desired, applied.spec.passed);
+  const patches = withPatchSet(desired, earlier);
   const plan = planClusterMachineConfig(machine, { ...sources, patches }, installImages);
   if (plan.kind !== "write") {
     return { error: plan.kind === "wait" ? messageOf(plan.reason) : plan.reason };
   }
   const { data, generationError: error = "" } = plan.spec;
   if (error !== "" || data === undefined) return { error };
-  return { risks: await readConfigRisks(machine, data, status, reader, { isRollback: true }) };
+  const [policy] = await reader.list(RiskPolicy);
+  const hasCanaryReboots = policy?.spec.canaryReboots === true;
+  return {
+    risks: await readConfigRisks(machine, data, status, reader, { isRollback: true }),
+    reboots: mayReboot(findChanges(data, status), status.spec.talosVersion, hasCanaryReboots),
+  };
 }
 
 async function listPods(

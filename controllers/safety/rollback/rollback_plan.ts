@@ -13,7 +13,7 @@ import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Found } from "../../../lib/cosi/inputs.ts";
 import type { Plan, Write } from "../../../lib/cosi/plan.ts";
-import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
+import { instantMs, refOf, type Resource } from "../../../lib/cosi/resource.ts";
 import type { KubernetesPod } from "../../../adapters/kubernetes/objects.ts";
 import { GateState, TrialStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import {
@@ -22,38 +22,32 @@ import {
   HealthGateFailureSpec_Evidence as Evidence,
 } from "../../../proto/gen/batuta/incident_pb.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import type {
-  ClusterMachineConfig,
-  ClusterMachineConfigPatch,
-  ClusterMachineConfigStatus,
-} from "../../../resources/config/machine_config.ts";
+import type { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
 import {
-  type AppliedPatches,
   changedPatches,
   ConfigRollback,
   isStillDesired,
   toPatchSet,
 } from "../../../resources/config/config_rollback.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
-import type { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { isRetried } from "../../../resources/config/rollout_watch.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { isRefused } from "../../config/last_change.ts";
 import type { Risk } from "../risk_decision.ts";
+import { type FailedChange, findLateFailure, isCleared, type LateFacts } from "./late_rollback.ts";
 import { isProven, isUndoDue, UNDO_POLL_MS, type UndoFacts } from "./undo.ts";
 
 /** The risks of the configuration that the earlier patches generate now, or why they generate none. */
-export type Candidate = { readonly risks: readonly Risk[] } | { readonly error: string };
+export type Candidate = { readonly risks: readonly Risk[]; readonly reboots?: boolean } | {
+  readonly error: string;
+};
 
 /** The inputs of the plan. */
-export interface RollbackFacts extends UndoFacts {
+export interface RollbackFacts extends UndoFacts, LateFacts {
   readonly current: Found<typeof ConfigRollback>;
-  /** Absent while automatic rollback is off. */
-  readonly applied: Found<typeof AppliedPatches>;
-  readonly desired: Found<typeof ClusterMachineConfigPatch>;
   readonly config: Found<typeof ClusterMachineConfig>;
-  readonly status: Found<typeof ClusterMachineConfigStatus>;
   readonly failure: Found<typeof HealthGateFailure>;
-  readonly maintenance: Found<typeof ClusterMaintenance>;
   /** Generated only for a failure. */
   readonly candidate?: Candidate | undefined;
   /** The pods of the node. Listed only after a rollback, and absent if that has failed. */
@@ -63,38 +57,68 @@ export interface RollbackFacts extends UndoFacts {
 type Machine = Resource<typeof ClusterMachine>;
 
 const PODS_POLL_MS = 30_000;
+const PROPOSAL_POLL_MS = 60_000;
 
 /** Plans the ConfigRollback of a machine. */
 export function planRollback(machine: Machine, facts: RollbackFacts): Plan<typeof ConfigRollback> {
-  const { current, desired, applied, maintenance } = facts;
+  const { current, desired, maintenance, watch } = facts;
+  const { id, labels } = machine.metadata;
   const { patchAttempt: attempt = 0, networkTrial = "" } = maintenance?.spec ?? {};
   if (current?.spec.restored !== undefined) {
-    const isRetried = attempt > current.spec.attempt || networkTrial !== current.spec.networkTrial;
-    return isRetried || desired !== undefined && !isStillDesired(current.spec, desired)
+    if (isCleared(id, current.spec.failure, watch?.spec.failure)) {
+      return { kind: "destroy", reason: "the rollback has not healed the machine" };
+    }
+    return isRetried(current.spec, maintenance?.spec) ||
+        desired !== undefined && !isStillDesired(current.spec, desired)
       ? { kind: "destroy", reason: "the patches were changed or retried", retryAfterMs: 0 }
       : follow(machine, { ...current.spec, attempt }, facts);
   }
-  const failure = findFailure(facts);
-  if (failure === undefined || desired === undefined) {
+  const change = findFailedChange(id, facts);
+  if (change === undefined) {
     return { kind: "destroy", reason: "no patch has failed on the machine" };
   }
-  const skipReason = findSkipReason(facts) ??
+  const { failure, before, after: failed, isLate } = change;
+  const blocker = findSkipReason(change, facts);
+  const skipReason = blocker ??
     (isUndoDue(failure, facts)
       ? ""
       : facts.isHeld
       ? "the cluster is paused or locked, or the machine is locked"
       : "the server has just started, and checks the machine again");
-  if (skipReason !== "") {
-    const { labels } = machine.metadata;
-    return { kind: "write", labels, spec: { skipReason }, retryAfterMs: UNDO_POLL_MS };
+  const spec = create(ConfigRollback.schema, { failure, attempt, networkTrial, failed, isLate });
+  if (skipReason === "") return follow(machine, { ...spec, restored: before }, facts);
+  if (!isLate) return { kind: "write", labels, spec: { skipReason }, retryAfterMs: UNDO_POLL_MS };
+  // The machine holds no slot, so only this record stops the rollout and reports the failure.
+  const reason = RolloutReason.RollbackProposed(failure.summary, failure.detail, skipReason);
+  return {
+    kind: "write",
+    labels,
+    spec: { ...spec, skipReason, proposed: before },
+    waiting: { ...reason, sinceMs: instantMs(failure.since) },
+    blockers: changedPatches(before, failed).map((patch) => refOf(ConfigPatch, patch)),
+    retryAfterMs: blocker === undefined ? UNDO_POLL_MS : PROPOSAL_POLL_MS,
+  };
+}
+
+/** A failed change. In the health gate, the patches before it may be unknown. */
+type Change = Omit<FailedChange, "before"> & {
+  readonly before: FailedChange["before"] | undefined;
+  readonly isLate: boolean;
+};
+
+/** The change that has failed in the machine's health gate, or else after it. */
+export function findFailedChange(id: string, facts: RollbackFacts): Change | undefined {
+  const { applied, desired } = facts;
+  const failure = findFailure(facts);
+  if (failure && desired) {
+    return { failure, before: applied?.spec.passed, after: toPatchSet(desired), isLate: false };
   }
-  const patches = { failed: toPatchSet(desired), restored: applied?.spec.passed };
-  const spec = create(ConfigRollback.schema, { failure, attempt, networkTrial, ...patches });
-  return follow(machine, spec, facts);
+  const late = findLateFailure(id, facts);
+  return late && { ...late, isLate: true };
 }
 
 /** The failure of the desired patches. Newer patches may be the fix, so they get their turn first. */
-export function findFailure(facts: RollbackFacts): HealthGateFailureSpec | undefined {
+function findFailure(facts: RollbackFacts): HealthGateFailureSpec | undefined {
   const { status, config, applied, desired, failure } = facts;
   if (!status || !config || !applied || !desired) return undefined;
   const { trial, lastConfigError, applyingSha256, clusterMachineConfigSha256 } = status.spec;
@@ -118,11 +142,14 @@ export function findFailure(facts: RollbackFacts): HealthGateFailureSpec | undef
   return isCurrent && isProven(failure.spec) ? failure.spec : undefined;
 }
 
-function findSkipReason({ applied, desired, candidate }: RollbackFacts): string | undefined {
-  const earlier = applied?.spec.passed;
-  if (!earlier || !desired || !candidate) return "the machine's earlier patches are not known";
-  if (changedPatches(earlier, toPatchSet(desired)).length === 0) return "no patch has changed";
+function findSkipReason(
+  { before, after, isLate }: Change,
+  { applied, candidate }: RollbackFacts,
+): string | undefined {
+  if (!before || !candidate) return "the machine's earlier patches are not known";
+  if (changedPatches(before, after).length === 0) return "no patch has changed";
   if ("error" in candidate) return `the earlier patches are no longer valid: ${candidate.error}`;
+  if (isLate && (candidate.reboots || applied?.spec.hasRebooted)) return "it needs a reboot";
   const [risk] = candidate.risks;
   return risk && `the rollback has a risk: ${risk.reason.message}`;
 }

@@ -24,7 +24,7 @@ import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import { ConfigRollback, rolledBackPatches } from "../../../resources/config/config_rollback.ts";
+import { ConfigRollback, heldPatches } from "../../../resources/config/config_rollback.ts";
 
 const MAX_NAMED_PATCHES = 3;
 
@@ -39,7 +39,7 @@ export function patchesOf(reader: StateView, machine: Metadata): Resource<typeof
 /** The IDs of the patches that may have broken a machine. */
 export function patchesBehindLastChange(reader: StateView, machine: string): string[] {
   const rollback = peekResource(reader, ConfigRollback, machine)?.spec;
-  if (rollback?.restored) return rolledBackPatches(rollback);
+  if (rollback?.restored || rollback?.proposed) return heldPatches(rollback);
   const failure = peekResource(reader, HealthGateFailure, machine)?.spec;
   if (failure?.configSha256 && failure.patches.length > 0) {
     return failure.patches.map(({ id }) => id);
@@ -59,7 +59,8 @@ function changedMachines(reader: StateView, wait: ControllerWaitSpec): string[] 
   const { HealthGatePending, HealthGateFailed, RolloutStopped, WaitingForHealthyMachine } =
     RolloutReason;
   if (code === HealthGatePending.code || code === HealthGateFailed.code) return [itemId];
-  if (code === RolloutReason.PatchRolledBack.code) return [itemId];
+  const { PatchRolledBack, RollbackProposed } = RolloutReason;
+  if (code === PatchRolledBack.code || code === RollbackProposed.code) return [itemId];
   if (code !== RolloutStopped.code && code !== WaitingForHealthyMachine.code) return [];
   const member = reader.peek({ ...refOf(MachineSetSlots, itemId), type: itemType });
   const set = member?.metadata.labels[LABEL_MACHINE_SET] ?? itemId;

@@ -250,8 +250,10 @@ export class Walk {
   #explainWait(wait: ControllerWaitSpec, cluster?: string): Explanation {
     const finding = findingOfWait(this.#reader, wait);
     const patches = describeOffendingPatches(this.#reader, wait);
-    const { HealthGateFailed, PatchRolledBack } = RolloutReason;
-    const hasIncident = wait.code === HealthGateFailed.code || wait.code === PatchRolledBack.code;
+    const { HealthGateFailed, PatchRolledBack, RollbackProposed } = RolloutReason;
+    const hasIncident = [HealthGateFailed, PatchRolledBack, RollbackProposed].some(({ code }) =>
+      code === wait.code
+    );
     const { machine } = finding;
     const isDiagnosed = machine?.isDiagnosed && wait.code === MachineReason.MachineNotReady.code;
     return {

@@ -33,6 +33,7 @@ function codesOf(...reasons: readonly { readonly code: string }[]): ReadonlySet<
 const UNRELATED = codesOf(
   ...Object.values(KubernetesReason),
   ...Object.values(GitSourceReason),
+  RolloutReason.RollbackDidNotHeal,
   BackupReason.EtcdBackupFailed,
   BackupReason.EtcdBackupScheduleDisabled,
   BackupReason.BackupLocationUnavailable,
@@ -52,6 +53,7 @@ const NO_BLOCKER_OF_REMOVAL = codesOf(
   MachineReason.MachineNotUpgraded,
   RolloutReason.HealthGateFailed,
   RolloutReason.PatchRolledBack,
+  RolloutReason.RollbackProposed,
   RolloutReason.PatchHeld,
   OperationReason.KubernetesUpgradeFailed,
 );

@@ -46,6 +46,7 @@ import { createTeardownPort } from "../../../server/start/teardown_port.ts";
 import { Chance } from "../chance.ts";
 import { VirtualClock } from "../virtual_clock.ts";
 import { Machine } from "./machine.ts";
+import { rollbackControllers } from "./rollbacks.ts";
 import { Nodes } from "./ports.ts";
 import { disruptionControllers } from "../../../controllers/safety/disruption/testing.ts";
 
@@ -68,6 +69,8 @@ export class World {
   state: StateCore = createState({ store: openMemoryStore(), clock: this.clock }, []);
   /** False hides from the health gate whether Talos has rendered the static pods' files. */
   seesRendering = true;
+  /** Also runs the controllers that detect a failure and roll it back. */
+  hasRollbacks = false;
   /** When a machine was last changed or rebooted by the server. */
   changedMs = 0;
   #server: { readonly runtime: Runtime; readonly stop: () => Promise<unknown> } | undefined;
@@ -86,6 +89,11 @@ export class World {
   violate(text: string): void {
     this.note(`VIOLATION ${text}`);
     this.problems.push(text);
+  }
+
+  /** The reason codes of all waits. */
+  waitCodes(): string[] {
+    return this.#server?.runtime.waits.list().map(({ code }) => code) ?? [];
   }
 
   noteWaits(): void {
@@ -174,6 +182,7 @@ export class World {
         clusterMachineStatusController(ports),
         machineUpgradeController(ports),
         upgradeRolloutController(ports),
+        ...this.hasRollbacks ? rollbackControllers(ports) : [],
       ],
       reconcilers: [restoreCheckReconciler({ ...ports, state, log: silentLogger })],
       clock,

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** What the verdict of a RolloutWatch means for one machine that has passed its health gate. @module */
+
+import { type Found, partitioned } from "../../../lib/cosi/inputs.ts";
+import {
+  type HealthGateFailureSpec,
+  type LateFailure,
+  LateFailure_Verdict as Verdict,
+} from "../../../proto/gen/batuta/incident_pb.ts";
+import {
+  type AppliedPatches,
+  changedPatches,
+  toPatchSet,
+} from "../../../resources/config/config_rollback.ts";
+import type {
+  ClusterMachineConfigPatch,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
+import {
+  isRetried,
+  lastPatchChange,
+  type PatchChange,
+  RolloutWatch,
+  sharesVersion,
+  versionsOfChange,
+} from "../../../resources/config/rollout_watch.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import type { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import {
+  needsCanaryReboot,
+  needsExplicitReboot,
+  needsRebootByServer,
+  type SettingChange,
+} from "../../../talos/config/effects/settings.ts";
+
+/** The input for the watch of a machine's cluster. Only a new verdict triggers a reconcile. */
+export const LATE_VERDICT = partitioned(RolloutWatch, LABEL_CLUSTER, (spec) => ({
+  shared: spec?.failure && `${spec.failure.verdict} ${spec.failure.decided?.seconds}`,
+  own: [],
+}));
+
+/** The state of one machine. */
+export interface LateFacts {
+  readonly watch?: Found<typeof RolloutWatch>;
+  /** Absent while automatic rollback is off. */
+  readonly applied: Found<typeof AppliedPatches>;
+  readonly desired: Found<typeof ClusterMachineConfigPatch>;
+  readonly status: Found<typeof ClusterMachineConfigStatus>;
+  readonly maintenance: Found<typeof ClusterMaintenance>;
+}
+
+/** A change of patches that has failed. */
+export interface FailedChange extends PatchChange {
+  readonly failure: HealthGateFailureSpec;
+}
+
+/** The change of a machine that the watch blames, unless a user has edited its patches since. */
+export function findLateFailure(id: string, facts: LateFacts): FailedChange | undefined {
+  const { watch, applied, desired, status, maintenance } = facts;
+  const late = watch?.spec.failure;
+  if (!late?.failure || !desired || !status || isRetried(late, maintenance?.spec)) return undefined;
+  const isOwn = late.machine === id;
+  if (late.verdict === Verdict.UNRELATED || late.verdict === Verdict.SUSPECTED && !isOwn) {
+    return undefined;
+  }
+  const { clusterMachineConfigSha256: configSha256, lastChange } = status.spec;
+  const change = lastPatchChange(applied?.spec);
+  if (!change || applied?.spec.configSha256 !== configSha256) return undefined;
+  if (!sharesVersion(versionsOfChange(change), late.changes)) return undefined;
+  const edited = changedPatches(change.after, toPatchSet(desired));
+  if (changedPatches(change.before, change.after).some((patch) => edited.includes(patch))) {
+    return undefined;
+  }
+  const elsewhere = {
+    summary: "the same change has failed on another machine",
+    detail: `${late.machine}: ${late.failure.summary}`,
+  };
+  const failure = {
+    ...late.failure,
+    ...!isOwn && elsewhere,
+    configSha256,
+    since: lastChange?.time,
+  };
+  return { ...change, failure };
+}
+
+/** Whether the rollback of a suspect has not healed it, so that it gets the change again. */
+export function isCleared(
+  id: string,
+  failure: HealthGateFailureSpec | undefined,
+  late: LateFailure | undefined,
+): boolean {
+  return late?.verdict === Verdict.UNRELATED && late.machine === id &&
+    late.failure?.detected?.seconds === failure?.detected?.seconds;
+}
+
+/** Whether these changes may reboot a machine, also as the canary of the rollback. */
+export function mayReboot(
+  changes: readonly SettingChange[],
+  talosVersion: string,
+  hasCanaryReboots: boolean,
+): boolean {
+  return needsRebootByServer(changes, talosVersion) ||
+    changes.some((change) =>
+      change.effect.reboot !== undefined && !needsExplicitReboot(talosVersion) ||
+      hasCanaryReboots && needsCanaryReboot(change, talosVersion)
+    );
+}

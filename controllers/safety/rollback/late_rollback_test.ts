@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { create } from "@bufbuild/protobuf";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
+import { GateState } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import { LateFailure_Verdict as Verdict } from "../../../proto/gen/batuta/incident_pb.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import {
+  AppliedPatches,
+  ConfigRollback,
+  heldPatches,
+  toPatchSet,
+} from "../../../resources/config/config_rollback.ts";
+import {
+  ClusterMachineConfigPatch,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
+import { RolloutWatch, versionsOfChange } from "../../../resources/config/rollout_watch.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { changedSettings } from "../../../talos/config/effects/settings.ts";
+import { recordPatches } from "./applied_patches.ts";
+import { mayReboot } from "./late_rollback.ts";
+import { planRollback, type RollbackFacts } from "./rollback_plan.ts";
+
+const patches = (texts: Record<string, string>) =>
+  fakeResource(ClusterMachineConfigPatch, "w1", {
+    patchIds: Object.keys(texts),
+    patches: Object.values(texts),
+  });
+const [good, bad] = [toPatchSet(patches({ a: "good" })), toPatchSet(patches({ a: "bad" }))];
+
+function watch(verdict: Verdict, machine = "w1") {
+  const changes = versionsOfChange({ before: good, after: bad });
+  const failure = { summary: "shop is down", detected: { seconds: 20n } };
+  return fakeResource(RolloutWatch, "c", { failure: { verdict, machine, changes, failure } });
+}
+
+function applied(fields: object) {
+  const spec = { configSha256: "1", earlier: good, passed: bad, ...fields };
+  return { applied: fakeResource(AppliedPatches, "w1", spec) };
+}
+
+function plan(facts: Partial<RollbackFacts>) {
+  const result = planRollback(fakeResource(ClusterMachine, "w1", {}), {
+    ...applied({}),
+    current: undefined,
+    maintenance: undefined,
+    config: undefined,
+    failure: undefined,
+    desired: patches({ a: "bad" }),
+    status: fakeResource(ClusterMachineConfigStatus, "w1", { clusterMachineConfigSha256: "1" }),
+    watch: watch(Verdict.CONFIRMED),
+    candidate: { risks: [] },
+    isHeld: false,
+    startedMs: 0,
+    nowMs: 30_000,
+    ...facts,
+  });
+  return result.kind === "write" ? create(ConfigRollback.schema, result.spec) : undefined;
+}
+
+function decide(facts: Partial<RollbackFacts>): string {
+  const spec = plan(facts);
+  return spec?.restored?.texts.join() ?? spec?.skipReason ?? "nothing";
+}
+
+Deno.test("a verdict rolls back the machines that have the blamed version, and a suspicion only one", () => {
+  const other = toPatchSet(patches({ a: "fixed" }));
+  const retried = fakeResource(ClusterMaintenance, "c", { patchAttempt: 1 });
+  const cases: Readonly<Record<string, readonly [Partial<RollbackFacts>, string]>> = {
+    "confirmed elsewhere": [{ watch: watch(Verdict.CONFIRMED, "w2") }, "good"],
+    "suspected": [{ watch: watch(Verdict.SUSPECTED) }, "good"],
+    "suspected elsewhere": [{ watch: watch(Verdict.SUSPECTED, "w2") }, "nothing"],
+    "unrelated": [{ watch: watch(Verdict.UNRELATED) }, "nothing"],
+    "in the health gate": [applied({ earlier: undefined, passed: good, pending: bad }), "good"],
+    "another version": [
+      { ...applied({ passed: other }), desired: patches({ a: "fixed" }) },
+      "nothing",
+    ],
+    "edited since": [{ desired: patches({ a: "fixed" }) }, "nothing"],
+    "retried": [{ maintenance: retried }, "nothing"],
+    "automatic rollback is off": [{ applied: undefined }, "nothing"],
+  };
+  for (const [name, [facts, expected]] of Object.entries(cases)) {
+    strictEqual(decide(facts), expected, name);
+  }
+});
+
+Deno.test("a late rollback that reboots or must wait is proposed, and holds only its own patch", () => {
+  match(decide({ candidate: { risks: [], reboots: true } }), /needs a reboot/);
+  match(decide(applied({ hasRebooted: true })), /needs a reboot/);
+  const spec = plan({ isHeld: true, desired: patches({ a: "bad", b: "newer" }) });
+  deepStrictEqual([spec?.restored, spec && heldPatches(spec)], [undefined, ["a"]]);
+  const reboots = (fields: string) =>
+    mayReboot(changedSettings("machine: {}", `machine: {${fields}}`), "v1.14.0", false);
+  deepStrictEqual([reboots("env: {A: b}"), reboots("nodeLabels: {a: b}")], [true, false]);
+});
+
+Deno.test("only the suspect that was not healed gets the change again", () => {
+  const current = fakeResource(ConfigRollback, "w1", plan({}) ?? {});
+  strictEqual(decide({ current, watch: watch(Verdict.UNRELATED) }), "nothing");
+  strictEqual(decide({ current, watch: watch(Verdict.UNRELATED, "w2") }), "good");
+  strictEqual(decide({ current, watch: undefined }), "good");
+});
+
+Deno.test("the patches before a change are kept only while the cluster is watched", () => {
+  const at = (sha256: string, gate = GateState.NONE) => ({
+    clusterMachineConfigSha256: sha256,
+    gate,
+  });
+  const first = recordPatches(undefined, at("good"), good);
+  const gated = recordPatches(
+    first,
+    { ...at("bad", GateState.PENDING), preRebootBootId: "1" },
+    bad,
+  );
+  const passed = recordPatches(gated, at("bad"), bad, true);
+  deepStrictEqual([passed.earlier, passed.hasRebooted], [good, true]);
+  deepStrictEqual(recordPatches(passed, at("bad"), bad, true), passed);
+  strictEqual(recordPatches(passed, at("bad"), bad).earlier, undefined);
+});
