@@ -257,7 +257,7 @@ Deno.test("an empty section of an adopted configuration stays", () => {
 });
 
 Deno.test("a cluster whose workers have another server's host entries is adopted as it runs", () => {
-  for (const minor of [13, 14]) {
+  for (const minor of [11, 14]) {
     const route = { addresses: ["192.0.2.1", "192.0.2.2"], usesName: true };
     const complete = (type: MachineType) =>
       withBootSettings(
