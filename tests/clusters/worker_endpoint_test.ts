@@ -22,7 +22,10 @@ import { ctl, within } from "../support/server_process.ts";
 import { startSite } from "../support/site.ts";
 
 const SERVER = "fdae:41e4:649b:9303::1";
-const [BALANCER, NAME] = [`https://[${SERVER}]:10000`, "https://control-plane.batuta.internal:6443"];
+const [BALANCER, NAME] = [
+  `https://[${SERVER}]:10000`,
+  "https://control-plane.batuta.internal:6443",
+];
 
 function routeOf({ config = "" }: EmulatedMachine): string {
   const documents = parseDocuments(config);
