@@ -70,3 +70,8 @@ export function limitOfSet(
 export function drainModeOf({ drain }: Settings, policy: Policy): NonNullable<Settings["drain"]> {
   return drain ?? (policy?.spec.strictDisruptions === true ? "strict" : "basic");
 }
+
+/** Whether a canary is drained before a change that needs no reboot. */
+export function drainsCanary({ drain, canaryDrain }: Settings, policy: Policy): boolean {
+  return drain !== "none" && (canaryDrain ?? policy?.spec.canaryDrains === true);
+}

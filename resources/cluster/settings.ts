@@ -248,6 +248,16 @@ export const SETTINGS = {
     isPerMachine: true,
     ...oneOf("strict", "basic", "none"),
   },
+  canaryDrain: {
+    key: "batuta.altlinux.org/canary-drain",
+    label: "Canary drain",
+    group: "Disruptions",
+    flag: "--canary-drain <boolean>",
+    description: "`true` drains the canary of a configuration change where that is quick; " +
+      "`false` does not. The default is the server's `risks.canaryDrains`.",
+    ...BOOLEAN,
+    read: (text) => text === undefined ? undefined : text !== "false",
+  },
   drainPodSelector: {
     key: "batuta.altlinux.org/drain-pod-selector",
     label: "Pod selector",

@@ -40,6 +40,12 @@ export const DisruptionReason = defineReasons({
     nextStep: "Batuta repeats the check. If it keeps failing, fix what it reports, or remove it.",
     command: "batuta ctl cluster show <cluster>",
   },
+  DrainingCanary: {
+    severity: "progress",
+    message: (detail: string) => `draining the canary before its change${detail && `: ${detail}`}`,
+    description: "The machine that tests a change is drained first, if that is quick.",
+    nextStep: "Batuta continues within seconds, if necessary without the drain.",
+  },
   WaitingForVolumeDetach: {
     severity: "progress",
     message: (volumes: readonly string[]) =>

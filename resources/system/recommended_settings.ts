@@ -48,6 +48,11 @@ export const RECOMMENDED_SETTINGS: readonly RecommendedSetting[] = [{
   since: "0.5",
   effect: "One machine is rebooted to test a change that shows only at the next boot.",
 }, {
+  key: "risks.canaryDrains",
+  value: true,
+  since: "0.5",
+  effect: "The machine that tests a configuration change is drained first, where that is quick.",
+}, {
   key: "risks.automaticRollback",
   value: true,
   since: "0.5",

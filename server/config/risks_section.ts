@@ -40,6 +40,12 @@ export const RISKS = section({
     "Reboots the first machine that gets a configuration change whose effect shows only at the " +
       "next boot, before other machines get it. Otherwise the plan warns of such a change.",
   ),
+  canaryDrains: flag(
+    false,
+    "Drains the first machine that gets a configuration change, unless the change is inert or the " +
+      "drain is not quick. This is the default for clusters without the annotation " +
+      "`batuta.altlinux.org/canary-drain`.",
+  ),
   automaticRollback: flag(
     false,
     "Gives a machine its earlier config patches back when a patch makes it fail the health gate, " +

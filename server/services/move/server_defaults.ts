@@ -20,6 +20,8 @@ export function safeguardsOf(state: StateView, name: string): string[] {
   return Object.entries({
     "etcdBackup.defaultInterval": backups?.defaultInterval && (!cluster || followsDefault(cluster)),
     "risks.automaticRollback": risks?.automaticRollback,
+    "risks.canaryDrains": risks?.canaryDrains &&
+      (!cluster || settingsOf(cluster.metadata).canaryDrain === undefined),
     "risks.canaryReboots": risks?.canaryReboots,
     "risks.confirmDiskOverwrite": risks?.confirmDiskOverwrite,
     "risks.confirmUntestedChanges": risks?.confirmUntestedChanges,
