@@ -19,6 +19,12 @@ export const FRESH_MS = 5_000;
 
 /** A drain that is not strict is skipped if the Kubernetes API does not answer for this long. */
 export const NO_API_MS = MINUTE;
+/** A canary goes on without its drain after this time. Half of it may pass before the cordon. */
+export const CANARY_DRAIN_MS = 15_000;
+/** A broken machine whose kubelet works is drained for at most this long before its reboot. */
+export const CORRECTION_DRAIN_MS = 45_000;
+/** After the stabilization period, a healthy node waits this long for its gate while cordoned. */
+export const CORDONED_GATE_MS = 30_000;
 /** A blocked machine keeps its rollout slot for at least this long. */
 export const YIELD_MS = 30_000;
 /** An upgrade that has returned its slot for another change requests none for this long. */

@@ -30,6 +30,7 @@ export function findOtherCordons(
       }];
     }
     if (cordons.get(nodename) !== false || stored === undefined || !isDrained) return [];
+    if (stored.spec.isUncordonedEarly) return [];
     return [{
       text: `machine ${id} was uncordoned after the backup, and resuming the cluster may drain ` +
         `it again: ${uncordon} ends a requested drain`,

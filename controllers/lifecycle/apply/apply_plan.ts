@@ -37,6 +37,7 @@ import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import {
   findDisruptionWait,
+  isCanaryDrain,
   isNodeChange,
   nodeChangeIdOf,
 } from "../../safety/guards/operation_ids.ts";
@@ -48,6 +49,7 @@ import { isRefused } from "../../config/last_change.ts";
 import { changesNetwork } from "../../../talos/config/effects/settings.ts";
 import { planReturn, wasSkippedByRollout } from "../../safety/gate/return_plan.ts";
 import { planTrial, trialFailure } from "./trial_plan.ts";
+import { prepareCanary } from "./canary_drain_plan.ts";
 import { expecting } from "./drift.ts";
 import { lostConfig } from "./etcd_loss.ts";
 import {
@@ -208,8 +210,10 @@ function planApplyCall(
     return pause(machine, facts, RolloutReason.WaitingForRolloutSlot());
   }
   const preRebootBootId = current.spec.preRebootBootId === boot ? boot : "";
-  const preparation = isRunning && (preRebootBootId !== "" || facts.nodeChange !== undefined) &&
-    prepareReboot(machine, current, facts);
+  const preparation = isRunning &&
+    (preRebootBootId !== "" || facts.nodeChange !== undefined
+      ? prepareReboot(machine, current, facts)
+      : prepareCanary(machine, current, pending, facts));
   if (preparation) return preparation;
   const spec = { ...appliedSpec(config, sha256, facts), preRebootBootId };
   const lengthMs = trialMsOf(facts.maintenance?.spec);
@@ -249,9 +253,10 @@ function prepareReboot(
   { disruption, nodeChange, boot }: ApplyFacts,
 ): Write<typeof ClusterMachineConfigStatus, ConfigAction> | undefined {
   const { disruptionTicket, isRebootUnsent } = current.spec;
-  const operationId = nodeChange !== undefined && !isNodeChange(disruptionTicket)
+  const earlier = isCanaryDrain(disruptionTicket) ? "" : disruptionTicket;
+  const operationId = nodeChange !== undefined && !isNodeChange(earlier)
     ? nodeChangeIdOf(current.metadata.version)
-    : disruptionTicket || `config/${current.metadata.version}`;
+    : earlier || `config/${current.metadata.version}`;
   const waiting = findDisruptionWait(disruption, operationId);
   if (waiting) return { ...kept(machine, current, { disruptionTicket: operationId }), waiting };
   if (!isRebootUnsent || current.spec.preRebootBootId !== boot) return undefined;

@@ -38,6 +38,8 @@ export interface ApplyFacts extends ConfigStatusFacts, ReturnFacts {
   readonly etcdLoss?: EtcdLoss | undefined;
   readonly disruption?: MachineDisruptionSpec | undefined;
   readonly isPowerCycle?: boolean;
+  /** The machine is a canary that its cluster wants drained. */
+  readonly drainsCanary?: boolean;
   /** Set before a call that reboots the machine. */
   readonly check?: FinalCheck | undefined;
   /** Set if that check refuses a drained machine, or if the machine must return its slot. */
@@ -69,6 +71,7 @@ export function newChange({ current, boot }: ApplyFacts, isRunning: boolean) {
     // The risk check runs again before the call, and excuses only a revert of this change.
     lastChange: current?.spec.gate ? current.spec.lastChange : undefined,
     disruptionTicket: current?.spec.disruptionTicket ?? "",
+    ...current?.spec.undrainedReason && { undrainedReason: current.spec.undrainedReason },
   };
 }
 

@@ -60,6 +60,7 @@ import { CLUSTER_LOCK, SLOT_STATE } from "../../safety/guards/slot_state.ts";
 import { LIVE_STATUS } from "../../shared/live_status.ts";
 import { BOOT, TARGET } from "../../shared/talos_target.ts";
 import { findApplyBlocker, isSlotOutdated, outgrowsWave, planApply } from "./apply_plan.ts";
+import { DRAINS_CANARY, withdrawCanaryDrain } from "./canary_drain_plan.ts";
 import type { ApplyFacts } from "./apply_steps.ts";
 import { type ConfigAction, kept } from "../config_facts.ts";
 import { isSameConfig } from "../../config/config_text.ts";
@@ -147,6 +148,7 @@ const INPUTS = {
   slotState: SLOT_STATE,
   admission: ADMISSION,
   disruption: derived({ own: one(MachineDisruption) }, ({ own }) => own?.spec),
+  drainsCanary: DRAINS_CANARY,
   isPowerCycle: quiet(
     derived({ settings: MACHINE_SETTINGS }, ({ settings }) => settings.rebootMode === "powercycle"),
   ),
@@ -245,9 +247,11 @@ export function planClusterMachineConfigStatus(
   const plan = planImport(machine, facts) ?? planDrift(machine, facts) ??
     withDriftReason(planInstalled(machine, facts, planApply), facts);
   // The node goes back into service when the change is complete, or is given up.
-  return plan.kind === "write" && plan.spec.disruptionTicket && plan.spec.gate !== GateState.PENDING
-    ? { ...plan, spec: { ...plan.spec, disruptionTicket: "" } }
-    : plan;
+  const isOver = plan.kind === "write" && plan.spec.gate !== GateState.PENDING &&
+    (plan.spec.disruptionTicket || plan.spec.undrainedReason);
+  return isOver
+    ? { ...plan, spec: { ...plan.spec, disruptionTicket: "", undrainedReason: "" } }
+    : withdrawCanaryDrain(machine, facts, plan) ?? plan;
 }
 
 /**

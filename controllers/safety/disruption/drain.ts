@@ -89,7 +89,8 @@ function isAttacher({ images }: KubernetesPod): boolean {
   return images.some((image) => /(?:csi|external)-attacher/.test(image));
 }
 
-function isStorage(pod: KubernetesPod): boolean {
+/** Whether a pod is part of a storage system. */
+export function isStorage(pod: KubernetesPod): boolean {
   return "longhorn.io/component" in pod.labels || (pod.labels.app ?? "").startsWith("rook-ceph-") ||
     isAttacher(pod);
 }
@@ -222,7 +223,7 @@ interface Refusal {
 }
 
 /** Evicts each pod once. A refused eviction does not prevent the others. */
-async function evictPods(
+export async function evictPods(
   kubernetes: Pick<DrainPort, "evict">,
   { cluster }: NodeReference,
   pods: readonly KubernetesPod[],
@@ -247,7 +248,8 @@ async function evictPods(
   return refusals;
 }
 
-function describeRefusals(refusals: readonly Refusal[]): Reason {
+/** The reason for evictions that were refused. */
+export function describeRefusals(refusals: readonly Refusal[]): Reason {
   const blocked = refusals.map(({ pod, budget, reason }) =>
     `${nameOf(pod)} (${budget === "" ? reason : `PodDisruptionBudget "${budget}"`})`
   );

@@ -63,15 +63,26 @@ import {
   OPERATION_INPUTS,
 } from "../guards/pending_operations.ts";
 import { type DrainPort, drainRound, setCordoned } from "./drain.ts";
-import { enter, planDisruption, WITHOUT_NODE } from "./procedure_plan.ts";
+import { drainCanary, inspectCanary } from "./canary_drain.ts";
+import { awaitsOnlyWorkloads, GATE_INPUTS, hasStrandedPods, isBack } from "./early_uncordon.ts";
+import { planDisruption, WITHOUT_NODE } from "./procedure_plan.ts";
 import { AWAY_MS } from "../timers.ts";
-import { CONDITION_INPUTS, readConditionEvidence } from "../evidence/condition.ts";
+import {
+  CONDITION_INPUTS,
+  hasWorkingKubelet,
+  readConditionEvidence,
+} from "../evidence/condition.ts";
 import { HOLD_INPUTS, readHolds } from "../guards/holds.ts";
 import { HAS_HEALTH_CHECKS } from "../guards/policy.ts";
 import { BlockedError } from "../../../lib/cosi/plan.ts";
-import { findMachineNode, readCordon } from "./machine_node.ts";
+import { findMachineNode, type MachineNode, readCordon } from "./machine_node.ts";
 import { FINAL_CHECK_SOURCES, runFinalCheck } from "./final_check.ts";
-import type { Changes, ProcedureAction } from "./procedure_facts.ts";
+import {
+  type Changes,
+  enter,
+  type ProcedureAction,
+  type ProcedureFacts,
+} from "./procedure_facts.ts";
 
 /** The external dependencies of the procedure. */
 export interface ProcedurePorts extends HealthPorts {
@@ -90,6 +101,7 @@ const DETAILS = {
   live: LIVE_STATUS,
   condition: unread(group(CONDITION_INPUTS)),
   holds: unread(group(HOLD_INPUTS)),
+  gate: unread(quiet(group(GATE_INPUTS))),
   hasChecks: HAS_HEALTH_CHECKS,
   isObserved: OBSERVED,
   settings: quiet(MACHINE_SETTINGS),
@@ -192,9 +204,33 @@ async function gatherFacts(
     hasChecks,
     evidence: isObserved ? evidence : undefined,
     cordon: await readCordon(ports.kubernetes, node, findNeededDrain(operations, inputs), signal),
+    cordonUse: node && hasWorkingKubelet(live) && isBack(id, operations, inputs)
+      ? await judgeCordon({ ...ports, gate }, machine, { ...inputs, node }, reader, signal)
+      : undefined,
     holds: await readHolds(machine, purpose, reader, inputs.nowMs),
     reader,
   };
+}
+
+/** Whether the cordon of a machine that is back still protects pods, or holds them or the gate up. */
+async function judgeCordon(
+  { kubernetes, gate }: ProcedurePorts & { readonly gate: HealthGate },
+  machine: Member,
+  inputs: Inputs & { readonly node: MachineNode },
+  reader: Reader,
+  signal: AbortSignal,
+): Promise<ProcedureFacts["cordonUse"]> {
+  const { id, labels } = machine.metadata;
+  const record = inputs.current?.spec;
+  if (!record?.cordoned || record.step !== Step.READY) return undefined;
+  const isHarmful = record.isUncordonedEarly ||
+    await hasStrandedPods(kubernetes, inputs.node, record, signal) ||
+    await awaitsOnlyWorkloads(
+      { id, isControlPlane: LABEL_CONTROL_PLANE_ROLE in labels },
+      { ...inputs, ...await readInputs(GATE_INPUTS, machine, reader) },
+      () => gate.inspect(id, reader, signal),
+    );
+  return isHarmful ? "harmful" : "useful";
 }
 
 /** The health of a machine before and after its requested reboot. */
@@ -240,6 +276,12 @@ async function makeCall(
     return { ...blockerOf(undefined), reboot: record.reboot && { ...record.reboot, sent } };
   }
   if (node === undefined) return {};
+  if (record.purpose === Purpose.CANARY && call !== "uncordon") {
+    const canary = { kubernetes, node, record, nowMs: clock.nowMs(), signal };
+    return call === "inspect"
+      ? await inspectCanary(canary, settings.drainPodSelector)
+      : await drainCanary(canary);
+  }
   switch (call) {
     case "inspect": {
       const nodes = await kubernetes.listNodes(node.cluster, { signal });
@@ -251,10 +293,13 @@ async function makeCall(
     }
     case "drain": {
       const { isStrict = true, onlyEvicts = false } = drain ?? {};
-      const listLeavingPods: DrainPort["listLeavingPods"] = async (...request) =>
-        (await kubernetes.listLeavingPods(...request)).filter((pod) =>
-          !(onlyEvicts && pod.isTerminating)
-        );
+      // A shutdown also ends the pods that the drain leaves.
+      const owners = new Set(record.owners);
+      const listLeavingPods: DrainPort["listLeavingPods"] = async (...request) => {
+        const present = await kubernetes.listLeavingPods(...request);
+        for (const { controller } of present) if (controller !== "") owners.add(controller);
+        return present.filter((pod) => !(onlyEvicts && pod.isTerminating));
+      };
       const { pods, isDone, blocker } = await drainRound({ ...kubernetes, listLeavingPods }, {
         node,
         isStrict,
@@ -263,9 +308,10 @@ async function makeCall(
         pods: record.hasListedPods ? record.pods : undefined,
         nowMs: clock.nowMs(),
       }, signal);
-      return isDone
+      const changes = isDone
         ? { ...enter(Step.READY, clock.nowMs()), isDrained: true }
         : { pods: [...pods], hasListedPods: true, ...blockerOf(blocker) };
+      return { ...changes, owners: [...owners] };
     }
     case "uncordon":
       await setCordoned(kubernetes, node, false, signal);

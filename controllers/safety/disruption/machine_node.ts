@@ -144,10 +144,12 @@ export type Cordon = "kept" | "lifted" | "unknown";
 export async function readCordon(
   kubernetes: Pick<DrainPort, "listNodes">,
   node: MachineNode | undefined,
-  { isDrained, hadNoNode }: Partial<Pick<MachineDisruptionSpec, "isDrained" | "hadNoNode">>,
+  { isDrained, hadNoNode, isUncordonedEarly }: Partial<MachineDisruptionSpec>,
   signal: AbortSignal,
 ): Promise<Cordon> {
-  if (node === undefined || node.isShared || !isDrained) return "kept";
+  if (node === undefined || node.isShared) return "kept";
+  if (isUncordonedEarly) return "lifted";
+  if (!isDrained) return "kept";
   try {
     const nodes = await kubernetes.listNodes(node.cluster, { signal, name: node.name });
     const found = nodes.find(({ name }) => name === node.name);

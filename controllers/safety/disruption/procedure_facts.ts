@@ -2,10 +2,12 @@
 
 /** The inputs and decisions of the procedure that takes a machine down. @module */
 
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Reason } from "../../../lib/base/reason.ts";
-import type {
-  ClusterDisruptionsSpec,
-  MachineDisruptionSpec,
+import {
+  type ClusterDisruptionsSpec,
+  type MachineDisruptionSpec,
+  MachineDisruptionSpec_Step as Step,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { Settings } from "../../../resources/cluster/settings.ts";
 import type { GatedChange } from "../gate/gate.ts";
@@ -27,6 +29,8 @@ export interface ProcedureFacts extends OperationFacts {
   readonly holds: Partial<Holds>;
   readonly cordon: Cordon;
   readonly hasChecks: boolean;
+  /** Set while a machine is back and serves, and the server still keeps its node cordoned. */
+  readonly cordonUse?: "useful" | "harmful" | undefined;
   /** Before a requested reboot: the health checks that fail. */
   readonly failing?: readonly string[];
   readonly baseline?: GatedChange["baseline"];
@@ -55,6 +59,15 @@ export const CALL_RETRY_MS = 2_000;
 
 /** Changed fields of a MachineDisruption. */
 export type Changes = Partial<Omit<MachineDisruptionSpec, "$typeName" | "$unknown">>;
+
+/** The fields that begin a step. */
+export function enter(step: Step, nowMs: number): Changes {
+  const drain = step === Step.READY
+    ? {}
+    : { isDrained: false, hadNoNode: false, isUncordonedEarly: false, servingSince: undefined };
+  const cleared = { blocker: "", blockerCode: "", pods: [], hasListedPods: false };
+  return { step, since: timestampFromMs(nowMs), ...drain, ...cleared };
+}
 
 /** The decision of one step. */
 export interface Move {

@@ -5,13 +5,13 @@
  * let the operations act, and uncordon the node when none of them wants it down any more.
  *
  * Operations that meet on one machine share its budget slot, so a fix reaches a machine that an
- * earlier change has broken. `guards.ts` says which operations drain a broken machine.
+ * earlier change has broken. `guards.ts` says which operations wait for the drain of a broken machine.
+ * Before a reboot, such a machine is still drained for a limited time, if its kubelet works.
  *
  * @module
  */
 
 import { create } from "@bufbuild/protobuf";
-import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { sh } from "../../../lib/base/shell.ts";
 import type { Plan, Write } from "../../../lib/cosi/plan.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
@@ -34,14 +34,17 @@ import {
   listPendingOperations,
   type PendingOperation,
 } from "../guards/pending_operations.ts";
-import { NO_API_MS } from "../timers.ts";
+import { observeCanary, planCanaryDrain } from "./canary_drain.ts";
+import { withEarlyUncordon } from "./early_uncordon.ts";
+import { CORRECTION_DRAIN_MS, NO_API_MS } from "../timers.ts";
 import { applies, asGuarded, findRefusal } from "../guards/guards.ts";
 import { admits, isFarBack } from "../scheduling/budget_plan.ts";
-import { decideCondition } from "../evidence/condition.ts";
+import { decideCondition, hasWorkingKubelet } from "../evidence/condition.ts";
 import {
   CALL_RETRY_MS,
   type Changes,
   type DrainRules,
+  enter,
   type Move,
   type ProcedureAction,
   type ProcedureFacts,
@@ -60,13 +63,6 @@ const REPORTED = [Purpose.REBOOT, Purpose.DRAIN, Purpose.REPAIR];
 
 /** A missing Node counts as drained until it appears. */
 export const WITHOUT_NODE: Changes = { isDrained: true, hadNoNode: true };
-
-/** The fields that begin a step. */
-export function enter(step: Step, nowMs: number): Changes {
-  const drain = step === Step.READY ? {} : { isDrained: false, hadNoNode: false };
-  const cleared = { blocker: "", blockerCode: "", pods: [], hasListedPods: false };
-  return { step, since: timestampFromMs(nowMs), ...drain, ...cleared };
-}
 
 /** Plans the next step of a machine's disruption. */
 export function planDisruption(
@@ -88,7 +84,8 @@ export function planDisruption(
     return planRelease(machine, stored, facts);
   }
   const begun = isOver ? enqueue(first.operationId, facts.nowMs) : {};
-  const observed = { ...stored, ...begun, ...observe(stored, operations, facts) };
+  const canary = observeCanary(stored, first.purpose, first.operationId, facts.nowMs);
+  const observed = { ...stored, ...begun, ...canary, ...observe(stored, operations, facts) };
   const found = { ...facts, id: machine.metadata.id, operations };
   const record = { ...observed, rebootSlot: decideRebootSlot({ ...found, record: observed }) };
   const isPending = operations.some(({ isSent }) => !isSent);
@@ -98,6 +95,10 @@ export function planDisruption(
   const hasRecovered = record.wasBroken && !record.isBroken && facts.evidence?.live !== undefined;
   const isNewRemoval = !isOver && first.purpose === Purpose.REMOVAL &&
     !stored.tickets.includes(first.operationId);
+  // Its budget slot has waived the health checks and the maintenance window.
+  if (isPending && hasRecovered && record.cordoned && record.isCordonedAsBroken) {
+    return planRelease(machine, stored, facts);
+  }
   if (isPending && (hasRecovered || isNewRemoval)) {
     // A cordoned node keeps its budget slot, because it still uses the budget.
     const changes = {
@@ -131,6 +132,7 @@ function enqueue(operationId: string, nowMs: number): Changes {
     ...enter(Step.QUEUED, nowMs),
     id: `${operationId}@${nowMs}`,
     wasBroken: false,
+    isCordonedAsBroken: false,
     hasStarted: false,
   };
 }
@@ -163,9 +165,11 @@ const STEPS: Readonly<Record<Step, (situation: Situation) => Move>> = {
     );
     const waiting = DisruptionReason.WaitingForDisruptionBudget();
     const wait = findWait(situation);
-    if (!wait && admits(slot, record.purpose) && !lacksRolloutSlot(record)) {
-      return begin(situation);
+    const hasSlot = admits(slot, record.purpose);
+    if (record.purpose === Purpose.CANARY) {
+      return planCanaryDrain(situation, { wait: wait?.waiting, hasSlot });
     }
+    if (!wait && hasSlot && !lacksRolloutSlot(record)) return begin(situation);
     // The last uncordon has failed. Without a budget slot, the budget does not count the node.
     const isLeftOver = record.cordoned && slot === undefined && situation.hasNode;
     return { waiting, ...wait, ...isLeftOver && { call: "uncordon", retryAfterMs: CALL_RETRY_MS } };
@@ -187,7 +191,7 @@ const STEPS: Readonly<Record<Step, (situation: Situation) => Move>> = {
       : operations.filter(({ operationId }) => !current?.spec.tickets.includes(operationId));
     return needsDrain({ ...situation, operations: added })
       ? begin(situation)
-      : planReboot(situation);
+      : withEarlyUncordon(situation, planReboot(situation));
   },
   [Step.UNCORDON]: () => ({}),
 };
@@ -202,13 +206,19 @@ function findWait({ id, budget, holds, record }: Situation): Move | undefined {
   return waiting && { changes: { mustYield: wait?.mustYield ?? false }, waiting };
 }
 
-function needsDrain({ record, operations, drainMode, hasNode }: Situation): boolean {
+/** The operations that drain a broken machine for a limited time. Its pods may still serve. */
+const CORRECTIONS = [Purpose.CONFIG, Purpose.UPGRADE, Purpose.REBOOT];
+
+function needsDrain({ record, operations, drainMode, hasNode, evidence }: Situation): boolean {
   if (!hasNode || record.hasStarted) return false;
   // The pods of a broken machine may never terminate, so a requested drain follows its fix.
   const isFixFirst = record.isBroken && record.purpose !== Purpose.DRAIN;
   const drains = ({ purpose }: PendingOperation) =>
-    applies("drain", asGuarded({ ...record, purpose })) &&
-    !(isFixFirst && purpose === Purpose.DRAIN);
+    purpose === Purpose.CANARY
+      ? record.purpose === purpose
+      : CORRECTIONS.includes(purpose) && hasWorkingKubelet(evidence?.live) ||
+        applies("drain", asGuarded({ ...record, purpose })) &&
+          !(isFixFirst && purpose === Purpose.DRAIN);
   return operations.filter(drains).some(({ operationId, purpose }) =>
     purpose === Purpose.DRAIN ||
     drainMode !== "none" &&
@@ -220,7 +230,16 @@ const CORDONING = RemovalReason.DrainingNode("cordoning the node");
 
 function begin(situation: Situation): Move {
   if (!needsDrain(situation)) return skipDrain(situation);
-  return { changes: enter(Step.INSPECT, situation.nowMs), waiting: CORDONING, retryAfterMs: 0 };
+  const { record, nowMs } = situation;
+  const waived = isCorrection(record) &&
+    { wasBroken: true, ...!record.cordoned && { isCordonedAsBroken: true } };
+  const changes = { ...enter(Step.INSPECT, nowMs), ...waived };
+  return { changes, waiting: CORDONING, retryAfterMs: 0 };
+}
+
+/** Whether the machine may go down without its drain. */
+function isCorrection(record: MachineDisruptionSpec): boolean {
+  return record.isBroken && !applies("drain", asGuarded(record));
 }
 
 function skipDrain({ record, hasNode, nowMs }: Situation): Move {
@@ -233,14 +252,20 @@ function skipDrain({ record, hasNode, nowMs }: Situation): Move {
 function drain(situation: Situation): Move {
   const { record, settings, nowMs } = situation;
   const wait = findWait(situation);
+  if (record.purpose === Purpose.CANARY) {
+    return planCanaryDrain(situation, { wait: wait?.waiting, hasSlot: true });
+  }
   if (wait !== undefined) return wait;
-  if (!needsDrain(situation)) return skipDrain(situation);
   const call = record.step === Step.INSPECT ? "inspect" : "drain";
+  const elapsedMs = nowMs - instantMs(record.since);
+  // The correction may be what brings the Kubernetes API back.
+  const isGivenUp = isCorrection(record) &&
+    (elapsedMs > CORRECTION_DRAIN_MS || call === "inspect" && record.blocker !== "");
+  if (isGivenUp || !needsDrain(situation)) return skipDrain(situation);
   if (record.blocker === "") {
     const waiting = call === "drain" ? RemovalReason.DrainingNode("draining the node") : CORDONING;
     return { call, drain: drainRulesOf(situation), waiting, retryAfterMs: 0 };
   }
-  const elapsedMs = nowMs - instantMs(record.since);
   const isLate = elapsedMs > settings.drainTimeoutMs;
   // An API that has listed the nodes is there, whatever it refuses afterwards.
   const hasNoApi = call === "inspect" && elapsedMs > NO_API_MS;

@@ -75,9 +75,15 @@ const VITAL_COMPONENTS =
  * every static pod and extension service, and one such service can keep it booting.
  */
 export function isServing(live: LiveStatus | undefined): boolean {
+  return hasWorkingKubelet(live) &&
+    !live?.status?.unmetConditions.some(({ reason }) => VITAL_COMPONENTS.test(reason));
+}
+
+/** Whether the Node is Ready, and the kubelet can stop its pods. */
+export function hasWorkingKubelet(live: LiveStatus | undefined): boolean {
   const { ready = false, unmetConditions: unmet = [] } = live?.status ?? {};
   return isBooted(live) && (ready || unmet.length > 0) &&
-    !unmet.some(({ name, reason }) => name === "nodeReady" || VITAL_COMPONENTS.test(reason));
+    !unmet.some(({ name, reason }) => name === "nodeReady" || /(^|, )(kubelet|cri) /.test(reason));
 }
 
 /** Whether Talos itself reports that etcd does not run: it is starting, or a condition names etcd. */

@@ -126,9 +126,13 @@ export function planReturn(status: Status, facts: ReturnFacts): Return {
     : verdict?.reason ?? "the machine has not been checked yet";
   return {
     changes: open,
-    waiting: reasonOf(status, finding, isOverdue, facts),
+    waiting: reasonOf(status, finding + describeUndrained(status), isOverdue, facts),
     retryAfterMs: isOverdue || live === undefined ? SLOW_POLL_MS : HEALTH_POLL_MS,
   };
+}
+
+function describeUndrained({ spec: { undrainedReason } }: Status): string {
+  return undrainedReason && `; the canary was not drained (${undrainedReason})`;
 }
 
 function reasonOf(status: Status, finding: string, isOverdue: boolean, facts: ReturnFacts): Reason {

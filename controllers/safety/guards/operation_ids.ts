@@ -55,6 +55,16 @@ export function isNodeChange(operationId: string): boolean {
   return operationId.startsWith("node/");
 }
 
+/** The operation ID of a canary's drain. */
+export function canaryIdOf(serial: number): string {
+  return `canary/${serial}`;
+}
+
+/** Such a drain is partial, and permits no reboot. */
+export function isCanaryDrain(operationId: string): boolean {
+  return operationId.startsWith("canary/");
+}
+
 /** Why the operation with this ID must wait; absent if it may take the machine down. */
 export function findDisruptionWait(
   disruption: Disruption,

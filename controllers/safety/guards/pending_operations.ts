@@ -30,7 +30,13 @@ import {
 import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { SET_SLOTS } from "./slot_state.ts";
 import { BOOT } from "../../shared/talos_target.ts";
-import { REMOVAL_ID, repairIdOf, upgradeIdOf } from "./operation_ids.ts";
+import {
+  isCanaryDrain,
+  isNodeChange,
+  REMOVAL_ID,
+  repairIdOf,
+  upgradeIdOf,
+} from "./operation_ids.ts";
 import { AWAY_MS, WIPE_REQUEST_MS } from "../timers.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
 
@@ -69,23 +75,30 @@ type Member = Resource<typeof ClusterMachine>;
 export function listPendingOperations(machine: Member, facts: OperationFacts): PendingOperation[] {
   if (facts.cluster?.metadata.phase !== "running") return [];
   if (isBeingRemoved(machine.metadata, facts.setNode?.metadata)) return ofRemoval(facts);
-  const changes = [facts.config, facts.taints].flatMap((each) => each?.spec.disruptionTicket || []);
+  const { canaries = [], changes = [] } = Object.groupBy(
+    [facts.config, facts.taints].flatMap((each) => each?.spec.disruptionTicket || []),
+    (operationId) => isCanaryDrain(operationId) ? "canaries" : "changes",
+  );
   const request = findRequest(machine, facts)?.spec;
   const reboot = facts.current?.spec.reboot;
   const isSent = request?.purpose === Purpose.DRAIN ||
     reboot?.ticket === request?.ticket &&
       (reboot?.sent !== undefined || reboot?.boot !== facts.boot);
+  // A node that is back in service is not drained again for a fix that needs no reboot.
+  const isServed = facts.current?.spec.isUncordonedEarly === true &&
+    facts.config?.spec.preRebootBootId !== facts.boot;
   return [
     ...ofRepair(machine.metadata.id, facts),
     ...ofUpgrade(facts),
     ...changes.map((operationId) => ({
       purpose: Purpose.CONFIG,
       operationId,
-      isSent: !facts.config?.spec.applyingSha256,
+      isSent: !facts.config?.spec.applyingSha256 || isServed && !isNodeChange(operationId),
     })),
     ...request && request.purpose !== Purpose.REMOVAL
       ? [{ purpose: request.purpose, operationId: request.ticket, isSent }]
       : [],
+    ...canaries.map((operationId) => ({ purpose: Purpose.CANARY, operationId, isSent: true })),
   ];
 }
 

@@ -166,12 +166,7 @@ async function runTests(tests: readonly Test[], round: Round): Promise<Outcomes>
     const { message = "" } = outcomes.get(test.probe) ?? {};
     const hasRun = answers.get(test.from.name)?.errors !== undefined;
     if (!await isExplained(test, hasRun, controls, round)) continue;
-    // Evicted DNS servers may return only when this node does.
-    const waitsForNode = round.isDrained && test.needs === "clusterDns" && controls.size === 0;
-    outcomes.set(
-      test.probe,
-      waitsForNode ? untested(message) : { result: Result.UNKNOWN, message },
-    );
+    outcomes.set(test.probe, { result: Result.UNKNOWN, message });
   }
   return outcomes;
 }

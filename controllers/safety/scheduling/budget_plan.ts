@@ -109,7 +109,9 @@ export function assignBudgetSlots(facts: BudgetFacts): BudgetDecision {
   }));
   // A result that is older than the return of a machine says nothing about that machine.
   const round = ended.length === 0 && current?.checkRound || String(nowMs);
-  const suspect = ended.at(-1)?.machine ??
+  // A canary has not been down.
+  const returned = ended.findLast(({ purpose }) => purpose !== Purpose.CANARY);
+  const suspect = returned?.machine ??
     (nowMs < instantMs(current?.lastMachineUntil) ? current?.lastMachine : undefined);
 
   const waits: { candidate: Candidate; reason: Reason }[] = [];
@@ -162,7 +164,7 @@ export function assignBudgetSlots(facts: BudgetFacts): BudgetDecision {
     }),
     unavailable: isExhausted ? facts.down.filter((machine) => !slots.has(machine)) : [],
     ...runsJobs && facts.jobs.length > 0 && slots.size === kept.length && { checkRound: round },
-    ...rememberSuspect(suspect, ended.length > 0, checked, facts),
+    ...rememberSuspect(suspect, returned !== undefined, checked, facts),
   });
   return { spec, needsChecks: checked.length > 0 };
 }
