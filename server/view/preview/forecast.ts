@@ -31,6 +31,8 @@ import { predictRollout } from "./rollout.ts";
 import { predictUpgradeRisks } from "./upgrade_risks.ts";
 import { predictMaintenanceEffects } from "./maintenance.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { predictCanaryDrains } from "./canary_drain.ts";
+import { predictRollbackRisks } from "./rollback.ts";
 import { predictDurations } from "./duration.ts";
 import { waveChangeOf } from "../../../controllers/safety/scheduling/wave_change.ts";
 import { predictDisruptions } from "./disruptions.ts";
@@ -92,12 +94,7 @@ export async function forecast(
     ...await predictUpgradeChecks(context),
     ...await predictUnknownExtensions(context),
   ];
-  all.push(
-    ...predictUntested(context, all),
-    ...await predictDisruptions(context, all),
-    ...predictDurations(all),
-    ...await predictWipedStorage(context, moves),
-  );
+  all.push(...await predictConsequences(context, { all, moves }, answered));
   const predicted = distinctByWeight(all);
   const joining = await checkJoining?.();
   predictedRisks.push(
@@ -169,6 +166,22 @@ function withDryRuns(
       ...at < MAX_DRY_RUNS ? await ask(each.members) : UNASKED,
     })),
   );
+}
+
+/** The effects that follow from the others. */
+async function predictConsequences(
+  context: PreviewContext,
+  { all, moves }: Readonly<Record<"all" | "moves", readonly Effect[]>>,
+  answered: readonly Answered[],
+): Promise<Effect[]> {
+  return [
+    ...predictUntested(context, all),
+    ...await predictCanaryDrains(context, answered, all),
+    ...await predictRollbackRisks(context, answered),
+    ...await predictDisruptions(context, all),
+    ...predictDurations(all),
+    ...await predictWipedStorage(context, moves),
+  ];
 }
 
 /** Confirmations and fingerprints are computed from the losses, so none of them is left out. */
