@@ -15,6 +15,7 @@ import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import { ClusterCanaries } from "../../../resources/config/config_verification.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { KubernetesHealthCheck } from "../../../resources/kubernetes/health_check.ts";
 import {
@@ -115,9 +116,14 @@ export async function createCluster(
   await create(ClusterSecret, { spec: { data: await clusterSecrets() } });
   const policy = {
     rolloutWaves: user.hasWaves,
+    canaryDrains: chance.happens(0.5),
     confirmDiskOverwrite: user.oldSystems !== "overwritten",
   };
   await create(RiskPolicy, { spec: policy }, RISK_POLICY_ID);
+  // No probe runs here, so each of the first machines counts as the canary of every change.
+  const canaries = world.machines.map(({ id }) => ({ machine: id }));
+  await create(ClusterCanaries, { spec: { canaries } });
+  for (const node of world.nodes.values()) node.isPinned = chance.happens(0.15);
   await create(TalosConfig, { spec: {} });
   await create(MachineClass, {
     spec: { matchLabels: ["pool"] },

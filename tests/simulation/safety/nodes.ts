@@ -25,6 +25,8 @@ export class Node {
   cordonedMs = 0;
   /** A PodDisruptionBudget refuses the eviction of its application. */
   isProtected = false;
+  /** The other nodes have no room for its application. */
+  isPinned = false;
   readonly pods = new Map<PodKind, Pod>();
   readonly #kinds: readonly PodKind[];
 
@@ -62,18 +64,34 @@ export class Node {
     };
   }
 
+  /** The applications are the replicas of one workload. */
+  listPodObjects(): Tree[] {
+    return [...this.pods].map(([kind, { uid, endsMs }]) => ({
+      metadata: {
+        namespace: "default",
+        name: kind,
+        uid,
+        deletionTimestamp: endsMs === undefined ? "" : "now",
+        ...kind === "storage"
+          ? { labels: { "longhorn.io/component": "instance-manager" } }
+          : { ownerReferences: [{ kind: "ReplicaSet", name: kind, uid: kind, controller: true }] },
+      },
+      spec: { nodeName: this.machine.id },
+      status: {
+        conditions: [{ type: "Ready", status: this.machine.isServing ? "True" : "False" }],
+      },
+    }));
+  }
+
+  /** The replacement of its evicted application, if that fits on no other node. */
+  listPendingObjects(): Tree[] {
+    if (!this.isPinned || !this.isCordoned || this.pods.has("application")) return [];
+    const ownerReferences = [{ kind: "ReplicaSet", uid: "application", controller: true }];
+    const conditions = [{ type: "PodScheduled", status: "False" }];
+    return [{ metadata: { namespace: "default", ownerReferences }, status: { conditions } }];
+  }
+
   listPods(): KubernetesPod[] {
-    return [...this.pods].map(([kind, { uid, endsMs }]) =>
-      readPod({
-        metadata: {
-          namespace: "default",
-          name: kind,
-          uid,
-          labels: kind === "storage" ? { "longhorn.io/component": "instance-manager" } : {},
-          deletionTimestamp: endsMs === undefined ? "" : "now",
-        },
-        spec: { nodeName: this.machine.id },
-      })
-    );
+    return this.listPodObjects().map(readPod);
   }
 }

@@ -231,8 +231,14 @@ function kubernetesPort(
   const listPods: DrainPort["listLeavingPods"] = (target, name) =>
     read(target, () => nodes.get(name)?.listPods() ?? []);
   const listNodes = (): Tree[] => [...nodes.values()].map((node) => node.toObject());
+  const listAllPods = (): Tree[] =>
+    [...nodes.values()].flatMap((node) => [...node.listPodObjects(), ...node.listPendingObjects()]);
   const lists: Readonly<Record<string, () => Tree[]>> = {
     "/api/v1/nodes": listNodes,
+    "/api/v1/pods": listAllPods,
+    "/api/v1/namespaces/default/pods": listAllPods,
+    "/api/v1/pods?fieldSelector=spec.nodeName%3D": () =>
+      [...nodes.values()].flatMap((node) => node.listPendingObjects()),
     "/apis/longhorn.io/v1beta2/volumes": () => world.volumes.map((volume) => volume.toObject()),
     "/apis/longhorn.io/v1beta2/replicas": () => world.volumes.flatMap((v) => v.listReplicas()),
   };
