@@ -9,9 +9,10 @@
  */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { codeOf } from "../../../lib/base/errors.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
-import type { Tree } from "../../../adapters/kubernetes/objects.ts";
+import { isEvictedByDrain, readPod, type Tree } from "../../../adapters/kubernetes/objects.ts";
 import { readPlacementPod } from "../../../adapters/kubernetes/placement_objects.ts";
 import {
   DisruptionPurpose as Purpose,
@@ -20,7 +21,7 @@ import {
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
-import { CANARY_DRAIN_MS } from "../timers.ts";
+import { CANARY_DRAIN_MS, SKIPPED_MS } from "../timers.ts";
 import { listEvictable, planCanaryPods, readClusterPods, workloadsOf } from "./canary_pods.ts";
 import {
   describeRefusals,
@@ -160,4 +161,21 @@ export async function drainCanary(call: CanaryCall): Promise<Changes> {
     blocker: blocker.message,
     blockerCode: blocker.code,
   };
+}
+
+/** Whether a canary's drain has ended recently, and a replacement of a pod is not ready yet. */
+export async function hasStartingPods(call: CanaryCall): Promise<boolean> {
+  const { record: { purpose, owners, canaryDeadline }, nowMs, signal } = call;
+  const isRecent = (ms: number): boolean => Math.abs(nowMs - ms) < SKIPPED_MS;
+  if (purpose !== Purpose.CANARY || owners.length === 0) return false;
+  if (!isRecent(instantMs(canaryDeadline))) return false;
+  try {
+    return (await listerOf(call)("/api/v1/pods")).map(readPod).some((pod) =>
+      owners.includes(pod.controller) && !pod.isReady && isEvictedByDrain(pod) &&
+      !pod.isTerminating && isRecent(pod.createdMs)
+    );
+  } catch (error) {
+    if (codeOf(error) === undefined || signal.aborted) throw error;
+    return false;
+  }
 }

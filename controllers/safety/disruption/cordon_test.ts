@@ -123,6 +123,18 @@ Deno.test("a canary is drained under a budget slot, and uncordoned after its hea
   strictEqual(calls.join(), "cordon,evict,uncordon");
 });
 
+Deno.test("an uncordoned canary keeps its budget slot while a replacement starts", async () => {
+  const { world, cluster, run, change, hasSlot } = start();
+  change("canary/1");
+  await run();
+  cluster.pods = [podObject("web-3", "x", { isReady: false, createdMs: world.nowMs })];
+  change("", false);
+  await run();
+  ok(!world.isCordoned && await hasSlot());
+  cluster.pods = [podObject("web-3", "x", { createdMs: world.nowMs })];
+  strictEqual(await run(), undefined);
+});
+
 Deno.test("a failed health check still holds the reboot of a machine that was a canary", async () => {
   const { world, run, change } = start();
   change("canary/1");

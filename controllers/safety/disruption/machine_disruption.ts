@@ -63,7 +63,7 @@ import {
   OPERATION_INPUTS,
 } from "../guards/pending_operations.ts";
 import { type DrainPort, drainRound, setCordoned } from "./drain.ts";
-import { drainCanary, inspectCanary } from "./canary_drain.ts";
+import { drainCanary, hasStartingPods, inspectCanary } from "./canary_drain.ts";
 import { awaitsOnlyWorkloads, GATE_INPUTS, hasStrandedPods, isBack } from "./early_uncordon.ts";
 import { planDisruption, WITHOUT_NODE } from "./procedure_plan.ts";
 import { AWAY_MS } from "../timers.ts";
@@ -191,6 +191,9 @@ async function gatherFacts(
   const evidence = needsEvidence
     ? await readConditionEvidence(ports, machine, reader, signal)
     : { live };
+  const { nowMs, current } = inputs;
+  const ended = hasChecks && operations.length === 0 && node && current &&
+    { kubernetes: ports.kubernetes, node, record: current.spec, nowMs, signal };
   return {
     ...inputs,
     ...await checkReboot(gate, id, { ...inputs, probes: details.probes }, reader, signal),
@@ -202,6 +205,7 @@ async function gatherFacts(
     drainMode: drainModeOf(settings, policy),
     hasNode: node !== undefined,
     hasChecks,
+    hasStartingPods: ended ? await hasStartingPods(ended) : false,
     evidence: isObserved ? evidence : undefined,
     cordon: await readCordon(ports.kubernetes, node, findNeededDrain(operations, inputs), signal),
     cordonUse: node && hasWorkingKubelet(live) && isBack(id, operations, inputs)

@@ -31,6 +31,8 @@ export interface ProcedureFacts extends OperationFacts {
   readonly hasChecks: boolean;
   /** Set while a machine is back and serves, and the server still keeps its node cordoned. */
   readonly cordonUse?: "useful" | "harmful" | undefined;
+  /** After a canary's drain in a cluster with health checks: a new pod is not ready yet. */
+  readonly hasStartingPods?: boolean;
   /** Before a requested reboot: the health checks that fail. */
   readonly failing?: readonly string[];
   readonly baseline?: GatedChange["baseline"];

@@ -326,7 +326,7 @@ function endOfDrain(
 function planRelease(
   machine: Member,
   stored: MachineDisruptionSpec,
-  { current, config, request, setNode, hasNode, nowMs }: ProcedureFacts,
+  { current, config, request, setNode, hasNode, hasStartingPods, nowMs }: ProcedureFacts,
 ): Plan<typeof MachineDisruption, ProcedureAction> {
   const record = { ...stored, rebootSlot: RebootSlot.UNSPECIFIED };
   const isLeaving = isBeingRemoved(machine.metadata, setNode?.metadata);
@@ -335,6 +335,11 @@ function planRelease(
     return write(machine, record, {});
   }
   const isGone = isLeaving && (record.purpose === Purpose.REMOVAL || record.blocker !== "");
+  // The budget slot tells the health gate that the drain may explain a failed health check.
+  if (!record.cordoned && hasStartingPods) {
+    const changes = record.step === Step.UNCORDON ? {} : enter(Step.UNCORDON, nowMs);
+    return write(machine, { ...record, tickets: [] }, { changes, retryAfterMs: CALL_RETRY_MS });
+  }
   if (!record.cordoned || !hasNode || isGone) {
     // The record stays until a request to wipe disks has expired or its removal has begun.
     return request?.metadata.phase === "running"

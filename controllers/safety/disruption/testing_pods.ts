@@ -10,6 +10,7 @@ export interface PodFields {
   readonly kind?: string;
   readonly isReady?: boolean;
   readonly isTerminating?: boolean;
+  readonly createdMs?: number;
   readonly labels?: Readonly<Record<string, string>>;
   readonly spec?: Tree;
 }
@@ -23,6 +24,7 @@ export function podObject(name: string, node: string, fields: PodFields = {}): T
       namespace: "shop",
       name,
       uid: name,
+      creationTimestamp: new Date(fields.createdMs ?? 0).toISOString(),
       labels: labels ?? { app },
       ownerReferences: kind === "" ? [] : [{ kind, name: app, uid: app, controller: true }],
       ...isTerminating && { deletionTimestamp: "2026-01-01T00:00:00Z" },

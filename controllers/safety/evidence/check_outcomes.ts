@@ -142,8 +142,11 @@ function describeDisruption(check: HealthCheck, after: AfterChange): string | un
   const { machine, before, disruptions, boot, nowMs } = after;
   const baselineMs = instantMs(before.time);
   // The check has passed in spite of a drain that a user requested earlier.
+  // A canary's drain leaves every workload a ready pod, so it explains no failed HTTP request.
+  const isHttp = !isObjectCheck(check) && check.query === undefined;
   const down = disruptions?.grants.find(({ purpose, since }) =>
-    purpose !== DisruptionPurpose.DRAIN || instantMs(since) >= baselineMs
+    (purpose !== DisruptionPurpose.DRAIN || instantMs(since) >= baselineMs) &&
+    !(isHttp && purpose === DisruptionPurpose.CANARY)
   );
   const nameOf = (id: string): string => id === machine ? "the machine" : id;
   if (down !== undefined) return `while ${nameOf(down.machine)} is drained or down`;

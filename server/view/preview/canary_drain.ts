@@ -17,7 +17,7 @@ import {
   readClusterPods,
   workloadsOf,
 } from "../../../controllers/safety/disruption/canary_pods.ts";
-import { runObjectChecks } from "../../../controllers/safety/evidence/object_checks.ts";
+import { runObjectChecks } from "../../../controllers/safety/evidence/health_checks.ts";
 import {
   BUDGET_INPUTS,
   gatherBudgetFacts,
@@ -108,7 +108,7 @@ async function describeCluster(
   }
 }
 
-/** Asks the disruption budget and the health checks. Their Jobs run only for the drain itself. */
+/** Asks the disruption budget and the health checks. Jobs and requests run only for the drain itself. */
 async function findRefusal(
   { after, nowMs }: PreviewContext,
   cluster: Resource<typeof Cluster>,
