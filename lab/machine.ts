@@ -92,6 +92,8 @@ export interface EmulatedMachine {
   /** Replaces the disk with an empty one. The machine must be powered off. */
   wipeDisk(): void;
   setLatency(ms: number): void;
+  /** Takes public time servers and discovery away from the next boot on, or gives them back. */
+  setInternet(isReachable: boolean): void;
   /** Opens a connection as a process on the machine does. */
   dial(target: HostPort, signal: AbortSignal): Promise<ByteStream>;
   close(): Promise<void>;
@@ -243,6 +245,10 @@ class Machine implements EmulatedMachine {
 
   setLatency(ms: number): void {
     this.#core.latencyMs = ms;
+  }
+
+  setInternet(isReachable: boolean): void {
+    this.#core.isAirGapped = !isReachable;
   }
 
   async close(): Promise<void> {

@@ -105,7 +105,7 @@ export interface MachineCore {
    * Whether the machine has no Internet access. With it, public registries, time servers and
    * discovery are assumed to answer, and are never contacted.
    */
-  readonly isAirGapped: boolean;
+  isAirGapped: boolean;
   /** Whether images are really pulled from mirrors. Otherwise they are assumed to exist. */
   readonly pullsImages: boolean;
   /** The UDP port of time servers. */

@@ -29,7 +29,7 @@ export function findTarget(
   if (target === undefined) return undefined;
   const refusal = new CodedError("permissionDenied", "no request forwarding");
   // Machines that are reachable only through the tunnel cannot reach each other.
-  if (!isDirectlyReachable(boot)) throw refusal;
+  if (!isDirectlyReachable(boot) && boot.core.world.site === undefined) throw refusal;
   const isLocal = others.length === 0 &&
     [boot.core.hardware.address, boot.hostname, "127.0.0.1", "localhost"].includes(target);
   if (!isControlPlane(boot)) {

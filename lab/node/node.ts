@@ -7,7 +7,11 @@
  * @module
  */
 
+import { rm } from "node:fs/promises";
 import { asTree } from "../../adapters/kubernetes/objects.ts";
+import type { StreamListener } from "../../lib/rpc/stream/stream.ts";
+import { listenUnix } from "../../lib/rpc/stream/tcp.ts";
+import { serveApid } from "../api/apid.ts";
 import { type Boot, isControlPlane } from "../boot/boot.ts";
 import { pause } from "../boot/timing.ts";
 import { runKubelet } from "../kubernetes/kubelet.ts";
@@ -22,7 +26,7 @@ import { runRealKubelet } from "./kubelet.ts";
 import { bootstrapObjects } from "./manifests.ts";
 import { networkItems } from "./network.ts";
 import { syncNode } from "./node_object.ts";
-import { relayItems, upstreamsOf } from "./relays.ts";
+import { apidSocketOf, relayItems, upstreamsOf } from "./relays.ts";
 import { localEndpoint, nodeIpOf } from "./settings.ts";
 
 const SYNC_PERIOD_MS = 1_000;
@@ -49,10 +53,12 @@ export async function runRealNode(
       await boot.core.changed.until(isPrepared, boot.signal);
       await runRealKubelet(boot, host, { spec, nodeIp: applied.nodeIp ?? "" }, mustStop);
     });
+  const ownNetwork = { listen: () => listenForNode(apidSocketOf(boot, real.sockets)) };
   const tasks = [
     followConfig(boot, cluster, host, real.sockets, applied),
     afterTimeSync(boot, "kubelet", kubelet),
     syncObjects(boot, cluster, real),
+    serveApid(boot, () => ownNetwork),
   ];
   await Promise.all(tasks.map((task) =>
     task.catch((error) => {
@@ -60,6 +66,14 @@ export async function runRealNode(
       boot.core.log.error("real node failed", { machine: boot.hostname, error });
     })
   ));
+}
+
+/** The node's root is another user on the host. */
+async function listenForNode(path: string): Promise<StreamListener> {
+  await rm(path, { force: true });
+  const listener = listenUnix(path);
+  await Deno.chmod(path, 0o666);
+  return listener;
 }
 
 function apiServersOf({ apiServers }: ClusterWorld): string[] {

@@ -34,6 +34,11 @@ const WITH_CONNECTIONS = ["unshare", "--pid", "--kill-child"];
 
 const LISTEN = "fork,reuseaddr,nodelay,backlog=64";
 
+/** The Unix socket to which a node relays its port of the Talos API. */
+export function apidSocketOf({ core }: Boot, sockets: string): string {
+  return `${sockets}-${core.hardware.address}.apid`;
+}
+
 /** KubePrism's upstreams, one in a line. */
 export function upstreamsOf(boot: Boot, servers: readonly string[]): string {
   const { machines, server, port, isBalanced } = endpointOf(boot);
@@ -46,7 +51,7 @@ export function upstreamsOf(boot: Boot, servers: readonly string[]): string {
 }
 
 /**
- * KubePrism, the cluster's endpoint in the tunnel, and on a control plane the API server's port.
+ * KubePrism, the cluster's endpoint in the tunnel, the Talos API, and on a control plane the API server's port.
  *
  * @param sockets The common start of the paths of the control plane's sockets.
  * @param servers The addresses and ports at which the API is served.
@@ -79,6 +84,7 @@ export function relayItems(boot: Boot, sockets: string, servers: readonly string
     relay(`port-${port}`, `TCP-LISTEN:${port},${LISTEN}`, "/dev/null");
   }
   const { address } = boot.core.hardware;
+  relay("apid", `TCP-LISTEN:50000,${LISTEN}`, `UNIX:${apidSocketOf(boot, sockets)}`);
   const own = servers.find((server) => server.startsWith(`${address}:`));
   if (own === undefined) return items;
   relay("api", `TCP-LISTEN:${own.split(":")[1]},${LISTEN}`, api, WITH_CONNECTIONS);

@@ -60,6 +60,8 @@ echo 0 >/proc/sys/net/bridge/bridge-nf-call-iptables ||
 /** A running site. It is plain data, so that it can be sent to the fleet's thread. */
 export interface Site {
   readonly namespaces: Namespaces;
+  /** A process in its namespaces, by its ID on the host. */
+  readonly pid: string;
   /** Has the same path on the host and on every node. */
   readonly directory: string;
   /** The versions of the kubelets, oldest first. */
@@ -109,7 +111,7 @@ export async function startSite(cleanup: AsyncDisposableStack): Promise<Site> {
   for (const command of servers) {
     cleanup.defer(startLogged(namespaces, `${directory}/site.log`, command).close);
   }
-  return { namespaces, directory, versions: [...kubelets.keys()], images };
+  return { namespaces, pid, directory, versions: [...kubelets.keys()], images };
 }
 
 async function writeFiles(directory: string): Promise<void> {

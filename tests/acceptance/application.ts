@@ -61,7 +61,7 @@ export async function startApplication(
   };
   await clients.kubectl(
     ["apply", NAMESPACE, "--server-side", "--validate=false", "-f", "-"],
-    manifests.replaceAll("IMAGE", `ghcr.io/siderolabs/kubelet:v${kubernetes}`) +
+    manifests.replaceAll("IMAGE", imageOf(kubernetes)) +
       `---\n${JSON.stringify(budget)}`,
   );
   await using cleanup = new AsyncDisposableStack();
@@ -70,6 +70,38 @@ export async function startApplication(
   application.collect();
   cleanup.move();
   return application;
+}
+
+/**
+ * The Deployment "caller", whose pod runs on a worker and is ready once the application has answered
+ * it. It calls the Service's address, because both DNS pods may be on a machine that is off.
+ */
+export function callerManifest(kubernetes: string): string {
+  const script = `while (1) {
+    my $web = IO::Socket::IP->new(PeerAddr => "$ENV{WEB_SERVICE_HOST}:80", Timeout => 2);
+    last if $web and length(readline $web) == 4096;
+    sleep 1;
+  }
+  my $server = IO::Socket::IP->new(LocalPort => 8080, Listen => 64) or die $@;
+  $server->accept while 1;`;
+  const labels = { app: "caller" };
+  const container = {
+    name: "caller",
+    image: imageOf(kubernetes),
+    command: ["perl", "-MIO::Socket::IP", "-e", script],
+    readinessProbe: { tcpSocket: { port: 8080 }, periodSeconds: 2, timeoutSeconds: 5 },
+  };
+  const spec = { terminationGracePeriodSeconds: 1, containers: [container] };
+  return JSON.stringify({
+    apiVersion: "apps/v1",
+    kind: "Deployment",
+    metadata: { name: "caller" },
+    spec: { selector: { matchLabels: labels }, template: { metadata: { labels }, spec } },
+  });
+}
+
+function imageOf(kubernetes: string): string {
+  return `ghcr.io/siderolabs/kubelet:v${kubernetes}`;
 }
 
 /** Each client process logs running totals, so a gap in its log loses no request. */

@@ -33,7 +33,12 @@ export interface Clients {
   eventually<T>(goal: string, check: () => Promise<T>): Promise<T>;
 }
 
-function createClient(name: string, command: readonly string[], signal: () => AbortSignal): Client {
+/** Creates a client from a program and its first arguments. */
+export function createClient(
+  name: string,
+  command: readonly string[],
+  signal: () => AbortSignal,
+): Client {
   const [program = name, ...leading] = command;
   return async (args, input = "") => {
     const child = new Deno.Command(program, {

@@ -62,8 +62,8 @@ Deno.test("the acceptance suite on the lab (needs kubectl and talosctl)", { igno
       runSuite([...common, "--skip=reuse", "--machines", ...chosen]),
       runSuite([...common, only, "--disk-encryption", "--machines", single]),
     ]);
-    ok(five.code === 0 && five.output.endsWith("23 passed, 0 failed, 3 skipped\n"), five.output);
-    ok(one.code === 0 && one.output.endsWith("7 passed, 0 failed, 19 skipped\n"), one.output);
+    ok(five.code === 0 && five.output.endsWith("23 passed, 0 failed, 4 skipped\n"), five.output);
+    ok(one.code === 0 && one.output.endsWith("7 passed, 0 failed, 20 skipped\n"), one.output);
     match(one.output, /^skip +bad-apiserver +needs 3 machines$/m);
   });
   await t.step("has not rebooted the other machines", async () => {

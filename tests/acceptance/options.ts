@@ -2,6 +2,7 @@
 
 /** The command line of the acceptance suite. @module */
 
+import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { parseDuration } from "../../lib/lang/duration.ts";
 
@@ -25,6 +26,7 @@ Needs kubectl and talosctl, TLS on the server's API, and a store for etcd backup
   --upgrade-kubernetes VERSION  upgrade target (default: the next version on offer)
   --failing-talos VERSION       a version on offer that fails to install or boot, to test recovery
   --disk-encryption             encrypt the disks; needs kms.enabled on the server
+  --outage-command FILE         a program that switches the network and the power; see the manual
   --patch FILE                  a config patch that your site needs, such as mirrors; repeatable
   --control-plane-patch FILE    the same, for control planes only
   --observe DURATION            how long a bad patch must stay on one machine (default: 90s)
@@ -50,6 +52,7 @@ export interface Options {
   readonly upgradeKubernetes: string | undefined;
   readonly failingTalos: string | undefined;
   readonly diskEncryption: boolean;
+  readonly outageCommand: string | undefined;
   readonly patchFiles: readonly string[];
   readonly controlPlanePatchFiles: readonly string[];
   readonly observeMs: number;
@@ -100,6 +103,7 @@ export function parseOptions(args: readonly string[]): Options {
       "upgrade-kubernetes": text,
       "failing-talos": text,
       "disk-encryption": { type: "boolean", default: false },
+      "outage-command": text,
       patch: list,
       "control-plane-patch": list,
       observe: { ...text, default: "90s" },
@@ -135,6 +139,7 @@ export function parseOptions(args: readonly string[]): Options {
     upgradeKubernetes: version(values["upgrade-kubernetes"]),
     failingTalos: version(values["failing-talos"]),
     diskEncryption: values["disk-encryption"],
+    outageCommand: values["outage-command"] && resolve(values["outage-command"]),
     patchFiles: values.patch,
     controlPlanePatchFiles: values["control-plane-patch"],
     observeMs: durationMs("--observe", values.observe),

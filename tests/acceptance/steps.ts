@@ -27,6 +27,7 @@ import {
   BAD_KUBELET,
   DEFERRED_FAILURES,
 } from "./patches.ts";
+import { surviveServerOutage } from "./outage_step.ts";
 import { containBadPatch, containDeferredFailure, rollOutGoodPatch } from "./patch_steps.ts";
 import { listMachines, type Machine, membersOf } from "./preflight.ts";
 
@@ -195,6 +196,13 @@ export const STEPS: readonly Step[] = [
     run: (context) => containDeferredFailure(context, patch),
   })),
   { name: "reboot", ...RESTARTS, run: rebootMachines },
+  {
+    name: "server-outage",
+    machines: 4,
+    allowsDowntime: "always",
+    missingOption: ({ options }) => options.outageCommand ? undefined : "--outage-command",
+    run: surviveServerOutage,
+  },
   { name: "backup", isReadOnly: true, run: backUp },
   { name: "restore", allowsDowntime: "always", run: restore },
   { name: "rotate-talos-ca", ...RESTARTS, run: (context) => rotateCa(context, "talos-ca") },

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
+
+// A cluster without any option boots without the server: the step `server-outage` of the acceptance
+// suite, on real nodes. With `BATUTA_DEFAULTS=none`, the server has the defaults of 0.4.0, and the
+// test fails.
+
+import { match, ok, strictEqual } from "node:assert/strict";
+import { fileURLToPath } from "node:url";
+import { hardwareOf } from "../../lab/hardware.ts";
+import { findKubernetesPrograms } from "../../lab/kubernetes/real/programs.ts";
+import { startSite as startNetwork } from "../../lab/node/site.ts";
+import { createWorld } from "../../lab/world.ts";
+import { LATEST_DEFAULTS } from "../../resources/system/recommended_settings.ts";
+import { untilInventoried } from "../support/emulated_cluster.ts";
+import { canRunRealNodes, hasProgram } from "../support/lab_server.ts";
+import { TEST_PROGRAM } from "../support/program.ts";
+import { TALOS_VERSION } from "../support/server_process.ts";
+import { makeHome } from "../support/sign_in_server.ts";
+import { startSite } from "../support/site.ts";
+
+const RUN = fileURLToPath(new URL("../acceptance/run.ts", import.meta.url));
+
+/** Passes its actions to the test, and runs clients in the network of the nodes. */
+function outageScript(socket: string, networkPid: string): string {
+  return `#!/bin/sh
+if [ "$1" = run ]; then shift; exec nsenter --target ${networkPid} --net "$@"; fi
+exec curl --fail --silent --show-error --unix-socket ${socket} "http://localhost/$1/$2"
+`;
+}
+
+Deno.test({
+  name: "a new cluster boots without the server (needs real nodes and talosctl)",
+  ignore: !canRunRealNodes() || !hasProgram("talosctl", "help") || !hasProgram("curl", "--version"),
+  async fn() {
+    await using cleanup = new AsyncDisposableStack();
+    const folder = await makeHome(cleanup);
+    const [network, programs] = [await startNetwork(cleanup), findKubernetesPrograms()];
+    ok(programs !== undefined);
+    const { server, state, startMachine } = await startSite(cleanup, 0, {
+      world: createWorld(Date.now, { programs, site: network, directory: `${folder}/kubernetes` }),
+      versions: { [TALOS_VERSION]: network.versions },
+      settings: {
+        defaults: Deno.env.get("BATUTA_DEFAULTS") ?? LATEST_DEFAULTS,
+        auth: { breakGlass: true },
+        etcdBackup: { folder: `${folder}/backups`, defaultInterval: "0s" },
+        serverBackup: { interval: "0s" },
+        kubernetesReleases: { discover: false },
+      },
+    });
+    const machines = [1, 2, 3, 4].map((at) => startMachine({ hardware: hardwareOf("outage", at) }));
+    for (const { uuid } of machines) await untilInventoried(state, uuid);
+
+    const act = async (action = "", uuid = ""): Promise<void> => {
+      const machine = machines.find((each) => each.uuid === uuid);
+      if (action === "off") return await machine?.powerOff();
+      if (action === "on") return machine?.powerOn();
+      for (const each of machines) each.setInternet(action === "reconnect");
+      await (action === "reconnect" ? server.start() : server.end("SIGKILL"));
+    };
+    const [socket, script] = [`${network.directory}/outage.sock`, `${folder}/outage`];
+    cleanup.use(Deno.serve({ path: socket, onListen: () => {} }, async ({ url }) => {
+      await act(...url.split("/").slice(-2));
+      return new Response();
+    }));
+    await Deno.writeTextFile(script, outageScript(socket, network.pid), { mode: 0o700 });
+
+    const { code, stdout } = await new Deno.Command(Deno.execPath(), {
+      args: [
+        ...["run", "--quiet", "--allow-all", RUN, "--yes", "--keep"],
+        ...["--endpoint", `http://127.0.0.1:${server.apiPort}`],
+        ...[`--machines=${machines.map(({ uuid }) => uuid)}`, `--outage-command=${script}`],
+        ...["--only=application,server-outage", "--observe=10s", "--max-gap=60s"],
+        `--timeout=${Deno.env.get("BATUTA_TIMEOUT") ?? "10m"}`,
+        ...TEST_PROGRAM === undefined ? [] : ["--batuta", TEST_PROGRAM],
+      ],
+      stdin: "null",
+      stderr: "inherit",
+    }).output();
+    const report = new TextDecoder().decode(stdout).replace(/^skip .*\n/gm, "");
+    console.log(report);
+    strictEqual(code, 0, server.logLines.slice(-50).join("\n"));
+    match(report, /^ok +server-outage .* requests failed/m);
+  },
+});
