@@ -93,6 +93,8 @@ import {
   machineSetDestroyStatusController,
 } from "./clusters/destroy_statuses.ts";
 import { clusterRiskStatusController } from "./safety/risk/cluster_risk_status.ts";
+import { clusterClockStatusController } from "./safety/independence/cluster_clock_status.ts";
+import { clusterIndependenceController } from "./safety/independence/cluster_independence.ts";
 import { machineVolumeStatusController } from "./safety/risk/machine_volume_status.ts";
 import {
   clusterDiskKeyController,
@@ -270,6 +272,8 @@ export function controllerCatalogue(adapters: Adapters): Controller[] {
     machinePendingUpdatesController(),
     clusterRiskStatusController(adapters),
     machineVolumeStatusController(adapters),
+    clusterIndependenceController(),
+    clusterClockStatusController(adapters),
     machineSetConfigStatusController(),
     clusterBootstrapStatusController(adapters),
     clusterMachineIdentityController(),

@@ -75,7 +75,7 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     ["evidence/"],
     ["guards/"],
     ["etcd/", "config_risk/"],
-    ["risk/", "probes/"],
+    ["risk/", "independence/", "probes/"],
     ["gate/"],
     ["scheduling/", "rollback/"],
     ["disruption/"],

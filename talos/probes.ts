@@ -64,6 +64,8 @@ export function probeCalls(sessions: Pick<TalosSessions, "open">): ProbeCalls {
         TimeServerStatusSpecSchema,
         await find("network", "TimeServerStatuses.net.talos.dev", "timeservers"),
       );
+      // A PTP device is a clock of the machine, and answers no NTP query.
+      if (ntpServers.some((server) => server.startsWith("/dev/"))) return "";
       const errors = await Promise.all(
         ntpServers.slice(0, MAX_TIME_SERVERS).map((server) => queryTime(session, server, signal)),
       );

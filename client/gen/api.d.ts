@@ -27,6 +27,7 @@ export interface Resources {
   "cloudplatformconfigs": Schemas["CloudPlatformConfigs.omni.sidero.dev"];
   "clusterbootstrapstatuses": Schemas["ClusterBootstrapStatuses.omni.sidero.dev"];
   "clustercanaries": Schemas["ClusterCanaries.batuta.altlinux.org"];
+  "clusterclockstatuses": Schemas["ClusterClockStatuses.batuta.altlinux.org"];
   "clusterconfigversions": Schemas["ClusterConfigVersions.omni.sidero.dev"];
   "clusterdestroystatuses": Schemas["ClusterDestroyStatuses.omni.sidero.dev"];
   "clusterdiagnostics": Schemas["ClusterDiagnostics.omni.sidero.dev"];
@@ -34,6 +35,7 @@ export interface Resources {
   "clusterdisruptions": Schemas["ClusterDisruptions.batuta.altlinux.org"];
   "clusterendpoints": Schemas["ClusterEndpoints.omni.sidero.dev"];
   "clusterimportstatuses": Schemas["ClusterImportStatuses.batuta.altlinux.org"];
+  "clusterindependences": Schemas["ClusterIndependences.batuta.altlinux.org"];
   "clusterkubernetesmanifestsstatuses": Schemas["ClusterKubernetesManifestsStatuses.omni.sidero.dev"];
   "clusterkubernetesnodes": Schemas["ClusterKubernetesNodes.omni.sidero.dev"];
   "clustermachineconfigpatches": Schemas["ClusterMachineConfigPatches.omni.sidero.dev"];
@@ -400,6 +402,7 @@ export interface Schemas {
   "CloudPlatformConfigs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.PlatformConfigSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterBootstrapStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterBootstrapStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterCanaries.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterCanariesSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterClockStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterClockStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterConfigVersions.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterConfigVersionSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterDestroyStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.DestroyStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterDiagnostics.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterDiagnosticsSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -407,6 +410,7 @@ export interface Schemas {
   "ClusterDisruptions.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterDisruptionsSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterEndpoints.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterEndpointSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterImportStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterImportStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterIndependences.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterIndependenceSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterKubernetesManifestsStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterKubernetesManifestsStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterKubernetesNodes.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterKubernetesNodesSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterMachineConfigPatches.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterMachineConfigPatchesSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -667,9 +671,11 @@ export interface Schemas {
   "batuta.CheckHealthRequest": { machine: string; tolerated: string[]; baseline?: Schemas["batuta.OutcomeBaseline"] };
   "batuta.ClaimMachineReply": { problem: string; joinUrl: string };
   "batuta.ClusterCanariesSpec": { canaries: Schemas["batuta.Canary"][]; passed: string[]; failed: Schemas["batuta.Canary"][]; inconclusive: Schemas["batuta.Canary"][]; watched: string[]; untested: Schemas["batuta.UntestedChange"][] };
+  "batuta.ClusterClockStatusSpec": { unconfirmed: Record<string, string> };
   "batuta.ClusterDiskKeySpec": { keyId: string; deleted: boolean };
   "batuta.ClusterDisruptionsSpec": { grants: Schemas["batuta.DisruptionGrant"][]; waits: Schemas["batuta.DisruptionWait"][]; unavailable: string[]; checkRound?: string; lastMachine: string; lastMachineUntil?: string };
   "batuta.ClusterImportStatusSpec": { machines: string[]; blockers: string[]; changes: string[]; tainted: boolean; installers: Record<string, string> };
+  "batuta.ClusterIndependenceSpec": { machines: number; dependencies: Schemas["batuta.ServerDependency"][] };
   "batuta.ClusterMaintenanceSpec": { windows: Schemas["batuta.MaintenanceWindow"][]; pause?: Schemas["batuta.MaintenancePause"]; openUntil?: string; networkTrial: string; controlPlaneWatch: string; repair?: Schemas["batuta.RepairRule"]; skippedProbes: string[]; patchAttempt: number };
   "batuta.ClusterMoveSpec": { moveId: string; phase: "UNKNOWN" | "SENDING" | "SENT" | "ABORTING" | "RECEIVING"; peer: string; controlPlanes: string[]; workers: string[]; pinned?: Schemas["batuta.PinnedSettings"] };
   "batuta.ClusterProbeStatusSpec": { untested: Schemas["batuta.UntestedMachine"][]; upgrades: Schemas["batuta.UpgradeEvidence"][] };
@@ -880,6 +886,7 @@ export interface Schemas {
   "batuta.SendClusterRequest": { cluster: string; target: string; dryRun: boolean };
   "batuta.ServerBackupRequestSpec": { request: string };
   "batuta.ServerBackupStatusSpec": { interval?: string; location: string; isRunning: boolean; error: string; warning: string; lastBackupTime?: string; lastBackupAttempt?: string; lastBackup: string; size: string; isOnStateDisk: boolean; request: string };
+  "batuta.ServerDependency": { code: string; message: string; nextStep: string; commands: string[] };
   "batuta.SetSecretRequest": { cluster: string; name: string; value: string; force: boolean; restoreVersion: number };
   "batuta.SharedUUIDSpec": Record<string, never>;
   "batuta.SilenceRequest": { silence?: Schemas["batuta.NotificationSilenceSpec"]; seconds: number };
@@ -926,7 +933,7 @@ export interface Schemas {
   "batuta.view.v1.Action": { ref?: Schemas["batuta.view.v1.Ref"]; text: string; weight: "NOTHING" | "RESTART" | "REBOOTS" | "DATA_LOSS"; machines: string[]; count: number; isWarning: boolean };
   "batuta.view.v1.Change": { operation: "APPLY" | "CREATE" | "UPDATE" | "DELETE"; resource?: Schemas["Resource"]; ref?: Schemas["batuta.view.v1.Ref"] };
   "batuta.view.v1.DiagnoseRequest": Record<string, never>;
-  "batuta.view.v1.Diagnosis": { findings: Schemas["batuta.view.v1.Diagnosis.Finding"][]; skipped: string[] };
+  "batuta.view.v1.Diagnosis": { findings: Schemas["batuta.view.v1.Diagnosis.Finding"][]; skipped: string[]; bootsWithoutServer: Record<string, string> };
   "batuta.view.v1.Diagnosis.Finding": { code: string; isSerious: boolean; cluster: string; message: string; nextStep: string; commands: string[] };
   "batuta.view.v1.Done": Record<string, never>;
   "batuta.view.v1.Effect": { machines: string[]; count: number; diff: string; reboot: "UNKNOWN" | "NO" | "YES"; details: string };

@@ -8,6 +8,7 @@ import { BackupReason } from "./backup.ts";
 import { ClusterReason } from "./cluster.ts";
 import { ConfigReason } from "./config.ts";
 import { DoctorReason } from "./doctor.ts";
+import { IndependenceReason } from "./independence.ts";
 import { DisruptionReason } from "./disruption.ts";
 import { EncryptionReason } from "./encryption.ts";
 import { EtcdReason } from "./etcd.ts";
@@ -52,6 +53,7 @@ export const REASON_AREAS: readonly ReasonArea[] = [
   area("Kubernetes objects", KubernetesReason),
   area("Infrastructure providers", ProviderReason),
   area("Git sources", GitSourceReason),
+  area("Booting without the server", IndependenceReason),
   area("Findings of the doctor", DoctorReason),
   area("Storage of the server", StorageReason),
   area("Any resource", ResourceReason),

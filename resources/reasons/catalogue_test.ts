@@ -89,7 +89,8 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     DisruptionBudgetMissing EtcdBackupOutdated EvenControlPlaneCount NotificationTargetMissing
     RecommendedSettingOff ServerBackupFailed ServerBackupOutdated VersionUnsupported
     SettingIgnored SettingRemoved
-    WorkersDependOnServer`,
+    WorkersDependOnServer KubePrismOff ControlPlaneListOutdated BootWaitsForTime DiskNeedsServer
+    DiskKeyNotStored ImagesNeedServer ClockUnconfirmed`,
 };
 
 const ADVICE = [

@@ -43,14 +43,6 @@ export const DoctorReason = defineReasons({
     "With an even number of members, etcd survives no more failures than with one member fewer.",
     "Add a free machine to the control plane.",
   ),
-  WorkersDependOnServer: {
-    ...finding(
-      "A ready worker knows no way to an API server except the load balancer in the server, so an outage of the server interrupts its workloads.",
-      "Give the cluster its own control plane endpoint. Or keep KubePrism on, with a discovery service that the machines reach, such as the server's (discovery.enabled, and the cluster feature useEmbeddedDiscoveryService).",
-    ),
-    message: (workers: string, cause: string) =>
-      `${workers}: ${cause}, so only this server leads to the Kubernetes API; within a minute of a server outage, these workers become NotReady, and Services lose their endpoints on them`,
-  },
   DeletionProtectionOff: finding(
     "One command, or one deleted file in git, can wipe the cluster.",
     "Turn on its deletion protection.",

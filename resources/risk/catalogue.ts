@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import type { ResourceType } from "../../lib/cosi/resource.ts";
+import { ClusterClockStatus, ClusterIndependence } from "./independence.ts";
 import { MachineVolumeStatus } from "./machine_volume_status.ts";
 import { ClusterRiskStatus, RiskAcknowledgement, RiskPolicy } from "./risk.ts";
 import { ClusterVolumeStatus } from "./cluster_volume_status.ts";
@@ -12,4 +13,6 @@ export const RISK_TYPES: readonly ResourceType[] = [
   ClusterVolumeStatus,
   RiskPolicy,
   MachineVolumeStatus,
+  ClusterIndependence,
+  ClusterClockStatus,
 ];

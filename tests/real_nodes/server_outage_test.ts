@@ -5,21 +5,24 @@
 // suite, on real nodes. With `BATUTA_DEFAULTS=none`, the server has the defaults of 0.4.0, and the
 // test fails.
 
-import { match, ok, strictEqual } from "node:assert/strict";
-import { fileURLToPath } from "node:url";
+import { ok } from "node:assert/strict";
 import { hardwareOf } from "../../lab/hardware.ts";
 import { findKubernetesPrograms } from "../../lab/kubernetes/real/programs.ts";
 import { startSite as startNetwork } from "../../lab/node/site.ts";
 import { createWorld } from "../../lab/world.ts";
 import { LATEST_DEFAULTS } from "../../resources/system/recommended_settings.ts";
+import { startApplication } from "../acceptance/application.ts";
+import { createClients } from "../acceptance/clients.ts";
+import { createCluster, type StepContext } from "../acceptance/cluster.ts";
+import { parseOptions } from "../acceptance/options.ts";
+import { surviveServerOutage } from "../acceptance/outage_step.ts";
+import { planTest } from "../acceptance/preflight.ts";
 import { untilInventoried } from "../support/emulated_cluster.ts";
 import { canRunRealNodes, hasProgram } from "../support/lab_server.ts";
 import { TEST_PROGRAM } from "../support/program.ts";
 import { TALOS_VERSION } from "../support/server_process.ts";
 import { makeHome } from "../support/sign_in_server.ts";
 import { startSite } from "../support/site.ts";
-
-const RUN = fileURLToPath(new URL("../acceptance/run.ts", import.meta.url));
 
 /** Passes its actions to the test, and runs clients in the network of the nodes. */
 function outageScript(socket: string, networkPid: string): string {
@@ -49,9 +52,11 @@ Deno.test({
       },
     });
     const machines = [1, 2, 3, 4].map((at) => startMachine({ hardware: hardwareOf("outage", at) }));
-    for (const { uuid } of machines) await untilInventoried(state, uuid);
+    const ids = machines.map(({ uuid }) => uuid);
+    for (const id of ids) await untilInventoried(state, id);
 
     const act = async (action = "", uuid = ""): Promise<void> => {
+      console.log(action, uuid);
       const machine = machines.find((each) => each.uuid === uuid);
       if (action === "off") return await machine?.powerOff();
       if (action === "on") return machine?.powerOn();
@@ -65,21 +70,22 @@ Deno.test({
     }));
     await Deno.writeTextFile(script, outageScript(socket, network.pid), { mode: 0o700 });
 
-    const { code, stdout } = await new Deno.Command(Deno.execPath(), {
-      args: [
-        ...["run", "--quiet", "--allow-all", RUN, "--yes", "--keep"],
-        ...["--endpoint", `http://127.0.0.1:${server.apiPort}`],
-        ...[`--machines=${machines.map(({ uuid }) => uuid)}`, `--outage-command=${script}`],
-        ...["--only=application,server-outage", "--observe=10s", "--max-gap=60s"],
-        `--timeout=${Deno.env.get("BATUTA_TIMEOUT") ?? "10m"}`,
-        ...TEST_PROGRAM === undefined ? [] : ["--batuta", TEST_PROGRAM],
-      ],
-      stdin: "null",
-      stderr: "inherit",
-    }).output();
-    const report = new TextDecoder().decode(stdout).replace(/^skip .*\n/gm, "");
-    console.log(report);
-    strictEqual(code, 0, server.logLines.slice(-50).join("\n"));
-    match(report, /^ok +server-outage .* requests failed/m);
+    const options = parseOptions([
+      ...["--endpoint", `http://127.0.0.1:${server.apiPort}`, `--outage-command=${script}`],
+      ...["--only=server-outage", "--observe=10s", "--machines", ...ids],
+      `--timeout=${Deno.env.get("BATUTA_TIMEOUT") ?? "10m"}`,
+      ...TEST_PROGRAM === undefined ? [] : ["--batuta", TEST_PROGRAM],
+    ]);
+    const { signal } = new AbortController();
+    const clients = createClients(options, folder, signal);
+    const plan = await planTest(clients, options);
+    const context: StepContext = { ...clients, plan, options, signal };
+    await createCluster(context);
+    console.log("the cluster is ready");
+    context.application = cleanup.use(
+      await startApplication(clients, { kubernetes: plan.kubernetes.from, nodes: ids.length }),
+    );
+    console.log("the application runs");
+    console.log(await surviveServerOutage(context));
   },
 });

@@ -11,6 +11,7 @@ import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { ClusterIndependence, verdictOf } from "../../resources/risk/independence.ts";
 import { hasMinio, startMinio } from "../support/backup_site.ts";
 import {
   CLUSTER,
@@ -114,7 +115,12 @@ Deno.test(
         "EtcdBackupOutdated",
         "NotificationTargetMissing",
       ],
-      ...["RecommendedSettingOff", "UnusableConfigValue", "EvenControlPlaneCount"],
+      ...[
+        "RecommendedSettingOff",
+        "UnusableConfigValue",
+        "BootWaitsForTime",
+        "EvenControlPlaneCount",
+      ],
       ...["DeletionProtectionOff", "DisruptionBudgetMissing", "VersionUnsupported"],
     ]);
     const lines = [...new Set(findings.flatMap(({ commands }) => commands))];
@@ -133,8 +139,12 @@ Deno.test(
       await run(line);
       if (line.includes("patch edit")) await untilTypos(0);
     }
+    await within(DEADLINE_MS, "the cluster boots without the server", async () => {
+      const [independence] = await listResources(state, ClusterIndependence);
+      return verdictOf(independence?.spec) === "yes";
+    });
     const [last, text] = await ctl(server, "doctor");
-    match(text, /^No findings/);
+    match(text, /^No findings\nBoots without the server: yes \(one\)/);
     strictEqual(last, 0);
   },
 );

@@ -57,10 +57,20 @@ export interface TemplateOptions extends VipOptions {
   readonly extension?: readonly string[];
   readonly backupInterval?: string;
   readonly diskEncryption?: boolean;
+  readonly tpm?: boolean;
   readonly embeddedDiscovery?: boolean;
   readonly controlPlaneEndpoint?: string;
   readonly serviceAccountIssuer?: string;
 }
+
+/** The server's KMS has slot 0. */
+const TPM_KEYS = `machine:
+  systemDiskEncryption:
+    state:
+      keys: [{ slot: 1, tpm: {} }]
+    ephemeral:
+      keys: [{ slot: 1, tpm: {} }]
+`;
 
 /** The machines of one role: named ones, or a count with a selector or a class. */
 interface RoleRequest {
@@ -75,7 +85,7 @@ interface RoleRequest {
 /** The options after they are checked and their files are read. */
 export interface ClusterRequest
   extends
-    Pick<TemplateOptions, "talos" | "kubernetes" | "diskEncryption" | "embeddedDiscovery">,
+    Pick<TemplateOptions, "talos" | "kubernetes" | "diskEncryption" | "tpm" | "embeddedDiscovery">,
     VipOptions {
   readonly cniChoice: CniChoice | undefined;
   readonly roles: readonly RoleRequest[];
@@ -125,6 +135,7 @@ export function readClusterRequest(options: TemplateOptions): ClusterRequest {
   if (options.interface !== undefined && vip === undefined) {
     throw usageError("--interface needs --vip");
   }
+  if (options.tpm && !options.diskEncryption) throw usageError("--tpm needs --disk-encryption");
   const hasOwnSource = (controlPlaneSelector ?? controlPlaneClass) !== undefined;
   const planes: RoleRequest = {
     kind: "ControlPlane",
@@ -226,6 +237,7 @@ export async function buildTemplate(
   const cluster = { [LABEL_CLUSTER]: name };
   const patches = [
     ...request.patches,
+    ...request.tpm ? [patchItemOf(cluster, "tpm", TPM_KEYS)] : [],
     ...cni?.hasFlannel === false ? [patchItemOf(cluster, CNI_NAME, WITHOUT_FLANNEL)] : [],
   ];
   const manifests = cni?.manifests === undefined ? undefined : [

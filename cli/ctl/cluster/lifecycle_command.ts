@@ -58,7 +58,14 @@ function createCommand(): CommandUnknownOpts {
       "--service-account-issuer <url>",
       "issuer of service account tokens (default: the endpoint)",
     )
-    .option("--disk-encryption", "encrypt the system volumes with keys from the server's KMS")
+    .option(
+      "--disk-encryption",
+      "encrypt the system volumes with keys from the server's KMS; without --tpm, no machine boots while the server is down",
+    )
+    .option(
+      "--tpm",
+      "with --disk-encryption, add each machine's TPM as a second key; needs Secure Boot",
+    )
     .option("--embedded-discovery", "use the server's discovery service instead of the public one")
     .option("--backup-interval <duration>", "back up etcd at this interval, such as 1h")
     .addOption(

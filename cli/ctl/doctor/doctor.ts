@@ -2,12 +2,15 @@
 
 /** `batuta ctl doctor`: prints the server's findings. @module */
 
-import { oneLine } from "../../../lib/base/words.ts";
+import { listedNames, oneLine } from "../../../lib/base/words.ts";
 import { type Diagnosis, ViewService } from "../../../proto/gen/batuta/view_pb.ts";
 import { createClient } from "../../../lib/rpc/client.ts";
+import { INDEPENDENCE_LABEL } from "../../../resources/risk/independence.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { print } from "../output/print.ts";
 import type { OutputOptions } from "../output/formats.ts";
+
+const MAX_NAMED_CLUSTERS = 10;
 
 /** Sets the exit code to 1 if a finding is serious. */
 export async function runDoctor(
@@ -21,14 +24,22 @@ export async function runDoctor(
   if (diagnosis.findings.some(({ isSerious }) => isSerious)) Deno.exitCode = 1;
 }
 
-function dataOf({ findings, skipped }: Diagnosis) {
+function dataOf({ findings, skipped, bootsWithoutServer }: Diagnosis) {
   const rows = findings.map(({ code, isSerious, cluster, message, nextStep, commands }) => (
     { code, severity: isSerious ? "serious" : "warning", cluster, message, nextStep, commands }
   ));
-  return { findings: rows, skipped };
+  return { findings: rows, skipped, bootsWithoutServer };
 }
 
-function renderText({ findings, skipped }: Diagnosis): string {
+function renderVerdicts(verdicts: Diagnosis["bootsWithoutServer"]): string[] {
+  return ["yes", "no", "unknown"].flatMap((verdict) => {
+    const clusters = Object.keys(verdicts).filter((id) => verdicts[id] === verdict).sort();
+    const names = listedNames(clusters, MAX_NAMED_CLUSTERS);
+    return clusters.length > 0 ? `${INDEPENDENCE_LABEL}: ${verdict} (${names})` : [];
+  });
+}
+
+function renderText({ findings, skipped, bootsWithoutServer }: Diagnosis): string {
   const serious = findings.filter(({ isSerious }) => isSerious).length;
   return [
     ...findings.flatMap(({ code, isSerious, cluster, message, nextStep, commands }) => [
@@ -43,5 +54,6 @@ function renderText({ findings, skipped }: Diagnosis): string {
     findings.length === 0
       ? "No findings"
       : `Findings: ${findings.length}, of which ${serious} serious`,
+    ...renderVerdicts(bootsWithoutServer),
   ].join("\n");
 }

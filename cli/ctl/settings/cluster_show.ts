@@ -16,6 +16,11 @@ import {
 import type { Setting, SettingGroup } from "../../../resources/cluster/setting_declaration.ts";
 import { SETTINGS, settingsOf } from "../../../resources/cluster/settings.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import {
+  ClusterIndependence,
+  INDEPENDENCE_LABEL,
+  verdictOf,
+} from "../../../resources/risk/independence.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { targetOf } from "../../../resources/templates/ids.ts";
 import { describeChannel } from "../cluster/channel.ts";
@@ -50,21 +55,27 @@ function fieldsOf(
 }
 
 async function describeBasics(state: State, id: string): Promise<Description> {
-  const [{ metadata, spec }, balancer, policy, lists, sets, names, scope] = await Promise.all([
-    readCluster(state, id),
-    readBalancer(state, id),
-    findResource(state, RiskPolicy, RISK_POLICY_ID),
-    readLists(state, id),
-    listSets(state, id),
-    readHostNames(state),
-    readClusterScope(state, id).catch(unlessDenied),
-  ]);
+  const [{ metadata, spec }, balancer, policy, lists, sets, names, scope, independence] =
+    await Promise.all([
+      readCluster(state, id),
+      readBalancer(state, id),
+      findResource(state, RiskPolicy, RISK_POLICY_ID),
+      readLists(state, id),
+      listSets(state, id),
+      readHostNames(state),
+      readClusterScope(state, id).catch(unlessDenied),
+      findResource(state, ClusterIndependence, id),
+    ]);
   const data = {
     talos: spec.talosVersion,
     kubernetes: spec.kubernetesVersion,
     ...addressOf(metadata.annotations, balancer),
     loadBalancer: balancer,
     vip: (scope && vipOf(controlPlanesOf(scope, sets))) ?? "",
+    bootsWithoutServer: verdictOf(independence?.spec),
+    serverDependencies: (independence?.spec.dependencies ?? []).map((
+      { code, message, nextStep, commands },
+    ) => ({ code, message, nextStep, commands })),
     deletionProtection: settingsOf(metadata).deletionProtection ??
       policy?.spec.deletionProtection ?? false,
     extensions: lists.map(({ metadata, spec }) => (
@@ -87,6 +98,14 @@ async function describeBasics(state: State, id: string): Promise<Description> {
     [SETTINGS.formerEndpoints.label]: data.formerEndpoints,
     [SETTINGS.issuer.label]: [data.issuer],
     "VIP": [data.vip],
+    [INDEPENDENCE_LABEL]: [
+      data.bootsWithoutServer,
+      ...data.serverDependencies.flatMap(({ code, message, nextStep, commands }) => [
+        `- ${message} (${code})`,
+        `  ${nextStep}`,
+        ...commands.map((command) => `  $ ${command}`),
+      ]),
+    ],
     ...fieldsOf(settingsIn("Safety", "Adoption"), metadata),
     [SETTINGS.deletionProtection.label]: [data.deletionProtection ? "on" : "off"],
     "Extensions": data.extensions.map(({ target, extensions }) =>

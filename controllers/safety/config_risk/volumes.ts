@@ -46,6 +46,11 @@ const PREFIXES: Readonly<Record<string, string>> = {
   SwapVolumeConfig: "s-",
 };
 
+/** Talos's ID of a volume that `encryptedVolumes` names. */
+export function volumeIdOf(name: string): string {
+  return name.replace(/^(\w+)\//, (whole, kind: string) => PREFIXES[kind] ?? whole);
+}
+
 /** Reads the volumes that have a partition or a disk of their own. */
 export function volumesOf(documents: Documents): ConfiguredVolumes {
   const encrypted = encryptedVolumes(documents);

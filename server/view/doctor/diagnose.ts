@@ -4,13 +4,14 @@
 
 import { create } from "@bufbuild/protobuf";
 import { longLoops } from "../../../lib/cosi/state/slices.ts";
-import { listResources } from "../../../lib/cosi/typed.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { type Diagnosis, DiagnosisSchema } from "../../../proto/gen/batuta/view_pb.ts";
 import { EtcdBackupS3Config } from "../../../resources/backup/backup_store.ts";
 import { ServerBackupStatus } from "../../../resources/backup/server_backup.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { NotificationTarget } from "../../../resources/notifications/notifications.ts";
+import { ClusterIndependence, verdictOf } from "../../../resources/risk/independence.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { checkNextBoot } from "./boot_check.ts";
 import {
@@ -21,8 +22,8 @@ import {
 } from "./cluster_checks.ts";
 import { checkExpiries } from "./expiry_check.ts";
 import type { DoctorFacts, Finding } from "./finding.ts";
+import { checkIndependence } from "./independence_check.ts";
 import { checkIgnoredKeys } from "./key_check.ts";
-import { checkServerOutage } from "./outage_check.ts";
 import { checkProblems } from "./problem_check.ts";
 import {
   checkNotifications,
@@ -61,12 +62,15 @@ export async function diagnose(given: DoctorFacts): Promise<Diagnosis> {
     ...await checkIgnoredKeys(facts),
   );
   const judgeVersions = createVersionCheck(listResources(state, OfferedTalosVersion));
+  const bootsWithoutServer: Record<string, string> = {};
   for (const cluster of listResources(state, Cluster)) {
     if (cluster.metadata.phase !== "running") continue;
+    const { id } = cluster.metadata;
+    bootsWithoutServer[id] = verdictOf(peekResource(state, ClusterIndependence, id)?.spec);
     findings.push(
       ...checkEtcdBackups(facts, cluster),
-      ...await checkNextBoot(state, cluster.metadata.id),
-      ...await checkServerOutage(facts, cluster),
+      ...await checkNextBoot(state, id),
+      ...checkIndependence(state, cluster),
       ...checkControlPlanes(facts, cluster),
       ...checkProtection(facts, cluster),
       ...checkVersions(cluster, judgeVersions(cluster.spec)),
@@ -75,5 +79,5 @@ export async function diagnose(given: DoctorFacts): Promise<Diagnosis> {
   }
   findings.unshift(...checkProblems(facts, findings));
   findings.sort((a, b) => Number(b.isSerious) - Number(a.isSerious));
-  return create(DiagnosisSchema, { findings, skipped });
+  return create(DiagnosisSchema, { findings, skipped, bootsWithoutServer });
 }

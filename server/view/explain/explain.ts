@@ -27,6 +27,8 @@ import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maint
 import { findMachineHold } from "../../../resources/maintenance/hold.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
+import { IndependenceReason } from "../../../resources/reasons/independence.ts";
+import { ClusterClockStatus } from "../../../resources/risk/independence.ts";
 import { Controller } from "../../../resources/system/meta.ts";
 import type { FilteredView } from "../filtered_view.ts";
 import { machineFinder, type Row } from "../fleet/row.ts";
@@ -118,7 +120,9 @@ export class Explainer {
       because,
     };
     const refusal = state === MachineState.NEEDS_YOU ? this.#findRefusal(id) : undefined;
-    for (const reason of [this.#findPause(machine), refusal ?? cause]) {
+    for (
+      const reason of [this.#findClockFault(machine), this.#findPause(machine), refusal ?? cause]
+    ) {
       if (reason === undefined) continue;
       if (
         causesOf(tree).some((known) =>
@@ -136,6 +140,11 @@ export class Explainer {
     const spec = peekResource(this.#reader, ClusterMaintenance, cluster)?.spec;
     const hold = spec && findMachineHold(spec, id, this.#reader.nowMs);
     return hold?.kind === "pause" || state === MachineState.CHANGING ? hold?.blocker : undefined;
+  }
+
+  #findClockFault({ id, name, cluster }: Row): Reason | undefined {
+    const error = peekResource(this.#reader, ClusterClockStatus, cluster)?.spec.unconfirmed[id];
+    return error === undefined ? undefined : IndependenceReason.ClockUnconfirmed(name || id, error);
   }
 
   #findRefusal(id: string): Reason | undefined {

@@ -40,6 +40,7 @@ import { predictEndpointRisks } from "./endpoint.ts";
 import { predictSettingRisks } from "./settings.ts";
 import { predictUnknownExtensions } from "./extensions.ts";
 import { predictUpgradeChecks } from "./upgrade_checks.ts";
+import { predictDependencies } from "./independence.ts";
 import { predictInstallDisks } from "./install_disks.ts";
 import { predictWipedStorage } from "./wiped_storage.ts";
 
@@ -91,6 +92,7 @@ export async function forecast(
     ...predictVerification(context, answered),
     ...admission.effects,
     ...differences.flatMap((each) => warningsOf(context, each)),
+    ...predictDependencies(context, configs, differences),
     ...await predictUpgradeChecks(context),
     ...await predictUnknownExtensions(context),
   ];
@@ -98,10 +100,7 @@ export async function forecast(
   const predicted = distinctByWeight(all);
   const joining = await checkJoining?.();
   predictedRisks.push(
-    ...joining?.risks ?? [],
-    ...pruning.risks,
-    ...installs.risks,
-    ...admission.risks,
+    ...[joining, pruning, installs, admission].flatMap((each) => each?.risks ?? []),
     ...await predictPlacementRisks(context, answered),
   );
   for (const predict of RISK_PREDICTORS) predictedRisks.push(...await predict(context));

@@ -15,6 +15,7 @@ import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine
 import { BackupReason } from "../../../resources/reasons/backup.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
+import { IndependenceReason } from "../../../resources/reasons/independence.ts";
 import { KubernetesReason } from "../../../resources/reasons/kubernetes.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
@@ -34,6 +35,7 @@ const UNRELATED = codesOf(
   ...Object.values(KubernetesReason),
   ...Object.values(GitSourceReason),
   RolloutReason.RollbackDidNotHeal,
+  IndependenceReason.ClockUnconfirmed,
   BackupReason.EtcdBackupFailed,
   BackupReason.EtcdBackupScheduleDisabled,
   BackupReason.BackupLocationUnavailable,

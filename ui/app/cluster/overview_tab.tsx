@@ -15,6 +15,7 @@ import { useUsage } from "../usage/usage_hook.ts";
 import { useClusterSettings } from "./cluster_settings.tsx";
 import { useMembers } from "./cluster_view.ts";
 import { useClusterDownloads } from "./downloads.ts";
+import { Independence } from "./overview_independence.tsx";
 import { KeyFigures } from "./overview_key_figures.tsx";
 import { Nodes } from "./overview_nodes.tsx";
 import { RecentChanges } from "./overview_recent_changes.tsx";
@@ -58,6 +59,7 @@ export function OverviewTab({ cluster }: { readonly cluster: Resource<typeof Clu
               </div>
             </Card>
             <Versions cluster={cluster} action={settings.channel} />
+            <Independence id={id} />
             <Card title="Labels" actions={[settings.labels]}>
               {Object.keys(labels).length > 0 ? <Labels labels={labels} /> : (
                 <p className="muted">

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Why a cluster does not boot without the server, or runs on a clock that may be wrong. @module */
+
+import { defineReasons } from "../../lib/base/reason.ts";
+
+/** Only `ClockUnconfirmed` is a controller's wait. The others make up a cluster's verdict. */
+export const IndependenceReason = defineReasons({
+  WorkersDependOnServer: {
+    severity: "actionRequired",
+    message: "the only endpoint is the server's load balancer, so after a boot without the " +
+      "server and discovery, the node is NotReady and has no Talos API",
+    description:
+      "A worker's configuration names no control plane. Talos forgets discovered members at boot. A running worker that has discovered none is NotReady within a minute of a server outage.",
+    nextStep:
+      "Give the workers the addresses of their control planes; nothing reboots. A VIP or another endpoint of the cluster's own works too.",
+  },
+  KubePrismOff: {
+    severity: "actionRequired",
+    message: "KubePrism is off and the endpoint is the server's load balancer, so the node " +
+      "loses the Kubernetes API whenever the server is down",
+    description:
+      "Without KubePrism, a node calls only the cluster's endpoint, which is in the server.",
+    nextStep:
+      "Give the cluster its own control plane endpoint, or remove the patch that switches KubePrism off.",
+  },
+  ControlPlaneListOutdated: {
+    severity: "actionRequired",
+    message: (listed: string, wanted: string) =>
+      `the control planes are at ${wanted}, but the running configuration lists ${listed}`,
+    description:
+      "A worker has not received the current addresses of its control planes. That usually takes seconds.",
+    nextStep:
+      "End the pause, the lock or the configuration drift that holds the machines back; `explain` names it.",
+  },
+  BootWaitsForTime: {
+    severity: "actionRequired",
+    message:
+      "without a boot timeout below 70 minutes, etcd and the kubelet start only when a time server answers",
+    description: "After a power failure, the machine stays down until it reaches a time server.",
+    nextStep: "Limit the wait; nothing reboots. If a patch sets `bootTimeout`, shorten it there.",
+  },
+  DiskNeedsServer: {
+    severity: "actionRequired",
+    message: (volumes: string) => `only the server's KMS unlocks ${volumes}`,
+    description: "Every key slot of an encrypted volume is sealed by the server.",
+    nextStep:
+      'Patch in a second key slot, such as `keys: [{slot: 1, tpm: {}}]`; see "Boot without the server" in the manual\'s page on disk encryption.',
+  },
+  DiskKeyNotStored: {
+    severity: "actionRequired",
+    message: (volumes: string) =>
+      `the second key of ${volumes} is not stored yet, so only the server's KMS unlocks the disk`,
+    description:
+      "Talos stores a new key when it next opens the volume, and that of STATE one boot later.",
+    nextStep:
+      "Reboot the machines while the server runs. A TPM key also needs a Secure Boot image.",
+  },
+  ImagesNeedServer: {
+    severity: "actionRequired",
+    message: (registries: string) =>
+      `the server is the only mirror of ${registries}, so a pod whose image is not on its node cannot start`,
+    description:
+      "A registry mirror has no other endpoint than the server, and no fallback to the registry.",
+    nextStep: "Name a second mirror beside the server's, in `site.registryMirrors` or in a patch.",
+  },
+  ClockUnconfirmed: {
+    severity: "actionRequired",
+    message: (machines: string, error: string) =>
+      `no time server confirms the clock of ${machines}: ${error}`,
+    description:
+      "The machine runs on its own clock, although Talos reports it as synchronized. A clock that drifts or was reset breaks certificates and etcd.",
+    nextStep:
+      "Make a time server reachable, or name another in `site.timeServers` or in a patch. The server checks again every five minutes.",
+  },
+});
