@@ -18,6 +18,7 @@ const TRIALS: readonly BadPatch[] = [{
   name: "no-forwarding",
   patch: sysctls({ "net.ipv4.ip_forward": "0" }),
   outcome: "rolled back",
+  costsNoRequest: true,
 }, {
   // Without the risk check, this is also the case of a CNI whose port the server does not know.
   name: "wrong-vxlan-port",

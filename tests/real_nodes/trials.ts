@@ -28,6 +28,8 @@ export interface Trial {
   readonly reaches?: number;
   /** Must match the refusal, the failure, or after a rollout the Nodes as JSON. */
   readonly evidence?: RegExp;
+  /** The drain of the canary must keep every request to the application from failing. */
+  readonly costsNoRequest?: boolean;
 }
 
 const SCOPES = {
@@ -76,7 +78,11 @@ export async function runTrial(cluster: RealCluster, trial: Trial): Promise<void
   }
   deepStrictEqual(refusal, "");
   const report = await (outcome === "rolled out" ? rollsOut : rollsBack)(cluster, trial, changed);
-  console.log(`${name}: ${report}; ${describeRequests(cluster.application.collect())}`);
+  const requests = cluster.application.collect();
+  console.log(`${name}: ${report}; ${describeRequests(requests)}`);
+  if (trial.costsNoRequest) {
+    ok(requests.requests > 0 && requests.failed === 0, "requests have failed");
+  }
   match(held, risk ?? /^$/);
 }
 
