@@ -22,7 +22,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     WaitingForRebootBaseline
     ActionInProgress BootstrapManifestsUnknown CARotationInProgress ChangePending
     CleanupInProgress ConfigInTryMode ControlPlaneDisconnected DeletingDependents
-    DiscoveryCleanupPending DrainingNode EtcdMembersUnknown EtcdRestoreInProgress
+    DiscoveryCleanupPending DrainingCanary DrainingNode EtcdMembersUnknown EtcdRestoreInProgress
     GitSyncInProgress GitUpgradeInProgress GitWaitingForDeletion
     HealthGatePending ImagePullRetrying ImportInProgress InstallingTalos KernelArgsPending KubernetesAPINotReady
     KubernetesUpgradeInProgress MachineBeingRemoved MachineInTransition MachineNotReady
