@@ -49,6 +49,7 @@ import { HEALTH_CHECK_INPUTS, withHealthChecks } from "../evidence/check_evidenc
 import type { CheckCalls } from "../evidence/health_checks.ts";
 import { collectEvidence, type EvidencePorts, type Subject } from "../evidence/evidence.ts";
 import { baselineOf, hasFailedCall, withOutcomes } from "../evidence/outcomes.ts";
+import { isCanaryDrain } from "../guards/operation_ids.ts";
 import { advance, isMidPeriod, type Progress, type Verdict } from "./stabilization.ts";
 
 /** The external dependencies of the health gate. */
@@ -326,6 +327,7 @@ export async function observe(
   const evidence = {
     ...collected,
     config: facts.applied?.spec.redactedCurrentMachineConfig,
+    isDrainedAsCanary: isCanaryDrain(facts.applied?.spec.disruptionTicket ?? ""),
     acceptsMisfits: before === "new" && await acceptsMisfits(labels[LABEL_CLUSTER] ?? "", reader),
   };
   const observation = evaluate(evidence);
