@@ -6,16 +6,14 @@ import type { Reason } from "../../../lib/base/reason.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
-import { every, lookup, many, type ReaderOf, unread } from "../../../lib/cosi/inputs.ts";
+import { every, lookup, many, one, type ReaderOf, unread } from "../../../lib/cosi/inputs.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { longLoops } from "../../../lib/cosi/state/slices.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterEndpoint } from "../../../resources/cluster/cluster_endpoint.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import {
-  ClusterMachineConfig,
-  ClusterMachineConfigStatus,
-} from "../../../resources/config/machine_config.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
@@ -23,14 +21,13 @@ import { IndependenceReason } from "../../../resources/reasons/independence.ts";
 import { ClusterIndependence } from "../../../resources/risk/independence.ts";
 import { MachineVolumeStatus } from "../../../resources/risk/machine_volume_status.ts";
 import { SiteRevision } from "../../../resources/site/site.ts";
-import { isApplied } from "../config_risk/machine_facts.ts";
 import { type BootFacts, bootFactsOf } from "./boot_facts.ts";
 import { findDependencies } from "./dependencies.ts";
 
 const INPUTS = {
   members: many(ClusterMachine, LABEL_CLUSTER),
   statuses: unread(many(ClusterMachineConfigStatus, LABEL_CLUSTER)),
-  configs: unread(many(ClusterMachineConfig, LABEL_CLUSTER)),
+  endpoint: one(ClusterEndpoint),
   volumes: unread(many(MachineVolumeStatus, LABEL_CLUSTER)),
   names: lookup(MachineStatus),
   sites: every(SiteRevision),
@@ -56,11 +53,15 @@ export function clusterIndependenceController(): Controller {
     output: ClusterIndependence,
     keepsPrimary: false,
     debounceMs: 1_000,
-    gather: async (_cluster, reader, { inputs: { members, sites } }) => {
-      const serverUrls = sites.flatMap(({ spec }) => spec.builtIn);
+    gather: async (_cluster, reader, { inputs: { members, endpoint, sites } }) => {
+      const addresses = Object.values(endpoint?.spec.ownAddresses?.byMachine ?? {});
+      const shared = {
+        controlPlanes: [...new Set(addresses)].sort(),
+        serverUrls: sites.flatMap(({ spec }) => spec.builtIn),
+      };
       const checked: Checked[] = [];
       for (const { metadata: { id, phase } } of members) {
-        const machine = phase === "running" ? await check(id, serverUrls, reader) : undefined;
+        const machine = phase === "running" ? await check(id, shared, reader) : undefined;
         if (machine !== undefined) checked.push(machine);
         await longLoops.pause();
       }
@@ -70,25 +71,21 @@ export function clusterIndependenceController(): Controller {
   });
 }
 
-function factsOf(spec: object, text: () => string): BootFacts | undefined {
-  if (!BY_SPEC.has(spec)) BY_SPEC.set(spec, bootFactsOf(text()));
+function factsOf({ spec }: Resource<typeof ClusterMachineConfigStatus>): BootFacts | undefined {
+  if (!BY_SPEC.has(spec)) BY_SPEC.set(spec, bootFactsOf(spec.redactedCurrentMachineConfig));
   return BY_SPEC.get(spec);
 }
 
 async function check(
   id: string,
-  serverUrls: readonly string[],
+  { controlPlanes, serverUrls }: Readonly<Record<"controlPlanes" | "serverUrls", string[]>>,
   reader: ReaderOf<typeof INPUTS>,
 ): Promise<Checked | undefined> {
   const status = await reader.find(ClusterMachineConfigStatus, id);
-  const running = status && factsOf(status.spec, () => status.spec.redactedCurrentMachineConfig);
-  if (status === undefined || running === undefined) return undefined;
-  const config = (await reader.find(ClusterMachineConfig, id))?.spec;
-  const wanted = config && (status.spec.drift || !isApplied(config.data, status))
-    ? factsOf(config, () => new TextDecoder().decode(config.data))
-    : undefined;
+  const running = status && factsOf(status);
+  if (running === undefined) return undefined;
   const volumes = (await reader.find(MachineVolumeStatus, id))?.spec.volumes;
-  const reasons = findDependencies({ running, wanted, volumes }, serverUrls);
+  const reasons = findDependencies({ running, controlPlanes, volumes }, serverUrls);
   const machine = reasons.length > 0 ? await reader.find(MachineStatus, id) : undefined;
   return { name: machine?.spec.network?.hostname || id, reasons };
 }

@@ -1,14 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match } from "node:assert/strict";
-import { createHash } from "node:crypto";
 import { type SpecInit, startHarness } from "../../../lib/cosi/testing.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterEndpoint } from "../../../resources/cluster/cluster_endpoint.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import {
-  ClusterMachineConfig,
-  ClusterMachineConfigStatus,
-} from "../../../resources/config/machine_config.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterIndependence, verdictOf } from "../../../resources/risk/independence.ts";
 import { MachineVolumeStatus } from "../../../resources/risk/machine_volume_status.ts";
@@ -102,7 +99,6 @@ Deno.test("the verdict follows the configurations that machines run, and their s
   const labels = { [LABEL_CLUSTER]: "prod" };
   const statusOf = (text: string): SpecInit<typeof ClusterMachineConfigStatus> => ({
     redactedCurrentMachineConfig: redactConfig(text),
-    clusterMachineConfigSha256: createHash("sha256").update(text).digest("hex"),
   });
   const until = (verdict: string, ...codes: string[]) =>
     harness.eventually(ClusterIndependence, "prod", ({ spec }) => {
@@ -114,10 +110,10 @@ Deno.test("the verdict follows the configurations that machines run, and their s
   const patch = encrypting(`${KMS}, {slot: 1, tpm: {}}`);
   const [first = "", second = ""] = [["192.0.2.1"], ["192.0.2.2"]]
     .map((addresses) => generate({ addresses, patch }));
-  const encode = (text: string) => ({ data: new TextEncoder().encode(text) });
+  const listing = (address: string) => ({ ownAddresses: { byMachine: { c1: address } } });
   await harness.create(Cluster, "prod", {});
   await harness.create(ClusterMachine, "w1", {}, { labels });
-  await harness.create(ClusterMachineConfig, "w1", encode(first), { labels });
+  await harness.create(ClusterEndpoint, "prod", listing("192.0.2.1"));
   await until("unknown");
 
   await harness.create(ClusterMachineConfigStatus, "w1", statusOf(generate({})), { labels });
@@ -128,7 +124,7 @@ Deno.test("the verdict follows the configurations that machines run, and their s
   await harness.update(ClusterMachineConfigStatus, "w1", statusOf(first));
   await until("yes");
 
-  await harness.update(ClusterMachineConfig, "w1", encode(second));
+  await harness.update(ClusterEndpoint, "prod", listing("192.0.2.2"));
   const { spec: held } = await until("no", "ControlPlaneListOutdated");
   match(held.dependencies[0]?.message ?? "", /^w1: .* at 192.0.2.2, .* lists 192.0.2.1$/);
   await harness.update(ClusterMachineConfigStatus, "w1", statusOf(second));

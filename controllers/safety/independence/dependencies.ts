@@ -18,8 +18,8 @@ import { type BootFacts, hostOf } from "./boot_facts.ts";
 /** What is known about one machine. */
 export interface MachineBoot {
   readonly running: BootFacts;
-  /** The generated configuration, if the machine runs another. */
-  readonly wanted?: BootFacts | undefined;
+  /** The stored addresses of the cluster's control planes, sorted. */
+  readonly controlPlanes?: readonly string[] | undefined;
   /** The volumes as the machine has reported them. */
   readonly volumes?: readonly MachineVolume[] | undefined;
 }
@@ -38,13 +38,9 @@ export function findDependencies(machine: MachineBoot, serverUrls: readonly stri
   ];
 }
 
-function controlPlanesOf({ endpointAddresses }: BootFacts): string[] {
-  return endpointAddresses.filter((address) => address !== SERVER_TUNNEL_ADDRESS);
-}
-
-function checkEndpoint({ running, wanted }: MachineBoot): Reason[] {
+function checkEndpoint({ running, controlPlanes = [] }: MachineBoot): Reason[] {
   const { endpointHost: host, endpointAddresses, hasKubePrism, isControlPlane } = running;
-  const listed = controlPlanesOf(running);
+  const listed = endpointAddresses.filter((address) => address !== SERVER_TUNNEL_ADDRESS);
   const isOnlyServer = listed.length === 0 && (endpointAddresses.length > 0 ||
     host === SERVER_TUNNEL_ADDRESS || host === CONTROL_PLANE_HOST);
   if (isOnlyServer) {
@@ -52,11 +48,9 @@ function checkEndpoint({ running, wanted }: MachineBoot): Reason[] {
     // A control plane's KubePrism also has the API server on localhost.
     return isControlPlane ? [] : [IndependenceReason.WorkersDependOnServer()];
   }
-  if (host !== CONTROL_PLANE_HOST || wanted?.endpointHost !== host) return [];
-  const [old, current] = [listed, controlPlanesOf(wanted)].map((each) => each.join(", "));
-  return old === current
-    ? []
-    : [IndependenceReason.ControlPlaneListOutdated(old ?? "", current || "no known address")];
+  if (host !== CONTROL_PLANE_HOST || controlPlanes.length === 0) return [];
+  const [old, current] = [listed.join(", "), controlPlanes.join(", ")];
+  return old === current ? [] : [IndependenceReason.ControlPlaneListOutdated(old, current)];
 }
 
 function checkDisks({ running, volumes }: MachineBoot): Reason[] {
