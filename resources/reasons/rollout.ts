@@ -137,8 +137,9 @@ export const RolloutReason = defineReasons({
     message: (machine: string, patches: readonly string[], summary: string) =>
       `${machine} has degraded after a change: ${summary}; the rollback of ${
         listedNames(patches)
-      } has not healed it, so it gets the change again`,
-    description: "Batuta rolled a config patch back on one machine, and the fault remained.",
+      } has not shown that as the cause, so the machine gets the change again`,
+    description:
+      "Batuta rolled a config patch back on one machine, and the fault remained, or its workload left the node.",
     nextStep: "Look for another cause. If the patch is the cause after all, revert it. This " +
       "report blocks nothing, and ends by itself.",
   },

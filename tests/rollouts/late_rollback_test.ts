@@ -48,8 +48,10 @@ Deno.test("a kubelet that fails after the rollout takes the patch from all worke
 
   await t.step("a new worker joins with the earlier patch, and a retry reaches it", async () => {
     workers.push(await site.add("workers"));
-    await within(DEADLINE_MS, "the new worker is ready", areReady);
-    ok(workers.every(isOld));
+    await within(DEADLINE_MS, "the new worker is ready", () => {
+      ok(!workers.some(isNew));
+      return workers.every(isOld) && areReady();
+    });
     strictEqual((await ctl(server, "patch", "retry", "one"))[0], 0);
     await site.settled(() => workers.every(isNew));
     deepStrictEqual(await rollbacks(), []);

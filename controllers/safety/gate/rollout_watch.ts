@@ -61,7 +61,7 @@ import {
   selectUnchanged,
   updateSample,
 } from "./watch_sample.ts";
-import { advanceSymptoms, type Symptoms } from "./watch_symptoms.ts";
+import { advanceSymptoms, hasLeftNode, type Symptoms } from "./watch_symptoms.ts";
 
 /** The external dependencies of this controller. */
 export interface WatchPorts extends HealthPorts {
@@ -197,12 +197,20 @@ async function observeSample(
     if (last && Math.abs(nowMs - last.observedMs) < WATCH_POLL_MS / 2) return [id, last] as const;
     // Watches are enough to find a fault. Calls must confirm it, and that it has healed.
     const maxAgeMs = last?.faults.size || id === suspect ? 0 : WATCHED_MS;
-    const { observation } = await observe(ports, id, reader, signal, slot?.baseline, maxAgeMs);
+    const { evidence, observation } = await observe(
+      ports,
+      id,
+      reader,
+      signal,
+      slot?.baseline,
+      maxAgeMs,
+    );
     const symptoms = advanceSymptoms(last, observation, {
       tolerated: slot ? toleratedOf(slot) : [],
       isDisturbed: id !== suspect && isDisturbed(entry, members),
       isResumed: instantMs(slot?.since) < startedMs,
-      suspected: id === suspect ? fault : undefined,
+      ...id === suspect && fault !== undefined &&
+        { suspected: fault, hasLeft: hasLeftNode(fault, evidence, slot?.baseline) },
       nowMs: ports.clock.nowMs(),
     });
     return [id, { ...symptoms, key }] as const;

@@ -139,10 +139,25 @@ function judgeSuspect(failure: LateFailure, facts: WatchFacts): LateFailure | un
     // The machine has recovered with the change. A rollback that has not begun is not needed.
     return isHealed && !facts.lateRollbacks.get(failure.machine)?.restored ? undefined : failure;
   }
-  if (isHealed) return decide(Verdict.CONFIRMED);
+  if (isHealed) {
+    const isShown = !symptoms?.hasLeft || failsElsewhere(failure, facts);
+    return decide(isShown ? Verdict.CONFIRMED : Verdict.UNRELATED);
+  }
   const seenMs = symptoms?.faults.get(failure.fault)?.seenMs ?? -Infinity;
   if (seenMs - restoredMs >= RECOVERY_MS) return decide(Verdict.UNRELATED);
   return nowMs - restoredMs < UNDECIDED_MS ? failure : undefined;
+}
+
+/** Whether another machine with the change fails the same check. */
+function failsElsewhere(
+  { changes, fault }: LateFailure,
+  { sample, symptoms }: WatchFacts,
+): boolean {
+  return sample.filter((entry) => sharesVersion(entry.changes, changes)).some((entry) => {
+    const own = symptoms.get(machineOf(entry));
+    return own &&
+      listDegradations(own).some(({ finding }) => fault.startsWith(`${finding.check}/`));
+  });
 }
 
 /** The failure of a changed machine: a certain one first, then a worker's, then the latest machine's. */

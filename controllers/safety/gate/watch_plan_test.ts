@@ -2,6 +2,7 @@
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
+import type { NodeEvidence } from "../../../adapters/kubernetes/node_evidence.ts";
 import {
   AppliedPatchesSpecSchema,
   ConfigRollbackSpecSchema,
@@ -11,12 +12,12 @@ import {
   WatchedMachineSchema,
 } from "../../../proto/gen/batuta/incident_pb.ts";
 import { ClusterMaintenanceSpecSchema } from "../../../proto/gen/batuta/maintenance_pb.ts";
-import { MachineSlotSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
+import { MachineSlotSchema, OutcomeBaselineSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { RolloutWatch, versionsOfChange } from "../../../resources/config/rollout_watch.ts";
 import type { Finding } from "../evidence/checks.ts";
 import { planWatch } from "./watch_plan.ts";
 import { machineOf, type Member, selectUnchanged, updateSample } from "./watch_sample.ts";
-import { advanceSymptoms, type Context, type Symptoms } from "./watch_symptoms.ts";
+import { advanceSymptoms, type Context, hasLeftNode, type Symptoms } from "./watch_symptoms.ts";
 
 const GOOD = create(PatchSetSchema, { ids: ["a"], texts: ["good"] });
 const BAD = create(PatchSetSchema, { ids: ["a"], texts: ["bad"] });
@@ -160,6 +161,25 @@ Deno.test("the rollback of one machine decides, and is tried once", () => {
   const silent: Story["at"] = (id, second, isRolledBack) =>
     isRolledBack ? OFF : on("AB")(id, second, false);
   deepStrictEqual(verdicts("AB", { at: silent }), ["90 SUSPECTED B"]);
+});
+
+Deno.test("a fault that has ended because its workload left the node needs a second machine", () => {
+  const context = { hasLeft: true };
+  deepStrictEqual(verdicts("AB", { at: on("B"), context }), ["90 SUSPECTED B", "130 UNRELATED B"]);
+  deepStrictEqual(verdicts("AB", { at: on("AB"), context }), ["90 SUSPECTED B", "130 CONFIRMED B"]);
+  const hasLeft = (fault: string, application: string) =>
+    hasLeftNode(
+      fault,
+      {
+        node: { workloads: { pods: [{ application, isReady: true }] } } as unknown as NodeEvidence,
+      },
+      create(OutcomeBaselineSchema, { applications: ["ns/shop/1"] }),
+    );
+  deepStrictEqual([
+    hasLeft("pods/ns/shop/1", "ns/shop/1"),
+    hasLeft("pods/ns/shop/1", "ns/shop/2"),
+    hasLeft("pressure/DiskPressure", "ns/shop/2"),
+  ], [false, true, false]);
 });
 
 Deno.test("a Node that flaps has healed only when it has stayed ready for five minutes", () => {

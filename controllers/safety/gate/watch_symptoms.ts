@@ -7,7 +7,8 @@
  * @module
  */
 
-import { type Finding, type Observation, regressions } from "../evidence/checks.ts";
+import type { OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
+import { type Evidence, type Finding, type Observation, regressions } from "../evidence/checks.ts";
 import {
   type Faults,
   findLastingFault,
@@ -39,6 +40,8 @@ export interface Symptoms {
   readonly disturbedMs: number;
   /** Since when the suspected fault is known to be absent. */
   readonly healedMs: number | undefined;
+  /** The suspected workload has left the node, so the end of its fault proves nothing. */
+  readonly hasLeft: boolean;
   readonly observedMs: number;
 }
 
@@ -51,6 +54,7 @@ export interface Context {
   readonly isResumed: boolean;
   /** The fault, as CHECK/ITEM, that a rollback is meant to heal. */
   readonly suspected?: string | undefined;
+  readonly hasLeft?: boolean;
   readonly nowMs: number;
 }
 
@@ -64,7 +68,7 @@ const STATIC_PODS: readonly string[] = [
 export function advanceSymptoms(
   before: Symptoms | undefined,
   observation: Observation,
-  { tolerated, isDisturbed, isResumed, suspected, nowMs }: Context,
+  { tolerated, isDisturbed, isResumed, suspected, hasLeft = false, nowMs }: Context,
 ): Symptoms {
   const findings = withStaticPods(regressions(observation.findings, tolerated));
   const isObserved = !findings.some(({ check, isInconclusive }) =>
@@ -98,8 +102,24 @@ export function advanceSymptoms(
     outageMs,
     disturbedMs,
     healedMs: suspected !== undefined && isAbsent ? before?.healedMs ?? nowMs : undefined,
+    hasLeft,
     observedMs: nowMs,
   };
+}
+
+/** Whether a fault is that of a workload in the baseline, which was evicted or redeployed since. */
+export function hasLeftNode(
+  fault: string,
+  { node }: Pick<Evidence, "node">,
+  baseline: OutcomeBaseline | undefined,
+): boolean {
+  const workloads = typeof node === "object" ? node.workloads : undefined;
+  const item = fault.slice(fault.indexOf("/") + 1);
+  return typeof workloads === "object" &&
+    [...baseline?.applications ?? [], ...baseline?.daemonSets ?? []].includes(item) &&
+    !workloads.pods.some(({ application, daemonSet, isReady }) =>
+      isReady && (application === item || daemonSet === item)
+    );
 }
 
 /** A fault that shows that the machine has degraded. */
