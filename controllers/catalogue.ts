@@ -43,6 +43,7 @@ import { affiliatesController } from "./kubernetes/discovery/affiliates.ts";
 import { affiliateDeleteTasksController } from "./kubernetes/discovery/delete_tasks.ts";
 import { bootstrapManifestStatusController } from "./kubernetes/manifests/bootstrap_status.ts";
 import { manifestsStatusController } from "./kubernetes/manifests/cluster_status.ts";
+import { cniVerificationController } from "./kubernetes/manifests/cni_verification.ts";
 import { manifestGroupStatusController } from "./kubernetes/manifests/group_status.ts";
 import { nodeMetadataController } from "./kubernetes/node_metadata.ts";
 import { nodeAuditController } from "./kubernetes/node_audit.ts";
@@ -214,6 +215,7 @@ function kubernetesControllers(adapters: Adapters): Controller[] {
     affiliatesController(adapters),
     affiliateDeleteTasksController(),
     manifestGroupStatusController(adapters),
+    cniVerificationController(adapters),
     manifestsStatusController(),
     bootstrapManifestStatusController(adapters),
     kubernetesRolloutController(adapters),

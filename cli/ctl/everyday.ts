@@ -32,6 +32,7 @@ In a script, get the risk's ID with --dry-run, and pass it with --accept-risk.`;
 export const CILIUM_EXAMPLE = `
 Cilium instead of Flannel:
   helm template cilium cilium --repo https://helm.cilium.io --namespace kube-system \\
+    --version 1.19.6 --set rollOutCiliumPods=true,operator.rollOutPods=true \\
     --set ipam.mode=kubernetes,hubble.tls.auto.method=cronJob \\
     --set cgroup.autoMount.enabled=false,cgroup.hostRoot=/sys/fs/cgroup \\
     --set 'securityContext.capabilities.cleanCiliumState={NET_ADMIN,SYS_ADMIN,SYS_RESOURCE}' \\

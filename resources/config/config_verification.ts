@@ -6,10 +6,11 @@ import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   ClusterCanariesSpecSchema,
   ClusterProbeStatusSpecSchema,
+  CniVerificationSpecSchema,
   ConfigVerificationSpecSchema,
   RebootVerificationSpecSchema,
 } from "../../proto/gen/batuta/verification_pb.ts";
-import { OF_CLUSTER, OF_MACHINE } from "../permissions.ts";
+import { IN_CLUSTER, OF_CLUSTER, OF_MACHINE } from "../permissions.ts";
 
 /**
  * The probes and the canary reboot that test a machine's configuration change; the ID is the
@@ -45,6 +46,16 @@ export const RebootVerification = defineResource({
   access: "readOnly",
 });
 
+/** The probes that test a change of a CNI; the ID is that of its manifest group. It exists only during a change. */
+export const CniVerification = defineResource({
+  type: "CniVerifications.batuta.altlinux.org",
+  namespace: "default",
+  schema: CniVerificationSpecSchema,
+  writer: "controller",
+  permissions: { ...IN_CLUSTER, read: "Operator" },
+  access: "readOnly",
+});
+
 /** What the latest probes and outcome checks could not test; the ID is the cluster's name. Absent if they all ran. */
 export const ClusterProbeStatus = defineResource({
   type: "ClusterProbeStatuses.batuta.altlinux.org",
@@ -60,5 +71,6 @@ export const VERIFICATION_TYPES = [
   ConfigVerification,
   ClusterCanaries,
   RebootVerification,
+  CniVerification,
   ClusterProbeStatus,
 ] as const;

@@ -79,3 +79,8 @@ export const KubernetesUpgradeManifestStatus = defineResource({
   permissions: OF_CLUSTER,
   access: "readOnly",
 });
+
+/** The ID of the group of `--cni`. No template generates it, so the sync of a template that lacks the CNI keeps the group. */
+export function cniGroupIdOf(cluster: string): string {
+  return `cni-${cluster}`;
+}

@@ -32,7 +32,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     ClusterSkipped StagedUpgradeInProgress StagedUpgradeSoaking
     TalosAPIUnreachable TalosUpgradeInProgress TargetUnreachable WaitingForBootstrap
     WaitingForDisruptionBudget WaitingForHealthChecks WaitingForVolumeDetach DisruptionCallFailed
-    RebootInProgress HelmHookRunning
+    RebootInProgress HelmHookRunning CniChangeInTest
     WaitingForCanary WaitingForStateStore WaitingForProbeBaseline
     WaitingForControlPlaneHandover WaitingForDependency WaitingForDeprovisioning WaitingForEtcd
     WaitingForFinalizers WaitingForHealthBaseline WaitingForHealthyMachine WaitingForMachineData
@@ -73,7 +73,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     GitRiskNotAcknowledged GitSourceSuspended GitUpgradeIncomplete GitUpgradeStopped ManifestDataLoss SecretNotFound
     InstallationIncomplete InstallationNeedsReboot ConfigReturnsAfterReset InstallerPullFailed InvalidConfig InvalidConfigPatch JoinTokenInvalid JoinTokenNoLongerValid
     KubernetesUpgradeFailed WorkerPortUnavailable LoadBalancerPortsExhausted MachineCredentialsMismatch
-    ChangeUntested CNIMissing
+    ChangeUntested CniChangeFailed CNIMissing
     MachineNotUpgraded MachineRevoked MachineSetConfigErrors MachineUnhealthy ManifestsFailed
     NoControlPlane NoInstallDisk NodeTokenMismatch ParentNotFound ProviderDoesNotOwnMachine
     ProviderNotFound ReconcileStopped RemovalTimedOut RepairAbandoned RepeatedFailure

@@ -12,6 +12,20 @@ export const KubernetesReason = defineReasons({
     description: "A manifest group is invalid, or Kubernetes rejected some of its objects.",
     nextStep: "Fix the manifests. Batuta retries automatically.",
   },
+  CniChangeInTest: {
+    severity: "progress",
+    message: (finding: string) => `testing the change of the CNI: ${finding}`,
+    description:
+      "After a change of the CNI's manifests, its DaemonSets must roll out and the probes pass.",
+    nextStep: "Batuta reports a failure if a probe fails or a DaemonSet makes no progress.",
+  },
+  CniChangeFailed: {
+    severity: "actionRequired",
+    message: (failure: string) =>
+      `the change of the CNI has failed, and is not rolled back: ${failure}`,
+    description: "The pod network worked before a change of the CNI's manifests, and does not now.",
+    nextStep: "Correct or revert the manifest group. If you meant a probe to fail, skip the probe.",
+  },
   HelmHookRunning: {
     severity: "progress",
     message: (hook: string) => `the Helm hook ${hook} is running`,

@@ -4,7 +4,7 @@
 // Groups of manifests, an upgrade and the stock client, against a real Kubernetes.
 
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
-import { digestOfGroup } from "../../controllers/kubernetes/manifests/group_progress.ts";
+import { digestOfGroup } from "../../controllers/shared/group_digest.ts";
 import { peekResource, putResource, removeResource } from "../../lib/cosi/typed.ts";
 import { findKubernetesPrograms } from "../../lab/kubernetes/real/programs.ts";
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../../proto/gen/omni/specs_pb.ts";

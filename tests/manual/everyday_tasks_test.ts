@@ -55,9 +55,11 @@ async function runTasks(talos: string, upgrade?: string): Promise<void> {
   const [flag] = /--accept-risk [\w,-]+/.exec(await ctl(setting, false)) ?? [];
   await ctl(`${setting} ${flag}`);
   await ctl(ROLLED_OUT);
-  await ctl(
-    "cluster set lab --vip 10.5.0.100 --cni cni.yaml --set workers --extension iscsi-tools",
-  );
+  const network =
+    "cluster set lab --vip 10.5.0.100 --cni cni.yaml --set workers --extension iscsi-tools";
+  const refusal = await ctl(network, false);
+  match(refusal, /the CNI changes from Flannel to your own/);
+  await ctl(`${network} ${/--accept-risk [\w,-]+/.exec(refusal)}`);
   await ctl(ROLLED_OUT);
 
   const config = await ctl("machine config db-1");

@@ -42,6 +42,8 @@ export interface SyncOptions extends ApplyOptions {
   readonly adopts: "none" | "unowned" | "all";
   /** How objects that were removed from the set are handled. `release` only stops tracking them. */
   readonly leftovers: "delete" | "keep" | "release";
+  /** Objects that count as leftovers if the set lacks them and no other inventory owns them. */
+  readonly unlisted?: readonly ObjectRef[];
   /** Whether the user has agreed to lose the data of a leftover. By default, nobody has. */
   readonly mayLoseData?: (ref: ObjectRef) => boolean;
   /** Only creates missing objects. Updates nothing and adds nothing to the inventory. */
@@ -106,7 +108,8 @@ export async function* syncManifests(
     yield outcome;
   }
   if (options.leftovers === "keep") return;
-  const leftovers = [...listed.difference(keys)].flatMap((key) => parseObjectKey(key) ?? [])
+  const known = listed.union(new Set(options.unlisted?.map(objectKey)));
+  const leftovers = [...known.difference(keys)].flatMap((key) => parseObjectKey(key) ?? [])
     .filter((ref) => options.leftovers === "delete" && !options.isWantedElsewhere?.(ref))
     .sort((a, b) => rankOf(b) - rankOf(a));
   const staying: ObjectRef[] = [...wanted];
@@ -115,7 +118,7 @@ export async function* syncManifests(
       ...options,
       isDryRun: isDryRun || !isWhole || options.mayDelete?.(ref) === false,
     }).catch((error) => failed(client, { ref, change: "deleting" }, error));
-    if (outcome?.change === "deleting") keys.add(objectKey(ref));
+    if (outcome?.change === "deleting" && listed.has(objectKey(ref))) keys.add(objectKey(ref));
     if (outcome?.keptFor !== undefined) staying.push(ref);
     if (outcome !== undefined) yield outcome;
   }
@@ -238,7 +241,9 @@ async function pruneOne(
 ): Promise<ObjectOutcome | undefined> {
   const { inventory, isDryRun } = options;
   const live = await client.find(ref);
-  if (live === undefined || ownerOf(live) !== inventory) return undefined;
+  const isUnlisted = options.unlisted?.some((each) => objectKey(each) === objectKey(ref));
+  const owners = isUnlisted ? [inventory, ""] : [inventory];
+  if (live === undefined || !owners.includes(ownerOf(live))) return undefined;
   // A key that was written before the kind was known may wrongly include a namespace.
   if ((valueAt(live, "metadata", "namespace") ?? "") !== ref.namespace) return undefined;
   const keptFor = whyKept({ version: "", ...ref, object: live }, staying, options);

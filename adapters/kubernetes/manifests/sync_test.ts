@@ -3,7 +3,7 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { objectKey, parseManifests } from "../../../lib/lang/yaml/manifests.ts";
 import type { Tree } from "../objects.ts";
-import { readInventory } from "./inventory.ts";
+import { OWNER, readInventory } from "./inventory.ts";
 import type { ObjectClient, ObjectRef } from "./object_client.ts";
 import { syncManifests, type SyncOptions } from "./sync.ts";
 
@@ -17,8 +17,12 @@ const OPTIONS: SyncOptions = {
 };
 
 /** Applies the objects and then an empty set. Returns what is deleted, and what is kept and why. */
-async function prune(objects: readonly string[], options: Partial<SyncOptions>): Promise<string[]> {
-  const [stored, deleted] = [new Map<string, Tree>(), [] as string[]];
+async function prune(
+  objects: readonly string[],
+  options: Partial<SyncOptions>,
+  stored = new Map<string, Tree>(),
+): Promise<string[]> {
+  const deleted: string[] = [];
   const client = {
     isNamespaced: ({ kind }: ObjectRef) => Promise.resolve(kind !== "Namespace"),
     find: (ref: ObjectRef) => Promise.resolve(stored.get(objectKey(ref))),
@@ -73,4 +77,17 @@ Deno.test("pruning does not delete a kept object through its namespace", async (
     "key kept: helm",
     "shop kept: inUse",
   ]);
+});
+
+Deno.test("pruning deletes an object outside the inventory only if it is named and has no owner", async () => {
+  const refOf = (name: string) => ({ group: "", kind: "ConfigMap", namespace: "default", name });
+  const stored = new Map(
+    Object.entries({ free: "", owned: "other", unnamed: "" }).map(([name, owner]) => [
+      objectKey(refOf(name)),
+      { metadata: { name, namespace: "default", annotations: { [OWNER]: owner } } },
+    ]),
+  );
+  const unlisted = ["free", "owned", "absent"].map(refOf);
+  deepStrictEqual(await prune([], { unlisted, isDryRun: true }, stored), []);
+  deepStrictEqual(await prune([], { unlisted }, stored), ["free"]);
 });

@@ -23,13 +23,8 @@ import type { Server } from "../answers.ts";
 import { resolveMachines } from "../machine/name.ts";
 import { checkPatchText } from "../patch/write.ts";
 import { readAddress } from "../settings/addresses.ts";
-import {
-  CNI_NAME,
-  type CniChoice,
-  cniGroupIdOf,
-  readCni,
-  WITHOUT_FLANNEL,
-} from "../settings/cni.ts";
+import { cniGroupIdOf } from "../../../resources/kubernetes/manifests.ts";
+import { CNI_NAME, type CniChoice, readCni, WITHOUT_FLANNEL } from "../settings/cni.ts";
 import { checkExtensions } from "../settings/extensions.ts";
 import { patchItemOf } from "../settings/scope.ts";
 import { type VipOptions, vipPatchOf } from "../settings/vip.ts";

@@ -68,7 +68,7 @@ function nextSteps(id: string, cni: CniChoice | undefined, options: Options): st
     cni?.hasFlannel === false &&
     `If Flannel runs, it stays until your CNI is ready and you run "${
       ctl("cluster", "manifests", id, "--apply")
-    }"; then move the pods to the new network with "${ctl("cluster", "reboot", id)}"`,
+    }"; then restart all pods, which moves them to the new network`,
   ].filter((line) => line !== false);
 }
 

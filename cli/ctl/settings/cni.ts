@@ -7,7 +7,7 @@ import type { Metadata } from "../../../lib/cosi/resource.ts";
 import { draftOf } from "../../../lib/cosi/typed.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../../../proto/gen/omni/specs_pb.ts";
-import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";
+import { cniGroupIdOf, KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { readText } from "../../input_file.ts";
 import { usageError } from "../../usage.ts";
@@ -47,11 +47,6 @@ export function readCni(value: string): CniChoice {
   const manifests = readText(value.replace(/^@/, ""));
   if (manifests.trim() === "") throw usageError(`the manifests of --cni are empty: "${value}"`);
   return { hasFlannel: false, manifests };
-}
-
-/** No template generates this ID, so the sync of a template that lacks the CNI keeps it. */
-export function cniGroupIdOf(cluster: string): string {
-  return `${CNI_NAME}-${cluster}`;
 }
 
 /** The changes of a cluster's patches and manifests. `groups` are its manifest groups. */

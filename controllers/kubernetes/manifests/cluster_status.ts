@@ -21,7 +21,8 @@ import {
   type ManifestGroup,
 } from "../../../resources/kubernetes/manifests.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { failureOfGroup, isStatusOf } from "./group_progress.ts";
+import { isStatusOf } from "../../shared/group_digest.ts";
+import { failureOfGroup } from "./group_progress.ts";
 
 const INPUTS = {
   groups: many(KubernetesManifestGroup, LABEL_CLUSTER),

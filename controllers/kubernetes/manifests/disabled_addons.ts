@@ -6,9 +6,11 @@ import { codeOf } from "../../../lib/base/errors.ts";
 import { many, type ReaderOf, unread } from "../../../lib/cosi/inputs.ts";
 import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import { valueAt } from "../../../adapters/kubernetes/objects.ts";
+import type { ObjectName } from "../../../lib/lang/yaml/manifests.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
+import { FLANNEL } from "../../safety/config_risk/fields.ts";
 import { appliedOf } from "../../safety/config_risk/machine_facts.ts";
 
 /** The inputs of {@linkcode findAddons}. */
@@ -47,4 +49,27 @@ export async function findAddons(
     objects.some((object) => valueAt(object, "metadata", "name") === name)
   );
   return { addons: [...enabled, ...left], disabledAddons: left };
+}
+
+const RBAC = "rbac.authorization.k8s.io";
+
+/** The objects that Talos creates for Flannel, as group, kind, namespace and name. */
+const FLANNEL_OBJECTS = [
+  ["apps", "DaemonSet", "kube-system", FLANNEL],
+  ["", "ConfigMap", "kube-system", "kube-flannel-cfg"],
+  ["", "ServiceAccount", "kube-system", "flannel"],
+  [RBAC, "ClusterRoleBinding", "", "flannel"],
+  [RBAC, "ClusterRole", "", "flannel"],
+] as const;
+
+/**
+ * The objects of disabled addons that a sync deletes although Talos has not marked them as its own:
+ * before 1.13 it kept no inventory.
+ */
+export function listDisabledObjects(disabledAddons: readonly string[]): ObjectName[] {
+  return disabledAddons.flatMap((addon): ObjectName[] =>
+    addon === FLANNEL
+      ? FLANNEL_OBJECTS.map(([group, kind, namespace, name]) => ({ group, kind, namespace, name }))
+      : [{ group: "apps", kind: "DaemonSet", namespace: "kube-system", name: addon }]
+  );
 }

@@ -14,6 +14,8 @@ import { type Plan, wait } from "../../../lib/cosi/plan.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import { formatObjectName } from "../../../lib/lang/yaml/manifests.ts";
 import { KubernetesManifestGroupSpec_Mode as Mode } from "../../../proto/gen/omni/specs_pb.ts";
+import { ConfigVerificationSpec_Phase as Phase } from "../../../proto/gen/batuta/verification_pb.ts";
+import { CniVerification } from "../../../resources/config/config_verification.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { LoadBalancerStatus } from "../../../resources/cluster/cluster_endpoint.ts";
 import { ConfigSecret, selectSecrets } from "../../../resources/config/config_secret.ts";
@@ -27,13 +29,21 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { KubernetesReason } from "../../../resources/reasons/kubernetes.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
+import {
+  changesCni,
+  CNI_SOURCES,
+  findCniReplacement,
+  findUntestedCni,
+} from "../../safety/risk/cni.ts";
 import { findPruning } from "../../safety/risk/pruning.ts";
 import { ACCEPTANCE, findRiskHold, type Risk } from "../../safety/risk_decision.ts";
 import { findWriteBlocker } from "../write_blocker.ts";
 import { type GroupPass, type GroupPorts, syncManifestGroup } from "./group_pass.ts";
-import { detailsOf, digestOfGroup, failureOfGroup, isStatusOf } from "./group_progress.ts";
+import { digestOfGroup, isStatusOf } from "../../shared/group_digest.ts";
+import { detailsOf, failureOfGroup } from "./group_progress.ts";
 import { appliedBeforeMove, isMoving } from "./moved_group.ts";
 
 const INPUTS = {
@@ -48,10 +58,14 @@ const INPUTS = {
   acceptance: ACCEPTANCE,
 };
 
+const CNI_INPUTS = { cniSources: CNI_SOURCES, cniTest: one(CniVerification) };
+
 interface GroupFacts extends FactsOf<typeof INPUTS> {
   readonly target: KubernetesTarget | undefined;
   readonly nowMs: number;
   readonly risks: readonly Risk[];
+  /** The sync would change the CNI, and the probes have not run before it. */
+  readonly lacksBaseline?: boolean;
 }
 
 type GroupPlan = Plan<typeof KubernetesManifestGroupStatus, GroupPass>;
@@ -73,14 +87,22 @@ export function manifestGroupStatusController(
   return defineController({
     name: "kubernetes.ManifestGroupStatusController",
     primary: KubernetesManifestGroup,
-    inputs: { ...INPUTS, nowMs: outside(() => ports.clock.nowMs()) },
+    inputs: { ...INPUTS, ...CNI_INPUTS, nowMs: outside(() => ports.clock.nowMs()) },
     output: KubernetesManifestGroupStatus,
     plansTeardown: true,
     actTimeoutMs: 15 * 60_000,
-    gather: async (group, reader, { inputs: { current, groups } }) => ({
-      target: await findKubernetesTarget(group.metadata.labels[LABEL_CLUSTER] ?? "", reader),
-      risks: findPruning(group, current, groups, ports.manifestText).risks,
-    }),
+    gather: async (group, reader, { inputs: { current, groups, cniTest } }) => {
+      const isCniChange = changesCni(group, current, ports.manifestText);
+      return {
+        target: await findKubernetesTarget(group.metadata.labels[LABEL_CLUSTER] ?? "", reader),
+        risks: [
+          ...findPruning(group, current, groups, ports.manifestText).risks,
+          ...await findCniReplacement(group, current, ports.manifestText, reader),
+          ...isCniChange ? findUntestedCni(group, cniTest?.spec) : [],
+        ],
+        lacksBaseline: isCniChange && cniTest?.spec.phase !== Phase.VERIFYING,
+      };
+    },
     plan: planManifestGroup,
     act: async (group, pass, { signal }) => ({
       ...await syncManifestGroup(group, pass, ports, signal),
@@ -174,6 +196,9 @@ function planPass(group: ManifestGroup, facts: GroupFacts): GroupPlan {
   }
   if (target === undefined || !balancer?.spec.healthy) {
     return wait(ClusterReason.KubernetesAPINotReady());
+  }
+  if (facts.lacksBaseline) {
+    return findWriteBlocker(facts) ?? wait(RolloutReason.WaitingForProbeBaseline("the CNI"));
   }
   const previous = current?.spec.objects ?? [];
   const isWhole = current?.spec.error === "" && previous.every(({ state }) => state === "applied");

@@ -134,9 +134,10 @@ Deno.test("a firewall must admit the server through a gRPC tunnel", () => {
 });
 
 Deno.test("a running cluster keeps its subnets, domain, CNI and issuer", () => {
+  const flannel = document("KubeFlannelCNIConfig", "backendType: vxlan");
   const forms = [
     (fields: string) => `cluster: {network: {${fields}}}`,
-    (fields: string) => document("KubeNetworkConfig", fields),
+    (fields: string) => `${document("KubeNetworkConfig", fields)}\n---\n${flannel}`,
   ];
   for (const form of forms) {
     for (
@@ -163,7 +164,7 @@ Deno.test("a running cluster keeps its subnets, domain, CNI and issuer", () => {
   }
   const ownCni = ["cluster: {network: {cni: {name: none}}}"];
   match(risksOf(ownCni, []), /the CNI changes from your own to Flannel/);
-  strictEqual(risksOf([], ownCni), "");
+  match(risksOf([], ownCni), /from Flannel to your own: .* all nodes at once/);
   strictEqual(risksOf(ownCni, [], { runsFlannel: true }), "");
   const issuers = (
     list: string,

@@ -82,6 +82,10 @@ function encryptionKeysOf(documents: Documents): string[] {
     );
 }
 
+function cniOf(documents: Documents): string[] {
+  return [flannelPortOf(documents) === undefined ? "your own" : "Flannel"];
+}
+
 const SETTINGS: readonly Setting[] = [{
   name: "the service subnet",
   loss: "existing Services keep their addresses, so new pods lose DNS and the Kubernetes API",
@@ -108,9 +112,17 @@ const SETTINGS: readonly Setting[] = [{
   name: "the CNI",
   loss: "Talos deploys Flannel next to the running CNI, and new pods may get no network",
   isOfControlPlane: true,
-  read: (documents) => [flannelPortOf(documents) === undefined ? "your own" : "Flannel"],
-  // Talos deletes no manifests, so Flannel keeps running until an operator replaces it.
+  read: cniOf,
   allows: (_before, [after]) => after !== "Flannel",
+}, {
+  name: "the CNI",
+  loss: "Flannel keeps running until you delete it, but a new CNI takes over all nodes at once, " +
+    "without a canary or a rollback. Running pods can lose DNS and their connections to new pods " +
+    "until they restart",
+  advice: "keep Flannel, create a new cluster, or follow the migration guide of the new CNI",
+  isOfControlPlane: true,
+  read: cniOf,
+  allows: (_before, [after]) => after === "Flannel",
 }, {
   name: "KubePrism",
   loss: "kube-proxy and the CNI keep calling the old port, and lose the Kubernetes API",
@@ -159,6 +171,11 @@ const SETTINGS: readonly Setting[] = [{
 
 /** What a cluster runs for as long as the DaemonSet of a disabled Flannel exists. */
 export const RUNNING_FLANNEL: Settings = new Map([["the CNI", ["Flannel"]]]);
+
+/** The risk of leaving Flannel. The patch and the manifests of the new CNI share its ID. */
+export function listFlannelReplacementRisks(): Risk[] {
+  return findSettingRisks(new Map([["the CNI", ["your own"]]]), RUNNING_FLANNEL, []);
+}
 
 /** Reads the settings of a configuration. */
 export function settingsOf(documents: Documents): Settings {

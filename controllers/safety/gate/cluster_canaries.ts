@@ -25,6 +25,7 @@ import {
 } from "../../../resources/cluster/cluster_machine.ts";
 import {
   ClusterCanaries,
+  CniVerification,
   ConfigVerification,
 } from "../../../resources/config/config_verification.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
@@ -44,6 +45,10 @@ const INPUTS = {
   current: one(ClusterCanaries),
   acceptance: CLUSTER_ACCEPTANCE,
   confirmsUntested: CONFIRMS_UNTESTED,
+  cniFailure: derived(
+    { all: many(CniVerification, LABEL_CLUSTER) },
+    ({ all }) => all.map(({ spec }) => spec.failure).find(Boolean),
+  ),
   hasReadyNode: quiet(
     derived(
       { all: many(ClusterMachineStatus, LABEL_CLUSTER) },

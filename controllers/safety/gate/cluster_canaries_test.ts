@@ -31,6 +31,7 @@ function startCluster(more: Partial<UntestedFacts> = {}) {
       acceptance,
       confirmsUntested: true,
       hasReadyNode: true,
+      cniFailure: undefined,
       ...more,
     };
     const verifications = Object.entries(machines).map(([id, spec]) => {
@@ -187,4 +188,11 @@ Deno.test("an unready canary proves nothing, unless the cluster has no ready nod
     [true, false].map((hasReadyNode) => afterCanary(probes, { hasReadyNode })),
     ["w2", "passed, watching w1"],
   );
+});
+
+Deno.test("a failed change of the CNI holds changes of machines before their canary", () => {
+  const plan = startCluster({ cniFailure: "no DNS" });
+  const hold = plan({ w1: {} });
+  match(hold, /a change of the CNI has failed: no DNS/);
+  deepStrictEqual(plan({ w1: {} }, [riskIdOf(hold)]), "w1");
 });

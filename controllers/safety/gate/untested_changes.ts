@@ -29,6 +29,8 @@ export interface UntestedFacts {
   /** The server's `risks.confirmUntestedChanges`. */
   readonly confirmsUntested: boolean;
   readonly hasReadyNode: boolean;
+  /** What a change of the CNI has broken. Meanwhile the probes can test no change of a machine. */
+  readonly cniFailure?: string | undefined;
 }
 
 /** On a server that asks for no acceptance, a change goes ahead after this many canaries. */
@@ -76,7 +78,7 @@ export function listUntestedChanges(
   open: readonly Verification[],
   passed: ReadonlySet<string>,
   inconclusive: readonly Inconclusive[],
-  { acceptance, confirmsUntested }: UntestedFacts,
+  { acceptance, confirmsUntested, cniFailure }: UntestedFacts,
 ): Omit<UntestedChange, "$typeName">[] {
   if (!confirmsUntested) return [];
   const byChange = Map.groupBy(open, ({ spec }) => spec.changeId);
@@ -89,9 +91,11 @@ export function listUntestedChanges(
         overlaps(changes, openChanges(spec).map(keyOf).filter((key) => !passed.has(key)))
       )
     );
-    if (cause === undefined && !isAcceptedUntested(changeId, acceptance)) return [];
+    if (cause === undefined && !cniFailure && !isAcceptedUntested(changeId, acceptance)) return [];
     const subject = `the change of ${nameSettings(machines[0]?.spec.changes ?? [])}`;
-    const message = cause === undefined
+    const message = cniFailure
+      ? `no pod can test ${subject}, because a change of the CNI has failed: ${cniFailure}`
+      : cause === undefined
       ? `${subject} may reach all machines untested`
       : `no pod could test ${subject} ${cause.untested}`;
     const hold = findRiskHold([untestedRisk(changeId, message)], acceptance)?.message ?? "";

@@ -18,6 +18,7 @@ import {
 } from "../../../talos/config/effects/secret_hashes.ts";
 import {
   changesBetween,
+  onTalos,
   readSettings,
   type SettingChange,
   type Settings,
@@ -51,7 +52,10 @@ function compare(config: Uint8Array, status: Applied): Comparison {
   const known = KNOWN.get(config);
   if (known?.applied === applied) return known;
   const running = runningSettings(status, secretHashesOf(config));
-  const changes = changesBetween(running, desiredSettings(config));
+  const changes = onTalos(
+    changesBetween(running, desiredSettings(config)),
+    status.spec.talosVersion,
+  );
   const deferred = changes
     .filter(({ effect }) =>
       runsPods(running) ? !effect.isInert : effect.probes ?? effect.canaryReboot

@@ -52,3 +52,22 @@ Deno.test("the hash of a password depends on a secret of the cluster", () => {
   );
   notDeepStrictEqual(one, other);
 });
+
+Deno.test("a taint is tested only on a Talos that restarts the kubelet for it", () => {
+  const running = configOf("same", "a");
+  const text = new TextDecoder().decode(running).replace(
+    "  nodeLabels",
+    "  nodeTaints: {a: NoSchedule}\n$&",
+  );
+  const counts = ["v1.13.9", "v1.14.0"].map((talosVersion) =>
+    findDeferred(
+      new TextEncoder().encode(text),
+      fakeResource(ClusterMachineConfigStatus, "m", {
+        redactedCurrentMachineConfig: redactedText(running),
+        secretHashes: secretHashesOf(running),
+        talosVersion,
+      }),
+    ).length
+  );
+  deepStrictEqual(counts, [0, 1]);
+});

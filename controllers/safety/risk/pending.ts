@@ -12,6 +12,7 @@ import type { Input } from "../../../lib/cosi/inputs.ts";
 import type { ResourceType } from "../../../lib/cosi/resource.ts";
 import type { ManifestGroup } from "../../../resources/kubernetes/manifests.ts";
 import { PENDING_CONFIG_RISKS } from "../config_risk/machine_facts.ts";
+import { pendingCniRisks } from "./cni.ts";
 import { PENDING_TAINTS } from "./held_taints.ts";
 import { PENDING_DOWNGRADES, PENDING_IMAGE_RISKS } from "./pending_upgrades.ts";
 import { pendingPruningRisks } from "./pruning.ts";
@@ -41,6 +42,7 @@ export function pendingRisks(
     downgrades: PENDING_DOWNGRADES,
     untested: PENDING_UNTESTED,
     untestedUpgrades: PENDING_UNTESTED_UPGRADES,
+    cni: pendingCniRisks(manifestText),
     pruning: pendingPruningRisks(manifestText),
   };
 }

@@ -28,7 +28,7 @@ import { RiskReason } from "../../../resources/reasons/risk.ts";
 import type { LocatedRisk, Risk } from "../risk_decision.ts";
 
 /** The text of a group, which clients may have compressed. */
-type TextOf = (group: ManifestGroup) => string;
+export type TextOf = (group: ManifestGroup) => string;
 
 /** What the next sync of a group deletes. */
 export interface Pruning {
@@ -44,7 +44,8 @@ const MAX_NAMED = 20;
 /** Parsing a large group takes long, and most calls are for groups that have not changed. */
 const parsed = new WeakMap<ManifestGroup["spec"], readonly ObjectName[]>();
 
-function declaredBy(group: ManifestGroup, textOf: TextOf): readonly ObjectName[] {
+/** The objects of a group. Throws `invalidArgument` if it is unreadable. */
+export function declaredBy(group: ManifestGroup, textOf: TextOf): readonly ObjectName[] {
   if (group.metadata.phase !== "running") return [];
   const names = parsed.get(group.spec) ?? parseManifests(textOf(group))
     .map(({ group, kind, namespace, name }) => ({ group, kind, namespace, name }));

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/verification.proto.
  */
 export const file_batuta_verification: GenFile = /*@__PURE__*/
-  fileDesc("ChliYXR1dGEvdmVyaWZpY2F0aW9uLnByb3RvEgZiYXR1dGEi8QMKFkNvbmZpZ1ZlcmlmaWNhdGlvblNwZWMSMwoFcGhhc2UYASABKA4yJC5iYXR1dGEuQ29uZmlnVmVyaWZpY2F0aW9uU3BlYy5QaGFzZRIVCg1jb25maWdfc2hhMjU2GAIgASgJEicKB2NoYW5nZXMYAyADKAsyFi5iYXR1dGEuRGVmZXJyZWRDaGFuZ2USHQoGcHJvYmVzGAQgAygLMg0uYmF0dXRhLlByb2JlEhMKC2NhbmFyeV9yYW5rGAUgASgNEg8KB3JlYm9vdHMYBiABKAgSEwoLYm9vdF90b19lbmQYByABKAkSDgoGcmVhc29uGAggASgJEg4KBmNhbmFyeRgJIAEoCRITCgtoYXNfb2JqZWN0cxgKIAEoCBISCgpoYXNfZmFpbGVkGAsgASgIEhIKCnJlZ3Jlc3Npb24YDCABKAkSIQoEc2xvdBgNIAEoCzITLmJhdHV0YS5NYWNoaW5lU2xvdBIRCgljaGFuZ2VfaWQYHiABKAkSFQoNdW50ZXN0ZWRfaG9sZBgfIAEoCSJeCgVQaGFzZRIWChJXQUlUSU5HX0ZPUl9DQU5BUlkQABIUChBXQUlUSU5HX0ZPUl9TTE9UEAESDAoIQkFTRUxJTkUQAhINCglWRVJJRllJTkcQAxIKCgZQQVNTRUQQBCK5AQoWUmVib290VmVyaWZpY2F0aW9uU3BlYxIzCgVwaGFzZRgBIAEoDjIkLmJhdHV0YS5Db25maWdWZXJpZmljYXRpb25TcGVjLlBoYXNlEhIKCmRpc3J1cHRpb24YAiABKAkSDAoEYm9vdBgDIAEoCRIdCgZwcm9iZXMYBCADKAsyDS5iYXR1dGEuUHJvYmUSFAoMaGFzX3JlYm9vdGVkGAUgASgIEhMKC2hhc19vYmplY3RzGAYgASgIImUKDkRlZmVycmVkQ2hhbmdlEgoKAmlkGAEgASgJEg4KBmJlZm9yZRgCIAEoCRINCgVhZnRlchgDIAEoCRIUCgxuZWVkc19yZWJvb3QYBCABKAgSEgoKaXNfb3JkZXJlZBgFIAEoCCKYAgoFUHJvYmUSDAoEa2luZBgBIAEoCRIOCgZ0YXJnZXQYAiABKAkSFgoOaXNfZnJvbV93b3JrZXIYAyABKAgSJgoIYmFzZWxpbmUYBCABKA4yFC5iYXR1dGEuUHJvYmUuUmVzdWx0EiQKBnJlc3VsdBgFIAEoDjIULmJhdHV0YS5Qcm9iZS5SZXN1bHQSDwoHbWVzc2FnZRgGIAEoCRIMCgR0ZXN0GAcgASgJEgwKBHBlZXIYCCABKAkSDQoFaW1hZ2UYHiABKAkSEwoLd2FzX3VucmVhZHkYHyABKAgiOgoGUmVzdWx0EgsKB1BFTkRJTkcQABIKCgZQQVNTRUQQARIKCgZGQUlMRUQQAhILCgdVTktOT1dOEAMiyAEKE0NsdXN0ZXJDYW5hcmllc1NwZWMSIAoIY2FuYXJpZXMYASADKAsyDi5iYXR1dGEuQ2FuYXJ5Eg4KBnBhc3NlZBgCIAMoCRIeCgZmYWlsZWQYAyADKAsyDi5iYXR1dGEuQ2FuYXJ5EiQKDGluY29uY2x1c2l2ZRgEIAMoCzIOLmJhdHV0YS5DYW5hcnkSDwoHd2F0Y2hlZBgFIAMoCRIoCgh1bnRlc3RlZBgeIAMoCzIWLmJhdHV0YS5VbnRlc3RlZENoYW5nZSJCCg5VbnRlc3RlZENoYW5nZRIRCgljaGFuZ2VfaWQYASABKAkSDwoHbWVzc2FnZRgCIAEoCRIMCgRob2xkGAMgASgJIlAKBkNhbmFyeRIPCgdtYWNoaW5lGAEgASgJEg8KB2NoYW5nZXMYAiADKAkSEgoKcmVncmVzc2lvbhgDIAEoCRIQCgh1bnRlc3RlZBgeIAEoCSJuChZDbHVzdGVyUHJvYmVTdGF0dXNTcGVjEikKCHVudGVzdGVkGAEgAygLMhcuYmF0dXRhLlVudGVzdGVkTWFjaGluZRIpCgh1cGdyYWRlcxgCIAMoCzIXLmJhdHV0YS5VcGdyYWRlRXZpZGVuY2UiRQoPVXBncmFkZUV2aWRlbmNlEg8KB3VwZ3JhZGUYASABKAkSDwoHbWFjaGluZRgCIAEoCRIQCgh1bnRlc3RlZBgDIAEoCSJbCg9VbnRlc3RlZE1hY2hpbmUSDwoHbWFjaGluZRgBIAEoCRITCgttYWNoaW5lX3NldBgCIAEoCRIOCgZjYXVzZXMYAyADKAkSEgoKaXNfb3V0Y29tZRgEIAEoCGIGcHJvdG8z", [file_batuta_rollout]);
+  fileDesc("ChliYXR1dGEvdmVyaWZpY2F0aW9uLnByb3RvEgZiYXR1dGEi8QMKFkNvbmZpZ1ZlcmlmaWNhdGlvblNwZWMSMwoFcGhhc2UYASABKA4yJC5iYXR1dGEuQ29uZmlnVmVyaWZpY2F0aW9uU3BlYy5QaGFzZRIVCg1jb25maWdfc2hhMjU2GAIgASgJEicKB2NoYW5nZXMYAyADKAsyFi5iYXR1dGEuRGVmZXJyZWRDaGFuZ2USHQoGcHJvYmVzGAQgAygLMg0uYmF0dXRhLlByb2JlEhMKC2NhbmFyeV9yYW5rGAUgASgNEg8KB3JlYm9vdHMYBiABKAgSEwoLYm9vdF90b19lbmQYByABKAkSDgoGcmVhc29uGAggASgJEg4KBmNhbmFyeRgJIAEoCRITCgtoYXNfb2JqZWN0cxgKIAEoCBISCgpoYXNfZmFpbGVkGAsgASgIEhIKCnJlZ3Jlc3Npb24YDCABKAkSIQoEc2xvdBgNIAEoCzITLmJhdHV0YS5NYWNoaW5lU2xvdBIRCgljaGFuZ2VfaWQYHiABKAkSFQoNdW50ZXN0ZWRfaG9sZBgfIAEoCSJeCgVQaGFzZRIWChJXQUlUSU5HX0ZPUl9DQU5BUlkQABIUChBXQUlUSU5HX0ZPUl9TTE9UEAESDAoIQkFTRUxJTkUQAhINCglWRVJJRllJTkcQAxIKCgZQQVNTRUQQBCK5AQoWUmVib290VmVyaWZpY2F0aW9uU3BlYxIzCgVwaGFzZRgBIAEoDjIkLmJhdHV0YS5Db25maWdWZXJpZmljYXRpb25TcGVjLlBoYXNlEhIKCmRpc3J1cHRpb24YAiABKAkSDAoEYm9vdBgDIAEoCRIdCgZwcm9iZXMYBCADKAsyDS5iYXR1dGEuUHJvYmUSFAoMaGFzX3JlYm9vdGVkGAUgASgIEhMKC2hhc19vYmplY3RzGAYgASgIIvwBChNDbmlWZXJpZmljYXRpb25TcGVjEjMKBXBoYXNlGAEgASgOMiQuYmF0dXRhLkNvbmZpZ1ZlcmlmaWNhdGlvblNwZWMuUGhhc2USDgoGc2hhMjU2GAIgASgJEg8KB21hY2hpbmUYAyABKAkSHQoGcHJvYmVzGAQgAygLMg0uYmF0dXRhLlByb2JlEhMKC2hhc19vYmplY3RzGAUgASgIEhMKC3VuYXZhaWxhYmxlGAYgASgNEg8KB3JvbGxvdXQYByABKAkSEgoKcm9sbG91dF9tcxgIIAEoARIPCgdmYWlsdXJlGAkgASgJEhAKCHVudGVzdGVkGAogASgJImUKDkRlZmVycmVkQ2hhbmdlEgoKAmlkGAEgASgJEg4KBmJlZm9yZRgCIAEoCRINCgVhZnRlchgDIAEoCRIUCgxuZWVkc19yZWJvb3QYBCABKAgSEgoKaXNfb3JkZXJlZBgFIAEoCCKYAgoFUHJvYmUSDAoEa2luZBgBIAEoCRIOCgZ0YXJnZXQYAiABKAkSFgoOaXNfZnJvbV93b3JrZXIYAyABKAgSJgoIYmFzZWxpbmUYBCABKA4yFC5iYXR1dGEuUHJvYmUuUmVzdWx0EiQKBnJlc3VsdBgFIAEoDjIULmJhdHV0YS5Qcm9iZS5SZXN1bHQSDwoHbWVzc2FnZRgGIAEoCRIMCgR0ZXN0GAcgASgJEgwKBHBlZXIYCCABKAkSDQoFaW1hZ2UYHiABKAkSEwoLd2FzX3VucmVhZHkYHyABKAgiOgoGUmVzdWx0EgsKB1BFTkRJTkcQABIKCgZQQVNTRUQQARIKCgZGQUlMRUQQAhILCgdVTktOT1dOEAMiyAEKE0NsdXN0ZXJDYW5hcmllc1NwZWMSIAoIY2FuYXJpZXMYASADKAsyDi5iYXR1dGEuQ2FuYXJ5Eg4KBnBhc3NlZBgCIAMoCRIeCgZmYWlsZWQYAyADKAsyDi5iYXR1dGEuQ2FuYXJ5EiQKDGluY29uY2x1c2l2ZRgEIAMoCzIOLmJhdHV0YS5DYW5hcnkSDwoHd2F0Y2hlZBgFIAMoCRIoCgh1bnRlc3RlZBgeIAMoCzIWLmJhdHV0YS5VbnRlc3RlZENoYW5nZSJCCg5VbnRlc3RlZENoYW5nZRIRCgljaGFuZ2VfaWQYASABKAkSDwoHbWVzc2FnZRgCIAEoCRIMCgRob2xkGAMgASgJIlAKBkNhbmFyeRIPCgdtYWNoaW5lGAEgASgJEg8KB2NoYW5nZXMYAiADKAkSEgoKcmVncmVzc2lvbhgDIAEoCRIQCgh1bnRlc3RlZBgeIAEoCSJuChZDbHVzdGVyUHJvYmVTdGF0dXNTcGVjEikKCHVudGVzdGVkGAEgAygLMhcuYmF0dXRhLlVudGVzdGVkTWFjaGluZRIpCgh1cGdyYWRlcxgCIAMoCzIXLmJhdHV0YS5VcGdyYWRlRXZpZGVuY2UiRQoPVXBncmFkZUV2aWRlbmNlEg8KB3VwZ3JhZGUYASABKAkSDwoHbWFjaGluZRgCIAEoCRIQCgh1bnRlc3RlZBgDIAEoCSJbCg9VbnRlc3RlZE1hY2hpbmUSDwoHbWFjaGluZRgBIAEoCRITCgttYWNoaW5lX3NldBgCIAEoCRIOCgZjYXVzZXMYAyADKAkSEgoKaXNfb3V0Y29tZRgEIAEoCGIGcHJvdG8z", [file_batuta_rollout]);
 
 /**
  * The test of a machine's configuration changes.
@@ -235,6 +235,86 @@ export const RebootVerificationSpecSchema: GenMessage<RebootVerificationSpec> = 
   messageDesc(file_batuta_verification, 1);
 
 /**
+ * The probes before and after a change of the manifest group that holds a cluster's CNI.
+ *
+ * @generated from message batuta.CniVerificationSpec
+ */
+export type CniVerificationSpec = Message<"batuta.CniVerificationSpec"> & {
+  /**
+   * BASELINE, VERIFYING or PASSED.
+   *
+   * @generated from field: batuta.ConfigVerificationSpec.Phase phase = 1;
+   */
+  phase: ConfigVerificationSpec_Phase;
+
+  /**
+   * The digest of the group's content for which the probes ran last.
+   *
+   * @generated from field: string sha256 = 2;
+   */
+  sha256: string;
+
+  /**
+   * UUID of the machine whose node is probed; empty if no node was ready.
+   *
+   * @generated from field: string machine = 3;
+   */
+  machine: string;
+
+  /**
+   * @generated from field: repeated batuta.Probe probes = 4;
+   */
+  probes: Probe[];
+
+  /**
+   * The cluster may have probe pods or Services, which must be deleted.
+   *
+   * @generated from field: bool has_objects = 5;
+   */
+  hasObjects: boolean;
+
+  /**
+   * The most pods that one of the group's DaemonSets lacked before the change.
+   *
+   * @generated from field: uint32 unavailable = 6;
+   */
+  unavailable: number;
+
+  /**
+   * The state of a DaemonSet that has not rolled out, and since when it is the same.
+   *
+   * @generated from field: string rollout = 7;
+   */
+  rollout: string;
+
+  /**
+   * @generated from field: double rollout_ms = 8;
+   */
+  rolloutMs: number;
+
+  /**
+   * What the change has broken. It stays until all probes pass.
+   *
+   * @generated from field: string failure = 9;
+   */
+  failure: string;
+
+  /**
+   * Why the baseline tests nothing, if the change must therefore wait for a user's acceptance.
+   *
+   * @generated from field: string untested = 10;
+   */
+  untested: string;
+};
+
+/**
+ * Describes the message batuta.CniVerificationSpec.
+ * Use `create(CniVerificationSpecSchema)` to create a new message.
+ */
+export const CniVerificationSpecSchema: GenMessage<CniVerificationSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_verification, 2);
+
+/**
  * A changed setting.
  *
  * @generated from message batuta.DeferredChange
@@ -279,7 +359,7 @@ export type DeferredChange = Message<"batuta.DeferredChange"> & {
  * Use `create(DeferredChangeSchema)` to create a new message.
  */
 export const DeferredChangeSchema: GenMessage<DeferredChange> = /*@__PURE__*/
-  messageDesc(file_batuta_verification, 2);
+  messageDesc(file_batuta_verification, 3);
 
 /**
  * An active check of a machine.
@@ -362,7 +442,7 @@ export type Probe = Message<"batuta.Probe"> & {
  * Use `create(ProbeSchema)` to create a new message.
  */
 export const ProbeSchema: GenMessage<Probe> = /*@__PURE__*/
-  messageDesc(file_batuta_verification, 3);
+  messageDesc(file_batuta_verification, 4);
 
 /**
  * @generated from enum batuta.Probe.Result
@@ -395,7 +475,7 @@ export enum Probe_Result {
  * Describes the enum batuta.Probe.Result.
  */
 export const Probe_ResultSchema: GenEnum<Probe_Result> = /*@__PURE__*/
-  enumDesc(file_batuta_verification, 3, 0);
+  enumDesc(file_batuta_verification, 4, 0);
 
 /**
  * The machines of a cluster that test changes before the other machines get them.
@@ -449,7 +529,7 @@ export type ClusterCanariesSpec = Message<"batuta.ClusterCanariesSpec"> & {
  * Use `create(ClusterCanariesSpecSchema)` to create a new message.
  */
 export const ClusterCanariesSpecSchema: GenMessage<ClusterCanariesSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_verification, 4);
+  messageDesc(file_batuta_verification, 5);
 
 /**
  * A configuration change that needs or has a user's acceptance.
@@ -484,7 +564,7 @@ export type UntestedChange = Message<"batuta.UntestedChange"> & {
  * Use `create(UntestedChangeSchema)` to create a new message.
  */
 export const UntestedChangeSchema: GenMessage<UntestedChange> = /*@__PURE__*/
-  messageDesc(file_batuta_verification, 5);
+  messageDesc(file_batuta_verification, 6);
 
 /**
  * A machine that may take some changes first.
@@ -526,7 +606,7 @@ export type Canary = Message<"batuta.Canary"> & {
  * Use `create(CanarySchema)` to create a new message.
  */
 export const CanarySchema: GenMessage<Canary> = /*@__PURE__*/
-  messageDesc(file_batuta_verification, 6);
+  messageDesc(file_batuta_verification, 7);
 
 /**
  * What the latest probes and outcome checks in a cluster could not test.
@@ -554,7 +634,7 @@ export type ClusterProbeStatusSpec = Message<"batuta.ClusterProbeStatusSpec"> & 
  * Use `create(ClusterProbeStatusSpecSchema)` to create a new message.
  */
 export const ClusterProbeStatusSpecSchema: GenMessage<ClusterProbeStatusSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_verification, 7);
+  messageDesc(file_batuta_verification, 8);
 
 /**
  * Whether probe pods have tested an upgrade on any machine.
@@ -589,7 +669,7 @@ export type UpgradeEvidence = Message<"batuta.UpgradeEvidence"> & {
  * Use `create(UpgradeEvidenceSchema)` to create a new message.
  */
 export const UpgradeEvidenceSchema: GenMessage<UpgradeEvidence> = /*@__PURE__*/
-  messageDesc(file_batuta_verification, 8);
+  messageDesc(file_batuta_verification, 9);
 
 /**
  * A machine that was changed although some of its probes or outcome checks could not run.
@@ -627,5 +707,5 @@ export type UntestedMachine = Message<"batuta.UntestedMachine"> & {
  * Use `create(UntestedMachineSchema)` to create a new message.
  */
 export const UntestedMachineSchema: GenMessage<UntestedMachine> = /*@__PURE__*/
-  messageDesc(file_batuta_verification, 9);
+  messageDesc(file_batuta_verification, 10);
 

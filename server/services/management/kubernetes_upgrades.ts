@@ -10,6 +10,8 @@
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
+import { listDisabledObjects } from "../../../controllers/kubernetes/manifests/disabled_addons.ts";
+import { KubernetesUpgradeManifestStatus } from "../../../resources/kubernetes/manifests.ts";
 import {
   BOOTSTRAP_DRY_RUN,
   readBootstrapManifests,
@@ -167,7 +169,10 @@ async function* sync(
   const errors: string[] = [];
   const rolling: ObjectOutcome[] = [];
   const values = valuesOf(await reader.list(ConfigSecret, { labels: { [LABEL_CLUSTER]: name } }));
-  for await (const result of manifests.sync(target, wanted, syncOptionsOf(request), signal)) {
+  const status = await reader.find(KubernetesUpgradeManifestStatus, name);
+  const unlisted = listDisabledObjects(status?.spec.disabledAddons ?? []);
+  const how = { ...syncOptionsOf(request), unlisted };
+  for await (const result of manifests.sync(target, wanted, how, signal)) {
     const outcome = withoutSecretValues(result, values);
     const { ref, change, error, before, after, keptFor = "" } = outcome;
     if (error !== undefined) errors.push(error);

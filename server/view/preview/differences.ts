@@ -25,7 +25,11 @@ import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { trialMsOf } from "../../../resources/maintenance/timings.ts";
 import { diffTexts } from "../../../talos/config/diff.ts";
-import { changedSettings, type SettingChange } from "../../../talos/config/effects/settings.ts";
+import {
+  changedSettings,
+  onTalos,
+  type SettingChange,
+} from "../../../talos/config/effects/settings.ts";
 import {
   listTryModeWarnings,
   listUntestedWarnings,
@@ -198,7 +202,7 @@ async function compare(
   await context.pause();
   const hasTrial = trialMsOf(peekResource(context.after, ClusterMaintenance, cluster)?.spec) > 0;
   const analyze = () => {
-    const changes = changedSettings(before, after);
+    const changes = onTalos(changedSettings(before, after), talosOf(context, id) ?? "");
     const settings = before === "" ? [] : changes;
     const warnings = [...listTryModeWarnings(changes, hasTrial), ...listUntestedWarnings(settings)];
     const origin = peekResource(context.after, ClusterMachineConfig, id)?.spec.origin;

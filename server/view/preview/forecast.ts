@@ -85,7 +85,7 @@ export async function forecast(
   const { differences, unseen, risks: predictedRisks } = await findDifferences(context, configs);
   const ask = (members: Member[]) => dryRun(context, configs, talos, members);
   const answered = await withDryRuns(differences, ask);
-  const admission = await predictProbeAdmission(context, answered);
+  const admission = await predictProbeAdmission(context, answered, configs.patchText);
   const all = [
     ...moves,
     ...await predictConfigEffects(context, answered, unseen),

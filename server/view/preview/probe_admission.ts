@@ -10,6 +10,8 @@ import {
 } from "../../../controllers/safety/probes/deferred.ts";
 import { isSkipped } from "../../../controllers/safety/probes/results.ts";
 import { findSubject } from "../../../controllers/safety/probes/subject.ts";
+import { cniChangeIdOf } from "../../../controllers/safety/risk/cni.ts";
+import type { TextOf } from "../../../controllers/safety/risk/pruning.ts";
 import { untestedRisk } from "../../../controllers/safety/risk/untested.ts";
 import { nameUpgrade } from "../../../controllers/safety/risk/untested_upgrades.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
@@ -23,6 +25,7 @@ import {
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { nameSettings } from "../../../talos/config/effects/warnings.ts";
+import { predictCni } from "./cni.ts";
 import { clustersOf, type Effect, type PreviewContext, readerOf, stayingIn } from "./context.ts";
 import type { Difference } from "./differences.ts";
 import type { PredictedRisk } from "./risks.ts";
@@ -52,10 +55,19 @@ const MAX_CLUSTERS = 20;
 export async function predictProbeAdmission(
   context: PreviewContext,
   differences: readonly Difference[],
+  textOf: TextOf,
 ): Promise<{ effects: Effect[]; risks: PredictedRisk[] }> {
-  const all = [...listConfigChanges(context, differences), ...listUpgrades(context)];
+  const { effects, risks, probed } = await predictCni(context, textOf);
+  const all: Probed[] = [
+    ...listConfigChanges(context, differences),
+    ...listUpgrades(context),
+    ...probed.map(({ group, ...cause }) => ({
+      ...cause,
+      subject: "the change of the CNI",
+      listIds: () => [cniChangeIdOf(group)],
+    })),
+  ];
   const policy = peekResource(context.after, RiskPolicy, RISK_POLICY_ID)?.spec;
-  const [effects, risks]: [Effect[], PredictedRisk[]] = [[], []];
   const clusters = [...Map.groupBy(all, ({ cluster }) => cluster)].slice(0, MAX_CLUSTERS);
   const answers = await Promise.all(clusters.map(([cluster]) => askCluster(context, cluster)));
   for (const [at, [cluster, own]] of clusters.entries()) {

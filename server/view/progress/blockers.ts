@@ -4,10 +4,8 @@
 
 import { create } from "@bufbuild/protobuf";
 import { redactParameters } from "../../../lib/base/redact.ts";
-import {
-  digestOfGroup,
-  failureOfGroup,
-} from "../../../controllers/kubernetes/manifests/group_progress.ts";
+import { digestOfGroup } from "../../../controllers/shared/group_digest.ts";
+import { failureOfGroup } from "../../../controllers/kubernetes/manifests/group_progress.ts";
 import { awaitingGate } from "../../../controllers/safety/guards/awaiting_gate.ts";
 import { machineLockOf } from "../../../controllers/safety/guards/slot_state.ts";
 import type { Runtime } from "../../../lib/cosi/engine/runtime.ts";
@@ -39,6 +37,9 @@ import {
   MachineConfigGenOption,
 } from "../../../resources/config/machine_config.ts";
 import { ConfigSecret, selectSecrets } from "../../../resources/config/config_secret.ts";
+import { ConfigVerificationSpec_Phase as Phase } from "../../../proto/gen/batuta/verification_pb.ts";
+import { CniVerification } from "../../../resources/config/config_verification.ts";
+import { KubernetesReason } from "../../../resources/reasons/kubernetes.ts";
 import {
   isDryRun,
   KubernetesManifestGroup,
@@ -213,6 +214,11 @@ function ofManifests(facts: Facts): RolloutBlocker[] {
     const failure = isCurrent ? failureOfGroup(group, status) : undefined;
     if (failure !== undefined) return open(failure, true);
     const wait = waitOf(facts, KubernetesManifestGroupStatus, id);
+    const test = peekResource(state, CniVerification, id)?.spec;
+    if (test?.failure) return open(KubernetesReason.CniChangeFailed(test.failure).message, true);
+    if (isCurrent && test?.phase === Phase.VERIFYING) {
+      return open(waitOf(facts, CniVerification, id)?.reason ?? "its probes are running");
+    }
     if (isRunning && isCurrent && status.objects.every(({ state }) => state === "applied")) {
       // Without one of its secrets, a group keeps its last status.
       if (wait?.severity !== "actionRequired") return [];

@@ -4,7 +4,7 @@ import { deepStrictEqual } from "node:assert/strict";
 import { GateState } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { listBlockers } from "./blockers.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
-import { digestOfGroup } from "../../../controllers/kubernetes/manifests/group_progress.ts";
+import { digestOfGroup } from "../../../controllers/shared/group_digest.ts";
 import type { ItemWait } from "../../../lib/cosi/engine/waits.ts";
 import type { ResourceType } from "../../../lib/cosi/resource.ts";
 import { openState } from "../../../lib/cosi/state/core.ts";

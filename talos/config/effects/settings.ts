@@ -156,6 +156,15 @@ export function changedSettings(before: string, after: string): SettingChange[] 
   return changesBetween(readSettings(before), readSettings(after));
 }
 
+/** The changes, with the effects that they have on this version of Talos. */
+export function onTalos(changes: readonly SettingChange[], talosVersion: string): SettingChange[] {
+  return changes.map((change) =>
+    change.effect.restartsKubeletSince14 && talosMinor(talosVersion) >= 14
+      ? { ...change, effect: { timing: "serviceRestart" } }
+      : change
+  );
+}
+
 /** Whether a change could disconnect the machine. */
 export function changesNetwork(before: string, after: string): boolean {
   return changedSettings(before, after).some(({ effect }) => effect.isTried);

@@ -30,6 +30,8 @@ export interface Effect {
   readonly isTried?: true;
   /** The change needs no canary and no probe. */
   readonly isInert?: true;
+  /** Talos 1.14 restarts the kubelet for the change, so it is inert only on older versions. */
+  readonly restartsKubeletSince14?: true;
   /** A Kubernetes upgrade changes the field, in its own order of machines. */
   readonly isVersion?: true;
   /** Further probes. They call servers outside the cluster, so other changes do without them. */
@@ -73,7 +75,12 @@ machine: certSANs logging
 cluster: adminKubeconfig
 EventSinkConfig: endpoint
 KmsgLogConfig: name url
-KubeNodeConfig: labels annotations taints`,
+KubeNodeConfig: labels annotations`,
+  ],
+  // Since 1.14 the kubelet's own configuration lists the taints.
+  [
+    { timing: "immediately", isInert: true, restartsKubeletSince14: true },
+    "KubeNodeConfig: taints",
   ],
   // Pods lose the API between the steps of a CA rotation, so the rotation decides when to test.
   [{ timing: "immediately", isInert: true }, "machine: ca acceptedCAs"],
