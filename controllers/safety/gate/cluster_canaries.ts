@@ -30,7 +30,8 @@ import {
 } from "../../../resources/config/config_verification.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { keyOf, openChanges, overlaps, targetOf } from "../probes/deferred.ts";
-import { CONFIRMS_UNTESTED } from "../risk/untested.ts";
+import { isWaived } from "../probes/results.ts";
+import { CONFIRMS_UNTESTED, SKIPPED_PROBES } from "../risk/untested.ts";
 import { CLUSTER_ACCEPTANCE } from "../risk_decision.ts";
 import { type Inconclusive, judgeEvidence, listUntestedChanges } from "./untested_changes.ts";
 import { Rank } from "./verification_facts.ts";
@@ -49,6 +50,7 @@ const INPUTS = {
     { all: many(CniVerification, LABEL_CLUSTER) },
     ({ all }) => all.map(({ spec }) => spec.failure).find(Boolean),
   ),
+  skipped: SKIPPED_PROBES,
   hasReadyNode: quiet(
     derived(
       { all: many(ClusterMachineStatus, LABEL_CLUSTER) },
@@ -93,7 +95,7 @@ export function planCanaries(facts: Facts): Plan<typeof ClusterCanaries> {
   // One patch can give each machine another value, so a hold concerns the setting.
   const unproven = [...wanted.difference(passed)];
   const stillInconclusive = keepChanges(
-    inconclusive,
+    inconclusive.filter(({ untested }) => !isWaived(untested, facts.skipped)),
     (key, { untested }) => untested ? overlaps([key], unproven) : unproven.includes(key),
   );
   const untested = listUntestedChanges(open, passed, stillInconclusive, facts);

@@ -23,7 +23,11 @@ const ROLLED_BACK = { ...PASSED, changes: [{ ...CHANGE, after: "1" }] };
 /** Plans a cluster again and again. The names of control planes start with "c". */
 function startCluster(more: Partial<UntestedFacts> = {}) {
   let current = fakeResource(ClusterCanaries, "one", {});
-  return (machines: Record<string, object>, acknowledged: string[] = []) => {
+  return (
+    machines: Record<string, object>,
+    acknowledged: string[] = [],
+    skipped: string[] = [],
+  ) => {
     const acceptance = { cluster: "one", acknowledged, requiresAcknowledgement: false };
     const facts = {
       members: [],
@@ -48,7 +52,7 @@ function startCluster(more: Partial<UntestedFacts> = {}) {
     });
     // Its own write triggers the controller again.
     for (let round = 0; round < 2; round++) {
-      const plan = planCanaries({ ...facts, verifications, current });
+      const plan = planCanaries({ ...facts, verifications, current, skipped });
       current = fakeResource(ClusterCanaries, "one", plan.kind === "write" ? plan.spec : {});
     }
     const { canaries, passed, watched, untested } = current.spec;
@@ -178,8 +182,9 @@ Deno.test("a change is untested without a new pod, a peer, or a result after an 
     isHeld(newPod, lostPeer, { test: "pod", peer: "c", ...TESTED }),
     isHeld(newPod, { kind: "container", ...NO_BASELINE }),
     isHeld(newPod, { test: "name", ...NO_BASELINE }),
+    isHeld(newPod, { test: "workload-port", ...NO_BASELINE, result: Result.UNKNOWN }),
     isHeld(),
-  ], [false, false, false, false]);
+  ], [false, false, false, false, false]);
 });
 
 Deno.test("an unready canary proves nothing, unless the cluster has no ready node", () => {
@@ -195,4 +200,14 @@ Deno.test("a failed change of the CNI holds changes of machines before their can
   const hold = plan({ w1: {} });
   match(hold, /a change of the CNI has failed: no DNS/);
   deepStrictEqual(plan({ w1: {} }, [riskIdOf(hold)]), "w1");
+});
+
+Deno.test("skipping the probe that could not run ends the wait", () => {
+  const plan = startCluster();
+  plan({ w1: {}, w2: {} });
+  const hold = plan({ w1: DENIED, w2: {} });
+  deepStrictEqual([plan({ w2: {} }, [], ["pull"]), plan({ w2: {} }, [], ["network"])], [
+    hold,
+    "w2",
+  ]);
 });

@@ -34,7 +34,8 @@ import {
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { OUTCOME_CHECKS } from "../evidence/checks.ts";
-import { findUntested, isAdditional, isUntested, lacksBaseline } from "../probes/results.ts";
+import { findUntested, isAdditional, isUntested, isWaived, lacksBaseline } from "../probes/results.ts";
+import { SKIPPED_PROBES } from "../risk/untested.ts";
 import { OPEN_UPGRADES } from "../risk/untested_upgrades.ts";
 
 const INPUTS = {
@@ -47,11 +48,14 @@ const INPUTS = {
   statuses: unread(many(ClusterMachineStatus, LABEL_CLUSTER)),
   current: quiet(one(ClusterProbeStatus)),
   upgrades: quiet(OPEN_UPGRADES),
+  skipped: SKIPPED_PROBES,
 };
 
-interface Facts
-  extends
-    Pick<FactsOf<typeof INPUTS>, "changes" | "reboots" | "disruptions" | "current" | "upgrades"> {
+interface Facts extends
+  Pick<
+    FactsOf<typeof INPUTS>,
+    "changes" | "reboots" | "disruptions" | "current" | "upgrades" | "skipped"
+  > {
   readonly slots: readonly Resource<typeof MachineSetSlots>[];
   /** The machines of the stored entries that are no longer in the cluster. */
   readonly gone: readonly string[];
@@ -95,7 +99,7 @@ export function planProbeStatus(facts: Facts): Plan<typeof ClusterProbeStatus> {
 
 /** One machine that has passed its probes is enough for an upgrade, whatever happens on others. */
 function listUpgradeEvidence(
-  { upgrades: { talos, kubernetes }, changes, reboots, disruptions, current }: Facts,
+  { upgrades: { talos, kubernetes }, changes, reboots, disruptions, current, skipped }: Facts,
 ): UpgradeEvidence[] {
   const upgrading = disruptions.filter(({ spec }) => spec.purpose === Purpose.UPGRADE)
     .map(({ spec }) => spec.id);
@@ -114,15 +118,16 @@ function listUpgradeEvidence(
         const isKnown = gap === undefined
           ? hasPods && phase === Phase.PASSED
           : !gap.wasUnready && !probes.some(lacksBaseline);
-        const untested = gap?.message ?? "";
-        return isKnown ? create(UpgradeEvidenceSchema, { upgrade, machine, untested }) : [];
+        return isKnown
+          ? create(UpgradeEvidenceSchema, { upgrade, machine, ...gap && { untested: gap } })
+          : [];
       },
     );
     const all = [
       ...current?.spec.upgrades.filter((each) => each.upgrade === upgrade) ?? [],
       ...found,
-    ];
-    return all.find(({ untested }) => untested === "") ?? all[0] ?? [];
+    ].filter(({ untested }) => !isWaived(untested, skipped));
+    return all.find(({ untested }) => untested === undefined) ?? all[0] ?? [];
   });
 }
 

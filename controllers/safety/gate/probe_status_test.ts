@@ -27,7 +27,7 @@ function follow(): (facts: Partial<Facts>) => string[] {
   let current: Facts["current"];
   const slots = [fakeResource(MachineSetSlots, "workers", {})];
   return (facts) => {
-    const none = { changes: [], reboots: [], disruptions: [], gone: [], upgrades: {} };
+    const none = { changes: [], reboots: [], disruptions: [], gone: [], upgrades: {}, skipped: [] };
     const plan = planProbeStatus({ ...none, slots, current, ...facts });
     current = plan.kind === "write" ? fakeResource(ClusterProbeStatus, "c", plan.spec) : undefined;
     return current?.spec.untested.map(({ machine, causes }) => `${machine}: ${causes}`) ?? [];
@@ -63,11 +63,11 @@ Deno.test("untested probes outlast their change, and outcome checks that could r
 });
 
 Deno.test("an upgrade is a risk for further machines until pods have tested it on one", () => {
-  const talos = "Talos 1.14.0";
+  const [talos, skipped] = ["Talos 1.14.0", [] as string[]];
   let current: Facts["current"];
   const risksAfter = (machine: string, probe: object, next: string, from = "1.13.0"): string => {
     const plan = planProbeStatus({
-      ...{ changes: [], slots: [], gone: [], current, upgrades: { talos } },
+      ...{ changes: [], slots: [], gone: [], current, upgrades: { talos }, skipped },
       reboots: [
         fakeResource(RebootVerification, machine, {
           phase: Phase.PASSED,
@@ -99,4 +99,8 @@ Deno.test("an upgrade is a risk for further machines until pods have tested it o
     "",
     "",
   ]);
+  current = undefined;
+  match(risksAfter("a", denied, "b"), /denied/);
+  skipped.push("network");
+  deepStrictEqual(risksAfter("a", denied, "b"), "");
 });

@@ -10,7 +10,7 @@
  */
 
 import type { Resource } from "../../../lib/cosi/resource.ts";
-import type { Canary, UntestedChange } from "../../../proto/gen/batuta/verification_pb.ts";
+import type { Canary, Probe, UntestedChange } from "../../../proto/gen/batuta/verification_pb.ts";
 import type { ConfigVerification } from "../../../resources/config/config_verification.ts";
 import { nameSettings } from "../../../talos/config/effects/warnings.ts";
 import { keyOf, openChanges, overlaps } from "../probes/deferred.ts";
@@ -21,7 +21,9 @@ import { type Acceptance, findRiskHold } from "../risk_decision.ts";
 type Verification = Resource<typeof ConfigVerification>;
 
 /** A canary that could not test some changes. */
-export type Inconclusive = Pick<Canary, "machine" | "changes"> & { readonly untested?: string };
+export type Inconclusive = Pick<Canary, "machine" | "changes"> & {
+  readonly untested?: Probe | undefined;
+};
 
 /** What decides about the untested changes of a cluster. */
 export interface UntestedFacts {
@@ -58,8 +60,7 @@ export function judgeEvidence(
   }
   // A machine that was broken before says nothing about the others, and one of them goes next.
   const holds = confirmsUntested && !gap.wasUnready && changeId !== "";
-  const untested = holds ? `on ${machine}: ${gap.message}` : "";
-  const inconclusive = [...earlier, { machine, changes, untested }];
+  const inconclusive = [...earlier, { machine, changes, untested: holds ? gap : undefined }];
   const mayProceed = (key: string): boolean =>
     confirmsUntested && changeId !== ""
       ? gap.wasUnready ? !hasReadyNode : isAcceptedUntested(changeId, acceptance)
@@ -97,7 +98,7 @@ export function listUntestedChanges(
       ? `no pod can test ${subject}, because a change of the CNI has failed: ${cniFailure}`
       : cause === undefined
       ? `${subject} may reach all machines untested`
-      : `no pod could test ${subject} ${cause.untested}`;
+      : `no pod could test ${subject} on ${cause.machine}: ${cause.untested?.message}`;
     const hold = findRiskHold([untestedRisk(changeId, message)], acceptance)?.message ?? "";
     return { changeId, message, hold };
   });

@@ -247,6 +247,7 @@ Deno.test("each change has one canary, which only a passed reboot and passed pro
       acceptance: { cluster: "one", acknowledged: [], requiresAcknowledgement: true },
       confirmsUntested: true,
       hasReadyNode: true,
+      skipped: [],
       cniFailure: undefined,
       verifications: [
         fakeResource(ConfigVerification, "c", {

@@ -57,7 +57,7 @@ export function findUntested(probes: readonly Probe[]): Probe | undefined {
   return probes.filter(isUntested).find(({ kind, test, target, result }) =>
     !isAdditional({ test }) &&
     (test === "new-pod" || test === "pod" || kind === "container" && !hasNewPod ||
-      result === Result.UNKNOWN) &&
+      result === Result.UNKNOWN && !isAdditional({ test })) &&
     !tested.some((other) => other.kind === kind && other.test === test && other.target === target)
   );
 }
@@ -90,6 +90,14 @@ export function withoutSkipped(probes: readonly Probe[], skipped: readonly strin
   return probes.filter(({ kind, test }) =>
     !skipped.includes(kind) && !(test !== "" && isSkipped("network", skipped))
   );
+}
+
+/** Whether a user has accepted that a probe is untested, by skipping it. */
+export function isWaived(
+  probe: Probe | undefined,
+  skipped: readonly string[] | undefined,
+): boolean {
+  return probe !== undefined && withoutSkipped([probe], skipped).length === 0;
 }
 
 /** The first probe that has failed in its last run; empty if there is none. */

@@ -10,6 +10,7 @@
 import { derived, every, first, one } from "../../../lib/cosi/inputs.ts";
 import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import { ClusterCanaries } from "../../../resources/config/config_verification.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { type Acceptance, assessRisks, type LocatedRisk, type Risk } from "../risk_decision.ts";
@@ -18,6 +19,12 @@ import { type Acceptance, assessRisks, type LocatedRisk, type Risk } from "../ri
 export const CONFIRMS_UNTESTED = derived(
   { policy: first(every(RiskPolicy)) },
   ({ policy }) => policy?.spec.confirmUntestedChanges === true,
+);
+
+/** For a Cluster: the kinds of probes that a user has turned off. */
+export const SKIPPED_PROBES = derived(
+  { maintenance: one(ClusterMaintenance) },
+  ({ maintenance }): readonly string[] => maintenance?.spec.skippedProbes ?? [],
 );
 
 /** @param change Identifies the change until it is complete. */

@@ -51,7 +51,7 @@ export function findUntestedUpgrade(
   const evidence = status?.upgrades.find((each) => each.upgrade === upgrade);
   if (!evidence?.untested || evidence.machine === machine) return [];
   const message =
-    `no pod could test the upgrade to ${upgrade} on ${evidence.machine}: ${evidence.untested}`;
+    `no pod could test the upgrade to ${upgrade} on ${evidence.machine}: ${evidence.untested.message}`;
   return [untestedRisk(evidence.upgrade, message)];
 }
 
