@@ -63,6 +63,7 @@ export interface Resources {
   "clusteruuids": Schemas["ClusterUUIDs.omni.sidero.dev"];
   "clustervolumestatuses": Schemas["ClusterVolumeStatuses.batuta.altlinux.org"];
   "clusterworkloadproxystatuses": Schemas["ClusterWorkloadProxyStatuses.omni.sidero.dev"];
+  "cniverifications": Schemas["CniVerifications.batuta.altlinux.org"];
   "configpatches": Schemas["ConfigPatches.omni.sidero.dev"];
   "configpatchrequests": Schemas["ConfigPatchRequests.omni.sidero.dev"];
   "configrollbacks": Schemas["ConfigRollbacks.batuta.altlinux.org"];
@@ -438,6 +439,7 @@ export interface Schemas {
   "ClusterVolumeStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterVolumeStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterWorkloadProxyStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterWorkloadProxyStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "Clusters.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterSpec"]; protoSpec?: string; yamlSpec?: string };
+  "CniVerifications.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.CniVerificationSpec"]; protoSpec?: string; yamlSpec?: string };
   "ConfigPatchRequests.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ConfigPatchSpec"]; protoSpec?: string; yamlSpec?: string };
   "ConfigPatches.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ConfigPatchSpec"]; protoSpec?: string; yamlSpec?: string };
   "ConfigRollbacks.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ConfigRollbackSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -665,7 +667,7 @@ export interface Schemas {
   "batuta.BearerToken": { clusters: string[]; description: string; rule: string };
   "batuta.BundleInfo": { name: string; createdMs: number; sizeBytes: string; images: number; talosVersions: string[]; kubernetesVersions: string[]; problem: string };
   "batuta.BundledVersion": { version: string; kubernetes: string[]; architectures: string[]; extensionSets: string[] };
-  "batuta.Canary": { machine: string; changes: string[]; regression: string; untested: string };
+  "batuta.Canary": { machine: string; changes: string[]; regression: string; untested?: Schemas["batuta.Probe"] };
   "batuta.ChangePlan": { preview?: Schemas["batuta.view.v1.PreviewReply"]; resources: Schemas["batuta.PlannedResource"][]; hostnames: Record<string, string>; fingerprint: string };
   "batuta.CheckHealthReply": { passed: boolean; reason: string; failing: string[]; baseline?: Schemas["batuta.OutcomeBaseline"] };
   "batuta.CheckHealthRequest": { machine: string; tolerated: string[]; baseline?: Schemas["batuta.OutcomeBaseline"] };
@@ -687,6 +689,7 @@ export interface Schemas {
   "batuta.ClusterTemplateRecordSpec": { entries: Schemas["batuta.ClusterTemplateRecordSpec.Entry"][] };
   "batuta.ClusterTemplateRecordSpec.Entry": { type: string; id: string; annotations: string[] };
   "batuta.ClusterVolumeStatusSpec": { volumes: Schemas["batuta.PinnedVolume"][]; isKnown: boolean };
+  "batuta.CniVerificationSpec": { phase: "WAITING_FOR_CANARY" | "WAITING_FOR_SLOT" | "BASELINE" | "VERIFYING" | "PASSED"; sha256: string; machine: string; probes: Schemas["batuta.Probe"][]; hasObjects: boolean; unavailable: number; rollout: string; rolloutMs: number; failure: string; untested: string };
   "batuta.ComponentReleases": { version: string; newestPatch: string; nextMinor: string; skipped: string };
   "batuta.ComponentVersions": { versions: Record<string, string>; known: string[] };
   "batuta.ConfigDrift": { sha256: string; settings: string[]; isPartial: boolean; appliedSha256: string; applied: string };
@@ -919,7 +922,7 @@ export interface Schemas {
   "batuta.TrialRequest": { resources: Schemas["Resource"][] };
   "batuta.UntestedChange": { changeId: string; message: string; hold: string };
   "batuta.UntestedMachine": { machine: string; machineSet: string; causes: string[]; isOutcome: boolean };
-  "batuta.UpgradeEvidence": { upgrade: string; machine: string; untested: string };
+  "batuta.UpgradeEvidence": { upgrade: string; machine: string; untested?: Schemas["batuta.Probe"] };
   "batuta.UpgradeOperation": { cluster: string; talos: string; kubernetes: string; abort: boolean; retry: boolean; rebootAnyway: boolean };
   "batuta.UpgradeProgress": { talosVersion: string; kubernetesVersion: string; text: string; error: string; isDone: boolean; isComplete: boolean };
   "batuta.VolumeKeySlot": { slot: number; type: string; fingerprint: string };

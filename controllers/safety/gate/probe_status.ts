@@ -34,7 +34,13 @@ import {
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { OUTCOME_CHECKS } from "../evidence/checks.ts";
-import { findUntested, isAdditional, isUntested, isWaived, lacksBaseline } from "../probes/results.ts";
+import {
+  findUntested,
+  isAdditional,
+  isUntested,
+  isWaived,
+  lacksBaseline,
+} from "../probes/results.ts";
 import { SKIPPED_PROBES } from "../risk/untested.ts";
 import { OPEN_UPGRADES } from "../risk/untested_upgrades.ts";
 
