@@ -44,6 +44,11 @@ export function renderPod(pod: PodRecord) {
     spec: {
       ...node !== "" && { nodeName: node },
       containers: containers.map(({ name, image }) => ({ name, image })),
+      tolerations: owner !== "ReplicaSet"
+        ? [{ operator: "Exists" }]
+        : pod.onControlPlanes
+        ? [{ key: "node-role.kubernetes.io/control-plane", operator: "Exists" }]
+        : [],
     },
     status: node === "" ? { phase: "Pending" } : {
       phase: "Running",

@@ -53,6 +53,8 @@ export interface PodRecord {
   /** Empty until the pod is scheduled. */
   readonly node: string;
   readonly owner: "Node" | "DaemonSet" | "ReplicaSet";
+  /** It tolerates the taint of a control plane. The pods of a node tolerate every taint. */
+  readonly onControlPlanes?: boolean | undefined;
   readonly createdMs: number;
   readonly containers: readonly ContainerRecord[];
   /** The deletion timestamp; absent unless the pod is terminating. */
@@ -188,6 +190,7 @@ export class PodTable {
         const { namespace, name } = deployment;
         const uid = crypto.randomUUID();
         const pod: PodRecord = {
+          onControlPlanes: deployment.onControlPlanes,
           namespace,
           name: `${name}-${String(this.#next++).padStart(5, "0")}`,
           uid,
