@@ -45,13 +45,22 @@ async function untilRisk({ server: { state }, until }: Site, code: string) {
   return risk;
 }
 
-/** Accepts the risk, and shows that the worker does not get the text while its drain is blocked. */
-async function acceptAndDrain(site: Site, code: string, text: RegExp): Promise<void> {
+/** Accepts the risks of a patch, and shows that the worker does not get the text while its drain is blocked. */
+async function acceptAndDrain(
+  site: Site,
+  patch: string,
+  codes: readonly string[],
+  text: RegExp,
+): Promise<void> {
   const { server: { state }, worker, until } = site;
-  const workload = { namespace: "shop", name: code.toLowerCase(), replicas: 1, minAvailable: 1 };
+  const name = codes.join("-").toLowerCase();
+  const workload = { namespace: "shop", name, replicas: 1, minAvailable: 1 };
   clusterOf(site).pods.deploy(workload);
-  const { id } = await untilRisk(site, code);
-  await putResource(site.admin.state, RiskAcknowledgement, { id, labels, spec: {} });
+  await patchWorker(site, patch);
+  for (const code of codes) {
+    const { id } = await untilRisk(site, code);
+    await putResource(site.admin.state, RiskAcknowledgement, { id, labels, spec: {} });
+  }
   const disruption = () => peekResource(state, MachineDisruption, worker.uuid)?.spec;
   await until("the drain is blocked", () => disruption()?.blocker.includes(workload.name));
   doesNotMatch(worker.config ?? "", text);
@@ -62,11 +71,12 @@ async function acceptAndDrain(site: Site, code: string, text: RegExp): Promise<v
 
 async function taintWorker(site: Site): Promise<void> {
   const { bootId } = nodeOf(site)?.spec ?? {};
-  await patchWorker(
+  await acceptAndDrain(
     site,
     `machine: {nodeLabels: {${ROLE}: "", rack: a}, nodeTaints: {only: "db:NoExecute"}}`,
+    ["TaintEvictsPods", "WorkloadWithoutRoom"],
+    /NoExecute/,
   );
-  await acceptAndDrain(site, "TaintEvictsPods", /NoExecute/);
   await site.until("Talos has set its own label", () => nodeOf(site)?.metadata.labels.rack);
   equal(nodeOf(site)?.metadata.labels[ROLE], "");
   deepEqual(nodeOf(site)?.metadata.taints, [{ key: "only", value: "db", effect: "NoExecute" }]);
@@ -100,8 +110,7 @@ async function refuseForAll(site: Site): Promise<void> {
 
 async function renameWorker(site: Site): Promise<void> {
   const { bootId } = nodeOf(site)?.spec ?? {};
-  await patchWorker(site, RENAME);
-  await acceptAndDrain(site, "NodeIdentityChanged", /hostname: db-1/);
+  await acceptAndDrain(site, RENAME, ["NodeIdentityChanged"], /hostname: db-1/);
   equal(nodeOf(site)?.spec.name, "db-1");
   notEqual(nodeOf(site)?.spec.bootId, bootId);
 }

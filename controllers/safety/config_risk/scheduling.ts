@@ -117,6 +117,8 @@ export function predictNode(
   ];
   const allocatable = Object.entries(node.allocatable).map(([name, amount]) => {
     const [old = 0, wanted = 0] = [before, after].map((each) => limitOf(name, each, node));
+    if (name === "pods" && wanted !== old) return [name, wanted];
+    // The kubelet may subtract more than the settings show, such as huge pages of the kernel.
     return [name, Math.max(0, amount + (wanted - old || 0))];
   });
   return {
