@@ -17,7 +17,6 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { sh } from "../../../lib/base/shell.ts";
-import { listedNames } from "../../../lib/base/words.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import {
@@ -48,7 +47,7 @@ import {
 import type { Reason } from "../../../lib/base/reason.ts";
 import { FINAL_CHECK_POLL_MS } from "../../safety/disruption/final_check.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
-import { waitsForWorkers } from "./workers_behind.ts";
+import { findWorkerWait } from "./workers_behind.ts";
 
 /** The result of a step. */
 type Outcome =
@@ -223,12 +222,8 @@ function etcdStep(situation: Situation): Outcome {
     );
   }
   // A dead member captures no connection, and must leave etcd before its successor can join.
-  const behind = target && !isForced && !situation.progress.isCleared && removal.workersBehind;
-  if (behind && !removal.check.refusal && waitsForWorkers(behind, elapsedMs, removal.nowMs)) {
-    const names = listedNames(behind.machines, 3);
-    const waiting = RemovingMachine(`its address is being removed from the workers: ${names}`);
-    return { kind: "wait", waiting };
-  }
+  const waiting = target && !situation.progress.isCleared && findWorkerWait(removal, elapsedMs);
+  if (waiting) return { kind: "wait", waiting };
   return unlessRefused({
     kind: "act",
     action: { kind: "leaveEtcd", target, etcd, overdue: timeoutMessage(situation) },

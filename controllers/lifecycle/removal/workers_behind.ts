@@ -10,6 +10,8 @@
  * @module
  */
 
+import type { Reason } from "../../../lib/base/reason.ts";
+import { listedNames } from "../../../lib/base/words.ts";
 import { lookup, type ReaderOf } from "../../../lib/cosi/inputs.ts";
 import { instantMs, type Metadata } from "../../../lib/cosi/resource.ts";
 import { ClusterEndpoint } from "../../../resources/cluster/cluster_endpoint.ts";
@@ -19,6 +21,7 @@ import { ClusterMachineConfigStatus } from "../../../resources/config/machine_co
 import { LABEL_CLUSTER, LABEL_CONNECTED } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findMachineHold } from "../../../resources/maintenance/hold.ts";
+import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import { routeInText } from "../../../talos/config/generate/worker_endpoint.ts";
 import { machineLockOf } from "../../safety/guards/slot_state.ts";
 
@@ -77,11 +80,22 @@ export async function findWorkersBehind(
   return machines.length === 0 ? undefined : { machines, progressMs };
 }
 
-/** Whether a control plane that has waited for this long goes on waiting. */
-export function waitsForWorkers(
-  { progressMs }: WorkersBehind,
+/** The facts of a removal that decide its wait. */
+interface WaitFacts {
+  readonly workersBehind?: WorkersBehind | undefined;
+  readonly isForced: boolean;
+  readonly check: { readonly refusal?: Reason | undefined };
+  readonly nowMs: number;
+}
+
+/** Why a control plane that has waited for this long stays in etcd. A guard's refusal comes first. */
+export function findWorkerWait(
+  { workersBehind, isForced, check, nowMs }: WaitFacts,
   elapsedMs: number,
-  nowMs: number,
-): boolean {
-  return elapsedMs < MAX_WAIT_MS && Math.min(elapsedMs, nowMs - progressMs) < STALLED_MS;
+): Reason | undefined {
+  if (workersBehind === undefined || isForced || check.refusal !== undefined) return undefined;
+  const stalledMs = Math.min(elapsedMs, nowMs - workersBehind.progressMs);
+  if (elapsedMs >= MAX_WAIT_MS || stalledMs >= STALLED_MS) return undefined;
+  const names = listedNames(workersBehind.machines, 3);
+  return RemovalReason.RemovingMachine(`its address is being removed from the workers: ${names}`);
 }
