@@ -10,7 +10,7 @@ import { putResource } from "../../lib/cosi/typed.ts";
 import { wrapTlsClient } from "../../lib/rpc/stream/tls.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { configFacts, parseDocuments } from "../../talos/config/documents.ts";
-import { listHostAddresses } from "../../talos/config/generate/worker_endpoint.ts";
+import { listHostAddresses } from "../../talos/config/generate/testing.ts";
 import {
   CLUSTER,
   createCluster,

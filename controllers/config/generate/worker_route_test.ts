@@ -14,7 +14,7 @@ import {
 import { SiteRevision } from "../../../resources/site/site.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
 import { changedSettings } from "../../../talos/config/effects/settings.ts";
-import { listHostAddresses } from "../../../talos/config/generate/worker_endpoint.ts";
+import { listHostAddresses } from "../../../talos/config/generate/testing.ts";
 import { redactedText } from "../config_text.ts";
 import { generateMember, type MemberInputs, textOf } from "./testing_member.ts";
 

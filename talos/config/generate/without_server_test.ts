@@ -8,7 +8,8 @@ import { generateBundle } from "../secrets/bundle.ts";
 import { validateConfig } from "../validate/validate.ts";
 import { generateManagedBase } from "./managed.ts";
 import { withBootSettings } from "./without_server.ts";
-import { listHostAddresses, routeInText, type WorkerRoute } from "./worker_endpoint.ts";
+import { listHostAddresses } from "./testing.ts";
+import { routeInText, type WorkerRoute } from "./worker_endpoint.ts";
 
 const BUNDLE = await generateBundle({ contract: parseContract("v1.6"), nowMs: Date.now() });
 const [SERVER, BALANCER] = ["fdae:41e4:649b:9303::1", "https://[fdae:41e4:649b:9303::1]:10000"];

@@ -13,9 +13,8 @@
 
 import { SERVER_TUNNEL_ADDRESS, WORKER_API_PORT } from "../../../lib/base/tunnel.ts";
 import { type Draft, put, read, take } from "../convert/draft.ts";
-import type { ConfigDocument } from "../documents.ts";
 import { MAIN_KIND } from "../schema/schema.ts";
-import { pickList, pickText } from "../validate/checks.ts";
+import { pickList } from "../validate/checks.ts";
 
 /** The name. Each worker defines it for itself, so it is the same in all clusters. */
 export const CONTROL_PLANE_HOST = "control-plane.batuta.internal";
@@ -38,13 +37,6 @@ export interface WorkerRoute {
 export function isControlPlaneEntry(entry: unknown): boolean {
   const aliases = pickList(entry, "aliases");
   return aliases.length === 1 && aliases[0] === CONTROL_PLANE_HOST;
-}
-
-/** The addresses of the name in a configuration, with the server's; empty if it has no entries. */
-export function listHostAddresses(documents: readonly ConfigDocument[]): string[] {
-  const main = documents.find(({ kind }) => kind === MAIN_KIND)?.value;
-  return pickList(main, HOST_ENTRIES).filter(isControlPlaneEntry)
-    .map((entry) => pickText(entry, "ip"));
 }
 
 /** Without KubePrism, the kubelet would call the name itself, and reject the certificate. */
