@@ -16,7 +16,7 @@ import { listOrWatch } from "./collection.ts";
 import type { NodeRecord, NodeTable } from "./node_table.ts";
 import { renderLease, renderNode, renderNodeTable, renderStaticPods } from "./node_object.ts";
 import { answerObjects, apiGroups, ObjectTable, resourcesOf } from "./objects.ts";
-import { answerPods } from "./pods.ts";
+import { answerPods, listPodBudgets } from "./pods.ts";
 import {
   failure,
   json,
@@ -84,6 +84,9 @@ export function answerKubernetes(
   if (method === "GET" && path === "/apis/storage.k8s.io/v1/volumeattachments") {
     // Emulated pods have no volumes.
     return json(200, { kind: "VolumeAttachmentList", apiVersion: "storage.k8s.io/v1", items: [] });
+  }
+  if (method === "GET" && path === "/apis/policy/v1/poddisruptionbudgets") {
+    return listPodBudgets(state.pods);
   }
   if (method === "GET" && path.endsWith("/configmaps/kube-root-ca.crt")) {
     return json(200, { kind: "ConfigMap", apiVersion: "v1", data: { "ca.crt": state.podCa } });

@@ -11,9 +11,11 @@ import type { PodRecord } from "./pod_table.ts";
 const COLUMNS = ["Name", "Ready", "Status", "Restarts", "Age", "IP", "Node"]
   .map((name, at) => ({ name, type: "string", priority: at < 5 ? 0 : 1 }));
 
+const UNSCHEDULABLE = { type: "PodScheduled", status: "False", reason: "Unschedulable" };
+
 /** Renders a pod. */
 export function renderPod(pod: PodRecord) {
-  const { namespace, name, uid, node, owner, createdMs, endsSinceMs, containers } = pod;
+  const { namespace, name, uid, node, owner, workload, createdMs, endsSinceMs, containers } = pod;
   const failure = { terminated: { exitCode: 1, reason: "Error" } };
   const statuses = containers.map(({ name, image, waiting, restarts }) => ({
     name,
@@ -35,9 +37,11 @@ export function renderPod(pod: PodRecord) {
       ...(endsSinceMs === undefined
         ? {}
         : { deletionTimestamp: new Date(endsSinceMs).toISOString() }),
+      ...workload && { labels: { app: workload } },
       ownerReferences: [{
         kind: owner,
-        name: owner === "Node" ? node : name.replace(`-${node}`, ""),
+        name: owner === "Node" ? node : workload ?? name.replace(`-${node}`, ""),
+        ...workload && { uid: `${namespace}-${workload}` },
         controller: true,
       }],
     },
@@ -50,7 +54,7 @@ export function renderPod(pod: PodRecord) {
         ? [{ key: "node-role.kubernetes.io/control-plane", operator: "Exists" }]
         : [],
     },
-    status: node === "" ? { phase: "Pending" } : {
+    status: node === "" ? { phase: "Pending", conditions: [UNSCHEDULABLE] } : {
       phase: "Running",
       conditions: [{
         type: "Ready",

@@ -55,6 +55,8 @@ export interface PodRecord {
   readonly owner: "Node" | "DaemonSet" | "ReplicaSet";
   /** It tolerates the taint of a control plane. The pods of a node tolerate every taint. */
   readonly onControlPlanes?: boolean | undefined;
+  /** The name of a replica's workload. */
+  readonly workload?: string;
   readonly createdMs: number;
   readonly containers: readonly ContainerRecord[];
   /** The deletion timestamp; absent unless the pod is terminating. */
@@ -138,6 +140,12 @@ export class PodTable {
     return [...onNodes, ...replicas.filter(({ node }) => node === (nodeName ?? node))];
   }
 
+  /** The PodDisruptionBudgets, with their numbers of healthy pods. */
+  listBudgets(): (Deployment & { readonly healthy: number })[] {
+    return [...this.#deployments].filter(({ minAvailable }) => minAvailable !== undefined)
+      .map((deployment) => ({ ...deployment, healthy: this.#countHealthy(deployment) }));
+  }
+
   /** Evicts a pod, unless its PodDisruptionBudget forbids it. */
   evict(namespace: string, name: string): EvictionResult {
     const pod = this.list().find((one) => one.namespace === namespace && one.name === name);
@@ -151,7 +159,7 @@ export class PodTable {
     if (replica === undefined) return { kind: "evicted" };
     const { deployment } = replica;
     if (deployment.evictionError !== undefined) return { kind: deployment.evictionError };
-    const healthy = this.#replicasOf(deployment).filter((one) => this.#isHealthy(one.pod)).length;
+    const healthy = this.#countHealthy(deployment);
     const needed = deployment.minAvailable ?? 0;
     if (this.#isHealthy(pod) && healthy <= needed) {
       return { kind: "blocked", budget: deployment.name, needed, healthy };
@@ -165,6 +173,10 @@ export class PodTable {
 
   #replicasOf(deployment: Deployment): Replica[] {
     return [...this.#replicas.values()].filter((one) => one.deployment === deployment);
+  }
+
+  #countHealthy(deployment: Deployment): number {
+    return this.#replicasOf(deployment).filter(({ pod }) => this.#isHealthy(pod)).length;
   }
 
   #isAnswering(node: string): boolean {
@@ -196,6 +208,7 @@ export class PodTable {
           uid,
           node: "",
           owner: "ReplicaSet",
+          workload: name,
           createdMs: this.#nowMs(),
           containers: containersOf(deployment),
         };

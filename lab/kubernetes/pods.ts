@@ -145,6 +145,24 @@ export function answerPods(
   return evict(pods, namespace, name, typeof uid === "string" ? uid : undefined);
 }
 
+/** Lists the PodDisruptionBudgets of all namespaces. */
+export function listPodBudgets(pods: PodTable): KubernetesReply {
+  const items = pods.listBudgets().map((budget) => {
+    const { namespace, name, replicas, healthy, minAvailable = 0 } = budget;
+    return {
+      metadata: { namespace, name },
+      spec: { minAvailable, selector: { matchLabels: { app: name } } },
+      status: {
+        expectedPods: replicas,
+        desiredHealthy: minAvailable,
+        currentHealthy: healthy,
+        disruptionsAllowed: Math.max(0, healthy - minAvailable),
+      },
+    };
+  });
+  return json(200, { kind: "PodDisruptionBudgetList", apiVersion: "policy/v1", items });
+}
+
 /** Evicts a pod, checking its UID if given. Uses the real error texts, which clients parse. */
 function evict(
   pods: PodTable,
