@@ -102,7 +102,7 @@ export interface Observation {
   /** The last renewal of the node's Lease; absent if the machine has no Node. */
   readonly heartbeat: string | undefined;
   /** Why one of the cluster's health checks cannot judge the change yet. */
-  readonly awaited?: string;
+  readonly awaited?: string | undefined;
 }
 
 const POD_CHECKS = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"] as const;

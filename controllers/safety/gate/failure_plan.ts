@@ -54,7 +54,7 @@ type Failure =
 /** What this process has seen of a machine in one boot with one configuration. */
 export interface Watch {
   readonly counters: Counters;
-  readonly sample: Sample;
+  readonly sample: Sample & Pick<Observation, "awaited">;
   readonly faults: Faults;
   readonly recoveries: Recoveries;
   /** The machine has rebooted for this configuration, or has failed with an earlier one. */
@@ -125,7 +125,7 @@ function failedProbe({ spec }: Status, { verification }: Pick<FailureFacts, "ver
 export function advanceWatch(
   before: Watch | undefined,
   status: Status,
-  sample: Sample & Circumstances & Partial<Pick<Observation, "instances">>,
+  sample: Sample & Circumstances & Partial<Pick<Observation, "instances" | "awaited">>,
   facts: Pick<FailureFacts, "verification" | "live" | "nowMs" | "tolerated" | "current">,
 ): Watch {
   const { live, tolerated, current, nowMs } = facts;
@@ -231,6 +231,10 @@ function findFailure(
   const isLate = finding !== undefined &&
     (stored?.evidence === Evidence.TIMEOUT || hasLasted(watch?.runningMs, FAILED_MS));
   if (!isLate && !isGateOverdue(status, facts)) return undefined;
+  // Storage may need longer to recover than a machine needs to boot.
+  if (watch?.sample.awaited && regressions(watch.sample.findings, tolerated).length === 0) {
+    return undefined;
+  }
   if (stored?.evidence === Evidence.TIMEOUT && stored.component !== "") return stored;
   const log = finding && LOGS[finding.check] || "";
   const pod = watch?.sample.pods.find(({ name }) => name === log);

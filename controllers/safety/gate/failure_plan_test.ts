@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { create } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { fakeResource, type SpecInit } from "../../../lib/cosi/testing.ts";
 import { GateState } from "../../../proto/gen/batuta/controller_state_pb.ts";
@@ -292,4 +293,16 @@ Deno.test("a failure ends if the machine recovers while its next change waits", 
     return planFailure(status, { ...facts, watch }).kind;
   });
   deepStrictEqual(plans, ["write", "write", "write", "write", "destroy"]);
+});
+
+Deno.test("a machine that only awaits a health check has not failed at the gate's timeout", () => {
+  const status = fakeResource(ClusterMachineConfigStatus, "a", { gate: GateState.PENDING });
+  const late = { ...status, metadata: { ...status.metadata, updated: timestampFromMs(0) } };
+  const facts = { verification: undefined, live, tolerated: [], current: undefined, nowMs: 1e6 };
+  const kinds = ["a rebuild", undefined].map((awaited) => {
+    const sample = { findings: [], exits: new Map(), pods: [], awaited };
+    return planFailure(late, { ...facts, watch: advanceWatch(undefined, late, sample, facts) })
+      .kind;
+  });
+  deepStrictEqual(kinds, ["destroy", "write"]);
 });

@@ -78,7 +78,7 @@ export function healthGateFailureController(ports: FailurePorts): Controller {
         watches.delete(id);
         return { tolerated, watch: undefined, nowMs: ports.clock.nowMs() };
       }
-      const [{ evidence: { components }, observation: { findings, instances } }, exits] =
+      const [{ evidence: { components }, observation: { findings, instances, awaited } }, exits] =
         await Promise.all([
           observe(ports, id, reader, signal, slotState.slot?.baseline, WATCHED_MS),
           live && orNothing(ports.talos.readServiceExits(target, { signal }), signal),
@@ -95,6 +95,7 @@ export function healthGateFailureController(ports: FailurePorts): Controller {
       const sample = {
         findings,
         instances,
+        awaited,
         exits,
         pods,
         isKubeletUnhealthy: kubelet?.isHealthy === false,
