@@ -14,15 +14,26 @@ export interface Attempt {
    * - `resolve-api` expects the address of the `kubernetes` Service.
    * - `resolve` expects the same host as without the search domains, which may have a wildcard.
    * - `query` is a lookup for which "no such name" is an answer too.
+   * - `http` sends `request` without TLS, and reads only the status of the response.
    * - `listeners` fails if a loopback connection has outlived its listener, and so could not be
    *   opened again. Its first run in a pod records the listeners in the file `host`.
    * - `log` fails if the pod's log is empty. The pod logs a line at its start, and another for each
    *   run (`host`) after the first two, so that the revert of a change that has emptied it passes.
    */
-  readonly verb: "transfer" | "connect" | "resolve-api" | "resolve" | "query" | "listeners" | "log";
+  readonly verb:
+    | "transfer"
+    | "connect"
+    | "resolve-api"
+    | "resolve"
+    | "query"
+    | "http"
+    | "listeners"
+    | "log";
   /** Empty for the `kubernetes` Service. */
   readonly host: string;
   readonly port?: number;
+  /** A percent-encoded path, and the expected status; 0 stands for any from 200 to 399. */
+  readonly request?: { readonly path: string; readonly status: number };
 }
 
 /** The port of every probe pod. */
@@ -82,8 +93,18 @@ sub note_run {
   kill 'USR1', 1 if @runs > 1;
   return 'ok';
 }
+sub request {
+  my ($host, $port, $expected, @path) = @_;
+  my $socket = IO::Socket::IP->new(PeerHost => $host, PeerPort => $port, Timeout => 1.5) or return $@ || "$!";
+  $host =~ s/\.$//;
+  print $socket 'GET ' . join(',', @path) . " HTTP/1.1\r\nHost: $host:$port\r\nConnection: close\r\n\r\n";
+  read $socket, my $line, 12;
+  my ($status) = $line =~ m{^HTTP/1\.\d (\d{3})} or return 'the response is not HTTP';
+  return ($expected ? $status == $expected : $status < 400) ? 'ok' : "the response has status $status";
+}
 sub attempt {
   my ($verb, $host, $port) = @_;
+  return request(@_[1 .. $#_]) if $verb eq 'http';
   return note_run($host) if $verb eq 'log';
   return listeners($host) if $verb eq 'listeners';
   if ($verb ne 'transfer' && $verb ne 'connect') {
@@ -106,7 +127,7 @@ for my $at (0 .. $#ARGV) {
   next if fork // die "cannot fork: $!\n";
   while (1) {
     my $child = open(my $pipe, '-|') // die "cannot fork: $!\n";
-    if (!$child) { alarm 4; print attempt(split /,/, $ARGV[$at]); exit }
+    if (!$child) { alarm 4; print attempt(split /,/, $ARGV[$at], -1); exit }
     my $result = <$pipe> || 'timed out';
     if ($result eq 'ok' || time >= $end) { print "$at $result\n"; exit }
     select undef, undef, undef, 0.25;
@@ -124,7 +145,9 @@ export const IDLE_COMMAND: readonly string[] = ["perl", "-e", "$SIG{TERM} = sub 
 
 /** The command that repeats each attempt until it succeeds, for at most `seconds` and one try. */
 export function clientCommand(attempts: readonly Attempt[], seconds: number): string[] {
-  const words = attempts.map(({ verb, host, port = PROBE_PORT }) => [verb, host, port].join());
+  const words = attempts.map(({ verb, host, port = PROBE_PORT, request }) =>
+    [verb, host, port, ...request ? [request.status, request.path] : []].join()
+  );
   return ["perl", "-e", CLIENT, String(seconds), ...words];
 }
 

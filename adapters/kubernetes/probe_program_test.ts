@@ -67,3 +67,23 @@ Deno.test("a connection that has outlived its listener is found", {
   using _again = Deno.listen({ hostname: HOST, port });
   deepStrictEqual(await check(), [""]);
 });
+
+Deno.test("a request reports only the status of its response", {
+  ignore: !existsSync(PERL),
+}, async () => {
+  await using server = Deno.serve(
+    { hostname: HOST, port: 0, onListen: () => {} },
+    ({ url }) => new Response("private", { status: url.endsWith("/up?a=1,2,") ? 200 : 503 }),
+  );
+  const { port } = server.addr;
+  const requests = [["/up?a=1,2,", 0], ["/down", 0], ["/down", 503], ["/up?a=1,2,", 401]] as const;
+  const attempts = requests.map(([path, status]): Attempt => (
+    { verb: "http", host: HOST, port, request: { path, status } }
+  ));
+  deepStrictEqual(await runnerFor(port)(0, ...attempts), [
+    "",
+    "the response has status 503",
+    "",
+    "the response has status 200",
+  ]);
+});

@@ -857,7 +857,7 @@ export interface Schemas {
   "batuta.PodRestartStatusSpec": { rotation: string; phase: "BASELINE" | "PREPARED" | "RESTARTING" | "DONE"; baselines: Schemas["batuta.MachineProbes"][]; restarts: Schemas["batuta.PodRestart"][]; switched?: string; reason: string; reasonCode: string; oldPods: string[]; oldPodCount: number; untestedNodes: string[] };
   "batuta.PodSummary": { namespace: string; name: string; status: string; readyContainers: number; containers: number; restarts: number; node: string; ip: string; createdMs: number; healthy: boolean };
   "batuta.PowerRequest": { machine: string; dryRun: boolean; now: boolean; force: boolean; powerCycle: boolean; rolling: boolean };
-  "batuta.Probe": { kind: string; target: string; isFromWorker: boolean; baseline: "PENDING" | "PASSED" | "FAILED" | "UNKNOWN"; result: "PENDING" | "PASSED" | "FAILED" | "UNKNOWN"; message: string; test: string; peer: string; image: string; wasUnready: boolean };
+  "batuta.Probe": { kind: string; target: string; isFromWorker: boolean; baseline: "PENDING" | "PASSED" | "FAILED" | "UNKNOWN"; result: "PENDING" | "PASSED" | "FAILED" | "UNKNOWN"; message: string; test: string; peer: string; healthCheck: string; status: number; image: string; wasUnready: boolean };
   "batuta.ReadChangeRequest": { number: string };
   "batuta.RebootVerificationSpec": { phase: "WAITING_FOR_CANARY" | "WAITING_FOR_SLOT" | "BASELINE" | "VERIFYING" | "PASSED"; disruption: string; boot: string; probes: Schemas["batuta.Probe"][]; hasRebooted: boolean; hasObjects: boolean };
   "batuta.ReceiveClusterRequest": { cluster?: Schemas["batuta.MovedCluster"]; dryRun: boolean };

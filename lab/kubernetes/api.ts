@@ -27,6 +27,7 @@ import {
   parseJson,
 } from "./messages.ts";
 import { readTaints } from "./node_apply.ts";
+import { answerServiceProxy } from "./services.ts";
 import type { PodTable } from "./pod_table.ts";
 
 /** The data that the handler serves. */
@@ -71,7 +72,9 @@ export function answerKubernetes(
   }
   if (/^\/(?:healthz|livez|readyz)/.test(path)) return health(path, state);
   if (!state.isHealthy()) return failure(500, "InternalError", "etcdserver: no leader");
-  const ofWorkloads = state.pods.jobs.answer(request) ?? state.pods.bare.answer(request);
+  const ofWorkloads = state.pods.jobs.answer(request) ??
+    state.pods.bare.answer(request, state.objects) ??
+    (state.objects && answerServiceProxy(request, state.objects));
   if (ofWorkloads !== undefined) return ofWorkloads;
   if (method === "GET" && path === "/version") return json(200, versionOf(state.version));
   if (method === "GET" && path === "/api") {

@@ -17,6 +17,7 @@ import {
   valueAt,
 } from "../../adapters/kubernetes/objects.ts";
 import { failure, json, type KubernetesReply, type KubernetesRequest } from "./messages.ts";
+import type { ObjectTable } from "./objects.ts";
 import { type PodHost, PodNetwork } from "./pod_network.ts";
 
 const OBJECTS =
@@ -47,7 +48,7 @@ export class BarePodTable {
   }
 
   /** Answers a request about these pods or their events; `undefined` for any other. */
-  answer(request: KubernetesRequest): KubernetesReply | undefined {
+  answer(request: KubernetesRequest, objects?: ObjectTable): KubernetesReply | undefined {
     const { method, path, query, body } = request;
     const selector = query.get("fieldSelector") ?? "";
     if (method === "GET" && path === EVENTS && selector.includes("involvedObject.uid=")) {
@@ -68,7 +69,7 @@ export class BarePodTable {
     }
     const pod = this.#pods.get(name);
     if (pod === undefined) return undefined;
-    if (action === "/exec") return this.#exec(pod, query);
+    if (action === "/exec") return this.#exec(pod, query, objects);
     if (action === "/log") {
       const isLost = this.network.hidesLogs.has(this.#hostOf(pod)?.nodeName() ?? "");
       return { status: 200, contentType: "text/plain", body: isLost ? "" : "started\n" };
@@ -80,7 +81,7 @@ export class BarePodTable {
   }
 
   /** The body of the reply is the command's output, which `server.ts` sends over a WebSocket. */
-  #exec(pod: BarePod, query: URLSearchParams): KubernetesReply {
+  #exec(pod: BarePod, query: URLSearchParams, objects?: ObjectTable): KubernetesReply {
     const host = this.#hostOf(pod);
     const reply = { status: 101, contentType: "text/plain", body: "" };
     if (host?.lacksCertificate?.()) {
@@ -91,7 +92,7 @@ export class BarePodTable {
       return { ...reply, execError: `error sending request: Post "${url}": ${cause}` };
     }
     const services = [...this.#services.values()];
-    const body = host && this.network.exec(pod.uid, query.getAll("command"), services);
+    const body = host && this.network.exec(pod.uid, query.getAll("command"), services, objects);
     return body === undefined
       ? { ...reply, execError: "the emulated container cannot run this command" }
       : { ...reply, body };

@@ -67,6 +67,8 @@ export function resourcesOf(base: string) {
 export class ObjectTable {
   readonly all = new Map<string, Tree>();
   readonly changed = createSignal();
+  /** For tests: how the pods of a Service answer a path, by `namespace/name`. */
+  readonly handlers = new Map<string, (target: string) => KubernetesReply>();
 
   list(kind: string, namespace?: string): Tree[] {
     const start = namespace === undefined ? `${kind}/` : `${kind}/${namespace}/`;

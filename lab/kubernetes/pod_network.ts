@@ -19,6 +19,8 @@ import { clientCommand } from "../../adapters/kubernetes/probe_program.ts";
 import type { ConfigDocument } from "../../talos/config/documents.ts";
 import { admits } from "../network/firewall.ts";
 import { lookupError, SILENT_ADDRESSES } from "../network/resolver.ts";
+import type { ObjectTable } from "./objects.ts";
+import { askService } from "./services.ts";
 
 type Documents = readonly ConfigDocument[];
 
@@ -84,12 +86,18 @@ export class PodNetwork {
   }
 
   /** The output of the probes' client in a pod; `undefined` for any other command. */
-  exec(uid: string, command: readonly string[], services: readonly Tree[]): string | undefined {
+  exec(
+    uid: string,
+    command: readonly string[],
+    services: readonly Tree[],
+    objects?: ObjectTable,
+  ): string | undefined {
     const [from, program] = [this.sandboxes.get(uid), clientCommand([], 0).slice(0, -1)];
     if (from === undefined || program.some((word, at) => word !== command[at])) return undefined;
     return command.slice(program.length + 1).map((attempt, at) => {
       const [verb, host = "", port] = attempt.split(",");
       if (verb === "log") return `${at} ok\n`;
+      if (verb === "http") return `${at} ${this.#request(from, attempt, objects)}\n`;
       const error = verb === "listeners"
         ? this.#findLostListener(from)
         : verb !== "connect" && verb !== "transfer"
@@ -103,6 +111,17 @@ export class PodNetwork {
         error === undefined || verb === "query" && error === NO_NAME ? "ok" : error
       }\n`;
     }).join("");
+  }
+
+  #request(from: Sandbox, attempt: string, objects: ObjectTable | undefined): string {
+    const [, host = "", port = "", expected, ...path] = attempt.split(",");
+    const [name = "", namespace = ""] = host.split(".");
+    const error = this.#resolve(from, host);
+    if (error !== undefined) return error;
+    const reply = objects && askService(objects, { namespace, name, port, target: path.join() });
+    if (reply === undefined) return "Connection refused";
+    const isExpected = expected === "0" ? reply.status < 400 : String(reply.status) === expected;
+    return isExpected ? "ok" : `the response has status ${reply.status}`;
   }
 
   /** The connection of kube-proxy outlives KubePrism's listener. */

@@ -10,11 +10,13 @@ import {
 import { type ProbePodCalls, probePodCalls } from "../../adapters/kubernetes/probe_pod.ts";
 import type { KubernetesTarget } from "../../adapters/kubernetes/target.ts";
 import type { BarePodTable } from "../../lab/kubernetes/bare_pods.ts";
+import type { ObjectTable } from "../../lab/kubernetes/objects.ts";
 
 /** @param connect Throws if the API does not answer. */
 export function probeClientOf(
   pods: BarePodTable,
   connect: (target: KubernetesTarget) => void,
+  objects?: ObjectTable,
 ): ProbePodCalls & NetworkProbeCalls {
   const call: KubernetesCaller["call"] = (target, { method, target: url, body }) =>
     Promise.try(() => {
@@ -25,7 +27,10 @@ export function probeClientOf(
         const addresses = [{ type: "InternalIP", address: host?.address }];
         return { status: 200, text: JSON.stringify({ status: { addresses } }) };
       }
-      const reply = pods.answer({ method, path, query, body: String(body), user: undefined });
+      const reply = pods.answer(
+        { method, path, query, body: String(body), user: undefined },
+        objects,
+      );
       const { status = 404, execError } = reply ?? {};
       return execError ? { status: 500, text: execError } : { status, text: String(reply?.body) };
     });

@@ -16,7 +16,8 @@ import {
 } from "../../../proto/gen/batuta/verification_pb.ts";
 import { hasMirror } from "../../../talos/config/site.ts";
 import { hashOf } from "./deferred.ts";
-import { CHANGED_PEER, messageOf, WORKLOAD_PORT } from "./results.ts";
+import { CHANGED_PEER, HEALTH_CHECK, messageOf, WORKLOAD_PORT } from "./results.ts";
+import { listRequestProbes, requestOf } from "./request_probes.ts";
 import type { ProbePorts, ProbeSubject } from "./subject.ts";
 import { listWorkloadPortProbes } from "./workload_ports.ts";
 
@@ -47,7 +48,7 @@ export async function listNetworkProbes(
   signal: AbortSignal,
 ): Promise<Probe[]> {
   const { kubernetes } = ports;
-  const { node, cluster, image, documents, others } = subject;
+  const { node, cluster, image, others } = subject;
   if (cluster === undefined || node.name === "") {
     return [untestedNetwork("the machine has no node")];
   }
@@ -62,10 +63,7 @@ export async function listNetworkProbes(
     );
   const outside = findOutsideServer(subject);
   const outsideName = outside === undefined || isAddress(hostOf(outside)) ? "" : outside.hostname;
-  const domain =
-    documents.map(({ value }) =>
-      asText(value.dnsDomain ?? valueAt(value, "cluster", "network", "dnsDomain"))
-    ).find(Boolean) ?? "cluster.local";
+  const domain = dnsDomainOf(subject);
   return [
     probe("network", "exec"),
     probe("network", "log"),
@@ -86,6 +84,7 @@ export async function listNetworkProbes(
     probe("dns", "api-name", "kubernetes.default"),
     probe("dns", "name", outsideName),
     probe("dns", "new-node-resolver", outsideName),
+    ...listRequestProbes(subject.healthChecks, domain),
   ];
 }
 
@@ -104,7 +103,14 @@ export async function listFollowerProbes(
   return [
     ...peers.map((peer) => create(ProbeSchema, { kind: "network", test: CHANGED_PEER, peer })),
     ...await listWorkloadPortProbes(ports, subject, peers[0], signal),
+    ...listRequestProbes(subject.healthChecks, dnsDomainOf(subject)),
   ];
+}
+
+function dnsDomainOf({ documents }: ProbeSubject): string {
+  return documents.map(({ value }) =>
+    asText(value.dnsDomain ?? valueAt(value, "cluster", "network", "dnsDomain"))
+  ).find(Boolean) ?? "cluster.local";
 }
 
 /** Stands for the probes that cannot run on a machine. */
@@ -154,12 +160,16 @@ export function peerPod(node: string): NetworkPod {
 }
 
 /** How a probe of this node runs. */
-export function testOf({ test, target, peer }: Probe, node: string): NetworkTest {
+export function testOf(probe: Probe, node: string): NetworkTest {
+  const { test, target, peer } = probe;
   const old = { name: "old", node, usesNodeDns: true, earlierMark: BASELINE_MARK };
   const fresh = { name: "new", node };
   switch (test) {
     case "api-name":
       return { ...lookupTest(fresh, target), attempt: { verb: "resolve-api", host: target } };
+    case HEALTH_CHECK:
+      // A drain may leave the Service without pods, as it may the cluster's DNS.
+      return { from: fresh, needs: "clusterDns", ...requestOf(probe) };
     case "name":
       return lookupTest(fresh, target);
     case "node-resolver":

@@ -27,12 +27,15 @@ export const NO_ANSWER_MS = 20_000;
 
 const MAX_CAUSE_LENGTH = 220;
 
+/** The test that sends the request of a health check with `from: node`. */
+export const HEALTH_CHECK = "health-check";
+
 /**
  * Whether a probe only adds to those that test a change. If it fails before the change, as under a
  * NetworkPolicy, it is dropped and leaves nothing untested.
  */
 export function isAdditional({ test }: Pick<Probe, "test">): boolean {
-  return test === WORKLOAD_PORT || test === CHANGED_PEER;
+  return [WORKLOAD_PORT, CHANGED_PEER, HEALTH_CHECK].includes(test);
 }
 
 /** Whether a probe has yet to run before the change. */

@@ -60,6 +60,8 @@ export interface ProbeSubject {
   readonly image: string;
   /** The server has drained the node, and the evicted pods may have no other place. */
   readonly isDrained: boolean;
+  /** The annotation with the cluster's health checks. */
+  readonly healthChecks?: string | undefined;
 }
 
 /** One run of a machine's probes, which takes several calls. */
@@ -115,6 +117,7 @@ export async function findSubject(
     documents,
     image: settingsOf((await reader.find(Cluster, name))?.metadata).probeImage ??
       componentOf(documents, "kubelet").image,
+    healthChecks: settingsOf((await reader.find(Cluster, name))?.metadata).healthChecks,
     isDrained: (await reader.find(MachineDisruption, id))?.spec.isDrained === true,
   };
 }
