@@ -100,7 +100,8 @@ export function manifestGroupStatusController(
           ...await findCniReplacement(group, current, ports.manifestText, reader),
           ...isCniChange ? findUntestedCni(group, cniTest?.spec) : [],
         ],
-        lacksBaseline: isCniChange && cniTest?.spec.phase !== Phase.VERIFYING,
+        lacksBaseline: isCniChange &&
+          (cniTest?.spec.phase !== Phase.VERIFYING || cniTest.spec.sha256 !== digestOfGroup(group)),
       };
     },
     plan: planManifestGroup,
