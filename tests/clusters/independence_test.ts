@@ -4,6 +4,7 @@
 // Whether a cluster boots without the server, as plans, `cluster show`, `doctor` and `explain` say it.
 
 import { doesNotMatch, match, strictEqual } from "node:assert/strict";
+import { hardwareOf } from "../../lab/hardware.ts";
 import { findResource } from "../../lib/cosi/typed.ts";
 import {
   ClusterClockStatus,
@@ -17,10 +18,11 @@ import { startSite } from "../support/site.ts";
 
 Deno.test("an encrypted cluster with TPM keys boots without the server and a time server", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const { server, state, machines } = await startSite(cleanup, 2, {
+  const { server, state, startMachine } = await startSite(cleanup, 0, {
     machine: { isAirGapped: true, hasImageCache: true },
     settings: { kms: { enabled: true }, risks: { bootWithoutServer: true } },
   });
+  const machines = [1, 2].map((at) => startMachine({ hardware: hardwareOf("tpm", at) }));
   const [plane = "", worker = ""] = machines.map(({ uuid }) => uuid);
   for (const id of [plane, worker]) await untilInventoried(state, id);
   const run = async (...args: string[]): Promise<string> => {

@@ -27,6 +27,7 @@ export const OVERVIEW_STEPS: Steps = {
     await page.getByRole("button", { name: "6h" }).press("Enter");
     await page.waitForURL(/period=6h/);
     await region("Versions").getByRole("link", { name: /^Kubernetes 1\./ }).first().waitFor();
+    await see(region("Server outage"), "Boots without the server: yes");
     await assertAccessible(page);
     match(await saved(page, () => press(page, "Download kubeconfig")), /current-context: .*one/);
     match(await saved(page, () => press(page, "Download talosconfig")), /cluster: one/);
