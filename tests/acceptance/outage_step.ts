@@ -28,8 +28,10 @@ async function createDirectClients(
   second: Machine,
 ): Promise<DirectClients> {
   const [kube, talos] = [`${kubeconfig}.direct`, `${kubeconfig}.talos`];
-  await ctl(["kubeconfig", plan.cluster, kube, "--break-glass"]);
-  await ctl(["talosconfig", plan.cluster, talos, "--break-glass"]);
+  await Promise.all([
+    ctl(["kubeconfig", plan.cluster, kube, "--break-glass"]),
+    ctl(["talosconfig", plan.cluster, talos, "--break-glass"]),
+  ]);
   const limit = (): AbortSignal => AbortSignal.any([signal, AbortSignal.timeout(60_000)]);
   const direct = (...command: [string, ...string[]]): Client =>
     createClient(command[0], [options.outageCommand ?? "", "run", ...command], limit);
@@ -110,8 +112,13 @@ async function untilWorking(
 /** Runs the step. The network and the power are restored after a failure too. */
 export async function surviveServerOutage(context: StepContext): Promise<string> {
   const { plan, options, eventually, signal } = context;
-  const listed = await listMachines(context);
+  const [listed, applied, keys] = await Promise.all([
+    listMachines(context),
+    readApplied(context),
+    readKeys(context),
+  ]);
   const members = membersOf(plan).flatMap(({ uuid }) => listed.filter((row) => row.uuid === uuid));
+  for (const { uuid, address } of members) ok(address, `the server knows no address of ${uuid}`);
   const [first, ...running] = members;
   ok(first !== undefined && running[0] !== undefined);
   const direct = await createDirectClients(context, running[0]);
@@ -122,7 +129,6 @@ export async function surviveServerOutage(context: StepContext): Promise<string>
   );
   const power = (state: "on" | "off", machines: readonly Machine[]) =>
     Promise.all(machines.map(({ uuid }) => act([state, uuid])));
-  const [applied, keys] = [await readApplied(context), await readKeys(context)];
   const before = await readBoots(direct.kubectl);
   let boots: ReadonlyMap<string, string>;
   let seconds: number;
