@@ -36,10 +36,10 @@ import { ClusterMachineConfigStatus } from "../../../resources/config/machine_co
 import {
   lastPatchChange,
   patchOfVersion,
-  RolloutWatch,
   sharesVersion,
   versionsOfChange,
-} from "../../../resources/config/rollout_watch.ts";
+} from "../../../resources/config/patch_versions.ts";
+import { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,

@@ -27,9 +27,9 @@ import type { ClusterMaintenanceSpec } from "../../../proto/gen/batuta/maintenan
 import {
   isRetried,
   patchOfVersion,
-  type RolloutWatch,
   sharesVersion,
-} from "../../../resources/config/rollout_watch.ts";
+} from "../../../resources/config/patch_versions.ts";
+import type { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { Check } from "../evidence/checks.ts";
 import { keyOfFault } from "../evidence/lasting_faults.ts";

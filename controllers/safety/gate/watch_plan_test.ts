@@ -13,7 +13,8 @@ import {
 } from "../../../proto/gen/batuta/incident_pb.ts";
 import { ClusterMaintenanceSpecSchema } from "../../../proto/gen/batuta/maintenance_pb.ts";
 import { MachineSlotSchema, OutcomeBaselineSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
-import { RolloutWatch, versionsOfChange } from "../../../resources/config/rollout_watch.ts";
+import { versionsOfChange } from "../../../resources/config/patch_versions.ts";
+import { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
 import type { Finding } from "../evidence/checks.ts";
 import { planWatch } from "./watch_plan.ts";
 import { machineOf, type Member, selectUnchanged, updateSample } from "./watch_sample.ts";

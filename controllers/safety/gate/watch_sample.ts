@@ -19,7 +19,7 @@ import {
   WatchedMachineSchema,
 } from "../../../proto/gen/batuta/incident_pb.ts";
 import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
-import { hasVersion, sharesVersion } from "../../../resources/config/rollout_watch.ts";
+import { hasVersion, sharesVersion } from "../../../resources/config/patch_versions.ts";
 
 /** Changed machines are watched for this long after the last one has passed the health gate. @limit Rollouts */
 const WATCH_MS = 10 * 60_000;

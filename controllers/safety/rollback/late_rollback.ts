@@ -21,10 +21,10 @@ import {
   isRetried,
   lastPatchChange,
   type PatchChange,
-  RolloutWatch,
   sharesVersion,
   versionsOfChange,
-} from "../../../resources/config/rollout_watch.ts";
+} from "../../../resources/config/patch_versions.ts";
+import { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import type { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import {

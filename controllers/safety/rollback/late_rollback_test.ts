@@ -16,7 +16,8 @@ import {
   ClusterMachineConfigPatch,
   ClusterMachineConfigStatus,
 } from "../../../resources/config/machine_config.ts";
-import { RolloutWatch, versionsOfChange } from "../../../resources/config/rollout_watch.ts";
+import { versionsOfChange } from "../../../resources/config/patch_versions.ts";
+import { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { changedSettings } from "../../../talos/config/effects/settings.ts";
 import { recordPatches } from "./applied_patches.ts";

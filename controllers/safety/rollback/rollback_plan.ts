@@ -31,7 +31,7 @@ import {
 } from "../../../resources/config/config_rollback.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
-import { isRetried } from "../../../resources/config/rollout_watch.ts";
+import { isRetried } from "../../../resources/config/patch_versions.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { isRefused } from "../../config/last_change.ts";
 import type { Risk } from "../risk_decision.ts";
