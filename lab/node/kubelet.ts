@@ -147,7 +147,13 @@ function configurationOf(boot: Boot, section: Tree): Tree {
     rotateCertificates: true,
     authentication: { x509: { clientCAFile: `${ETC}/ca.crt` } },
     registerWithTaints: [...new Map(taints.map((taint) => [asText(taint.key), taint])).values()],
-    featureGates: { ...asTree(own.featureGates), KubeletInUserNamespace: true },
+    featureGates: {
+      ...asTree(own.featureGates),
+      KubeletInUserNamespace: true,
+      // Without pod cgroups, which Talos has, the kubelet panics when it resizes a pod. It tries that
+      // for a pod with limits that is deleted without a grace period (kubernetes/kubernetes#137999).
+      InPlacePodVerticalScaling: false,
+    },
     cgroupsPerQOS: false,
     enforceNodeAllocatable: ["none"],
     makeIPTablesUtilChains: false,
