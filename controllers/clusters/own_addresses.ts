@@ -26,7 +26,7 @@ export type OwnAddresses = Readonly<Record<string, string>>;
 export const OWN_ADDRESS_SOURCES = [ClusterMachineStatus, ClusterMachineConfig, MachineStatus];
 
 /**
- * The next list. A control plane is dropped when its removal starts, unless no other would be left.
+ * The next list. A control plane is dropped once its removal has started and a staying one is ready.
  *
  * @param nodes The MachineSetNodes of the control planes.
  */
@@ -40,14 +40,19 @@ export function listOwnAddresses(
     const { ready = false, isRemoved } = peekResource(state, ClusterMachineStatus, id)?.spec ?? {};
     const known = Object.hasOwn(stored, id) ? stored[id] : undefined;
     const address = known !== undefined && !ready ? known : selectAddress(id, known, ready, state);
-    return address === undefined
-      ? []
-      : { id, address, isLeaving: isRemoved === true || hasRemovalStarted(node) };
+    return address === undefined ? [] : {
+      id,
+      address,
+      ready,
+      isListed: known !== undefined,
+      isLeaving: isRemoved === true || hasRemovalStarted(node),
+    };
   });
   const staying = members.filter(({ isLeaving }) => !isLeaving);
-  return Object.fromEntries(
-    (staying.length > 0 ? staying : members).map(({ id, address }) => [id, address]),
-  );
+  const listed = staying.some(({ ready }) => ready)
+    ? staying
+    : members.filter(({ isLeaving, isListed }) => !isLeaving || isListed || staying.length === 0);
+  return Object.fromEntries(listed.map(({ id, address }) => [id, address]));
 }
 
 /** Selects as the kubelet does, which leaves out a VIP. A known address stays while it is eligible. */

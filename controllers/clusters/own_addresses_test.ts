@@ -60,12 +60,26 @@ Deno.test("the list follows the membership and a ready member's address, not an 
   await h.update(ClusterMachineStatus, "b", { isRemoved: true });
   deepStrictEqual(await listed(h), { a: "192.0.2.9" });
   // The removal is canceled, and then the other one is the last to stay.
-  await h.update(ClusterMachineStatus, "b", { isRemoved: false });
+  await h.update(ClusterMachineStatus, "b", { isRemoved: false, ready: true });
   await h.update(ClusterMachineStatus, "a", { isRemoved: true });
   deepStrictEqual(await listed(h), { b: "2001:db8::2" });
   await h.destroy(MachineSetNode, "a");
   await h.update(ClusterMachineStatus, "b", { isRemoved: true });
   deepStrictEqual(await listed(h), { b: "2001:db8::2" });
+});
+
+Deno.test("a leaving control plane stays in the list until a staying one is ready", async () => {
+  await using h = await start();
+  await join(h, "a", ["192.0.2.1/24"]);
+  await join(h, "b", ["192.0.2.2/24"]);
+  await h.settled();
+  await h.update(ClusterMachineStatus, "b", { ready: false });
+  await h.update(ClusterMachineStatus, "a", { isRemoved: true });
+  deepStrictEqual(await listed(h), { a: "192.0.2.1", b: "192.0.2.2" });
+  await h.update(ClusterMachineStatus, "b", { ready: true });
+  deepStrictEqual(await listed(h), { b: "192.0.2.2" });
+  await h.update(ClusterMachineStatus, "b", { ready: false });
+  deepStrictEqual(await listed(h), { b: "192.0.2.2" });
 });
 
 Deno.test("the list has the kubelet's address, and keeps it when another appears", async () => {
