@@ -88,6 +88,17 @@ Deno.test("no step reboots a worker, also behind a proxy, and a new list is iner
   }
 });
 
+Deno.test("the second step needs no canary, so a conversion drains no further worker", () => {
+  for (const contract of ["v1.11", "v1.13", "v1.14"]) {
+    const old = generateMember({ isWorker: true, contract });
+    const first = worker([ONE], { contract, current: old, status: running(old) });
+    const second = worker([ONE], { contract, current: first, status: running(first) });
+    const areInert = (from: Config, to: Config) =>
+      changedSettings(textOf(from), textOf(to)).map(({ effect }) => effect.isInert === true);
+    deepStrictEqual([areInert(first, second), areInert(second, first)], [[true], [false]]);
+  }
+});
+
 Deno.test("a new list keeps a configuration of an older generator", () => {
   const made = worker([ONE]);
   const text = textOf(made).replace("diskQuotaSupport: true", "diskQuotaSupport: false");

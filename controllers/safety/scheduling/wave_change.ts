@@ -9,6 +9,10 @@ import type {
   ClusterMachineConfigStatus,
 } from "../../../resources/config/machine_config.ts";
 import type { SettingChange } from "../../../talos/config/effects/settings.ts";
+import {
+  CONTROL_PLANE_ENTRIES_EFFECT,
+  WORKER_ENDPOINT_EFFECT,
+} from "../../../talos/config/effects/table.ts";
 import { findChanges, hashOf } from "../probes/deferred.ts";
 import type { WaveChange } from "./waves.ts";
 
@@ -37,11 +41,26 @@ export function waveChangeOf(changes: readonly SettingChange[]): WaveChange | un
   const takesDown = (change: SettingChange): boolean =>
     change.effect.reboot !== undefined || /taints$/i.test(change.id) && evicts(change);
   if (changes.some(takesDown)) return undefined;
+  if (isRouteStep(changes)) return ROUTE_CHANGE;
   return {
     key: keyOf(changes),
     reverts: keyOf(changes.map((each) => ({ ...each, before: each.after, after: each.before }))),
     isInert: changes.every(({ effect }) => effect.isInert && effect.timing !== "serviceRestart"),
   };
+}
+
+/**
+ * A worker gets its host entries and then their name as its endpoint. It is up to date only after
+ * both, so waves would never grow if each step counted as a change of its own.
+ */
+const ROUTE_CHANGE: WaveChange = { key: "worker endpoint", isInert: false };
+
+function isRouteStep(changes: readonly SettingChange[]): boolean {
+  const own = changes.filter(({ id }) => !id.endsWith(".bootTimeout"));
+  return own.length > 0 &&
+    own.every(({ effect, before }) =>
+      effect === WORKER_ENDPOINT_EFFECT || effect === CONTROL_PLANE_ENTRIES_EFFECT && before === ""
+    );
 }
 
 function keyOf(changes: readonly SettingChange[]): string {

@@ -11,6 +11,8 @@ import {
 } from "../../../resources/config/machine_config.ts";
 import { changedSettings } from "../../../talos/config/effects/settings.ts";
 import { candidatesOf, type Regression, type SlotMember } from "./slot_queue.ts";
+import { parseContract } from "../../../talos/config/contract.ts";
+import { withBootSettings } from "../../../talos/config/generate/without_server.ts";
 import { findWaveChange, waveChangeOf } from "./wave_change.ts";
 import { countWaves, waveLimit } from "./waves.ts";
 
@@ -138,4 +140,24 @@ Deno.test("findWaveChange() allows no wave for drift whose settings are partly u
     ) !== undefined;
   };
   deepStrictEqual([isWave(false), isWave(true)], [true, false]);
+});
+
+Deno.test("waveChangeOf() counts both steps of a worker's new endpoint as one change", () => {
+  const old =
+    "version: v1alpha1\nmachine: {type: worker, features: {kubePrism: {enabled: true, port: 7445}}}\n" +
+    'cluster: {controlPlane: {endpoint: "https://[fd00::1]:1"}}\n';
+  for (const contract of ["v1.11", "v1.14"]) {
+    const [first = "", second = ""] = [false, true].map((usesName) =>
+      withBootSettings(
+        old,
+        parseContract(contract),
+        { addresses: ["192.0.2.1"], usesName },
+      )
+    );
+    const steps = [changedSettings(old, first), changedSettings(first, second)].map(waveChangeOf);
+    deepStrictEqual(steps.map((step) => [step?.key, step?.isInert]), [
+      [steps[0]?.key, false],
+      [steps[0]?.key, false],
+    ]);
+  }
 });

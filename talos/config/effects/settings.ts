@@ -11,12 +11,14 @@ import {
   CONTROL_PLANE_HOST,
   HOST_ENTRIES,
   isControlPlaneEntry,
+  WORKER_ENDPOINT,
 } from "../generate/worker_endpoint.ts";
 import {
   CONTROL_PLANE_ENTRIES_EFFECT,
   type Effect,
   EFFECT_OF_PATH,
   UNKNOWN_EFFECT,
+  WORKER_ENDPOINT_EFFECT,
 } from "./table.ts";
 import { isUnknownKind } from "../schema/unknown_document.ts";
 
@@ -115,6 +117,8 @@ function visit(
       );
       if (own) add(`${ownId}/${CONTROL_PLANE_HOST}`, CONTROL_PLANE_ENTRIES_EFFECT, canonical(own));
       if (others) add(ownId, effect, canonical(others));
+    } else if (isWorkerEndpoint(ownPath, value)) {
+      add(ownId, WORKER_ENDPOINT_EFFECT, canonical(value));
     } else if (effect?.keys !== undefined) {
       const [pattern, other] = effect.keys;
       for (const [key, item] of entriesOf(value)) {
@@ -130,6 +134,12 @@ function visit(
       }
     } else visit(value, `${ownPath}.`, `${ownId}.`, add);
   }
+}
+
+function isWorkerEndpoint(path: string, value: unknown): boolean {
+  return path === "KubeClusterConfig.endpoint" && value === WORKER_ENDPOINT ||
+    path === "cluster.controlPlane" &&
+      canonical(value) === canonical({ endpoint: WORKER_ENDPOINT });
 }
 
 /** A document of a newer Talos may configure the network. */

@@ -62,6 +62,9 @@ export const UNKNOWN_EFFECT: Effect = { timing: "nextUse", probes: ["time", "pul
 /** The effect of the host entries that the server keeps for a worker's control planes. */
 export const CONTROL_PLANE_ENTRIES_EFFECT: Effect = { timing: "nextUse", isInert: true };
 
+/** The effect of the endpoint that names these entries. KubePrism keeps its open connections. */
+export const WORKER_ENDPOINT_EFFECT: Effect = { timing: "nextUse", isInert: true };
+
 const LINK = "name up mtu addresses routes multicast";
 const CONTROL_PLANE_POD = "extraArgs env resources";
 
