@@ -49,6 +49,7 @@ import { isRefused } from "../../config/last_change.ts";
 import { changesNetwork } from "../../../talos/config/effects/settings.ts";
 import { planReturn, wasSkippedByRollout } from "../../safety/gate/return_plan.ts";
 import { planTrial, trialFailure } from "./trial_plan.ts";
+import { isAddressUpdate } from "./address_update.ts";
 import { prepareCanary } from "./canary_drain_plan.ts";
 import { expecting } from "./drift.ts";
 import { lostConfig } from "./etcd_loss.ts";
@@ -111,6 +112,32 @@ export function planApply(
   if (facts.riskHold !== undefined) {
     return { retryAfterMs: 10_000, ...pause(machine, facts, facts.riskHold) };
   }
+  const pending = { config, sha256, target, isRunning };
+  return isAddressUpdate(facts)
+    ? planAddressUpdate(machine, facts, pending)
+    : planWithSlot(machine, facts, pending);
+}
+
+/** A pause holds the update, and a closed maintenance window does not. */
+function planAddressUpdate(
+  machine: Resource<typeof ClusterMachine>,
+  facts: ApplyFacts,
+  pending: PendingApply,
+): Plan<typeof ClusterMachineConfigStatus, ConfigAction> {
+  const hold = findMachineHold(facts.maintenance?.spec, machine.metadata.id, facts.nowMs);
+  return hold?.kind === "pause"
+    ? { ...pause(machine, facts, hold.blocker), retryAfterMs: hold.retryAfterMs }
+    : planApplyCall(machine, facts, { ...pending, skipsGate: true });
+}
+
+function planWithSlot(
+  machine: Resource<typeof ClusterMachine>,
+  facts: ApplyFacts,
+  pending: PendingApply,
+): Plan<typeof ClusterMachineConfigStatus, ConfigAction> {
+  const { current } = facts;
+  const { sha256, isRunning } = pending;
+  const applying = current?.spec.applyingSha256 ?? "";
   if (wasSkippedByRollout(current?.spec.gate, facts)) {
     return pause(machine, facts, RolloutReason.WaitingForRolloutSlot(), true);
   }
@@ -128,7 +155,7 @@ export function planApply(
     // The slot is returned after a while, so that a failed machine can be fixed or removed.
     return pause(machine, facts, facts.refusal);
   }
-  return planApplyCall(machine, facts, { config, sha256, target, isRunning });
+  return planApplyCall(machine, facts, pending);
 }
 
 /** Why a running machine gets no change now. A slot outlasts a maintenance window, but not a pause. */
@@ -186,9 +213,10 @@ function planApplyCall(
   const { config, sha256, target, isRunning } = pending;
   const { current, boot } = facts;
   const applying = current?.spec.applyingSha256;
+  const change = newChange(facts, pending);
   if (
     applying !== sha256 || current?.spec.appliedInBoot !== boot ||
-    isRunning && current.spec.gate === GateState.NONE
+    change.gate === GateState.PENDING && current.spec.gate === GateState.NONE
   ) {
     // The reply may be lost, so the hash of the configuration is stored before the call.
     return {
@@ -196,7 +224,7 @@ function planApplyCall(
       labels: machine.metadata.labels,
       spec: {
         ...current?.spec ?? create(ClusterMachineConfigStatus.schema),
-        ...newChange(facts, isRunning),
+        ...change,
         ...beforeDryRun(facts, isRunning),
         applyingSha256: sha256,
         // The reply to the configuration that this one replaces may have been lost.

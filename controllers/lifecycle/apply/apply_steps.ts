@@ -57,15 +57,17 @@ export interface PendingApply {
   readonly config: Resource<typeof ClusterMachineConfig>;
   readonly sha256: string;
   readonly target: TalosTarget;
-  /** The machine runs in its cluster, and holds a slot. */
+  /** The machine runs in its cluster. */
   readonly isRunning: boolean;
+  /** By `address_update.ts`. Otherwise, a running machine holds a slot. */
+  readonly skipsGate?: true;
 }
 
 /** The fields that start a change, and clear those of the previous one. */
-export function newChange({ current, boot }: ApplyFacts, isRunning: boolean) {
+export function newChange({ current, boot }: ApplyFacts, { isRunning, skipsGate }: PendingApply) {
   return {
     appliedInBoot: boot,
-    gate: isRunning ? GateState.PENDING : GateState.NONE,
+    gate: isRunning && !skipsGate ? GateState.PENDING : GateState.NONE,
     returnedSlot: current?.spec.returnedSlot,
     slotRequest: SlotRequest.NONE,
     // The risk check runs again before the call, and excuses only a revert of this change.
@@ -78,9 +80,10 @@ export function newChange({ current, boot }: ApplyFacts, isRunning: boolean) {
 export function applyPermanently(
   machine: Resource<typeof ClusterMachine>,
   facts: ApplyFacts,
-  { config, target, isRunning }: PendingApply,
+  pending: PendingApply,
   spec: ReturnType<typeof appliedSpec> & { readonly preRebootBootId: string },
 ): Write<typeof ClusterMachineConfigStatus, ConfigAction> {
+  const { config, target, isRunning } = pending;
   const { current, nowMs } = facts;
   const { drift, expectedSha256s = [] } = current?.spec ?? {};
   const previous = {
@@ -95,7 +98,7 @@ export function applyPermanently(
     labels: machine.metadata.labels,
     spec: {
       ...spec,
-      ...newChange(facts, isRunning),
+      ...newChange(facts, pending),
       lastChange: changeOf(previous, spec, nowMs),
       plannedTaints: plannedTaintsOf(current, config),
       setsNodeLabels: true,

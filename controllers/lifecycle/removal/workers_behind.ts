@@ -73,7 +73,7 @@ export async function findWorkersBehind(
     const status = await reader.find(ClusterMachineStatus, id);
     const canChange = status !== undefined && LABEL_CONNECTED in status.metadata.labels &&
       !status.spec.isRemoved && status.spec.lastConfigError === "" && spec.drift === undefined &&
-      findMachineHold(maintenance, id, nowMs) === undefined &&
+      findMachineHold(maintenance, id, nowMs)?.kind !== "pause" &&
       machineLockOf((await reader.find(MachineSetNode, id))?.metadata) === undefined;
     if (canChange) machines.push(id);
   }

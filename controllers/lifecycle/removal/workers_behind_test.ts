@@ -42,6 +42,8 @@ Deno.test("a leaving control plane waits only for workers that have its address 
     return (await findWorkersBehind(leaving, world.reader, NOW_MS))?.machines;
   };
   deepStrictEqual(await behind(() => {}), ["w"]);
+  const windows = [{ cron: "0 3 * * *", duration: "1h" }];
+  deepStrictEqual(await behind(({ put }) => put(ClusterMaintenance, "c", { windows })), ["w"]);
   const ends: ((world: World) => unknown)[] = [
     (world) => runs(world, "w", "192.0.2.2"),
     ({ put }) => put(ClusterMachineStatus, "w", {}),
