@@ -80,7 +80,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     RequestRejected ResourceNotFound SchematicUnavailable TalosUpgradeFailed TalosUpgradeStalled
     ClusterUnhealthyAfterUpgrade ClusterUpgradeFailed NoUpgradePath StagedUpgradeStopped
     TalosVersionNotOffered TargetStillUnreachable TooManyExposedServices UpgradeNotPossible
-    FirewallBlocksServer AddressNotUnique ExtensionConfigRemoved VolumeRemoved
+    FirewallBlocksServer AddressNotUnique AddressStillListed ExtensionConfigRemoved VolumeRemoved
     HostnameNotUnique NoMatchingAddress NodeIdentityChanged NodeMetadataConflict TaintEvictsPods
     TaintNotInEffect PodRestartStalled UnknownConfigDocument TalosNewerThanServer
     FirewallBlocksCluster ImmutableSettingChanged UnusableConfigValue VolumeLockout InstallDiskHasData

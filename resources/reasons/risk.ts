@@ -49,6 +49,10 @@ export const RiskReason = defineReasons({
     "A machine would get an IP address, a MAC address or a BGP router ID that another member has or gets.",
     "Limit the patch to one machine, or use an address pool.",
   ),
+  AddressStillListed: risk(
+    "A new control plane would have an address that workers of another cluster still call for their Kubernetes API.",
+    "End what holds those workers back, or use another address. Acknowledge the risk if they are off or in another network.",
+  ),
   VolumeRemoved: risk(
     "A volume would leave the configuration of a running machine, so pods lose access to its data.",
     "Restore the document and its name, or move the data and acknowledge the risk.",

@@ -50,6 +50,7 @@ import { type ConfigRiskFacts, findConfigRisks } from "./config_risks.ts";
 import { driftRisk, findDriftRisks } from "./drift.ts";
 import { FLANNEL } from "./fields.ts";
 import { findServerLockouts, isFiltering, type Peer } from "./firewall.ts";
+import { LISTED_SOURCES, readListedAddressRisks } from "./listed_addresses.ts";
 import { findNodeRisks, type NodeChange, nodeChangeOf } from "./node_change.ts";
 import { findTakenName, NODE_SOURCES, readNodeFacts } from "./node_facts.ts";
 import { findPlacementHold, PLACEMENT_CHECKS } from "./placement_hold.ts";
@@ -72,6 +73,7 @@ const SOURCES = {
   ),
   node: NODE_SOURCES,
   links: LINK_SOURCES,
+  listed: LISTED_SOURCES,
   volumes: one(MachineVolumeStatus),
   acceptance: ACCEPTANCE,
 };
@@ -192,6 +194,7 @@ export async function readConfigRisks(
   const bootstrap = await reader.find(ClusterBootstrapStatus, cluster);
   const manifests = await reader.find(KubernetesUpgradeManifestStatus, cluster);
   const running = status?.spec.redactedCurrentMachineConfig ?? "";
+  const node = await readNodeFacts(machine, reader);
   const risks = findConfigRisks({
     ...purpose,
     wanted,
@@ -202,7 +205,7 @@ export async function readConfigRisks(
     },
     controlPlanes: bootstrap?.spec.bootstrapped ? controlPlanes.map(appliedOf) : undefined,
     peers: changesFirewall ? await readPeers(machine, reader) : [],
-    node: await readNodeFacts(machine, reader),
+    node,
     runsFlannel: manifests?.spec.disabledAddons.includes(FLANNEL),
     takenName: await findTakenName(machine, wanted.naming, reader),
     shared: await findSharedValues(
@@ -220,6 +223,11 @@ export async function readConfigRisks(
     ...risks,
     ...findDriftRisks(status, wanted.redacted, origin),
     ...await readVirtualIpRisks(machine, wanted, running, reader),
+    ...isConfigured(status) ? [] : await readListedAddressRisks(
+      machine,
+      [...node.addresses, ...wanted.addressing.statics],
+      reader,
+    ),
   ];
 }
 
@@ -300,6 +308,7 @@ const OF_MEMBERS = {
   others: lookup(KubernetesUpgradeManifestStatus, TalosSecurityState),
   node: NODE_SOURCES,
   links: LINK_SOURCES,
+  listed: LISTED_SOURCES,
 };
 
 /** For a Cluster: the risks of the configurations that its machines have not received yet. */

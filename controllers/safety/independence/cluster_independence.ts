@@ -22,7 +22,7 @@ import { ClusterIndependence } from "../../../resources/risk/independence.ts";
 import { MachineVolumeStatus } from "../../../resources/risk/machine_volume_status.ts";
 import { SiteRevision } from "../../../resources/site/site.ts";
 import { type BootFacts, bootFactsOf } from "./boot_facts.ts";
-import { findDependencies } from "./dependencies.ts";
+import { findDependencies, findStaleAddresses } from "./dependencies.ts";
 
 const INPUTS = {
   members: many(ClusterMachine, LABEL_CLUSTER),
@@ -37,6 +37,7 @@ const INPUTS = {
 interface Checked {
   readonly name: string;
   readonly reasons: readonly Reason[];
+  readonly stale: readonly string[];
 }
 
 /** Machines that differ in their details could otherwise make the list as long as the cluster. */
@@ -87,7 +88,8 @@ async function check(
   const volumes = (await reader.find(MachineVolumeStatus, id))?.spec.volumes;
   const reasons = findDependencies({ running, controlPlanes, volumes }, serverUrls);
   const machine = reasons.length > 0 ? await reader.find(MachineStatus, id) : undefined;
-  return { name: machine?.spec.network?.hostname || id, reasons };
+  const stale = findStaleAddresses({ running, controlPlanes });
+  return { name: machine?.spec.network?.hostname || id, reasons, stale };
 }
 
 function commandsOf(code: string, cluster: string, machine: string): string[] {
@@ -123,5 +125,6 @@ function planClusterIndependence(
       };
     });
   dependencies.sort((a, b) => a.code.localeCompare(b.code));
-  return { kind: "write", spec: { machines: checked.length, dependencies } };
+  const staleAddresses = [...new Set(checked.flatMap(({ stale }) => stale))].sort();
+  return { kind: "write", spec: { machines: checked.length, dependencies, staleAddresses } };
 }

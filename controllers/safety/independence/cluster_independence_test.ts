@@ -127,8 +127,9 @@ Deno.test("the verdict follows the configurations that machines run, and their s
   await harness.update(ClusterEndpoint, "prod", listing("192.0.2.2"));
   const { spec: held } = await until("no", "ControlPlaneListOutdated");
   match(held.dependencies[0]?.message ?? "", /^w1: .* at 192.0.2.2, .* lists 192.0.2.1$/);
+  deepStrictEqual(held.staleAddresses, ["192.0.2.1"]);
   await harness.update(ClusterMachineConfigStatus, "w1", statusOf(second));
-  await until("yes");
+  deepStrictEqual((await until("yes")).spec.staleAddresses, []);
 
   const storing = (...slots: number[]) => (
     { volumes: [{ id: "STATE", storedKeys: slots.map((slot) => ({ slot })) }] }

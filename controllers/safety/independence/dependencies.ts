@@ -53,6 +53,14 @@ function checkEndpoint({ running, controlPlanes = [] }: MachineBoot): Reason[] {
   return old === current ? [] : [IndependenceReason.ControlPlaneListOutdated(old, current)];
 }
 
+/** The addresses that a worker has for control planes, and that none of them has. */
+export function findStaleAddresses({ running, controlPlanes = [] }: MachineBoot): string[] {
+  if (running.endpointHost !== CONTROL_PLANE_HOST) return [];
+  return running.endpointAddresses.filter((address) =>
+    address !== SERVER_TUNNEL_ADDRESS && !controlPlanes.includes(address)
+  );
+}
+
 function checkDisks({ running, volumes }: MachineBoot): Reason[] {
   const [locked, pending]: [string[], string[]] = [[], []];
   for (const [id, slots] of running.otherKeySlots) {

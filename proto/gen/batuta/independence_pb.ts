@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/independence.proto.
  */
 export const file_batuta_independence: GenFile = /*@__PURE__*/
-  fileDesc("ChliYXR1dGEvaW5kZXBlbmRlbmNlLnByb3RvEgZiYXR1dGEiVgoQU2VydmVyRGVwZW5kZW5jeRIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSEQoJbmV4dF9zdGVwGAMgASgJEhAKCGNvbW1hbmRzGAQgAygJIlsKF0NsdXN0ZXJJbmRlcGVuZGVuY2VTcGVjEhAKCG1hY2hpbmVzGAEgASgNEi4KDGRlcGVuZGVuY2llcxgCIAMoCzIYLmJhdHV0YS5TZXJ2ZXJEZXBlbmRlbmN5IpIBChZDbHVzdGVyQ2xvY2tTdGF0dXNTcGVjEkQKC3VuY29uZmlybWVkGAEgAygLMi8uYmF0dXRhLkNsdXN0ZXJDbG9ja1N0YXR1c1NwZWMuVW5jb25maXJtZWRFbnRyeRoyChBVbmNvbmZpcm1lZEVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAFiBnByb3RvMw");
+  fileDesc("ChliYXR1dGEvaW5kZXBlbmRlbmNlLnByb3RvEgZiYXR1dGEiVgoQU2VydmVyRGVwZW5kZW5jeRIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSEQoJbmV4dF9zdGVwGAMgASgJEhAKCGNvbW1hbmRzGAQgAygJInQKF0NsdXN0ZXJJbmRlcGVuZGVuY2VTcGVjEhAKCG1hY2hpbmVzGAEgASgNEi4KDGRlcGVuZGVuY2llcxgCIAMoCzIYLmJhdHV0YS5TZXJ2ZXJEZXBlbmRlbmN5EhcKD3N0YWxlX2FkZHJlc3NlcxgDIAMoCSKSAQoWQ2x1c3RlckNsb2NrU3RhdHVzU3BlYxJECgt1bmNvbmZpcm1lZBgBIAMoCzIvLmJhdHV0YS5DbHVzdGVyQ2xvY2tTdGF0dXNTcGVjLlVuY29uZmlybWVkRW50cnkaMgoQVW5jb25maXJtZWRFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBYgZwcm90bzM");
 
 /**
  * Why machines do not boot while the server, the time servers and discovery are unreachable.
@@ -73,6 +73,13 @@ export type ClusterIndependenceSpec = Message<"batuta.ClusterIndependenceSpec"> 
    * @generated from field: repeated batuta.ServerDependency dependencies = 2;
    */
   dependencies: ServerDependency[];
+
+  /**
+   * The addresses that workers still have, although no control plane of the cluster does.
+   *
+   * @generated from field: repeated string stale_addresses = 3;
+   */
+  staleAddresses: string[];
 };
 
 /**
