@@ -10,17 +10,18 @@ import { hardwareOf } from "../../lab/hardware.ts";
 import { findKubernetesPrograms } from "../../lab/kubernetes/real/programs.ts";
 import { startSite as startNetwork } from "../../lab/node/site.ts";
 import { createWorld } from "../../lab/world.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { LATEST_DEFAULTS } from "../../resources/system/recommended_settings.ts";
 import { startApplication } from "../acceptance/application.ts";
 import { createClients } from "../acceptance/clients.ts";
-import { createCluster, type StepContext } from "../acceptance/cluster.ts";
+import type { StepContext } from "../acceptance/cluster.ts";
 import { parseOptions } from "../acceptance/options.ts";
 import { surviveServerOutage } from "../acceptance/outage_step.ts";
-import { planTest } from "../acceptance/preflight.ts";
-import { untilInventoried } from "../support/emulated_cluster.ts";
+import { listMachines } from "../acceptance/preflight.ts";
+import { CLUSTER, createCluster, untilInventoried } from "../support/emulated_cluster.ts";
 import { canRunRealNodes, hasProgram } from "../support/lab_server.ts";
 import { TEST_PROGRAM } from "../support/program.ts";
-import { TALOS_VERSION } from "../support/server_process.ts";
+import { listResources, TALOS_VERSION, within } from "../support/server_process.ts";
 import { makeHome } from "../support/sign_in_server.ts";
 import { startSite } from "../support/site.ts";
 
@@ -72,18 +73,44 @@ Deno.test({
 
     const options = parseOptions([
       ...["--endpoint", `http://127.0.0.1:${server.apiPort}`, `--outage-command=${script}`],
-      ...["--only=server-outage", "--observe=10s", "--machines", ...ids],
+      ...["--observe=10s", "--machines", ...ids],
       `--timeout=${Deno.env.get("BATUTA_TIMEOUT") ?? "10m"}`,
       ...TEST_PROGRAM === undefined ? [] : ["--batuta", TEST_PROGRAM],
     ]);
     const { signal } = new AbortController();
     const clients = createClients(options, folder, signal);
-    const plan = await planTest(clients, options);
+    // The suite's own set-up polls with the CLI, which takes the CPU from the nodes.
+    const [kubernetes = ""] = network.versions;
+    await createCluster(state, ids.slice(0, 3), ids.slice(3), undefined, TALOS_VERSION, kubernetes);
+    await within(options.timeoutMs, "all machines are ready", async () => {
+      const members = await listResources(state, ClusterMachineStatus);
+      return members.filter(({ spec }) => spec.ready && spec.configUpToDate).length === ids.length;
+    });
+    const [listed] = await Promise.all([
+      listMachines(clients),
+      clients.ctl([
+        "kubeconfig",
+        CLUSTER,
+        clients.kubeconfig,
+        "--service-account=test",
+        "--ttl=24h",
+      ]),
+    ]);
+    const members = ids.flatMap((id) => listed.filter(({ uuid }) => uuid === id));
+    const plan = {
+      cluster: CLUSTER,
+      controlPlanes: members.slice(0, 3),
+      workers: members.slice(3),
+      talos: { from: TALOS_VERSION, to: undefined },
+      kubernetes: { from: kubernetes, to: undefined },
+      diskEncryption: false,
+      sitePatches: [],
+      controlPlanePatches: [],
+    };
     const context: StepContext = { ...clients, plan, options, signal };
-    await createCluster(context);
     console.log("the cluster is ready");
     context.application = cleanup.use(
-      await startApplication(clients, { kubernetes: plan.kubernetes.from, nodes: ids.length }),
+      await startApplication(clients, { kubernetes, nodes: ids.length }),
     );
     console.log("the application runs");
     console.log(await surviveServerOutage(context));

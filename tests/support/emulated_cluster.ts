@@ -56,10 +56,11 @@ export async function createCluster(
   workers: readonly string[] = [],
   features?: { readonly diskEncryption: boolean },
   talosVersion = TALOS_VERSION,
+  kubernetesVersion = "1.34.1",
 ): Promise<void> {
   await createResource(state, Cluster, CLUSTER, {
     talosVersion,
-    kubernetesVersion: "1.34.1",
+    kubernetesVersion,
     ...features && { features },
   });
   await createSet(state, SET, LABEL_CONTROL_PLANE_ROLE, controlPlanes);
