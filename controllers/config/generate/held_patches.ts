@@ -65,7 +65,9 @@ export function wantedPatches(
 ): Patches | undefined {
   if (desired === undefined || rollbacks.length === 0) return desired;
   const isRunning = status?.spec.clusterMachineConfigSha256 || status?.spec.applyingSha256;
-  if (isRunning && !config?.spec.origin?.heldPatches.length) return desired;
+  // A patch that is held after the machine has joined needs that machine's own rollback.
+  const joinedWith = isRunning ? config?.spec.origin?.heldPatches ?? [] : undefined;
+  if (joinedWith?.length === 0) return desired;
   if (desired.spec.missingVariables.length > 0) return desired;
   let set = toPatchSet(desired);
   const held = new Set<string>();
@@ -73,7 +75,7 @@ export function wantedPatches(
     const good = spec.restored ?? spec.proposed;
     if (good === undefined || metadata.id === machine.id) continue;
     const isSameSet = metadata.labels[LABEL_MACHINE_SET] === machine.labels[LABEL_MACHINE_SET];
-    for (const id of heldPatches(spec)) {
+    for (const id of heldPatches(spec).filter((each) => joinedWith?.includes(each) ?? true)) {
       const failed = sourceOfPatch(spec.failed, id);
       // A deleted patch no longer says to which sets it applied.
       if (sourceOfPatch(set, id) !== failed || failed === undefined && !isSameSet) continue;

@@ -76,6 +76,8 @@ Deno.test("a running machine has the good version only if it joined with it, unt
   const older = fakeResource(ClusterMachineConfig, "new", {});
   strictEqual(texts({ a: bad }, { ...held, status, config: older }), bad);
   strictEqual(texts({ a: bad }, { ...held, status, config: joined }), good);
+  const second = rollback({ b: "good" }, { b: "bad" });
+  strictEqual(texts({ b: "bad" }, { ...second, status, config: joined }), "bad");
   const retried = wanted({ a: bad }, { status, config: joined });
   const next = generateMember({ patches: retried, status, current: joined });
   ok(new TextDecoder().decode(next.spec.data).includes("a: bad"));
