@@ -30,6 +30,8 @@ export interface NodePod {
   readonly isReady: boolean;
   /** When its readiness last changed, or else when it was created. */
   readonly unreadySinceMs: number;
+  /** How long its startup and readiness probes may take to find a running container ready, in ms. */
+  readonly probeMs: number;
   /** When a container last exited other than in a reboot; minus infinity if none has. */
   readonly crashedMs: number;
   /** Why the pod or one of its containers does not run, such as `OutOfcpu` or `CrashLoopBackOff`. */
@@ -187,6 +189,7 @@ function readNodePod(pod: Tree, allocatable: Tree, topology: readonly string[]):
       : "",
     selectedLabels: [...selectedLabelsOf(placed), ...placed.claims.length > 0 ? topology : []],
     unreadySinceMs: Date.parse(asText(condition("Ready")?.lastTransitionTime)) || placed.createdMs,
+    probeMs: Math.max(0, ...asTrees(valueAt(pod, "spec", "containers")).map(probeMs)),
     crashedMs: Math.max(...containers.map(crashedMs)),
     phase: asText(status.phase),
     isReady: status.phase === "Running" && condition("Ready")?.status === "True",
@@ -205,6 +208,14 @@ function selectedLabelsOf({ selectors }: PlacementPod): string[] {
     ...Object.keys(asTree(matchLabels)),
     ...asTrees(matchExpressions).map(({ key }) => asText(key)),
   ]);
+}
+
+function probeMs({ startupProbe, readinessProbe }: Tree): number {
+  return [startupProbe, readinessProbe].filter(Boolean).map(asTree).reduce(
+    (sum, { periodSeconds = 10, successThreshold = 1 }) =>
+      sum + 1_000 * Number(periodSeconds) * Number(successThreshold),
+    0,
+  );
 }
 
 function crashedMs({ lastState }: Tree): number {

@@ -3,7 +3,7 @@
 
 // The outcome checks of node "a", from the API's objects to the findings.
 
-import { match, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { CodedError } from "../../lib/base/errors.ts";
 import { readNodeWorkloads } from "../../adapters/kubernetes/node_workloads.ts";
 import { type Tree, valueAt } from "../../adapters/kubernetes/objects.ts";
@@ -14,6 +14,7 @@ import {
   type Subject,
 } from "../../controllers/safety/evidence/evidence.ts";
 import { baselineOf, withOutcomes } from "../../controllers/safety/evidence/outcomes.ts";
+import { readSharedPlacement } from "../../controllers/safety/evidence/shared_placement.ts";
 import { fakeComponents, liveStatus } from "../../controllers/safety/evidence/testing.ts";
 import { at, type NodeFields, nodeOf, type PodFields, podOf } from "./workloads.ts";
 
@@ -168,4 +169,40 @@ Deno.test("an outage elsewhere is no fault, and an unchanged node costs no list 
   match(await found({}, { pods: web({ status: UNREADY }), readyReplicas: 0 }), /^\?.*other nodes$/);
   match(await found({}, { a: TAINTED, cannotList: true }), /^\?the room .* no answer$/);
   strictEqual(await found({}, { a: { labels: { disk: "ssd", rack: "1" } }, cannotList: true }), "");
+});
+
+Deno.test("a pod that awaits a rare probe after a restart of the kubelet has not failed", async () => {
+  const unready = (second: number, container: Tree, kind = "ReplicaSet") => {
+    const conditions = [{ type: "Ready", status: "False", lastTransitionTime: at(second) }];
+    return found({ pods: web({ kind }) }, {
+      pods: web({ kind, container, status: { conditions } }),
+    });
+  };
+  const rare = { readinessProbe: { periodSeconds: 30, successThreshold: 2 } };
+  match(await unready(950, rare), /^\?pod shop\/one is not ready$/);
+  match(await unready(950, rare, "DaemonSet"), /^\?the pod of DaemonSet/);
+  match(await unready(950, { startupProbe: { periodSeconds: 60 } }), /^\?/);
+  match(await unready(930, rare), /^pod/);
+  match(await unready(999, { readinessProbe: { periodSeconds: 10 } }), /^pod/);
+});
+
+Deno.test("the machines of a wave share one list of all pods, and outlive its first caller", async () => {
+  let lists = 0;
+  const list: EvidencePorts["kubernetes"]["list"] = async (_target, path, options) => {
+    if (path.endsWith("pods")) lists++;
+    await Promise.resolve();
+    options?.signal?.throwIfAborted();
+    return [];
+  };
+  const ports = { kubernetes: { list }, clock: { nowMs: () => 0 } };
+  const read = (signal = new AbortController().signal) =>
+    readSharedPlacement(ports, { cluster: "c" } as KubernetesTarget, signal);
+  const empty = { nodes: [], pods: [] };
+  deepStrictEqual(await Promise.all([read(), read(), read()]), [empty, empty, empty]);
+  strictEqual(lists, 1);
+  const first = new AbortController();
+  const readings = Promise.all([read(first.signal), read(), read()]);
+  first.abort();
+  deepStrictEqual(await readings, ["listing the pods takes too long", empty, empty]);
+  strictEqual(lists, 2);
 });

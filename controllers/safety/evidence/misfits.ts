@@ -100,7 +100,10 @@ function without(pod: PlacementPod, pods: readonly PlacementPod[]): PlacementPod
 function findLostPlace(pod: PlacementPod, comparison: Comparison): Loss | undefined {
   const { after, changed, podsOn } = comparison;
   const compare = (othersOn: (node: string) => readonly PlacementPod[]) =>
-    after.values().some((node) => !blockerOf(pod, node, othersOn(node.name)))
+    // Most nodes of a large cluster are ruled out without their pods.
+    after.values().some((node) =>
+        !blockerOf(pod, node, []) && !blockerOf(pod, node, othersOn(node.name))
+      )
       ? []
       : changed.flatMap(({ name }) => {
         const blocker = newBlockerOf(pod, name, othersOn(name), comparison);

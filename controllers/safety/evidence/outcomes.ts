@@ -29,6 +29,7 @@ import {
   type OutcomeCheck,
 } from "./checks.ts";
 import {
+  awaitsProbe,
   type Fault,
   findUnready,
   findWithoutRoom,
@@ -138,16 +139,17 @@ const CHECKS: Readonly<Record<OutcomeCheck, Run>> = {
       ...findWithoutRoom(workloads, context),
     ];
   }),
-  "daemon-sets": withWorkloads(({ pods, downElsewhere }, _sources, before) =>
+  "daemon-sets": withWorkloads(({ pods, downElsewhere }, { machineMs }, before) =>
     before.daemonSets.flatMap((item) => {
       const own = pods.filter(({ daemonSet }) => daemonSet === item);
       const [pod] = own;
       // Without a pod, the DaemonSet was deleted or redeployed, or no longer selects the node.
       if (pod === undefined || own.some(({ isReady }) => isReady)) return [];
-      const isInconclusive = downElsewhere.includes(item);
+      const isDown = downElsewhere.includes(item);
+      const isInconclusive = isDown || awaitsProbe(pod, machineMs);
       const message = `the pod of DaemonSet ${pod.owner} is not ready` +
         (pod.reason && ` (${pod.reason})`) +
-        (isInconclusive ? ", as on most other nodes" : "");
+        (isDown ? ", as on most other nodes" : "");
       return { item, message, isInconclusive, isStarting: STARTING.includes(pod.reason) };
     })
   ),

@@ -15,8 +15,10 @@ export interface PlacementPorts {
 }
 
 interface Reading {
-  readonly placement: Placement;
-  readonly atMs: number;
+  /** Absent if its caller has given up. */
+  readonly result: Promise<Placement | string | undefined>;
+  /** When it ended, and for how long it is used again; absent while it runs. */
+  ended?: { readonly atMs: number; readonly reuseMs: number };
 }
 
 /** A reading is used again for this long per pod, in ms, so only a large cluster's is ever old. */
@@ -28,25 +30,49 @@ const READINGS = new WeakMap<object, Map<string, Reading>>();
 
 /** A string says why the cluster could not be read, also if the signal has aborted. */
 export async function readSharedPlacement(
-  { kubernetes, clock }: PlacementPorts,
+  ports: PlacementPorts,
   target: KubernetesTarget,
   signal: AbortSignal,
 ): Promise<Placement | string> {
-  const readings = READINGS.get(kubernetes) ?? new Map<string, Reading>();
-  READINGS.set(kubernetes, readings);
-  for (const [cluster, { placement, atMs }] of readings) {
-    const reuseMs = Math.min(placement.pods.length * REUSE_MS_PER_POD, MAX_REUSE_MS);
-    if (Math.abs(clock.nowMs() - atMs) >= reuseMs) readings.delete(cluster);
-  }
-  try {
-    const reading = readings.get(target.cluster) ?? {
-      placement: await readPlacement((path) => kubernetes.list(target, path, { signal })),
-      atMs: clock.nowMs(),
-    };
+  const readings = READINGS.get(ports.kubernetes) ?? new Map<string, Reading>();
+  READINGS.set(ports.kubernetes, readings);
+  while (!signal.aborted) {
+    for (const [cluster, { ended }] of readings) {
+      if (ended && Math.abs(ports.clock.nowMs() - ended.atMs) >= ended.reuseMs) {
+        readings.delete(cluster);
+      }
+    }
+    const reading = readings.get(target.cluster) ?? startReading(ports, target, signal);
     readings.set(target.cluster, reading);
-    return reading.placement;
-  } catch (error) {
-    if (codeOf(error) === undefined && !signal.aborted) throw error;
-    return signal.aborted ? "listing the pods takes too long" : formatError(error);
+    const result = await untilAborted(reading.result, signal);
+    if (result !== undefined) return result;
   }
+  return "listing the pods takes too long";
+}
+
+function startReading(
+  { kubernetes, clock }: PlacementPorts,
+  target: KubernetesTarget,
+  signal: AbortSignal,
+): Reading {
+  let reuseMs = 0;
+  const reading: Reading = {
+    result: readPlacement((path) => kubernetes.list(target, path, { signal })).then((placement) => {
+      reuseMs = Math.min(placement.pods.length * REUSE_MS_PER_POD, MAX_REUSE_MS);
+      return placement;
+    }, (error) => {
+      if (signal.aborted) return undefined;
+      if (codeOf(error) === undefined) throw error;
+      return formatError(error);
+    }).finally(() => reading.ended = { atMs: clock.nowMs(), reuseMs }),
+  };
+  return reading;
+}
+
+function untilAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
+  return new Promise((resolve, reject) => {
+    const giveUp = (): void => resolve(undefined);
+    signal.addEventListener("abort", giveUp, { once: true });
+    promise.then(resolve, reject).finally(() => signal.removeEventListener("abort", giveUp));
+  });
 }

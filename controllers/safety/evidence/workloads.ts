@@ -48,6 +48,17 @@ const STABLE_MS = 10 * 60_000;
  */
 const WORKLOAD_START_MS = 300_000;
 
+/** Probes that take no longer than this succeed before a fault has lasted, in ms. */
+const QUICK_PROBE_MS = 20_000;
+
+/** A restarted kubelet reports a pod as unready until it has probed the pod again. */
+export function awaitsProbe(
+  { reason, probeMs, unreadySinceMs }: NodePod,
+  machineMs: number,
+): boolean {
+  return reason === "" && probeMs > QUICK_PROBE_MS && machineMs - unreadySinceMs < probeMs;
+}
+
 /** The workloads whose pods on a node are all ready, and have not crashed lately. */
 export function listWorking(pods: readonly NodePod[], machineMs: number): string[] {
   return [...Map.groupBy(pods.filter(isApplication), ({ application }) => application)]
@@ -74,9 +85,10 @@ export function findUnready(
     const own = pods.filter((pod) => isApplication(pod) && pod.application === item);
     const pod = own.find(hasHadTime);
     if (pod === undefined || own.some(({ isReady }) => isReady)) return [];
-    const isInconclusive = downElsewhere.includes(item);
+    const isDown = downElsewhere.includes(item);
+    const isInconclusive = isDown || awaitsProbe(pod, machineMs);
     const message = `pod ${pod.name} is not ready` + (pod.reason && ` (${pod.reason})`) +
-      (isInconclusive ? ", like most replicas on other nodes" : "");
+      (isDown ? ", like most replicas on other nodes" : "");
     return { item, message, isInconclusive, isStarting: STARTING.includes(pod.reason) };
   });
 }
