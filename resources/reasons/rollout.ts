@@ -139,7 +139,7 @@ export const RolloutReason = defineReasons({
         listedNames(patches)
       } has not shown that as the cause, so the machine gets the change again`,
     description:
-      "Batuta rolled a config patch back on one machine, and the fault remained, or its workload left the node.",
+      "Batuta began to roll a config patch back on one machine. The fault remained, ended before the rollback, or left the node with its workload.",
     nextStep: "Look for another cause. If the patch is the cause after all, revert it. This " +
       "report blocks nothing, and ends by itself.",
   },

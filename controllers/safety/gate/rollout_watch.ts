@@ -36,7 +36,6 @@ import { ClusterMachineConfigStatus } from "../../../resources/config/machine_co
 import {
   lastPatchChange,
   patchOfVersion,
-  sharesVersion,
   versionsOfChange,
 } from "../../../resources/config/patch_versions.ts";
 import { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
@@ -55,6 +54,8 @@ import { HEALTH_SOURCES, type HealthPorts, observe, WATCHED_MS } from "./gate.ts
 import { findSuspects } from "./suspects.ts";
 import { planWatch, WATCH_POLL_MS, type WatchFacts } from "./watch_plan.ts";
 import {
+  hasReachedAll,
+  isDisturbed,
   machineOf,
   type Member,
   type SampleFacts,
@@ -197,39 +198,28 @@ async function observeSample(
     if (last && Math.abs(nowMs - last.observedMs) < WATCH_POLL_MS / 2) return [id, last] as const;
     // Watches are enough to find a fault. Calls must confirm it, and that it has healed.
     const maxAgeMs = last?.faults.size || id === suspect ? 0 : WATCHED_MS;
+    // The health gate has judged the room. Later, only users and other changes take it away.
+    const baseline = slot?.baseline && { ...slot.baseline, scheduling: undefined };
     const { evidence, observation } = await observe(
       ports,
       id,
       reader,
       signal,
-      slot?.baseline,
+      baseline,
       maxAgeMs,
     );
     const symptoms = advanceSymptoms(last, observation, {
       tolerated: slot ? toleratedOf(slot) : [],
       isDisturbed: id !== suspect && isDisturbed(entry, members),
+      hasReachedAll: hasReachedAll(entry, sample, { members, suspect }),
       isResumed: instantMs(slot?.since) < startedMs,
       ...id === suspect && fault !== undefined &&
-        { suspected: fault, hasLeft: hasLeftNode(fault, evidence, slot?.baseline) },
+        { suspected: fault, hasLeft: hasLeftNode(fault, evidence, baseline) },
       nowMs: ports.clock.nowMs(),
     });
     return [id, { ...symptoms, key }] as const;
   });
   return new Map(await Promise.all(observed));
-}
-
-/** Whether another machine has gone down since a baseline was taken, or tests another change. */
-function isDisturbed({ slot, changes }: WatchedMachine, members: SampleFacts["members"]): boolean {
-  const patches = changes.map(patchOfVersion);
-  const hasOtherChange = (other: Member): boolean =>
-    other.changes.length > 0 &&
-    !(other.isRolledBack
-      ? sharesVersion(other.changes.map(patchOfVersion), patches)
-      : sharesVersion(other.changes, changes));
-  return members.values().some((other) =>
-    (other.silentSinceMs ?? -Infinity) >= instantMs(slot?.since) ||
-    changes.length > 0 && hasOtherChange(other)
-  );
 }
 
 /** The entry of an unchanged machine; none if it does not answer. */

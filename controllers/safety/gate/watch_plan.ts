@@ -7,6 +7,9 @@
  * is not if an unchanged machine has the same fault. In every other case one machine is rolled back,
  * and the result decides. The rollbacks follow from the verdict (`rollback/late_rollback.ts`).
  *
+ * Workloads also fail and recover for reasons of their own. So a short fault of one raises no
+ * suspicion, and only a fault on a second machine takes the patch from all.
+ *
  * @module
  */
 
@@ -37,6 +40,7 @@ import { FLAPPING_MS } from "../evidence/flapping.ts";
 import { isChanged, isComparable, machineOf, type Member } from "./watch_sample.ts";
 import {
   type Degradation,
+  isOfWorkload,
   listDegradations,
   listFaults,
   RECOVERY_MS,
@@ -65,6 +69,8 @@ export const WATCH_POLL_MS = 4_000;
 
 /** A rollback has healed a machine when the fault has stayed away for this long. @limit Rollouts */
 const HEALED_MS = 30_000;
+/** If the cause is unclear, a workload must be down for this long before a machine is rolled back. @limit Rollouts */
+const WORKLOAD_DOWN_MS = 180_000;
 /** Within this time after a verdict, each machine that it concerns has its ConfigRollback, in ms. */
 const FOLLOW_MS = 60_000;
 /** A rollback that has shown nothing after this time stays, and the watch of its machine ends, in ms. */
@@ -132,32 +138,44 @@ function followFailure(failure: LateFailure, facts: WatchFacts): LateFailure | u
 function judgeSuspect(failure: LateFailure, facts: WatchFacts): LateFailure | undefined {
   const { restoredMs, nowMs } = facts;
   const symptoms = facts.symptoms.get(failure.machine);
-  const quietMs = failure.failure?.isIntermittent ? FLAPPING_MS : HEALED_MS;
-  const isHealed = nowMs - Math.max(symptoms?.healedMs ?? nowMs, restoredMs ?? 0) >= quietMs;
+  const isQuiet = (isSlow: boolean): boolean =>
+    nowMs - Math.max(symptoms?.healedMs ?? nowMs, restoredMs ?? 0) >=
+      (isSlow || failure.failure?.isIntermittent ? FLAPPING_MS : HEALED_MS);
   const decide = (verdict: Verdict) => ({ ...failure, verdict, decided: timestampFromMs(nowMs) });
   if (restoredMs === undefined) {
+    if (!isQuiet(false) || facts.members.get(failure.machine)?.isInGate) return failure;
     // The machine has recovered with the change. A rollback that has not begun is not needed.
-    return isHealed && !facts.lateRollbacks.get(failure.machine)?.restored ? undefined : failure;
+    return facts.lateRollbacks.get(failure.machine)?.restored
+      ? decide(Verdict.UNRELATED)
+      : undefined;
   }
-  if (isHealed) {
-    const isShown = !symptoms?.hasLeft || failsElsewhere(failure, facts);
-    return decide(isShown ? Verdict.CONFIRMED : Verdict.UNRELATED);
+  if (isQuiet(false)) {
+    if (!isOfWorkload(failure.fault) || failsElsewhere(failure, restoredMs, facts)) {
+      return decide(Verdict.CONFIRMED);
+    }
+    if (symptoms?.hasLeft) return decide(Verdict.UNRELATED);
+    // A crashing pod is ready now and then. If it stays ready, only this machine keeps its rollback.
+    return isQuiet(true) ? undefined : failure;
   }
   const seenMs = symptoms?.faults.get(failure.fault)?.seenMs ?? -Infinity;
   if (seenMs - restoredMs >= RECOVERY_MS) return decide(Verdict.UNRELATED);
   return nowMs - restoredMs < UNDECIDED_MS ? failure : undefined;
 }
 
-/** Whether another machine with the change fails the same check. */
+/** Whether another machine with the change has the fault, or has failed its check since before the rollback. */
 function failsElsewhere(
-  { changes, fault }: LateFailure,
+  { machine, changes, fault }: LateFailure,
+  restoredMs: number,
   { sample, symptoms }: WatchFacts,
 ): boolean {
-  return sample.filter((entry) => sharesVersion(entry.changes, changes)).some((entry) => {
-    const own = symptoms.get(machineOf(entry));
-    return own &&
-      listDegradations(own).some(({ finding }) => fault.startsWith(`${finding.check}/`));
-  });
+  return sample.filter((entry) =>
+    machineOf(entry) !== machine && sharesVersion(entry.changes, changes)
+  )
+    .flatMap((entry) => symptoms.get(machineOf(entry)) ?? []).flatMap(listDegradations)
+    .some(({ finding, sinceMs }) =>
+      keyOfFault(finding) === fault ||
+      fault.startsWith(`${finding.check}/`) && sinceMs <= restoredMs
+    );
 }
 
 /** The failure of a changed machine: a certain one first, then a worker's, then the latest machine's. */
@@ -199,12 +217,15 @@ function judgeDegradation(
   { finding, sinceMs }: Degradation,
   facts: WatchFacts,
 ): Verdict | undefined {
-  const { sample, failure } = facts;
+  const { sample, failure, nowMs } = facts;
+  const isWorkload = isOfWorkload(keyOfFault(finding));
   const isCleared = failure !== undefined && sharesVersion(failure.changes, entry.changes);
   const hasCheck = (key: string): boolean => key.startsWith(`${finding.check}/`);
   if (isCleared && hasCheck(failure.fault)) return undefined;
   // One rollback on suspicion for each change, so that no machine goes back and forth.
-  const unclear = isCleared ? undefined : Verdict.SUSPECTED;
+  const unclear = isCleared || isWorkload && nowMs - sinceMs < WORKLOAD_DOWN_MS
+    ? undefined
+    : Verdict.SUSPECTED;
   if (CLUSTER_WIDE.includes(finding.check)) {
     const latest = sample.findLast(isChanged)?.changes ?? [];
     return sharesVersion(latest, entry.changes) ? unclear : undefined;
@@ -227,5 +248,11 @@ function judgeDegradation(
   const areHealthy = comparable.length > 0 &&
     comparable.every(({ faults, old }) => ![...faults, ...old].some(hasCheck));
   const degraded = changed.filter(({ faults }) => faults.some(hasCheck));
-  return areHealthy && 2 * degraded.length > changed.length ? Verdict.CONFIRMED : unclear;
+  const runsWorkload = ({ other: { slot } }: { other: WatchedMachine }): boolean =>
+    [...slot?.baseline?.applications ?? [], ...slot?.baseline?.daemonSets ?? []]
+      .includes(finding.item ?? "");
+  const isComparison = !isWorkload || degraded.length > 1 && comparable.some(runsWorkload);
+  return areHealthy && isComparison && 2 * degraded.length > changed.length
+    ? Verdict.CONFIRMED
+    : unclear;
 }

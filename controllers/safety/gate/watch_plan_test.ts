@@ -17,7 +17,14 @@ import { versionsOfChange } from "../../../resources/config/patch_versions.ts";
 import { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
 import type { Finding } from "../evidence/checks.ts";
 import { planWatch } from "./watch_plan.ts";
-import { machineOf, type Member, selectUnchanged, updateSample } from "./watch_sample.ts";
+import {
+  hasReachedAll,
+  isDisturbed,
+  machineOf,
+  type Member,
+  selectUnchanged,
+  updateSample,
+} from "./watch_sample.ts";
 import { advanceSymptoms, type Context, hasLeftNode, type Symptoms } from "./watch_symptoms.ts";
 
 const GOOD = create(PatchSetSchema, { ids: ["a"], texts: ["good"] });
@@ -25,11 +32,12 @@ const BAD = create(PatchSetSchema, { ids: ["a"], texts: ["bad"] });
 const CHANGES = versionsOfChange({ before: GOOD, after: BAD });
 
 const APP: Finding = { check: "pods", item: "shop", message: "shop is down" };
+const DISK: Finding = { check: "pressure", item: "DiskPressure", message: "the disk is full" };
 const NODE: Finding = { check: "node", message: "not ready" };
 const OFF: Finding = { check: "talos-api", message: "", isInconclusive: true };
 const USERS: Finding = { ...APP, check: "health-checks" };
 
-/** Machines in upper case have the change. `c` and `C` are control planes. */
+/** Machines in upper case have the change. `c` and `C` are control planes, and `y` has no pods. */
 function member(id: string, fields: Partial<Member> = {}): [string, Member] {
   const passed = id === id.toUpperCase() ? BAD : GOOD;
   return [id, {
@@ -47,7 +55,8 @@ function member(id: string, fields: Partial<Member> = {}): [string, Member] {
 
 function entry(machine: string): WatchedMachine {
   const changes = machine === machine.toUpperCase() ? CHANGES : [];
-  return create(WatchedMachineSchema, { slot: { machine }, changes, configSha256: "1", boot: "1" });
+  const slot = { machine, baseline: { applications: machine === "y" ? [] : ["shop"] } };
+  return create(WatchedMachineSchema, { slot, changes, configSha256: "1", boot: "1" });
 }
 
 interface Story {
@@ -56,19 +65,22 @@ interface Story {
   readonly context?: Partial<Context>;
   readonly isPaused?: boolean;
   readonly retriedAt?: number;
+  /** How long a rollback waits for its turn, in seconds. */
+  readonly delay?: number;
 }
 
 /** Polls like the controller, with rollbacks that take 10 seconds. Returns each new verdict. */
-function verdicts(ids: string, { at, context, isPaused, retriedAt = Infinity }: Story): string[] {
+function verdicts(ids: string, story: Story): string[] {
+  const { at, context, isPaused, retriedAt = Infinity, delay = 0 } = story;
   const members = new Map([...ids].map((id) => member(id)));
   const symptoms = new Map<string, Symptoms>();
   const seen: string[] = [];
   let spec = create(RolloutWatch.schema, { machines: [...ids].map(entry) });
-  for (let second = 0, last = ""; second < 600; second += 5) {
+  for (let second = 0, last = ""; second < 700; second += 5) {
     const [nowMs, { machines, failure }] = [second * 1000, spec];
     const suspect = failure?.verdict === Verdict.SUSPECTED ? failure : undefined;
     const dueMs = suspect && !isPaused
-      ? Number(suspect.decided?.seconds) * 1000 + 10_000
+      ? (Number(suspect.decided?.seconds) + delay + 10) * 1000
       : Infinity;
     for (const id of machines.map(machineOf)) {
       const isSuspect = id === suspect?.machine;
@@ -103,11 +115,11 @@ function verdicts(ids: string, { at, context, isPaused, retriedAt = Infinity }: 
 }
 
 /** A fault of these machines from the first minute on, which a rollback heals. */
-const on = (ids: string, finding = APP): Story["at"] => (id, second, isRolledBack) =>
+const on = (ids: string, finding = DISK): Story["at"] => (id, second, isRolledBack) =>
   ids.includes(id) && second >= 60 && !isRolledBack && finding;
 
 Deno.test("a change is blamed at once only if most changed machines degrade, and comparable ones do not", () => {
-  const other = { ...APP, item: "mail" };
+  const other = { ...DISK, item: "PIDPressure" };
   const healed = ["90 SUSPECTED B", "130 CONFIRMED B"];
   const cases: Readonly<Record<string, readonly [string, Story["at"], string[]]>> = {
     "the only changed machine": ["Bx", on("B"), ["90 CONFIRMED B"]],
@@ -137,18 +149,18 @@ Deno.test("a change is blamed at once only if most changed machines degrade, and
 
 Deno.test("what has another explanation, or no evidence, stops nothing", () => {
   const stories: Readonly<Record<string, Story>> = {
-    "inconclusive": { at: on("B", { ...APP, isInconclusive: true }) },
+    "inconclusive": { at: on("B", { ...DISK, isInconclusive: true }) },
     "powered off": { at: on("B", OFF) },
     "short": { at: (id, second) => second < 85 && on("B")(id, second, false) },
     "from before the change": { at: on("B", NODE), context: { tolerated: ["node"] } },
     "another machine is down": { at: on("B"), context: { isDisturbed: true } },
     "after an outage of the server": {
-      at: (id, second) => id === "B" && second < 170 && APP,
+      at: (id, second) => id === "B" && second < 170 && DISK,
       context: { isResumed: true },
     },
     "after an outage of the API": {
       at: (id, second) =>
-        id === "B" && (second < 60 ? { ...NODE, isInconclusive: true } : second < 200 && APP),
+        id === "B" && (second < 60 ? { ...NODE, isInconclusive: true } : second < 200 && DISK),
     },
   };
   for (const [name, story] of Object.entries(stories)) {
@@ -164,10 +176,71 @@ Deno.test("the rollback of one machine decides, and is tried once", () => {
   deepStrictEqual(verdicts("AB", { at: silent }), ["90 SUSPECTED B"]);
 });
 
+Deno.test("one application on one machine rolls back only that machine, and only if it stays down", () => {
+  const down = (isDown: (second: number) => boolean): Story["at"] => (id, second) =>
+    id === "B" && second >= 60 && isDown(second) && APP;
+  const cases: Readonly<Record<string, readonly [Story["at"], string[]]>> = {
+    "a slow restart": [down((second) => second < 150), []],
+    "missed readiness probes": [down((second) => second % 60 < 20), []],
+    "a crash loop": [down((second) => second % 300 > 50), ["240 SUSPECTED B", "430 UNRELATED B"]],
+    "healed by the rollback": [on("B", APP), ["240 SUSPECTED B", "550 ended"]],
+  };
+  for (const [name, [at, expected]] of Object.entries(cases)) {
+    for (const ids of ["AB", "Bx"]) deepStrictEqual(verdicts(ids, { at }), expected, name);
+  }
+});
+
+Deno.test("an application that fails on several machines is compared with one that runs it", () => {
+  const at = on("AB", APP);
+  deepStrictEqual(verdicts("ABx", { at }), ["90 CONFIRMED B"]);
+  deepStrictEqual(verdicts("ABy", { at }), ["240 SUSPECTED B", "280 CONFIRMED B"]);
+  const until = (end: number): Story => ({
+    at: (id, second) => second < end && at(id, second, false),
+  });
+  deepStrictEqual(verdicts("AB", until(200)), []);
+  deepStrictEqual(verdicts("AB", until(260)), ["240 SUSPECTED B", "560 ended"]);
+});
+
+Deno.test("an application that is down on most nodes counts once all machines have changed", () => {
+  const at = on("AB", { ...APP, isInconclusive: true });
+  deepStrictEqual(verdicts("AB", { at }), []);
+  const context = { hasReachedAll: true };
+  deepStrictEqual(verdicts("AB", { at, context }), ["240 SUSPECTED B", "280 CONFIRMED B"]);
+  const reached = (ids: string, suspect?: string) =>
+    hasReachedAll(entry("B"), [...ids].map(entry), {
+      members: new Map([...ids].map((id) => member(id))),
+      suspect,
+    });
+  deepStrictEqual([reached("ABc"), reached("Bx"), reached("Bx", "x")], [true, false, true]);
+});
+
+Deno.test("a fault that ends while the rollback waits for its turn blames nothing", () => {
+  const at: Story["at"] = (id, second) => second < 200 && on("B")(id, second, false);
+  deepStrictEqual(verdicts("AB", { at, delay: 300 }), ["90 SUSPECTED B", "230 UNRELATED B"]);
+});
+
+Deno.test("a drain or a change without a patch on another machine explains a workload's fault", () => {
+  const applied = create(AppliedPatchesSpecSchema, { passed: GOOD, pending: GOOD });
+  const disturbs = (fields: Partial<Member>) =>
+    isDisturbed(entry("B"), new Map([member("B"), member("x", fields)]));
+  deepStrictEqual(
+    [{}, { isInGate: true }, { changes: CHANGES }, { isDisrupted: true }, { applied }].map(
+      disturbs,
+    ),
+    [false, false, false, true, true],
+  );
+});
+
 Deno.test("a fault that has ended because its workload left the node needs a second machine", () => {
   const context = { hasLeft: true };
-  deepStrictEqual(verdicts("AB", { at: on("B"), context }), ["90 SUSPECTED B", "130 UNRELATED B"]);
-  deepStrictEqual(verdicts("AB", { at: on("AB"), context }), ["90 SUSPECTED B", "130 CONFIRMED B"]);
+  deepStrictEqual(verdicts("AB", { at: on("B", APP), context }), [
+    "240 SUSPECTED B",
+    "280 UNRELATED B",
+  ]);
+  deepStrictEqual(verdicts("AB", { at: on("AB", APP), context }), [
+    "240 SUSPECTED B",
+    "280 CONFIRMED B",
+  ]);
   const hasLeft = (fault: string, application: string) =>
     hasLeftNode(
       fault,

@@ -19,7 +19,11 @@ import {
   WatchedMachineSchema,
 } from "../../../proto/gen/batuta/incident_pb.ts";
 import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
-import { hasVersion, sharesVersion } from "../../../resources/config/patch_versions.ts";
+import {
+  hasVersion,
+  patchOfVersion,
+  sharesVersion,
+} from "../../../resources/config/patch_versions.ts";
 
 /** Changed machines are watched for this long after the last one has passed the health gate. @limit Rollouts */
 const WATCH_MS = 10 * 60_000;
@@ -103,6 +107,37 @@ export function isComparable(
   return member !== undefined &&
     member.isControlPlane === members.get(machineOf(changed))?.isControlPlane &&
     !hasVersion(member.applied.passed, changed.changes);
+}
+
+/** Whether no watched machine but a suspect can be compared with a changed one. */
+export function hasReachedAll(
+  entry: WatchedMachine,
+  sample: readonly WatchedMachine[],
+  facts: Pick<SampleFacts, "members" | "suspect">,
+): boolean {
+  return isChanged(entry) &&
+    !sample.some((other) =>
+      machineOf(other) !== facts.suspect && isComparable(machineOf(other), entry, facts)
+    );
+}
+
+/** Whether another machine has gone down since a baseline was taken, is drained, or tests another change. */
+export function isDisturbed(
+  { slot, changes }: WatchedMachine,
+  members: SampleFacts["members"],
+): boolean {
+  const patches = changes.map(patchOfVersion);
+  const hasOtherChange = (other: Member): boolean =>
+    other.changes.length === 0
+      // A new version of Kubernetes or a new CA changes no patch.
+      ? !other.isRolledBack && Boolean(other.applied.pending && other.applied.passed)
+      : !(other.isRolledBack
+        ? sharesVersion(other.changes.map(patchOfVersion), patches)
+        : sharesVersion(other.changes, changes));
+  return members.values().some((other) =>
+    (other.silentSinceMs ?? -Infinity) >= instantMs(slot?.since) || other.isDisrupted ||
+    changes.length > 0 && hasOtherChange(other)
+  );
 }
 
 /** The unchanged machines that the sample has room for. A rollout reaches the last ones last. */

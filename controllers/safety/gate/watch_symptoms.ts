@@ -48,8 +48,10 @@ export interface Symptoms {
 /** The circumstances of an observation. */
 export interface Context {
   readonly tolerated: readonly string[];
-  /** Another machine is down, or tests another change. */
+  /** Another machine is down or drained, or tests another change. */
   readonly isDisturbed: boolean;
+  /** All machines of this role have the change, so a workload that is down on most nodes counts. */
+  readonly hasReachedAll?: boolean;
   /** The watch began before this server did. */
   readonly isResumed: boolean;
   /** The fault, as CHECK/ITEM, that a rollback is meant to heal. */
@@ -68,9 +70,11 @@ const STATIC_PODS: readonly string[] = [
 export function advanceSymptoms(
   before: Symptoms | undefined,
   observation: Observation,
-  { tolerated, isDisturbed, isResumed, suspected, hasLeft = false, nowMs }: Context,
+  { tolerated, isDisturbed, hasReachedAll, isResumed, suspected, hasLeft = false, nowMs }: Context,
 ): Symptoms {
-  const findings = withStaticPods(regressions(observation.findings, tolerated));
+  const findings = withStaticPods(regressions(observation.findings, tolerated)).map((each) =>
+    hasReachedAll && isOfWorkload(keyOfFault(each)) ? { ...each, isInconclusive: false } : each
+  );
   const isObserved = !findings.some(({ check, isInconclusive }) =>
     check === "talos-api" || check === "node" && isInconclusive
   );
@@ -105,6 +109,11 @@ export function advanceSymptoms(
     hasLeft,
     observedMs: nowMs,
   };
+}
+
+/** Whether a fault, as CHECK/ITEM, is that of a workload or a pod. */
+export function isOfWorkload(fault: string): boolean {
+  return /^(?:pods|daemon-sets)\/./.test(fault);
 }
 
 /** Whether a fault is that of a workload in the baseline, which was evicted or redeployed since. */
