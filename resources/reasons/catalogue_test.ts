@@ -90,6 +90,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     RecommendedSettingOff ServerBackupFailed ServerBackupOutdated VersionUnsupported
     SettingIgnored SettingRemoved
     WorkersDependOnServer KubePrismOff ControlPlaneListOutdated BootWaitsForTime DiskNeedsServer
+    WorkloadWithoutRoom
     DiskKeyNotStored ImagesNeedServer ClockUnconfirmed`,
 };
 
