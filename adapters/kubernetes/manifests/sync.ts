@@ -22,7 +22,7 @@ import {
   objectKey,
   UNDELETABLE_NAMESPACES,
 } from "../../../lib/lang/yaml/manifests.ts";
-import { asTree, type Tree, valueAt } from "../objects.ts";
+import { asText, asTree, asTrees, type Tree, valueAt } from "../objects.ts";
 import {
   OWN_INVENTORY,
   OWNER,
@@ -42,7 +42,10 @@ export interface SyncOptions extends ApplyOptions {
   readonly adopts: "none" | "unowned" | "all";
   /** How objects that were removed from the set are handled. `release` only stops tracking them. */
   readonly leftovers: "delete" | "keep" | "release";
-  /** Objects that count as leftovers if the set lacks them and no other inventory owns them. */
+  /**
+   * Objects that count as leftovers if the set lacks them and no other inventory owns them. One
+   * without an owner is kept if another field manager has written it.
+   */
   readonly unlisted?: readonly ObjectRef[];
   /** Whether the user has agreed to lose the data of a leftover. By default, nobody has. */
   readonly mayLoseData?: (ref: ObjectRef) => boolean;
@@ -221,9 +224,15 @@ export async function checkOwner(
 function whyKept(
   leftover: Manifest,
   staying: readonly ObjectRef[],
-  { mayLoseData }: SyncOptions,
+  { mayLoseData, fieldManager }: SyncOptions,
 ): ObjectOutcome["keptFor"] {
   if (hasKeepPolicy(leftover.object)) return "helm";
+  // A user may have replaced the object with one of the same name.
+  const isForeign = ownerOf(leftover.object) === "" &&
+    asTrees(valueAt(leftover.object, "metadata", "managedFields")).some((
+      { manager, subresource },
+    ) => manager !== fieldManager && asText(subresource) !== "status");
+  if (isForeign) return "foreign";
   // Deleting a namespace or a CRD also deletes all objects in it.
   const isNeeded = leftover.kind === "Namespace"
     ? UNDELETABLE_NAMESPACES.includes(leftover.name) ||

@@ -91,3 +91,25 @@ Deno.test("pruning deletes an object outside the inventory only if it is named a
   deepStrictEqual(await prune([], { unlisted, isDryRun: true }, stored), []);
   deepStrictEqual(await prune([], { unlisted }, stored), ["free"]);
 });
+
+Deno.test("pruning keeps an object outside the inventory if another tool has written it", async () => {
+  const own = { manager: OPTIONS.fieldManager };
+  const writers = {
+    untouched: [own, { manager: "kube-controller-manager", subresource: "status" }],
+    adopted: [own, { manager: "kubectl-client-side-apply" }],
+    replaced: [{ manager: "helm" }],
+  };
+  const refOf = (name: string) => ({ group: "apps", kind: "DaemonSet", namespace: "a", name });
+  const stored = new Map(
+    Object.entries(writers).map(([name, managedFields]) => [
+      objectKey(refOf(name)),
+      { metadata: { name, namespace: "a", managedFields } },
+    ]),
+  );
+  const results = await prune([], { unlisted: Object.keys(writers).map(refOf) }, stored);
+  deepStrictEqual([...new Set(results)].sort(), [
+    "adopted kept: foreign",
+    "replaced kept: foreign",
+    "untouched",
+  ]);
+});

@@ -10,7 +10,6 @@ import type { ObjectName } from "../../../lib/lang/yaml/manifests.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
-import { FLANNEL } from "../../safety/config_risk/fields.ts";
 import { appliedOf } from "../../safety/config_risk/machine_facts.ts";
 
 /** The inputs of {@linkcode findAddons}. */
@@ -51,25 +50,15 @@ export async function findAddons(
   return { addons: [...enabled, ...left], disabledAddons: left };
 }
 
-const RBAC = "rbac.authorization.k8s.io";
-
-/** The objects that Talos creates for Flannel, as group, kind, namespace and name. */
-const FLANNEL_OBJECTS = [
-  ["apps", "DaemonSet", "kube-system", FLANNEL],
-  ["", "ConfigMap", "kube-system", "kube-flannel-cfg"],
-  ["", "ServiceAccount", "kube-system", "flannel"],
-  [RBAC, "ClusterRoleBinding", "", "flannel"],
-  [RBAC, "ClusterRole", "", "flannel"],
-] as const;
-
 /**
- * The objects of disabled addons that a sync deletes although Talos has not marked them as its own:
- * before 1.13 it kept no inventory.
+ * The DaemonSets that a sync deletes although Talos has not marked them as its own: before 1.13 it
+ * kept no inventory. Their roles and ConfigMaps stay, because a user's own Flannel may use them.
  */
 export function listDisabledObjects(disabledAddons: readonly string[]): ObjectName[] {
-  return disabledAddons.flatMap((addon): ObjectName[] =>
-    addon === FLANNEL
-      ? FLANNEL_OBJECTS.map(([group, kind, namespace, name]) => ({ group, kind, namespace, name }))
-      : [{ group: "apps", kind: "DaemonSet", namespace: "kube-system", name: addon }]
-  );
+  return disabledAddons.map((name) => ({
+    group: "apps",
+    kind: "DaemonSet",
+    namespace: "kube-system",
+    name,
+  }));
 }

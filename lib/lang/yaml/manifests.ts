@@ -181,4 +181,5 @@ export const KEPT_FOR = {
   helm: "has helm.sh/resource-policy: keep",
   inUse: "is needed by other objects",
   data: "holds data",
+  foreign: "was written by another tool",
 } as const;
