@@ -168,7 +168,8 @@ export async function readConditionEvidence(
     return { live: undefined, expiredLeases };
   }
   // The record loses its hash when the fix begins. A timeout that names nothing is no evidence.
-  const hasFailedChange = failure !== undefined &&
+  // Neither is a health check: degraded storage needs the budget and the drain most.
+  const hasFailedChange = failure !== undefined && !failure.spec.isOfCluster &&
     Boolean(failure.spec.configSha256 || config?.spec.applyingSha256) &&
     (failure.spec.evidence === Evidence.OUTCOME || failure.spec.evidence === Evidence.PROBE
       ? await isBeingCorrected(failure, reader)

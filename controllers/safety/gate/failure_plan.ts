@@ -49,7 +49,7 @@ type Failure =
     SpecOf<typeof HealthGateFailure>,
     "evidence" | "component" | "summary" | "detail"
   >
-  & { readonly isIntermittent?: boolean };
+  & { readonly isIntermittent?: boolean; readonly isOfCluster?: boolean };
 
 /** What this process has seen of a machine in one boot with one configuration. */
 export interface Watch {
@@ -170,12 +170,13 @@ export function planFailure(
       ? { kind: "destroy", reason: "the machine has not failed", retryAfterMs: POLL_MS }
       : { ...write, spec: { ...before, configSha256: "" }, retryAfterMs: POLL_MS };
   }
-  const { evidence, component, summary, detail, isIntermittent = false } = failure;
+  const { evidence, component, summary, detail, isIntermittent = false, isOfCluster = false } =
+    failure;
   const now = timestampFromMs(facts.nowMs);
   const isSame = stored?.evidence === evidence && stored.component === component;
   const spec = {
     ...before,
-    ...{ evidence, component, summary, detail, isIntermittent },
+    ...{ evidence, component, summary, detail, isIntermittent, isOfCluster },
     configSha256: sha256,
     since: before.since ?? lastChange?.time ?? now,
     ...!isSame && { detected: now, log: [], errorLine: "" },
@@ -269,6 +270,7 @@ function findFailedOutcome(
     component: isLogged ? "controller-runtime" : LOGS[finding.check] ?? "",
     summary: finding.message,
     isIntermittent: lasting === undefined,
+    isOfCluster: finding.check === "health-checks",
     detail: "",
   };
 }

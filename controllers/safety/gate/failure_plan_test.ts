@@ -306,3 +306,18 @@ Deno.test("a machine that only awaits a health check has not failed at the gate'
   });
   deepStrictEqual(kinds, ["destroy", "write"]);
 });
+
+Deno.test("a failure says whether a health check of the whole cluster has found it", () => {
+  const status = fakeResource(ClusterMachineConfigStatus, "a", { gate: GateState.PENDING });
+  const results = (["health-checks", "pods"] as const).map((check) => {
+    const facts = { verification: undefined, live, tolerated: [], current: undefined };
+    const sample = { findings: [{ check, item: "a", message: "" }], exits: new Map(), pods: [] };
+    let watch: Watch | undefined;
+    for (let nowMs = 0; nowMs <= 60_000; nowMs += 3_000) {
+      watch = advanceWatch(watch, status, sample, { ...facts, nowMs });
+    }
+    const plan = planFailure(status, { ...facts, watch, nowMs: 60_000 });
+    return plan.kind === "write" ? plan.spec.isOfCluster : plan.kind;
+  });
+  deepStrictEqual(results, [true, false]);
+});
