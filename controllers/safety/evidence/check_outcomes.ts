@@ -106,19 +106,27 @@ export function judgeChecks(
   };
 }
 
+function rangeMsOf(check: HealthCheck): number {
+  const query = isObjectCheck(check) ? undefined : check.query;
+  return query ? Math.max(rangeOfQuery(query.text), MIN_QUERY_WAIT_MS) : 0;
+}
+
+/** Whether a check is a query that passes too early to say anything about a change of this age. */
+export function lacksSamples(check: HealthCheck, elapsedMs: number): boolean {
+  return Math.abs(elapsedMs) < Math.min(rangeMsOf(check), MAX_QUERY_WAIT_MS);
+}
+
 /** A finding, why the check is awaited, or `undefined` if it lets the machine pass. */
 function judge(answer: AnsweredCheck, after: AfterChange): Finding | string | undefined {
   const { check, result, isOutdated, failingSinceMs = Infinity } = answer;
   const [title, changeMs] = [`health check "${check.name}"`, changeMsOf(after)];
-  const query = isObjectCheck(check) ? undefined : check.query;
-  const rangeMs = query ? Math.max(rangeOfQuery(query.text), MIN_QUERY_WAIT_MS) : 0;
   const elapsedMs = Math.abs(after.nowMs - changeMs);
-  const waitsForSamples = `${title} waits for samples from after the change`;
   const advice =
     `, or edit the check with "${sh`batuta ctl cluster set ${after.cluster} --health-checks`}"`;
+  const waitsForSamples = `${title} waits for samples from after the change; wait${advice}`;
   if (result.kind === "passed") {
-    if (isOutdated) return `${title} waits for a status from after the change`;
-    return elapsedMs < Math.min(rangeMs, MAX_QUERY_WAIT_MS) ? waitsForSamples : undefined;
+    if (isOutdated) return `${title} waits for a status from after the change; wait${advice}`;
+    return lacksSamples(check, elapsedMs) ? waitsForSamples : undefined;
   }
   const state = result.kind === "failed" ? `${title} fails` : `${title} has no answer`;
   const disruption = describeDisruption(check, after);
@@ -126,7 +134,7 @@ function judge(answer: AnsweredCheck, after: AfterChange): Finding | string | un
     return `${state} ${disruption}: ${result.cause.slice(0, MAX_MESSAGE_LENGTH)}; wait${advice}`;
   }
   // A rollback or a fix does not remove the bad samples from the range.
-  if (result.kind === "failed" && failingSinceMs < changeMs && elapsedMs < rangeMs) {
+  if (result.kind === "failed" && failingSinceMs < changeMs && elapsedMs < rangeMsOf(check)) {
     return waitsForSamples;
   }
   const finding = { check: "health-checks", item: keyOfCheck(check) } as const;

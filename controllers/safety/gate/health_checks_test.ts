@@ -175,7 +175,7 @@ Deno.test("a query passes only when its range follows the change, and fails at o
   match(await judge(1, bad), /^failed: .* the value 7$/);
   // The range still has the errors from before the rollback.
   configure();
-  match(await judge(60, bad), /^awaited: /);
+  match(await judge(60, bad), /^awaited: .* edit the check/);
   strictEqual(app.state, "down");
   match(await judge(61, bad), /^failed: /);
 });
@@ -186,7 +186,7 @@ Deno.test("a status from before the change neither passes nor fails", async () =
   );
   app.status = { at: new Date(world.nowMs).toISOString() };
   const baseline = await change("up");
-  match(await judge(60, baseline), /^awaited: .* a status from after the change/);
+  match(await judge(60, baseline), /^awaited: .* a status from after the change.* edit the check/);
   app.status = { at: new Date(world.nowMs).toISOString() };
   strictEqual(await judge(1, baseline), "passed");
 });

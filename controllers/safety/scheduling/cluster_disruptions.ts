@@ -15,6 +15,8 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
 import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
 import { assignBudgetSlots } from "./budget_plan.ts";
+import { lacksSamples } from "../evidence/check_outcomes.ts";
+import { listHealthChecks } from "../evidence/check_syntax.ts";
 import { type CheckCalls, runHealthChecks } from "../evidence/health_checks.ts";
 import { BUDGET_INPUTS, type BudgetPorts, gatherBudgetFacts } from "./budget_facts.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
@@ -42,6 +44,14 @@ export function clusterDisruptionsController(
       failures.delete(id);
       const decision = text === undefined ? undefined : assignBudgetSlots(facts);
       if (text === undefined || !decision?.needsChecks) return { facts };
+      // An upgrade or a reboot ends before a query has samples from after it, so the next one waits.
+      const { grants = [], lastMachineUntil } = facts.current ?? {};
+      const hasReturned = grants.some(({ disruption }) =>
+        !decision.spec.grants.some((kept) => kept.disruption === disruption)
+      );
+      const until = hasReturned ? decision.spec.lastMachineUntil : lastMachineUntil;
+      const backMs = facts.nowMs - (instantMs(until) - SUSPECT_MS);
+      if (listHealthChecks(text).some((check) => lacksSamples(check, backMs))) return { facts };
       const isRecent = last !== undefined && Math.abs(facts.nowMs - last.atMs) < POLL_MS / 2;
       const target = await findKubernetesTarget(id, reader);
       const failure = isRecent

@@ -63,3 +63,20 @@ Deno.test("the budget admits a requested reboot only with its rollout slot", asy
   const front = [..."abc"].map((id) => `${id}:WaitingForRolloutSlot`).join(" ");
   strictEqual(await decide(), `x ${front} w:WaitingForDisruptionBudget`);
 });
+
+Deno.test("the next machine goes down only when a query has samples from after the last one", async () => {
+  const { world, decide } = start();
+  const checks = '[{name: e, service: "m/p:9090", query: "rate(e[2m])", condition: value < 1}]';
+  world.put(Cluster, "c", {}, { [SETTINGS.healthChecks.key]: checks });
+  const data = { resultType: "scalar", result: [0, "0"] };
+  const text = JSON.stringify({ status: "success", data });
+  world.ports.kubernetes.getFromService = () =>
+    Promise.resolve({ status: 200, text, isFromApiServer: false });
+  world.put(ClusterDisruptions, "c", { grants: [{ machine: "x", disruption: "upgrade" }] });
+  world.put(MachineDisruption, "w", {});
+  strictEqual(await decide(), "w:WaitingForHealthChecks");
+  world.nowMs += 110_000;
+  strictEqual(await decide(), "w:WaitingForHealthChecks");
+  world.nowMs += 11_000;
+  strictEqual(await decide(), "w");
+});
