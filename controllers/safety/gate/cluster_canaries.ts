@@ -25,13 +25,12 @@ import {
 } from "../../../resources/cluster/cluster_machine.ts";
 import {
   ClusterCanaries,
-  CniVerification,
   ConfigVerification,
 } from "../../../resources/config/config_verification.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { keyOf, openChanges, overlaps, targetOf } from "../probes/deferred.ts";
 import { isWaived } from "../probes/results.ts";
-import { CONFIRMS_UNTESTED, SKIPPED_PROBES } from "../risk/untested.ts";
+import { CNI_FAILURE, CONFIRMS_UNTESTED, SKIPPED_PROBES } from "../risk/untested.ts";
 import { CLUSTER_ACCEPTANCE } from "../risk_decision.ts";
 import { type Inconclusive, judgeEvidence, listUntestedChanges } from "./untested_changes.ts";
 import { Rank } from "./verification_facts.ts";
@@ -46,10 +45,7 @@ const INPUTS = {
   current: one(ClusterCanaries),
   acceptance: CLUSTER_ACCEPTANCE,
   confirmsUntested: CONFIRMS_UNTESTED,
-  cniFailure: derived(
-    { all: many(CniVerification, LABEL_CLUSTER) },
-    ({ all }) => all.map(({ spec }) => spec.failure).find(Boolean),
-  ),
+  cniFailure: CNI_FAILURE,
   skipped: SKIPPED_PROBES,
   hasReadyNode: quiet(
     derived(

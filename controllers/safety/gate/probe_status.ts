@@ -41,7 +41,7 @@ import {
   isWaived,
   lacksBaseline,
 } from "../probes/results.ts";
-import { SKIPPED_PROBES } from "../risk/untested.ts";
+import { CNI_FAILURE, SKIPPED_PROBES } from "../risk/untested.ts";
 import { OPEN_UPGRADES } from "../risk/untested_upgrades.ts";
 
 const INPUTS = {
@@ -55,6 +55,7 @@ const INPUTS = {
   current: quiet(one(ClusterProbeStatus)),
   upgrades: quiet(OPEN_UPGRADES),
   skipped: SKIPPED_PROBES,
+  cniFailure: CNI_FAILURE,
 };
 
 interface Facts extends
@@ -65,6 +66,7 @@ interface Facts extends
   readonly slots: readonly Resource<typeof MachineSetSlots>[];
   /** The machines of the stored entries that are no longer in the cluster. */
   readonly gone: readonly string[];
+  readonly cniFailure?: string | undefined;
 }
 
 export function clusterProbeStatusController(): Controller {
@@ -98,9 +100,10 @@ export function planProbeStatus(facts: Facts): Plan<typeof ClusterProbeStatus> {
     ].flat()
   ).filter(({ causes }) => causes.length > 0);
   const upgrades = listUpgradeEvidence(facts);
-  return untested.length === 0 && upgrades.length === 0
+  const { cniFailure = "" } = facts;
+  return untested.length === 0 && upgrades.length === 0 && cniFailure === ""
     ? { kind: "destroy", reason: "all checks could run" }
-    : { kind: "write", spec: { untested, upgrades } };
+    : { kind: "write", spec: { untested, upgrades, cniFailure } };
 }
 
 /** One machine that has passed its probes is enough for an upgrade, whatever happens on others. */

@@ -104,3 +104,18 @@ Deno.test("an upgrade is a risk for further machines until pods have tested it o
   skipped.push("network");
   deepStrictEqual(risksAfter("a", denied, "b"), "");
 });
+
+Deno.test("a failed change of the CNI holds an upgrade before its first machine, but no rollback", () => {
+  const none = { changes: [], reboots: [], disruptions: [], slots: [], gone: [], skipped: [] };
+  const plan = planProbeStatus({
+    ...none,
+    upgrades: {},
+    current: undefined,
+    cniFailure: "no route",
+  });
+  const { spec } = fakeResource(ClusterProbeStatus, "c", plan.kind === "write" ? plan.spec : {});
+  const risksOf = (from: string) =>
+    findUntestedUpgrade(nameUpgrade("Talos", from, "1.14.0"), spec, "a");
+  match(risksOf("1.13.0")[0]?.reason.message ?? "", /Talos 1\.14\.0, .* CNI has failed: no route/);
+  deepStrictEqual(risksOf("1.14.1"), []);
+});

@@ -7,9 +7,10 @@
  * @module
  */
 
-import { derived, every, first, one } from "../../../lib/cosi/inputs.ts";
+import { derived, every, first, many, one } from "../../../lib/cosi/inputs.ts";
 import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
-import { ClusterCanaries } from "../../../resources/config/config_verification.ts";
+import { ClusterCanaries, CniVerification } from "../../../resources/config/config_verification.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
@@ -19,6 +20,12 @@ import { type Acceptance, assessRisks, type LocatedRisk, type Risk } from "../ri
 export const CONFIRMS_UNTESTED = derived(
   { policy: first(every(RiskPolicy)) },
   ({ policy }) => policy?.spec.confirmUntestedChanges === true,
+);
+
+/** For a Cluster: what a change of the CNI has broken, if untested changes need an acceptance. */
+export const CNI_FAILURE = derived(
+  { confirms: CONFIRMS_UNTESTED, all: many(CniVerification, LABEL_CLUSTER) },
+  ({ confirms, all }) => confirms ? all.map(({ spec }) => spec.failure).find(Boolean) : undefined,
 );
 
 /** For a Cluster: the kinds of probes that a user has turned off. */

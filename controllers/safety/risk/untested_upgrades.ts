@@ -48,6 +48,11 @@ export function findUntestedUpgrade(
   status: ClusterProbeStatusSpec | undefined,
   machine?: string,
 ): Risk[] {
+  // Even the first machine waits, because its evicted pods may get no network.
+  if (upgrade !== undefined && status?.cniFailure) {
+    const cause = `a change of the CNI has failed: ${status.cniFailure}`;
+    return [untestedRisk(upgrade, `no pod can test the upgrade to ${upgrade}, because ${cause}`)];
+  }
   const evidence = status?.upgrades.find((each) => each.upgrade === upgrade);
   if (!evidence?.untested || evidence.machine === machine) return [];
   const message =
