@@ -267,10 +267,14 @@ function planApplyCall(
 function beforeDryRun({ current, boot, disruption }: ApplyFacts, isRunning: boolean) {
   const { preRebootBootId, isRebootUnsent, disruptionTicket = "" } = current?.spec ?? {};
   const isPending = preRebootBootId === boot && !isRebootUnsent;
+  // No final check precedes a change of the Node, so none would notice the early uncordon.
+  const isVoid = isNodeChange(disruptionTicket) && disruption?.isUncordonedEarly;
   return {
     preRebootBootId: isPending ? boot : "",
     isRebootUnsent: isRunning && !isPending,
-    disruptionTicket: findDisruptionWait(disruption, disruptionTicket) ? "" : disruptionTicket,
+    disruptionTicket: isVoid || findDisruptionWait(disruption, disruptionTicket)
+      ? ""
+      : disruptionTicket,
   };
 }
 

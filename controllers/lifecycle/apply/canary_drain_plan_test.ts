@@ -122,3 +122,13 @@ Deno.test("the status of a changed canary says why it was not drained", () => {
   const { waiting } = planOf({ ...spec, applyingSha256: "" } as Status);
   match(waiting?.message ?? "", /the canary was not drained \(full\)/);
 });
+
+Deno.test("a further change of the Node does not reuse a drain that has ended early", () => {
+  const tickets = [false, true].map((isUncordonedEarly) =>
+    planOf(
+      { disruptionTicket: "node/1", applyingSha256: "" },
+      disruptionOf({ step: Step.READY, tickets: ["node/1"], isUncordonedEarly }),
+    ).spec.disruptionTicket
+  );
+  strictEqual(tickets.join(), "node/1,");
+});

@@ -50,9 +50,9 @@ export function observeCanary(
     return isKnown ? {} : { canaryDeadline, skipReason: "" };
   }
   if (stored.purpose !== Purpose.CANARY) return {};
-  // The canary's list of pods is not that of a full drain.
-  const isDraining = stored.step === Step.INSPECT || stored.step === Step.DRAIN;
-  return { canaryDeadline: undefined, skipReason: "", ...isDraining && enter(Step.INSPECT, nowMs) };
+  // The canary's drain is partial, so it counts for no other operation, even when it has ended.
+  const hasBegun = stored.step !== Step.QUEUED && stored.step !== Step.UNCORDON;
+  return { canaryDeadline: undefined, skipReason: "", ...hasBegun && enter(Step.INSPECT, nowMs) };
 }
 
 /** Plans a step before the node is drained. `wait` is the refusal of a guard. */

@@ -309,3 +309,18 @@ Deno.test("a machine that recovers during such a drain waits for its window", as
   match((await run())?.reason ?? "", /window/);
   strictEqual(calls.join(), "cordon,evict,uncordon");
 });
+
+Deno.test("a canary's drain does not count for the reboot of a machine that recovers", async () => {
+  const { world, cluster, run, change } = start();
+  cluster.pods.push(podObject("single-1", "w"));
+  change("canary/1");
+  await run();
+  world.put(HealthGateFailure, "w", { configSha256: "bad", evidence: Evidence.CRASH_LOOP });
+  world.put(TalosMachineStatus, "w", liveStatus(false));
+  change("config/2", true, "1");
+  strictEqual((await run())?.step, Step.READY);
+  world.put(HealthGateFailure, "w", { evidence: Evidence.TIMEOUT });
+  world.put(TalosMachineStatus, "w", liveStatus(true));
+  strictEqual((await run())?.isDrained, true);
+  ok(cluster.pods.every((pod) => readPod(pod).node !== "w"));
+});
