@@ -46,7 +46,7 @@ import { batutaCommand } from "./program.ts";
 
 /** The lines of fields that later releases have added. Stored resources must show them as empty. */
 const ADDED_FIELDS =
-  /^ +(skippedprobes: \[\]|patchattempt: 0|automaticrollback: false|observedcommand: ""|observedpaused: false|rolloutwaves: false|confirmdisruptions: false|strictsettings: false|defaults: ""|missingsettings: \[\]|confirmuntestedchanges: false|confirmdiskoverwrite: false)\n/gm;
+  /^ +(skippedprobes: \[\]|patchattempt: 0|automaticrollback: false|observedcommand: ""|observedpaused: false|rolloutwaves: false|confirmdisruptions: false|strictsettings: false|defaults: ""|missingsettings: \[\]|confirmuntestedchanges: false|canarydrains: false|bootwithoutserver: false|confirmdiskoverwrite: false)\n/gm;
 
 /** The expected output of 0.3.0 omits this stored token, because of its short life. */
 const UNLISTED_TOKEN = "07c224174d0c152aafa73f046ec16940";
