@@ -132,11 +132,11 @@ export function createBalancers(options: BalancersOptions): Balancers {
   const stop = new AbortController();
   // Opened only when needed, because another program on the host may want the port.
   let sharedPort: Listening | undefined;
-  const share = (id: string): void => {
+  const share = (id: string): Listening | undefined => {
     const { shared } = options;
-    if (shared === undefined) return;
+    if (shared === undefined) return undefined;
     sharing.add(id);
-    sharedPort ??= keepListening(shared.port, options, {
+    return sharedPort ??= keepListening(shared.port, options, {
       id: `shared port ${shared.port}`,
       accept: ({ stream, remoteAddress }) => {
         const owner = shared.idOf(remoteAddress);
@@ -160,7 +160,9 @@ export function createBalancers(options: BalancersOptions): Balancers {
       if (present?.port === entry.port) present.setUpstreams(entry.upstreams);
       else {
         remove(id);
-        running.set(id, startEntry(id, entry, options, shareOf(id)));
+        // An older cluster may have got the shared port as its own.
+        const listening = entry.port === options.shared?.port ? share(id) : undefined;
+        running.set(id, startEntry(id, entry, options, shareOf(id), listening));
       }
       if (entry.isShared) share(id);
     },
@@ -186,6 +188,7 @@ function startEntry(
   entry: BalancerEntry,
   { net, clock, log, check, isSteady }: BalancersOptions,
   share: ProbeHooks,
+  listening: Listening | undefined,
 ): RunningEntry {
   const stop = new AbortController();
   const { signal } = stop;
@@ -204,7 +207,7 @@ function startEntry(
       const server = await upstreams.connect();
       return server === undefined ? client.close() : await pipeBoth(tracked, server, signal);
     });
-  const own = keepListening(entry.port, { net, clock, log }, {
+  const own = listening ?? keepListening(entry.port, { net, clock, log }, {
     id,
     accept: ({ stream }) => serve(stream),
     onChange: share.onChange,

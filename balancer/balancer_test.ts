@@ -340,3 +340,34 @@ Deno.test("the shared port serves each client with its own balancer, once the po
   a.listener.close();
   b.listener.close();
 });
+
+Deno.test("an older cluster whose own port is the shared one gets no other cluster's clients", async () => {
+  const base = loopbackNet();
+  const [old, young] = [startUpstream("old"), startUpstream("young")];
+  let [owner, port] = ["", 0];
+  const listen = async (wanted: number) => {
+    if (wanted !== 6443) return await base.listen(wanted);
+    if (port !== 0) throw new Error("address in use");
+    const listener = listenTcp({ hostname: "127.0.0.1", port: 0 });
+    port = listener.port;
+    return listener;
+  };
+  const balancers = createBalancers({
+    ...{ net: { ...base, listen }, clock: systemClock, log: silentLogger, check: accepting(base) },
+    shared: { port: 6443, idOf: () => owner },
+  });
+  try {
+    balancers.put("old", { port: 6443, upstreams: [`[::1]:${old.listener.port}`] });
+    const upstreams = [`[::1]:${young.listener.port}`];
+    balancers.put("young", { port: 6444, upstreams, isShared: true });
+    for (const id of ["old", "young"]) {
+      await until(() => balancers.health(id).healthy && !balancers.health(id).stopped);
+      owner = id;
+      strictEqual(await ask(port), id);
+    }
+  } finally {
+    balancers.close();
+    old.listener.close();
+    young.listener.close();
+  }
+});
