@@ -3,10 +3,12 @@
 
 // Settings from public configurations, with the lab's addresses. They add up, as at a real site.
 
+import { ok } from "node:assert/strict";
 import { canRunRealNodes } from "../support/lab_server.ts";
+import { startBusyWorkloads } from "./busy_workloads.ts";
 import { startRealCluster } from "./cluster.ts";
 import { CLUSTER_PORTS, firewall, kubelet, sysctls } from "./patches.ts";
-import { runTrials, type Trial } from "./trials.ts";
+import { runTrials, staysWithoutAlarm, type Trial } from "./trials.ts";
 
 /** By the GitHub repository that uses or documents the setting. */
 const SOURCES: Readonly<Record<string, readonly Omit<Trial, "outcome">[]>> = {
@@ -100,10 +102,17 @@ const TRIALS = Object.values(SOURCES).flat().map((trial): Trial => ({
 }));
 
 Deno.test({
-  name: "harmless patches roll out with no alarm and nothing untested (needs real nodes)",
+  name:
+    "harmless patches roll out in a busy cluster with no alarm and nothing untested (needs real nodes)",
   ignore: !canRunRealNodes(),
   async fn(t) {
     await using cleanup = new AsyncDisposableStack();
-    await runTrials(t, await startRealCluster(cleanup), TRIALS);
+    const cluster = await startRealCluster(cleanup);
+    const workloads = cleanup.use(await startBusyWorkloads(cluster));
+    await runTrials(t, cluster, TRIALS);
+    await staysWithoutAlarm(cluster);
+    const { updates, jobs, crashes } = await workloads.count();
+    console.log(`meanwhile: ${updates} updates, ${jobs} Jobs, ${crashes} crashes`);
+    ok(Math.min(updates, jobs, crashes) > 1, "the workloads were not busy");
   },
 });

@@ -39,6 +39,9 @@ const SCOPES = {
   "one worker": { flags: [`--machine=${MACHINES[2]}`], machines: 1 },
 } as const;
 
+/** A lasting fault becomes an alarm well within this time. */
+const WATCHED_MS = 120_000;
+
 /** Runs each trial as a step. `BATUTA_PATCHES` selects them with a regular expression. */
 export async function runTrials(
   t: Deno.TestContext,
@@ -144,24 +147,34 @@ async function rollsBack(cluster: RealCluster, trial: Trial, changed: Changes): 
     (pods.length > 0 ? `, restart ${pods.join(" ")}` : "");
 }
 
+async function checkNoAlarm({ state }: RealCluster): Promise<void> {
+  for (const type of [HealthGateFailure, ConfigRollback, ClusterProbeStatus]) {
+    deepStrictEqual((await findResources(state, type)).map(({ spec }) => spec), []);
+  }
+}
+
+/** Checks that the watch after the last rollout blames no patch. */
+export async function staysWithoutAlarm(cluster: RealCluster): Promise<void> {
+  const endMs = Date.now() + WATCHED_MS;
+  await poll("the watch has had its time", async () => {
+    await checkNoAlarm(cluster);
+    return Date.now() >= endMs;
+  });
+}
+
 async function rollsOut(cluster: RealCluster, trial: Trial, changed: Changes): Promise<string> {
-  const { state, ctl, kubectl, eventually, application } = cluster;
+  const { ctl, kubectl, eventually, application } = cluster;
   const startMs = Date.now();
-  const checkNoAlarm = async (): Promise<void> => {
-    for (const type of [HealthGateFailure, ConfigRollback, ClusterProbeStatus]) {
-      deepStrictEqual((await findResources(state, type)).map(({ spec }) => spec), []);
-    }
-  };
   await poll("every machine has the patch", async () => {
-    await checkNoAlarm();
+    await checkNoAlarm(cluster);
     return (await changed()).length === SCOPES[trial.scope ?? "cluster"].machines;
   });
   await poll("the cluster is ready", async () => {
-    await checkNoAlarm();
+    await checkNoAlarm(cluster);
     return await ctl(["cluster", "status", "lab", "--wait", "30s"]).catch(() => undefined);
   });
   const duration = secondsSince(startMs);
-  await checkNoAlarm();
+  await checkNoAlarm(cluster);
   await application.untilWhole();
   await eventually("the Nodes show the patch", async () => {
     match(await kubectl(["get", "nodes", "-o=jsonpath={.items}"]), trial.evidence ?? /./);
