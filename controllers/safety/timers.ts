@@ -21,6 +21,8 @@ export const FRESH_MS = 5_000;
 export const NO_API_MS = MINUTE;
 /** A canary goes on without its drain after this time. Half of it may pass before the cordon. */
 export const CANARY_DRAIN_MS = 15_000;
+/** A canary's drain takes up to this much longer while a workload's only ready pod awaits a replacement. */
+export const CANARY_REPLACEMENT_MS = 30_000;
 /** A broken machine whose kubelet works is drained for at most this long before its reboot. */
 export const CORRECTION_DRAIN_MS = 45_000;
 /** After the stabilization period, a healthy node waits this long for its gate while cordoned. */

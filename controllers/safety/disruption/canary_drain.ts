@@ -21,7 +21,7 @@ import {
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
-import { CANARY_DRAIN_MS, SKIPPED_MS } from "../timers.ts";
+import { CANARY_DRAIN_MS, CANARY_REPLACEMENT_MS, SKIPPED_MS } from "../timers.ts";
 import { listEvictable, planCanaryPods, readClusterPods, workloadsOf } from "./canary_pods.ts";
 import {
   describeRefusals,
@@ -155,7 +155,12 @@ export async function drainCanary(call: CanaryCall): Promise<Changes> {
       ? `${workloadsOf(held)} has no ready pod on another node`
       : "evicted pods have not terminated",
   );
+  // A bad change would take this workload down altogether, and its replacement may pull an image.
+  const isExtended = held.length > 0 && refusals.length === 0 &&
+    Math.abs(nowMs - instantMs(record.since)) < CANARY_REPLACEMENT_MS;
   return {
+    ...isExtended && instantMs(record.canaryDeadline) - nowMs < CANARY_DRAIN_MS - CALL_MS &&
+      { canaryDeadline: timestampFromMs(nowMs + CANARY_DRAIN_MS) },
     pods: [...held, ...refusals.map(({ pod }) => pod)].map(({ uid }) => uid),
     hasListedPods: true,
     blocker: blocker.message,

@@ -42,6 +42,7 @@ function start() {
     pods: [podObject("web-1", "w"), podObject("web-2", "x")],
     budgets: [] as Tree[],
     replacesOn: "x",
+    startsReady: true,
     eviction: "quick" as "quick" | "slow" | "refused",
   };
   const list = (path: string): Tree[] => {
@@ -70,7 +71,7 @@ function start() {
       cluster.pods = [
         ...cluster.pods.filter((pod) => readPod(pod).name !== name),
         ...cluster.eviction === "slow" ? [podObject(name, "w", { isTerminating: true })] : [],
-        podObject(`${name}0`, cluster.replacesOn),
+        podObject(`${name}0`, cluster.replacesOn, cluster.startsReady ? {} : { isReady: false }),
       ];
       return Promise.resolve({ kind: "evicted" });
     },
@@ -196,6 +197,21 @@ Deno.test("a canary waits for terminating pods only until its deadline", async (
   change("canary/1");
   strictEqual((await run(10))?.step, Step.DRAIN);
   strictEqual((await run(7))?.isDrained, true);
+});
+
+Deno.test("a canary with every replica of a workload waits longer for a replacement", async () => {
+  for (const becomesReady of [true, false]) {
+    const { cluster, calls, run, change } = start();
+    cluster.pods = [podObject("web-1", "w"), podObject("web-2", "w")];
+    cluster.startsReady = false;
+    change("canary/1");
+    strictEqual((await run(25))?.skipReason, "");
+    strictEqual(calls.join(), "cordon,evict");
+    if (becomesReady) cluster.pods.push(podObject("web-3", "x"));
+    const record = await run(25);
+    strictEqual(record?.isDrained, becomesReady);
+    match(record.skipReason, becomesReady ? /^$/ : /web has no ready pod on another node/);
+  }
 });
 
 Deno.test("a reboot that follows a canary's drain evicts the pods that have stayed", async () => {
