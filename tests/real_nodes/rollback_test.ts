@@ -17,7 +17,6 @@ Deno.test({
       name: "no-forwarding",
       patch: sysctls({ "net.ipv4.ip_forward": "0" }),
       outcome: "rolled back",
-      costsNoRequest: true,
     });
   },
 });
