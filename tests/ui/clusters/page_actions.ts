@@ -27,7 +27,8 @@ export function preview(page: Page): Locator {
 
 /** Clicks an item of the page's "More" menu. */
 export async function choose(page: Page, name: string): Promise<void> {
-  await button(page, "More").click();
+  // A card further down can have a menu of the same name.
+  await button(page, "More").first().click();
   await page.getByRole("menuitem", { name, exact: true }).click();
 }
 
