@@ -326,6 +326,17 @@ Deno.test("a machine that recovers during such a drain waits for its window", as
   strictEqual(calls.join(), "cordon,evict,uncordon");
 });
 
+Deno.test("a machine that recovers during its installation stays cordoned for the reboot", async () => {
+  const { world, calls, run, change } = startCorrection();
+  change("", false);
+  world.put(MachineUpgrade, "w", { installed: {}, step: UpgradeStep.DRAIN });
+  strictEqual((await run())?.isCordonedAsBroken, true);
+  world.put(MachineUpgrade, "w", { installed: {}, step: UpgradeStep.INSTALL });
+  world.put(HealthGateFailure, "w", { evidence: Evidence.TIMEOUT });
+  strictEqual((await run())?.isDrained, true);
+  ok(world.isCordoned && !calls.includes("uncordon"));
+});
+
 Deno.test("a canary's drain does not count for the reboot of a machine that recovers", async () => {
   const { world, cluster, run, change } = start();
   cluster.pods.push(podObject("single-1", "w"));

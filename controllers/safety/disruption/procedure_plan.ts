@@ -95,8 +95,11 @@ export function planDisruption(
   const hasRecovered = record.wasBroken && !record.isBroken && facts.evidence?.live !== undefined;
   const isNewRemoval = !isOver && first.purpose === Purpose.REMOVAL &&
     !stored.tickets.includes(first.operationId);
-  // Its budget slot has waived the health checks and the maintenance window.
-  if (isPending && hasRecovered && record.cordoned && record.isCordonedAsBroken) {
+  // Its budget slot has waived the health checks and the maintenance window. An operation that has
+  // started keeps the cordon, because a new record would let it go on without a drain.
+  const isWaived = record.cordoned && record.isCordonedAsBroken &&
+    !operations.some(({ hasStarted }) => hasStarted);
+  if (isPending && hasRecovered && isWaived) {
     return planRelease(machine, stored, facts);
   }
   if (isPending && (hasRecovered || isNewRemoval)) {
