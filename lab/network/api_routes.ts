@@ -10,7 +10,7 @@
 import type { HostPort } from "../../lib/lang/host_port.ts";
 import { isAddress } from "../../lib/lang/ip.ts";
 import { discoveryEndpointsOf } from "../../talos/config/documents.ts";
-import { type Boot, isControlPlane } from "../boot/boot.ts";
+import type { Boot } from "../boot/boot.ts";
 import { waitUpTo } from "../boot/timing.ts";
 import type { MachineConfig } from "../machine_config.ts";
 import { kubePrismPort } from "../node/settings.ts";
@@ -130,7 +130,7 @@ export async function checkServerBalancer(boot: Boot, cluster: ClusterWorld): Pr
   const isReal = cluster.real?.nodes !== undefined;
   const isNeeded = (): boolean =>
     endpointOf(boot).server !== undefined && boot.tunnel !== undefined &&
-    (isReal || !isControlPlane(boot) && cluster.apiServers.size > 0 &&
+    (isReal || cluster.apiServers.size > 0 &&
         reachableWithoutServer(boot, cluster).length === 0);
   const report = (isUp: boolean): void => {
     if (boot.reachesServerBalancer === isUp) return;
