@@ -45,8 +45,35 @@ import { type ServerProcess, startServerProcess } from "./server_process.ts";
 import { batutaCommand } from "./program.ts";
 
 /** The lines of fields that later releases have added. Stored resources must show them as empty. */
-const ADDED_FIELDS =
-  /^ +(skippedprobes: \[\]|patchattempt: 0|automaticrollback: false|observedcommand: ""|observedpaused: false|rolloutwaves: false|confirmdisruptions: false|strictsettings: false|defaults: ""|missingsettings: \[\]|confirmuntestedchanges: false|canarydrains: false|bootwithoutserver: false|confirmdiskoverwrite: false)\n/gm;
+const ADDED_FIELDS = new Set([
+  "skippedprobes: []",
+  "patchattempt: 0",
+  "automaticrollback: false",
+  'observedcommand: ""',
+  "observedpaused: false",
+  "rolloutwaves: false",
+  "confirmdisruptions: false",
+  "strictsettings: false",
+  'defaults: ""',
+  "missingsettings: []",
+  "confirmuntestedchanges: false",
+  "canarydrains: false",
+  "bootwithoutserver: false",
+  "confirmdiskoverwrite: false",
+  "isintermittent: false",
+  "isofcluster: false",
+  "templates: {}",
+  "islate: false",
+  "proposed: null",
+  "earlier: null",
+  "hasrebooted: false",
+  "bootswithoutserver: false",
+  'undrainedreason: ""',
+]);
+
+function withoutAddedFields(text: string): string {
+  return text.replace(/^ +(.*)\n/gm, (line, field) => ADDED_FIELDS.has(field) ? "" : line);
+}
 
 /** The expected output of 0.3.0 omits this stored token, because of its short life. */
 const UNLISTED_TOKEN = "07c224174d0c152aafa73f046ec16940";
@@ -89,10 +116,13 @@ async function showAll(state: State, name: string): Promise<string> {
   );
   ok(type !== undefined, `${name} is still a type`);
   const resources = await state.list({ namespace: type.namespace, type: type.type });
-  return resources.filter(({ metadata }) => metadata.id !== UNLISTED_TOKEN).map((resource) => {
-    const text = yamlSpecOf(resource) ?? resource.yamlSpec;
-    return yamlDocument(new RawResource(resource.metadata, resource.protoSpec, text));
-  }).join("---\n").replace(ADDED_FIELDS, "");
+  const shown = resources.filter(({ metadata }) => metadata.id !== UNLISTED_TOKEN).map(
+    (resource) => {
+      const text = yamlSpecOf(resource) ?? resource.yamlSpec;
+      return yamlDocument(new RawResource(resource.metadata, resource.protoSpec, text));
+    },
+  );
+  return withoutAddedFields(shown.join("---\n"));
 }
 
 /**
@@ -114,7 +144,7 @@ async function expectedOf({ folder }: StoredState): Promise<Map<string, string>>
   for await (const { name } of Deno.readDir(new URL("expected/", folder))) {
     const type = name.replace(/\.yaml$/, "");
     const text = await Deno.readTextFile(new URL(`expected/${name}`, folder));
-    found.set(type, text.replace(ADDED_FIELDS, ""));
+    found.set(type, withoutAddedFields(text));
   }
   return found;
 }
