@@ -24,6 +24,8 @@ export interface NodeEvidence {
   readonly ready: string;
   /** Why the node is not ready. */
   readonly reason: string;
+  /** When the Ready condition last changed its status. */
+  readonly transitionTime?: string;
   /** The last renewal of the node's Lease, by the machine's clock. Empty without a Lease. */
   readonly renewTime: string;
   /** The mirror pods, by component name. */
@@ -69,6 +71,7 @@ export async function readNodeEvidence(
   return {
     ready: object === undefined ? "" : readyStatusOf(object) || "Unknown",
     reason: object === undefined ? "" : readNode(object).reason,
+    transitionTime: asText(object && readyConditionOf(object)?.lastTransitionTime),
     renewTime: asText(valueAt(lease, "spec", "renewTime")),
     pods: mirrors,
     workloads: object && daemonSets &&
@@ -89,6 +92,9 @@ function readMirrorPod(pod: Tree): MirrorPod {
 }
 
 function readyStatusOf(object: Tree): string {
-  const conditions = asTrees(valueAt(object, "status", "conditions"));
-  return asText(conditions.find(({ type }) => type === "Ready")?.status);
+  return asText(readyConditionOf(object)?.status);
+}
+
+function readyConditionOf(object: Tree): Tree | undefined {
+  return asTrees(valueAt(object, "status", "conditions")).find(({ type }) => type === "Ready");
 }

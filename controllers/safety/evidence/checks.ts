@@ -101,6 +101,10 @@ export interface Observation {
   readonly instances: Readonly<Partial<Record<Check, string>>>;
   /** The last renewal of the node's Lease; absent if the machine has no Node. */
   readonly heartbeat: string | undefined;
+  /** The running kubelet has not renewed the Lease yet. */
+  readonly awaitsFirstHeartbeat?: boolean;
+  /** Since when the Node is ready; absent if it is not. */
+  readonly readySince?: string | undefined;
   /** Why one of the cluster's health checks cannot judge the change yet. */
   readonly awaited?: string | undefined;
 }
@@ -159,6 +163,9 @@ export function evaluate(evidence: Evidence): Observation {
       ...Object.fromEntries(pods),
     },
     heartbeat: known?.renewTime,
+    ...Date.parse(known?.renewTime ?? "") < (components.kubelet?.startedMs ?? 0) &&
+      { awaitsFirstHeartbeat: true },
+    ...known?.ready === "True" && known.transitionTime && { readySince: known.transitionTime },
   };
 }
 

@@ -30,10 +30,11 @@ export interface Recoveries {
   readonly fromMs: number;
   /** By check and item, when the fault was last seen. */
   readonly seenMs: ReadonlyMap<string, number>;
+  readonly readySince?: string | undefined;
 }
 
 /** The faults before and after one observation, and its regressions. */
-interface Step extends Partial<Pick<Observation, "instances">> {
+interface Step extends Partial<Pick<Observation, "instances" | "readySince">> {
   readonly earlier: Faults;
   readonly faults: Faults;
   readonly findings: readonly Finding[];
@@ -41,10 +42,20 @@ interface Step extends Partial<Pick<Observation, "instances">> {
   readonly isRecovering: boolean;
 }
 
+/** Adds the failure of a Node that has been unready only between two observations. */
+export function withMissedFailure(
+  { findings, readySince }: Pick<Observation, "findings" | "readySince">,
+  before: Recoveries | undefined,
+): readonly Finding[] {
+  return readySince && before?.readySince && readySince !== before.readySince
+    ? [...findings, { check: "node", message: "the node is not ready now and then" }]
+    : findings;
+}
+
 /** Adds an observation. */
 export function trackRecoveries(
   before: Recoveries | undefined,
-  { earlier, faults, findings, instances: all = {}, isRecovering }: Step,
+  { earlier, faults, findings, instances: all = {}, readySince, isRecovering }: Step,
   nowMs: number,
 ): Recoveries {
   // A pod that restarts is the fault, not its explanation.
@@ -55,6 +66,7 @@ export function trackRecoveries(
       instances,
       fromMs: nowMs + (isRecovering ? RECOVERY_MS : RESTART_MS),
       seenMs: new Map(),
+      readySince,
     };
   }
   const seenMs = new Map([...before.seenMs].filter(([, ms]) => nowMs - ms < FLAPPING_MS));
@@ -63,7 +75,7 @@ export function trackRecoveries(
     const hasEnded = !faults.has(key) && !present.has(key);
     if (hasEnded && fault.sinceMs >= before.fromMs && counts(fault)) seenMs.set(key, fault.seenMs);
   }
-  return { ...before, seenMs };
+  return { ...before, seenMs, readySince };
 }
 
 /** The fault that has returned. */

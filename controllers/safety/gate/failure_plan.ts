@@ -40,6 +40,7 @@ import {
   hasStayedHealthy,
   type Recoveries,
   trackRecoveries,
+  withMissedFailure,
 } from "../evidence/flapping.ts";
 import { FAILED_MS } from "../timers.ts";
 
@@ -125,13 +126,16 @@ function failedProbe({ spec }: Status, { verification }: Pick<FailureFacts, "ver
 export function advanceWatch(
   before: Watch | undefined,
   status: Status,
-  sample: Sample & Circumstances & Partial<Pick<Observation, "instances" | "awaited">>,
+  sample:
+    & Sample
+    & Circumstances
+    & Partial<Pick<Observation, "instances" | "awaited" | "readySince">>,
   facts: Pick<FailureFacts, "verification" | "live" | "nowMs" | "tolerated" | "current">,
 ): Watch {
   const { live, tolerated, current, nowMs } = facts;
   const [earlier, findings] = [
     before?.faults ?? new Map(),
-    regressions(sample.findings, tolerated),
+    regressions(withMissedFailure(sample, before?.recoveries), tolerated),
   ];
   const faults = trackFaults(earlier, findings, sample, nowMs);
   const isRecovering = before?.isRecovering ??

@@ -24,6 +24,7 @@ interface Moment extends Circumstances {
   readonly exits?: Readonly<Record<string, readonly number[]>>;
   readonly pods?: Readonly<Record<string, { restarts: number; isDown: boolean }>>;
   readonly instances?: { readonly kubelet: string };
+  readonly readySince?: string;
   readonly isProbeFailed?: boolean;
   readonly status?: SpecInit<typeof ClusterMachineConfigStatus>;
   readonly isServerRestarted?: boolean;
@@ -251,6 +252,13 @@ Deno.test("a Node that is unready again after a recovery fails, unless a restart
   const cases: Readonly<Record<string, readonly [(second: number) => Moment, number[]]>> = {
     "twice, and then healthy for five minutes": [twice, [144, 447]],
     "once": [flaps(54), []],
+    "twice between two observations": [
+      (second) => ({
+        readySince: String([0, 54, 144].findLast((at) => at <= second)),
+        areOthersReady: true,
+      }),
+      [144, 444],
+    ],
     "once with the change, and once later": [flaps(3, 144), []],
     "far apart": [flaps(54, 420), []],
     "with a restart of the kubelet": [

@@ -125,6 +125,17 @@ Deno.test("a restart between two healthy observations starts the period again", 
   match(String(outcome(crashLoop)), /stabilization period/);
 });
 
+Deno.test("the renewal with which a kubelet starts does not let its node pass", () => {
+  const renewing = (intervalS: number) => (second: number): Changes => {
+    const renewedS = second < 2 ? -5 : second - (second - 2) % intervalS;
+    return {
+      components: { kubelet: { startedMs: 2e12, isHealthy: true } },
+      node: { renewTime: new Date(2e12 + 1000 * renewedS).toISOString() },
+    };
+  };
+  deepStrictEqual([outcome(renewing(10)), outcome(renewing(150))], [25, 152]);
+});
+
 Deno.test("a machine whose clock was set back during its boot passes", () => {
   strictEqual(outcome(() => ({ components: { kubelet: { startedMs: 5, isHealthy: true } } })), 25);
 });

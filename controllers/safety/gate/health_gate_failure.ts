@@ -78,11 +78,10 @@ export function healthGateFailureController(ports: FailurePorts): Controller {
         watches.delete(id);
         return { tolerated, watch: undefined, nowMs: ports.clock.nowMs() };
       }
-      const [{ evidence: { components }, observation: { findings, instances, awaited } }, exits] =
-        await Promise.all([
-          observe(ports, id, reader, signal, slotState.slot?.baseline, WATCHED_MS),
-          live && orNothing(ports.talos.readServiceExits(target, { signal }), signal),
-        ]);
+      const [{ evidence: { components }, observation }, exits] = await Promise.all([
+        observe(ports, id, reader, signal, slotState.slot?.baseline, WATCHED_MS),
+        live && orNothing(ports.talos.readServiceExits(target, { signal }), signal),
+      ]);
       const { staticPods: pods = [], nodename: node = "", kubelet } = typeof components === "string"
         ? {}
         : components;
@@ -93,9 +92,7 @@ export function healthGateFailureController(ports: FailurePorts): Controller {
       const before = watches.get(id)?.key === key ? watches.get(id) : undefined;
       const others = inputs.kubernetes?.spec.nodes.filter(({ nodename }) => nodename !== node);
       const sample = {
-        findings,
-        instances,
-        awaited,
+        ...observation,
         exits,
         pods,
         isKubeletUnhealthy: kubelet?.isHealthy === false,

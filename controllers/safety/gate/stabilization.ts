@@ -34,6 +34,8 @@ interface Streak {
    * reaches the API.
    */
   readonly heartbeat: string | undefined;
+  /** A kubelet renews the Lease when it starts, so only its second renewal shows the interval. */
+  readonly awaitsFirstHeartbeat: boolean;
 }
 
 /** The streaks of one machine. */
@@ -106,8 +108,11 @@ function extend(
   if (regressions(observation.findings, ignored).length > 0) return undefined;
   const checks = Object.keys(observation.instances).filter((check) => !ignored.includes(check));
   const instances = checks.map((check) => observation.instances[check as Check]).join("\n");
-  const { heartbeat } = observation;
-  return streak?.instances === instances && streak.sinceMs <= nowMs
-    ? { ...streak, heartbeat: streak.heartbeat ?? heartbeat }
-    : { sinceMs: nowMs, instances, heartbeat };
+  const { heartbeat, awaitsFirstHeartbeat = false } = observation;
+  if (streak?.instances !== instances || streak.sinceMs > nowMs) {
+    return { sinceMs: nowMs, instances, heartbeat, awaitsFirstHeartbeat };
+  }
+  return streak.awaitsFirstHeartbeat && heartbeat !== streak.heartbeat
+    ? { ...streak, heartbeat, awaitsFirstHeartbeat: false }
+    : { ...streak, heartbeat: streak.heartbeat ?? heartbeat };
 }

@@ -16,7 +16,12 @@ import {
   keyOfFault,
   trackFaults,
 } from "../evidence/lasting_faults.ts";
-import { findFlapping, type Recoveries, trackRecoveries } from "../evidence/flapping.ts";
+import {
+  findFlapping,
+  type Recoveries,
+  trackRecoveries,
+  withMissedFailure,
+} from "../evidence/flapping.ts";
 
 /**
  * After an outage of the server, the API or another machine, or after a rollback, a watched machine
@@ -72,7 +77,8 @@ export function advanceSymptoms(
   observation: Observation,
   { tolerated, isDisturbed, hasReachedAll, isResumed, suspected, hasLeft = false, nowMs }: Context,
 ): Symptoms {
-  const findings = withStaticPods(regressions(observation.findings, tolerated)).map((each) =>
+  const found = withMissedFailure(observation, before?.recoveries);
+  const findings = withStaticPods(regressions(found, tolerated)).map((each) =>
     hasReachedAll && isOfWorkload(keyOfFault(each)) ? { ...each, isInconclusive: false } : each
   );
   const isObserved = !findings.some(({ check, isInconclusive }) =>
@@ -92,7 +98,7 @@ export function advanceSymptoms(
     nowMs,
   );
   const isRecovering = nowMs - outageMs < RECOVERY_MS;
-  const step = { earlier, faults, findings, instances: observation.instances, isRecovering };
+  const step = { ...observation, earlier, faults, findings, isRecovering };
   const isAbsent = !isUnobservable(findings) && observation.awaited === undefined &&
     !findings.some((each) =>
       keyOfFault(each) === suspected ||
