@@ -38,7 +38,7 @@ const KEPT_SECONDS = 600;
 const MAX_OUTPUT = 4_096;
 
 /** Creates the Job client. */
-export function jobCalls(caller: KubernetesCaller): JobCalls {
+export function jobCalls(caller: Pick<KubernetesCaller, "call">): JobCalls {
   return {
     runJob: async (target, run, options) => {
       const call = async (method: string, path: string, body?: unknown) => {

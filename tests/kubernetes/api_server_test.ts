@@ -6,7 +6,7 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { systemClock } from "../../lib/base/clock.ts";
 import { Secret } from "../../lib/base/redact.ts";
-import { readCheckJob } from "../../controllers/lifecycle/upgrade/check_job.ts";
+import { readCheckJob } from "../../controllers/safety/evidence/check_job.ts";
 import { startEtcd } from "../../lib/cosi/store/etcd/child.ts";
 import { createKubernetesApi } from "../../adapters/kubernetes/api.ts";
 import { createKubernetesCaller, type KubernetesCaller } from "../../adapters/kubernetes/caller.ts";

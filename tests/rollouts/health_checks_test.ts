@@ -5,8 +5,10 @@
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { json } from "../../lab/kubernetes/messages.ts";
+import { KubernetesHealthCheck } from "../../resources/kubernetes/health_check.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ConfigRollback } from "../../resources/config/config_rollback.ts";
-import { ctl, listResources, within } from "../support/server_process.ts";
+import { createResource, ctl, listResources, within } from "../support/server_process.ts";
 import { CLUSTER, DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";
 
 const CHECKS = `
@@ -83,5 +85,36 @@ Deno.test("a health check stops a patch at its first machine", async (t) => {
     strictEqual(workers.filter(has("north")).length, 1);
     await setChecks("default");
     await site.settled(() => workers.every(has("north")));
+  });
+
+  const job = "{spec: {template: {spec: {containers: [{name: check, image: check}]}}}}";
+  const failJobsIf = (fails: () => boolean): unknown =>
+    Object.defineProperty(cluster.pods.jobs, "failure", {
+      configurable: true,
+      get: () => fails() ? "orders fail" : undefined,
+    });
+  await createResource(server.state, KubernetesHealthCheck, "orders", { job }, {
+    [LABEL_CLUSTER]: CLUSTER,
+  });
+
+  await t.step("a patch that fails a Job is rolled back", async () => {
+    failJobsIf(() => workers.some(has("podPidsLimit")));
+    await site.patch("600-pids", "machine: {kubelet: {extraConfig: {podPidsLimit: 9}}}", "workers");
+    await within(DEADLINE_MS, "the rollback is complete", async () => {
+      ok(workers.filter(has("podPidsLimit")).length <= 1);
+      return (await listResources(server.state, ConfigRollback))[0]?.spec.isComplete === true;
+    });
+    match((await ctl(server, "explain", "cluster", CLUSTER))[1], /"orders" fails: orders fail/);
+    await site.revert("600-pids");
+    await site.settled(() => !workers.some(has("podPidsLimit")));
+  });
+
+  await t.step("a Job that only the canary's cordon fails lets the patch pass", async () => {
+    let hasFailed = false;
+    failJobsIf(() => nodes.list().some(({ unschedulable }) => unschedulable) && (hasFailed = true));
+    await site.patch("600-qps", "machine: {kubelet: {extraConfig: {kubeAPIQPS: 60}}}", "workers");
+    await site.settled(() => workers.every(has("kubeAPIQPS")));
+    ok(hasFailed);
+    deepStrictEqual(await listResources(server.state, ConfigRollback), []);
   });
 });

@@ -3,6 +3,7 @@
 /** The real client of the probes, for an emulated API without a network. @module */
 
 import type { KubernetesCaller } from "../../adapters/kubernetes/caller.ts";
+import { type JobCalls, jobCalls } from "../../adapters/kubernetes/jobs.ts";
 import {
   type NetworkProbeCalls,
   networkProbeCalls,
@@ -17,7 +18,7 @@ export function probeClientOf(
   pods: BarePodTable,
   connect: (target: KubernetesTarget) => void,
   objects?: ObjectTable,
-): ProbePodCalls & NetworkProbeCalls {
+): ProbePodCalls & NetworkProbeCalls & JobCalls {
   const call: KubernetesCaller["call"] = (target, { method, target: url, body }) =>
     Promise.try(() => {
       connect(target);
@@ -36,6 +37,7 @@ export function probeClientOf(
     });
   return {
     ...probePodCalls({ call }),
+    ...jobCalls({ call }),
     ...networkProbeCalls({ call }, async (target, { namespace, pod, command }) => {
       const query = new URLSearchParams(command.map((word) => ["command", word]));
       const url = `/api/v1/namespaces/${namespace}/pods/${pod}/exec?${query}`;

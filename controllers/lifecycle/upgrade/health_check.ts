@@ -33,7 +33,7 @@ import {
 } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
-import { readCheckJob } from "./check_job.ts";
+import { readCheckJob } from "../../safety/evidence/check_job.ts";
 
 const INPUTS = {
   budget: parent(ClusterDisruptions, LABEL_CLUSTER),

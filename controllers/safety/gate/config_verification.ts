@@ -61,6 +61,7 @@ import { SLOT_STATE } from "../guards/slot_state.ts";
 import { LIVE_STATUS, type LiveStatus } from "../../shared/live_status.ts";
 import { BOOT } from "../../shared/talos_target.ts";
 import { changedPeersOf, isDispensable, isFirstOfSet } from "../probes/deferred.ts";
+import { listJobProbes } from "../probes/job_probes.ts";
 import { listFollowerProbes, listNetworkProbes, unreadyNetwork } from "../probes/network_tests.ts";
 import { listProbes } from "../probes/probes.ts";
 import { progressOf } from "./progress.ts";
@@ -288,9 +289,13 @@ async function list(
     : baseline === Result.UNKNOWN || isSilent || tolerated.includes("node")
     ? [unreadyNetwork("the change")]
     : await listNetworkProbes(ports, subject, subject.signal);
+  // The change of an unhealthy machine may be its fix, and must not wait for a Job.
+  const hasJobs = kinds.includes("container") && baseline === Result.PENDING &&
+    tolerated.length === 0;
   return withoutSkipped(
     [
       ...onHost.map((probe) => ({ ...probe, baseline })),
+      ...hasJobs ? listJobProbes(subject) : [],
       ...inPods.filter((probe) =>
         !listed.some(({ test, target }) => test === WORKLOAD_PORT && target === probe.target)
       ),

@@ -122,7 +122,7 @@ function listUpgradeEvidence(
       ({ metadata: { id: machine }, spec: { phase, probes } }) => {
         const gap = findUntested(probes);
         const hasPods = probes.some(({ kind, test }) =>
-          kind === "container" || test !== "" && !isAdditional({ test })
+          kind === "container" || test !== "" && !isAdditional({ kind, test })
         );
         const isKnown = gap === undefined
           ? hasPods && phase === Phase.PASSED

@@ -30,12 +30,15 @@ const MAX_CAUSE_LENGTH = 220;
 /** The test that sends the request of a health check with `from: node`. */
 export const HEALTH_CHECK = "health-check";
 
+/** The kind of the probe that runs the Job of a KubernetesHealthCheck. */
+export const JOB = "job";
+
 /**
  * Whether a probe only adds to those that test a change. If it fails before the change, as under a
  * NetworkPolicy, it is dropped and leaves nothing untested.
  */
-export function isAdditional({ test }: Pick<Probe, "test">): boolean {
-  return [WORKLOAD_PORT, CHANGED_PEER, HEALTH_CHECK].includes(test);
+export function isAdditional({ kind, test }: Pick<Probe, "kind" | "test">): boolean {
+  return kind === JOB || [WORKLOAD_PORT, CHANGED_PEER, HEALTH_CHECK].includes(test);
 }
 
 /** Whether a probe has yet to run before the change. */
@@ -58,9 +61,9 @@ export function findUntested(probes: readonly Probe[]): Probe | undefined {
   const tested = probes.filter((probe) => !isUntested(probe));
   const hasNewPod = tested.some(({ test }) => test === "new-pod");
   return probes.filter(isUntested).find(({ kind, test, target, result }) =>
-    !isAdditional({ test }) &&
+    !isAdditional({ kind, test }) &&
     (test === "new-pod" || test === "pod" || kind === "container" && !hasNewPod ||
-      result === Result.UNKNOWN && !isAdditional({ test })) &&
+      result === Result.UNKNOWN) &&
     !tested.some((other) => other.kind === kind && other.test === test && other.target === target)
   );
 }
@@ -85,13 +88,13 @@ export function reopen(probe: Probe): Probe {
 
 /** A cluster that wants no test of new containers gets no pods on its pod network either. */
 export function isSkipped(kind: string, skipped: readonly string[] = []): boolean {
-  return skipped.includes(kind) || kind === "network" && skipped.includes("container");
+  return skipped.includes(kind) || ["network", JOB].includes(kind) && skipped.includes("container");
 }
 
 /** `network` stands for all probes on the pod network, also those of other kinds. */
 export function withoutSkipped(probes: readonly Probe[], skipped: readonly string[] = []): Probe[] {
   return probes.filter(({ kind, test }) =>
-    !skipped.includes(kind) && !(test !== "" && isSkipped("network", skipped))
+    !isSkipped(kind, skipped) && !(test !== "" && isSkipped("network", skipped))
   );
 }
 

@@ -5,12 +5,14 @@
 import type { Clock } from "../../../lib/base/clock.ts";
 import { type Probe, Probe_Result as Result } from "../../../proto/gen/batuta/verification_pb.ts";
 import { hashOf } from "./deferred.ts";
+import { runJobProbes } from "./job_probes.ts";
 import { runNetworkProbes } from "./network_probes.ts";
 import { runProbes } from "./probes.ts";
 import {
   isAdditional,
   isOpen,
   isUntested,
+  JOB,
   lacksBaseline,
   messageOf,
   type Outcome,
@@ -97,13 +99,15 @@ export function createProbeRunner(
         elapsedMs: since(startedMs),
         signal,
       };
-      const { due = [], onHost = [] } = Object.groupBy(
+      const { due = [], onHost = [], jobs = [] } = Object.groupBy(
         probes.filter(IS_DUE[kind]),
-        ({ test }) => test ? "due" : "onHost",
+        (probe) => probe.kind === JOB ? "jobs" : probe.test ? "due" : "onHost",
       );
       const parts = await Promise.all([
         runProbes(ports, onHost, context),
         runNetworkProbes(ports, { due, all: probes }, context),
+        // A Job can take minutes, and the other probes must be repeated meanwhile.
+        runJobProbes(ports, due.length + onHost.length === 0 ? jobs : [], context),
       ]);
       const outcomes = new Map(parts.flatMap((part) => [...part]));
       const has = (wanted: Result): boolean =>

@@ -4,6 +4,7 @@
 
 import { group, lookup, type ReaderOf, unread } from "../../../lib/cosi/inputs.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
+import type { JobCalls } from "../../../adapters/kubernetes/jobs.ts";
 import type { NetworkProbeCalls } from "../../../adapters/kubernetes/network_probe.ts";
 import type { ProbePodCalls } from "../../../adapters/kubernetes/probe_pod.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
@@ -14,6 +15,7 @@ import {
 } from "../../../resources/cluster/cluster_machine.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import { KubernetesHealthCheck } from "../../../resources/kubernetes/health_check.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
@@ -36,7 +38,7 @@ import { runningDocuments } from "./deferred.ts";
 /** The calls of the probes. */
 export interface ProbePorts {
   readonly talos: ProbeCalls;
-  readonly kubernetes: ProbePodCalls & NetworkProbeCalls;
+  readonly kubernetes: ProbePodCalls & NetworkProbeCalls & JobCalls;
 }
 
 /** A machine that can run a probe pod. */
@@ -62,6 +64,10 @@ export interface ProbeSubject {
   readonly isDrained: boolean;
   /** The annotation with the cluster's health checks. */
   readonly healthChecks?: string | undefined;
+  /** The manifests of the cluster's KubernetesHealthChecks, by ID. */
+  readonly jobs?: ReadonlyMap<string, string>;
+  /** The node is drained, and has not been uncordoned early. */
+  readonly isCordoned?: boolean;
 }
 
 /** One run of a machine's probes, which takes several calls. */
@@ -77,7 +83,13 @@ export interface ProbeRun extends ProbeSubject {
 }
 
 const INPUTS = {
-  found: lookup(Cluster, ClusterMachineStatus, ClusterMachineConfigStatus, MachineDisruption),
+  found: lookup(
+    Cluster,
+    ClusterMachineStatus,
+    ClusterMachineConfigStatus,
+    KubernetesHealthCheck,
+    MachineDisruption,
+  ),
   peers: OTHER_TARGETS,
   ...KUBERNETES_TARGET_INPUTS,
 };
@@ -103,6 +115,8 @@ export async function findSubject(
   const others = statuses.filter((each) => each !== own && nameOf(each) !== "");
   const documents = runningDocuments(await reader.find(ClusterMachineConfigStatus, id));
   const cluster = await findKubernetesTarget(name, reader);
+  const checks = await reader.list(KubernetesHealthCheck, { labels: { [LABEL_CLUSTER]: name } });
+  const disruption = (await reader.find(MachineDisruption, id))?.spec;
   return {
     node,
     peers: await findPeers(others, reader),
@@ -118,7 +132,9 @@ export async function findSubject(
     image: settingsOf((await reader.find(Cluster, name))?.metadata).probeImage ??
       componentOf(documents, "kubelet").image,
     healthChecks: settingsOf((await reader.find(Cluster, name))?.metadata).healthChecks,
-    isDrained: (await reader.find(MachineDisruption, id))?.spec.isDrained === true,
+    jobs: new Map(checks.map(({ metadata, spec }) => [metadata.id, spec.job])),
+    isDrained: disruption?.isDrained === true,
+    isCordoned: disruption?.isDrained === true && !disruption.isUncordonedEarly,
   };
 }
 
