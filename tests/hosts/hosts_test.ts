@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 /**
  * Tests the compiled executable as the agent of a real Linux system. `CASE=PATTERN` selects cases
@@ -23,10 +24,6 @@ import { SERVICE_CASES } from "./service_cases.ts";
 import { SSH_CASES } from "./ssh_cases.ts";
 import { SYSTEM_CASES } from "./system_cases.ts";
 import { USER_CASES } from "./user_cases.ts";
-import { WITH_FULL_TIER } from "../support/full_tier.ts";
-
-/** One case for each real program. The tier `full` has the others. */
-const REQUIRED = / drives? |^core\.(?:cron|mount|sysctl|firewall manages|user and) /;
 
 const canRun = Deno.uid() === 0 && findProgram("debootstrap") !== undefined &&
   (await runProgram([
@@ -65,7 +62,6 @@ Deno.test("S40: modules on a Debian with systemd (needs root, namespaces and deb
     })
   ) {
     if (!new RegExp(Deno.env.get("CASE") ?? "").test(name)) continue;
-    if (!WITH_FULL_TIER && !REQUIRED.test(name)) continue;
     const ignore = name in ANSIBLE_CASES && findCollection("community.general") === undefined;
     await t.step({
       name,
