@@ -8,7 +8,8 @@
  */
 
 import { versionOfImage } from "../../lib/lang/version.ts";
-import { asText, asTree, asTrees, readNode, type Tree, valueAt } from "./objects.ts";
+import { asText, asTree, asTrees, readLabels, readNode, type Tree, valueAt } from "./objects.ts";
+import { isRolloutTaint } from "./placement_objects.ts";
 
 /** A node. Versions here are without `v`. */
 export interface ObservedNode {
@@ -22,6 +23,9 @@ export interface ObservedNode {
   readonly skipsAudit: boolean;
   /** How many pods the node accepts. */
   readonly maxPods?: number | undefined;
+  readonly labels?: Readonly<Record<string, string>>;
+  /** It has the taint of a node that waits for its drain. */
+  readonly hasRolloutTaint?: boolean;
 }
 
 /** A static pod of a control plane. */
@@ -81,6 +85,9 @@ export const NODES: WatchedCollection<ObservedNode> = {
       skipsAudit:
         valueAt(object, "metadata", "annotations", "omni.sidero.dev/node-audit-skip") !== undefined,
       maxPods: countOf(asText(valueAt(object, "status", "allocatable", "pods"))),
+      labels: readLabels(object),
+      ...asTrees(valueAt(object, "spec", "taints")).some(isRolloutTaint) &&
+        { hasRolloutTaint: true },
     };
   },
 };

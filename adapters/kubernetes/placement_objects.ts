@@ -24,7 +24,7 @@ export type Taint = Readonly<Record<"key" | "value" | "effect", string>>;
 
 /** A node, as the scheduler sees it. */
 export interface PlacementNode extends KubernetesNode {
-  /** Without the taints that follow from a cordon or a condition, which pass. */
+  /** Without the taints that follow from a cordon, a rollout or a condition, which pass. */
   readonly taints: readonly Taint[];
   readonly capacity: Amounts;
   /** Empty if the node has reported none. */
@@ -61,6 +61,17 @@ const REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution";
 const PASSING_TAINT =
   /^node\.(?:kubernetes\.io\/(?:not-ready|unreachable|unschedulable|network-unavailable|\w+-pressure)|cloudprovider\.kubernetes\.io\/\w+|cilium\.io\/agent-not-ready)$/;
 
+/** The taint of a node that waits for its drain in a rollout. */
+export const ROLLOUT_TAINT = {
+  key: "batuta.altlinux.org/awaiting-drain",
+  effect: "PreferNoSchedule",
+} as const;
+
+/** The server sets and removes this taint itself, so it is no change of a node. */
+export function isRolloutTaint({ key, effect }: Tree): boolean {
+  return key === ROLLOUT_TAINT.key && effect === ROLLOUT_TAINT.effect;
+}
+
 /** Reads a cluster's placement. `list` returns the objects of a collection. */
 export async function readPlacement(
   list: (path: string) => Promise<readonly Tree[]>,
@@ -93,7 +104,7 @@ export function occupiesNode(pod: KubernetesPod): boolean {
 export function readPlacementNode(object: Tree): PlacementNode {
   return {
     ...readNode(object),
-    taints: asTrees(valueAt(object, "spec", "taints"))
+    taints: asTrees(valueAt(object, "spec", "taints")).filter((taint) => !isRolloutTaint(taint))
       .map((each) => ({
         key: asText(each.key),
         value: asText(each.value),

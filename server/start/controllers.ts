@@ -8,6 +8,8 @@ import { type Clock, systemClock } from "../../lib/base/clock.ts";
 import { WORKER_API_PORT } from "../../lib/base/tunnel.ts";
 import { clusterAt } from "../join/machine_at.ts";
 import { assignmentReconciler } from "../../controllers/config/generate/assignments.ts";
+import type { Reconciler } from "../../lib/cosi/engine/reconciler.ts";
+import { rolloutTaintReconciler } from "../../controllers/kubernetes/rollout_taint.ts";
 import { createNodePort } from "../../controllers/clusters/allocation/node_port.ts";
 import { type Adapters, controllerCatalogue } from "../../controllers/catalogue.ts";
 import { type Runtime, startRuntime } from "../../lib/cosi/engine/runtime.ts";
@@ -125,6 +127,18 @@ function logPorts(
   };
 }
 
+/** The reconcilers that start together with the controllers. */
+function reconcilersOf(
+  state: WatchedState["state"],
+  { api: kubernetes, watches }: KubernetesAccess,
+  clock: Clock,
+): Reconciler[] {
+  return [
+    assignmentReconciler(state),
+    rolloutTaintReconciler(state, { kubernetes, watches, clock }),
+  ];
+}
+
 /** Starts all controllers, and the final deletion of the resources that users have torn down. */
 export function startControllers(
   context: Context,
@@ -171,7 +185,7 @@ export function startControllers(
   const runtime = startRuntime({
     state,
     controllers,
-    reconcilers: [assignmentReconciler(state)],
+    reconcilers: reconcilersOf(state, kubernetes, clock),
     clock,
     shows: {
       controllers: Controller,

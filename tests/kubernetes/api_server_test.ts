@@ -18,6 +18,7 @@ import { createCa } from "../../talos/config/secrets/pki.ts";
 import { endChild } from "../support/child_process.ts";
 import { startApiServer } from "../support/api_server.ts";
 import { installChart } from "./helm_chart.ts";
+import { taintsWaitingNodes } from "./rollout_taint.ts";
 import { hasProgram } from "../support/lab_server.ts";
 import { within } from "../support/server_process.ts";
 
@@ -141,6 +142,12 @@ Deno.test({
       strictEqual(await api.deleteNode(target, "one"), true);
       strictEqual(await api.deleteNode(target, "one"), false);
       await failsAJob(caller, target);
+      await t.step("a Node is tainted while it waits for its drain", async () => {
+        for (const name of ["a", "b"]) {
+          await write(caller, target, "POST", "/api/v1/nodes", { metadata: { name } });
+        }
+        await taintsWaitingNodes(api, target);
+      });
       await t.step({
         name: "the Helm chart installs (needs helm and kubectl)",
         ignore: !hasProgram("helm", "version") || !hasProgram("kubectl", "version", "--client"),

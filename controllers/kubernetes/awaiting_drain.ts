@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Derives from the state which Nodes wait for their drain in a rollout that goes on. @module */
+
+import type { Found } from "../../lib/cosi/inputs.ts";
+import { instantMs, type ResourceType } from "../../lib/cosi/resource.ts";
+import { listResources, peekResource, type StateView } from "../../lib/cosi/typed.ts";
+import {
+  DisruptionPurpose as Purpose,
+  MachineDisruptionSpec_Step as Step,
+} from "../../proto/gen/batuta/disruption_pb.ts";
+import {
+  MachineUpgradeSpec_Standing as Standing,
+  MachineUpgradeSpec_Step as UpgradeStep,
+} from "../../proto/gen/batuta/upgrade_pb.ts";
+import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery.ts";
+import { isDetaching } from "../../resources/cluster/adoption.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
+import { drainModeOf } from "../../resources/cluster/disruption_budget.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
+import { findHold } from "../../resources/maintenance/hold.ts";
+import { storedReason } from "../../resources/reasons/catalogue.ts";
+import { RolloutReason } from "../../resources/reasons/rollout.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
+import { clusterLockOf, machineLockOf } from "../safety/guards/slot_state.ts";
+import { listRebootFreeRequests } from "../safety/scheduling/reboot_free.ts";
+import { readMachineSettings } from "../shared/machine_settings.ts";
+
+/** The types whose changes can change the answer, by where they name their cluster. */
+export const AWAITING_DRAIN_SOURCES = {
+  byId: [Cluster, ClusterMaintenance, EtcdRecoveryStatus],
+  byLabel: [
+    ClusterMachineConfigStatus,
+    MachineDisruption,
+    MachineSetNode,
+    MachineSetSlots,
+    MachineUpgrade,
+  ],
+} as const;
+
+/** The disruptions for which machines queue. */
+const QUEUING = [Purpose.UPGRADE, Purpose.CONFIG, Purpose.REBOOT, Purpose.REMOVAL];
+
+/** A rollout that has waited this long for a changed machine counts as stopped, in ms. */
+const UNHEALTHY_MS = 5 * 60_000;
+
+function isHeld(state: StateView, id: string, nowMs: number): boolean {
+  const cluster = peekResource(state, Cluster, id)?.metadata;
+  if (cluster?.phase !== "running" || isDetaching(cluster)) return true;
+  const hold = clusterLockOf(cluster) ??
+    recoveryLockOf(peekResource(state, EtcdRecoveryStatus, id)) ??
+    findHold(peekResource(state, ClusterMaintenance, id)?.spec, nowMs);
+  // The other sets may wait for one whose rollout has stopped.
+  return hold !== undefined ||
+    listResources(state, MachineSet, { [LABEL_CLUSTER]: id }).some(({ metadata }) =>
+      isStopped(peekResource(state, MachineSetSlots, metadata.id), nowMs)
+    );
+}
+
+function isStopped(slots: Found<typeof MachineSetSlots>, nowMs: number): boolean {
+  if (!slots?.spec.reason) return false;
+  const { metadata: { created, updated = created }, spec: { reason, reasonCode } } = slots;
+  return reasonCode === RolloutReason.WaitingForHealthyMachine.code
+    ? nowMs - instantMs(updated) > UNHEALTHY_MS
+    : storedReason(reasonCode, reason).severity !== "progress";
+}
+
+/** The names of the Nodes. None waits while the cluster is held, or its rollout has stopped. */
+export function listAwaitingDrain(state: StateView, cluster: string, nowMs: number): Set<string> {
+  const own = <T extends ResourceType>(type: T) =>
+    listResources(state, type, { [LABEL_CLUSTER]: cluster });
+  if (isHeld(state, cluster, nowMs)) return new Set();
+  const upgrades = own(MachineUpgrade);
+  if (upgrades.some(({ spec }) => spec.standing === Standing.FAILED || spec.error)) {
+    return new Set();
+  }
+
+  const purposes = new Map<string, Purpose>();
+  const requests = own(ClusterMachineConfigStatus).filter(({ spec }) => spec.slotRequest);
+  const configs = requests.flatMap(({ metadata }) =>
+    peekResource(state, ClusterMachineConfig, metadata.id) ?? []
+  );
+  const rebootFree = new Set(listRebootFreeRequests(requests, configs));
+  for (const { metadata: { id } } of configs) {
+    if (!rebootFree.has(id)) purposes.set(id, Purpose.CONFIG);
+  }
+  for (const { metadata, spec: { standing, step } } of upgrades) {
+    if (standing === Standing.DUE || step === UpgradeStep.INSPECT) {
+      purposes.set(metadata.id, Purpose.UPGRADE);
+    }
+  }
+  for (const { metadata: { id }, spec: { step, purpose, hasStarted } } of own(MachineDisruption)) {
+    if (step > Step.INSPECT || hasStarted) purposes.delete(id);
+    else if (QUEUING.includes(purpose)) purposes.set(id, purpose);
+  }
+
+  const policy = peekResource(state, RiskPolicy, RISK_POLICY_ID);
+  const names = new Set<string>();
+  for (const [id, purpose] of purposes) {
+    if (machineLockOf(peekResource(state, MachineSetNode, id)?.metadata)) continue;
+    const mode = drainModeOf(readMachineSettings(state, cluster, id), policy);
+    if (mode === "none" || mode === "basic" && purpose === Purpose.CONFIG) continue;
+    const name = peekResource(state, ClusterMachineIdentity, id)?.spec.nodename;
+    if (name) names.add(name);
+  }
+  return names;
+}
