@@ -220,7 +220,8 @@ export const SETTINGS = {
     group: "Disruptions",
     flag: "--failure-domain <label>",
     examples: ["topology.kubernetes.io/zone"],
-    description: "a node or machine label. Machines are down at once only if they share its value.",
+    description:
+      "a node or machine label. Machine sets spread over its values, and machines are down at once only if they share one.",
     syntax: [
       "a label key such as topology.kubernetes.io/zone",
       (text) => /^(?:[a-z\d.-]{1,253}\/)?[\w.-]{1,63}$/.test(text),

@@ -88,7 +88,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     BackupLocationMissing BackupOnStateDisk CredentialExpiring DeletionProtectionOff
     DisruptionBudgetMissing EtcdBackupOutdated EvenControlPlaneCount NotificationTargetMissing
     RecommendedSettingOff ServerBackupFailed ServerBackupOutdated VersionUnsupported
-    SettingIgnored SettingRemoved
+    SettingIgnored SettingRemoved QuorumInOneDomain
     WorkersDependOnServer KubePrismOff ControlPlaneListOutdated BootWaitsForTime DiskNeedsServer
     WorkloadWithoutRoom
     DiskKeyNotStored ImagesNeedServer ClockUnconfirmed`,

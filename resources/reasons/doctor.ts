@@ -43,6 +43,10 @@ export const DoctorReason = defineReasons({
     "With an even number of members, etcd survives no more failures than with one member fewer.",
     "Add a free machine to the control plane.",
   ),
+  QuorumInOneDomain: finding(
+    "etcd loses its quorum if one failure domain fails. It needs control planes in at least three domains.",
+    "Label the machines, and replace a control plane with a machine of another domain. The server moves none by itself.",
+  ),
   DeletionProtectionOff: finding(
     "One command, or one deleted file in git, can wipe the cluster.",
     "Turn on its deletion protection.",

@@ -6,6 +6,12 @@ import { CodedError } from "../../lib/base/errors.ts";
 import type { Resource } from "../../lib/cosi/resource.ts";
 import { labelsMatch } from "../../lib/cosi/state/label_query.ts";
 import { parseSelector } from "../../lib/cosi/state/label_selector.ts";
+import {
+  domainSizesOf,
+  machineDomainOf,
+  type Spread,
+  takeEvenly,
+} from "../cluster/failure_domains.ts";
 import { talosOf } from "../talos/compatibility.ts";
 import type { OfferedTalosVersion } from "../talos/talos_version.ts";
 import { whyCannotInstall } from "../machine/can_install.ts";
@@ -50,6 +56,8 @@ export interface Demand {
   readonly talos: string;
   /** Such as "workers". */
   readonly role: string;
+  /** Set if the cluster has failure domains. */
+  readonly spread?: Spread | undefined;
 }
 
 /**
@@ -59,7 +67,7 @@ export interface Demand {
  */
 export function pickFree(
   inventory: Inventory,
-  { count, selector, talos, role }: Demand,
+  { count, selector, talos, role, spread }: Demand,
   taken: Set<string>,
 ): string[] {
   const offer = inventory.offers.find(({ metadata }) => metadata.id === talos);
@@ -72,7 +80,11 @@ export function pickFree(
         : inventory.unavailable.get(machine.metadata.id) ||
           offer && whyCannotInstall(machine, talosOf(offer)) || "free",
   );
-  const picked = (byCause.get("free") ?? []).slice(0, count).map(({ metadata }) => metadata.id);
+  const domainOf = ({ metadata }: Status) =>
+    spread ? machineDomainOf(spread.label, metadata.labels) : "";
+  const sizes = domainSizesOf(spread?.present ?? []);
+  const picked = takeEvenly("join", byCause.get("free") ?? [], count, domainOf, sizes)
+    .map(({ metadata }) => metadata.id);
   if (picked.length === count) {
     for (const id of picked) taken.add(id);
     return picked;

@@ -47,6 +47,7 @@ import { batutaCommand } from "./program.ts";
 /** The lines of fields that later releases have added. Stored resources must show them as empty. */
 const ADDED_FIELDS = new Set([
   "skippedprobes: []",
+  'failuredomain: ""',
   "patchattempt: 0",
   "automaticrollback: false",
   'observedcommand: ""',

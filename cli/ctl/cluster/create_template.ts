@@ -56,6 +56,7 @@ export interface TemplateOptions extends VipOptions {
   readonly embeddedDiscovery?: boolean;
   readonly controlPlaneEndpoint?: string;
   readonly serviceAccountIssuer?: string;
+  readonly failureDomain?: string;
 }
 
 /** The server's KMS has slot 0. */
@@ -122,9 +123,16 @@ function readLabels(words: readonly string[] = []): Record<string, string> {
   }));
 }
 
+function readDomainLabel(text: string): string {
+  const [expected, isValid] = SETTINGS.failureDomain.syntax;
+  if (isValid(text.trim())) return text.trim();
+  throw usageError(`--failure-domain must be ${expected}: got "${text}"`);
+}
+
 /** Checks the options without a server. */
 export function readClusterRequest(options: TemplateOptions): ClusterRequest {
-  const { controlPlaneSelector, controlPlaneClass, backupInterval } = options;
+  const { controlPlaneSelector, controlPlaneClass, backupInterval, failureDomain: domain } =
+    options;
   const vip = options.vip === undefined ? undefined : readAddress("--vip", options.vip);
   const { controlPlaneEndpoint: endpoint = vip, serviceAccountIssuer: issuer } = options;
   if (options.interface !== undefined && vip === undefined) {
@@ -168,6 +176,7 @@ export function readClusterRequest(options: TemplateOptions): ClusterRequest {
     annotations: {
       ...(endpoint === undefined ? {} : { [SETTINGS.endpoint.key]: readEndpoint(endpoint) }),
       ...(issuer === undefined ? {} : { [SETTINGS.issuer.key]: issuer.trim() }),
+      ...(domain === undefined ? {} : { [SETTINGS.failureDomain.key]: readDomainLabel(domain) }),
     },
   };
 }
@@ -217,13 +226,15 @@ export async function buildTemplate(
     for (const machine of selectors ? listFree(inventory, selectors) : []) candidates.add(machine);
   }
   const { talos, kubernetes } = chooseVersions(inventory, [...candidates], request);
+  const label = annotations[SETTINGS.failureDomain.key];
+  const spread = label === undefined ? undefined : { label, present: [] };
   const sets = roles.map(({ kind, count, selector, className, patches }, at): SetDocument => {
     if (count === 0) return { kind, machines: named[at], patches };
     if (className) return { kind, machineClass: { name: className, size: count }, patches };
     const role = kind === "Workers" ? "the workers" : "the control planes";
     return {
       kind,
-      machines: pickFree(inventory, { count, selector, talos, role }, taken),
+      machines: pickFree(inventory, { count, selector, talos, role, spread }, taken),
       patches,
     };
   });

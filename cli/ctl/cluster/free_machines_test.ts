@@ -61,3 +61,18 @@ Deno.test("chooseVersions() takes the newest stable release of what was typed", 
   strictEqual(chooseVersions(INVENTORY, [], { kubernetes: "v1.34.1" }).kubernetes, "1.34.1");
   throws(() => chooseVersions(INVENTORY, [], { talos: "1.1" }), /offers 1.13.9, 1.12.12, 1.12.11/);
 });
+
+Deno.test("pickFree() fills the smallest failure domain first, and an unknown one last", () => {
+  const racks = ["a1", "a2", "b1", "c1"].map((id) => machineOf(id, {}, { rack: id.charAt(0) }));
+  const inventory = inventoryOf([machineOf("0"), ...racks]);
+  const spreading = (count: number, present: string[]) =>
+    pickFree(inventory, {
+      count,
+      selector: undefined,
+      talos: "1.12.11",
+      role: "the workers",
+      spread: { label: "rack", present },
+    }, new Set());
+  deepStrictEqual(spreading(3, []), ["a1", "b1", "c1"]);
+  deepStrictEqual(spreading(2, ["a", "b"]), ["c1", "0"]);
+});

@@ -66,6 +66,10 @@ function createCommand(): CommandUnknownOpts {
       "--tpm",
       "with --disk-encryption, add each machine's TPM as a second key; needs Secure Boot",
     )
+    .option(
+      "--failure-domain <label>",
+      "spread the control planes and the workers over the values of this machine label",
+    )
     .option("--embedded-discovery", "use the server's discovery service instead of the public one")
     .option("--backup-interval <duration>", "back up etcd at this interval, such as 1h")
     .addOption(

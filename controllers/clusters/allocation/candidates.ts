@@ -42,12 +42,14 @@ import {
 import { MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
+import { DOMAIN_SOURCES } from "../../shared/failure_domains.ts";
 
 /**
  * The resource types that the search reads. Machines change too often to trigger a reconcile of
  * every set, so a set that needs machines polls.
  */
 export const CANDIDATE_INPUTS = {
+  domains: DOMAIN_SOURCES,
   searched: lookup(
     Cluster,
     ClusterConfigVersion,

@@ -44,6 +44,7 @@ import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maint
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
 import { clusterLockOf } from "../../safety/guards/slot_state.ts";
+import { readDomains } from "../../shared/failure_domains.ts";
 import { OBSERVED_SOURCES } from "../../shared/observed.ts";
 import {
   type AllocationFacts,
@@ -52,7 +53,7 @@ import {
   type RemovalStage,
 } from "./allocation_plan.ts";
 import { CANDIDATE_INPUTS, findDemand, listMisfits } from "./candidates.ts";
-import { nodesOf, type SetMember, setMembersOf } from "./members.ts";
+import { nodesOf, type SetMember, setMembersOf, withDomains } from "./members.ts";
 import type { NodePort } from "./node_port.ts";
 import { replacementsOf } from "./replacements.ts";
 import { findSupply, type Supply } from "./supply.ts";
@@ -131,7 +132,11 @@ async function gatherAllocationFacts(
   { clock, nodes: port, settleMs = SETTLE_MS }: AllocationPorts,
 ): Promise<AllocationFacts> {
   const { nodes, machines, statuses, cluster, bootstrap, current } = inputs;
-  const members = setMembersOf(nodes, machines, statuses, clock.nowMs());
+  const listed = setMembersOf(nodes, machines, statuses, clock.nowMs());
+  const members = withDomains(
+    listed,
+    await readDomains(reader, set.metadata.labels[LABEL_CLUSTER] ?? "", listed),
+  );
   const lock = clusterLockOf(cluster?.metadata) ?? recoveryLockOf(inputs.recovery);
   const demand = await findDemand(set, reader);
   const count = lock === undefined ? countMissing(set, members) : 0;

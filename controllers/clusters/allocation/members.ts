@@ -17,6 +17,7 @@ import {
 } from "../../../resources/labels.ts";
 import { etcdFaultOf, isEtcdMember } from "../../safety/etcd/etcd_health.ts";
 import { storedCondition } from "../../safety/evidence/condition.ts";
+import type { Domains } from "../../shared/failure_domains.ts";
 import { leaveFirstOf } from "../../../resources/cluster/set_allocation.ts";
 
 /** A MachineSetNode with the state of its machine. */
@@ -38,6 +39,14 @@ export interface SetMember {
   readonly healthGateReason?: string;
   /** Whether its own API server is ready. Known only for a reachable control plane that is to leave. */
   readonly servesApi?: boolean;
+  /** Its failure domain; empty if that is unknown, and absent if the cluster has none. */
+  readonly domain?: string;
+}
+
+/** Adds the failure domains, if the cluster has any. */
+export function withDomains(members: SetMember[], domains: Domains | undefined): SetMember[] {
+  if (domains === undefined) return members;
+  return members.map((member) => ({ ...member, domain: domains.byMachine.get(member.id) ?? "" }));
 }
 
 /** Joins the nodes of a set with their machines and statuses. */
@@ -88,17 +97,16 @@ function etcdOf(status: Resource<typeof ClusterMachineStatus> | undefined): SetM
 }
 
 /**
- * The scale-down order: machines annotated to leave first, disconnected, not ready, marked for
- * replacement, no longer matching the class. Within each group the newest machine is first.
+ * Ranks machines for a scale-down, the lowest first: annotated to leave first, disconnected, not
+ * ready, marked for replacement, no longer matching the class, and all others.
  */
-export function inLeavingOrder(
+export function createLeavingRank(
   set: Resource<typeof MachineSet>,
-  members: readonly SetMember[],
-  misfits: readonly string[] = [],
-): SetMember[] {
+  misfits: readonly string[],
+): (member: SetMember) => number {
   const named = leaveFirstOf(set);
   const unfit = new Set(misfits);
-  const rankOf = ({ id, node, isConnected, isReady }: SetMember): number =>
+  return ({ id, node, isConnected, isReady }) =>
     [
       named.has(id),
       !isConnected,
@@ -107,6 +115,15 @@ export function inLeavingOrder(
       unfit.has(id),
       true,
     ].indexOf(true);
+}
+
+/** The scale-down order. Within each rank the newest machine is first. */
+export function inLeavingOrder(
+  set: Resource<typeof MachineSet>,
+  members: readonly SetMember[],
+  misfits: readonly string[] = [],
+): SetMember[] {
+  const rankOf = createLeavingRank(set, misfits);
   return members.toSorted((a, b) =>
     rankOf(a) - rankOf(b) ||
     instantMs(b.node.metadata.created) - instantMs(a.node.metadata.created) ||

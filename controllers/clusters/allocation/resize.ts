@@ -8,11 +8,12 @@
  */
 
 import type { Resource } from "../../../lib/cosi/resource.ts";
+import { domainSizesOf, takeEvenly } from "../../../resources/cluster/failure_domains.ts";
 import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
 import { sizeOf, surplusOf } from "../../../resources/cluster/set_allocation.ts";
 import { ANNOTATION_REPLACES, ANNOTATION_SCALED_DOWN } from "../../../resources/labels.ts";
-import { inLeavingOrder, nodesOf, type SetMember } from "./members.ts";
+import { createLeavingRank, inLeavingOrder, nodesOf, type SetMember } from "./members.ts";
 import { countedMembers, replacementsOf } from "./replacements.ts";
 
 /** The inputs of the choice, besides the machine set. */
@@ -35,6 +36,7 @@ export interface Resize {
 /**
  * Chooses up to `count` groups, each of which makes a set smaller by one: a machine, or a machine
  * and its successor. The spare of a canceled removal is first, and nothing leaves in its place.
+ * Among machines of the same rank, one of the largest failure domain leaves.
  */
 export function chooseLeaving(
   set: Resource<typeof MachineSet>,
@@ -50,10 +52,16 @@ export function chooseLeaving(
     member ? [member, ...groupOf(replaced.get(member))] : [];
   const isUnlocked = (group: SetMember[]) => group.every(({ isLocked }) => !isLocked);
   const most = counted.length - Number(isControlPlane(set.metadata));
-  return [
-    ...counted.filter(isSpare).map(groupOf),
-    ...counted.filter((member) => !isSpare(member)).map(groupOf).filter(isUnlocked),
-  ].slice(0, Math.max(0, Math.min(count, most))).filter(isUnlocked);
+  const wanted = Math.min(count, most);
+  const others = counted.filter((member) => !isSpare(member));
+  const domainOf = ({ domain = "" }: SetMember) => domain;
+  const sizes = domainSizesOf(others.map(domainOf));
+  const movable = others.filter((member) => isUnlocked(groupOf(member)));
+  let chosen = counted.filter(isSpare).slice(0, Math.max(0, wanted));
+  for (const ofRank of Map.groupBy(movable, createLeavingRank(set, misfits)).values()) {
+    chosen = chosen.concat(takeEvenly("leave", ofRank, wanted - chosen.length, domainOf, sizes));
+  }
+  return chosen.map(groupOf).filter(isUnlocked);
 }
 
 /** Chooses the machines that bring a set to its size, apart from new ones. */

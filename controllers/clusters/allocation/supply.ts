@@ -10,13 +10,25 @@
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { labelsMatch } from "../../../lib/cosi/state/label_query.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import {
+  domainSizesOf,
+  machineDomainOf,
+  type Spread,
+  takeEvenly,
+} from "../../../resources/cluster/failure_domains.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetAllocation } from "../../../resources/cluster/machine_set_statuses.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
-import { LABEL_CLUSTER, LABEL_MACHINE_SET, LABEL_READY_TO_USE } from "../../../resources/labels.ts";
+import {
+  ANNOTATION_REPLACE,
+  LABEL_CLUSTER,
+  LABEL_MACHINE_SET,
+  LABEL_READY_TO_USE,
+} from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.ts";
 import { clusterLockOf } from "../../safety/guards/slot_state.ts";
+import { readDomains } from "../../shared/failure_domains.ts";
 import {
   type CandidateReader,
   type Demand,
@@ -41,6 +53,8 @@ export interface Search {
   readonly count: number;
   /** Former members of the set. They are allocated only if no other machine is free. */
   readonly former: readonly string[];
+  /** A member that is about to be marked for replacement. */
+  readonly replaced?: string;
 }
 
 const READY = { [LABEL_READY_TO_USE]: "" };
@@ -48,7 +62,7 @@ const READY = { [LABEL_READY_TO_USE]: "" };
 /** Finds machines for a set. */
 export async function findSupply(
   set: Resource<typeof MachineSet>,
-  { demand, count, former }: Search,
+  { demand, count, former, replaced }: Search,
   reader: CandidateReader,
 ): Promise<Supply> {
   const ready = await listFitting(demand, READY, reader);
@@ -56,7 +70,9 @@ export async function findSupply(
   const ordered = [...ready.filter((each) => !isFormer(each)), ...ready.filter(isFormer)];
   const hasAny = (await pick(ordered, demand, 1, new Set(), reader)).length > 0;
   const reserved = hasAny ? await findReserved(set, reader) : new Set<string>();
-  const free = hasAny ? await pick(ordered, demand, count, reserved, reader) : [];
+  const spread = hasAny ? await readSpread(set, reader, replaced) : undefined;
+  const wish = { demand, count, spread, former };
+  const free = hasAny ? await pickEvenly(ordered, wish, reserved, reader) : [];
   const isServed = free.length > 0 || count === Infinity && await hasNodes(set, reader);
   return { free, shortage: isServed ? "" : await explainShortage(set, demand, reader) };
 }
@@ -86,6 +102,51 @@ async function pick(
   return picked;
 }
 
+/** The failure domains of the machines that stay in a set. One that is replaced does not count. */
+async function readSpread(
+  set: Resource<typeof MachineSet>,
+  reader: CandidateReader,
+  replaced?: string,
+): Promise<Spread | undefined> {
+  // An unlimited set takes every machine.
+  if (sizeOf(set) === Infinity) return undefined;
+  const { id, labels } = set.metadata;
+  const staying = (await reader.list(MachineSetNode, { labels: { [LABEL_MACHINE_SET]: id } }))
+    .map(({ metadata }) => metadata)
+    .filter(({ id, phase, annotations }) =>
+      phase === "running" && !(ANNOTATION_REPLACE in annotations) && id !== replaced
+    );
+  const domains = await readDomains(reader, labels[LABEL_CLUSTER] ?? "", staying);
+  return domains && { label: domains.label, present: [...domains.byMachine.values()] };
+}
+
+/** The machines that one or more sets are about to allocate. */
+interface Claim {
+  readonly demand: Demand;
+  readonly count: number;
+  readonly spread: Spread | undefined;
+  readonly former?: readonly string[];
+}
+
+async function pickEvenly(
+  machines: readonly Status[],
+  { demand, count, spread, former = [] }: Claim,
+  reserved: ReadonlySet<string>,
+  reader: CandidateReader,
+): Promise<string[]> {
+  if (spread === undefined) return await pick(machines, demand, count, reserved, reader);
+  const free = await pick(machines, demand, Infinity, reserved, reader);
+  const labels = new Map(machines.map(({ metadata }) => [metadata.id, metadata.labels]));
+  const domainOf = (id: string) => machineDomainOf(spread.label, labels.get(id) ?? {});
+  const sizes = domainSizesOf(spread.present);
+  const { fresh = [], used = [] } = Object.groupBy(
+    free,
+    (id) => former.includes(id) ? "used" : "fresh",
+  );
+  const first = takeEvenly("join", fresh, count, domainOf, sizes);
+  return [...first, ...takeEvenly("join", used, count - first.length, domainOf, sizes)];
+}
+
 /** Sets of a lower rank are served first. */
 export function rankOf(set: Resource<typeof MachineSet>): number {
   return (sizeOf(set) === Infinity ? 2 : 0) + (isControlPlane(set.metadata) ? 0 : 1);
@@ -103,8 +164,8 @@ async function findReserved(
     reader.list(MachineSetAllocation),
   ]);
   const known = new Map(allocations.map(({ metadata, spec }) => [metadata.id, spec]));
-  // Sets with the same class and version share one pass over the machines.
-  const claims = new Map<string, { readonly demand: Demand; readonly count: number }>();
+  // Sets with the same class and version share one pass over the machines, unless they spread.
+  const claims = new Map<string, Claim>();
   for (const other of sets) {
     const { id, phase, labels } = other.metadata;
     if (phase !== "running" || rankOf(other) >= rankOf(set)) continue;
@@ -115,12 +176,13 @@ async function findReserved(
     if (demand === undefined || demand.isProvided) continue;
     const cluster = await reader.find(Cluster, labels[LABEL_CLUSTER] ?? "");
     if (clusterLockOf(cluster?.metadata) !== undefined) continue;
-    const key = `${demand.version} ${allocationOf(other)?.name}`;
-    claims.set(key, { demand, count: count + (claims.get(key)?.count ?? 0) });
+    const spread = await readSpread(other, reader);
+    const key = spread ? id : `${demand.version} ${allocationOf(other)?.name}`;
+    claims.set(key, { demand, spread, count: count + (claims.get(key)?.count ?? 0) });
   }
   const ready = claims.size === 0 ? [] : await reader.list(MachineStatus, { labels: READY });
-  for (const { demand, count } of claims.values()) {
-    for (const machine of await pick(ready, demand, count, reserved, reader)) reserved.add(machine);
+  for (const claim of claims.values()) {
+    for (const machine of await pickEvenly(ready, claim, reserved, reader)) reserved.add(machine);
   }
   return reserved;
 }

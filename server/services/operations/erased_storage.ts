@@ -50,7 +50,7 @@ async function predictSuccessor(
   // The set's other open places are filled first.
   const count = countMissing(set, members) + Number(begun?.named !== "");
   const former = peekResource(state, MachineSetAllocation, setId)?.spec.former ?? [];
-  return (await findSupply(set, { demand, count, former }, reader)).free[count - 1];
+  return (await findSupply(set, { demand, count, former, replaced: id }, reader)).free[count - 1];
 }
 
 /** The disk that the installation of a successor overwrites, and why that would wait. */

@@ -15,6 +15,7 @@ import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_s
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
 import { withoutRemoval } from "../../../resources/cluster/node_removal.ts";
 import { allocationOf, sizeOf, surplusOf } from "../../../resources/cluster/set_allocation.ts";
+import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { findSet, lookUpSet, namesOfSets } from "../../../resources/cluster/set_names.ts";
 import {
   LABEL_CLUSTER,
@@ -123,8 +124,11 @@ async function toSize(scaling: Scaling, set: SetResource, size: number): Promise
   if (count <= 0) {
     return [...createSet ? creating(scaling, set) : [], ...deleting(movable.flat())];
   }
+  const label = settingsOf(cluster.metadata).failureDomain;
+  const present = countedMembers(members).map(({ domain = "" }) => domain);
   const demand = {
     count,
+    spread: label === undefined ? undefined : { label, present },
     selector: selector || undefined,
     talos: cluster.spec.talosVersion,
     role: set.metadata.id,

@@ -5,7 +5,12 @@
 import { CodedError } from "../../../lib/base/errors.ts";
 import { compareNames } from "../../../lib/base/words.ts";
 import { whyNotFree } from "../../../controllers/clusters/allocation/candidates.ts";
-import { type SetMember, setMembersOf } from "../../../controllers/clusters/allocation/members.ts";
+import {
+  type SetMember,
+  setMembersOf,
+  withDomains,
+} from "../../../controllers/clusters/allocation/members.ts";
+import { peekDomains } from "../../../controllers/shared/failure_domains.ts";
 import { refOf, type Resource, type ResourceType } from "../../../lib/cosi/resource.ts";
 import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -40,15 +45,16 @@ export function readClusterFacts(
 ): ClusterFacts {
   const own = <T extends ResourceType>(type: T) =>
     listResources(state, type, { [LABEL_CLUSTER]: cluster.metadata.id });
+  const members = setMembersOf(
+    own(MachineSetNode),
+    own(ClusterMachine),
+    own(ClusterMachineStatus),
+    nowMs,
+  );
   return {
     cluster,
     sets: own(MachineSet).filter(({ metadata }) => metadata.phase === "running"),
-    members: setMembersOf(
-      own(MachineSetNode),
-      own(ClusterMachine),
-      own(ClusterMachineStatus),
-      nowMs,
-    ),
+    members: withDomains(members, peekDomains(state, cluster.metadata.id, members)),
     requests: own(ClusterMachineRequestStatus),
   };
 }

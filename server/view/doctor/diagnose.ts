@@ -20,6 +20,7 @@ import {
   checkProtection,
   checkVersions,
 } from "./cluster_checks.ts";
+import { checkFailureDomains } from "./domain_check.ts";
 import { checkExpiries } from "./expiry_check.ts";
 import type { DoctorFacts, Finding } from "./finding.ts";
 import { checkIndependence } from "./independence_check.ts";
@@ -72,6 +73,7 @@ export async function diagnose(given: DoctorFacts): Promise<Diagnosis> {
       ...await checkNextBoot(state, id),
       ...checkIndependence(state, cluster),
       ...checkControlPlanes(facts, cluster),
+      ...checkFailureDomains(state, id),
       ...checkProtection(facts, cluster),
       ...checkVersions(cluster, judgeVersions(cluster.spec)),
     );

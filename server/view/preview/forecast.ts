@@ -36,6 +36,7 @@ import { predictRollbackRisks } from "./rollback.ts";
 import { predictDurations } from "./duration.ts";
 import { waveChangeOf } from "../../../controllers/safety/scheduling/wave_change.ts";
 import { predictDisruptions } from "./disruptions.ts";
+import { predictDomainLoss } from "./failure_domains.ts";
 import { predictEndpointRisks } from "./endpoint.ts";
 import { predictSettingRisks } from "./settings.ts";
 import { predictUnknownExtensions } from "./extensions.ts";
@@ -76,6 +77,7 @@ export async function forecast(
   const installs = await predictInstallDisks(context, configs, membership);
   const moves = [
     ...membership,
+    ...predictDomainLoss(context, membership),
     ...installs.effects,
     ...await predictMaintenanceEffects(context),
     ...await predictRequestEffects(context),

@@ -7,6 +7,7 @@ import {
   nodesOf,
   type SetMember,
   setMembersOf,
+  withDomains,
 } from "../../../controllers/clusters/allocation/members.ts";
 import { planResize, type Resize } from "../../../controllers/clusters/allocation/resize.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
@@ -20,9 +21,10 @@ import { type MachineSet, MachineSetNode } from "../../../resources/cluster/mach
 import { MachineSetAllocation } from "../../../resources/cluster/machine_set_statuses.ts";
 import { withoutRemoval } from "../../../resources/cluster/node_removal.ts";
 import { listCancelable } from "../../../resources/cluster/node_removal_rules.ts";
-import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import type { Overlay } from "../../api/overlay.ts";
 import { readerOf } from "./context.ts";
+import { peekDomains } from "../../../controllers/shared/failure_domains.ts";
 import { lookupsOf } from "../../../controllers/shared/state_lookups.ts";
 
 type SetResource = Resource<typeof MachineSet>;
@@ -46,7 +48,11 @@ export async function predictResize(
 ): Promise<Resize> {
   const demand = await findDemand(set, readerOf(after));
   const misfits = demand === undefined ? [] : await listMisfits(demand, readerOf(after));
-  const members = membersOf(after, set, nowMs);
+  const listed = membersOf(after, set, nowMs);
+  const members = withDomains(
+    listed,
+    peekDomains(after, set.metadata.labels[LABEL_CLUSTER] ?? "", listed),
+  );
   const { unnamedSurplus = 0 } = peekResource(after, MachineSetAllocation, set.metadata.id)?.spec ??
     {};
   const cancelable = listCancelable(nodesOf(members), lookupsOf(after));
