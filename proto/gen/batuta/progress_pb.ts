@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/progress.proto.
  */
 export const file_batuta_progress: GenFile = /*@__PURE__*/
-  fileDesc("ChViYXR1dGEvcHJvZ3Jlc3MucHJvdG8SBmJhdHV0YSL/AgoPQ2x1c3RlclByb2dyZXNzEg0KBXBoYXNlGAEgASgJEigKCGJsb2NrZXJzGAIgAygLMhYuYmF0dXRhLlJvbGxvdXRCbG9ja2VyEiUKCm9wZXJhdGlvbnMYAyADKAsyES5iYXR1dGEuT3BlcmF0aW9uEi4KDG90aGVyX2ZhdWx0cxgEIAMoCzIYLmJhdHV0YS52aWV3LnYxLk9ic3RhY2xlEiwKCmxvbmdfd2FpdHMYBSADKAsyGC5iYXR1dGEudmlldy52MS5PYnN0YWNsZRIgCgR0cmVlGAYgASgLMhIuYmF0dXRhLlN0YXR1c05vZGUSEgoKbWlsZXN0b25lcxgHIAMoCRIoCgd1cGdyYWRlGAggASgLMhcuYmF0dXRhLlVwZ3JhZGVQcm9ncmVzcxIhChlpc19jb250cm9sX3BsYW5lX2NoYW5naW5nGAkgASgIEhUKDWFjdGl2ZV9zb3VyY2UYCiABKAkSFAoMc2Vjb25kc19sZWZ0GBQgASgNInoKClN0YXR1c05vZGUSDAoEdGV4dBgBIAEoCRIPCgdyZWFzb25zGAIgAygJEiEKBXBhcnRzGAMgAygLMhIuYmF0dXRhLlN0YXR1c05vZGUSCgoCaWQYBCABKAkSDQoFc3RhZ2UYBSABKAkSDwoHaXNfaWRsZRgGIAEoCCKHAQoPVXBncmFkZVByb2dyZXNzEhUKDXRhbG9zX3ZlcnNpb24YASABKAkSGgoSa3ViZXJuZXRlc192ZXJzaW9uGAIgASgJEgwKBHRleHQYAyABKAkSDQoFZXJyb3IYBCABKAkSDwoHaXNfZG9uZRgFIAEoCBITCgtpc19jb21wbGV0ZRgGIAEoCCL4AwoJT3BlcmF0aW9uEgwKBGtpbmQYASABKAkSDQoFdGl0bGUYAiABKAkSDwoHc3VtbWFyeRgDIAEoCRIlCgVzdGVwcxgEIAMoCzIWLmJhdHV0YS5PcGVyYXRpb24uU3RlcBIrCghtYWNoaW5lcxgFIAMoCzIZLmJhdHV0YS5PcGVyYXRpb24uTWFjaGluZRIPCgdtaXNzaW5nGAYgASgNEhIKCnN0YXJ0ZWRfbXMYByABKAESDgoGZGV0YWlsGAggASgJEhEKCWlzX3F1ZXVlZBgJIAEoCBqkAQoEU3RlcBINCgVsYWJlbBgBIAEoCRIdChVpc19mb3JfY29udHJvbF9wbGFuZXMYAiABKAgSFgoOaXNfZm9yX2NsdXN0ZXIYAyABKAgSDQoFc3RhdGUYBCABKAkSDgoGcGFzc2VkGAUgASgNEg0KBXRvdGFsGAYgASgNEigKBmZhdWx0cxgHIAMoCzIYLmJhdHV0YS52aWV3LnYxLk9ic3RhY2xlGnoKB01hY2hpbmUSCgoCaWQYASABKAkSDAoEbmFtZRgCIAEoCRIYChBpc19jb250cm9sX3BsYW5lGAMgASgIEg0KBXN0YXRlGAQgASgJEgwKBHN0ZXAYBSABKA0SDAoEdGV4dBgGIAEoCRIQCghzaW5jZV9tcxgHIAEoASLpAQoOUm9sbG91dEJsb2NrZXISKQoEa2luZBgBIAEoDjIbLmJhdHV0YS5Sb2xsb3V0QmxvY2tlci5LaW5kEgoKAmlkGAIgASgJEg8KB21lc3NhZ2UYAyABKAkSEgoKaXNfZmFpbHVyZRgEIAEoCCJ7CgRLaW5kEg0KCVJFQ09OQ0lMRRAAEgoKBkNPTkZJRxABEgsKB1VQR1JBREUQAhIPCgtIRUFMVEhfR0FURRADEg0KCU1BTklGRVNUUxAEEg8KC0NBX1JPVEFUSU9OEAUSDQoJUkVBRElORVNTEAYSCwoHUkVNT1ZBTBAHYgZwcm90bzM", [file_batuta_view]);
+  fileDesc("ChViYXR1dGEvcHJvZ3Jlc3MucHJvdG8SBmJhdHV0YSKlAwoPQ2x1c3RlclByb2dyZXNzEg0KBXBoYXNlGAEgASgJEigKCGJsb2NrZXJzGAIgAygLMhYuYmF0dXRhLlJvbGxvdXRCbG9ja2VyEiUKCm9wZXJhdGlvbnMYAyADKAsyES5iYXR1dGEuT3BlcmF0aW9uEi4KDG90aGVyX2ZhdWx0cxgEIAMoCzIYLmJhdHV0YS52aWV3LnYxLk9ic3RhY2xlEiwKCmxvbmdfd2FpdHMYBSADKAsyGC5iYXR1dGEudmlldy52MS5PYnN0YWNsZRIgCgR0cmVlGAYgASgLMhIuYmF0dXRhLlN0YXR1c05vZGUSEgoKbWlsZXN0b25lcxgHIAMoCRIoCgd1cGdyYWRlGAggASgLMhcuYmF0dXRhLlVwZ3JhZGVQcm9ncmVzcxIhChlpc19jb250cm9sX3BsYW5lX2NoYW5naW5nGAkgASgIEhUKDWFjdGl2ZV9zb3VyY2UYCiABKAkSFAoMc2Vjb25kc19sZWZ0GBQgASgNEiQKB3BhdGNoZXMYFSADKAsyEy5iYXR1dGEuUGF0Y2hTdGF0dXMiUwoLUGF0Y2hTdGF0dXMSCgoCaWQYASABKAkSDQoFcGhhc2UYAiABKAkSDAoEdGV4dBgDIAEoCRIMCgRkb25lGAQgASgNEg0KBXRvdGFsGAUgASgNInoKClN0YXR1c05vZGUSDAoEdGV4dBgBIAEoCRIPCgdyZWFzb25zGAIgAygJEiEKBXBhcnRzGAMgAygLMhIuYmF0dXRhLlN0YXR1c05vZGUSCgoCaWQYBCABKAkSDQoFc3RhZ2UYBSABKAkSDwoHaXNfaWRsZRgGIAEoCCKHAQoPVXBncmFkZVByb2dyZXNzEhUKDXRhbG9zX3ZlcnNpb24YASABKAkSGgoSa3ViZXJuZXRlc192ZXJzaW9uGAIgASgJEgwKBHRleHQYAyABKAkSDQoFZXJyb3IYBCABKAkSDwoHaXNfZG9uZRgFIAEoCBITCgtpc19jb21wbGV0ZRgGIAEoCCK8CAoJT3BlcmF0aW9uEgwKBGtpbmQYASABKAkSDQoFdGl0bGUYAiABKAkSDwoHc3VtbWFyeRgDIAEoCRIlCgVzdGVwcxgEIAMoCzIWLmJhdHV0YS5PcGVyYXRpb24uU3RlcBIrCghtYWNoaW5lcxgFIAMoCzIZLmJhdHV0YS5PcGVyYXRpb24uTWFjaGluZRIPCgdtaXNzaW5nGAYgASgNEhIKCnN0YXJ0ZWRfbXMYByABKAESDgoGZGV0YWlsGAggASgJEhEKCWlzX3F1ZXVlZBgJIAEoCBINCgVwaGFzZRgKIAEoCRIQCghoZWFkbGluZRgLIAEoCRIpCgdjaGFuZ2VzGAwgAygLMhguYmF0dXRhLk9wZXJhdGlvbi5DaGFuZ2USKgoIb2JzdGFjbGUYDSABKAsyGC5iYXR1dGEudmlldy52MS5PYnN0YWNsZRIUCgxuZWVkc19wZXJzb24YDiABKAgSKQoHYWN0aW9ucxgPIAMoCzIYLmJhdHV0YS5PcGVyYXRpb24uQWN0aW9uEhYKDndhdGNoX3VudGlsX21zGBAgASgBGoABCgZDaGFuZ2USDAoEdHlwZRgBIAEoCRIKCgJpZBgCIAEoCRIMCgRuYW1lGAMgASgJEgwKBHZlcmIYBCABKAkSDgoGbnVtYmVyGAUgASgEEg4KBmF1dGhvchgGIAEoCRIPCgd0aW1lX21zGAcgASgBEg8KB21hbmFnZXIYCCABKAkaNgoFQ2hlY2sSDAoEbmFtZRgBIAEoCRIOCgZyZXN1bHQYAiABKAkSDwoHbWVzc2FnZRgDIAEoCRpqCgZBY3Rpb24SDAoEa2luZBgBIAEoCRINCgVsYWJlbBgCIAEoCRIPCgd0YXJnZXRzGAMgAygJEg4KBmNoYW5nZRgEIAEoBBIPCgdjb21tYW5kGAUgASgJEhEKCWlzX3JlbWVkeRgGIAEoCBqkAQoEU3RlcBINCgVsYWJlbBgBIAEoCRIdChVpc19mb3JfY29udHJvbF9wbGFuZXMYAiABKAgSFgoOaXNfZm9yX2NsdXN0ZXIYAyABKAgSDQoFc3RhdGUYBCABKAkSDgoGcGFzc2VkGAUgASgNEg0KBXRvdGFsGAYgASgNEigKBmZhdWx0cxgHIAMoCzIYLmJhdHV0YS52aWV3LnYxLk9ic3RhY2xlGsUBCgdNYWNoaW5lEgoKAmlkGAEgASgJEgwKBG5hbWUYAiABKAkSGAoQaXNfY29udHJvbF9wbGFuZRgDIAEoCBINCgVzdGF0ZRgEIAEoCRIMCgRzdGVwGAUgASgNEgwKBHRleHQYBiABKAkSEAoIc2luY2VfbXMYByABKAESDQoFcGhhc2UYCCABKAkSEQoJaXNfY2FuYXJ5GAkgASgIEicKBmNoZWNrcxgKIAMoCzIXLmJhdHV0YS5PcGVyYXRpb24uQ2hlY2si6QEKDlJvbGxvdXRCbG9ja2VyEikKBGtpbmQYASABKA4yGy5iYXR1dGEuUm9sbG91dEJsb2NrZXIuS2luZBIKCgJpZBgCIAEoCRIPCgdtZXNzYWdlGAMgASgJEhIKCmlzX2ZhaWx1cmUYBCABKAgiewoES2luZBINCglSRUNPTkNJTEUQABIKCgZDT05GSUcQARILCgdVUEdSQURFEAISDwoLSEVBTFRIX0dBVEUQAxINCglNQU5JRkVTVFMQBBIPCgtDQV9ST1RBVElPThAFEg0KCVJFQURJTkVTUxAGEgsKB1JFTU9WQUwQB2IGcHJvdG8z", [file_batuta_view]);
 
 /**
  * How far a cluster is from its desired state; see ViewService.Watch. This is no resource, because
@@ -95,11 +95,19 @@ export type ClusterProgress = Message<"batuta.ClusterProgress"> & {
   activeSource: string;
 
   /**
-   * An estimate for the patches and upgrades under way. 0 for less than a minute, or a held rollout.
+   * An estimate for the patches, upgrades and reboots under way. 0 for less than a minute, or a held
+   * rollout.
    *
    * @generated from field: uint32 seconds_left = 20;
    */
   secondsLeft: number;
+
+  /**
+   * The config patches of the cluster and of its machines, if the caller may read them.
+   *
+   * @generated from field: repeated batuta.PatchStatus patches = 21;
+   */
+  patches: PatchStatus[];
 };
 
 /**
@@ -108,6 +116,52 @@ export type ClusterProgress = Message<"batuta.ClusterProgress"> & {
  */
 export const ClusterProgressSchema: GenMessage<ClusterProgress> = /*@__PURE__*/
   messageDesc(file_batuta_progress, 0);
+
+/**
+ * How far a config patch has reached the machines that it selects.
+ *
+ * @generated from message batuta.PatchStatus
+ */
+export type PatchStatus = Message<"batuta.PatchStatus"> & {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * "applied", "disabled", "unused" (it selects no machine) or "partial" (only locked machines lack
+   * it). During its rollout, the `phase` of the operation of the kind "config".
+   *
+   * @generated from field: string phase = 2;
+   */
+  phase: string;
+
+  /**
+   * For people, such as "rolled back on worker-1" or "on 3 of 9 machines".
+   *
+   * @generated from field: string text = 3;
+   */
+  text: string;
+
+  /**
+   * The machines that have passed the health gate with the patch, and those that it selects.
+   *
+   * @generated from field: uint32 done = 4;
+   */
+  done: number;
+
+  /**
+   * @generated from field: uint32 total = 5;
+   */
+  total: number;
+};
+
+/**
+ * Describes the message batuta.PatchStatus.
+ * Use `create(PatchStatusSchema)` to create a new message.
+ */
+export const PatchStatusSchema: GenMessage<PatchStatus> = /*@__PURE__*/
+  messageDesc(file_batuta_progress, 1);
 
 /**
  * The cluster, a machine set or a machine.
@@ -155,7 +209,7 @@ export type StatusNode = Message<"batuta.StatusNode"> & {
  * Use `create(StatusNodeSchema)` to create a new message.
  */
 export const StatusNodeSchema: GenMessage<StatusNode> = /*@__PURE__*/
-  messageDesc(file_batuta_progress, 1);
+  messageDesc(file_batuta_progress, 2);
 
 /**
  * The progress toward the cluster's desired versions.
@@ -203,16 +257,22 @@ export type UpgradeProgress = Message<"batuta.UpgradeProgress"> & {
  * Use `create(UpgradeProgressSchema)` to create a new message.
  */
 export const UpgradeProgressSchema: GenMessage<UpgradeProgress> = /*@__PURE__*/
-  messageDesc(file_batuta_progress, 2);
+  messageDesc(file_batuta_progress, 3);
 
 /**
  * A long-running change of a cluster. Times are Unix ms, 0 where unknown.
+ *
+ * A client shows `headline` in the color of `phase`, then `changes`, `machines` in the given order,
+ * `obstacle`, and a button for each of `actions`. An operation that has ended well is no longer
+ * listed. So after a write, the change is rolled out when no blocker has the kind RECONCILE and no
+ * operation is in another phase than "watching".
  *
  * @generated from message batuta.Operation
  */
 export type Operation = Message<"batuta.Operation"> & {
   /**
-   * "join", "leave", "talos", "kubernetes", "manifests", "restore" or "rotation".
+   * The rollouts are "config" (patches and other changes of the machine configuration), "talos",
+   * "kubernetes", "reboot" and "rotation". The others are "join", "leave", "manifests" and "restore".
    *
    * @generated from field: string kind = 1;
    */
@@ -234,6 +294,8 @@ export type Operation = Message<"batuta.Operation"> & {
   steps: Operation_Step[];
 
   /**
+   * In the order in which they got the change, then in the expected order.
+   *
    * @generated from field: repeated batuta.Operation.Machine machines = 5;
    */
   machines: Operation_Machine[];
@@ -263,6 +325,55 @@ export type Operation = Message<"batuta.Operation"> & {
    * @generated from field: bool is_queued = 9;
    */
   isQueued: boolean;
+
+  /**
+   * "queued" (see `is_queued`), "progressing", "paused" (by a pause, a lock or a maintenance window),
+   * "blocked", "failed", "rolled-back" or "watching" (all machines are done; see `watch_until_ms`).
+   *
+   * @generated from field: string phase = 10;
+   */
+  phase: string;
+
+  /**
+   * One sentence without a full stop, such as "Patch no-forward was rolled back on worker-1; the
+   * other 8 machines are untouched".
+   *
+   * @generated from field: string headline = 11;
+   */
+  headline: string;
+
+  /**
+   * The newest first. Only those that the caller may read.
+   *
+   * @generated from field: repeated batuta.Operation.Change changes = 12;
+   */
+  changes: Operation_Change[];
+
+  /**
+   * What stops it. Absent while it is queued, progressing or watching.
+   *
+   * @generated from field: batuta.view.v1.Obstacle obstacle = 13;
+   */
+  obstacle?: Obstacle | undefined;
+
+  /**
+   * It does not end unless a user acts.
+   *
+   * @generated from field: bool needs_person = 14;
+   */
+  needsPerson: boolean;
+
+  /**
+   * @generated from field: repeated batuta.Operation.Action actions = 15;
+   */
+  actions: Operation_Action[];
+
+  /**
+   * Until then, a failure of a changed machine still rolls the patches back.
+   *
+   * @generated from field: double watch_until_ms = 16;
+   */
+  watchUntilMs: number;
 };
 
 /**
@@ -270,7 +381,163 @@ export type Operation = Message<"batuta.Operation"> & {
  * Use `create(OperationSchema)` to create a new message.
  */
 export const OperationSchema: GenMessage<Operation> = /*@__PURE__*/
-  messageDesc(file_batuta_progress, 3);
+  messageDesc(file_batuta_progress, 4);
+
+/**
+ * A write that the operation rolls out.
+ *
+ * @generated from message batuta.Operation.Change
+ */
+export type Operation_Change = Message<"batuta.Operation.Change"> & {
+  /**
+   * @generated from field: string type = 1;
+   */
+  type: string;
+
+  /**
+   * @generated from field: string id = 2;
+   */
+  id: string;
+
+  /**
+   * The name of a config patch, or else the ID.
+   *
+   * @generated from field: string name = 3;
+   */
+  name: string;
+
+  /**
+   * "created", "updated" or "deleted".
+   *
+   * @generated from field: string verb = 4;
+   */
+  verb: string;
+
+  /**
+   * Its number in the change history; 0 if the history does not have it.
+   *
+   * @generated from field: uint64 number = 5;
+   */
+  number: bigint;
+
+  /**
+   * Empty if the history does not have it, and for the Reader role.
+   *
+   * @generated from field: string author = 6;
+   */
+  author: string;
+
+  /**
+   * @generated from field: double time_ms = 7;
+   */
+  timeMs: number;
+
+  /**
+   * The git source or other GitOps tool that manages the resource.
+   *
+   * @generated from field: string manager = 8;
+   */
+  manager: string;
+};
+
+/**
+ * Describes the message batuta.Operation.Change.
+ * Use `create(Operation_ChangeSchema)` to create a new message.
+ */
+export const Operation_ChangeSchema: GenMessage<Operation_Change> = /*@__PURE__*/
+  messageDesc(file_batuta_progress, 4, 0);
+
+/**
+ * The health gate of a machine, or one of its probes.
+ *
+ * @generated from message batuta.Operation.Check
+ */
+export type Operation_Check = Message<"batuta.Operation.Check"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * "pending", "running", "passed", "failed" or "untested".
+   *
+   * @generated from field: string result = 2;
+   */
+  result: string;
+
+  /**
+   * Why it has not passed.
+   *
+   * @generated from field: string message = 3;
+   */
+  message: string;
+};
+
+/**
+ * Describes the message batuta.Operation.Check.
+ * Use `create(Operation_CheckSchema)` to create a new message.
+ */
+export const Operation_CheckSchema: GenMessage<Operation_Check> = /*@__PURE__*/
+  messageDesc(file_batuta_progress, 4, 1);
+
+/**
+ * What a user can do now. The server checks the permission when the action is run.
+ *
+ * @generated from message batuta.Operation.Action
+ */
+export type Operation_Action = Message<"batuta.Operation.Action"> & {
+  /**
+   * "pause", "resume", "open-window": change the cluster's ClusterMaintenance.
+   * "retry-patches": increase its `patch_attempt`.
+   * "revert": ChangeSetService.Run with a RevertOperation of `change`.
+   * "retry-upgrade", "abort-upgrade": ChangeSetService.Run with an UpgradeOperation.
+   * "accept-risk": create the RiskAcknowledgement whose ID is the target.
+   * "uncordon", "cancel-reboot": call MachineOperationService for each target, a machine's UUID.
+   * "unlock-cluster": remove the cluster's lock.
+   * A client shows `command` for a kind that it does not know.
+   *
+   * @generated from field: string kind = 1;
+   */
+  kind: string;
+
+  /**
+   * The text of a button, such as "Uncordon worker-1".
+   *
+   * @generated from field: string label = 2;
+   */
+  label: string;
+
+  /**
+   * @generated from field: repeated string targets = 3;
+   */
+  targets: string[];
+
+  /**
+   * @generated from field: uint64 change = 4;
+   */
+  change: bigint;
+
+  /**
+   * The same as a `batuta ctl` command.
+   *
+   * @generated from field: string command = 5;
+   */
+  command: string;
+
+  /**
+   * It is a remedy for `obstacle`. The likeliest remedy is the first action.
+   *
+   * @generated from field: bool is_remedy = 6;
+   */
+  isRemedy: boolean;
+};
+
+/**
+ * Describes the message batuta.Operation.Action.
+ * Use `create(Operation_ActionSchema)` to create a new message.
+ */
+export const Operation_ActionSchema: GenMessage<Operation_Action> = /*@__PURE__*/
+  messageDesc(file_batuta_progress, 4, 2);
 
 /**
  * @generated from message batuta.Operation.Step
@@ -321,7 +588,7 @@ export type Operation_Step = Message<"batuta.Operation.Step"> & {
  * Use `create(Operation_StepSchema)` to create a new message.
  */
 export const Operation_StepSchema: GenMessage<Operation_Step> = /*@__PURE__*/
-  messageDesc(file_batuta_progress, 3, 0);
+  messageDesc(file_batuta_progress, 4, 3);
 
 /**
  * @generated from message batuta.Operation.Machine
@@ -367,6 +634,29 @@ export type Operation_Machine = Message<"batuta.Operation.Machine"> & {
    * @generated from field: double since_ms = 7;
    */
   sinceMs: number;
+
+  /**
+   * "queued", "applying", "verifying", "done", "failed", "rolling-back", "rolled-back" or
+   * "skipped". A queued or skipped machine has not got the present step of the change.
+   *
+   * @generated from field: string phase = 8;
+   */
+  phase: string;
+
+  /**
+   * It tests the change before the other machines get it.
+   *
+   * @generated from field: bool is_canary = 9;
+   */
+  isCanary: boolean;
+
+  /**
+   * Of the canary, and of the first machines that are being changed or have failed. The probes of
+   * a configuration change are hidden from the Reader role.
+   *
+   * @generated from field: repeated batuta.Operation.Check checks = 10;
+   */
+  checks: Operation_Check[];
 };
 
 /**
@@ -374,7 +664,7 @@ export type Operation_Machine = Message<"batuta.Operation.Machine"> & {
  * Use `create(Operation_MachineSchema)` to create a new message.
  */
 export const Operation_MachineSchema: GenMessage<Operation_Machine> = /*@__PURE__*/
-  messageDesc(file_batuta_progress, 3, 1);
+  messageDesc(file_batuta_progress, 4, 4);
 
 /**
  * One reason why a rollout is not complete.
@@ -412,7 +702,7 @@ export type RolloutBlocker = Message<"batuta.RolloutBlocker"> & {
  * Use `create(RolloutBlockerSchema)` to create a new message.
  */
 export const RolloutBlockerSchema: GenMessage<RolloutBlocker> = /*@__PURE__*/
-  messageDesc(file_batuta_progress, 4);
+  messageDesc(file_batuta_progress, 5);
 
 /**
  * @generated from enum batuta.RolloutBlocker.Kind
@@ -473,5 +763,5 @@ export enum RolloutBlocker_Kind {
  * Describes the enum batuta.RolloutBlocker.Kind.
  */
 export const RolloutBlocker_KindSchema: GenEnum<RolloutBlocker_Kind> = /*@__PURE__*/
-  enumDesc(file_batuta_progress, 4, 0);
+  enumDesc(file_batuta_progress, 5, 0);
 

@@ -595,7 +595,7 @@ export type FleetBatch = Message<"batuta.view.v1.FleetBatch"> & {
   serials: string[];
 
   /**
-   * Text: "running", "installing", "upgrading", "maintenance", "disconnected" and so on.
+   * Text: "ready", "verifying", "drained", "upgrading", "maintenance", "disconnected" and so on.
    *
    * @generated from field: repeated uint32 stage = 16;
    */
@@ -1156,7 +1156,7 @@ export const Diagnosis_FindingSchema: GenMessage<Diagnosis_Finding> = /*@__PURE_
  */
 export enum MachineState {
   /**
-   * In a cluster, ready and idle.
+   * In a cluster and ready. A change may be queued for it, and its node may be cordoned.
    *
    * @generated from enum value: RUNNING = 0;
    */
