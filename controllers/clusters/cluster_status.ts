@@ -8,7 +8,15 @@
  */
 
 import { type Controller, defineController } from "../../lib/cosi/controller.ts";
-import { type FactsOf, group, many, one, readInputs, unread } from "../../lib/cosi/inputs.ts";
+import {
+  derived,
+  type FactsOf,
+  group,
+  many,
+  one,
+  readInputs,
+  unread,
+} from "../../lib/cosi/inputs.ts";
 import type { Plan } from "../../lib/cosi/plan.ts";
 import type { Resource, ResourceType } from "../../lib/cosi/resource.ts";
 import {
@@ -34,6 +42,8 @@ import {
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { isImporting } from "../../resources/cluster/adoption.ts";
 import { ClusterImportStatus } from "../../resources/cluster/handover.ts";
+import { KubernetesUpgradeStatus } from "../../resources/kubernetes/upgrade.ts";
+import { TalosUpgradeStatus } from "../../resources/talos/talos_version.ts";
 import { Link } from "../../resources/link/link.ts";
 import { DETACH_INPUTS, type DetachStep, findDetachStep } from "./detachment.ts";
 import { listed } from "../shared/listed.ts";
@@ -48,6 +58,13 @@ const INPUTS = {
   balancer: one(LoadBalancerStatus),
   configVersion: one(ClusterConfigVersion),
   taint: one(ClusterTaint),
+  running: derived(
+    { talos: one(TalosUpgradeStatus), kubernetes: one(KubernetesUpgradeStatus) },
+    ({ talos, kubernetes }) => ({
+      talos: talos?.spec.lastUpgradeVersion ?? "",
+      kubernetes: kubernetes?.spec.lastUpgradeVersion ?? "",
+    }),
+  ),
 };
 
 /** The inputs of the status, besides the cluster. */
@@ -144,7 +161,7 @@ function planTeardown(
 
 function statusOf(
   cluster: Resource<typeof Cluster>,
-  { sets, setStatuses, machines, balancer, configVersion }: ClusterStatusFacts,
+  { sets, setStatuses, machines, balancer, configVersion, running }: ClusterStatusFacts,
 ) {
   const controlPlanes = machines.filter(({ metadata }) => isControlPlane(metadata.labels));
   const controlPlaneSets = setStatuses.filter(({ metadata }) => isControlPlane(metadata.labels));
@@ -170,6 +187,10 @@ function statusOf(
     disablePublicDiscoveryService: cluster.spec.features?.disablePublicDiscoveryService ?? false,
     talosVersion: cluster.spec.talosVersion,
     kubernetesVersion: cluster.spec.kubernetesVersion,
+    runningTalosVersion: running.talos === cluster.spec.talosVersion ? "" : running.talos,
+    runningKubernetesVersion: running.kubernetes === cluster.spec.kubernetesVersion
+      ? ""
+      : running.kubernetes,
     initialTalosVersion: configVersion?.spec.version ?? "",
   };
 }

@@ -165,6 +165,7 @@ function setStatus(phase: MachineSetPhase, ready: boolean) {
 
 const RUNNING: ClusterStatusFacts = {
   taint: undefined,
+  running: { talos: "", kubernetes: "" },
   sets: [SET],
   setStatuses: [setStatus(MachineSetPhase.Running, true)],
   machines: [machine("a")],

@@ -42,7 +42,7 @@ export interface ReasonDefinition {
   readonly description: string;
   /** What the operator should do, or which event lets Batuta continue. */
   readonly nextStep: string;
-  /** A command that helps and destroys nothing; `<machine>`, `<cluster>` and `<configpatch>` are filled in. */
+  /** A command that helps and destroys nothing; its words in angle brackets, such as `<machine>`, are filled in. */
   readonly command?: string;
   /** The reason is a consequence of other waits, and is shown only when no better cause is known. */
   readonly isSummary?: boolean;

@@ -27,6 +27,7 @@ import {
 } from "../labels.ts";
 import { storedReason } from "../reasons/catalogue.ts";
 import { ConfigReason } from "../reasons/config.ts";
+import { DisruptionReason } from "../reasons/disruption.ts";
 import { MachineReason } from "../reasons/machine.ts";
 import type { MachineStatus } from "./machine.ts";
 import type { MachineUpgrade } from "./machine_upgrade.ts";
@@ -40,6 +41,15 @@ export interface StageFacts {
   readonly upgrade?: Resource<typeof MachineUpgrade> | undefined;
 }
 
+/** What is done to a member, which Talos does not report. */
+export interface Activity {
+  /** The step of a configuration change or of a requested reboot. */
+  readonly work?: "draining" | "rebooting" | "applying" | "verifying" | undefined;
+  /** Nothing is done to the machine before it gets a slot of the disruption budget. */
+  readonly waitsForBudget?: boolean;
+  readonly cordon?: "cordoned" | "drain pending" | "draining" | "drained" | undefined;
+}
+
 /** Everything that decides the state of a machine. */
 export interface MachineStateFacts extends StageFacts {
   readonly status: Resource<typeof MachineStatus>;
@@ -47,6 +57,7 @@ export interface MachineStateFacts extends StageFacts {
   readonly waits: readonly ControllerWaitSpec[];
   /** The reason of its MachineDiagnosis. */
   readonly diagnosis?: Reason | undefined;
+  readonly activity?: Activity | undefined;
   /** A machine set has requested the machine. */
   readonly isRequested: boolean;
   /** The server refuses the machine's join requests. */
@@ -59,9 +70,9 @@ export interface MachineStateFacts extends StageFacts {
 /** The state of a machine and its cause. */
 export interface MachineCondition {
   readonly state: MachineState;
-  /** See {@linkcode stageOf}. */
+  /** As {@linkcode stageOf}, with the {@linkcode Activity} of a member in place of `ready`. */
   readonly stage: string;
-  /** Absent for a machine that is ready or unused. */
+  /** Absent for a machine that is unused, or ready without a queued change. */
   readonly cause: Reason | undefined;
   readonly sinceMs: number;
   /** When a timeout changes the state. */
@@ -87,6 +98,13 @@ const ENDS_IN_REBOOT = new Set([
 /** This controller's waits only repeat the information in the ClusterMachineStatus. */
 const HEALTH_CONTROLLER = "cluster.ClusterMachineStatusController";
 const APPLYING_CONTROLLER = "config.ClusterMachineConfigStatusController";
+
+const WORK = {
+  draining: "being drained",
+  rebooting: "about to reboot",
+  applying: "getting a new configuration",
+  verifying: "waiting for the health gate",
+} as const;
 
 /** Converts a ControllerWait from the API to a reason. */
 export function reasonOfWait({ code, severity, reason }: ControllerWaitSpec): Reason {
@@ -124,9 +142,11 @@ export function reasonsOfMember({ metadata, spec }: Member): string[] {
 }
 
 /** Derives the state of a machine. */
-export function conditionOf(facts: MachineStateFacts): MachineCondition {
-  const { status: { metadata, spec }, member, linkMs, isRequested } = facts;
-  const stage = stageOf(facts);
+export function conditionOf(given: MachineStateFacts): MachineCondition {
+  const facts = { ...given, upgrade: withoutQueued(given) };
+  const { status: { metadata, spec }, member, linkMs, isRequested, activity } = facts;
+  const reported = stageOf(facts);
+  const stage = reported === "ready" ? activity?.work ?? activity?.cordon ?? reported : reported;
   const waits = facts.waits.filter(isInformative);
   const fault = findFault({ ...facts, waits });
   if (fault !== undefined) return { state: MachineState.NEEDS_YOU, stage, ...fault };
@@ -139,6 +159,19 @@ export function conditionOf(facts: MachineStateFacts): MachineCondition {
   const cause = mostUrgent(waits) ??
     MachineReason.MachineInTransition(`${isRequested ? "joining" : "leaving"} its cluster`);
   return { state: MachineState.CHANGING, stage, cause, sinceMs: writtenMs(metadata) };
+}
+
+/** An upgrade has its first step already while it waits for the disruption budget. */
+function withoutQueued({ upgrade, activity }: MachineStateFacts): StageFacts["upgrade"] {
+  const isQueued = activity?.waitsForBudget && upgrade?.spec.standing === Upgrade.UPGRADING &&
+    [UpgradeStep.INSPECT, UpgradeStep.DRAIN].includes(upgrade.spec.step);
+  return isQueued ? { ...upgrade, spec: { ...upgrade.spec, standing: Upgrade.DUE } } : upgrade;
+}
+
+/** Whether Talos reports a machine at this stage as ready. */
+export function isServing(stage: string): boolean {
+  return ["ready", "applying", "verifying", "draining", "drained", "drain pending", "cordoned"]
+    .includes(stage);
 }
 
 function isLeaving({ spec: { stage } }: Member): boolean {
@@ -215,7 +248,7 @@ function withoutDialError(cause: Reason): Reason {
 
 function memberCondition(
   member: Member,
-  { upgrade, waits, diagnosis, nowMs }: MachineStateFacts,
+  { upgrade, waits, diagnosis, activity, nowMs }: MachineStateFacts,
 ): Omit<MachineCondition, "stage"> {
   const { metadata: { annotations }, spec } = member;
   const sinceMs = writtenMs(member.metadata);
@@ -229,13 +262,19 @@ function memberCondition(
     return changing(waiting ?? MachineReason.MachineInTransition("upgrading"));
   }
   if (spec.ready) {
-    if (!spec.configUpToDate) {
-      return changing(waiting ?? MachineReason.ChangePending("a new configuration"));
+    if (activity?.work) {
+      return changing(waiting ?? MachineReason.MachineInTransition(WORK[activity.work]));
     }
-    if (upgrade?.spec.standing === Upgrade.DUE) {
-      return changing(waiting ?? MachineReason.ChangePending("a Talos upgrade"));
-    }
-    return { state: MachineState.RUNNING, cause: undefined, sinceMs };
+    // A machine that waits for its turn runs as before.
+    const queued = !spec.configUpToDate
+      ? "a new configuration"
+      : upgrade?.spec.standing === Upgrade.DUE && "a Talos upgrade";
+    const cause = queued
+      ? waiting ?? MachineReason.ChangePending(queued)
+      : activity?.cordon === "drained"
+      ? DisruptionReason.MachineDrained()
+      : undefined;
+    return { state: MachineState.RUNNING, cause, sinceMs };
   }
   const { [ANNOTATION_NOT_READY_CODE]: code, [ANNOTATION_NOT_READY_REASON]: text = "" } =
     annotations;

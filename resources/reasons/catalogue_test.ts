@@ -19,7 +19,7 @@ const ALL = REASON_AREAS.flatMap(({ reasons }) => reasons);
 /** Operators alert on the codes and their severities, so neither may change by accident. */
 const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
   progress: `
-    WaitingForRebootBaseline
+    WaitingForRebootBaseline MachineDrained
     ActionInProgress BootstrapManifestsUnknown CARotationInProgress ChangePending
     CleanupInProgress ConfigInTryMode ControlPlaneDisconnected DeletingDependents
     DiscoveryCleanupPending DrainingCanary DrainingNode EtcdMembersUnknown EtcdRestoreInProgress
@@ -65,7 +65,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     BackupLocationUnavailable BootstrapTimedOut ConfigLost ConfigRollbackOverdue
     ControlPlaneRemovalStalled ControlPlaneRolloutStalled DiskEncryptionUnsafe DiskKeyRefused
     StateNotWritable AuditLogNotWritable DiskSpaceLow
-    DrainTimedOut RebootStalled DuplicateHostname
+    DrainTimedOut DrainUsesBudget RebootStalled DuplicateHostname
     DuplicateUUID EtcdBackupFailed EtcdBackupScheduleDisabled EtcdDataLost EtcdDowngradeFailed
     EtcdRestoreConflict ForeignFinalizer HardwareMismatch HealthGateFailed ImportChangesMachines InstallationFailed
     GitAccessDenied GitAccountMissing GitChangesRefused GitCommitInvalid GitConfirmationRequired
@@ -147,7 +147,7 @@ Deno.test("every code is declared once and is documented", () => {
     ok(findReason(code) === definition, `${code} is declared twice`);
     match(code, /^[A-Z][A-Za-z]+$/);
     for (const sentence of [description, nextStep]) match(sentence, /\.$/, code);
-    match(command, /^(?:batuta ctl(?: [\w-]+| <(?:machine|cluster|configpatch)>)+)?$/, code);
+    match(command, /^(?:batuta ctl(?: [\w-]+| <(?:machine|cluster|configpatch|drained)>)+)?$/, code);
   }
 });
 

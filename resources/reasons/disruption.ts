@@ -26,6 +26,27 @@ export const DisruptionReason = defineReasons({
       "if it is a worker, or raise the budget.",
     command: "batuta ctl cluster show <cluster>",
   },
+  DrainUsesBudget: {
+    severity: "actionRequired",
+    message: (drained: readonly string[]) =>
+      `the cluster's disruption budget is used up by ${listedNames(drained)}, which ${
+        drained.length === 1 ? "is" : "are"
+      } drained on request`,
+    description: "A change waits for a machine that stays drained until a user uncordons it. " +
+      "`ctl explain` and the web interface report this code.",
+    nextStep:
+      "Uncordon the machine when its maintenance is over. To continue without it, lock it " +
+      "if it is a worker, or raise the budget.",
+    command: "batuta ctl machine uncordon <drained>",
+  },
+  MachineDrained: {
+    severity: "progress",
+    message: "the machine is drained on request, and counts against the disruption budget",
+    description: "The node takes no pods until it is uncordoned. Upgrades and reboots of other " +
+      "machines may wait for that. `ctl explain` and `ctl doctor` report this code.",
+    nextStep: "Uncordon the machine when its maintenance is over.",
+    command: "batuta ctl machine uncordon <machine>",
+  },
   WaitingForHealthChecks: {
     severity: "progress",
     message: (detail: string) => detail,

@@ -177,7 +177,12 @@ function feedOf(
     case "problems":
       return problemsFeed(options, subscription);
     case "progress":
-      return progressFeed(options, what.value, subscription);
+      return progressFeed(
+        options,
+        what.value,
+        subscription,
+        (changes) => options.readableChanges(options, subscription.caller, changes),
+      );
     case "lastChange":
       return derivedFeed(options.state, subscription, (state) => {
         const all = listResources(state, ChangePage).flatMap(({ spec }) => spec.changes);

@@ -70,6 +70,8 @@ const ADDED_FIELDS = new Set([
   "hasrebooted: false",
   "bootswithoutserver: false",
   'undrainedreason: ""',
+  'runningtalosversion: ""',
+  'runningkubernetesversion: ""',
 ]);
 
 function withoutAddedFields(text: string): string {

@@ -21,6 +21,7 @@ import {
   checkVersions,
 } from "./cluster_checks.ts";
 import { checkFailureDomains } from "./domain_check.ts";
+import { checkDrains } from "./drain_check.ts";
 import { checkExpiries } from "./expiry_check.ts";
 import type { DoctorFacts, Finding } from "./finding.ts";
 import { checkIndependence } from "./independence_check.ts";
@@ -74,6 +75,7 @@ export async function diagnose(given: DoctorFacts): Promise<Diagnosis> {
       ...checkIndependence(state, cluster),
       ...checkControlPlanes(facts, cluster),
       ...checkFailureDomains(state, id),
+      ...checkDrains(state, id),
       ...checkProtection(facts, cluster),
       ...checkVersions(cluster, judgeVersions(cluster.spec)),
     );

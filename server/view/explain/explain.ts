@@ -24,13 +24,16 @@ import { JoinRefusal } from "../../../resources/link/admission.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine, MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
 import { findMachineHold } from "../../../resources/maintenance/hold.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
+import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { IndependenceReason } from "../../../resources/reasons/independence.ts";
 import { ClusterClockStatus } from "../../../resources/risk/independence.ts";
 import { Controller } from "../../../resources/system/meta.ts";
 import type { FilteredView } from "../filtered_view.ts";
+import { listDrained } from "../fleet/drains.ts";
 import { machineFinder, type Row } from "../fleet/row.ts";
 import type { Explanation } from "./explanation.ts";
 import { findingOf } from "./findings.ts";
@@ -88,12 +91,25 @@ export class Explainer {
     if (typeof stored !== "string" && ref.type === ConfigPatch.type) {
       return await this.#patch(ref, stored.metadata);
     }
+    if (ref.type === Cluster.type) return await this.#cluster(ref);
     if (!MACHINE_TYPES.has(ref.type)) return await this.#withSource(ref);
     const machine = stored === "missing" ? undefined : this.#reader.findMachine(ref.id);
     if (machine !== undefined) return await this.#machine(machine);
     const refusal = this.#findRefusal(ref.id);
     const tree = await this.#walk.resource(ref);
     return refusal === undefined ? tree : { ...tree, because: [this.#leaf(ref.id, refusal)] };
+  }
+
+  /** No controller waits for a drain that is finished. */
+  async #cluster(ref: Ref): Promise<Explanation> {
+    const tree = await this.#withSource(ref);
+    const drained = listDrained(peekResource(this.#reader, ClusterDisruptions, ref.id)?.spec)
+      .filter((id) => this.#reader.findMachine(id)?.stage === "drained")
+      .map((id) => ({
+        ...this.#leaf(id, DisruptionReason.MachineDrained()),
+        ref: refOf(MachineStatus, id),
+      }));
+    return { ...tree, because: [...tree.because, ...drained] };
   }
 
   /** A controller waits at its primary resource, so that also explains its status. */
@@ -136,10 +152,12 @@ export class Explainer {
   }
 
   /** A pause also blocks changes that have no wait at the machine yet, such as a queued upgrade. */
-  #findPause({ id, cluster, state }: Row): Reason | undefined {
+  #findPause({ id, cluster, state, cause }: Row): Reason | undefined {
     const spec = peekResource(this.#reader, ClusterMaintenance, cluster)?.spec;
     const hold = spec && findMachineHold(spec, id, this.#reader.nowMs);
-    return hold?.kind === "pause" || state === MachineState.CHANGING ? hold?.blocker : undefined;
+    const hasChange = state === MachineState.CHANGING || state === MachineState.RUNNING &&
+        cause !== undefined && cause.code !== DisruptionReason.MachineDrained.code;
+    return hold?.kind === "pause" || hasChange ? hold?.blocker : undefined;
   }
 
   #findClockFault({ id, name, cluster }: Row): Reason | undefined {

@@ -28,6 +28,9 @@ import {
   LABEL_CONTROL_PLANE_ROLE,
 } from "../../../resources/labels.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
+import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
+import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
+import { listDrained } from "../fleet/drains.ts";
 import { API_WAITS } from "../fleet/suspects.ts";
 
 /** What the finding of a wait depends on. */
@@ -76,6 +79,14 @@ export function findingOfWait(
     const isDiagnosed = machine.isDiagnosed && code === MachineReason.MachineNotReady.code;
     if (followsFromAway || isOverdue || isDiagnosed) {
       finding = findingOf(findMachine, itemId, machine.cause);
+    }
+  }
+  if (code === DisruptionReason.DisruptionBudgetExhausted.code) {
+    const budget = peekResource(reader, ClusterDisruptions, machine?.cluster ?? itemId)?.spec;
+    const drained = listDrained(budget).filter((id) => id !== itemId);
+    if (drained.length > 0) {
+      const reason = DisruptionReason.DrainUsesBudget(drained);
+      finding = { ...findingOf(findMachine, itemId, reason), drained: drained[0] };
     }
   }
   if (

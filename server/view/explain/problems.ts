@@ -145,9 +145,10 @@ function blockers({ wait }: Cause): number {
  * Fills in a command's placeholders. A machine is named by UUID, because it chooses its own
  * hostname.
  */
-function fillIn(command: string, { machine, cluster, wait, ref }: Cause): string {
+function fillIn(command: string, { machine, cluster, wait, ref, drained }: Cause): string {
   const values: Readonly<Record<string, string | undefined>> = {
     "<machine>": machine?.id,
+    "<drained>": drained,
     "<resource>": ref.id,
     "<cluster>": cluster,
     "<configpatch>": wait?.blockers.find(({ type }) => type === ConfigPatch.type)?.id,

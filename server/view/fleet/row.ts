@@ -17,7 +17,6 @@ import {
   selectionOf,
   type StateView,
 } from "../../../lib/cosi/typed.ts";
-import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { MachineFlag, MachineState } from "../../../proto/gen/batuta/view_pb.ts";
 import {
   ClusterMachine,
@@ -27,19 +26,23 @@ import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_s
 import {
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_REPLACE,
-  LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_REQUEST,
   LABEL_MACHINE_REQUEST_SET,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { JoinRefusal } from "../../../resources/link/admission.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { generalMessage, withHostNames } from "../../../resources/machine/host_names.ts";
 import { Machine, MachineStatus } from "../../../resources/machine/machine.ts";
 import { listAddresses } from "../../../resources/machine/machine_names.ts";
-import { conditionOf, type MachineCondition } from "../../../resources/machine/machine_state.ts";
+import {
+  conditionOf,
+  isServing,
+  type MachineCondition,
+} from "../../../resources/machine/machine_state.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import {
   MaintenanceTask,
@@ -49,6 +52,7 @@ import { DisruptionRequest, MachineDisruption } from "../../../resources/mainten
 import { MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
 import { readerOf } from "../preview/context.ts";
+import { readActivity } from "./activity.ts";
 import { type Fields, partialDecoder } from "./partial_decoder.ts";
 import { TalosNodeStatus } from "../../../resources/talos_cache/cluster.ts";
 import { TalosSystemInformation } from "../../../resources/talos_cache/hardware.ts";
@@ -96,6 +100,7 @@ export const ROW_SOURCES: readonly ResourceType[] = [
   TalosNodeStatus,
   DisruptionRequest,
   MachineDisruption,
+  ClusterMachineConfigStatus,
 ];
 
 /** The types that represent a machine itself. */
@@ -150,26 +155,6 @@ export function machinesOf(state: StateView, { type, id, labels }: Metadata): st
   return [isCached ? id.slice(0, id.indexOf("/")) : id];
 }
 
-/** Whether a member's node is cordoned, and the progress of a requested drain or reboot. */
-function disruptionOf(state: StateView, id: string): { flags: number; wait: string } {
-  const nodes = listResources(state, TalosNodeStatus, { [LABEL_CACHED_MACHINE]: id });
-  const cordoned = nodes.some(({ spec }) => spec.unschedulable) ? MachineFlag.CORDONED : 0;
-  const request = peekResource(state, DisruptionRequest, id);
-  const { purpose, ticket = "" } = request?.metadata.phase === "running" ? request.spec : {};
-  if (purpose !== DisruptionPurpose.REBOOT && purpose !== DisruptionPurpose.DRAIN) {
-    return { flags: cordoned, wait: "" };
-  }
-  const progress = peekResource(state, MachineDisruption, id)?.spec;
-  const wait = progress?.reason ?? "";
-  if (purpose === DisruptionPurpose.REBOOT) {
-    return { flags: cordoned | MachineFlag.REBOOT_REQUESTED, wait };
-  }
-  const flags = cordoned | MachineFlag.DRAIN_REQUESTED;
-  return progress?.isDrained && progress.tickets.includes(ticket)
-    ? { flags: flags | MachineFlag.DRAINED, wait: "" }
-    : { flags, wait };
-}
-
 /** A message in the form that is equal for machines with the same problem. */
 function reasonText(
   state: StateView,
@@ -180,7 +165,7 @@ function reasonText(
   return general && withHostNames(general, (other) => nameInCluster(state, other, cluster));
 }
 
-/** The row of a machine with its cordon, and its availability as the allocation decides it. */
+/** The row of a machine with its availability as the allocation decides it. */
 export async function findTableRow(
   state: StateView,
   id: string,
@@ -189,13 +174,7 @@ export async function findTableRow(
   const [row, status] = [findRow(state, id, nowMs), readStatus(state, id)];
   if (row === undefined || status === undefined) return undefined;
   const unavailable = await whyNotFree(status, {}, readerOf(state)) ?? "";
-  const { flags = 0, wait = "" } = row.cluster === "" ? {} : disruptionOf(state, id);
-  return {
-    ...row,
-    unavailable,
-    reason: row.reason || reasonText(state, wait, row),
-    flags: row.flags | flags | (unavailable ? 0 : MachineFlag.AVAILABLE),
-  };
+  return { ...row, unavailable, flags: row.flags | (unavailable ? 0 : MachineFlag.AVAILABLE) };
 }
 
 /** The row of a machine at this moment. */
@@ -218,12 +197,14 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
   const found = member?.spec.ready === false
     ? here(peekResource(state, MachineDiagnosis, id))?.spec
     : undefined;
+  const activity = spec.cluster === "" ? undefined : readActivity(state, id);
   const { state: condition, stage, cause, sinceMs, untilMs = Infinity, ...marks } = conditionOf({
     diagnosis: found && storedReason(found.code, found.message),
     status,
     member,
     upgrade: member && here(readUpgrade(state, id)),
     waits,
+    activity,
     isRequested: node?.metadata.phase === "running",
     isRefused: state.peek(refOf(JoinRefusal, id)) !== undefined,
     linkMs: writtenMs((state.peek(refOf(Machine, id)) ?? status).metadata),
@@ -240,7 +221,11 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
     cause,
     isDiagnosed: marks.isDiagnosed === true,
     isDown: marks.isDown === true,
-    reason: reasonText(state, cause?.message ?? "", { id, name, cluster: spec.cluster }),
+    reason: reasonText(state, cause?.message ?? activity?.wait ?? "", {
+      id,
+      name,
+      cluster: spec.cluster,
+    }),
     ...isRemovalCancelable(here(node)?.metadata) &&
       { canBeKept: true },
     metadata,
@@ -252,7 +237,7 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
       (LABEL_CONTROL_PLANE_ROLE in metadata.labels ? MachineFlag.CONTROL_PLANE : 0) |
       (isLocked ? MachineFlag.LOCKED : 0) | (spec.maintenance ? MachineFlag.MAINTENANCE : 0) |
       (annotations?.[ANNOTATION_REPLACE] === undefined ? 0 : MachineFlag.REPLACING) |
-      (member?.spec.ready ? MachineFlag.READY : 0),
+      (member?.spec.ready ? MachineFlag.READY : 0) | (activity?.flags ?? 0),
     talos: spec.talosVersion.replace(/^v/, ""),
     addresses: listAddresses(spec).join(" "),
     serial: readFirmware(state, `${id}/systeminformation`)?.spec.serialNumber ?? "",
@@ -284,6 +269,6 @@ export function isControlPlaneChanging(
 ): boolean {
   const { CHANGING, NEEDS_YOU, OFFLINE } = MachineState;
   const controlPlanes = [...rows].filter(({ flags }) => flags & MachineFlag.CONTROL_PLANE);
-  return controlPlanes.some(({ state, stage }) => state === CHANGING && stage !== "ready") &&
+  return controlPlanes.some(({ state, stage }) => state === CHANGING && !isServing(stage)) &&
     controlPlanes.every(({ state }) => state !== NEEDS_YOU && state !== OFFLINE);
 }

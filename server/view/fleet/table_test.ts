@@ -113,7 +113,7 @@ const CASES: readonly (readonly [readonly Write[], string, string?])[] = [
       PENDING,
       wait("waiting", RolloutReason.ClusterPaused(undefined, "Cannot reboot, needs a person")),
     ],
-    "CHANGING the cluster is paused: Cannot reboot, needs a person",
+    "RUNNING the cluster is paused: Cannot reboot, needs a person",
   ],
   [
     [HERE, READY, put(MachineUpgrade, { standing: Upgrade.FAILED, error: "no image" })],

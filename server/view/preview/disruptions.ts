@@ -30,6 +30,7 @@ import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts"
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { counted, type Effect, type PreviewContext, readerOf } from "./context.ts";
 import { warnOfPodBudgets } from "./pod_budgets.ts";
+import { warnOfUsedBudget } from "./used_budget.ts";
 
 type Disruption = NonNullable<Effect["disruption"]>;
 
@@ -76,7 +77,9 @@ export async function predictDisruptions(
   );
   const predicted = await Promise.all([...byCluster].map(async ([cluster, own]) => {
     const ref = refOf(Cluster, cluster);
+    const used = warnOfUsedBudget(context.after, cluster, own);
     return [
+      ...used === undefined ? [] : [{ text: used }],
       ...describeTotal(context.after, cluster, own),
       ...warnOfDrains(context.after, cluster, own),
       ...(await Promise.all([suggestPresets(context, cluster), findPodBudgets(context, cluster)]))

@@ -5,17 +5,24 @@
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import { EtcdRecoveryStatusSpec_Phase as Phase } from "../../../proto/gen/batuta/recovery_pb.ts";
 import {
+  type ClusterMachineStatusSpec,
   SecretRotationSpec_Component as Component,
   SecretRotationSpec_Phase as RotationPhase,
 } from "../../../proto/gen/omni/specs_pb.ts";
 import { EtcdRecoveryStatus, isRestoring } from "../../../resources/backup/etcd_recovery.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterSecretsRotationStatus } from "../../../resources/rotation/rotation.ts";
+import {
+  ClusterSecretsRotationStatus,
+  RotateKubernetesCA,
+  RotateTalosCA,
+} from "../../../resources/rotation/rotation.ts";
 import { counted } from "../preview/context.ts";
+import { describeChange, findClusterChange } from "./changes.ts";
 import { hasHealthyEtcd } from "./membership.ts";
 import {
   DONE,
   isControlPlane,
+  listSlots,
   machineAt,
   type OperationDraft,
   type Position,
@@ -70,21 +77,33 @@ export function rotationOperation(facts: ProgressFacts): OperationDraft | undefi
   const status = view(ClusterSecretsRotationStatus).get(cluster.metadata.id)?.spec;
   const step = ROTATION_PHASES.indexOf(status?.phase ?? RotationPhase.OK);
   if (status === undefined || step < 0) return undefined;
-  const machines = [...view(ClusterMachineStatus)].map(([, member]) =>
-    machineAt(
-      facts,
-      member,
-      member.spec.configUpToDate && member.spec.ready
-        ? { state: "waiting", step, text: "for the whole cluster to finish this step" }
-        : { state: "active", step, text: "applying the configuration" },
-    )
+  const holders = new Set(listSlots(facts).map(({ machine }) => machine));
+  const positionOf = (
+    id: string,
+    { configUpToDate, ready }: ClusterMachineStatusSpec,
+  ): Position => {
+    if (configUpToDate && (holders.has(id) || !ready)) {
+      return { state: "active", phase: "verifying", step, text: "waiting for the health gate" };
+    }
+    if (holders.has(id)) return { state: "active", step, text: "applying the configuration" };
+    const text = configUpToDate ? "for the whole cluster to finish this step" : "for its turn";
+    return { state: "waiting", step, text };
+  };
+  const machines = [...view(ClusterMachineStatus)].map(([id, member]) =>
+    machineAt(facts, member, positionOf(id, member.spec))
   );
+  const isTalos = status.component === Component.TALOS_CA;
   return {
     kind: "rotation",
-    title: `Rotating the ${status.component === Component.TALOS_CA ? "Talos" : "Kubernetes"} CA`,
-    summary: counted(machines),
+    title: `Rotating the ${isTalos ? "Talos" : "Kubernetes"} CA`,
+    summary: `step ${step + 1} of ${ROTATION_PHASES.length} on ${counted(machines)}`,
     steps: ROTATION_STEPS,
     machines,
     startedMs: taskStartMs(view, "secretsRotation"),
+    detail: status.step,
+    changes: describeChange(
+      facts,
+      findClusterChange(facts, [isTalos ? RotateTalosCA : RotateKubernetesCA]),
+    ),
   };
 }

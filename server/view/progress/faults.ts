@@ -14,6 +14,7 @@ import {
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
+import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { IndependenceReason } from "../../../resources/reasons/independence.ts";
 import { KubernetesReason } from "../../../resources/reasons/kubernetes.ts";
@@ -23,10 +24,17 @@ import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
-import { countSteps, currentStepOf, type ProgressFacts, type Rows } from "./operation.ts";
+import {
+  countSteps,
+  currentStepOf,
+  isRollout,
+  type ProgressFacts,
+  type Rows,
+} from "./operation.ts";
 import { isControlPlaneChanging } from "../fleet/row.ts";
 
-function codesOf(...reasons: readonly { readonly code: string }[]): ReadonlySet<string> {
+/** The codes of some reasons. */
+export function codesOf(...reasons: readonly { readonly code: string }[]): ReadonlySet<string> {
   return new Set(reasons.map(({ code }) => code));
 }
 
@@ -34,6 +42,7 @@ function codesOf(...reasons: readonly { readonly code: string }[]): ReadonlySet<
 const UNRELATED = codesOf(
   ...Object.values(KubernetesReason),
   ...Object.values(GitSourceReason),
+  DisruptionReason.MachineDrained,
   RolloutReason.RollbackDidNotHeal,
   IndependenceReason.ClockUnconfirmed,
   BackupReason.EtcdBackupFailed,
@@ -68,6 +77,13 @@ const OWN_CODES: Partial<Record<Operation["kind"], ReadonlySet<string>>> = {
     OperationReason.KubernetesUpgradeFailed,
   ),
   rotation: codesOf(OperationReason.CARotationBlocked),
+  config: codesOf(
+    RolloutReason.PatchRolledBack,
+    RolloutReason.RollbackProposed,
+    RolloutReason.PatchHeld,
+    RolloutReason.ChangeFailedOnCanary,
+  ),
+  reboot: codesOf(DisruptionReason.RebootStalled),
 };
 
 /**
@@ -106,8 +122,11 @@ function markMachines({ kind, machines }: Operation, rows: Rows): void {
   for (const machine of machines.filter(({ state }) => state === "active" || state === "waiting")) {
     const { state, reason = "" } = rows.get(machine.id) ?? {};
     // A machine is often removed because it is broken. Its removal reports its own faults.
-    if (state !== State.OFFLINE && (state !== State.NEEDS_YOU || kind === "leave")) continue;
+    // A new configuration or a reboot may be the fix of a machine.
+    const hasOwnFaults = ["leave", "config", "reboot"].includes(kind);
+    if (state !== State.OFFLINE && (state !== State.NEEDS_YOU || hasOwnFaults)) continue;
     machine.state = state === State.OFFLINE ? "blocked" : "failed";
+    if (machine.state === "failed" && !isRollout(kind)) machine.phase = "failed";
     machine.text = reason.replaceAll("<machine>", () => machine.name);
   }
 }
@@ -121,8 +140,9 @@ function locate(
   const ids = new Set(refs.map(({ id }) => id));
   const running = owner
     ? [owner]
-    : operations.filter(({ isQueued, kind }) =>
-      !isQueued && kind !== "manifests" && !(kind === "leave" && NO_BLOCKER_OF_REMOVAL.has(code))
+    : operations.filter(({ isQueued, kind, phase }) =>
+      !isQueued && phase !== "watching" && kind !== "manifests" &&
+      !(kind === "leave" && NO_BLOCKER_OF_REMOVAL.has(code))
     );
   for (const operation of running) {
     const hit = operation.machines.find(({ id, state }) => ids.has(id) && state !== "done");

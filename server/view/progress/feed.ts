@@ -6,7 +6,8 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { SHOW_WAIT_AFTER_MS } from "../../../lib/base/reason.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import type { StateCore } from "../../../lib/cosi/state/core.ts";
-import { peekResource } from "../../../lib/cosi/typed.ts";
+import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
+import type { PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import {
   ClusterProgressSchema,
   type RolloutBlocker,
@@ -18,6 +19,7 @@ import {
   ClusterStatus,
 } from "../../../resources/cluster/cluster_statuses.ts";
 import { withNames } from "../../../resources/cluster/upgrade_summary.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
@@ -32,11 +34,16 @@ import type { ExplainReader } from "../explain/walk.ts";
 import { createFilteredView, readRef } from "../filtered_view.ts";
 import type { Feed, Subscription } from "../subscription.ts";
 import { listBlockers, machinesOf, type RolloutSources, viewOf } from "./blockers.ts";
+import { readRecentChanges } from "./changes.ts";
+import { readConfigState } from "./configs.ts";
 import { assignFaults, findProblems, withRebootGrace } from "./faults.ts";
+import type { History, ProgressFacts } from "./operation.ts";
 import { listOperations } from "./operations.ts";
+import { listPatchStatuses } from "./patches.ts";
 import { estimateSecondsLeft } from "./time_left.ts";
 import { statusTree } from "./tree.ts";
 import { progressOf } from "./upgrades.ts";
+import { conclude } from "./verdict.ts";
 import { isControlPlaneChanging } from "../fleet/row.ts";
 
 /** The dependencies of a progress feed. */
@@ -44,6 +51,9 @@ export interface ProgressSource extends RolloutSources {
   readonly authorizer: Authorizer;
   readonly state: StateCore;
 }
+
+/** Filters past changes by the permissions of the feed's caller. */
+type Readable = History["readable"];
 
 /** While only the controllers are behind, the first answer waits, so that it is usually final. */
 const FIRST_LOOKS = 20;
@@ -58,6 +68,7 @@ export function progressFeed(
   { authorizer, state, runtime }: ProgressSource,
   id: string,
   subscription: Subscription,
+  readable: Readable,
 ): Feed {
   const { caller, clock } = subscription;
   authorizer.allow(caller, "watch", readRef(refOf(Cluster, id)));
@@ -77,10 +88,10 @@ export function progressFeed(
       createFilteredView(authorizer, state, caller),
       clock.nowMs(),
     );
-    const progress = await describeCluster({ state, runtime }, reader, id);
+    const progress = await describeCluster({ state, runtime }, reader, id, readable);
     const { blockers = [], operations = [] } = progress;
     const isReconciling = blockers.some(({ kind }) => kind === Kind.RECONCILE);
-    const isBusy = blockers.length + operations.length > 0;
+    const isBusy = blockers.length > 0 || operations.some(({ phase }) => phase !== "watching");
     return {
       content: { case: "progress", value: encodeMessage(ClusterProgressSchema, progress) },
       expiresInMs: isReconciling ? RECONCILING_EXPIRY_MS : isBusy ? BUSY_EXPIRY_MS : undefined,
@@ -88,10 +99,31 @@ export function progressFeed(
   });
 }
 
+function historyOf(state: StateView, readable: Readable): History {
+  let all: PastChange[] | undefined;
+  let ofPatches: PastChange[] | undefined;
+  const recent = () => all ??= readRecentChanges(state);
+  return {
+    recent,
+    ofPatches: () => ofPatches ??= recent().filter(({ type }) => type === ConfigPatch.type),
+    readable,
+  };
+}
+
+function listUnconfigured(blockers: readonly RolloutBlocker[]): ProgressFacts["unconfigured"] {
+  const ofKind = <Cause>(wanted: Kind, cause: Cause) =>
+    blockers.filter(({ kind }) => kind === wanted).map(({ id }) => [id, cause] as const);
+  return new Map<string, "gate" | "config">([
+    ...ofKind(Kind.HEALTH_GATE, "gate" as const),
+    ...ofKind(Kind.CONFIG, "config" as const),
+  ]);
+}
+
 async function describeCluster(
   sources: RolloutSources,
   reader: ExplainReader,
   id: string,
+  readable: Readable,
 ): Promise<MessageInitShape<typeof ClusterProgressSchema>> {
   const cluster = peekResource(reader, Cluster, id);
   if (cluster === undefined) {
@@ -100,26 +132,43 @@ async function describeCluster(
   }
   const [view, { nowMs }, { phase }] = [viewOf(reader, id), reader, cluster.metadata];
   const machines = machinesOf(view).flatMap(({ id }) => reader.findMachine(id) ?? []);
-  const facts = { cluster, view, rows: new Map(machines.map((row) => [row.id, row])) };
   // Every caller gets the same verdict, but only the details that it may read.
   const blockers = listBlockers(sources, cluster).map((one): RolloutBlocker =>
     one.kind === Kind.MANIFESTS && !view(KubernetesManifestGroup).has(one.id)
       ? { ...one, id: "", message: "a manifest group is not applied" }
       : { ...one, message: withNames(view, one.message) }
   );
-  const operations = listOperations(facts);
-  const rows = operations.length > 0 ? withRebootGrace(facts, nowMs) : facts.rows;
+  const facts: ProgressFacts = {
+    cluster,
+    view,
+    rows: new Map(machines.map((row) => [row.id, row])),
+    state: sources.state,
+    mayRead: reader.has,
+    history: historyOf(sources.state, readable),
+    unconfigured: listUnconfigured(blockers),
+    nowMs,
+  };
+  const configs = readConfigState(facts);
+  const operations = listOperations(facts, configs);
+  const isRunning = operations.some(({ phase }) => phase !== "watching");
+  const rows = isRunning ? withRebootGrace(facts, nowMs) : facts.rows;
+  const isIdle = !isRunning && blockers.every(({ kind }) => kind === Kind.RECONCILE);
+  const causes = isIdle ? [] : causesOf(await new Explainer(reader).explain(refOf(Cluster, id)));
+  const obstacles = problemsOf(causes, nowMs).slice(0, MAX_PROBLEMS);
+  const others = assignFaults(operations, findProblems(obstacles, rows), rows);
+  for (const operation of operations) conclude(facts, operation);
+  const isHeld = blockers.some(({ isFailure }) => isFailure) ||
+    operations.some(({ obstacle }) => obstacle !== undefined);
   const status = view(ClusterStatus).get(id)?.spec;
   const source = sourceOfManager(managerOf(cluster.metadata) ?? "") ?? "";
-  const progress = {
+  return {
     phase,
     blockers,
     operations,
     tree: statusTree(facts, reader, blockers),
     upgrade: progressOf(view, cluster),
-    secondsLeft: blockers.length === 0 || blockers.some(({ isFailure }) => isFailure)
-      ? 0
-      : estimateSecondsLeft({ state: sources.state, cluster, view, nowMs }),
+    secondsLeft: isIdle || isHeld ? 0 : estimateSecondsLeft(facts),
+    patches: listPatchStatuses(facts, configs, operations),
     milestones: [
       ...view(ClusterBootstrapStatus).get(id)?.spec.bootstrapped ? ["etcd is bootstrapped"] : [],
       ...status?.kubernetesAPIReady ? ["the Kubernetes API is ready"] : [],
@@ -128,20 +177,10 @@ async function describeCluster(
     activeSource: peekResource(sources.state, GitSource, source)?.spec.suspended === false
       ? source
       : "",
-  };
-  if (operations.length === 0 && blockers.every(({ kind }) => kind === Kind.RECONCILE)) {
-    return progress;
-  }
-  const causes = causesOf(await new Explainer(reader).explain(refOf(Cluster, id)));
-  const obstacles = problemsOf(causes, nowMs).slice(0, MAX_PROBLEMS);
-  const others = assignFaults(operations, findProblems(obstacles, rows), rows);
-  const longWaits = obstacles.filter(({ code, since, needsPerson }) =>
-    since > 0 && !findReason(code)?.isSummary &&
-    (needsPerson || nowMs - since * 1000 >= SHOW_WAIT_AFTER_MS)
-  );
-  return {
-    ...progress,
-    longWaits,
+    longWaits: obstacles.filter(({ code, since, needsPerson }) =>
+      since > 0 && !findReason(code)?.isSummary &&
+      (needsPerson || nowMs - since * 1000 >= SHOW_WAIT_AFTER_MS)
+    ),
     otherFaults: phase === "running" && !status?.ready ? others : [],
   };
 }

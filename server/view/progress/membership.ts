@@ -177,6 +177,7 @@ export function leaveOperation(facts: ProgressFacts): OperationDraft | undefined
       machines: machines.map((one) => ({
         ...one,
         state: "active",
+        phase: "applying",
         step: 0,
         text: "keeps running",
       })),

@@ -6,19 +6,26 @@ import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import {
   instantMs,
   type LiveView,
+  type Metadata,
   type Resource,
   type ResourceType,
 } from "../../../lib/cosi/resource.ts";
+import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
+import type { PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import {
   type Operation,
   type Operation_Machine as MachineProgress,
   Operation_MachineSchema,
   type OperationSchema,
 } from "../../../proto/gen/batuta/progress_pb.ts";
+import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
 import type { OngoingTaskSpec } from "../../../proto/gen/omni/specs_pb.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
+import { withHostNames } from "../../../resources/machine/host_names.ts";
 import type { Row } from "../fleet/row.ts";
 
 /** The cluster's machines, by UUID. */
@@ -28,11 +35,27 @@ export type Rows = ReadonlyMap<
   & Partial<Pick<Row, "cause" | "isDiagnosed">>
 >;
 
+/** The end of the change history, newest first. It is read only when an operation needs it. */
+export interface History {
+  recent(): readonly PastChange[];
+  ofPatches(): readonly PastChange[];
+  /** The changes as the caller may read them. */
+  readable(changes: PastChange[]): PastChange[];
+}
+
 /** The resources of one cluster, from which its progress is derived. */
 export interface ProgressFacts {
   readonly cluster: Resource<typeof Cluster>;
+  /** The resources with the cluster's label that the caller may read. */
   readonly view: LiveView;
   readonly rows: Rows;
+  /** All resources, so that every caller gets the same verdict. Their texts are not for every caller. */
+  readonly state: StateView;
+  readonly mayRead: (metadata: Metadata) => boolean;
+  readonly history: History;
+  /** The machines that lack their configuration, or only hold a slot or await the health gate. */
+  readonly unconfigured: ReadonlyMap<string, "config" | "gate">;
+  readonly nowMs: number;
 }
 
 /** An operation whose steps are not counted yet. */
@@ -42,6 +65,34 @@ export type OperationDraft = MessageInitShape<typeof OperationSchema>;
 export interface Position extends Partial<Pick<MachineProgress, "text" | "sinceMs">> {
   readonly state: "failed" | "blocked" | "active" | "waiting" | "skipped" | "done";
   readonly step: number;
+  /** Absent if it follows from the state. */
+  readonly phase?: "queued" | "applying" | "verifying" | "failed" | "rolling-back" | "rolled-back";
+}
+
+const PHASES: Readonly<Record<Position["state"], string>> = {
+  failed: "failed",
+  blocked: "queued",
+  active: "applying",
+  waiting: "queued",
+  skipped: "skipped",
+  done: "done",
+};
+
+/** Whether an operation of this kind changes running machines in turn, behind the health gate. */
+export function isRollout(kind: Operation["kind"]): boolean {
+  return ["config", "talos", "kubernetes", "reboot", "rotation"].includes(kind);
+}
+
+/** The rollout slots that the cluster's machines hold. */
+export function listSlots({ state, view }: ProgressFacts): MachineSlot[] {
+  return [...view(MachineSet).keys()]
+    .flatMap((id) => peekResource(state, MachineSetSlots, id)?.spec.slots ?? []);
+}
+
+/** Why a machine is not idle, as the lists of machines say it. */
+export function reasonOf({ rows }: ProgressFacts, id: string): string {
+  const { reason = "", name } = rows.get(id) ?? {};
+  return reason.replaceAll("<machine>", () => name || id);
 }
 
 /** The position of a machine that has passed every step. */
@@ -60,7 +111,9 @@ export function machineAt(
 ): MachineProgress {
   const { id } = machine.metadata;
   const own = { id, name: rows.get(id)?.name || id, isControlPlane: isControlPlane(machine) };
-  return create(Operation_MachineSchema, { ...position, ...own });
+  const { state, phase = PHASES[state], text = "" } = position;
+  const named = withHostNames(text, (other) => rows.get(other)?.name);
+  return create(Operation_MachineSchema, { ...position, ...own, phase, text: named });
 }
 
 /** When the cluster's task of this kind was created; 0 if it has none. */

@@ -4,23 +4,33 @@
 
 import { create } from "@bufbuild/protobuf";
 import { type Operation, OperationSchema } from "../../../proto/gen/batuta/progress_pb.ts";
+import { configOperation, type ConfigState, readConfigState } from "./configs.ts";
 import { restoreOperation, rotationOperation } from "./control_plane.ts";
 import { joinOperation, leaveOperation } from "./membership.ts";
-import type { ProgressFacts } from "./operation.ts";
+import type { OperationDraft, ProgressFacts } from "./operation.ts";
+import { rebootOperation } from "./reboots.ts";
 import { kubernetesOperation, manifestOperation, talosOperation } from "./upgrades.ts";
 
+function complete(...drafts: (OperationDraft | undefined)[]): Operation[] {
+  return drafts.flatMap((draft) => draft ? create(OperationSchema, draft) : []);
+}
+
 /** The cluster's operations. An operation that others wait for comes first. */
-export function listOperations(facts: ProgressFacts): Operation[] {
-  const sources = facts.cluster.metadata.phase === "tearingDown" ? [leaveOperation] : [
-    restoreOperation,
-    joinOperation,
-    leaveOperation,
-    rotationOperation,
-    talosOperation,
-    kubernetesOperation,
-    manifestOperation,
-  ];
-  return sources.flatMap((operationOf) => operationOf(facts) ?? []).map((draft) =>
-    create(OperationSchema, draft)
+export function listOperations(
+  facts: ProgressFacts,
+  configs: ConfigState = readConfigState(facts),
+): Operation[] {
+  if (facts.cluster.metadata.phase === "tearingDown") return complete(leaveOperation(facts));
+  const others = complete(
+    ...[
+      restoreOperation,
+      joinOperation,
+      leaveOperation,
+      rotationOperation,
+      talosOperation,
+      kubernetesOperation,
+      manifestOperation,
+    ].map((operationOf) => operationOf(facts)),
   );
+  return [...others, ...complete(configOperation(facts, configs, others), rebootOperation(facts))];
 }

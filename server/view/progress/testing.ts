@@ -2,16 +2,20 @@
 
 /** Builds the resources of a cluster for the tests of its progress. @module */
 
-import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
+import { ok } from "node:assert/strict";
 import type { LiveView, Metadata, Resource, ResourceType } from "../../../lib/cosi/resource.ts";
+import { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
 import { newMetadata } from "../../../lib/cosi/typed.ts";
 import type { Operation } from "../../../proto/gen/batuta/progress_pb.ts";
 import { MachineFlag, MachineState } from "../../../proto/gen/batuta/view_pb.ts";
 import type { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
+import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ANNOTATION_WAS_READY, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
+import { viewOf } from "../explain/testing.ts";
 import type { Row } from "../fleet/row.ts";
 import { countSteps, type ProgressFacts } from "./operation.ts";
 
@@ -53,6 +57,12 @@ export function machineOf(
   ];
 }
 
+function rawOf({ metadata, spec }: Resource<ResourceType>): RawResource {
+  const type = CATALOGUE.find((each) => each.type === metadata.type);
+  ok(type, metadata.type);
+  return new RawResource(metadata, toBinary(type.schema, spec));
+}
+
 /** The facts of these resources. Each machine has the host name `host-<ID>`. */
 export function factsOf(
   resources: readonly Resource<ResourceType>[],
@@ -67,7 +77,13 @@ export function factsOf(
   // The cast is safe: each map contains only resources of the type that is its key.
   const view = (({ type }: ResourceType) => byType.get(type) ?? new Map()) as LiveView;
   const versions = { talosVersion: "1.13.9", kubernetesVersion: "1.35.0" };
+  const state = viewOf(resources.map(rawOf));
   return {
+    state,
+    mayRead: () => true,
+    history: { recent: () => [], ofPatches: () => [], readable: (changes) => changes },
+    unconfigured: new Map(),
+    nowMs: 10_000_000,
     cluster: resourceOf(Cluster, "prod", versions, cluster),
     view,
     rows: new Map([...view(MachineSetNode).keys()].map((id) => {

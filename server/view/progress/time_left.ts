@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Estimates how long a cluster's patches and upgrades still take. The length of a turn is measured
+ * Estimates how long a cluster's patches, upgrades and reboots still take. The length of a turn is measured
  * from the slots that a set has assigned, and assumed until there are any.
  *
  * @module
@@ -40,6 +40,7 @@ import type { SetDuration } from "../preview/context.ts";
 import { disruptionOf } from "../preview/disruptions.ts";
 import { assumeTurnMs, SHORTEST_ESTIMATE_MS, totalMsOf, type Work } from "../preview/duration.ts";
 import { isControlPlane } from "./operation.ts";
+import { listOpenReboots } from "./reboots.ts";
 
 /** The state from which the time left is derived. */
 export interface TimeFacts {
@@ -69,12 +70,14 @@ export function estimateSecondsLeft(facts: TimeFacts): number {
   );
   const bySet = Map.groupBy(present, (member) => member.metadata.labels[LABEL_MACHINE_SET]);
   const durations: SetDuration[] = [];
+  const reboots = listOpenReboots(facts);
   for (const [id, set] of view(MachineSet)) {
     const { slots = [], changed = [], reason = "", reasonCode = "" } =
       peekResource(state, MachineSetSlots, id)?.spec ?? {};
     if (reason !== "" && storedReason(reasonCode, reason).severity !== "progress") return 0;
     const ofSet = { ...facts, set, members: bySet.get(id) ?? [], slots: [...changed, ...slots] };
     durations.push(ofTalos(ofSet), ofKubernetes(ofSet) ?? ofConfigs(ofSet));
+    durations.push(ofReboots(ofSet, reboots));
   }
   const ms = totalMsOf(durations);
   return ms < SHORTEST_ESTIMATE_MS ? 0 : 60 * Math.round(ms / 60_000);
@@ -91,6 +94,16 @@ function ofTalos(facts: SetFacts): SetDuration {
     ms: Math.ceil(pending.length / atOnce) * turnMsOf(facts, "upgrade", atOnce),
     isInSequence: isControlPlane(set) || limit !== Infinity,
   };
+}
+
+function ofReboots(facts: SetFacts, open: ReadonlyMap<string, number>): SetDuration {
+  const { state, cluster, set, members } = facts;
+  const { length } = members.filter(({ metadata }) => open.has(metadata.id));
+  if (length === 0) return { ms: 0, isInSequence: false };
+  const isOfPlanes = isControlPlane(set);
+  const { atOnce, limit } = disruptionOf(state, set, Purpose.REBOOT, isOfPlanes ? 1 : length);
+  const turnMs = assumeTurnMs(state, cluster.metadata.id, "reboot", isOfPlanes);
+  return { ms: Math.ceil(length / atOnce) * turnMs, isInSequence: limit !== Infinity };
 }
 
 function ofKubernetes(facts: SetFacts): SetDuration | undefined {

@@ -20,6 +20,7 @@ import {
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { describeVersions } from "../../../resources/cluster/running_versions.ts";
 import { ControlPlaneStatus } from "../../../resources/cluster/control_plane.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetStatus } from "../../../resources/cluster/machine_set_statuses.ts";
@@ -98,7 +99,8 @@ export function statusTree(
     });
   const { spec, metadata } = status;
   const upgrade = view(KubernetesUpgradeStatus).get(cluster);
-  const versions = `Talos ${spec.talosVersion}, Kubernetes ${spec.kubernetesVersion}`;
+  const { talos, kubernetes } = describeVersions(spec);
+  const versions = `Talos ${talos}, Kubernetes ${kubernetes}`;
   return branch(`cluster ${cluster}: ${summary(Phase[spec.phase], spec)} (${versions})`, [
     LABEL_TAINTED in metadata.labels && "break-glass credentials have been issued",
     !spec.kubernetesAPIReady && "the Kubernetes API is not ready",

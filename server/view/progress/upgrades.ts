@@ -5,6 +5,7 @@
 import { create } from "@bufbuild/protobuf";
 import { oneLine } from "../../../lib/base/words.ts";
 import { instantMs, type LiveView, type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
+import { MachineDisruptionSpec_Step as DisruptionStep } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { KubernetesRolloutSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import {
   type UpgradeProgress,
@@ -35,11 +36,13 @@ import {
   isPending,
   MachineUpgrade,
 } from "../../../resources/machine/machine_upgrade.ts";
+import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import {
   isReverting,
   isTalosUpgrading,
   TalosUpgradeStatus,
 } from "../../../resources/talos/talos_version.ts";
+import { describeVersionChange } from "./changes.ts";
 import {
   DONE,
   isControlPlane,
@@ -69,11 +72,15 @@ const TALOS_POSITIONS: Readonly<Record<Step, number>> = {
 const LOCKED: Position = { state: "skipped", step: 0, text: "locked" };
 const JOINING: Position = { state: "skipped", step: 0, text: "being installed" };
 
-function talosPosition({ spec }: Resource<typeof MachineUpgrade>, version: string): Position {
+function talosPosition(
+  { cluster, view }: ProgressFacts,
+  { metadata, spec }: Resource<typeof MachineUpgrade>,
+): Position {
+  const version = cluster.spec.talosVersion;
   const { standing, step, failure, error, target } = spec;
   if (standing === UpgradeState.LOCKED) return LOCKED;
   if (standing === UpgradeState.NEW) return JOINING;
-  if (!isPending(spec, version)) return DONE;
+  if (!isPending(spec, version)) return { ...DONE, sinceMs: instantMs(spec.since) };
   const at = {
     step: TALOS_POSITIONS[step],
     text: describeUpgrade(spec),
@@ -88,7 +95,14 @@ function talosPosition({ spec }: Resource<typeof MachineUpgrade>, version: strin
       step: failure ? TALOS_POSITIONS[Step.RECOVER] : isPulling ? 1 : at.step,
     };
   }
-  return step === Step.NONE ? { state: "waiting", step: 0 } : { ...at, state: "active" };
+  if (step === Step.NONE) return { state: "waiting", step: 0 };
+  // A machine that has its rollout slot may still wait for the disruption budget.
+  const disruption = view(MachineDisruption).get(metadata.id)?.spec;
+  if (at.step === 0 && disruption?.step === DisruptionStep.QUEUED) {
+    return { state: "waiting", step: 0, text: disruption.reason };
+  }
+  const isBack = at.step === TALOS_POSITIONS[Step.RECOVER];
+  return { ...at, state: "active", phase: isBack ? "verifying" : "applying" };
 }
 
 /** A change of the Talos version, the system extensions or the kernel arguments. */
@@ -97,7 +111,7 @@ export function talosOperation(facts: ProgressFacts): OperationDraft | undefined
   const status = view(TalosUpgradeStatus).get(id);
   if (status === undefined || !isTalosUpgrading(cluster, status)) return undefined;
   const machines = [...view(MachineUpgrade)].map(([, upgrade]) =>
-    machineAt(facts, upgrade, talosPosition(upgrade, talosVersion))
+    machineAt(facts, upgrade, talosPosition(facts, upgrade))
   );
   const isIdle = machines.every(({ state }) => state !== "active" && state !== "failed");
   const isRollback = isReverting(talosVersion, status);
@@ -113,6 +127,9 @@ export function talosOperation(facts: ProgressFacts): OperationDraft | undefined
     machines,
     startedMs: taskStartMs(view, "talosUpgrade") || writtenMs(cluster.metadata),
     detail: isIdle ? status.spec.step : "",
+    changes: status.spec.phase === TalosPhase.UpdatingMachineSchematics
+      ? []
+      : describeVersionChange(facts, "talosVersion"),
   };
 }
 
@@ -140,6 +157,7 @@ function kubernetesPosition(
   if (step?.machine === id) {
     return {
       state: error ? "failed" : "active",
+      phase: error ? "failed" : step.appliedMs > 0 ? "verifying" : "applying",
       step: 1 + order.findIndex(({ components }) => components.includes(step.component)),
       text: error || [componentsOfStep(step).join(", "), reason].filter(Boolean).join(": "),
       sinceMs: step.appliedMs,
@@ -186,6 +204,7 @@ export function kubernetesOperation(facts: ProgressFacts): OperationDraft | unde
       ? ""
       : [rollout.activity, rollout.reason].filter(Boolean).join(": "),
     isQueued,
+    changes: describeVersionChange(facts, "kubernetesVersion"),
   };
 }
 

@@ -1,0 +1,223 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Sums an operation up: the order of its machines, its phase, its obstacle and its headline. @module */
+
+import { create } from "@bufbuild/protobuf";
+import { clusterLockOf } from "../../../controllers/safety/guards/slot_state.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
+import type {
+  Operation,
+  Operation_Machine as MachineProgress,
+} from "../../../proto/gen/batuta/progress_pb.ts";
+import { type Obstacle, ObstacleSchema } from "../../../proto/gen/batuta/view_pb.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
+import { findReason } from "../../../resources/reasons/catalogue.ts";
+import { ConfigReason } from "../../../resources/reasons/config.ts";
+import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
+import { EtcdReason } from "../../../resources/reasons/etcd.ts";
+import { MachineReason } from "../../../resources/reasons/machine.ts";
+import { OperationReason } from "../../../resources/reasons/operation.ts";
+import { RemovalReason } from "../../../resources/reasons/removal.ts";
+import { RiskReason } from "../../../resources/reasons/risk.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
+import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
+import { rank } from "../explain/problems.ts";
+import { counted } from "../preview/context.ts";
+import { listActions } from "./actions.ts";
+import { addChecks } from "./checks.ts";
+import { subjectOfChanges } from "./configs.ts";
+import { codesOf } from "./faults.ts";
+import { isRollout, type ProgressFacts } from "./operation.ts";
+
+/** A user's decisions. They are read from the cluster, because a wait for them may not exist yet. */
+const HOLDS = codesOf(
+  RolloutReason.ClusterPaused,
+  RolloutReason.ClusterLocked,
+  RolloutReason.OutsideMaintenanceWindow,
+);
+
+/** The faults that can stop a rollout. Others, such as an unready machine, may be what it fixes. */
+const STOPPING = codesOf(
+  ...[ConfigReason, DisruptionReason, RiskReason, RolloutReason, UpgradeReason]
+    .flatMap((group) => Object.values<{ code: string }>(group)),
+  EtcdReason.EtcdQuorumAtRisk,
+  MachineReason.MachineDisconnected,
+  MachineReason.MachinePoweredOff,
+  OperationReason.CARotationBlocked,
+  OperationReason.KubernetesUpgradeBlocked,
+  OperationReason.KubernetesUpgradeFailed,
+  OperationReason.PodRestartStalled,
+  RemovalReason.DrainBlockedByPDB,
+  RemovalReason.DrainTimedOut,
+  RemovalReason.EvictionRefused,
+);
+
+/** These waits stay for a moment after a correction or a retry. Only the failed machine counts. */
+const OF_FAILED_MACHINE = codesOf(
+  RolloutReason.HealthGateFailed,
+  RolloutReason.PatchRolledBack,
+  RolloutReason.RollbackProposed,
+  UpgradeReason.TalosUpgradeFailed,
+);
+
+const ORDER: Readonly<Record<string, number>> = {
+  verifying: 1,
+  applying: 2,
+  queued: 3,
+  skipped: 4,
+};
+
+/** Within a set, the slots go to the machines in the order of their IDs. */
+function sortMachines({ kind, machines }: Operation): void {
+  const planesFirst = kind === "config" ? 0 : 1;
+  const startOf = ({ phase, sinceMs }: MachineProgress) => phase === "queued" ? 0 : sinceMs;
+  machines.sort((a, b) =>
+    Number(b.isCanary) - Number(a.isCanary) || (ORDER[a.phase] ?? 0) - (ORDER[b.phase] ?? 0) ||
+    startOf(a) - startOf(b) ||
+    planesFirst * (Number(b.isControlPlane) - Number(a.isControlPlane)) ||
+    (a.id < b.id ? -1 : 1)
+  );
+}
+
+function isRolledBack({ phase }: MachineProgress): boolean {
+  return phase === "rolled-back" || phase === "rolling-back";
+}
+
+function isActive({ phase }: MachineProgress): boolean {
+  return phase === "applying" || phase === "verifying";
+}
+
+function obstacleOf(reason: Reason, machine?: MachineProgress): Obstacle {
+  return create(ObstacleSchema, {
+    code: reason.code,
+    severity: reason.severity,
+    reason: reason.message,
+    needsPerson: reason.severity === "actionRequired",
+    nextStep: findReason(reason.code)?.nextStep ?? "",
+    isFault: true,
+    ...machine && { machine: machine.id, machineNames: [machine.name], count: 1 },
+  });
+}
+
+/** The fault of a machine that has failed. Its wait may not be published yet. */
+function findFailure(failed: MachineProgress, faults: readonly Obstacle[]): Obstacle {
+  const own = faults.filter(({ machine, refs }) =>
+    machine === failed.id || refs.some(({ id }) => id === failed.id)
+  );
+  const isOfRollback = ({ code }: Obstacle) => code === RolloutReason.PatchRolledBack.code;
+  const found = isRolledBack(failed) ? own.find(isOfRollback) : own.find((one) => one.needsPerson);
+  const { code } = isRolledBack(failed)
+    ? RolloutReason.PatchRolledBack
+    : failed.step === 0
+    ? MachineReason.MachineUnhealthy
+    : RolloutReason.HealthGateFailed;
+  return found ?? obstacleOf({ code, severity: "actionRequired", message: failed.text }, failed);
+}
+
+/** While a machine is being changed, only its own fault stops the operation. */
+function findBlocker({ kind, machines }: Operation, faults: readonly Obstacle[]) {
+  const active = new Set(machines.filter(isActive).map(({ id }) => id));
+  const open = new Set(machines.flatMap(({ id, phase }) => phase === "skipped" ? [] : id));
+  return faults.find(({ code, machine, refs }) => {
+    if (!isRollout(kind)) return true;
+    if (!STOPPING.has(code) || OF_FAILED_MACHINE.has(code) || HOLDS.has(code)) return false;
+    if (code === RolloutReason.MachineLocked.code && kind !== "reboot") return false;
+    // These operations have a machine in its turn while they wait for another.
+    if (machine === "" && (kind === "kubernetes" || kind === "rotation")) return true;
+    const subjects = active.size > 0 ? active : open;
+    return refs.some(({ id }) => subjects.has(id)) || machine === "" && active.size === 0;
+  });
+}
+
+function findVerdict(
+  { state, cluster: { metadata }, nowMs }: ProgressFacts,
+  operation: Operation,
+): Pick<Operation, "phase" | "obstacle" | "needsPerson"> {
+  const { kind, machines, steps, isQueued, phase } = operation;
+  if (isQueued || phase === "watching") return { phase: phase || "queued", needsPerson: false };
+  const faults = steps.flatMap((step) => step.faults).sort((a, b) => rank(b) - rank(a));
+  const failed = machines.find(isRolledBack) ?? machines.find((one) => one.phase === "failed");
+  if (failed !== undefined) {
+    const phase = isRolledBack(failed) ? "rolled-back" : "failed";
+    return { phase, obstacle: findFailure(failed, faults), needsPerson: true };
+  }
+  const lock = clusterLockOf(metadata);
+  const hold = findHold(peekResource(state, ClusterMaintenance, metadata.id)?.spec, nowMs);
+  const held = lock ?? hold?.blocker;
+  const obstacle = findBlocker(operation, faults);
+  if (held && isRollout(kind) && !machines.some(isActive) && !obstacle?.needsPerson) {
+    const needsPerson = lock !== undefined || hold?.untilMs === undefined;
+    return { phase: "paused", obstacle: obstacleOf(held), needsPerson };
+  }
+  if (obstacle === undefined) return { phase: "progressing", needsPerson: false };
+  const { code, needsPerson } = obstacle;
+  return { phase: HOLDS.has(code) ? "paused" : "blocked", obstacle, needsPerson };
+}
+
+const SUBJECTS: Readonly<Record<string, string>> = {
+  talos: "The Talos upgrade",
+  kubernetes: "The Kubernetes upgrade",
+  reboot: "The reboot",
+  rotation: "The CA rotation",
+};
+
+/** What has happened to the machines that have not failed. */
+function describeOthers(machines: readonly MachineProgress[]): string {
+  const untouched = machines.filter(({ phase }) => phase === "queued" || phase === "skipped");
+  const changed = machines.filter((one) => one.phase === "done" || isActive(one));
+  const are = ({ length }: readonly unknown[]) => length === 1 ? "is" : "are";
+  if (changed.length === 0) {
+    const others = untouched.length === 1 ? "machine" : counted(untouched);
+    return untouched.length === 0 ? "" : `; the other ${others} ${are(untouched)} untouched`;
+  }
+  const rest = untouched.length === 0
+    ? ""
+    : `, and ${untouched.length} ${are(untouched)} untouched`;
+  const have = changed.length === 1 ? "has" : "have";
+  return `; ${counted(changed, "other machine")} ${have} the change${rest}`;
+}
+
+function headlineOf(operation: Operation): string {
+  const { kind, title, summary, phase, machines, obstacle, changes } = operation;
+  const subject = kind === "config"
+    ? subjectOfChanges(changes).replace(/^./, (first) => first.toUpperCase())
+    : SUBJECTS[kind] ?? title;
+  const named = (some: readonly MachineProgress[]) => listedNames(some.map(({ name }) => name));
+  // The steps of these kinds change every machine several times.
+  const others = ["config", "talos", "reboot"].includes(kind) ? describeOthers(machines) : "";
+  const who = obstacle?.machineNames.length === 1 ? obstacle.machineNames[0] : undefined;
+  const reason = obstacle?.reason.replaceAll("<machine>", () => who ?? "a machine")
+    .replace(/^the machine\b/, (words) => who ?? words);
+  switch (phase) {
+    case "rolled-back": {
+      const verb = machines.some((one) => one.phase === "rolling-back") ? "is being" : "was";
+      return `${subject} ${verb} rolled back on ${named(machines.filter(isRolledBack))}${others}`;
+    }
+    case "failed": {
+      const failed = machines.filter((one) => one.phase === "failed");
+      return `${subject} has failed on ${named(failed)}${others}`;
+    }
+    case "blocked":
+      return `${subject} is blocked: ${reason}`;
+    case "paused":
+      return `${subject} waits: ${reason}`;
+    case "watching":
+      return `${subject} is rolled out to ${
+        counted(machines.filter((one) => one.phase === "done"))
+      }, and is watched for late failures`;
+    default:
+      return `${title}: ${summary}`;
+  }
+}
+
+/** Completes an operation whose faults are assigned. */
+export function conclude(facts: ProgressFacts, operation: Operation): void {
+  if (isRollout(operation.kind)) sortMachines(operation);
+  Object.assign(operation, findVerdict(facts, operation));
+  operation.headline = headlineOf(operation);
+  operation.actions = listActions(facts, operation);
+  if (operation.phase !== "watching") addChecks(facts, operation);
+}
