@@ -681,7 +681,7 @@ export interface Schemas {
   "batuta.ClusterMaintenanceSpec": { windows: Schemas["batuta.MaintenanceWindow"][]; pause?: Schemas["batuta.MaintenancePause"]; openUntil?: string; networkTrial: string; controlPlaneWatch: string; repair?: Schemas["batuta.RepairRule"]; skippedProbes: string[]; patchAttempt: number };
   "batuta.ClusterMoveSpec": { moveId: string; phase: "UNKNOWN" | "SENDING" | "SENT" | "ABORTING" | "RECEIVING"; peer: string; controlPlanes: string[]; workers: string[]; pinned?: Schemas["batuta.PinnedSettings"] };
   "batuta.ClusterProbeStatusSpec": { untested: Schemas["batuta.UntestedMachine"][]; upgrades: Schemas["batuta.UpgradeEvidence"][]; cniFailure: string };
-  "batuta.ClusterProgress": { phase: string; blockers: Schemas["batuta.RolloutBlocker"][]; operations: Schemas["batuta.Operation"][]; otherFaults: Schemas["batuta.view.v1.Obstacle"][]; longWaits: Schemas["batuta.view.v1.Obstacle"][]; tree?: Schemas["batuta.StatusNode"]; milestones: string[]; upgrade?: Schemas["batuta.UpgradeProgress"]; isControlPlaneChanging: boolean; activeSource: string; secondsLeft: number };
+  "batuta.ClusterProgress": { phase: string; blockers: Schemas["batuta.RolloutBlocker"][]; operations: Schemas["batuta.Operation"][]; otherFaults: Schemas["batuta.view.v1.Obstacle"][]; longWaits: Schemas["batuta.view.v1.Obstacle"][]; tree?: Schemas["batuta.StatusNode"]; milestones: string[]; upgrade?: Schemas["batuta.UpgradeProgress"]; isControlPlaneChanging: boolean; activeSource: string; secondsLeft: number; patches: Schemas["batuta.PatchStatus"][] };
   "batuta.ClusterReleaseStatusSpec": { talos?: Schemas["batuta.ComponentReleases"]; kubernetes?: Schemas["batuta.ComponentReleases"]; outdated: boolean; channel: string; state: "OFF" | "UP_TO_DATE" | "DELAYED" | "WAITING" | "REPORT_ONLY" | "SKIPPED"; reason: string; nextUpgradeTime?: string };
   "batuta.ClusterRepairStatusSpec": { cases: Schemas["batuta.RepairCase"][]; events: Schemas["batuta.RepairEvent"][]; reason: string };
   "batuta.ClusterRiskStatusSpec": { risks: Schemas["batuta.Risk"][]; placementChecks: Record<string, string> };
@@ -833,8 +833,11 @@ export interface Schemas {
   "batuta.NotificationTargetInfo": { name: string; settings?: Schemas["batuta.NotificationSettings"]; destination: string; status?: Schemas["batuta.NotificationTargetStatusSpec"]; queued: number; isFull: boolean };
   "batuta.NotificationTargetRequest": { name: string };
   "batuta.NotificationTargetStatusSpec": { deliveredMs: number; failedMs: number; error: string; failures: number; dropped: number; queued: number; retryMs: number; revision: string; sinceMs: number; testId: string; testError: string };
-  "batuta.Operation": { kind: string; title: string; summary: string; steps: Schemas["batuta.Operation.Step"][]; machines: Schemas["batuta.Operation.Machine"][]; missing: number; startedMs: number; detail: string; isQueued: boolean };
-  "batuta.Operation.Machine": { id: string; name: string; isControlPlane: boolean; state: string; step: number; text: string; sinceMs: number };
+  "batuta.Operation": { kind: string; title: string; summary: string; steps: Schemas["batuta.Operation.Step"][]; machines: Schemas["batuta.Operation.Machine"][]; missing: number; startedMs: number; detail: string; isQueued: boolean; phase: string; headline: string; changes: Schemas["batuta.Operation.Change"][]; obstacle?: Schemas["batuta.view.v1.Obstacle"]; needsPerson: boolean; actions: Schemas["batuta.Operation.Action"][]; watchUntilMs: number };
+  "batuta.Operation.Action": { kind: string; label: string; targets: string[]; change: string; command: string; isRemedy: boolean };
+  "batuta.Operation.Change": { type: string; id: string; name: string; verb: string; number: string; author: string; timeMs: number; manager: string };
+  "batuta.Operation.Check": { name: string; result: string; message: string };
+  "batuta.Operation.Machine": { id: string; name: string; isControlPlane: boolean; state: string; step: number; text: string; sinceMs: number; phase: string; isCanary: boolean; checks: Schemas["batuta.Operation.Check"][] };
   "batuta.Operation.Step": { label: string; isForControlPlanes: boolean; isForCluster: boolean; state: string; passed: number; total: number; faults: Schemas["batuta.view.v1.Obstacle"][] };
   "batuta.OperationReply": { effects: string[]; isQueued: boolean; leftByRelease: string[]; alsoWipes: string; fingerprint: string };
   "batuta.OperationRequest": { machine: string; dryRun: boolean; alsoWipes?: string };
@@ -845,6 +848,7 @@ export interface Schemas {
   "batuta.PastChange": { number: string; timeMs: number; actor: string; verb: string; type: string; id: string; cluster: string; before?: Schemas["batuta.PastChange.Content"]; after?: Schemas["batuta.PastChange.Content"] };
   "batuta.PastChange.Content": { labels: Record<string, string>; annotations: Record<string, string>; protoSpec: string; yamlSpec: string };
   "batuta.PatchSet": { ids: string[]; texts: string[]; secrets: string; templates: Record<string, string> };
+  "batuta.PatchStatus": { id: string; phase: string; text: string; done: number; total: number };
   "batuta.PinnedSettings": { contract: string; initialContract: string; allowsEmbeddedDiscovery: boolean; annotations: Record<string, string>; installers: Record<string, string>; bootsWithoutServer: boolean; ownAddresses: Record<string, string> };
   "batuta.PinnedVolume": { name: string; claim: string; node: string };
   "batuta.PlanRequest": { changes: Schemas["batuta.view.v1.Change"][] };
@@ -1108,7 +1112,7 @@ export interface Schemas {
   "specs.ClusterSpec": { kubernetesVersion: string; talosVersion: string; features?: Schemas["specs.ClusterSpec.Features"]; backupConfiguration?: Schemas["specs.EtcdBackupConf"] };
   "specs.ClusterSpec.Features": { enableWorkloadProxy: boolean; diskEncryption: boolean; useEmbeddedDiscoveryService: boolean; enableNodeAuditSkip: boolean; disablePublicDiscoveryService: boolean };
   "specs.ClusterStatusMetricsSpec": { notReadyCount: number; phases: Record<string, number> };
-  "specs.ClusterStatusSpec": { available: boolean; machines?: Schemas["specs.Machines"]; phase: "UNKNOWN" | "SCALING_UP" | "SCALING_DOWN" | "RUNNING" | "DESTROYING"; ready: boolean; kubernetesAPIReady: boolean; controlplaneReady: boolean; hasConnectedControlPlanes: boolean; useEmbeddedDiscoveryService: boolean; talosVersion: string; kubernetesVersion: string; disablePublicDiscoveryService: boolean; initialTalosVersion: string };
+  "specs.ClusterStatusSpec": { available: boolean; machines?: Schemas["specs.Machines"]; phase: "UNKNOWN" | "SCALING_UP" | "SCALING_DOWN" | "RUNNING" | "DESTROYING"; ready: boolean; kubernetesAPIReady: boolean; controlplaneReady: boolean; hasConnectedControlPlanes: boolean; useEmbeddedDiscoveryService: boolean; talosVersion: string; kubernetesVersion: string; disablePublicDiscoveryService: boolean; initialTalosVersion: string; runningTalosVersion: string; runningKubernetesVersion: string };
   "specs.ClusterTaintSpec": { lastIssued?: string };
   "specs.ClusterUUID": { uuid: string };
   "specs.ClusterWorkloadProxyStatusSpec": { numExposedServices: number };
