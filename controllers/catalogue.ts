@@ -130,7 +130,10 @@ import { nodeTokenStatusController } from "./machines/link/node_token_status.ts"
 import { machineController } from "./machines/inventory/machine.ts";
 import { machineStatusController } from "./machines/inventory/machine_status.ts";
 import { clusterDisruptionsController } from "./safety/scheduling/cluster_disruptions.ts";
-import { machineDisruptionController } from "./safety/disruption/machine_disruption.ts";
+import {
+  machineDisruptionController,
+  type ProcedurePorts,
+} from "./safety/disruption/machine_disruption.ts";
 import { clusterRepairStatusController } from "./lifecycle/repair/cluster_repair_status.ts";
 import { machineSetConfigStatusController } from "./safety/scheduling/machine_set_config_status.ts";
 import { machineSetSlotsController } from "./safety/scheduling/machine_set_slots.ts";
@@ -195,6 +198,7 @@ export interface Adapters
   readonly history: HistoryPort;
   readonly notifications: NotificationPorts;
   readonly teardown: TeardownPort;
+  readonly shutDown: ProcedurePorts["shutDown"];
   readonly nodes: NodePort;
   readonly gitSources: GitSourcePorts;
   readonly annotateCluster: ImportPorts["annotateCluster"];

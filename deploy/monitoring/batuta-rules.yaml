@@ -118,7 +118,8 @@ groups:
         expr: |
           max by (job, cluster) (batuta_cluster_state{state="not_ready"})
           and on (job, cluster) (
-            batuta_cluster_machines{state!="healthy"} > 0 or batuta_cluster_kubernetes_api_ready == 0
+            batuta_cluster_machines{state!~"healthy|out_of_service"} > 0
+            or batuta_cluster_kubernetes_api_ready == 0
           )
           unless on (job, cluster) (
             batuta_cluster_upgrade_state{state=~"upgrading|reverting"}
@@ -145,6 +146,10 @@ groups:
       - alert: BatutaEtcdMemberUnhealthy
         expr: |
           max by (job, cluster) (batuta_cluster_etcd_members - batuta_cluster_etcd_members_healthy) > 0
+          unless on (job, cluster) (
+            max by (job, cluster) (batuta_cluster_etcd_members - batuta_cluster_etcd_members_healthy)
+            <= max by (job, cluster) (batuta_cluster_control_planes_out_of_service)
+          )
           unless on (job, cluster) (
             batuta_cluster_etcd_members - batuta_cluster_etcd_members_healthy == 1
             and on (job, cluster) batuta_cluster_upgrade_state{state=~"upgrading|reverting"}

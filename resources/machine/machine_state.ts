@@ -58,6 +58,8 @@ export interface MachineStateFacts extends StageFacts {
   /** The reason of its MachineDiagnosis. */
   readonly diagnosis?: Reason | undefined;
   readonly activity?: Activity | undefined;
+  /** Who has taken the member out of service, and why. */
+  readonly outOfService?: { readonly cause: Reason; readonly sinceMs: number } | undefined;
   /** A machine set has requested the machine. */
   readonly isRequested: boolean;
   /** The server refuses the machine's join requests. */
@@ -96,7 +98,7 @@ const ENDS_IN_REBOOT = new Set([
   Stage.DESTROYING,
 ]);
 /** This controller's waits only repeat the information in the ClusterMachineStatus. */
-const HEALTH_CONTROLLER = "cluster.ClusterMachineStatusController";
+export const HEALTH_CONTROLLER = "cluster.ClusterMachineStatusController";
 const APPLYING_CONTROLLER = "config.ClusterMachineConfigStatusController";
 
 const WORK = {
@@ -150,6 +152,7 @@ export function conditionOf(given: MachineStateFacts): MachineCondition {
   const waits = facts.waits.filter(isInformative);
   const fault = findFault({ ...facts, waits });
   if (fault !== undefined) return { state: MachineState.NEEDS_YOU, stage, ...fault };
+  if (facts.outOfService) return { state: MachineState.CHANGING, stage, ...facts.outOfService };
   if (!spec.connected) return { stage, ...disconnected(facts) };
   if (member !== undefined) return { stage, ...memberCondition(member, { ...facts, waits }) };
   if (!isRequested && spec.cluster === "") {

@@ -41,8 +41,8 @@ export const MachineDisruption = defineResource({
 });
 
 /**
- * A request to reboot or drain a machine, or to wipe data disks in its removal; the ID is the
- * machine's UUID. The server deletes it when the reboot or the removal is done.
+ * A request to reboot or drain a machine, to take it out of service, or to wipe data disks in its
+ * removal; the ID is the machine's UUID. The server deletes it when the reboot or the removal is done.
  */
 export const DisruptionRequest = defineResource({
   type: "DisruptionRequests.batuta.altlinux.org",
@@ -57,6 +57,7 @@ export const DisruptionRequest = defineResource({
       ticket: PROCEDURE,
       boot: PROCEDURE,
       powerCycle: PROCEDURE,
+      outOfService: PROCEDURE,
       now: readBy("disruption.ClusterDisruptionsController"),
       overridesLock: readBy("disruption.ClusterDisruptionsController"),
       dataDisks: readBy("config.ClusterMachineConfigStatusController"),

@@ -6,13 +6,14 @@ import { DisruptionPurpose as Purpose } from "../../proto/gen/batuta/disruption_
 import { ClusterMachine } from "../cluster/cluster_machine.ts";
 import { defineRules, onWrite, requireMachineId } from "../rules.ts";
 import { DisruptionRequest } from "./disruption.ts";
+import { reasonProblem } from "./out_of_service.ts";
 
 /** Rules of a DisruptionRequest. */
 export const disruptionRequestRules = defineRules({
   type: DisruptionRequest,
   form: [
     requireMachineId(),
-    onWrite(({ spec: { purpose, ticket, dataDisks } }, refuse) => {
+    onWrite(({ spec: { purpose, ticket, dataDisks, outOfService } }, refuse) => {
       if (![Purpose.REBOOT, Purpose.DRAIN, Purpose.REMOVAL].includes(purpose)) {
         refuse("spec.purpose", "must be REBOOT, DRAIN or REMOVAL", Purpose[purpose] ?? "");
       }
@@ -22,6 +23,12 @@ export const disruptionRequestRules = defineRules({
       if (dataDisks.length > 0 && purpose !== Purpose.REMOVAL) {
         refuse("spec.dataDisks", "is allowed only with the purpose REMOVAL");
       }
+      if (outOfService === undefined) return;
+      if (purpose !== Purpose.DRAIN) {
+        refuse("spec.outOfService", "is allowed only with the purpose DRAIN");
+      }
+      const problem = reasonProblem(outOfService.reason);
+      if (problem !== undefined) refuse("spec.outOfService.reason", problem);
     }),
   ],
   meaning: [

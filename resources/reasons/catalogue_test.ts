@@ -32,6 +32,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     ClusterSkipped StagedUpgradeInProgress StagedUpgradeSoaking
     TalosAPIUnreachable TalosUpgradeInProgress TargetUnreachable WaitingForBootstrap
     WaitingForDisruptionBudget WaitingForHealthChecks WaitingForVolumeDetach DisruptionCallFailed
+    MachineOutOfService ShutdownPending
     RebootInProgress HelmHookRunning CniChangeInTest
     WaitingForCanary WaitingForStateStore WaitingForProbeBaseline
     WaitingForControlPlaneHandover WaitingForDependency WaitingForDeprovisioning WaitingForEtcd

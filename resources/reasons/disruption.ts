@@ -93,6 +93,12 @@ export const DisruptionReason = defineReasons({
     description: "A requested reboot ends when the machine has passed the health gate.",
     nextStep: "Batuta continues automatically.",
   },
+  ShutdownPending: {
+    severity: "progress",
+    message: (detail: string) => `powering off: ${detail}`,
+    description: "A machine that is taken out of service is shut down after its drain.",
+    nextStep: "Batuta continues automatically.",
+  },
   RebootStalled: {
     severity: "actionRequired",
     message: (detail: string) => `the machine is not back 15 minutes after its reboot: ${detail}`,

@@ -20,6 +20,14 @@ export const MachineReason = defineReasons({
     description: "The machine was shut down, or its provider reports that its power is off.",
     nextStep: "Power on the machine when it is needed.",
   },
+  MachineOutOfService: {
+    severity: "progress",
+    message: (detail: string) => `out of service: ${detail}`,
+    description:
+      "A user has taken the machine out of service. It uses the disruption budget, and is no fault while it is down.",
+    nextStep: "Return the machine to service when the work on it is done.",
+    command: "batuta ctl machine return-to-service <machine>",
+  },
   MachineNotJoined: {
     severity: "blocked",
     message: "the machine has not joined the Batuta server",

@@ -22,6 +22,7 @@ import { createPreparation } from "./compressed_fields.ts";
 import { createContentChecks } from "./content_checks.ts";
 import type { Authorizer } from "./authorizer.ts";
 import { createCallerPermissions } from "./caller_permissions.ts";
+import { withOutOfServiceAuthor } from "./out_of_service.ts";
 import { prepareSchemas } from "./provider_schemas.ts";
 import { withReleasedAnnotations } from "./released_annotations.ts";
 import { withRunAs } from "./run_as.ts";
@@ -85,7 +86,11 @@ export function createPolicy(
     complete: (draft, caller) =>
       withRunAs(
         { authorizer, types, state },
-        withControllerFinalizers(withLockGuard(corrected(draft)), state),
+        withOutOfServiceAuthor(
+          { authorizer, state },
+          withControllerFinalizers(withLockGuard(corrected(draft)), state),
+          caller,
+        ),
         caller,
       ),
     filterOf: (kind, caller) => authorizer.filterOf(caller, kind),

@@ -14,6 +14,14 @@ import {
 import { StagedUpgradeSpec_Phase as StagedPhase } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { backupOverdueMs, EtcdBackupStatus } from "../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CONNECTED,
+  LABEL_CONTROL_PLANE_ROLE,
+} from "../../resources/labels.ts";
+import { DisruptionRequest } from "../../resources/maintenance/disruption.ts";
+import { outOfServiceOf } from "../../resources/maintenance/out_of_service.ts";
 import { CLUSTER_STATES, clusterStateOf } from "../../resources/cluster/cluster_state.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { KubernetesUpgradeStatus } from "../../resources/kubernetes/upgrade.ts";
@@ -23,13 +31,29 @@ import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts
 import { TalosUpgradeStatus } from "../../resources/talos/talos_version.ts";
 import { type AddSeries, oncePerScrape, scrapedGauge } from "./scraped_gauge.ts";
 
-function readCluster(state: StateView, cluster: Resource<typeof Cluster>, nowMs: number) {
+type Member = Resource<typeof ClusterMachineStatus>;
+
+/** By cluster, the machines that are out of service and not ready. */
+function listOutOfService(state: StateView): Map<string | undefined, Member[]> {
+  const members = listResources(state, DisruptionRequest).filter(outOfServiceOf)
+    .flatMap(({ metadata }) => peekResource(state, ClusterMachineStatus, metadata.id) ?? [])
+    .filter(({ spec }) => !spec.ready);
+  return Map.groupBy(members, ({ metadata }) => metadata.labels[LABEL_CLUSTER]);
+}
+
+function readCluster(
+  state: StateView,
+  cluster: Resource<typeof Cluster>,
+  outOfService: readonly Member[],
+  nowMs: number,
+) {
   const { id } = cluster.metadata;
   const status = peekResource(state, ClusterStatus, id);
   const backup = peekResource(state, EtcdBackupStatus, id);
   return {
     id,
     nowMs,
+    outOfService,
     desired: cluster.spec,
     state: clusterStateOf(cluster, status),
     status: status?.spec,
@@ -86,14 +110,29 @@ const GAUGES: readonly ClusterGauge[] = [{
 }, {
   name: "batuta_cluster_machines",
   help:
-    "Machines of a cluster by state: healthy, unhealthy, disconnected or missing (requested, but not in the cluster)",
+    "Machines of a cluster by state: healthy, unhealthy, disconnected, out_of_service (and not healthy) or missing (requested, but not in the cluster)",
   labelNames: ["state"],
-  collect({ id, status }, add) {
+  collect({ id, status, outOfService }, add) {
     const { total = 0, healthy = 0, connected = 0, requested = 0 } = status?.machines ?? {};
     add(healthy, id, "healthy");
-    add(Math.max(connected - healthy, 0), id, "unhealthy");
-    add(total - Math.max(connected, healthy), id, "disconnected");
+    const running = outOfService.filter(({ metadata }) =>
+      LABEL_CONNECTED in metadata.labels
+    ).length;
+    const off = outOfService.length - running;
+    add(Math.max(connected - healthy - running, 0), id, "unhealthy");
+    add(Math.max(total - Math.max(connected, healthy) - off, 0), id, "disconnected");
+    if (outOfService.length > 0) add(outOfService.length, id, "out_of_service");
     add(Math.max(requested - total, 0), id, "missing");
+  },
+}, {
+  name: "batuta_cluster_control_planes_out_of_service",
+  help:
+    "Control planes of a cluster that are out of service and not healthy; absent if there is none",
+  collect({ id, outOfService }, add) {
+    const planes = outOfService.filter(({ metadata }) =>
+      LABEL_CONTROL_PLANE_ROLE in metadata.labels
+    );
+    if (planes.length > 0) add(planes.length, id);
   },
 }, {
   name: "batuta_cluster_info",
@@ -145,9 +184,12 @@ const GAUGES: readonly ClusterGauge[] = [{
 
 /** Registers the counts of clusters and staged upgrades, and the gauges of each cluster. */
 export function clusterMetrics(registry: Registry, state: StateView, clock: Clock): void {
-  const clusters = oncePerScrape(() =>
-    listResources(state, Cluster).map((cluster) => readCluster(state, cluster, clock.nowMs()))
-  );
+  const clusters = oncePerScrape(() => {
+    const outOfService = listOutOfService(state);
+    return listResources(state, Cluster).map((cluster) =>
+      readCluster(state, cluster, outOfService.get(cluster.metadata.id) ?? [], clock.nowMs())
+    );
+  });
   scrapedGauge(registry, {
     name: "batuta_clusters",
     help: "Clusters by state: ready, not_ready, creating, scaling or deleting",

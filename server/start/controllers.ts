@@ -54,6 +54,8 @@ import { keepSpareKeys } from "../../talos/config/secrets/spare_keys.ts";
 import { kubernetesReleaseReconcilers } from "../seed/kubernetes_releases.ts";
 import { encodeToken } from "../seed/tokens.ts";
 import type { WatchedState } from "./store_health.ts";
+import { retryOnConflict } from "../../lib/base/retry.ts";
+import { keepOff } from "../services/operations/provider_power.ts";
 import { createTeardownPort } from "./teardown_port.ts";
 import { backupAdapters } from "./backups.ts";
 import { notificationPorts } from "./notifications.ts";
@@ -172,6 +174,10 @@ export function startControllers(
     history: book ?? { list: () => [] },
     notifications: notificationPorts(context, state, apiUrl),
     teardown: createTeardownPort(state),
+    shutDown: async (target, options) => {
+      await talos.shutDown(target, options);
+      await retryOnConflict(() => keepOff(state, target.machineId));
+    },
     gitSources,
     nodes: createNodePort(state),
     annotateCluster: (cluster, annotations) => annotateCluster(state, cluster, annotations),

@@ -49,6 +49,8 @@ const ADDED_FIELDS = new Set([
   "skippedprobes: []",
   'failuredomain: ""',
   "patchattempt: 0",
+  "outofservice: null",
+  "shutdown: null",
   "automaticrollback: false",
   'observedcommand: ""',
   "observedpaused: false",

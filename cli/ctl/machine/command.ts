@@ -91,6 +91,30 @@ function powerCommands(): CommandUnknownOpts[] {
   ];
 }
 
+function serviceCommands(): CommandUnknownOpts[] {
+  const load = () => import("./out_of_service.ts");
+  return [
+    operation(
+      "out-of-service",
+      "drain a machine for maintenance; it is no fault while it is down",
+      "it is drained, and with --power-off shut down",
+      "15m",
+    )
+      .requiredOption("--reason <text>", "why; shown with your name until the machine returns")
+      .option("--power-off", "shut the machine down after its drain")
+      .option("--now", "ignore a cluster pause and maintenance windows")
+      .addOption(dryRunOption()).addOption(yesOption())
+      .action(async (machine, options) => (await load()).runOutOfService(machine, options)),
+    operation(
+      "return-to-service",
+      "end the maintenance of a machine as soon as it is ready",
+      "its node gets pods again",
+      "20m",
+    )
+      .action(async (machine, options) => (await load()).runReturnToService(machine, options)),
+  ];
+}
+
 function drainCommands(): CommandUnknownOpts[] {
   const load = () => import("./drain.ts");
   return [
@@ -290,16 +314,16 @@ export function machineCommand(): CommandUnknownOpts {
   const group = commandGroup("machine", "inspect, configure, reboot and replace machines", [
     ...underHeading("Inspect", inspectCommands()),
     ...underHeading("Change", changeCommands()),
-    ...underHeading("Maintain", [...drainCommands(), ...powerCommands()]),
+    ...underHeading("Maintain", [...serviceCommands(), ...drainCommands(), ...powerCommands()]),
     ...underHeading("In a cluster", membershipCommands()),
     ...underHeading("Outside of a cluster", lifecycleCommands()),
     ...underHeading("Registration", identityCommands()),
   ]);
   return withShortHelp(group, {
     commands:
-      "list show config logs diff set label drain uncordon reboot shutdown replace wipe move delete"
+      "list show config logs diff set label out-of-service return-to-service reboot shutdown replace wipe move delete"
         .split(" "),
     others:
-      "cordons, power, services, locks, forced removals, installations outside of a cluster and machine identity",
+      "drains, cordons, power, services, locks, forced removals, installations outside of a cluster and machine identity",
   });
 }

@@ -49,8 +49,7 @@ export async function runMachineDrain(
       if (request === undefined) {
         throw new CodedError("aborted", `The drain of machine "${word}" was withdrawn`);
       }
-      return disruption?.step === Step.READY && disruption.isDrained &&
-        disruption.tickets.includes(request.ticket);
+      return isDrainOver(request, disruption);
     });
     console.log(`machine ${word} is drained`);
   });
@@ -59,7 +58,17 @@ export async function runMachineDrain(
 type IsDone = (
   request: SpecOf<typeof DisruptionRequest> | undefined,
   disruption: SpecOf<typeof MachineDisruption> | undefined,
-) => boolean;
+  state: State,
+) => boolean | Promise<boolean>;
+
+/** Whether the drain of this request has evicted the pods. */
+export function isDrainOver(
+  { ticket }: SpecOf<typeof DisruptionRequest>,
+  disruption: SpecOf<typeof MachineDisruption> | undefined,
+): boolean {
+  return disruption?.step === Step.READY && disruption.isDrained &&
+    disruption.tickets.includes(ticket);
+}
 
 /** A reboot is over when the server has deleted its request and uncordoned the node. */
 export const isRebootOver: IsDone = (request, disruption) =>
@@ -80,7 +89,8 @@ export async function followRequests(
     for (const id of open) {
       const request = await findResource(state, DisruptionRequest, id);
       const disruption = (await findResource(state, MachineDisruption, id))?.spec;
-      if (isDone(request?.metadata.phase === "running" ? request.spec : undefined, disruption)) {
+      const spec = request?.metadata.phase === "running" ? request.spec : undefined;
+      if (await isDone(spec, disruption, state)) {
         open.delete(id);
       } else if (disruption?.reason) {
         const line = disruption.step === Step.QUEUED

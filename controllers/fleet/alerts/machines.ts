@@ -98,6 +98,8 @@ export async function checkMachines(facts: ScanFacts): Promise<MachineFindings> 
       findings.push({ ...subjectOf(facts, id), event: "MachineLost", ...loss });
     }
     if (cluster === "" || !isAway && (flags & MachineFlag.READY) !== 0) continue;
+    // It is no fault, and excuses no outage of the Kubernetes API.
+    if ((flags & MachineFlag.OUT_OF_SERVICE) !== 0) continue;
     const outage = outages.get(cluster) ?? { planned: [], faulty: [] };
     outages.set(cluster, outage);
     const isFaulty = isAway ? loss?.isExpected === false : state === MachineState.NEEDS_YOU;
@@ -134,6 +136,7 @@ function findLoss({ state, nowMs }: ScanFacts, id: string, row: Row) {
     peekResource(state, MachineUpgrade, id)?.spec.standing === Upgrade.UPGRADING ||
     peekResource(state, MachineSetSlots, row.set)?.spec.slots.some((slot) => slot.machine === id);
   const isExpected = row.state === MachineState.CHANGING ||
+    (row.flags & MachineFlag.OUT_OF_SERVICE) !== 0 ||
     isPlanned === true && nowMs - writtenMs(machine) < BOOT_TIMEOUT_MS;
   if (!isPlanned) return { message: "not connected", isExpected };
   return { message: isOff ? "powered off" : "not back from a reboot", isExpected };

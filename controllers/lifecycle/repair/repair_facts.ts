@@ -39,8 +39,10 @@ import {
 } from "../../../resources/maintenance/cluster_repair_status.ts";
 import {
   ClusterDisruptions,
+  DisruptionRequest,
   MachineDisruption,
 } from "../../../resources/maintenance/disruption.ts";
+import { outOfServiceOf } from "../../../resources/maintenance/out_of_service.ts";
 import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { repairIdOf } from "../../safety/guards/operation_ids.ts";
 import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
@@ -70,6 +72,7 @@ export const REPAIR_INPUTS = {
   restore: one(RestoreCheck),
   stored: one(ClusterRepairStatus),
   slots: lookup(MachineSetSlots, MachineDisruption),
+  requests: lookup(DisruptionRequest),
   budget: unread(one(ClusterDisruptions)),
   settings: unread(quiet(MACHINE_SETTINGS)),
   targets: OTHER_TARGETS,
@@ -161,6 +164,7 @@ export async function gatherRepairFacts(
       ? await gate.check(id, { change: REPAIR_PURPOSE }, reader, signal)
       : undefined;
     const slot = slots.get(id);
+    const isOut = !status.spec.ready && outOfServiceOf(await reader.find(DisruptionRequest, id));
     members.push({
       id,
       ...status.spec.isRemoved && { isRemovalStalled: await isStalled(id, reader) },
@@ -171,7 +175,7 @@ export async function gatherRepairFacts(
       ...(verdict?.isPassed === false ? { healthGateReason: verdict.reason } : {}),
       isControlPlane: LABEL_CONTROL_PLANE_ROLE in labels,
       notReadyReason: status.spec.ready ? undefined : reason.slice(0, MAX_REASON_LENGTH),
-      skipReason: findSkipReason(status, node, slot?.purpose) ??
+      skipReason: isOut ? "it is out of service" : findSkipReason(status, node, slot?.purpose) ??
         (changed.has(id) && LABEL_CONNECTED in labels ? CHANGED : undefined),
       node: node?.metadata.phase === "running" ? node : undefined,
       isRemovalCancelable: isRemovalCancelable(node?.metadata),

@@ -7,6 +7,7 @@
  * @module
  */
 
+import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
@@ -30,6 +31,7 @@ import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
   DisruptionPurpose as Purpose,
   MachineDisruptionSpec_Step as Step,
+  SentShutdownSchema,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { drainModeOf } from "../../../resources/cluster/disruption_budget.ts";
@@ -89,6 +91,8 @@ export interface ProcedurePorts extends HealthPorts {
   readonly talos: HealthPorts["talos"] & EtcdPort & Pick<TalosApi, "reboot">;
   readonly kubernetes: HealthPorts["kubernetes"] & DrainPort;
   readonly teardown: TeardownPort;
+  /** Powers a machine off, and tells its provider to leave it off. */
+  readonly shutDown: TalosApi["shutDown"];
   readonly clock: Pick<Clock, "nowMs">;
 }
 
@@ -121,7 +125,7 @@ type Reader = ReaderOf<typeof INPUTS>;
 type Inputs = FactsOf<typeof INPUTS> & { readonly nowMs: number };
 type Facts = Awaited<ReturnType<typeof gatherFacts>>;
 
-/** By machine, the boot that has been told to reboot. */
+/** By machine, the boot that has been told to reboot or to shut down. */
 type Reboots = Map<string, string>;
 
 /** The maximum length of a stored error, in characters. */
@@ -275,9 +279,15 @@ async function makeCall(
     return {};
   }
   if (call === "reboot") {
-    await requestReboot(ports, machine, facts, signal);
+    await takeDown(ports, machine, call, facts, signal);
     const sent = timestampFromMs(clock.nowMs());
     return { ...blockerOf(undefined), reboot: record.reboot && { ...record.reboot, sent } };
+  }
+  if (call === "shutdown") {
+    await takeDown(ports, machine, call, facts, signal);
+    const [ticket, time] = [facts.request?.spec.ticket ?? "", timestampFromMs(clock.nowMs())];
+    const shutdown = create(SentShutdownSchema, { ticket, time });
+    return { ...blockerOf(undefined), reason: "", reasonCode: "", shutdown };
   }
   if (node === undefined) return {};
   if (record.purpose === Purpose.CANARY && call !== "uncordon") {
@@ -323,10 +333,11 @@ async function makeCall(
   }
 }
 
-/** Sends the reboot. A control plane counts as unavailable even if its request is withdrawn now. */
-async function requestReboot(
+/** Sends the call. A control plane counts as unavailable even if its request is withdrawn now. */
+async function takeDown(
   ports: ProcedurePorts & { readonly reboots: Reboots },
   machine: Member,
+  operation: "reboot" | "shutdown",
   { target, request, settings, reader }: Facts,
   signal: AbortSignal,
 ): Promise<void> {
@@ -336,13 +347,14 @@ async function requestReboot(
   const { ticket: operationId, purpose, powerCycle } = request.spec;
   const isControlPlane = LABEL_CONTROL_PLANE_ROLE in labels;
   const send = async (): Promise<void> => {
-    const intent = { operation: "reboot", purpose, operationId } as const;
+    const intent = { operation, purpose, operationId };
     const check = await runFinalCheck(machine, intent, { ports, reader, signal });
     const cleared = await check.clear(target, signal);
     const untilMs = clock.nowMs() + AWAY_MS;
     reboots.set(id, target.boot);
     const isPending = () => reboots.get(id) === target.boot && clock.nowMs() < untilMs;
     if (isControlPlane) markUnavailable(talos, { machine: id, isPending });
+    if (operation === "shutdown") return await ports.shutDown(cleared, { signal });
     const isPowerCycle = powerCycle || settings.rebootMode === "powercycle";
     await talos.reboot(cleared, { signal, isPowerCycle });
   };

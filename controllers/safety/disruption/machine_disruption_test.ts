@@ -25,7 +25,7 @@ import {
 } from "../../../resources/maintenance/disruption.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
-import { listUnavailable } from "../etcd/mutex.ts";
+import { listUnavailable, markUnavailable } from "../etcd/mutex.ts";
 import { liveStatus } from "../evidence/testing.ts";
 import { clusterDisruptionsController } from "../scheduling/cluster_disruptions.ts";
 import { machineDisruptionController, type ProcedurePorts } from "./machine_disruption.ts";
@@ -60,6 +60,7 @@ function start(id: string, members?: string) {
         return { kind: "evicted" };
       },
     },
+    shutDown: () => note("shutdown"),
     teardown: {
       tearDown: () => Promise.resolve(world.edit(DisruptionRequest, id, { phase: "tearingDown" })),
     },
@@ -190,4 +191,80 @@ Deno.test("a removal waits for terminating pods, unless its machine is known to 
   strictEqual((await run())?.step, Step.DRAIN);
   world.put(Machine, "w", { connected: false });
   strictEqual((await run())?.step, Step.READY);
+});
+
+function takeOut({ world }: ReturnType<typeof start>, id: string, mark: object = {}): void {
+  const outOfService = { reason: "new fan", powerOff: true, ...mark };
+  world.put(DisruptionRequest, id, {
+    purpose: Purpose.DRAIN,
+    ticket: "t",
+    boot: "1",
+    outOfService,
+  });
+}
+
+Deno.test("a machine out of service is shut down once, after its drain, and returns when ready", async () => {
+  const site = start("w");
+  const { world, node, calls, run, boot } = site;
+  world.nowMs = 0;
+  node.isStuck = true;
+  takeOut(site, "w");
+  await run();
+  strictEqual(calls.join(), "cordon,evict");
+  node.pods = [];
+  await run();
+  await run();
+  strictEqual(calls.join(), "cordon,evict,shutdown");
+  takeOut(site, "w", { isReturning: true });
+  await run();
+  boot("2");
+  world.put(TalosMachineStatus, "w", liveStatus(false));
+  await run();
+  strictEqual(calls.join(), "cordon,evict,shutdown");
+  world.put(TalosMachineStatus, "w", liveStatus(true));
+  strictEqual(await run(), undefined);
+  strictEqual(calls.join(), "cordon,evict,shutdown,uncordon");
+});
+
+Deno.test("a machine that does not come back leaves the state out of service after a boot's time", async () => {
+  const site = start("w");
+  site.world.nowMs = 0;
+  takeOut(site, "w");
+  await site.run();
+  site.world.put(TalosMachineStatus, "w", liveStatus(false));
+  takeOut(site, "w", { isReturning: true });
+  strictEqual((await site.run(60_000))?.step, Step.READY);
+  strictEqual(await site.run(120_000), undefined);
+});
+
+Deno.test("no shutdown without the wish, in another boot, or during a rollout of the machine", async () => {
+  const cases: ((site: ReturnType<typeof start>) => unknown)[] = [
+    (site) => takeOut(site, "w", { powerOff: false }),
+    ({ boot }) => boot("2"),
+    ({ world }) => world.put(MachineSetSlots, "s", { slots: [{ machine: "w" }] }),
+  ];
+  for (const change of cases) {
+    const site = start("w");
+    takeOut(site, "w");
+    change(site);
+    await site.run();
+    strictEqual(site.calls.join(), "cordon,evict");
+  }
+});
+
+Deno.test("a control plane out of service is shut down only if etcd can spare it", async () => {
+  const healthy = start("a");
+  takeOut(healthy, "a");
+  await healthy.run();
+  deepStrictEqual(
+    [healthy.calls.join(), listUnavailable(healthy.ports.talos)],
+    ["cordon,evict,shutdown", ["a"]],
+  );
+  const weakened = start("a");
+  takeOut(weakened, "a", { powerOff: false });
+  await weakened.run();
+  markUnavailable(weakened.ports.talos, { machine: "b", isPending: () => true });
+  takeOut(weakened, "a");
+  strictEqual((await weakened.run())?.reasonCode, "EtcdQuorumAtRisk");
+  strictEqual(weakened.calls.join(), "cordon,evict");
 });

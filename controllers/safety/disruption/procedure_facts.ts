@@ -51,7 +51,7 @@ export interface DrainRules {
 
 /** A call to Kubernetes or Talos, whose result updates the record. */
 export interface ProcedureAction {
-  readonly call: "inspect" | "drain" | "uncordon" | "reboot" | "deleteRequest";
+  readonly call: "inspect" | "drain" | "uncordon" | "reboot" | "shutdown" | "deleteRequest";
   readonly record: MachineDisruptionSpec;
   readonly drain?: DrainRules;
 }

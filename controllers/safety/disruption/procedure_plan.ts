@@ -35,6 +35,7 @@ import {
   type PendingOperation,
 } from "../guards/pending_operations.ts";
 import { observeCanary, planCanaryDrain } from "./canary_drain.ts";
+import { hasReturned, planShutdown } from "./out_of_service.ts";
 import { withEarlyUncordon } from "./early_uncordon.ts";
 import { CORRECTION_DRAIN_MS, NO_API_MS } from "../timers.ts";
 import { applies, asGuarded, findRefusal } from "../guards/guards.ts";
@@ -71,7 +72,8 @@ export function planDisruption(
 ): Plan<typeof MachineDisruption, ProcedureAction> {
   const { current, request } = facts;
   const stored = current?.spec ?? create(MachineDisruptionSpecSchema, { step: Step.UNCORDON });
-  if (request?.metadata.phase === "running" && findRequest(machine, facts) === undefined) {
+  const isObsolete = findRequest(machine, facts) === undefined || hasReturned(facts);
+  if (request?.metadata.phase === "running" && isObsolete) {
     return write(machine, stored, { call: "deleteRequest", retryAfterMs: 0 });
   }
   const operations = listPendingOperations(machine, facts);
@@ -194,7 +196,7 @@ const STEPS: Readonly<Record<Step, (situation: Situation) => Move>> = {
       : operations.filter(({ operationId }) => !current?.spec.tickets.includes(operationId));
     return needsDrain({ ...situation, operations: added })
       ? begin(situation)
-      : withEarlyUncordon(situation, planReboot(situation));
+      : withEarlyUncordon(situation, { ...planReboot(situation), ...planShutdown(situation) });
   },
   [Step.UNCORDON]: () => ({}),
 };

@@ -29,7 +29,13 @@ export function disruptionControllers(
       readonly kubernetes: Omit<ProcedurePorts["kubernetes"], keyof DrainPort> & Partial<DrainPort>;
     },
 ): Controller[] {
-  const ports = { ...others, teardown, kubernetes: { ...NOTHING_TO_DRAIN, ...kubernetes } };
+  const shutDown = () => Promise.reject(new TypeError("No shutdown was requested"));
+  const ports = {
+    ...others,
+    teardown,
+    shutDown,
+    kubernetes: { ...NOTHING_TO_DRAIN, ...kubernetes },
+  };
   return [clusterDisruptionsController(ports), machineDisruptionController(ports)];
 }
 

@@ -63,6 +63,11 @@ export const OPERATIONS = {
     always: ["lock", "pause", "restore", "turn", "drain"],
     unlessBroken: [...ADMISSION, "budget"],
   },
+  shutdown: {
+    title: "`machine out-of-service --power-off`",
+    always: ["lock", "pause", "restore", "turn", "drain", "quorum"],
+    unlessBroken: [...ADMISSION, "budget"],
+  },
   canary: {
     title: "Drain of a canary, which is skipped instead of waiting",
     always: ["lock", "pause", "restore", "turn", ...ADMISSION, "budget"],

@@ -20,7 +20,10 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/disruption.proto.
  */
 export const file_batuta_disruption: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvZGlzcnVwdGlvbi5wcm90bxIGYmF0dXRhIpkHChVNYWNoaW5lRGlzcnVwdGlvblNwZWMSCgoCaWQYASABKAkSMAoEc3RlcBgCIAEoDjIiLmJhdHV0YS5NYWNoaW5lRGlzcnVwdGlvblNwZWMuU3RlcBIpCgVzaW5jZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHdGlja2V0cxgEIAMoCRIqCgdwdXJwb3NlGAUgASgOMhkuYmF0dXRhLkRpc3J1cHRpb25QdXJwb3NlEhEKCWlzX2Jyb2tlbhgGIAEoCBIxCg11bnJlYWR5X3NpbmNlGAcgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBITCgtoYXNfc3RhcnRlZBgIIAEoCBIQCghjb3Jkb25lZBgJIAEoCBIUCgxpc19vbmx5X25vZGUYCiABKAgSDAoEcG9kcxgLIAMoCRIXCg9oYXNfbGlzdGVkX3BvZHMYDCABKAgSEgoKaXNfZHJhaW5lZBgNIAEoCBIPCgdibG9ja2VyGA4gASgJEhQKDGJsb2NrZXJfY29kZRgPIAEoCRIOCgZyZWFzb24YECABKAkSEwoLcmVhc29uX2NvZGUYESABKAkSEgoKbXVzdF95aWVsZBgSIAEoCBInCgZyZWJvb3QYEyABKAsyFy5iYXR1dGEuUmVxdWVzdGVkUmVib290EjMKD2V0Y2RfZG93bl9zaW5jZRgUIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKd2FzX2Jyb2tlbhgVIAEoCBITCgtoYWRfbm9fbm9kZRgWIAEoCBInCgtyZWJvb3Rfc2xvdBgXIAEoDjISLmJhdHV0YS5SZWJvb3RTbG90Eg4KBm93bmVycxgYIAMoCRIxCg1zZXJ2aW5nX3NpbmNlGBkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIbChNpc191bmNvcmRvbmVkX2Vhcmx5GBogASgIEjMKD2NhbmFyeV9kZWFkbGluZRgbIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEwoLc2tpcF9yZWFzb24YHCABKAkSHQoVaXNfY29yZG9uZWRfYXNfYnJva2VuGB0gASgIIkMKBFN0ZXASCgoGUVVFVUVEEAASCwoHSU5TUEVDVBABEgkKBURSQUlOEAISCQoFUkVBRFkQAxIMCghVTkNPUkRPThAEIpcBCg9SZXF1ZXN0ZWRSZWJvb3QSDgoGdGlja2V0GAEgASgJEgwKBGJvb3QYAiABKAkSKAoEc2VudBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJdG9sZXJhdGVkGAQgAygJEikKCGJhc2VsaW5lGAUgASgLMhcuYmF0dXRhLk91dGNvbWVCYXNlbGluZSL1AQoWQ2x1c3RlckRpc3J1cHRpb25zU3BlYxInCgZncmFudHMYASADKAsyFy5iYXR1dGEuRGlzcnVwdGlvbkdyYW50EiUKBXdhaXRzGAIgAygLMhYuYmF0dXRhLkRpc3J1cHRpb25XYWl0EhMKC3VuYXZhaWxhYmxlGAMgAygJEhgKC2NoZWNrX3JvdW5kGAQgASgJSACIAQESFAoMbGFzdF9tYWNoaW5lGAUgASgJEjYKEmxhc3RfbWFjaGluZV91bnRpbBgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXBCDgoMX2NoZWNrX3JvdW5kIqEBCg9EaXNydXB0aW9uR3JhbnQSDwoHbWFjaGluZRgBIAEoCRISCgpkaXNydXB0aW9uGAIgASgJEioKB3B1cnBvc2UYAyABKA4yGS5iYXR1dGEuRGlzcnVwdGlvblB1cnBvc2USKQoFc2luY2UYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhIKCndhc19icm9rZW4YBSABKAgiWgoORGlzcnVwdGlvbldhaXQSDwoHbWFjaGluZRgBIAEoCRIOCgZyZWFzb24YAiABKAkSEwoLcmVhc29uX2NvZGUYAyABKAkSEgoKbXVzdF95aWVsZBgEIAEoCCLBAQoVRGlzcnVwdGlvblJlcXVlc3RTcGVjEioKB3B1cnBvc2UYASABKA4yGS5iYXR1dGEuRGlzcnVwdGlvblB1cnBvc2USDgoGdGlja2V0GAIgASgJEgwKBGJvb3QYAyABKAkSEwoLcG93ZXJfY3ljbGUYBCABKAgSCwoDbm93GAUgASgIEiQKCmRhdGFfZGlza3MYBiADKAsyEC5iYXR1dGEuRGF0YURpc2sSFgoOb3ZlcnJpZGVzX2xvY2sYByABKAgiQgoIRGF0YURpc2sSDAoEcGF0aBgBIAEoCRIOCgZzZXJpYWwYAiABKAkSDAoEc2l6ZRgDIAEoBBIKCgJpZBgEIAEoCSqRAgoRRGlzcnVwdGlvblB1cnBvc2USIgoeRElTUlVQVElPTl9QVVJQT1NFX1VOU1BFQ0lGSUVEEAASHgoaRElTUlVQVElPTl9QVVJQT1NFX1JFTU9WQUwQARIdChlESVNSVVBUSU9OX1BVUlBPU0VfUkVQQUlSEAISHgoaRElTUlVQVElPTl9QVVJQT1NFX1VQR1JBREUQAxIdChlESVNSVVBUSU9OX1BVUlBPU0VfQ09ORklHEAQSHQoZRElTUlVQVElPTl9QVVJQT1NFX1JFQk9PVBAFEhwKGERJU1JVUFRJT05fUFVSUE9TRV9EUkFJThAGEh0KGURJU1JVUFRJT05fUFVSUE9TRV9DQU5BUlkQByp0CgpSZWJvb3RTbG90EhsKF1JFQk9PVF9TTE9UX1VOU1BFQ0lGSUVEEAASGQoVUkVCT09UX1NMT1RfUkVRVUVTVEVEEAESFAoQUkVCT09UX1NMT1RfSEVMRBACEhgKFFJFQk9PVF9TTE9UX1JFVFVSTkVEEANiBnByb3RvMw", [file_batuta_rollout, file_google_protobuf_timestamp]);
+  fileDesc(
+    "ChdiYXR1dGEvZGlzcnVwdGlvbi5wcm90bxIGYmF0dXRhIsEHChVNYWNoaW5lRGlzcnVwdGlvblNwZWMSCgoCaWQYASABKAkSMAoEc3RlcBgCIAEoDjIiLmJhdHV0YS5NYWNoaW5lRGlzcnVwdGlvblNwZWMuU3RlcBIpCgVzaW5jZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHdGlja2V0cxgEIAMoCRIqCgdwdXJwb3NlGAUgASgOMhkuYmF0dXRhLkRpc3J1cHRpb25QdXJwb3NlEhEKCWlzX2Jyb2tlbhgGIAEoCBIxCg11bnJlYWR5X3NpbmNlGAcgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBITCgtoYXNfc3RhcnRlZBgIIAEoCBIQCghjb3Jkb25lZBgJIAEoCBIUCgxpc19vbmx5X25vZGUYCiABKAgSDAoEcG9kcxgLIAMoCRIXCg9oYXNfbGlzdGVkX3BvZHMYDCABKAgSEgoKaXNfZHJhaW5lZBgNIAEoCBIPCgdibG9ja2VyGA4gASgJEhQKDGJsb2NrZXJfY29kZRgPIAEoCRIOCgZyZWFzb24YECABKAkSEwoLcmVhc29uX2NvZGUYESABKAkSEgoKbXVzdF95aWVsZBgSIAEoCBInCgZyZWJvb3QYEyABKAsyFy5iYXR1dGEuUmVxdWVzdGVkUmVib290EjMKD2V0Y2RfZG93bl9zaW5jZRgUIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKd2FzX2Jyb2tlbhgVIAEoCBITCgtoYWRfbm9fbm9kZRgWIAEoCBInCgtyZWJvb3Rfc2xvdBgXIAEoDjISLmJhdHV0YS5SZWJvb3RTbG90Eg4KBm93bmVycxgYIAMoCRIxCg1zZXJ2aW5nX3NpbmNlGBkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIbChNpc191bmNvcmRvbmVkX2Vhcmx5GBogASgIEjMKD2NhbmFyeV9kZWFkbGluZRgbIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEwoLc2tpcF9yZWFzb24YHCABKAkSHQoVaXNfY29yZG9uZWRfYXNfYnJva2VuGB0gASgIEiYKCHNodXRkb3duGB4gASgLMhQuYmF0dXRhLlNlbnRTaHV0ZG93biJDCgRTdGVwEgoKBlFVRVVFRBAAEgsKB0lOU1BFQ1QQARIJCgVEUkFJThACEgkKBVJFQURZEAMSDAoIVU5DT1JET04QBCJICgxTZW50U2h1dGRvd24SDgoGdGlja2V0GAEgASgJEigKBHRpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIpcBCg9SZXF1ZXN0ZWRSZWJvb3QSDgoGdGlja2V0GAEgASgJEgwKBGJvb3QYAiABKAkSKAoEc2VudBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJdG9sZXJhdGVkGAQgAygJEikKCGJhc2VsaW5lGAUgASgLMhcuYmF0dXRhLk91dGNvbWVCYXNlbGluZSL1AQoWQ2x1c3RlckRpc3J1cHRpb25zU3BlYxInCgZncmFudHMYASADKAsyFy5iYXR1dGEuRGlzcnVwdGlvbkdyYW50EiUKBXdhaXRzGAIgAygLMhYuYmF0dXRhLkRpc3J1cHRpb25XYWl0EhMKC3VuYXZhaWxhYmxlGAMgAygJEhgKC2NoZWNrX3JvdW5kGAQgASgJSACIAQESFAoMbGFzdF9tYWNoaW5lGAUgASgJEjYKEmxhc3RfbWFjaGluZV91bnRpbBgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXBCDgoMX2NoZWNrX3JvdW5kIqEBCg9EaXNydXB0aW9uR3JhbnQSDwoHbWFjaGluZRgBIAEoCRISCgpkaXNydXB0aW9uGAIgASgJEioKB3B1cnBvc2UYAyABKA4yGS5iYXR1dGEuRGlzcnVwdGlvblB1cnBvc2USKQoFc2luY2UYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhIKCndhc19icm9rZW4YBSABKAgiWgoORGlzcnVwdGlvbldhaXQSDwoHbWFjaGluZRgBIAEoCRIOCgZyZWFzb24YAiABKAkSEwoLcmVhc29uX2NvZGUYAyABKAkSEgoKbXVzdF95aWVsZBgEIAEoCCLvAQoVRGlzcnVwdGlvblJlcXVlc3RTcGVjEioKB3B1cnBvc2UYASABKA4yGS5iYXR1dGEuRGlzcnVwdGlvblB1cnBvc2USDgoGdGlja2V0GAIgASgJEgwKBGJvb3QYAyABKAkSEwoLcG93ZXJfY3ljbGUYBCABKAgSCwoDbm93GAUgASgIEiQKCmRhdGFfZGlza3MYBiADKAsyEC5iYXR1dGEuRGF0YURpc2sSFgoOb3ZlcnJpZGVzX2xvY2sYByABKAgSLAoOb3V0X29mX3NlcnZpY2UYCCABKAsyFC5iYXR1dGEuT3V0T2ZTZXJ2aWNlIoIBCgxPdXRPZlNlcnZpY2USDgoGcmVhc29uGAEgASgJEhEKCXBvd2VyX29mZhgCIAEoCBIUCgxpc19yZXR1cm5pbmcYAyABKAgSDgoGYXV0aG9yGAQgASgJEikKBXNpbmNlGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCJCCghEYXRhRGlzaxIMCgRwYXRoGAEgASgJEg4KBnNlcmlhbBgCIAEoCRIMCgRzaXplGAMgASgEEgoKAmlkGAQgASgJKpECChFEaXNydXB0aW9uUHVycG9zZRIiCh5ESVNSVVBUSU9OX1BVUlBPU0VfVU5TUEVDSUZJRUQQABIeChpESVNSVVBUSU9OX1BVUlBPU0VfUkVNT1ZBTBABEh0KGURJU1JVUFRJT05fUFVSUE9TRV9SRVBBSVIQAhIeChpESVNSVVBUSU9OX1BVUlBPU0VfVVBHUkFERRADEh0KGURJU1JVUFRJT05fUFVSUE9TRV9DT05GSUcQBBIdChlESVNSVVBUSU9OX1BVUlBPU0VfUkVCT09UEAUSHAoYRElTUlVQVElPTl9QVVJQT1NFX0RSQUlOEAYSHQoZRElTUlVQVElPTl9QVVJQT1NFX0NBTkFSWRAHKnQKClJlYm9vdFNsb3QSGwoXUkVCT09UX1NMT1RfVU5TUEVDSUZJRUQQABIZChVSRUJPT1RfU0xPVF9SRVFVRVNURUQQARIUChBSRUJPT1RfU0xPVF9IRUxEEAISGAoUUkVCT09UX1NMT1RfUkVUVVJORUQQA2IGcHJvdG8z",
+    [file_batuta_rollout, file_google_protobuf_timestamp],
+  );
 
 /**
  * The progress of taking a machine down, and of putting it back into service.
@@ -218,6 +221,11 @@ export type MachineDisruptionSpec = Message<"batuta.MachineDisruptionSpec"> & {
    * @generated from field: bool is_cordoned_as_broken = 29;
    */
   isCordonedAsBroken: boolean;
+
+  /**
+   * @generated from field: batuta.SentShutdown shutdown = 30;
+   */
+  shutdown?: SentShutdown | undefined;
 };
 
 /**
@@ -270,6 +278,32 @@ export const MachineDisruptionSpec_StepSchema: GenEnum<MachineDisruptionSpec_Ste
   enumDesc(file_batuta_disruption, 0, 0);
 
 /**
+ * The shutdown of a machine that is out of service, once the machine has accepted it.
+ *
+ * @generated from message batuta.SentShutdown
+ */
+export type SentShutdown = Message<"batuta.SentShutdown"> & {
+  /**
+   * The ticket of the DisruptionRequest.
+   *
+   * @generated from field: string ticket = 1;
+   */
+  ticket: string;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp time = 2;
+   */
+  time?: Timestamp | undefined;
+};
+
+/**
+ * Describes the message batuta.SentShutdown.
+ * Use `create(SentShutdownSchema)` to create a new message.
+ */
+export const SentShutdownSchema: GenMessage<SentShutdown> = /*@__PURE__*/
+  messageDesc(file_batuta_disruption, 1);
+
+/**
  * The progress of a reboot that a user has requested.
  *
  * @generated from message batuta.RequestedReboot
@@ -312,7 +346,7 @@ export type RequestedReboot = Message<"batuta.RequestedReboot"> & {
  * Use `create(RequestedRebootSchema)` to create a new message.
  */
 export const RequestedRebootSchema: GenMessage<RequestedReboot> = /*@__PURE__*/
-  messageDesc(file_batuta_disruption, 1);
+  messageDesc(file_batuta_disruption, 2);
 
 /**
  * The machines of a cluster that may be down, and those that wait for that.
@@ -363,7 +397,7 @@ export type ClusterDisruptionsSpec = Message<"batuta.ClusterDisruptionsSpec"> & 
  * Use `create(ClusterDisruptionsSpecSchema)` to create a new message.
  */
 export const ClusterDisruptionsSpecSchema: GenMessage<ClusterDisruptionsSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_disruption, 2);
+  messageDesc(file_batuta_disruption, 3);
 
 /**
  * A slot of the disruption budget: the right to take one machine down.
@@ -406,7 +440,7 @@ export type DisruptionGrant = Message<"batuta.DisruptionGrant"> & {
  * Use `create(DisruptionGrantSchema)` to create a new message.
  */
 export const DisruptionGrantSchema: GenMessage<DisruptionGrant> = /*@__PURE__*/
-  messageDesc(file_batuta_disruption, 3);
+  messageDesc(file_batuta_disruption, 4);
 
 /**
  * Why a machine may not go down yet.
@@ -440,7 +474,7 @@ export type DisruptionWait = Message<"batuta.DisruptionWait"> & {
  * Use `create(DisruptionWaitSchema)` to create a new message.
  */
 export const DisruptionWaitSchema: GenMessage<DisruptionWait> = /*@__PURE__*/
-  messageDesc(file_batuta_disruption, 4);
+  messageDesc(file_batuta_disruption, 5);
 
 /**
  * A user's request to reboot or drain a machine of a cluster, or to wipe disks in its removal.
@@ -492,6 +526,13 @@ export type DisruptionRequestSpec = Message<"batuta.DisruptionRequestSpec"> & {
    * @generated from field: bool overrides_lock = 7;
    */
   overridesLock: boolean;
+
+  /**
+   * Only with the purpose DRAIN.
+   *
+   * @generated from field: batuta.OutOfService out_of_service = 8;
+   */
+  outOfService?: OutOfService | undefined;
 };
 
 /**
@@ -499,7 +540,54 @@ export type DisruptionRequestSpec = Message<"batuta.DisruptionRequestSpec"> & {
  * Use `create(DisruptionRequestSpecSchema)` to create a new message.
  */
 export const DisruptionRequestSpecSchema: GenMessage<DisruptionRequestSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_disruption, 5);
+  messageDesc(file_batuta_disruption, 6);
+
+/**
+ * Marks a drained machine as out of service. It may go down without counting as a fault.
+ *
+ * @generated from message batuta.OutOfService
+ */
+export type OutOfService = Message<"batuta.OutOfService"> & {
+  /**
+   * @generated from field: string reason = 1;
+   */
+  reason: string;
+
+  /**
+   * Shut the machine down after its drain, unless it has restarted since the request.
+   *
+   * @generated from field: bool power_off = 2;
+   */
+  powerOff: boolean;
+
+  /**
+   * The request ends when the machine is ready, or after the time that a boot may take.
+   *
+   * @generated from field: bool is_returning = 3;
+   */
+  isReturning: boolean;
+
+  /**
+   * Set by the server: the account that gave the reason.
+   *
+   * @generated from field: string author = 4;
+   */
+  author: string;
+
+  /**
+   * Set by the server: when the machine was taken out of service.
+   *
+   * @generated from field: google.protobuf.Timestamp since = 5;
+   */
+  since?: Timestamp | undefined;
+};
+
+/**
+ * Describes the message batuta.OutOfService.
+ * Use `create(OutOfServiceSchema)` to create a new message.
+ */
+export const OutOfServiceSchema: GenMessage<OutOfService> = /*@__PURE__*/
+  messageDesc(file_batuta_disruption, 7);
 
 /**
  * A disk that a removal wipes. Its name can change in a reboot, so `id` identifies it, or else
@@ -540,7 +628,7 @@ export type DataDisk = Message<"batuta.DataDisk"> & {
  * Use `create(DataDiskSchema)` to create a new message.
  */
 export const DataDiskSchema: GenMessage<DataDisk> = /*@__PURE__*/
-  messageDesc(file_batuta_disruption, 6);
+  messageDesc(file_batuta_disruption, 8);
 
 /**
  * Why a machine is taken down.
@@ -637,4 +725,3 @@ export enum RebootSlot {
  */
 export const RebootSlotSchema: GenEnum<RebootSlot> = /*@__PURE__*/
   enumDesc(file_batuta_disruption, 1);
-

@@ -18,7 +18,10 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/operations.proto.
  */
 export const file_batuta_operations: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvb3BlcmF0aW9ucy5wcm90bxIGYmF0dXRhIlwKEE9wZXJhdGlvblJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEhcKCmFsc29fd2lwZXMYAyABKAlIAIgBAUINCgtfYWxzb193aXBlcyJyCgxQb3dlclJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgsKA25vdxgDIAEoCBINCgVmb3JjZRgEIAEoCBITCgtwb3dlcl9jeWNsZRgFIAEoCBIPCgdyb2xsaW5nGAYgASgIIj0KDERyYWluUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSCwoDbm93GAMgASgIIloKDlJlcGxhY2VSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIRCglzdWNjZXNzb3IYAyABKAkSEwoLZmluZ2VycHJpbnQYBCABKAkidwoLV2lwZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEg0KBWRpc2tzGAMgAygJEhIKCmRhdGFfZGlza3MYBCADKAkSDgoGemVyb2VzGAUgASgIEhMKC2ZpbmdlcnByaW50GAYgASgJIlsKDlJlbGVhc2VSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIRCglsb3NlX2V0Y2QYAyABKAgSFAoMb25seV9pZl9kZWFkGAQgASgIInYKDk9wZXJhdGlvblJlcGx5Eg8KB2VmZmVjdHMYASADKAkSEQoJaXNfcXVldWVkGAIgASgIEhcKD2xlZnRfYnlfcmVsZWFzZRgDIAMoCRISCgphbHNvX3dpcGVzGAQgASgJEhMKC2ZpbmdlcnByaW50GAUgASgJImMKEkNoZWNrSGVhbHRoUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEhEKCXRvbGVyYXRlZBgCIAMoCRIpCghiYXNlbGluZRgDIAEoCzIXLmJhdHV0YS5PdXRjb21lQmFzZWxpbmUibgoQQ2hlY2tIZWFsdGhSZXBseRIOCgZwYXNzZWQYASABKAgSDgoGcmVhc29uGAIgASgJEg8KB2ZhaWxpbmcYAyADKAkSKQoIYmFzZWxpbmUYBCABKAsyFy5iYXR1dGEuT3V0Y29tZUJhc2VsaW5lMugGChdNYWNoaW5lT3BlcmF0aW9uU2VydmljZRI2CgZSZWJvb3QSFC5iYXR1dGEuUG93ZXJSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjoKBkNvcmRvbhIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjwKCFVuY29yZG9uEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSNQoFRHJhaW4SFC5iYXR1dGEuRHJhaW5SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EkAKDENhbmNlbFJlYm9vdBIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EkMKC0NoZWNrSGVhbHRoEhouYmF0dXRhLkNoZWNrSGVhbHRoUmVxdWVzdBoYLmJhdHV0YS5DaGVja0hlYWx0aFJlcGx5EjgKCFNodXRkb3duEhQuYmF0dXRhLlBvd2VyUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI7CgdQb3dlck9uEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOAoETG9jaxIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjoKBlVubG9jaxIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjkKB1JlcGxhY2USFi5iYXR1dGEuUmVwbGFjZVJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSRQoRQ2FuY2VsUmVwbGFjZW1lbnQSGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRIzCgRXaXBlEhMuYmF0dXRhLldpcGVSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjkKB1JlbGVhc2USFi5iYXR1dGEuUmVsZWFzZVJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHliBnByb3RvMw", [file_batuta_rollout]);
+  fileDesc(
+    "ChdiYXR1dGEvb3BlcmF0aW9ucy5wcm90bxIGYmF0dXRhIlwKEE9wZXJhdGlvblJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEhcKCmFsc29fd2lwZXMYAyABKAlIAIgBAUINCgtfYWxzb193aXBlcyJyCgxQb3dlclJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgsKA25vdxgDIAEoCBINCgVmb3JjZRgEIAEoCBITCgtwb3dlcl9jeWNsZRgFIAEoCBIPCgdyb2xsaW5nGAYgASgIIj0KDERyYWluUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSCwoDbm93GAMgASgIImcKE091dE9mU2VydmljZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgsKA25vdxgDIAEoCBIOCgZyZWFzb24YBCABKAkSEQoJcG93ZXJfb2ZmGAUgASgIIloKDlJlcGxhY2VSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIRCglzdWNjZXNzb3IYAyABKAkSEwoLZmluZ2VycHJpbnQYBCABKAkidwoLV2lwZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEg0KBWRpc2tzGAMgAygJEhIKCmRhdGFfZGlza3MYBCADKAkSDgoGemVyb2VzGAUgASgIEhMKC2ZpbmdlcnByaW50GAYgASgJIlsKDlJlbGVhc2VSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIRCglsb3NlX2V0Y2QYAyABKAgSFAoMb25seV9pZl9kZWFkGAQgASgIInYKDk9wZXJhdGlvblJlcGx5Eg8KB2VmZmVjdHMYASADKAkSEQoJaXNfcXVldWVkGAIgASgIEhcKD2xlZnRfYnlfcmVsZWFzZRgDIAMoCRISCgphbHNvX3dpcGVzGAQgASgJEhMKC2ZpbmdlcnByaW50GAUgASgJImMKEkNoZWNrSGVhbHRoUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEhEKCXRvbGVyYXRlZBgCIAMoCRIpCghiYXNlbGluZRgDIAEoCzIXLmJhdHV0YS5PdXRjb21lQmFzZWxpbmUibgoQQ2hlY2tIZWFsdGhSZXBseRIOCgZwYXNzZWQYASABKAgSDgoGcmVhc29uGAIgASgJEg8KB2ZhaWxpbmcYAyADKAkSKQoIYmFzZWxpbmUYBCABKAsyFy5iYXR1dGEuT3V0Y29tZUJhc2VsaW5lMvYHChdNYWNoaW5lT3BlcmF0aW9uU2VydmljZRI2CgZSZWJvb3QSFC5iYXR1dGEuUG93ZXJSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjoKBkNvcmRvbhIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjwKCFVuY29yZG9uEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSNQoFRHJhaW4SFC5iYXR1dGEuRHJhaW5SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EkcKEFRha2VPdXRPZlNlcnZpY2USGy5iYXR1dGEuT3V0T2ZTZXJ2aWNlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJDCg9SZXR1cm5Ub1NlcnZpY2USGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJACgxDYW5jZWxSZWJvb3QSGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJDCgtDaGVja0hlYWx0aBIaLmJhdHV0YS5DaGVja0hlYWx0aFJlcXVlc3QaGC5iYXR1dGEuQ2hlY2tIZWFsdGhSZXBseRI4CghTaHV0ZG93bhIULmJhdHV0YS5Qb3dlclJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOwoHUG93ZXJPbhIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjgKBExvY2sSGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI6CgZVbmxvY2sSGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI5CgdSZXBsYWNlEhYuYmF0dXRhLlJlcGxhY2VSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EkUKEUNhbmNlbFJlcGxhY2VtZW50EhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSMwoEV2lwZRITLmJhdHV0YS5XaXBlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI5CgdSZWxlYXNlEhYuYmF0dXRhLlJlbGVhc2VSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5YgZwcm90bzM",
+    [file_batuta_rollout],
+  );
 
 /**
  * An operation without options.
@@ -138,6 +141,51 @@ export const DrainRequestSchema: GenMessage<DrainRequest> = /*@__PURE__*/
   messageDesc(file_batuta_operations, 2);
 
 /**
+ * Takes a machine out of service.
+ *
+ * @generated from message batuta.OutOfServiceRequest
+ */
+export type OutOfServiceRequest = Message<"batuta.OutOfServiceRequest"> & {
+  /**
+   * @generated from field: string machine = 1;
+   */
+  machine: string;
+
+  /**
+   * @generated from field: bool dry_run = 2;
+   */
+  dryRun: boolean;
+
+  /**
+   * Run even during a pause or outside the maintenance windows.
+   *
+   * @generated from field: bool now = 3;
+   */
+  now: boolean;
+
+  /**
+   * One line, which everyone who sees the machine can read.
+   *
+   * @generated from field: string reason = 4;
+   */
+  reason: string;
+
+  /**
+   * Shut the machine down after its drain.
+   *
+   * @generated from field: bool power_off = 5;
+   */
+  powerOff: boolean;
+};
+
+/**
+ * Describes the message batuta.OutOfServiceRequest.
+ * Use `create(OutOfServiceRequestSchema)` to create a new message.
+ */
+export const OutOfServiceRequestSchema: GenMessage<OutOfServiceRequest> = /*@__PURE__*/
+  messageDesc(file_batuta_operations, 3);
+
+/**
  * A replacement.
  *
  * @generated from message batuta.ReplaceRequest
@@ -173,7 +221,7 @@ export type ReplaceRequest = Message<"batuta.ReplaceRequest"> & {
  * Use `create(ReplaceRequestSchema)` to create a new message.
  */
 export const ReplaceRequestSchema: GenMessage<ReplaceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 3);
+  messageDesc(file_batuta_operations, 4);
 
 /**
  * A wipe.
@@ -225,7 +273,7 @@ export type WipeRequest = Message<"batuta.WipeRequest"> & {
  * Use `create(WipeRequestSchema)` to create a new message.
  */
 export const WipeRequestSchema: GenMessage<WipeRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 4);
+  messageDesc(file_batuta_operations, 5);
 
 /**
  * A forced end of a removal.
@@ -263,7 +311,7 @@ export type ReleaseRequest = Message<"batuta.ReleaseRequest"> & {
  * Use `create(ReleaseRequestSchema)` to create a new message.
  */
 export const ReleaseRequestSchema: GenMessage<ReleaseRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 5);
+  messageDesc(file_batuta_operations, 6);
 
 /**
  * The result of an operation.
@@ -312,7 +360,7 @@ export type OperationReply = Message<"batuta.OperationReply"> & {
  * Use `create(OperationReplySchema)` to create a new message.
  */
 export const OperationReplySchema: GenMessage<OperationReply> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 6);
+  messageDesc(file_batuta_operations, 7);
 
 /**
  * One observation of a machine's health.
@@ -347,7 +395,7 @@ export type CheckHealthRequest = Message<"batuta.CheckHealthRequest"> & {
  * Use `create(CheckHealthRequestSchema)` to create a new message.
  */
 export const CheckHealthRequestSchema: GenMessage<CheckHealthRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 7);
+  messageDesc(file_batuta_operations, 8);
 
 /**
  * The verdict of the health gate.
@@ -389,7 +437,7 @@ export type CheckHealthReply = Message<"batuta.CheckHealthReply"> & {
  * Use `create(CheckHealthReplySchema)` to create a new message.
  */
 export const CheckHealthReplySchema: GenMessage<CheckHealthReply> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 8);
+  messageDesc(file_batuta_operations, 9);
 
 /**
  * Operations on one machine. A call returns once the operation has started. A refusal says what to
@@ -405,7 +453,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof PowerRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * Marks the machine's node as unschedulable.
    *
@@ -415,7 +463,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * Makes the node schedulable, and ends a requested drain.
    *
@@ -425,7 +473,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * Cordons and drains the node within the disruption budget, which it uses until Uncordon. The
    * machine's MachineDisruption shows the progress.
@@ -436,7 +484,28 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof DrainRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
+  /**
+   * Drains like Drain, and optionally shuts the machine down afterwards. Until ReturnToService or
+   * Uncordon, the machine may be down without counting as a fault.
+   *
+   * @generated from rpc batuta.MachineOperationService.TakeOutOfService
+   */
+  takeOutOfService: {
+    methodKind: "unary";
+    input: typeof OutOfServiceRequestSchema;
+    output: typeof OperationReplySchema;
+  };
+  /**
+   * Powers the machine on if a provider can, and ends its drain as soon as it is ready.
+   *
+   * @generated from rpc batuta.MachineOperationService.ReturnToService
+   */
+  returnToService: {
+    methodKind: "unary";
+    input: typeof OperationRequestSchema;
+    output: typeof OperationReplySchema;
+  };
   /**
    * Withdraws a reboot that waits for the disruption budget, for its drain or for the health gate.
    *
@@ -446,7 +515,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * Runs the health gate on a machine of a cluster. Repeat the call until the machine has passed.
    *
@@ -456,7 +525,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof CheckHealthRequestSchema;
     output: typeof CheckHealthReplySchema;
-  },
+  };
   /**
    * Drains the node and switches the machine off.
    *
@@ -466,7 +535,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof PowerRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * Asks a static infrastructure provider to power the machine on.
    *
@@ -476,7 +545,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * A worker that is locked is not changed, upgraded, repaired or removed.
    *
@@ -486,7 +555,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * @generated from rpc batuta.MachineOperationService.Unlock
    */
@@ -494,7 +563,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * Adds a replacement machine, then removes this one.
    *
@@ -504,7 +573,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof ReplaceRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * Cancels a replacement, or a removal that has taken no irreversible step.
    *
@@ -514,7 +583,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * Removes a machine from its cluster and resets it. For a machine in no cluster, wipes disks.
    *
@@ -524,7 +593,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof WipeRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * Force-removes a machine that is leaving its cluster. The effects list what is not cleaned up.
    *
@@ -534,7 +603,6 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof ReleaseRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
 }> = /*@__PURE__*/
   serviceDesc(file_batuta_operations, 0);
-

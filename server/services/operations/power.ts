@@ -100,6 +100,23 @@ export async function shutDown(operation: Operation, urgency: Urgency): Promise<
   ];
 }
 
+/** Refuses a later shutdown that etcd could not bear now, and returns its effects on etcd. */
+export async function checkLaterShutdown(operation: Operation): Promise<string[]> {
+  const without = "take it out of service without powering it off";
+  if (!peekResource(operation.state, Machine, operation.id)?.spec.connected) {
+    throw refusal(operation, `it is not connected; ${without}`);
+  }
+  if (!hasMember(operation)) return [];
+  const { effects, risk, isOnly } = await judgeEtcd(operation);
+  if (risk === undefined && !isOnly) return effects;
+  const command = sh`batuta ctl machine shutdown ${operation.id}` + (isOnly ? "" : " --force");
+  throw refusal(
+    operation,
+    `${risk ?? "it is the only control plane"}; ${without}, and then run "${command}" if you ` +
+      "accept an outage of the Kubernetes API",
+  );
+}
+
 /** Powers a machine on through its static provider. */
 export async function powerOn(
   { state, authorizer, call, id, cluster, dryRun }: Operation,
@@ -159,7 +176,9 @@ async function takeDown(
 }
 
 /** What happens to etcd and the Kubernetes API without this control plane, and why it must stay. */
-async function judgeEtcd(operation: Operation): Promise<{ effects: string[]; risk?: string }> {
+async function judgeEtcd(
+  operation: Operation,
+): Promise<{ effects: string[]; risk?: string; isOnly?: true }> {
   const { all, left: remaining, busy, risk } = await countVoters(operation);
   const left = remaining.length;
   if (risk === undefined && faultTolerance(all) > 0) {
@@ -174,7 +193,7 @@ async function judgeEtcd(operation: Operation): Promise<{ effects: string[]; ris
     ? ", while a rollout or a reboot of another control plane is in progress"
     : "";
   // With one control plane, downtime cannot be avoided. With several, the operator can wait.
-  return all === 1 ? { effects } : {
+  return all === 1 ? { effects, isOnly: true } : {
     effects,
     risk: risk && isQuorum(left, all)
       ? risk.message

@@ -41,7 +41,7 @@ import { describeDisk } from "../../../resources/machine/disks.ts";
 
 type RequestFields = Pick<
   MessageInitShape<typeof DisruptionRequest.schema>,
-  "powerCycle" | "now" | "dataDisks" | "overridesLock"
+  "powerCycle" | "now" | "dataDisks" | "overridesLock" | "outOfService"
 >;
 
 /** The machine's request that has not been deleted. */
@@ -71,6 +71,10 @@ export async function putRequest(
   requireMember(operation);
   const stored = findRequest(operation);
   const isSame = stored?.spec.purpose === purpose;
+  if (stored?.spec.outOfService && !fields.outOfService && purpose !== Purpose.REMOVAL) {
+    const command = sh`batuta ctl machine return-to-service ${id}`;
+    throw refusal(operation, `it is out of service; run "${command}" first`);
+  }
   if (stored && !isSame && purpose !== Purpose.REMOVAL && stored.spec.purpose !== Purpose.REMOVAL) {
     throw refusal(
       operation,
@@ -89,11 +93,9 @@ export async function putRequest(
   );
   const spec = { overridesLock, ...fields, purpose, ticket, boot };
   const metadata = stored?.metadata ?? newMetadata(DisruptionRequest, id);
-  await writeFor(
-    operation,
-    stored ? "update" : "create",
-    draftOf(DisruptionRequest, metadata, { spec }),
-  );
+  const draft = draftOf(DisruptionRequest, metadata, { spec });
+  const completed = operation.policy.complete?.(draft, operation.call) ?? draft;
+  await writeFor(operation, stored ? "update" : "create", completed);
 }
 
 /** Deletes the machine's request if it has this purpose. Returns whether there was one. */
@@ -156,30 +158,40 @@ export async function cordon(operation: Operation): Promise<string[]> {
 /** Ends a requested drain, and makes the node schedulable. */
 export async function uncordon(operation: Operation): Promise<string[]> {
   requireUndisturbed(operation);
+  const wasOut = findRequest(operation)?.spec.outOfService !== undefined;
   // The request goes first, because a drain cordons the node again in each round.
   const wasDrained = await withdrawRequest(operation, Purpose.DRAIN);
   return [
     `node "${await setUnschedulable(operation, false)}" gets new pods again`,
     ...wasDrained ? ["it no longer uses the cluster's disruption budget"] : [],
+    ...wasOut ? ["it is no longer out of service"] : [],
   ];
 }
 
 /** Requests a drain that lasts until the node is uncordoned. */
 export async function drain(operation: Operation, now: boolean): Promise<string[]> {
+  const effect = await checkDrain(operation, now, "drain");
+  await putRequest(operation, Purpose.DRAIN, { now });
+  return [effect, `it uses the budget until "${sh`batuta ctl machine uncordon ${operation.id}`}"`];
+}
+
+/** Refuses a drain that a pause or a window holds, and returns its effect. */
+export async function checkDrain(
+  operation: Operation,
+  now: boolean,
+  subcommand: "drain" | "out-of-service",
+): Promise<string> {
   const { state, clock, id, cluster = "" } = operation;
   const { name } = await findNode(operation);
   const maintenance = peekResource(state, ClusterMaintenance, cluster)?.spec;
   const hold = now ? undefined : findMachineHold(maintenance, id, clock.nowMs());
   if (hold !== undefined) {
-    const command = sh`batuta ctl machine drain ${id} --now`;
+    const words = sh`batuta ctl machine ${subcommand} ${id} --now`;
+    const command = subcommand === "drain" ? words : `${words} --reason TEXT`;
     throw refusal(operation, `${hold.blocker.message}; "${command}" overrides this check`);
   }
-  await putRequest(operation, Purpose.DRAIN, { now });
-  return [
-    `node "${name}" is cordoned and its pods are evicted, once the disruption budget and the ` +
-    "health checks allow it",
-    `it uses the budget until "${sh`batuta ctl machine uncordon ${id}`}"`,
-  ];
+  return `node "${name}" is cordoned and its pods are evicted, once the disruption budget and ` +
+    "the health checks allow it";
 }
 
 /** Asks the coming removal to wipe these data disks, which are looked up on the machine. */

@@ -31,6 +31,7 @@ import { wipeDisks } from "./disks.ts";
 import { checkHealth, healthReaderOf } from "./health.ts";
 import { followTask, startTask } from "./lifecycle.ts";
 import { findDisplaced, keep, replace, setLocked, wipeMember } from "./membership.ts";
+import { returnToService, takeOutOfService } from "./out_of_service.ts";
 import { powerOn, reboot, shutDown } from "./power.ts";
 import { previewRelease, release, requireDead } from "./release.ts";
 import { cancelReboot, cordon, drain, uncordon } from "./requests.ts";
@@ -123,6 +124,14 @@ export function createOperationService(parts: OperationParts): Service {
     uncordon: serve("uncordon", uncordon),
     drain: async (request, call) => ({
       ...await write("drain", (operation) => drain(operation, request.now))(request, call),
+      isQueued: true,
+    }),
+    takeOutOfService: async (request, call) => ({
+      ...await write("take out", takeOutOfService)(request, call),
+      isQueued: true,
+    }),
+    returnToService: async (request, call) => ({
+      ...await write("return", returnToService)(request, call),
       isQueued: true,
     }),
     shutdown: serve<PowerRequest>("shut down", shutDown),

@@ -8,7 +8,7 @@ import type { Reason } from "../../../lib/base/reason.ts";
 import type { ControllerWaitSpec } from "../../../proto/gen/batuta/engine_pb.ts";
 import { MachineState } from "../../../proto/gen/batuta/view_pb.ts";
 import { generalMessage, withHostNames } from "../../../resources/machine/host_names.ts";
-import { reasonOfWait } from "../../../resources/machine/machine_state.ts";
+import { HEALTH_CONTROLLER, reasonOfWait } from "../../../resources/machine/machine_state.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { type FindMachine, isControlPlaneChanging } from "../fleet/row.ts";
 import type { Finding } from "./explanation.ts";
@@ -77,7 +77,9 @@ export function findingOfWait(
     const isOverdue = machine.cause.code === MachineReason.MachineUnhealthy.code &&
       machine.cause.message === wait.reason;
     const isDiagnosed = machine.isDiagnosed && code === MachineReason.MachineNotReady.code;
-    if (followsFromAway || isOverdue || isDiagnosed) {
+    const isPlanned = machine.cause.code === MachineReason.MachineOutOfService.code &&
+      wait.controller === HEALTH_CONTROLLER;
+    if (followsFromAway || isOverdue || isDiagnosed || isPlanned) {
       finding = findingOf(findMachine, itemId, machine.cause);
     }
   }

@@ -4,6 +4,7 @@
 
 import { whyNotFree } from "../../../controllers/clusters/allocation/candidates.ts";
 import {
+  instantMs,
   type Metadata,
   refOf,
   type Resource,
@@ -49,6 +50,10 @@ import {
   MaintenanceTaskStatus,
 } from "../../../resources/machine/maintenance_task.ts";
 import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
+import {
+  describeOutOfService,
+  outOfServiceOf,
+} from "../../../resources/maintenance/out_of_service.ts";
 import { MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
 import { readerOf } from "../preview/context.ts";
@@ -198,6 +203,7 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
     ? here(peekResource(state, MachineDiagnosis, id))?.spec
     : undefined;
   const activity = spec.cluster === "" ? undefined : readActivity(state, id);
+  const mark = member && outOfServiceOf(peekResource(state, DisruptionRequest, id));
   const { state: condition, stage, cause, sinceMs, untilMs = Infinity, ...marks } = conditionOf({
     diagnosis: found && storedReason(found.code, found.message),
     status,
@@ -205,6 +211,7 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
     upgrade: member && here(readUpgrade(state, id)),
     waits,
     activity,
+    outOfService: mark && { cause: describeOutOfService(mark, activity?.wait), sinceMs: instantMs(mark.since) },
     isRequested: node?.metadata.phase === "running",
     isRefused: state.peek(refOf(JoinRefusal, id)) !== undefined,
     linkMs: writtenMs((state.peek(refOf(Machine, id)) ?? status).metadata),
@@ -237,7 +244,8 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
       (LABEL_CONTROL_PLANE_ROLE in metadata.labels ? MachineFlag.CONTROL_PLANE : 0) |
       (isLocked ? MachineFlag.LOCKED : 0) | (spec.maintenance ? MachineFlag.MAINTENANCE : 0) |
       (annotations?.[ANNOTATION_REPLACE] === undefined ? 0 : MachineFlag.REPLACING) |
-      (member?.spec.ready ? MachineFlag.READY : 0) | (activity?.flags ?? 0),
+      (member?.spec.ready ? MachineFlag.READY : 0) | (activity?.flags ?? 0) |
+      (mark ? MachineFlag.OUT_OF_SERVICE : 0),
     talos: spec.talosVersion.replace(/^v/, ""),
     addresses: listAddresses(spec).join(" "),
     serial: readFirmware(state, `${id}/systeminformation`)?.spec.serialNumber ?? "",
@@ -268,7 +276,10 @@ export function isControlPlaneChanging(
   rows: Iterable<Pick<Row, "state" | "stage" | "flags">>,
 ): boolean {
   const { CHANGING, NEEDS_YOU, OFFLINE } = MachineState;
-  const controlPlanes = [...rows].filter(({ flags }) => flags & MachineFlag.CONTROL_PLANE);
+  // A machine can be out of service for days, so it excuses no outage.
+  const controlPlanes = [...rows].filter(({ flags }) =>
+    flags & MachineFlag.CONTROL_PLANE && !(flags & MachineFlag.OUT_OF_SERVICE)
+  );
   return controlPlanes.some(({ state, stage }) => state === CHANGING && !isServing(stage)) &&
     controlPlanes.every(({ state }) => state !== NEEDS_YOU && state !== OFFLINE);
 }

@@ -95,12 +95,19 @@ export function withProblem(
 export function healthOf(
   status: ClusterStatusSpec | undefined,
   activities: readonly Activity[],
-  members: readonly Pick<MachineRow, "state" | "sinceMs">[],
+  members: readonly (Pick<MachineRow, "state" | "sinceMs"> & { isOutOfService?: boolean })[],
   nowMs = Date.now(),
 ): Health & { readonly text: string } {
   const activity = activities.find(({ tone }) => tone === "attention") ?? activities[0];
   if (activity !== undefined) return activity;
   if (status === undefined) return { tone: "changing", word: "new", text: "" };
+  const others = members.filter(({ state }) => state !== "running");
+  const isOnlyOut = others.length > 0 && status.kubernetesAPIReady &&
+    others.every(({ state, isOutOfService }) => isOutOfService && state === "changing");
+  if (isOnlyOut && status.phase === Phase.RUNNING) {
+    const text = `${count(others.length, "machine")} out of service`;
+    return { tone: "changing", word: "running", text };
+  }
   if (status.ready) return { tone: "running", word: "running", text: "" };
   const { total = 0, healthy = 0, connected = 0, requested = 0 } = status.machines ?? {};
   const text = [
@@ -113,7 +120,7 @@ export function healthOf(
   if (status.phase === Phase.SCALING_UP && healthy === 0) {
     return { tone: "changing", word: "creating", text };
   }
-  const isPlanned = isPlannedDowntime(members);
+  const isPlanned = isPlannedDowntime(members.filter(({ isOutOfService }) => !isOutOfService));
   if (total > 0 && connected === 0 && !isPlanned) return { tone: "offline", word: "offline", text };
   if (status.phase !== Phase.RUNNING) {
     return { tone: "changing", word: wordsOf(Phase[status.phase]), text };

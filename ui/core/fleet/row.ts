@@ -40,7 +40,11 @@ export function stateWord(state: MachineState): string {
 }
 
 /** The state of a machine in a word: its stage while it changes, or else what a user requested. */
-export function statusWordOf({ state, stage, cordon, isRebootRequested }: MachineRow): string {
+export function statusWordOf(row: MachineRow): string {
+  const { state, stage, cordon, isRebootRequested } = row;
+  if (row.isOutOfService && state === "changing") {
+    return cordon === "drained" || !row.isConnected ? "out of service" : cordon;
+  }
   const request = cordon || isRebootRequested && "reboot pending";
   // A machine that is disconnected counts as changing only during a planned reboot.
   const activity = stage === "disconnected" ? "rebooting" : stage === "ready" ? request : stage;
@@ -80,6 +84,8 @@ export interface MachineRow {
   /** Empty while its node takes new pods and no drain is requested. */
   readonly cordon: "" | "cordoned" | "drain pending" | "draining" | "drained";
   readonly isRebootRequested: boolean;
+  /** Its `reason` says why, and who has decided that. */
+  readonly isOutOfService: boolean;
   /** Has no inherited properties, because a label may have any name. */
   readonly labels: Labels;
 }
@@ -149,6 +155,7 @@ function readRows(batch: FleetBatch): MachineRow[] {
       isAvailable: (flags & MachineFlag.AVAILABLE) !== 0,
       cordon: cordonOf(flags),
       isRebootRequested: (flags & MachineFlag.REBOOT_REQUESTED) !== 0,
+      isOutOfService: (flags & MachineFlag.OUT_OF_SERVICE) !== 0,
       labels: readLabels(batch.labelCounts[at] ?? 0),
     };
   });

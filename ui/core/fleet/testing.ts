@@ -28,6 +28,7 @@ export function rowOf(name: string, more: Partial<MachineRow> = {}): MachineRow 
     isAvailable: false,
     cordon: "",
     isRebootRequested: false,
+    isOutOfService: false,
     ...more,
     labels: Object.assign(Object.create(null), more.labels),
   };

@@ -43,6 +43,12 @@ function isOutside({ cluster }: MachineRow): boolean {
 const MACHINE_ACTIONS: readonly ActionDefinition[] = [
   { label: "Label", key: "e", isOfServer: true },
   { label: "Add to cluster", when: isOutside, isOfServer: true },
+  {
+    label: "Take out of service",
+    when: (row) => isMember(row) && !row.isOutOfService,
+    keywords: "hardware maintenance drain power off",
+  },
+  { label: "Return to service", when: (row) => row.isOutOfService },
   { label: "Reboot", only: CONNECTED, keywords: "restart" },
   {
     label: "Lock",
@@ -56,9 +62,16 @@ const MACHINE_ACTIONS: readonly ActionDefinition[] = [
     when: (row) => isMember(row) && row.cordon === "",
     keywords: "unschedulable",
   },
-  { label: "Drain", when: isMember, keywords: "evict pods maintenance" },
+  {
+    label: "Drain",
+    when: (row) => isMember(row) && !row.isOutOfService,
+    keywords: "evict pods maintenance",
+  },
   // A disconnected machine cannot report that its node is cordoned.
-  { label: "Uncordon", when: (row) => row.cordon !== "" || isMember(row) && !row.isConnected },
+  {
+    label: "Uncordon",
+    when: (row) => !row.isOutOfService && (row.cordon !== "" || isMember(row) && !row.isConnected),
+  },
   { label: "Shut down", only: CONNECTED },
   {
     label: "Power on",

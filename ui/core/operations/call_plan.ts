@@ -40,6 +40,12 @@ const OPERATIONS = {
   "Cordon": { method: "cordon", words: ["cordon"] },
   "Uncordon": { method: "uncordon", words: ["uncordon"] },
   "Drain": { method: "drain", words: ["drain", "--no-wait"], weight: "restart" },
+  "Take out of service": {
+    method: "takeOutOfService",
+    words: ["out-of-service", "--no-wait"],
+    weight: "restart",
+  },
+  "Return to service": { method: "returnToService", words: ["return-to-service", "--no-wait"] },
   "Shut down": { method: "shutdown", words: ["shutdown"] },
   "Power on": { method: "powerOn", words: ["power-on", "--no-wait"] },
   "Lock": { method: "lock", words: ["lock"] },
@@ -64,6 +70,8 @@ export interface Choices {
   readonly powerCycle?: boolean;
   readonly successor?: string;
   readonly disks?: string[];
+  readonly reason?: string;
+  readonly powerOff?: boolean;
 }
 
 /** Each machine needs three API calls. */
@@ -74,12 +82,16 @@ const TIMEOUT_MS = 150_000;
 
 function stepText(verb: Verb, { name, cluster }: MachineRow): string {
   if (verb === "Remove from cluster") return `Remove ${name} from ${cluster} and wipe it`;
+  if (verb === "Take out of service") return `Take ${name} out of service`;
+  if (verb === "Return to service") return `Return ${name} to service`;
   if (verb === "Cancel reboot") return `Cancel the reboot of ${name}`;
   return verb === "Wipe disks" ? `Wipe disks of ${name}` : `${verb} ${name}`;
 }
 
-function flagsOf({ now, force, successor, disks = [] }: Choices): string[] {
+function flagsOf({ now, force, successor, disks = [], reason, powerOff }: Choices): string[] {
   return [
+    ...reason ? ["--reason", reason] : [],
+    ...powerOff ? ["--power-off"] : [],
     ...force ? ["--force"] : now ? ["--now"] : [],
     ...successor ? ["--with", successor] : [],
     ...disks.flatMap((disk) => ["--disk", disk]),
@@ -127,8 +139,8 @@ export async function planCalls(
   const weakened = new Set<string>();
   const taken = rows.filter((row) => {
     const answer = answers.get(row);
-    const isMemberOfEtcd = row.role === "control plane" && TAKE_DOWN.includes(verb) &&
-      !choices.rolling;
+    const isMemberOfEtcd = row.role === "control plane" &&
+      (choices.powerOff || TAKE_DOWN.includes(verb) && !choices.rolling);
     if (typeof answer === "string") {
       skipped.push(`${row.name}: ${answer}`);
     } else if (verb === "Cancel reboot" && answer?.length === 0) {
@@ -176,12 +188,16 @@ export async function findOverride(
   verb: Verb,
   rows: readonly MachineRow[],
   plan: Plan,
+  choices: Choices = {},
 ): Promise<"now" | "force" | undefined> {
-  if (plan.steps.length === rows.length || !["Reboot", "Shut down", "Drain"].includes(verb)) return;
+  const isDrain = verb === "Drain" || verb === "Take out of service";
+  if (plan.steps.length === rows.length || !isDrain && verb !== "Reboot" && verb !== "Shut down") {
+    return;
+  }
   // `--force` risks etcd quorum, so it is offered only for a single machine.
-  const mayForce = rows.length === 1 && verb !== "Drain";
+  const mayForce = rows.length === 1 && !isDrain;
   for (const flag of mayForce ? ["now", "force"] as const : ["now"] as const) {
-    const { steps } = await planCalls(api, verb, rows, { [flag]: true });
+    const { steps } = await planCalls(api, verb, rows, { ...choices, [flag]: true });
     if (steps.length > plan.steps.length) return flag;
   }
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Forms that collect the input of a machine action (labels, cluster, replacement, disks) before its
+ * Forms that collect the input of a machine action (labels, cluster, reason, replacement, disks) before its
  * preview.
  *
  * @module
@@ -22,13 +22,15 @@ import { Empty, Load } from "../parts/load.tsx";
 import { Link } from "../parts/text.tsx";
 import type { Proposal } from "../preview/proposal.ts";
 import { bytes } from "../text/format.ts";
-import { planCalls } from "./call_plan.ts";
+import { type Choices, planCalls, type Verb } from "./call_plan.ts";
 import { parseLabels, planJoin, planLabels } from "./write_plans.ts";
 import { describeContent } from "../../../resources/machine/disks.ts";
 
 interface FormProps {
   rows: readonly MachineRow[];
   onPlan(plan: Proposal["plan"]): void;
+  /** Previews an operation, and offers the flag that overrides its refusal. */
+  onCalls?(verb: Verb, choices: Choices): void;
 }
 
 function useTicks() {
@@ -144,6 +146,31 @@ export function JoinForm({ rows, onPlan }: FormProps) {
         </Form>
       )}
     </Load>
+  );
+}
+
+/** Asks why machines are taken out of service, and whether they are powered off. */
+export function OutOfServiceForm({ onCalls }: FormProps) {
+  const [reason, setReason] = useState("");
+  const [powerOff, setPowerOff] = useState(false);
+  return (
+    <Form
+      disabled={reason.trim() === "" && "Enter a reason first"}
+      onSubmit={() => onCalls?.("Take out of service", { reason: reason.trim(), powerOff })}
+    >
+      <TextField
+        label="Reason"
+        value={reason}
+        onChange={setReason}
+        hint="Shown with your name until the machine returns to service. Until then it raises no alert and is not repaired."
+      />
+      <Checkbox
+        label="Power off after the drain"
+        value={powerOff}
+        onChange={setPowerOff}
+        hint="Only a bare-metal provider can power it on again for you."
+      />
+    </Form>
   );
 }
 

@@ -17,7 +17,7 @@ import { type Proposal, usePropose } from "../preview/proposal.ts";
 import { Text } from "../parts/text.tsx";
 import { count, formatList } from "../text/format.ts";
 import { type Choices, findOverride, planCalls, type Verb } from "./call_plan.ts";
-import { DisksForm, JoinForm, LabelForm, ReplaceForm } from "./forms.tsx";
+import { DisksForm, JoinForm, LabelForm, OutOfServiceForm, ReplaceForm } from "./forms.tsx";
 import { planRemoval } from "./write_plans.ts";
 
 /** The button label of a machine action. */
@@ -29,6 +29,7 @@ function formOf(
 ): typeof LabelForm | undefined {
   if (actionName === "Label") return LabelForm;
   if (actionName === "Add to cluster") return JoinForm;
+  if (actionName === "Take out of service") return OutOfServiceForm;
   if (rows.length > 1) return undefined;
   if (actionName === "Replace") return ReplaceForm;
   return actionName === "Wipe disks" ? DisksForm : undefined;
@@ -59,12 +60,12 @@ export function StartMachineAction(
   const previewCalls = (verb: Verb, choices: Choices): void =>
     preview(async (api) => {
       const plan = await planCalls(api, verb, rows, choices);
-      const flag = await findOverride(api, verb, rows, plan);
+      const flag = await findOverride(api, verb, rows, plan, choices);
       const detail = flag && (
         <Button
           kind="danger"
           label={`Preview with --${flag}`}
-          run={() => previewCalls(verb, { [flag]: true })}
+          run={() => previewCalls(verb, { ...choices, [flag]: true })}
         />
       );
       return { ...plan, detail };
@@ -83,7 +84,7 @@ export function StartMachineAction(
         <p className="muted">
           <Text value={formatList(rows.map(({ name }) => name))} />
         </p>
-        <Ask rows={rows} onPlan={preview} />
+        <Ask rows={rows} onPlan={preview} onCalls={previewCalls} />
       </Dialog>
     )
     : null;

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Plans the shutdown of a machine that is out of service, and the end of its request. @module */
+
+import { instantMs, writtenMs } from "../../../lib/cosi/resource.ts";
+import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
+import { BOOT_TIMEOUT_MS } from "../../../resources/machine/machine_state.ts";
+import { outOfServiceOf } from "../../../resources/maintenance/out_of_service.ts";
+import { storedReason } from "../../../resources/reasons/catalogue.ts";
+import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
+import { AWAY_MS } from "../timers.ts";
+import {
+  CALL_RETRY_MS,
+  type Move,
+  type ProcedureFacts,
+  type Situation,
+} from "./procedure_facts.ts";
+
+/**
+ * Shuts the machine down after its drain. Only the boot of the request is shut down, so a machine
+ * that somebody has powered on again stays on.
+ */
+export function planShutdown({ id, record, request, boot, slots, evidence }: Situation): Move {
+  const mark = outOfServiceOf(request);
+  if (request === undefined || !mark?.powerOff || mark.isReturning) return {};
+  const { ticket } = request.spec;
+  if (record.shutdown?.ticket === ticket || request.spec.boot !== boot) return {};
+  if (!record.isDrained || !record.tickets.includes(ticket)) return {};
+  const { ShutdownPending } = DisruptionReason;
+  // The health gate would blame the change for the shutdown.
+  if (record.purpose !== Purpose.DRAIN || slots?.spec.slots.some(({ machine }) => machine === id)) {
+    return { waiting: ShutdownPending("a change of the machine finishes first") };
+  }
+  if (evidence?.live === undefined) {
+    return { waiting: ShutdownPending("the machine is unreachable") };
+  }
+  return {
+    call: "shutdown",
+    waiting: record.blocker
+      ? storedReason(record.blockerCode, record.blocker)
+      : ShutdownPending("requesting a shutdown"),
+    retryAfterMs: CALL_RETRY_MS,
+  };
+}
+
+/** Whether a machine that a user has returned to service is ready, or has had its time to boot. */
+export function hasReturned({ request, current, boot, evidence, nowMs }: ProcedureFacts): boolean {
+  if (request === undefined || !outOfServiceOf(request)?.isReturning) return false;
+  if (nowMs - writtenMs(request.metadata) >= BOOT_TIMEOUT_MS) return true;
+  const { shutdown } = current?.spec ?? {};
+  // A machine still reports that it is ready just after it has accepted the shutdown.
+  const isGoingDown = shutdown?.ticket === request.spec.ticket && request.spec.boot === boot &&
+    nowMs - instantMs(shutdown.time) < AWAY_MS;
+  const live = evidence?.live;
+  return !isGoingDown && live?.stage === Stage.MACHINE_STAGE_RUNNING && live.status?.ready === true;
+}
