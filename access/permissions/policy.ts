@@ -65,7 +65,8 @@ const SIDES = {
 
 type Side = keyof typeof SIDES;
 
-const GROUP_PREFIX = "group/";
+/** Starts an entry of a rule that names a group. */
+export const GROUP_PREFIX = "group/";
 const GRANTED_ROLES: readonly Role[] = ["None", "Reader", "Operator", "Admin"];
 
 function compileMember(side: Side, member: Member, path: string, refuse: Refuse): Test {

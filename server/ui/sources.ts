@@ -19,6 +19,7 @@ export const UI_IMPORTS: readonly string[] = [
   "access/signature/new_key.ts",
   "access/permissions/policy.ts",
   "access/permissions/glob.ts",
+  "access/permissions/members.ts",
   "resources/",
   "proto/gen/",
   "talos/config/",

@@ -3,6 +3,7 @@
 /** Declares `batuta ctl user`, `serviceaccount` and `whoami`. @module */
 
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
+import { collect } from "../../repeated_option.ts";
 import { roleOption, ttlOption } from "./shared.ts";
 import { commandGroup, listCommand, readingCommand, serverCommand, yesOption } from "../options.ts";
 import { API_EXAMPLE, tokenCommand } from "../token/command.ts";
@@ -17,15 +18,26 @@ function setRoleCommand(argument: "<email>" | "<name>", help: string): CommandUn
   )
     .argument(argument, help)
     .addOption(roleOption())
+    .option(
+      "-c, --cluster <name>",
+      'change the role on this cluster only, in the access policy; "None" removes it; repeatable',
+      collect,
+    )
     .action(async (name, options) => (await import("./user.ts")).runSetRole(name, options));
 }
 
 /** The command `user`. */
 export function userCommand(): CommandUnknownOpts {
   const load = () => import("./user.ts");
-  return commandGroup("user", "manage users and their roles, such as read access", [
-    serverCommand("create", "create a user").argument("<email>", EMAIL_HELP)
+  return commandGroup("user", "manage users and their roles, on all clusters or on one", [
+    serverCommand("create", "create a user, with access to all clusters or to some")
+      .argument("<email>", EMAIL_HELP)
       .addOption(roleOption())
+      .option(
+        "-c, --cluster <name>",
+        "give the role on this cluster only, in the access policy; repeatable",
+        collect,
+      )
       .action(async (email, options) => (await load()).runCreate(email, options)),
     serverCommand("link", "print a one-time link with which a user sets a password or passkey")
       .argument("<email>", EMAIL_HELP)

@@ -64,6 +64,7 @@ export function readTtl(text: string): number {
 /** The options of a command that assigns a role. */
 export interface RoleOptions extends ConnectOptions {
   readonly role: string;
+  readonly cluster?: readonly string[];
 }
 
 /** The options of a command that lists accounts. */

@@ -17,9 +17,13 @@ import type { OutputOptions } from "../output/formats.ts";
 
 /** Creates a user, who has no credentials yet. */
 export async function runCreate(email: string, options: RoleOptions): Promise<void> {
-  const role = readRole(options.role);
-  await withManagement(options, (management) => management.createUser({ email, role }));
-  writeOutput(`user "${email}" created with the role ${role}\n`);
+  if (options.cluster === undefined) {
+    const role = readRole(options.role);
+    await withManagement(options, (management) => management.createUser({ email, role }));
+    writeOutput(`user "${email}" created with the role ${role}\n`);
+  } else {
+    await (await import("./members.ts")).createMember(email, options);
+  }
   console.error(
     `To let the user set a password or passkey, send the link from "${sh`batuta ctl user link ${email}`}"`,
   );
@@ -47,6 +51,9 @@ export async function runList(options: ListOptions): Promise<void> {
 
 /** Changes the role of a user or a service account. */
 export async function runSetRole(email: string, options: RoleOptions): Promise<void> {
+  if (options.cluster !== undefined) {
+    return await (await import("./members.ts")).setMemberRole(email, options);
+  }
   const role = readRole(options.role);
   await withManagement(options, (management) => management.updateUser({ email, role }));
   writeOutput(`"${email}" has the role ${role}\n`);

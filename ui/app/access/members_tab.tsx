@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The Members tab of a cluster: who has access to it, and why. It edits the access policy. @module */
+
+import { useMemo, useState } from "react";
+import {
+  accessReader,
+  type ClusterAccess,
+  describeOtherAccess,
+  listMembers,
+  MEMBER_ROLES,
+  withMember,
+} from "../../../access/permissions/members.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
+import { ACCESS_POLICY_ID, AccessPolicy } from "../../../resources/auth/access_policy.ts";
+import { IdentityStatus } from "../../../resources/auth/accounts.ts";
+import { identityOf, isEmail, kindOf, nameOf } from "../../../resources/auth/names.ts";
+import { findRole, higherRole, type Role } from "../../../resources/auth/roles.ts";
+import type { Api } from "../../core/connection/api.ts";
+import { both } from "../../core/connection/remote.ts";
+import { usePermissions } from "../../core/hooks/permissions.ts";
+import { useResources } from "../../core/hooks/resources.ts";
+import { type Action, Menu } from "../../core/parts/button.tsx";
+import { Dialog } from "../../core/parts/dialog.tsx";
+import { Form, Select, TextField } from "../../core/parts/form.tsx";
+import { Load } from "../../core/parts/load.tsx";
+import { Section } from "../../core/parts/page.tsx";
+import { type Column, Table } from "../../core/parts/table.tsx";
+import { Text } from "../../core/parts/text.tsx";
+import { type Plan, usePropose } from "../../core/preview/proposal.ts";
+import { call, creation, update } from "../../core/preview/steps.ts";
+import { matching } from "../../core/text/matching.ts";
+import { ctl } from "../../core/text/safe.ts";
+
+type Account = Resource<typeof IdentityStatus>;
+type Policy = Resource<typeof AccessPolicy>;
+
+interface Row extends ClusterAccess {
+  readonly identity: string;
+  /** Its role on the whole server; absent without an account. */
+  readonly own: Role | undefined;
+}
+
+const ROLE_HINTS: Readonly<Record<string, string>> = {
+  Reader: "Can view this cluster, its machines and their logs, but not its patches.",
+  Operator: "Can change and delete this cluster. Is in its Kubernetes group system:masters.",
+  Admin: "An Operator who can also get the cluster's break-glass credentials, if they are enabled.",
+};
+
+function roleOf({ own = "None", member = "None", rules }: Row): Role {
+  return [member, ...rules.map(({ role }) => role)].reduce(higherRole, own);
+}
+
+function sourcesOf({ own, member, rules }: Row): string {
+  return [
+    member && `member (${member})`,
+    ...rules.map(({ number, role }) => `policy rule ${number} (${role})`),
+    own === undefined ? "has no account" : own !== "None" && `all clusters (${own})`,
+  ].filter(Boolean).join(", ");
+}
+
+/** Members come first. Providers have no access to clusters. */
+function listRows(cluster: string, accounts: readonly Account[], policy?: Policy): Row[] {
+  const accessOf = accessReader(policy?.spec, cluster);
+  const known = new Map(accounts.map((account) => [account.metadata.id, account]));
+  return [...new Set([...listMembers(policy?.spec, cluster), ...known.keys()])]
+    .filter((identity) => kindOf(identity) !== "provider")
+    .map((identity): Row => {
+      const { metadata, spec } = known.get(identity) ?? {};
+      const own = spec && (findRole(spec.role) ?? "None");
+      return { identity, own, ...accessOf({ identity, labels: metadata?.labels ?? {} }) };
+    })
+    .filter((row) => row.member !== undefined || row.rules.length > 0 || roleOf(row) !== "None");
+}
+
+async function planMember(api: Api, cluster: string, identity: string, role: Role): Promise<Plan> {
+  const name = nameOf(identity);
+  const stored = await api.find(AccessPolicy, ACCESS_POLICY_ID);
+  const account = await api.find(IdentityStatus, identity);
+  const isNew = account === undefined && role !== "None";
+  if (isNew && (kindOf(identity) !== "user" || !isEmail(identity))) {
+    return { steps: [], problems: [`"${name}" is neither an account nor an e-mail address.`] };
+  }
+  const spec = withMember(stored?.spec, { name: identity, cluster, role });
+  const access = accessReader(spec, cluster)({ identity, labels: account?.metadata.labels ?? {} });
+  const createUser = call(
+    `Create the account of ${name}, with no role on other clusters`,
+    async (api) =>
+      void await api.client(ManagementService).createUser({ email: identity, role: "None" }),
+  );
+  const group = kindOf(identity) === "user" ? "user" : "serviceaccount";
+  return {
+    steps: [
+      stored
+        ? update(AccessPolicy, stored, { spec })
+        : creation(AccessPolicy, ACCESS_POLICY_ID, { spec }),
+      ...isNew ? [createUser] : [],
+    ],
+    notes: [
+      ROLE_HINTS[role] ?? "The change takes effect immediately, also for open streams.",
+      ...describeOtherAccess(access, account?.spec.role ?? "None", role)
+        .map((text) => `${name} still ${text}.`),
+      ...isNew ? ["Without SSO, send the new user a one-time link from the Access page."] : [],
+    ],
+    command: ctl(group, isNew ? "create" : "set-role", name, "--role", role, "--cluster", cluster),
+  };
+}
+
+/** Renders the tab. */
+export function MembersTab({ cluster }: { cluster: string }) {
+  const remote = both(useResources(IdentityStatus), useResources(AccessPolicy));
+  return (
+    <Load of={remote} what="the members" needs="Admin">
+      {([accounts, [policy]]) => <Members cluster={cluster} accounts={accounts} policy={policy} />}
+    </Load>
+  );
+}
+
+function Members(
+  { cluster, accounts, policy }: {
+    cluster: string;
+    accounts: readonly Account[];
+    policy: Policy | undefined;
+  },
+) {
+  const propose = usePropose();
+  const [chosen, choose] = useState<Row | "new">();
+  const rows = useMemo(() => listRows(cluster, accounts, policy), [cluster, accounts, policy]);
+  const disabled = usePermissions().identity === "anonymous" && "Members require auth.enabled";
+  const actionsOf = (row: Row): Action[] => [
+    { label: "Change role", needs: "Admin", run: () => choose(row) },
+    {
+      label: "Remove",
+      kind: "danger",
+      needs: "Admin",
+      disabled: row.member === undefined && "It is no member: change its access on the Access page",
+      run: () =>
+        propose({
+          title: `Remove ${nameOf(row.identity)} from ${cluster}`,
+          verb: "Remove",
+          plan: (api) => planMember(api, cluster, row.identity, "None"),
+        }),
+    },
+  ];
+  const columns: Column<Row>[] = [
+    { title: "Account", width: 130, grow: 2, cell: (row) => <Text value={nameOf(row.identity)} /> },
+    { title: "Role", width: 72, cell: roleOf },
+    { title: "Granted as", grow: 2, isSpare: true, cell: sourcesOf },
+    {
+      title: "",
+      width: 112,
+      grow: 0,
+      cell: (row) => <Menu label="Actions" actions={actionsOf(row)} />,
+    },
+  ];
+  return (
+    <Section
+      title="Members"
+      summary="Everyone with access to this cluster. The highest role applies."
+      actions={[{ label: "Add member", needs: "Admin", disabled, run: () => choose("new") }]}
+    >
+      {rows.length > 0 && (
+        <Table
+          label="Members"
+          rows={rows}
+          idOf={({ identity }) => identity}
+          columns={columns}
+        />
+      )}
+      {chosen && (
+        <MemberDialog
+          cluster={cluster}
+          row={chosen === "new" ? undefined : chosen}
+          names={accounts.map(({ metadata }) => nameOf(metadata.id))}
+          onClose={() => choose(undefined)}
+        />
+      )}
+    </Section>
+  );
+}
+
+function MemberDialog(
+  { cluster, row, names, onClose }: {
+    cluster: string;
+    row: Row | undefined;
+    names: readonly string[];
+    onClose(): void;
+  },
+) {
+  const propose = usePropose();
+  const [typed, setTyped] = useState("");
+  const [role, setRole] = useState<Role>(row?.member ?? "Reader");
+  // Mail programs copy an address as "Name <address>".
+  const identity = row?.identity ?? identityOf(/<([^<>]*)>\s*$/.exec(typed)?.[1] ?? typed);
+  const title = `Role of ${nameOf(identity)} on ${cluster}`;
+  return (
+    <Dialog title={row ? title : "Add member"} onClose={onClose}>
+      <Form
+        needs="Admin"
+        disabled={role === row?.member && "Choose another role"}
+        onSubmit={() =>
+          propose({
+            title,
+            plan: (api) => planMember(api, cluster, identity, role),
+            onDone: onClose,
+          })}
+      >
+        {!row && (
+          <TextField
+            label="E-mail address or service account"
+            required
+            value={typed}
+            onChange={setTyped}
+            suggestions={names.filter(matching(typed)).slice(0, 50)}
+            hint="A new address gets an account without a role on other clusters."
+          />
+        )}
+        <Select
+          label="Role"
+          value={role}
+          options={MEMBER_ROLES}
+          onChange={(word) => setRole(findRole(word) ?? "Reader")}
+          hint={ROLE_HINTS[role]}
+        />
+      </Form>
+    </Dialog>
+  );
+}
