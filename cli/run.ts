@@ -7,6 +7,7 @@
  * @module
  */
 
+import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { Command, CommanderError } from "commander";
 import { formatError } from "../lib/base/errors.ts";
 import {
@@ -19,6 +20,7 @@ import { sanitizeConsole } from "./output_write.ts";
 import { keepPermissions, permissionsOf, revokeSystemInfo } from "./permissions.ts";
 import { findPlatformRefusal, HOST } from "./platform.ts";
 import { refuseRepeatedTargets } from "./repeated_option.ts";
+import { suggestCommand } from "./suggestions.ts";
 import { prepareTerminal } from "./terminal.ts";
 
 /** The loader of each subcommand, by name. It receives the next word of the command line. */
@@ -79,7 +81,9 @@ function suggestCtl(ctl: Command | undefined, words: readonly string[]): void {
     command = command?.commands.find((each) => [each.name(), ...each.aliases()].includes(word));
     if (command !== undefined) found.push(command.name());
   }
-  if (found.length > 0) console.error(`Did you mean "batuta ctl ${found.join(" ")}"?`);
+  if (found.length > 0) return console.error(`Did you mean "batuta ctl ${found.join(" ")}"?`);
+  const advice = ctl && suggestCommand(ctl as unknown as CommandUnknownOpts, [], words);
+  if (advice !== undefined) console.error(advice);
 }
 
 function inheritExit(command: Command): void {

@@ -38,6 +38,7 @@ import { riskCommand } from "./risk/command.ts";
 import { secretCommand } from "./secret/command.ts";
 import { netbootCommand, siteCommand } from "./site/command.ts";
 import { sourceCommand } from "./git_sources/command.ts";
+import { explainUnknownCommands } from "../suggestions.ts";
 import { supportCommand } from "./support.ts";
 import { talosconfigCommand } from "./talosconfig/command.ts";
 import { templateCommand } from "./template/command.ts";
@@ -172,5 +173,6 @@ export function ctlCommand(only = ""): CommandUnknownOpts {
   }
   finish(withShortHelp(ctl, SHORT_HELP))
     .addHelpText("after", `${formatExamples("Everyday tasks", EVERYDAY_TASKS)}\n${RISK_NOTE}`);
+  explainUnknownCommands(ctl, () => isKnown ? ctlCommand() : ctl);
   return ctl.addCommand(completeCommand(commands), { hidden: true });
 }

@@ -29,6 +29,13 @@ interface GetOptions extends ConnectOptions {
   readonly watch?: boolean;
 }
 
+/** These types have only the desired state or the connection. */
+const BETTER_LISTS: Readonly<Record<string, string>> = {
+  "Clusters.omni.sidero.dev": 'For the health of clusters, run "batuta ctl cluster list".',
+  "Machines.omni.sidero.dev":
+    'For the state and cluster of machines, run "batuta ctl machine list". Free machines have no cluster.',
+};
+
 /** Shows resources of a type: those with the given IDs, or all that match the selector. */
 export async function runGet(
   word: string,
@@ -91,6 +98,8 @@ async function show(state: State, target: Target, { output }: GetOptions): Promi
   writeOutput(printer.print(resources.map((resource) => ({ resource })), true));
   if (resources.length === 0 && output === "table") {
     console.error(`no ${type} in namespace ${namespace}`);
+  } else if (output === "table" && ids.length === 0 && type in BETTER_LISTS) {
+    console.error(BETTER_LISTS[type]);
   }
 }
 
