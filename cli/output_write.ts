@@ -7,7 +7,7 @@
  * @module
  */
 
-import { escapeControls } from "../lib/base/control_characters.ts";
+import { escapeControls, escapeDirections } from "../lib/base/control_characters.ts";
 
 const encoder = new TextEncoder();
 
@@ -27,7 +27,8 @@ export function sanitize(text: string): string {
 
 /** Writes to standard output. By default the process exits when the reader, such as `head`, does. */
 export function writeOutput(text: string, onGone: () => void = () => Deno.exit(0)): void {
-  const bytes = encoder.encode(sanitize(text));
+  // In unquoted YAML the escape would change the value, so a file or a pipe keeps these characters.
+  const bytes = encoder.encode(sanitize(Deno.stdout.isTerminal() ? escapeDirections(text) : text));
   try {
     for (let at = 0; at < bytes.length;) at += Deno.stdout.writeSync(bytes.subarray(at));
   } catch (error) {
@@ -41,7 +42,11 @@ export function sanitizeConsole(): void {
   for (const level of ["log", "info", "warn", "error"] as const) {
     const write = console[level];
     console[level] = (...values: unknown[]) =>
-      write(...values.map((value) => typeof value === "string" ? sanitize(value) : value));
+      write(
+        ...values.map((value) =>
+          typeof value === "string" ? sanitize(escapeDirections(value)) : value
+        ),
+      );
   }
 }
 

@@ -8,9 +8,10 @@
  */
 
 import type { DescMessage } from "@bufbuild/protobuf";
-import { visible } from "../lib/base/control_characters.ts";
+import { escapeDirections, visible } from "../lib/base/control_characters.ts";
 import type { Change, Metadata } from "../lib/cosi/resource.ts";
 import { MachineSet } from "./cluster/machine_set.ts";
+import { Cluster } from "./cluster/cluster.ts";
 import { ConfigPatch } from "./config/config_patch.ts";
 import { KubernetesHealthCheck } from "./kubernetes/health_check.ts";
 import { KubernetesManifestGroup } from "./kubernetes/manifests.ts";
@@ -71,6 +72,11 @@ function idProblem({ type, id, labels }: Metadata): string | undefined {
 
 function labelProblem({ metadata }: Change, key: string, value: string): string | undefined {
   if (REFERENCES.includes(key)) return textProblem(value);
+  if (metadata.type === Cluster.type) {
+    const text = key + value;
+    const isPlain = !/\p{Cc}/u.test(text) && escapeDirections(text) === text;
+    return isPlain ? undefined : "must not contain control characters";
+  }
   if (metadata.type !== MachineLabel.type) return undefined;
   if (!/^\S+$/.test(key)) return "must have a key that is not empty and has no spaces";
   return selectorProblem(key) ?? selectorProblem(value);

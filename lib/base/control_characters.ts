@@ -19,6 +19,11 @@ export function visible(text: string, { lines = false } = {}): string {
   });
 }
 
+/** Replaces the characters that reverse or reorder the text after them. */
+export function escapeDirections(text: string): string {
+  return text.replace(/[\u202a-\u202e\u2066-\u2069]/g, (character) => visible(character));
+}
+
 /**
  * Replaces the characters that a terminal would obey with escapes such as `\u001b`. Line breaks and
  * tabs stay. JSON and YAML keep their meaning, because their writers put these characters only into

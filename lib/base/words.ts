@@ -2,6 +2,8 @@
 
 /** Formats enum names and text for display, and sorts names in natural order. @module */
 
+import { escapeDirections } from "./control_characters.ts";
+
 /** Converts an enum name in CamelCase or UPPER_SNAKE_CASE to lower-case words. */
 export function wordsOf(name: string | undefined = "unknown"): string {
   return name.replace(/([a-z])([A-Z])/g, "$1 $2").replaceAll("_", " ").toLowerCase();
@@ -12,7 +14,7 @@ export function wordsOf(name: string | undefined = "unknown"): string {
  * control the terminal.
  */
 export function oneLine(text: string): string {
-  return text.replace(/[\s\p{Cc}]+/gu, " ");
+  return escapeDirections(text.replace(/[\s\p{Cc}]+/gu, " "));
 }
 
 /** Orders names so that `node-2` comes before `node-10`. */

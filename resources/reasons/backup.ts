@@ -30,7 +30,8 @@ export const BackupReason = defineReasons({
     severity: "actionRequired",
     message: (error: string) => error,
     description: "The server cannot use the directory or S3 bucket that stores etcd backups.",
-    nextStep: "Check the address, the credentials and the permissions of the backup location.",
+    nextStep:
+      "For a directory, check its free space and its permissions. For a bucket, check its address and its credentials.",
   },
   EtcdRestoreInProgress: {
     severity: "progress",

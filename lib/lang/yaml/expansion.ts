@@ -7,7 +7,7 @@ import type { YamlNode } from "./node.ts";
 /** Size of a YAML input, with its aliases expanded. @limit Files and git */
 export const MAX_YAML_BYTES = 16 << 20;
 
-/** The most that aliases may add to a text, so that a small input cannot cause much work. */
+/** Size that aliases may add to a YAML input. So a small input causes little work. @limit Files and git */
 export const MAX_ALIAS_BYTES = 4 << 20;
 
 /** The size of a node with all aliases expanded. */
