@@ -5,11 +5,12 @@
 import { type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
 import { OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
 import type { Remote } from "../../core/connection/remote.ts";
+import { useFleet } from "../../core/hooks/fleet.ts";
 import { path, useHost } from "../../core/hooks/host.ts";
 import { Badge } from "../../core/parts/badge.tsx";
 import { Empty, Load } from "../../core/parts/load.tsx";
 import { type Column, Table } from "../../core/parts/table.tsx";
-import { Link, Time } from "../../core/parts/text.tsx";
+import { Link, Text, Time } from "../../core/parts/text.tsx";
 
 type Task = Resource<typeof OngoingTask>;
 
@@ -28,12 +29,23 @@ function pageOf({ spec: { details, resourceId } }: Task): string {
   return path`/clusters/${resourceId}` + (details.case?.endsWith("Upgrade") ? "/upgrade" : "");
 }
 
+/** The title of a machine's task ends with its UUID. */
+function TaskLink({ task }: { task: Task }) {
+  const { title, resourceId } = task.spec;
+  const name = useFleet().value?.find(({ id }) => id === resourceId)?.name ?? resourceId;
+  return (
+    <Link to={pageOf(task)}>
+      <Text value={title.replace(/\S+$/, (word) => word === resourceId ? name : word)} />
+    </Link>
+  );
+}
+
 const COLUMNS: readonly Column<Task>[] = [
   {
     title: "Task",
     width: 240,
     grow: 2,
-    cell: (task) => <Link to={pageOf(task)}>{task.spec.title}</Link>,
+    cell: (task) => <TaskLink task={task} />,
   },
   {
     title: "State",

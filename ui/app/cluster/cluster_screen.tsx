@@ -15,7 +15,7 @@ import { useNow } from "../../core/hooks/now.ts";
 import { useExisting, useResource } from "../../core/hooks/resources.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import type { Action } from "../../core/parts/button.tsx";
-import { Load } from "../../core/parts/load.tsx";
+import { Load, onDemand } from "../../core/parts/load.tsx";
 import { Page } from "../../core/parts/page.tsx";
 import { Tabs } from "../../core/parts/tabs.tsx";
 import { Link } from "../../core/parts/text.tsx";
@@ -58,6 +58,8 @@ import { useProblems } from "../../core/hooks/problems.ts";
 import { capitalize } from "../../core/text/format.ts";
 import { useRollingReboot } from "./rolling_reboot.tsx";
 
+const MembersTab = onDemand(async () => (await import("../access/members_tab.tsx")).MembersTab);
+
 const TYPES = { named: [ClusterStatus, EtcdRecoveryStatus], labelled: [OngoingTask, MachineSet] };
 
 /** Renders the cluster page. The parameter is the cluster name. */
@@ -78,6 +80,7 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
   ];
   const members = useMembers(id).value ?? [];
   const problem = findClusterProblem(useProblems().value?.obstacles ?? [], id);
+  const health = withProblem(healthOf(status?.spec, activities, members), problem);
   const isLocked = cluster !== undefined && isLockedCluster(cluster);
   const policy = useExisting(RiskPolicy, RISK_POLICY_ID).value;
   const hasProtection = isProtected(cluster?.metadata, policy);
@@ -122,9 +125,8 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
       title={id}
       crumbs={clusterBreadcrumbs(id).slice(0, 1)}
       summary={summary.join(" · ")}
-      badge={cluster && view && (
-        <HealthBadge {...withProblem(healthOf(status?.spec, activities, members), problem)} />
-      )}
+      badge={cluster && view && <HealthBadge {...health} />}
+      isHealthy={health.tone === "running"}
       actions={cluster?.metadata.phase === "running" ? actions : []}
       inner={[...view?.(MachineSet).keys() ?? []].map((set) => ({
         label: `Scale ${set}`,
@@ -174,6 +176,7 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
                       label: "Maintenance",
                       render: () => <MaintenanceTab id={id} />,
                     },
+                    { id: "members", label: "Members", render: () => <MembersTab cluster={id} /> },
                   ]}
                 />
                 {scaled !== "" && (

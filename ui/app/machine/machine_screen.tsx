@@ -15,6 +15,9 @@ import { Empty, Load } from "../../core/parts/load.tsx";
 import { Page, Section } from "../../core/parts/page.tsx";
 import { Tabs } from "../../core/parts/tabs.tsx";
 import { Link } from "../../core/parts/text.tsx";
+import { reasonOf } from "../../core/fleet/row.ts";
+import { Notice } from "../../core/parts/badge.tsx";
+import { capitalize } from "../../core/text/format.ts";
 import { Why } from "../../core/why/why.tsx";
 import { MachineConfiguration } from "./configuration.tsx";
 import { MachineLogs } from "./logs.tsx";
@@ -61,6 +64,14 @@ export function MachineScreen({ params }: { params: readonly string[] }) {
       actions={row ? actions : []}
       why={spec && why}
     >
+      {row?.isOutOfService && row.state === "changing" && (
+        <Notice
+          tone="changing"
+          title={capitalize(reasonOf(row))}
+        >
+          It uses the cluster's disruption budget, raises no alert, and is not repaired.
+        </Notice>
+      )}
       <Load of={status} what="this machine" needs="Reader" empty={absent}>
         {(machine) => (
           <Tabs
@@ -71,7 +82,7 @@ export function MachineScreen({ params }: { params: readonly string[] }) {
                 label: "Overview",
                 render: () => (
                   <>
-                    {row?.reason && (
+                    {row?.reason && !(row.isOutOfService && row.state === "changing") && (
                       <Section title="Status details">
                         <Why refs={why} />
                       </Section>

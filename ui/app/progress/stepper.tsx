@@ -121,7 +121,9 @@ function byRole(a: MachineProgress, b: MachineProgress): number {
 /** A short list keeps its order. A long list starts with the machines that have failed or are busy. */
 function Machines({ operation, controlOf }: Omit<StepperProps, "actions">) {
   const { machines, steps } = operation;
-  const [most, setMost] = useState(FIRST_MACHINES);
+  const [limit, setMost] = useState(FIRST_MACHINES);
+  // The button for a few more machines would take as much room as they do.
+  const most = machines.length <= limit + 3 ? machines.length : limit;
   const shown = machines.toSorted(machines.length > FIRST_MACHINES ? byUrgency : byRole)
     .slice(0, most);
   const named = useNamesIn(shown.map(({ text }) => text));

@@ -69,7 +69,9 @@ export function ActionRequired({ rows }: { rows: readonly MachineRow[] }) {
     const who = count(all.length - shown.length + omitted, "more problem");
     lines.push({ tone: "offline", who, reason: "see all with their next steps", to: ALL_PROBLEMS });
   }
-  const titles = [...new Set(tasks.map((one) => seek(one, TITLE)?.string() ?? ""))];
+  const names = new Map(tasks.length > 0 ? rows.map(({ id, name }) => [id, name]) : []);
+  const titles = [...new Set(tasks.map((one) => seek(one, TITLE)?.string() ?? ""))]
+    .map((title) => title.replace(/\S+$/, (id) => names.get(id) ?? id));
   if (tasks.length > 0 && lines.length < MAX_LINES) {
     lines.push({
       tone: "changing",

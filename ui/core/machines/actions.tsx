@@ -41,14 +41,9 @@ function isOutside({ cluster }: MachineRow): boolean {
 }
 
 const MACHINE_ACTIONS: readonly ActionDefinition[] = [
+  { label: "Return to service", when: (row) => row.isOutOfService },
   { label: "Label", key: "e", isOfServer: true },
   { label: "Add to cluster", when: isOutside, isOfServer: true },
-  {
-    label: "Take out of service",
-    when: (row) => isMember(row) && !row.isOutOfService,
-    keywords: "hardware maintenance drain power off",
-  },
-  { label: "Return to service", when: (row) => row.isOutOfService },
   { label: "Reboot", only: CONNECTED, keywords: "restart" },
   {
     label: "Lock",

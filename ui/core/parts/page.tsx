@@ -26,6 +26,8 @@ export interface PageOutline {
 export const OutlineContext = createContext(createCell<PageOutline>({ title: "" }));
 
 interface PageProps extends PageOutline {
+  /** Hides the button "Why?". Its shortcut still works. */
+  readonly isHealthy?: boolean;
   crumbs?: readonly { label: string; to: string }[];
   badge?: ReactNode;
   summary?: ReactNode;
@@ -81,7 +83,7 @@ export function Page({ title, actions = [], inner = [], why, crumbs, ...props }:
             <div className="muted summary">{shown(props.summary)}</div>
           </div>
           <div className="row">
-            {why?.[0] && <Button label="Why?" run={() => setWhy("1")} />}
+            {why?.[0] && !props.isHealthy && <Button label="Why?" run={() => setWhy("1")} />}
             <Actions actions={actions} />
           </div>
         </div>

@@ -15,7 +15,7 @@ import { CopyButton } from "../parts/button.tsx";
 import { ReasonCode } from "../parts/help_link.tsx";
 import { Load } from "../parts/load.tsx";
 import { Code, Link, Text, Time } from "../parts/text.tsx";
-import { count } from "../text/format.ts";
+import { capitalize, count } from "../text/format.ts";
 import { IncidentCause } from "./incident_cause.tsx";
 import { SeverityBadge } from "./severity_badge.tsx";
 
@@ -102,6 +102,14 @@ function Problems({ obstacles, text }: Found) {
   );
 }
 
+/** Capitalizes an ordinary first word. Names, such as etcd or a host's, keep their spelling. */
+function asSentence(text: string): string {
+  return /^(?:the|an?|no|not|out|it|its|this|all|cluster|machine|node|patch|config|[a-z]+ing) /
+      .test(text)
+    ? capitalize(text)
+    : text;
+}
+
 /** A list item with a reason and its next step. `context` names the step that it stops. */
 export function Problem(
   { obstacle, context }: { obstacle: Obstacle; context?: string | undefined },
@@ -112,7 +120,10 @@ export function Problem(
   return (
     <li className="stack tight">
       <strong>
-        <Text lines value={incident?.headline ?? (context ? `${context}: ${reason}` : reason)} />
+        <Text
+          lines
+          value={asSentence(incident?.headline ?? (context ? `${context}: ${reason}` : reason))}
+        />
       </strong>
       <div className="row dotted muted">
         <SeverityBadge severity={severity} />
