@@ -6,6 +6,8 @@ import type { Example } from "./help.ts";
 
 /** Each task, and its command. */
 export const EVERYDAY_TASKS: readonly Example[] = [
+  ["cluster health", "cluster list"],
+  ["free machines", "machine list"],
   ["static IP", "machine set MACHINE --static-ip 192.0.2.21/24 --gateway 192.0.2.1"],
   ["VIP", "cluster set CLUSTER --vip 192.0.2.10"],
   ["host name", "machine set MACHINE --hostname db-1"],
@@ -15,11 +17,13 @@ export const EVERYDAY_TASKS: readonly Example[] = [
   ["machine configuration", "machine config MACHINE"],
   ["add a worker", "cluster scale CLUSTER --add MACHINE"],
   ["move a worker to another set", "machine move MACHINE --to SET"],
+  ["hardware maintenance", "machine out-of-service MACHINE --reason TEXT --power-off"],
   ["replace a dead machine", "machine replace MACHINE --with SPARE --release"],
   ["upgrade to a minor version", "cluster upgrade CLUSTER --talos 1.14"],
   ["why a node is not ready", "explain MACHINE"],
   ["restore etcd", "backup restore CLUSTER latest"],
   ["read access", "user create EMAIL --role Reader"],
+  ["access to one cluster", "user create EMAIL --role Operator --cluster CLUSTER"],
   ["API token for curl", "serviceaccount token create ACCOUNT (its help shows curl and Node.js)"],
 ];
 
