@@ -302,7 +302,9 @@ export interface Calls {
   "batuta.MachineOperationService/Reboot": { request: Schemas["batuta.PowerRequest"]; reply: Schemas["batuta.OperationReply"] };
   "batuta.MachineOperationService/Release": { request: Schemas["batuta.ReleaseRequest"]; reply: Schemas["batuta.OperationReply"] };
   "batuta.MachineOperationService/Replace": { request: Schemas["batuta.ReplaceRequest"]; reply: Schemas["batuta.OperationReply"] };
+  "batuta.MachineOperationService/ReturnToService": { request: Schemas["batuta.OperationRequest"]; reply: Schemas["batuta.OperationReply"] };
   "batuta.MachineOperationService/Shutdown": { request: Schemas["batuta.PowerRequest"]; reply: Schemas["batuta.OperationReply"] };
+  "batuta.MachineOperationService/TakeOutOfService": { request: Schemas["batuta.OutOfServiceRequest"]; reply: Schemas["batuta.OperationReply"] };
   "batuta.MachineOperationService/Uncordon": { request: Schemas["batuta.OperationRequest"]; reply: Schemas["batuta.OperationReply"] };
   "batuta.MachineOperationService/Unlock": { request: Schemas["batuta.OperationRequest"]; reply: Schemas["batuta.OperationReply"] };
   "batuta.MachineOperationService/Wipe": { request: Schemas["batuta.WipeRequest"]; reply: Schemas["batuta.OperationReply"] };
@@ -716,7 +718,7 @@ export interface Schemas {
   "batuta.DetachedMachineSpec": { cluster: string };
   "batuta.DiskContent": { kind: "DATA" | "EMPTY" | "OPERATING_SYSTEM"; summary: string };
   "batuta.DisruptionGrant": { machine: string; disruption: string; purpose: "DISRUPTION_PURPOSE_UNSPECIFIED" | "DISRUPTION_PURPOSE_REMOVAL" | "DISRUPTION_PURPOSE_REPAIR" | "DISRUPTION_PURPOSE_UPGRADE" | "DISRUPTION_PURPOSE_CONFIG" | "DISRUPTION_PURPOSE_REBOOT" | "DISRUPTION_PURPOSE_DRAIN" | "DISRUPTION_PURPOSE_CANARY"; since?: string; wasBroken: boolean };
-  "batuta.DisruptionRequestSpec": { purpose: "DISRUPTION_PURPOSE_UNSPECIFIED" | "DISRUPTION_PURPOSE_REMOVAL" | "DISRUPTION_PURPOSE_REPAIR" | "DISRUPTION_PURPOSE_UPGRADE" | "DISRUPTION_PURPOSE_CONFIG" | "DISRUPTION_PURPOSE_REBOOT" | "DISRUPTION_PURPOSE_DRAIN" | "DISRUPTION_PURPOSE_CANARY"; ticket: string; boot: string; powerCycle: boolean; now: boolean; dataDisks: Schemas["batuta.DataDisk"][]; overridesLock: boolean };
+  "batuta.DisruptionRequestSpec": { purpose: "DISRUPTION_PURPOSE_UNSPECIFIED" | "DISRUPTION_PURPOSE_REMOVAL" | "DISRUPTION_PURPOSE_REPAIR" | "DISRUPTION_PURPOSE_UPGRADE" | "DISRUPTION_PURPOSE_CONFIG" | "DISRUPTION_PURPOSE_REBOOT" | "DISRUPTION_PURPOSE_DRAIN" | "DISRUPTION_PURPOSE_CANARY"; ticket: string; boot: string; powerCycle: boolean; now: boolean; dataDisks: Schemas["batuta.DataDisk"][]; overridesLock: boolean; outOfService?: Schemas["batuta.OutOfService"] };
   "batuta.DisruptionWait": { machine: string; reason: string; reasonCode: string; mustYield: boolean };
   "batuta.DrainRequest": { machine: string; dryRun: boolean; now: boolean };
   "batuta.EarlierSchematic": { settingsHash: string; id: string };
@@ -794,7 +796,7 @@ export interface Schemas {
   "batuta.ListUsesRequest": Record<string, never>;
   "batuta.MachineAssignmentSpec": { cluster: string; membership: string; variables: Record<string, string>; isProvided: boolean; reason: string; reasonCode: string };
   "batuta.MachineDiagnosisSpec": { code: string; message: string; component: string; log: string[]; errorLine: string };
-  "batuta.MachineDisruptionSpec": { id: string; step: "QUEUED" | "INSPECT" | "DRAIN" | "READY" | "UNCORDON"; since?: string; tickets: string[]; purpose: "DISRUPTION_PURPOSE_UNSPECIFIED" | "DISRUPTION_PURPOSE_REMOVAL" | "DISRUPTION_PURPOSE_REPAIR" | "DISRUPTION_PURPOSE_UPGRADE" | "DISRUPTION_PURPOSE_CONFIG" | "DISRUPTION_PURPOSE_REBOOT" | "DISRUPTION_PURPOSE_DRAIN" | "DISRUPTION_PURPOSE_CANARY"; isBroken: boolean; unreadySince?: string; hasStarted: boolean; cordoned: boolean; isOnlyNode: boolean; pods: string[]; hasListedPods: boolean; isDrained: boolean; blocker: string; blockerCode: string; reason: string; reasonCode: string; mustYield: boolean; reboot?: Schemas["batuta.RequestedReboot"]; etcdDownSince?: string; wasBroken: boolean; hadNoNode: boolean; rebootSlot: "REBOOT_SLOT_UNSPECIFIED" | "REBOOT_SLOT_REQUESTED" | "REBOOT_SLOT_HELD" | "REBOOT_SLOT_RETURNED"; owners: string[]; servingSince?: string; isUncordonedEarly: boolean; canaryDeadline?: string; skipReason: string; isCordonedAsBroken: boolean };
+  "batuta.MachineDisruptionSpec": { id: string; step: "QUEUED" | "INSPECT" | "DRAIN" | "READY" | "UNCORDON"; since?: string; tickets: string[]; purpose: "DISRUPTION_PURPOSE_UNSPECIFIED" | "DISRUPTION_PURPOSE_REMOVAL" | "DISRUPTION_PURPOSE_REPAIR" | "DISRUPTION_PURPOSE_UPGRADE" | "DISRUPTION_PURPOSE_CONFIG" | "DISRUPTION_PURPOSE_REBOOT" | "DISRUPTION_PURPOSE_DRAIN" | "DISRUPTION_PURPOSE_CANARY"; isBroken: boolean; unreadySince?: string; hasStarted: boolean; cordoned: boolean; isOnlyNode: boolean; pods: string[]; hasListedPods: boolean; isDrained: boolean; blocker: string; blockerCode: string; reason: string; reasonCode: string; mustYield: boolean; reboot?: Schemas["batuta.RequestedReboot"]; etcdDownSince?: string; wasBroken: boolean; hadNoNode: boolean; rebootSlot: "REBOOT_SLOT_UNSPECIFIED" | "REBOOT_SLOT_REQUESTED" | "REBOOT_SLOT_HELD" | "REBOOT_SLOT_RETURNED"; owners: string[]; servingSince?: string; isUncordonedEarly: boolean; canaryDeadline?: string; skipReason: string; isCordonedAsBroken: boolean; shutdown?: Schemas["batuta.SentShutdown"] };
   "batuta.MachineEventsReply": { events: Schemas["batuta.MachineEventsReply.Event"][] };
   "batuta.MachineEventsReply.Event": { timeMs: number; kind: string; text: string; isFailure: boolean };
   "batuta.MachineEventsRequest": { machine: string };
@@ -841,6 +843,8 @@ export interface Schemas {
   "batuta.Operation.Step": { label: string; isForControlPlanes: boolean; isForCluster: boolean; state: string; passed: number; total: number; faults: Schemas["batuta.view.v1.Obstacle"][] };
   "batuta.OperationReply": { effects: string[]; isQueued: boolean; leftByRelease: string[]; alsoWipes: string; fingerprint: string };
   "batuta.OperationRequest": { machine: string; dryRun: boolean; alsoWipes?: string };
+  "batuta.OutOfService": { reason: string; powerOff: boolean; isReturning: boolean; author: string; since?: string };
+  "batuta.OutOfServiceRequest": { machine: string; dryRun: boolean; now: boolean; reason: string; powerOff: boolean };
   "batuta.OutcomeBaseline": { checks: string[]; healthChecks?: Schemas["batuta.HealthCheckBaseline"]; faults: string[]; nodeName: string; nameSettings: string; daemonSets: string[]; pods: string[]; admission: string; owners: string[]; applications: string[]; scheduling?: Schemas["batuta.SchedulingBaseline"] };
   "batuta.OutdatedPod": { namespace: string; name: string; uid: string; workload: string; ready: number };
   "batuta.OwnAddresses": { byMachine: Record<string, string> };
@@ -891,6 +895,7 @@ export interface Schemas {
   "batuta.SecretInfo": { cluster: string; name: string; version: number; updatedMs: number; usedBy: string[] };
   "batuta.SendClusterReply": { report?: Schemas["batuta.MoveReport"]; cluster?: Schemas["batuta.MovedCluster"] };
   "batuta.SendClusterRequest": { cluster: string; target: string; dryRun: boolean };
+  "batuta.SentShutdown": { ticket: string; time?: string };
   "batuta.ServerBackupRequestSpec": { request: string };
   "batuta.ServerBackupStatusSpec": { interval?: string; location: string; isRunning: boolean; error: string; warning: string; lastBackupTime?: string; lastBackupAttempt?: string; lastBackup: string; size: string; isOnStateDisk: boolean; request: string };
   "batuta.ServerDependency": { code: string; message: string; nextStep: string; commands: string[] };

@@ -329,6 +329,15 @@ tests:
         values: 1x30
       - series: batuta_cluster_machines{job="batuta",cluster="prod",state="healthy"}
         values: 5 4x9 3x9 4x9
+      # A control plane that is out of service excuses one member, and no more.
+      - series: batuta_cluster_control_planes_out_of_service{job="batuta",cluster="prod"}
+        values: 1x30
+      - series: batuta_cluster_etcd_members{job="batuta",cluster="serviced"}
+        values: 3x30
+      - series: batuta_cluster_etcd_members_healthy{job="batuta",cluster="serviced"}
+        values: 2x30
+      - series: batuta_cluster_control_planes_out_of_service{job="batuta",cluster="serviced"}
+        values: 1x30
       # The control planes of this cluster reboot one after another.
       - series: batuta_cluster_etcd_members{job="batuta",cluster="rolling"}
         values: 3x30

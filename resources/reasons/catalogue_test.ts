@@ -148,7 +148,11 @@ Deno.test("every code is declared once and is documented", () => {
     ok(findReason(code) === definition, `${code} is declared twice`);
     match(code, /^[A-Z][A-Za-z]+$/);
     for (const sentence of [description, nextStep]) match(sentence, /\.$/, code);
-    match(command, /^(?:batuta ctl(?: [\w-]+| <(?:machine|cluster|configpatch|drained)>)+)?$/, code);
+    match(
+      command,
+      /^(?:batuta ctl(?: [\w-]+| <(?:machine|cluster|configpatch|drained)>)+)?$/,
+      code,
+    );
   }
 });
 

@@ -23,6 +23,7 @@ import {
 } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repair_status.ts";
+import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import {
   createRunningMachine,
   fakeComponents,
@@ -103,6 +104,31 @@ Deno.test("a repair skips a reachable machine that a rollout has broken", async 
   await harness.eventually(ClusterRepairStatus, "c", ({ spec }) => {
     deepStrictEqual(spec.cases.map(({ machine }) => machine).sort(), unready.slice(1).sort());
     match(spec.reason, /^broken is not repaired: .*revert/);
+  });
+});
+
+Deno.test("a repair skips a machine that is out of service", async () => {
+  const unasked = () => Promise.reject(new Error("Nothing is to be done"));
+  await using harness = startHarness(clusterRepairStatusController({
+    clock: systemClock,
+    talos: { reboot: unasked, readComponents: unasked, etcdStatus: unasked, etcdMembers: unasked },
+    kubernetes: HEALTHY_KUBERNETES,
+    nodes: { edit: unasked },
+  }));
+  const annotations = { [ANNOTATION_WAS_READY]: "" };
+  for (const id of ["out", "drained", "c1", "c2", "c3", "c4", "c5"]) {
+    const ready = id.startsWith("c");
+    const labels = { [LABEL_CLUSTER]: "c", ...ready && { [LABEL_CONTROL_PLANE_ROLE]: "" } };
+    await harness.create(MachineSetNode, id, {}, { labels });
+    await harness.create(ClusterMachineStatus, id, { ready }, { labels, annotations });
+  }
+  await harness.create(DisruptionRequest, "out", { outOfService: { reason: "new fan" } });
+  await harness.create(DisruptionRequest, "drained", {});
+  await harness.create(Cluster, "c", {});
+  await harness.create(ClusterMaintenance, "c", { repair: { after: "5m" } });
+  await harness.eventually(ClusterRepairStatus, "c", ({ spec }) => {
+    deepStrictEqual(spec.cases.map(({ machine }) => machine), ["drained"]);
+    match(spec.reason, /^out is not repaired: it is out of service/);
   });
 });
 

@@ -18,10 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/operations.proto.
  */
 export const file_batuta_operations: GenFile = /*@__PURE__*/
-  fileDesc(
-    "ChdiYXR1dGEvb3BlcmF0aW9ucy5wcm90bxIGYmF0dXRhIlwKEE9wZXJhdGlvblJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEhcKCmFsc29fd2lwZXMYAyABKAlIAIgBAUINCgtfYWxzb193aXBlcyJyCgxQb3dlclJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgsKA25vdxgDIAEoCBINCgVmb3JjZRgEIAEoCBITCgtwb3dlcl9jeWNsZRgFIAEoCBIPCgdyb2xsaW5nGAYgASgIIj0KDERyYWluUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSCwoDbm93GAMgASgIImcKE091dE9mU2VydmljZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgsKA25vdxgDIAEoCBIOCgZyZWFzb24YBCABKAkSEQoJcG93ZXJfb2ZmGAUgASgIIloKDlJlcGxhY2VSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIRCglzdWNjZXNzb3IYAyABKAkSEwoLZmluZ2VycHJpbnQYBCABKAkidwoLV2lwZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEg0KBWRpc2tzGAMgAygJEhIKCmRhdGFfZGlza3MYBCADKAkSDgoGemVyb2VzGAUgASgIEhMKC2ZpbmdlcnByaW50GAYgASgJIlsKDlJlbGVhc2VSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIRCglsb3NlX2V0Y2QYAyABKAgSFAoMb25seV9pZl9kZWFkGAQgASgIInYKDk9wZXJhdGlvblJlcGx5Eg8KB2VmZmVjdHMYASADKAkSEQoJaXNfcXVldWVkGAIgASgIEhcKD2xlZnRfYnlfcmVsZWFzZRgDIAMoCRISCgphbHNvX3dpcGVzGAQgASgJEhMKC2ZpbmdlcnByaW50GAUgASgJImMKEkNoZWNrSGVhbHRoUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEhEKCXRvbGVyYXRlZBgCIAMoCRIpCghiYXNlbGluZRgDIAEoCzIXLmJhdHV0YS5PdXRjb21lQmFzZWxpbmUibgoQQ2hlY2tIZWFsdGhSZXBseRIOCgZwYXNzZWQYASABKAgSDgoGcmVhc29uGAIgASgJEg8KB2ZhaWxpbmcYAyADKAkSKQoIYmFzZWxpbmUYBCABKAsyFy5iYXR1dGEuT3V0Y29tZUJhc2VsaW5lMvYHChdNYWNoaW5lT3BlcmF0aW9uU2VydmljZRI2CgZSZWJvb3QSFC5iYXR1dGEuUG93ZXJSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjoKBkNvcmRvbhIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjwKCFVuY29yZG9uEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSNQoFRHJhaW4SFC5iYXR1dGEuRHJhaW5SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EkcKEFRha2VPdXRPZlNlcnZpY2USGy5iYXR1dGEuT3V0T2ZTZXJ2aWNlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJDCg9SZXR1cm5Ub1NlcnZpY2USGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJACgxDYW5jZWxSZWJvb3QSGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJDCgtDaGVja0hlYWx0aBIaLmJhdHV0YS5DaGVja0hlYWx0aFJlcXVlc3QaGC5iYXR1dGEuQ2hlY2tIZWFsdGhSZXBseRI4CghTaHV0ZG93bhIULmJhdHV0YS5Qb3dlclJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOwoHUG93ZXJPbhIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjgKBExvY2sSGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI6CgZVbmxvY2sSGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI5CgdSZXBsYWNlEhYuYmF0dXRhLlJlcGxhY2VSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EkUKEUNhbmNlbFJlcGxhY2VtZW50EhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSMwoEV2lwZRITLmJhdHV0YS5XaXBlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI5CgdSZWxlYXNlEhYuYmF0dXRhLlJlbGVhc2VSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5YgZwcm90bzM",
-    [file_batuta_rollout],
-  );
+  fileDesc("ChdiYXR1dGEvb3BlcmF0aW9ucy5wcm90bxIGYmF0dXRhIlwKEE9wZXJhdGlvblJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEhcKCmFsc29fd2lwZXMYAyABKAlIAIgBAUINCgtfYWxzb193aXBlcyJyCgxQb3dlclJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgsKA25vdxgDIAEoCBINCgVmb3JjZRgEIAEoCBITCgtwb3dlcl9jeWNsZRgFIAEoCBIPCgdyb2xsaW5nGAYgASgIIj0KDERyYWluUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSCwoDbm93GAMgASgIImcKE091dE9mU2VydmljZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgsKA25vdxgDIAEoCBIOCgZyZWFzb24YBCABKAkSEQoJcG93ZXJfb2ZmGAUgASgIIloKDlJlcGxhY2VSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIRCglzdWNjZXNzb3IYAyABKAkSEwoLZmluZ2VycHJpbnQYBCABKAkidwoLV2lwZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEg0KBWRpc2tzGAMgAygJEhIKCmRhdGFfZGlza3MYBCADKAkSDgoGemVyb2VzGAUgASgIEhMKC2ZpbmdlcnByaW50GAYgASgJIlsKDlJlbGVhc2VSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIRCglsb3NlX2V0Y2QYAyABKAgSFAoMb25seV9pZl9kZWFkGAQgASgIInYKDk9wZXJhdGlvblJlcGx5Eg8KB2VmZmVjdHMYASADKAkSEQoJaXNfcXVldWVkGAIgASgIEhcKD2xlZnRfYnlfcmVsZWFzZRgDIAMoCRISCgphbHNvX3dpcGVzGAQgASgJEhMKC2ZpbmdlcnByaW50GAUgASgJImMKEkNoZWNrSGVhbHRoUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEhEKCXRvbGVyYXRlZBgCIAMoCRIpCghiYXNlbGluZRgDIAEoCzIXLmJhdHV0YS5PdXRjb21lQmFzZWxpbmUibgoQQ2hlY2tIZWFsdGhSZXBseRIOCgZwYXNzZWQYASABKAgSDgoGcmVhc29uGAIgASgJEg8KB2ZhaWxpbmcYAyADKAkSKQoIYmFzZWxpbmUYBCABKAsyFy5iYXR1dGEuT3V0Y29tZUJhc2VsaW5lMvYHChdNYWNoaW5lT3BlcmF0aW9uU2VydmljZRI2CgZSZWJvb3QSFC5iYXR1dGEuUG93ZXJSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjoKBkNvcmRvbhIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjwKCFVuY29yZG9uEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSNQoFRHJhaW4SFC5iYXR1dGEuRHJhaW5SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EkcKEFRha2VPdXRPZlNlcnZpY2USGy5iYXR1dGEuT3V0T2ZTZXJ2aWNlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJDCg9SZXR1cm5Ub1NlcnZpY2USGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJACgxDYW5jZWxSZWJvb3QSGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJDCgtDaGVja0hlYWx0aBIaLmJhdHV0YS5DaGVja0hlYWx0aFJlcXVlc3QaGC5iYXR1dGEuQ2hlY2tIZWFsdGhSZXBseRI4CghTaHV0ZG93bhIULmJhdHV0YS5Qb3dlclJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOwoHUG93ZXJPbhIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjgKBExvY2sSGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI6CgZVbmxvY2sSGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI5CgdSZXBsYWNlEhYuYmF0dXRhLlJlcGxhY2VSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EkUKEUNhbmNlbFJlcGxhY2VtZW50EhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSMwoEV2lwZRITLmJhdHV0YS5XaXBlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI5CgdSZWxlYXNlEhYuYmF0dXRhLlJlbGVhc2VSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5YgZwcm90bzM", [file_batuta_rollout]);
 
 /**
  * An operation without options.
@@ -453,7 +450,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof PowerRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Marks the machine's node as unschedulable.
    *
@@ -463,7 +460,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Makes the node schedulable, and ends a requested drain.
    *
@@ -473,7 +470,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Cordons and drains the node within the disruption budget, which it uses until Uncordon. The
    * machine's MachineDisruption shows the progress.
@@ -484,7 +481,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof DrainRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Drains like Drain, and optionally shuts the machine down afterwards. Until ReturnToService or
    * Uncordon, the machine may be down without counting as a fault.
@@ -495,7 +492,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OutOfServiceRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Powers the machine on if a provider can, and ends its drain as soon as it is ready.
    *
@@ -505,7 +502,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Withdraws a reboot that waits for the disruption budget, for its drain or for the health gate.
    *
@@ -515,7 +512,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Runs the health gate on a machine of a cluster. Repeat the call until the machine has passed.
    *
@@ -525,7 +522,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof CheckHealthRequestSchema;
     output: typeof CheckHealthReplySchema;
-  };
+  },
   /**
    * Drains the node and switches the machine off.
    *
@@ -535,7 +532,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof PowerRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Asks a static infrastructure provider to power the machine on.
    *
@@ -545,7 +542,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * A worker that is locked is not changed, upgraded, repaired or removed.
    *
@@ -555,7 +552,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * @generated from rpc batuta.MachineOperationService.Unlock
    */
@@ -563,7 +560,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Adds a replacement machine, then removes this one.
    *
@@ -573,7 +570,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof ReplaceRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Cancels a replacement, or a removal that has taken no irreversible step.
    *
@@ -583,7 +580,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Removes a machine from its cluster and resets it. For a machine in no cluster, wipes disks.
    *
@@ -593,7 +590,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof WipeRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Force-removes a machine that is leaving its cluster. The effects list what is not cleaned up.
    *
@@ -603,6 +600,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof ReleaseRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
 }> = /*@__PURE__*/
   serviceDesc(file_batuta_operations, 0);
+

@@ -22,6 +22,7 @@ import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import * as label from "../../../resources/labels.ts";
 import { MachineDiagnosis } from "../../../resources/machine/machine_diagnosis.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
+import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
@@ -127,6 +128,18 @@ Deno.test("the wait of a machine set or of the server is a problem while it last
   deepStrictEqual(await fleet.list(), ["DuplicateHostname 1 [prod]", "New 1 []"]);
   await removeResource(fleet.state, ControllerWait, "DuplicateHostname/prod-workers");
   deepStrictEqual(await fleet.list(), ["New 1 []"]);
+});
+
+Deno.test("a machine that is down is no problem while it is out of service", async () => {
+  using fleet = await openFleet(3);
+  for (const index of [1, 2]) {
+    const spec = { outOfService: { reason: "new fan" } };
+    await putResource(fleet.state, DisruptionRequest, { id: idOf(index), spec });
+    await fleet.putMachine(index, { ...READY, ready: false }, index === 1);
+  }
+  deepStrictEqual(await fleet.list(3_600_000), []);
+  await removeResource(fleet.state, DisruptionRequest, idOf(2));
+  deepStrictEqual(await fleet.list(), ["MachineDisconnected 1 [prod] outage"]);
 });
 
 Deno.test("an unready machine is an outage at once, and shows its diagnosis", async () => {

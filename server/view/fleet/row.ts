@@ -211,7 +211,8 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
     upgrade: member && here(readUpgrade(state, id)),
     waits,
     activity,
-    outOfService: mark && { cause: describeOutOfService(mark, activity?.wait), sinceMs: instantMs(mark.since) },
+    outOfService: mark &&
+      { cause: describeOutOfService(mark, activity?.wait), sinceMs: instantMs(mark.since) },
     isRequested: node?.metadata.phase === "running",
     isRefused: state.peek(refOf(JoinRefusal, id)) !== undefined,
     linkMs: writtenMs((state.peek(refOf(Machine, id)) ?? status).metadata),
