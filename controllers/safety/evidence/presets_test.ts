@@ -74,11 +74,16 @@ const DRAINED = "PG_DEGRADED OSD_DOWN OSD_HOST_DOWN OSD_FLAGS MON_DOWN";
 
 function ceph(
   codes: string,
-  { health = codes ? "HEALTH_WARN" : "HEALTH_OK", age = 10, pods = osds(..."abc") } = {},
+  {
+    health = codes ? "HEALTH_WARN" : "HEALTH_OK",
+    age = 10,
+    pods = osds(..."abc"),
+    message = "why",
+  } = {},
 ): Objects {
   const details = (codes.match(/\w+/g) ?? []).map((
     code,
-  ) => [code, { severity: health, message: "why" }]);
+  ) => [code, { severity: health, message }]);
   const status = { ceph: { health, lastChecked: ago(age), details: Object.fromEntries(details) } };
   return { cephclusters: [{ metadata: { namespace: "rook", name: "main" }, status }], pods };
 }
@@ -88,6 +93,8 @@ Deno.test("rook-ceph judges Ceph's health checks and their age", async () => {
   await expect("rook-ceph", [
     ["healthy", ceph(""), PASS, PASS],
     ["old key types", ceph("AUTH_INSECURE_CLIENT_KEY_TYPE AUTH_INSECURE_KEYS_ALLOWED"), PASS, PASS],
+    ["noout", ceph("OSDMAP_FLAGS", { message: "noout,noscrub flag(s) set" }), PASS, PASS],
+    ["nodown", ceph("OSDMAP_FLAGS", { message: "nodown,noout flag(s) set" }), /nodown/, /nodown/],
     ["an unknown warning", ceph("NEW"), /rook\/main \(HEALTH_WARN, NEW: why\)/, /NEW/],
     ["a muted warning", ceph("NEW", { health: "HEALTH_OK" }), PASS, PASS],
     ["muted data loss", ceph("PG_AVAILABILITY", { health: "HEALTH_OK" }), PASS, /PG_AVAIL/],
@@ -127,12 +134,13 @@ function longhorn(
   summary: string,
   replicas: Readonly<Record<string, Tree>>,
   numberOfReplicas = 3,
+  type?: string,
 ): Objects {
   const [state, robustness] = summary.split(" ");
   return {
     "volumes": [{
       metadata: { name: "pvc" },
-      spec: { numberOfReplicas },
+      spec: { numberOfReplicas, ...type && { dataLayout: { type } } },
       status: { state, robustness, ownerID: "b" },
     }],
     "replicas": Object.entries(replicas).map(([nodeID, spec]) => ({
@@ -147,6 +155,7 @@ function longhorn(
       },
     })),
     "v1beta2/nodes": [..."abc"].map((diskUUID) => ({
+      metadata: { name: diskUUID },
       status: { diskStatus: { default: { diskUUID, ...ready() } } },
     })),
     "nodes": nodes(),
@@ -181,7 +190,14 @@ Deno.test("longhorn counts the usable replicas", async () => {
     ["a reinstalled node", detached({ ...all, c: { diskID: "old" } }), PASS, /1 of 3/],
     ["an inactive replica", detached({ ...all, c: { active: false } }), PASS, /1 of 3/],
     ["never written", detached({ a: { healthyAt: "" } }), PASS, PASS],
+    ["replicated", longhorn("attached healthy", all, 3, "replicated"), PASS, PASS],
+    ["sharded", longhorn("attached healthy", {}, 1, "sharded"), PASS, /layout "sharded"/],
+    ["degraded shards", longhorn("attached degraded", {}, 1, "sharded"), /degraded/, /layout/],
+    ["detached shards", longhorn("detached unknown", {}, 1, "sharded"), PASS, /layout/],
   ]);
+  await expect("longhorn", [
+    ["a node without disks", longhorn("attached healthy", {}, 1, "sharded"), PASS, PASS],
+  ], ["d"]);
 });
 
 function database(running: string, status: Tree = {}, hosts = "abc"): Objects {
@@ -222,7 +238,13 @@ Deno.test("cloudnative-pg counts the ready instances, and finds local volumes", 
   await expect("cloudnative-pg", [
     ["healthy", database("abc"), PASS, PASS],
     ["a supervised update", database("abc", { phase: "Waiting for user action" }), PASS, PASS],
-    ["drained", database("bc"), /2 of 3 instances/, PASS],
+    ["drained", database("bc"), /2 of 3 instances are ready\)/, PASS],
+    [
+      "wiped",
+      { ...database("bc"), nodes: nodes().slice(1) },
+      /claim db-a has left .* delete/,
+      PASS,
+    ],
     ["another instance is down", database("ac"), /2 of 3/, /1 of 3 instances/],
     ["the operator is down", database("ac", { readyInstances: 3 }), /stale, pod db-b/, /1 of 3/],
     [

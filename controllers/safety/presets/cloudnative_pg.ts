@@ -7,6 +7,7 @@ import {
   affinityTermsOf,
   asText,
   hasCondition,
+  type KubernetesNode,
   matchesNodeTerm,
   readLabels,
   readNode,
@@ -37,7 +38,13 @@ export const CLOUDNATIVE_PG: Preset = {
     // The operator omits a zero.
     const ready = Number(valueAt(cluster, "status", "readyInstances")) || 0;
     if (!STEADY_PHASES.includes(phase) || ready < wantedOf(cluster)) {
-      return `phase "${phase}", ${ready} of ${wantedOf(cluster)} instances are ready`;
+      const orphaned = await listClaims(cluster, evidence, [], isPinnedElsewhere);
+      // The operator keeps waiting for such a claim, so the instance is not being rebuilt.
+      const cause = orphaned.length === 0
+        ? ""
+        : `; the node of the claim ${listedNames(orphaned)} has left the cluster: ` +
+          "unless it returns with its data, delete the claim and its pod";
+      return `phase "${phase}", ${ready} of ${wantedOf(cluster)} instances are ready${cause}`;
     }
     const confirmed = await listReadyInstances(cluster, evidence, []);
     const missing = instancesOf(cluster).filter((name) => !confirmed.includes(name));
@@ -50,7 +57,7 @@ export const CLOUDNATIVE_PG: Preset = {
     const primary = textAt(cluster, "status", "currentPrimary");
     const needed = copiesToKeep(wantedOf(cluster));
     if (others.includes(primary) && others.length >= needed) return undefined;
-    const claims = await listLocalClaims(cluster, evidence, nodes);
+    const claims = await listClaims(cluster, evidence, nodes, isLocal);
     if (claims.length === 0) return undefined;
     const state = isHibernated(cluster)
       ? "the database is hibernated: resume it"
@@ -88,27 +95,40 @@ async function listReadyInstances(
     ) => name);
 }
 
-/** The database's PersistentVolumeClaims whose volumes none of the remaining nodes is known to reach. */
-async function listLocalClaims(
+type VolumeTest = (volume: Tree | undefined, nodes: readonly KubernetesNode[]) => boolean;
+
+/** Whether the volume has a node affinity that none of the nodes matches. */
+const isPinnedElsewhere: VolumeTest = (volume, nodes) => {
+  const terms = affinityTermsOf(volume);
+  return terms.length > 0 &&
+    !nodes.some((node) => terms.some((term) => matchesNodeTerm(term, node)));
+};
+
+/** Whether none of the nodes is known to reach the volume. */
+const isLocal: VolumeTest = (volume, nodes) =>
+  affinityTermsOf(volume).length === 0
+    ? valueAt(volume, "spec", "hostPath") !== undefined
+    : isPinnedElsewhere(volume, nodes);
+
+/** The database's PersistentVolumeClaims whose volumes pass a test on all nodes but these. */
+async function listClaims(
   cluster: Tree,
   evidence: Evidence,
   nodes: readonly string[],
+  test: VolumeTest,
 ): Promise<string[]> {
   const remaining = (await evidence.list("/api/v1/nodes")).map(readNode).filter(({ name }) =>
     !nodes.includes(name)
   );
   const volumes = await evidence.list("/api/v1/persistentvolumes");
-  const isLocal = (claim: Tree): boolean => {
-    const volume = volumes.find((each) =>
+  const volumeOf = (claim: Tree) =>
+    volumes.find((each) =>
       textAt(each, "metadata", "name") === textAt(claim, "spec", "volumeName")
     );
-    const terms = affinityTermsOf(volume);
-    if (terms.length === 0) return valueAt(volume, "spec", "hostPath") !== undefined;
-    return !remaining.some((node) => terms.some((term) => matchesNodeTerm(term, node)));
-  };
   return (await listBeside(evidence, cluster, "persistentvolumeclaims"))
     .filter((claim) =>
-      readLabels(claim)["cnpg.io/cluster"] === textAt(cluster, "metadata", "name") && isLocal(claim)
+      readLabels(claim)["cnpg.io/cluster"] === textAt(cluster, "metadata", "name") &&
+      test(volumeOf(claim), remaining)
     )
     .map((claim) => textAt(claim, "metadata", "name"));
 }

@@ -34,6 +34,11 @@ export const LONGHORN: Preset = {
       const robustness = textAt(volume, "status", "robustness");
       // Nothing writes to a detached volume, so a reboot outdates none of its replicas.
       if (isDeleted(volume) || state === "detached" && robustness !== "faulted") return undefined;
+      if (!hasReplicas(volume)) {
+        return robustness === "healthy"
+          ? whyStale(volume, evidence)
+          : `${state || "no state"}, robustness ${robustness || "missing"}`;
+      }
       const { length } = replicasOf(volume).filter(({ isUsable }) => isUsable);
       return robustness === "healthy" && length >= wantedOf(volume)
         ? whyStale(volume, evidence)
@@ -44,7 +49,16 @@ export const LONGHORN: Preset = {
   },
   survives: async (evidence, nodes) => {
     const replicasOf = await readReplicas(evidence);
+    const hasDisks = (await evidence.list(`${API}/nodes`)).some((node) =>
+      nodes.includes(textAt(node, "metadata", "name")) &&
+      [valueAt(node, "spec", "disks"), valueAt(node, "status", "diskStatus")]
+        .some((disks) => Object.keys(asTree(disks)).length > 0)
+    );
     return (volume) => {
+      if (hasDisks && !hasReplicas(volume) && !isDeleted(volume)) {
+        return `the preset cannot tell whether the data layout "${layoutOf(volume)}" survives: ` +
+          "evict the node's disks in Longhorn, and remove them there";
+      }
       const replicas = replicasOf(volume);
       if (isDeleted(volume) || !replicas.some(({ node }) => nodes.includes(node))) return undefined;
       const { length } = replicas.filter(({ node, isUsable }) => isUsable && !nodes.includes(node));
@@ -65,6 +79,15 @@ export const LONGHORN: Preset = {
 
 function isDeleted(volume: Tree): boolean {
   return textAt(volume, "metadata", "deletionTimestamp") !== "";
+}
+
+function layoutOf(volume: Tree): string {
+  return textAt(volume, "spec", "dataLayout", "type");
+}
+
+/** A sharded volume has none, and a later layout may have none. */
+function hasReplicas(volume: Tree): boolean {
+  return ["", "replicated"].includes(layoutOf(volume));
 }
 
 function wantedOf(volume: Tree): number {

@@ -24,6 +24,9 @@ const UNRELATED = anyOf(`
   MANY_OBJECTS_PER_PG POOL_PG_NUM_NOT_POWER_OF_TWO POOL_APP_NOT_ENABLED POOL_NO_REDUNDANCY
   LARGE_OMAP_OBJECTS BLUEFS_SPILLOVER BLUESTORE_SLOW_OP_ALERT`);
 
+/** The summary of OSDMAP_FLAGS if no flag hides a stopped OSD, or keeps one from catching up. */
+const MAINTENANCE_FLAGS = /^(?:(?:noout|noscrub|nodeep-scrub),?)+ flag\(s\) set$/;
+
 /** What stopped daemons cause while every placement group stays active. Rook sets `noout` in a drain. */
 const DEGRADED = anyOf(`
   OSD_DOWN OSD_(?!ROOT)[A-Z]+_DOWN OSD_FLAGS TOO_FEW_OSDS PG_DEGRADED OBJECT_MISPLACED MON_DOWN
@@ -58,7 +61,12 @@ function detailsOf(cluster: Tree): Tree {
 }
 
 function problemsOf(cluster: Tree): string[] {
-  return Object.keys(detailsOf(cluster)).filter((code) => !UNRELATED.test(code));
+  const details = detailsOf(cluster);
+  return Object.keys(details).filter((code) =>
+    code === "OSDMAP_FLAGS"
+      ? !MAINTENANCE_FLAGS.test(textAt(details, code, "message"))
+      : !UNRELATED.test(code)
+  );
 }
 
 function describe(cluster: Tree, codes: readonly string[]): string | undefined {
