@@ -46,8 +46,8 @@ export const RiskReason = defineReasons({
     "Limit the patch to one machine, or use a host name pattern.",
   ),
   AddressNotUnique: risk(
-    "A machine would get an IP address, a MAC address or a BGP router ID that another member has or gets.",
-    "Limit the patch to one machine, or use an address pool.",
+    "A machine would get an IP address, a MAC address or a BGP router ID that another member has or gets. Or a static address or VIP is that of another machine, a gateway or another VIP, or is reserved in its subnet.",
+    "Use a free address, limit the patch to one machine, or use an address pool. Acknowledge the risk if the networks are separate.",
   ),
   AddressStillListed: risk(
     "A new control plane would have an address that workers of another cluster still call for their Kubernetes API.",

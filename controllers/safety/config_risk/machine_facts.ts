@@ -46,6 +46,7 @@ import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
 import { findLastChange } from "../../config/last_change.ts";
 import { ROLLBACK_HOLD } from "./rollback_hold.ts";
 import { ACCEPTANCE, findRiskHold, type LocatedRisk, type Risk } from "../risk_decision.ts";
+import { CLAIM_SOURCES, readClaimRisks } from "./claimed_addresses.ts";
 import { type ConfigRiskFacts, findConfigRisks } from "./config_risks.ts";
 import { driftRisk, findDriftRisks } from "./drift.ts";
 import { FLANNEL } from "./fields.ts";
@@ -72,6 +73,7 @@ const SOURCES = {
     TalosSecurityState,
   ),
   node: NODE_SOURCES,
+  claims: CLAIM_SOURCES,
   links: LINK_SOURCES,
   listed: LISTED_SOURCES,
   volumes: one(MachineVolumeStatus),
@@ -222,6 +224,7 @@ export async function readConfigRisks(
   return [
     ...risks,
     ...findDriftRisks(status, wanted.redacted, origin),
+    ...await readClaimRisks(machine, wanted, isConfigured(status) ? applied : undefined, reader),
     ...await readVirtualIpRisks(machine, wanted, running, reader),
     ...isConfigured(status) ? [] : await readListedAddressRisks(
       machine,
@@ -307,6 +310,7 @@ const OF_MEMBERS = {
   volumes: unread(many(MachineVolumeStatus, LABEL_CLUSTER)),
   others: lookup(KubernetesUpgradeManifestStatus, TalosSecurityState),
   node: NODE_SOURCES,
+  claims: CLAIM_SOURCES,
   links: LINK_SOURCES,
   listed: LISTED_SOURCES,
 };

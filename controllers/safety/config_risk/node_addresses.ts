@@ -34,6 +34,7 @@ export interface Addressing {
   readonly serviceSubnets: Texts;
   readonly statics: Texts;
   readonly virtualIps: Texts;
+  readonly gateways: Texts;
   /** The settings of the links whose addresses only a DHCP server knows. */
   readonly leases: readonly unknown[];
 }
@@ -68,6 +69,10 @@ export function addressingOf(documents: Documents): Addressing {
       ...devices.map((device) => pickText(device, "vip.ip")),
       ...ofKinds(/VIPConfig$/).map((value) => pickText(value, "name")),
     ]),
+    gateways: textsOf(
+      [...devices, ...documents.map(({ value }) => value)]
+        .flatMap((link) => pickList(link, "routes")).map((route) => pickText(route, "gateway")),
+    ),
     leases: [...devices.filter((device) => pick(device, "dhcp")), ...ofKinds(/^DHCPv[46]Config$/)],
   };
 }
