@@ -25,11 +25,14 @@ import { NodenameSpecSchema, NodeStatusSpecSchema } from "../../proto/gen/talos/
 import {
   HostnameStatusSpecSchema,
   LinkStatusSpecSchema,
+  ResolverStatusSpecSchema,
   RouteStatusSpecSchema,
 } from "../../proto/gen/talos/resource/network_pb.ts";
 import { valueAt } from "../../adapters/kubernetes/objects.ts";
+import { isAddress } from "../../lib/lang/ip.ts";
 import { writeYaml } from "../../lib/lang/yaml/write.ts";
 import { ipBytes, publishAddresses } from "./addresses.ts";
+import { nameserversOf } from "./resolver.ts";
 import { type Boot, isControlPlane } from "../boot/boot.ts";
 import type { NodeRecord } from "../kubernetes/node_table.ts";
 import type { MachineConfig } from "../machine_config.ts";
@@ -84,10 +87,28 @@ export function publishNetwork(boot: Boot): void {
   }
   publishAddresses(boot);
   publishRoute(boot);
+  publishResolvers(boot);
+}
+
+function gatewayOf(boot: Boot): string {
+  return boot.core.hardware.address.replace(/\d+$/, "254");
+}
+
+/** DHCP names the gateway as the name server. */
+function publishResolvers(boot: Boot): void {
+  const configured = nameserversOf(boot.config?.documents ?? []).filter(isAddress);
+  const dnsServers = (configured.length > 0 ? configured : [gatewayOf(boot)])
+    .map((address) => ({ ip: ipBytes(address) }));
+  boot.resources.put(
+    "ResolverStatuses.net.talos.dev",
+    "resolvers",
+    ResolverStatusSpecSchema,
+    create(ResolverStatusSpecSchema, { dnsServers }),
+  );
 }
 
 function publishRoute(boot: Boot): void {
-  const gateway = boot.core.hardware.address.replace(/\d+$/, "254");
+  const gateway = gatewayOf(boot);
   boot.resources.put(
     "RouteStatuses.net.talos.dev",
     `inet4/${gateway}//1024`,
@@ -116,6 +137,7 @@ export function publishHostname(boot: Boot, hostname: string): void {
 
 /** Publishes the active configuration and the configuration for the next boot. */
 export function publishConfig(boot: Boot): void {
+  publishResolvers(boot);
   const put = (id: string, text: string | undefined): void => {
     const type = "MachineConfigs.config.talos.dev";
     if (text === undefined) return boot.resources.remove(type, id);

@@ -31,7 +31,8 @@ function isDeadNameserver(address: string): boolean {
   return SILENT_ADDRESSES.test(address) || address.startsWith("127.");
 }
 
-function nameserversOf(documents: readonly ConfigDocument[]): string[] {
+/** The configured name servers. */
+export function nameserversOf(documents: readonly ConfigDocument[]): string[] {
   return documents.flatMap(({ kind, value }) =>
     kind === "ResolverConfig"
       ? asTrees(value.nameservers).map(({ address }) => asText(address))

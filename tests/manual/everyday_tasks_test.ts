@@ -51,10 +51,13 @@ async function runTasks(talos: string, upgrade?: string): Promise<void> {
   match(await ctl("cluster set lab --extension iscsi-tool", false), /mean "iscsi-tools"/);
   match(await ctl("apply -f typo.yaml --dry-run"), /has no extension "iscsi-tool"/);
   const setting = `machine set ${worker?.uuid} --hostname db-1 --static-ip ${worker?.address} ` +
-    "--nameserver 10.5.0.254 --node-label disk=ssd --node-taint gpu:NoSchedule";
+    "--node-label disk=ssd --node-taint gpu:NoSchedule";
   const [flag] = /--accept-risk [\w,-]+/.exec(await ctl(setting, false)) ?? [];
   await ctl(`${setting} ${flag}`);
   await ctl(ROLLED_OUT);
+  for (const [vip, what] of [[worker?.address, "machine db-1"], ["10.5.0.254", "the gateway"]]) {
+    match(await ctl(`cluster set lab --vip ${vip}`, false), new RegExp(`${what}, so`));
+  }
   const network =
     "cluster set lab --vip 10.5.0.100 --cni cni.yaml --set workers --extension iscsi-tools";
   const refusal = await ctl(network, false);
@@ -63,7 +66,15 @@ async function runTasks(talos: string, upgrade?: string): Promise<void> {
   await ctl(ROLLED_OUT);
 
   const config = await ctl("machine config db-1");
-  for (const part of [/hostname: db-1/, /dhcp: false/, /disk: ssd/, /gpu: NoSchedule/]) {
+  for (
+    const part of [
+      /hostname: db-1/,
+      /dhcp: false/,
+      /(?:-|address:) 10\.5\.0\.254$/m,
+      /disk: ssd/,
+      /gpu: NoSchedule/,
+    ]
+  ) {
     match(config, part);
   }
   match(await ctl("machine show db-1"), /^Extensions: +iscsi-tools$/m);

@@ -6,11 +6,16 @@ import { parseGoDuration, printDuration } from "../../../lib/lang/duration.ts";
 import { basename, extname } from "node:path";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { findNearest } from "../../../lib/base/nearest.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { findResources } from "../../../lib/cosi/typed.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
-import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import { MachineClass } from "../../../resources/machine/machine.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CLUSTER_MACHINE,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
+import { MachineClass, type MachineStatus } from "../../../resources/machine/machine.ts";
 import { setIdOf } from "../../../resources/templates/ids.ts";
 import type {
   PatchItem,
@@ -26,8 +31,9 @@ import { readAddress } from "../settings/addresses.ts";
 import { cniGroupIdOf } from "../../../resources/kubernetes/manifests.ts";
 import { CNI_NAME, type CniChoice, readCni, WITHOUT_FLANNEL } from "../settings/cni.ts";
 import { checkExtensions } from "../settings/extensions.ts";
+import { withLinks } from "../settings/live_network.ts";
 import { patchItemOf } from "../settings/scope.ts";
-import { type VipOptions, vipPatchOf } from "../settings/vip.ts";
+import { type VipOptions, vipPatchesOf } from "../settings/vip.ts";
 import { readCount, readList, readSeconds, readSelector } from "../usage.ts";
 import { readEndpoint } from "./endpoint.ts";
 import { claimNamed, listFree, pickFree } from "../../../resources/templates/free_machines.ts";
@@ -209,6 +215,35 @@ async function selectorsOf(
   );
 }
 
+/** Adds the patches of a VIP. A class has not picked its machines yet, so they share one link name. */
+async function withVip(
+  state: State,
+  sets: readonly SetDocument[],
+  { name, talos, candidates, ...options }: VipOptions & {
+    readonly name: string;
+    readonly talos: string;
+    readonly candidates: ReadonlySet<Resource<typeof MachineStatus>>;
+  },
+): Promise<readonly TemplateDocument[]> {
+  const [planes, ...workers] = sets;
+  if (options.vip === undefined || planes === undefined) return sets;
+  const machines = planes.machines === undefined ? [...candidates] : await Promise.all(
+    [...candidates].filter(({ metadata }) => planes.machines?.includes(metadata.id))
+      .map((machine) => withLinks(state, machine)),
+  );
+  const { shared, byMachine } = vipPatchesOf(machines, talos, options);
+  const patch = patchItemOf({ [LABEL_MACHINE_SET]: setIdOf(name, planes) }, "vip", shared);
+  return [
+    { ...planes, patches: [...planes.patches ?? [], patch] },
+    ...workers,
+    ...[...byMachine].map(([id, text]): TemplateDocument => ({
+      kind: "Machine",
+      name: id,
+      patches: [patchItemOf({ [LABEL_CLUSTER]: name, [LABEL_CLUSTER_MACHINE]: id }, "vip", text)],
+    })),
+  ];
+}
+
 /** Chooses the machines and the versions, and returns the documents of the template. */
 export async function buildTemplate(
   { state, channel }: Server,
@@ -254,15 +289,7 @@ export async function buildTemplate(
       inline: cni.manifests,
     },
   ];
-  const [planes] = sets;
-  if (request.vip !== undefined && planes !== undefined) {
-    const machines = [...candidates].filter(({ metadata }) =>
-      planes.machines?.includes(metadata.id) ?? true
-    );
-    const scope = { [LABEL_MACHINE_SET]: setIdOf(name, planes) };
-    const patch = patchItemOf(scope, "vip", vipPatchOf(machines, talos, request));
-    sets[0] = { ...planes, patches: [...planes.patches ?? [], patch] };
-  }
+  const members = await withVip(state, sets, { ...request, name, talos, candidates });
   const features = {
     ...request.diskEncryption ? { diskEncryption: true } : {},
     ...request.embeddedDiscovery
@@ -280,7 +307,7 @@ export async function buildTemplate(
     features: Object.keys(features).length === 0 ? undefined : features,
     systemExtensions: extensions.length === 0 ? undefined : extensions,
     patches,
-  }, ...sets];
+  }, ...members];
 }
 
 /** Templates take only Go's syntax, which has no days. */

@@ -3,11 +3,10 @@
 /** Reads the addresses and interfaces that network settings name. @module */
 
 import { CodedError } from "../../../lib/base/errors.ts";
-import type { Resource } from "../../../lib/cosi/resource.ts";
-import { parseIp } from "../../../lib/lang/ip.ts";
-import type { MachineStatus } from "../../../resources/machine/machine.ts";
+import { parseIp, subnetContains } from "../../../lib/lang/ip.ts";
 import { usageError } from "../../usage.ts";
 import { readList } from "../usage.ts";
+import type { LinkedMachine } from "./live_network.ts";
 
 /** Whether the values of an option are the word that removes a setting. */
 export function isNone(values: readonly string[] = []): boolean {
@@ -22,24 +21,27 @@ export function readAddress(option: string, text: string): string {
 }
 
 /**
- * The given interface, or else the only one that is up on all machines. Machines report only their
- * physical interfaces, so the server's plan checks a given name, which may be a bond or a VLAN.
+ * The given interface; or else the one that is in the subnet of an address, the only one that has
+ * addresses, or the only one that is up. The server's plan checks a given name.
  */
 export function chooseInterface(
-  machines: readonly Resource<typeof MachineStatus>[],
+  machines: readonly LinkedMachine[],
   given: string | undefined,
+  addresses: readonly string[] = [],
 ): string {
   if (given !== undefined) {
     if (/^[\w.-]+$/.test(given.trim())) return given.trim();
     throw usageError(`--interface must be a name such as eth0: got "${given}"`);
   }
-  const names = new Set(
-    machines.flatMap(({ spec }) =>
-      (spec.network?.networkLinks ?? []).filter(({ linkUp }) => linkUp).map((link) =>
-        link.linuxName
-      )
-    ),
+  const links = machines.flatMap(({ links = [] }) => links);
+  const inSubnet = links.filter(({ prefix }) =>
+    addresses.some((address) => subnetContains(prefix, address.replace(/\/.*/, "")))
   );
+  const up = machines.flatMap(({ spec }) => spec.network?.networkLinks ?? [])
+    .filter(({ linkUp }) => linkUp).map(({ linuxName: name }) => ({ name }));
+  // A new subnet may be meant for an interface that has no address yet.
+  const fallback = links.length > 0 && up.length < 2 ? links : up;
+  const names = new Set((inSubnet.length > 0 ? inSubnet : fallback).map(({ name }) => name));
   const [only] = names;
   if (only !== undefined && names.size === 1) return only;
   throw new CodedError(

@@ -22,6 +22,7 @@ import { cniChanges, type CniChoice, readCni } from "./cni.ts";
 import { extensionChanges } from "./extensions.ts";
 import { nodeMetadataChanges, type NodeOptions } from "./node_metadata.ts";
 import { readClusterScope, type Scope, withinSet } from "./scope.ts";
+import { withLinks } from "./live_network.ts";
 import { vipChanges, type VipOptions } from "./vip.ts";
 
 interface Options extends ReviewOptions, PolicyOptions, NodeOptions, VipOptions {
@@ -51,10 +52,14 @@ async function machineChanges(
   const { metadata, spec } = await readCluster(state, id);
   const facts = { talos: spec.talosVersion, endpoint: settingsOf(metadata).endpoint };
   const groups = cni && await state.list(KubernetesManifestGroup, selectionOf(cluster.labels));
+  const planes = controlPlanesOf(cluster, sets);
+  const members = await Promise.all(
+    planes.members.map((plane) => vip === undefined ? plane : withLinks(state, plane)),
+  );
   return [
     ...nodeMetadataChanges(scope, options),
     ...await extensionChanges(state, scope, extension),
-    ...vipChanges(controlPlanesOf(cluster, sets), facts, options),
+    ...vipChanges({ ...planes, members }, facts, options),
     ...cni && groups ? cniChanges(cluster, groups.map((group) => group.metadata), cni) : [],
   ];
 }

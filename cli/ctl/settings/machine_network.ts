@@ -2,7 +2,6 @@
 
 /** Sets the host name, the static IP addresses and the name servers of one machine. @module */
 
-import { CodedError } from "../../../lib/base/errors.ts";
 import { parseIp, parsePrefix, subnetContains } from "../../../lib/lang/ip.ts";
 import { parseValues } from "../../../lib/lang/yaml/value.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
@@ -107,7 +106,13 @@ function givesAddress({ text }: Patch, link: string): boolean {
 
 /** This form works on every version. A LinkConfig would also turn off DHCP on all other links. */
 function staticIpChanges(scope: Scope, member: Member, options: NetworkOptions): Change[] {
-  const link = chooseInterface([member], options.interface);
+  const { links = [] } = member;
+  const given = isNone(options.staticIp)
+    ? links.filter(({ name }) => findOwnPatch(scope, `static-ip-${name}`)).map(({ prefix }) =>
+      prefix
+    )
+    : readList(options.staticIp);
+  const link = chooseInterface([member], options.interface, given);
   const name = `static-ip-${link}`;
   // Talos adds the addresses of all patches up.
   const other = otherPatches(scope, name).find((patch) => givesAddress(patch, link));
@@ -115,12 +120,10 @@ function staticIpChanges(scope: Scope, member: Member, options: NetworkOptions):
   if (isNone(options.staticIp)) return writePatch(scope, name, undefined);
   const addresses = readList(options.staticIp).map((text) => readPrefix(text, member));
   if (addresses.length === 0) throw usageError("--static-ip must not be empty");
-  const routes = chooseGateways(member, addresses, options.gateway).map((gateway) => {
-    if (addresses.some((address) => address.startsWith(`${gateway}/`))) {
-      throw new CodedError("invalidArgument", `Cannot use ${gateway}: it is the gateway`);
-    }
-    return { network: gateway.includes(":") ? "::/0" : "0.0.0.0/0", gateway };
-  });
+  const routes = chooseGateways(member, addresses, options.gateway).map((gateway) => ({
+    network: gateway.includes(":") ? "::/0" : "0.0.0.0/0",
+    gateway,
+  }));
   const device = { interface: link, dhcp: false, addresses, ...routes.length > 0 && { routes } };
   return writePatch(scope, name, patchText({ machine: { network: { interfaces: [device] } } }));
 }
@@ -147,7 +150,7 @@ export function networkChanges(scope: Scope, member: Member, options: NetworkOpt
   ];
 }
 
-/** Whether the machine would be left with the public name servers that Talos falls back to. */
+/** Whether the name servers would go with the lease. Talos then falls back to public ones. */
 export function losesNameservers(scope: Scope, { staticIp, nameserver }: NetworkOptions): boolean {
   return staticIp !== undefined && !isNone(staticIp) && nameserver === undefined &&
     !otherPatches(scope, "").some((patch) => hasSetting(patch, NAMESERVER_SETTINGS));

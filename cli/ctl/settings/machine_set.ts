@@ -7,6 +7,7 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { withState } from "../connect.ts";
 import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";
 import { extensionChanges } from "./extensions.ts";
+import { readNameservers, withLinks } from "./live_network.ts";
 import { losesNameservers, networkChanges, type NetworkOptions } from "./machine_network.ts";
 import { nodeMetadataChanges, type NodeOptions } from "./node_metadata.ts";
 import { nameOf, readMachineScope } from "./scope.ts";
@@ -18,13 +19,17 @@ interface Options extends ReviewOptions, NetworkOptions, NodeOptions {
 /** Writes all settings in one plan. */
 export async function runMachineSet(word: string, options: Options): Promise<void> {
   await withState(options, async (state, channel) => {
-    const [scope, member] = await readMachineScope(state, word);
+    const [scope, found] = await readMachineScope(state, word);
+    const member = options.staticIp ? await withLinks(state, found) : found;
+    const kept = losesNameservers(scope, options) ? await readNameservers(state, member) : [];
+    const network = kept.length > 0 ? { ...options, nameserver: kept } : options;
     const changes = [
-      ...networkChanges(scope, member, options),
+      ...networkChanges(scope, member, network),
       ...nodeMetadataChanges(scope, options),
       ...await extensionChanges(state, scope, options.extension),
     ];
-    if (losesNameservers(scope, options)) {
+    if (kept.length > 0) console.log(`Keeps the present name servers: ${kept.join(", ")}`);
+    if (losesNameservers(scope, network)) {
       console.error(
         "batuta: warning: without DHCP, Talos uses public name servers; to choose them, pass --nameserver",
       );

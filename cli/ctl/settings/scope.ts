@@ -31,12 +31,13 @@ import { resolveMachine } from "../machine/name.ts";
 import { textOfPatch } from "../patch/read.ts";
 import { applyChange, deleteChange } from "../plan/change_set.ts";
 import { creationOf } from "../plan/review.ts";
+import type { LinkedMachine } from "./live_network.ts";
 
 /** The highest weight that users are likely to leave free, so that a setting takes effect. */
 const WEIGHT = 900;
 
 /** A machine, and the labels of its MachineSetNode; none if it is in no cluster. */
-export interface Member extends Resource<typeof MachineStatus> {
+export interface Member extends LinkedMachine {
   readonly place: Pairs;
 }
 

@@ -87,7 +87,6 @@ Deno.test("a static IP that would cut the machine off, or add to another one, is
   const staticIp = ["198.51.100.2/24"];
   throws(() => network({ staticIp }), /pass --gateway/);
   throws(() => network({ staticIp, gateway: ["192.0.2.1"] }), /is outside of/);
-  throws(() => network({ staticIp: ["192.0.2.1"] }), /is the gateway/);
   const twoLinks = memberOf("m", "c-workers", "talos-a", ["eth0", "eth1"]);
   throws(() => network({ staticIp }, machineScope(), twoLinks), /pass --interface/);
   const own = patchOf("own", OF_MACHINE, "{kind: LinkConfig, name: eth0, addresses: []}");
@@ -132,7 +131,7 @@ Deno.test("labels and taints are edited one by one, and the last removal deletes
   throws(() => edit([], ["gpu=yes"]), /with one of the effects/);
 });
 
-Deno.test("a VIP is neither a machine's address nor removed while it is the endpoint", () => {
+Deno.test("a VIP is not removed while it is the endpoint", () => {
   const own = patchOf("900-vip-c-control-planes", OF_CLUSTER, "name: 192.0.2.10");
   const set = (vip: string, endpoint?: string, talos = "1.13.9") =>
     written(
@@ -146,8 +145,45 @@ Deno.test("a VIP is neither a machine's address nor removed while it is the endp
   });
   deepStrictEqual(set("none"), { [own.metadata.id]: null });
   throws(() => set("none", "https://192.0.2.10:6443"), /is the control plane endpoint/);
-  throws(() => set("192.0.2.5"), /has this address/);
   throws(() => set("192.0.2.11", undefined, "1.11.5"), /needs Talos 1.12/);
+});
+
+function linked(member: Member, links: Record<string, string>): Member {
+  return { ...member, links: Object.entries(links).map(([name, prefix]) => ({ name, prefix })) };
+}
+
+Deno.test("a static IP goes to the link in its subnet, and never to the parent of a VLAN", () => {
+  const idsOf = (address: string, member: Member, scope = machineScope()) =>
+    Object.keys(network({ staticIp: [address], gateway: ["none"] }, scope, member)).join();
+  const vlan = linked(WORKER, { "eth0.7": "192.0.2.5/24" });
+  strictEqual(idsOf("192.0.2.21", vlan), "900-static-ip-eth0.7-c-m");
+  strictEqual(idsOf("198.51.100.2/24", vlan), "900-static-ip-eth0.7-c-m");
+  const two = linked(memberOf("m", "c-workers", "talos-a", ["eth0", "eth1"]), {
+    eth0: "10.0.0.5/24",
+    eth1: "192.0.2.5/24",
+  });
+  strictEqual(idsOf("192.0.2.21", two), "900-static-ip-eth1-c-m");
+  throws(() => idsOf("198.51.100.2/24", two), /pass --interface/);
+  const own = patchOf("900-static-ip-eth1-c-m", OF_MACHINE, "{}");
+  strictEqual(idsOf("none", two, machineScope(own)), own.metadata.id);
+});
+
+Deno.test("a control plane whose link has another name gets the VIP in a patch of its own", () => {
+  const members = Object.entries({ p: "eno1", q: "enp1s0", r: "enp1s0" }).map(([id, link]) =>
+    linked(memberOf(id, "c-control-planes"), { other: "10.0.0.5/24", [link]: "192.0.2.5/24" })
+  );
+  const set = (vip: string, ...patches: Patch[]) =>
+    written(vipChanges(
+      withinSet({ labels: OF_CLUSTER, members, patches }, "c-control-planes"),
+      { talos: "1.13.9", endpoint: undefined },
+      { vip },
+    ));
+  const vip = { apiVersion: "v1alpha1", kind: "Layer2VIPConfig", name: "192.0.2.10" };
+  deepStrictEqual(set("192.0.2.10"), {
+    "900-vip-c-control-planes": { ...vip, link: "enp1s0" },
+    "900-vip-c-p": { ...vip, link: "eno1" },
+  });
+  deepStrictEqual(set("none", patchOf("900-vip-c-p", OF_CLUSTER, "{}")), { "900-vip-c-p": null });
 });
 
 Deno.test("the return to Flannel is refused while another patch turns it off", () => {

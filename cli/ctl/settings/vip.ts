@@ -3,14 +3,14 @@
 /** Gives the control planes a shared virtual IP. @module */
 
 import { CodedError } from "../../../lib/base/errors.ts";
-import type { Resource } from "../../../lib/cosi/resource.ts";
 import { subnetContains } from "../../../lib/lang/ip.ts";
 import { talosMinor } from "../../../lib/lang/version.ts";
 import { parseValues } from "../../../lib/lang/yaml/value.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
-import type { MachineStatus } from "../../../resources/machine/machine.ts";
+import { LABEL_CLUSTER, LABEL_CLUSTER_MACHINE } from "../../../resources/labels.ts";
 import { chooseInterface, isNone, readAddress } from "./addresses.ts";
-import { findOwnPatch, nameOf, patchText, type Scope, writePatch } from "./scope.ts";
+import type { LinkedMachine } from "./live_network.ts";
+import { findOwnPatch, patchText, type Scope, writePatch } from "./scope.ts";
 
 /** The options `--vip` and `--interface`. */
 export interface VipOptions {
@@ -21,30 +21,41 @@ export interface VipOptions {
 /** The older form would also turn off DHCP on the interface. */
 const FIRST_MINOR = 12;
 
-/** The patch for the control planes. `present` is the VIP that one of them may hold now. */
-export function vipPatchOf(
-  planes: readonly Resource<typeof MachineStatus>[],
+/** The patch of the control planes, and those of the machines whose link has another name. */
+export interface VipPatches {
+  readonly shared: string;
+  readonly byMachine: ReadonlyMap<string, string>;
+}
+
+/** Chooses each machine's link. The server checks whether the address is free. */
+export function vipPatchesOf(
+  planes: readonly LinkedMachine[],
   talos: string,
   options: VipOptions,
-  present?: string,
-): string {
+): VipPatches {
   const name = readAddress("--vip", options.vip ?? "");
-  const refusal = (reason: string) =>
-    new CodedError("failedPrecondition", `Cannot use ${name} as the VIP: ${reason}`);
   if (talosMinor(talos) < FIRST_MINOR) {
-    throw refusal(
-      `--vip needs Talos 1.${FIRST_MINOR}; upgrade, or patch machine.network.interfaces[].vip`,
+    throw new CodedError(
+      "failedPrecondition",
+      `Cannot use ${name} as the VIP: --vip needs Talos 1.${FIRST_MINOR}; upgrade, or patch machine.network.interfaces[].vip`,
     );
   }
-  const has = (test: (address: string) => boolean) =>
-    planes.find(({ spec }) => spec.network?.addresses.some(test));
-  const holder = has((address) => address.startsWith(`${name}/`));
-  if (holder && name !== present) throw refusal(`machine ${nameOf(holder)} has this address`);
-  if (planes.length > 0 && !has((subnet) => subnetContains(subnet, name))) {
+  const isInSubnet = planes.some(({ spec }) =>
+    spec.network?.addresses.some((subnet) => subnetContains(subnet, name))
+  );
+  if (planes.length > 0 && !isInSubnet) {
     console.error(`batuta: warning: the VIP ${name} is in no subnet of the control planes`);
   }
-  const link = chooseInterface(planes, options.interface);
-  return patchText({ apiVersion: "v1alpha1", kind: "Layer2VIPConfig", name, link });
+  const patchOf = (machines: readonly LinkedMachine[]) => {
+    const link = chooseInterface(machines, options.interface, [name]);
+    return patchText({ apiVersion: "v1alpha1", kind: "Layer2VIPConfig", name, link });
+  };
+  const own = planes.filter(({ links }) => links?.length)
+    .map((plane) => [plane.metadata.id, patchOf([plane])] as const);
+  const [commonest] = [...Map.groupBy(own, ([, text]) => text)]
+    .sort(([, a], [, b]) => b.length - a.length);
+  const shared = commonest?.[0] ?? patchOf(planes);
+  return { shared, byMachine: new Map(own.filter(([, text]) => text !== shared)) };
 }
 
 /** The VIP that `--vip` has set. */
@@ -74,5 +85,13 @@ export function vipChanges(
         "move that first, for example with --control-plane-endpoint server",
     );
   }
-  return writePatch(planes, "vip", wanted && vipPatchOf(planes.members, talos, options, present));
+  const patches = wanted === undefined ? undefined : vipPatchesOf(planes.members, talos, options);
+  const cluster = planes.labels[LABEL_CLUSTER] ?? "";
+  return [
+    ...writePatch(planes, "vip", patches?.shared),
+    ...planes.members.flatMap(({ metadata: { id } }) => {
+      const labels = { [LABEL_CLUSTER]: cluster, [LABEL_CLUSTER_MACHINE]: id };
+      return writePatch({ ...planes, labels }, "vip", patches?.byMachine.get(id));
+    }),
+  ];
 }
