@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { NODES } from "../../adapters/kubernetes/observed.ts";
 import type { Tree } from "../../adapters/kubernetes/objects.ts";
 import { readPlacementNode } from "../../adapters/kubernetes/placement_objects.ts";
 import { CodedError } from "../../lib/base/errors.ts";
@@ -41,9 +40,14 @@ async function startNodes(names: readonly string[], refusing = "") {
       watches: {
         look: () => ({
           pods: [],
-          nodes: [...nodes].flatMap(([name, taints]) =>
-            NODES.read({ metadata: { name }, spec: { taints } }) ?? []
-          ),
+          nodes: [...nodes].map(([name, taints]) => ({
+            name,
+            version: "",
+            isReady: true,
+            silentSinceMs: undefined,
+            skipsAudit: false,
+            hasRolloutTaint: taints.some(({ key }) => key === TAINT.key),
+          })),
         }),
       },
       kubernetes: {

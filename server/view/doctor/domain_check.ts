@@ -4,7 +4,7 @@
 
 import type { StateView } from "../../../lib/cosi/typed.ts";
 import { DoctorReason } from "../../../resources/reasons/doctor.ts";
-import { describeQuorumDomain } from "../failure_domains.ts";
+import { describeQuorumDomain } from "../../../controllers/safety/etcd/quorum_domain.ts";
 import { type Finding, findingOf } from "./finding.ts";
 
 /** It has no command, because moving a control plane wipes a machine. */

@@ -8,7 +8,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
-import { describeQuorumDomain } from "../failure_domains.ts";
+import { describeQuorumDomain } from "../../../controllers/safety/etcd/quorum_domain.ts";
 import {
   changesToTypes,
   type Effect,

@@ -2,13 +2,13 @@
 
 /** Says whether a cluster's etcd survives the loss of one failure domain. @module */
 
-import { isQuorum } from "../../controllers/safety/etcd/quorum.ts";
-import { peekDomains } from "../../controllers/shared/failure_domains.ts";
-import { listResources, type StateView } from "../../lib/cosi/typed.ts";
-import { domainSizesOf } from "../../resources/cluster/failure_domains.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
-import { countedNodes } from "../../resources/cluster/set_allocation.ts";
-import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
+import { isQuorum } from "./quorum.ts";
+import { peekDomains } from "../../shared/failure_domains.ts";
+import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
+import { domainSizesOf } from "../../../resources/cluster/failure_domains.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { countedNodes } from "../../../resources/cluster/set_allocation.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 
 /**
  * Names the domain whose loss costs the quorum, or may cost it; absent if there is none. A single

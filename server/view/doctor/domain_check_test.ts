@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { fakeState } from "../../controllers/clusters/allocation/testing.ts";
-import { Cluster } from "../../resources/cluster/cluster.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
-import { SETTINGS } from "../../resources/cluster/settings.ts";
-import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
-import { MachineStatus } from "../../resources/machine/machine.ts";
-import { checkFailureDomains } from "./doctor/domain_check.ts";
+import { fakeState } from "../../../controllers/clusters/allocation/testing.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
+import { checkFailureDomains } from "./domain_check.ts";
 
 /** A letter is the rack of a control plane; `?` has no label. */
 function findingOf(
