@@ -22,6 +22,7 @@ import type { RealKubernetes } from "./kubernetes/real/programs.ts";
 import type { Site } from "./node/site.ts";
 import { createSignal, type Signal } from "./signal.ts";
 import { EtcdContent } from "./etcd/content.ts";
+import { type DatabaseBackend, EtcdDatabases } from "./etcd/databases.ts";
 import { hasPodNetwork } from "./kubernetes/cni.ts";
 
 /** An entry of a discovery service. */
@@ -73,6 +74,9 @@ export interface ClusterWorld {
   hasTalosCni?: boolean;
   readonly etcd: EtcdCluster;
   readonly content: EtcdContent;
+  readonly databases: EtcdDatabases;
+  /** Serves the Talos calls about databases in place of `databases`. */
+  realDatabases?: DatabaseBackend;
   readonly nodes: NodeTable;
   readonly pods: PodTable;
   readonly objects: ObjectTable;
@@ -128,16 +132,19 @@ export function createWorld(nowMs: () => number = Date.now, kubernetes?: RealKub
       const real = kubernetes && createRealCluster(kubernetes, id, nodes);
       const objects = new ObjectTable();
       const content = new EtcdContent(nodes, objects, real);
+      const databases = new EtcdDatabases(() => changed.fire(), nowMs);
       const etcd: EtcdCluster = new EtcdCluster({
         changed: () => {
           // Kubernetes objects are stored in etcd, so they are lost with it.
           if (!etcd.isBootstrapped()) content.clear();
+          databases.keepOnly(etcd.members().map(({ id }) => id));
           changed.fire();
         },
       });
       const made: ClusterWorld = {
         etcd,
         content,
+        databases,
         nodes,
         pods: new PodTable(nodes, nowMs, () => hasPodNetwork(made)),
         objects,

@@ -7,10 +7,15 @@
  */
 
 import { CodedError } from "../../lib/base/errors.ts";
-import type { MachineService } from "../../proto/gen/talos/machine_pb.ts";
+import {
+  EtcdMemberAlarm_AlarmType as AlarmType,
+  type MachineService,
+} from "../../proto/gen/talos/machine_pb.ts";
 import type { Handlers } from "../../lib/rpc/grpc/service.ts";
 import type { Boot } from "../boot/boot.ts";
+import { pause, scaled } from "../boot/timing.ts";
 import { dialEtcd } from "../etcd/client.ts";
+import type { Alarm } from "../etcd/databases.ts";
 import { leaveEtcd, ownEtcd } from "../etcd/member.ts";
 import { hasEtcdDowngradeCalls } from "../versions.ts";
 
@@ -18,6 +23,17 @@ type MachineHandlers = Partial<Handlers<typeof MachineService>>;
 
 /** Handlers for the etcd of the machine's cluster. */
 export function etcdHandlers(boot: Boot): MachineHandlers {
+  const backend = () => {
+    const { realDatabases, databases } = ownEtcd(boot).cluster;
+    return realDatabases ?? databases;
+  };
+  /** Alarms pass through the Raft log, so they need a quorum and a member that is not blocked. */
+  const propose = async (signal: AbortSignal): Promise<bigint> => {
+    (await dialEtcd(boot, "localhost", signal)).list();
+    const { cluster, id } = ownEtcd(boot);
+    await cluster.databases.blocked(id);
+    return id;
+  };
   return {
     etcdMemberList: async ({ queryLocal }, { signal }) => {
       const etcd = await dialEtcd(boot, queryLocal ? "localhost" : "controlPlanes", signal);
@@ -28,10 +44,18 @@ export function etcdHandlers(boot: Boot): MachineHandlers {
     },
     etcdStatus: async (_, { signal }) => {
       const status = (await dialEtcd(boot, "localhost", signal)).status(ownEtcd(boot).id);
-      const sizes = { dbSize: 20_480n, dbSizeInUse: 16_384n };
-      return {
-        messages: [{ memberStatus: { ...status, ...sizes, raftAppliedIndex: status.raftIndex } }],
+      const { sizeBytes, inUseBytes, alarms, leader = status.leader } = await backend().status(
+        status.memberId,
+      );
+      const memberStatus = {
+        ...status,
+        leader,
+        raftAppliedIndex: status.raftIndex,
+        dbSize: BigInt(Math.round(sizeBytes)),
+        dbSizeInUse: BigInt(Math.round(inUseBytes)),
+        errors: alarms.map(({ memberId, type }) => `memberID:${memberId} alarm:${type} `),
       };
+      return { messages: [{ memberStatus }] };
     },
     etcdLeaveCluster: async (_, { signal }) => {
       await dialEtcd(boot, "controlPlanes", signal);
@@ -47,15 +71,25 @@ export function etcdHandlers(boot: Boot): MachineHandlers {
       return { messages: [{}] };
     },
     etcdAlarmList: async (_, { signal }) => {
-      await dialEtcd(boot, "localhost", signal);
-      return { messages: [{}] };
+      const id = await propose(signal);
+      return { messages: [{ memberAlarms: onWire((await backend().status(id)).alarms) }] };
     },
+    etcdAlarmDisarm: async (_, { signal }) => {
+      const id = await propose(signal);
+      return { messages: [{ memberAlarms: onWire(await backend().disarm(id)) }] };
+    },
+    // It continues when its caller gives up.
     etcdDefragment: async (_, { signal }) => {
       await dialEtcd(boot, "localhost", signal);
+      await backend().defragment(ownEtcd(boot).id, (ms) => pause(boot, scaled(boot, ms)));
       return { messages: [{}] };
     },
     ...hasEtcdDowngradeCalls(boot.version) && downgradeHandlers(boot),
   };
+}
+
+function onWire(alarms: readonly Alarm[]) {
+  return alarms.map(({ memberId, type }) => ({ memberId, alarm: AlarmType[type] }));
 }
 
 function downgradeHandlers(boot: Boot): MachineHandlers {

@@ -22,6 +22,7 @@ export const REAL_MS = {
   kubeletFirstHealthCheck: 2_000,
   etcdFirstHealthCheck: 5_000,
   etcdHealthPeriod: 20_000,
+  etcdHealthTimeout: 15_000,
   /** How often an etcd member compares its storage version with the cluster version. */
   etcdVersionPeriod: 4_000,
   /** How often the kubelet fetches the static pod manifests from Talos. */

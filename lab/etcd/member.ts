@@ -11,6 +11,7 @@ import { asText, asTree } from "../../adapters/kubernetes/objects.ts";
 import { type Boot, clusterIdOf, isControlPlane } from "../boot/boot.ts";
 import { crashLoop, startedMessage } from "../boot/crash_loop.ts";
 import type { EtcdApplicant } from "./cluster.ts";
+import { DEFAULT_QUOTA_BYTES } from "./databases.ts";
 import { sectionOf } from "../kubernetes/components.ts";
 import { flagError } from "../kubernetes/flags.ts";
 import { startOutput } from "../logs/process_output.ts";
@@ -55,7 +56,8 @@ export async function runEtcd(boot: Boot, cluster: ClusterWorld): Promise<void> 
   const id = core.disk.etcdMemberId;
   // Talos reads these settings only here: applying a configuration never restarts etcd.
   const version = etcdVersionOf(boot);
-  const flags = Object.keys(asTree(sectionOf(boot, "etcd").extraArgs));
+  const extraArgs = asTree(sectionOf(boot, "etcd").extraArgs);
+  const flags = Object.keys(extraArgs);
   const error = flagError("etcd", version, flags) ?? etcd.versionError(id, version);
   if (error !== undefined) {
     etcd.stop(id);
@@ -65,6 +67,9 @@ export async function runEtcd(boot: Boot, cluster: ClusterWorld): Promise<void> 
     setService(boot, "etcd", "Running", NO_QUORUM, { health: "unhealthy" });
     await pause(boot, scaled(boot, REAL_MS.firstBackOff));
   }
+  const quotaBytes = Number(extraArgs["quota-backend-bytes"]) || DEFAULT_QUOTA_BYTES;
+  cluster.databases.start(id, core.hardware.uuid, quotaBytes < 0 ? Infinity : quotaBytes);
+  await cluster.realDatabases?.start(id, core.hardware.uuid, quotaBytes);
   if (!etcd.start(id, version)) return setService(boot, "etcd", "Failed", REMOVED);
   try {
     await superviseMember(boot, cluster, id);
@@ -96,6 +101,7 @@ async function superviseMember(boot: Boot, cluster: ClusterWorld, id: bigint): P
   const { etcd, changed } = cluster;
   const startedMs = boot.core.clock.nowMs();
   const hasStopped = (): boolean => !etcd.isRunning(id);
+  const isBlocked = (): boolean => cluster.databases.blocked(id) !== undefined;
   const stopsWithin = (ms: number) => waitUpTo(boot, ms, hasStopped, [changed]);
   const output = startOutput("etcd", etcdVersionOf(boot), startedMs);
   setService(boot, "etcd", "Running", startedMessage("etcd"), { health: "unknown", output });
@@ -109,9 +115,20 @@ async function superviseMember(boot: Boot, cluster: ClusterWorld, id: bigint): P
     if (isHealthy) setService(boot, "etcd", "Running", "Health check successful");
     else setService(boot, "etcd", "Running", NO_QUORUM, { health: "unhealthy" });
     await changed.until(
-      () => hasStopped() || etcd.hasQuorum() !== isHealthy || isHealthy && etcd.mustMigrate(id),
+      () =>
+        hasStopped() || etcd.hasQuorum() !== isHealthy ||
+        isHealthy && (etcd.mustMigrate(id) || isBlocked()),
       boot.signal,
     );
+    if (isHealthy && isBlocked()) {
+      const isOver = (): boolean => hasStopped() || !isBlocked();
+      if (await waitUpTo(boot, scaled(boot, REAL_MS.etcdHealthTimeout), isOver, [changed])) {
+        continue;
+      }
+      setService(boot, "etcd", "Running", NO_QUORUM, { health: "unhealthy" });
+      await changed.until(isOver, boot.signal);
+      continue;
+    }
     if (!isHealthy) continue;
     const period = etcd.hasQuorum() ? REAL_MS.etcdVersionPeriod : REAL_MS.etcdHealthPeriod;
     await stopsWithin(msToNextTick(boot, period, startedMs));

@@ -39,6 +39,8 @@ export interface KubernetesState {
   readonly podCa?: string;
   /** Whether etcd answers. */
   isHealthy(): boolean;
+  /** Since when etcd has an alarm; it then stores nothing, but still deletes. */
+  refusesWritesSinceMs?(): number | undefined;
   /** The Kubernetes version, with the `v` prefix. */
   readonly version: string;
   /** How often kubelets renew their Leases; continuously when absent. */
@@ -72,6 +74,12 @@ export function answerKubernetes(
   }
   if (/^\/(?:healthz|livez|readyz)/.test(path)) return health(path, state);
   if (!state.isHealthy()) return failure(500, "InternalError", "etcdserver: no leader");
+  const fullSinceMs = state.refusesWritesSinceMs?.();
+  if (
+    fullSinceMs !== undefined && ["POST", "PUT", "PATCH"].includes(method) && !query.has("dryRun")
+  ) {
+    return failure(500, "InternalError", "etcdserver: mvcc: database space exceeded");
+  }
   const ofWorkloads = state.pods.jobs.answer(request) ??
     state.pods.bare.answer(request, state.objects) ??
     (state.objects && answerServiceProxy(request, state.objects));
@@ -96,7 +104,7 @@ export function answerKubernetes(
   }
   const leased = state.nodes.find(NODE_LEASE.exec(path)?.[1] ?? "");
   if (method === "GET" && leased !== undefined) {
-    return json(200, renderLease(leased, state.nowMs(), state.leaseIntervalMs ?? 1));
+    return json(200, renderLease(leased, fullSinceMs ?? state.nowMs(), state.leaseIntervalMs ?? 1));
   }
   const ofMirrorPods = answerMirrorPods(request, state.nodes);
   if (ofMirrorPods !== undefined) return ofMirrorPods;

@@ -34,6 +34,7 @@ export async function runApiServer(boot: Boot, cluster: ClusterWorld): Promise<v
     const isCurrent = (): boolean => hasEtcd() && trustOf(boot) === trusted;
     // The real processes take long to start, so they outlive a restart of the pod.
     await using real = await cluster.real?.join({
+      id: core.hardware.uuid,
       network: cluster.pods.bare.network,
       authority: authorityOf(boot),
       trusted,
@@ -96,12 +97,21 @@ function hangs({ core, kubernetes }: Boot): boolean {
     kubernetes.pods.get("kube-apiserver")?.isServing === true;
 }
 
-/** Discards the bytes of both directions while the API server hangs. */
-function discardWhileHanging(boot: Boot, stream: ByteStream): ByteStream {
+/**
+ * Discards the bytes of both directions while the API server hangs. It uses only its own etcd member,
+ * so its requests also wait while that is being defragmented.
+ */
+function discardWhileHanging(
+  boot: Boot,
+  { databases }: ClusterWorld,
+  stream: ByteStream,
+): ByteStream {
   return {
     async read(buffer) {
       for (;;) {
         const count = await stream.read(buffer);
+        const blocked = databases.blocked(boot.core.disk.etcdMemberId);
+        if (blocked !== undefined) await blocked;
         if (count === null || !hangs(boot)) return count;
       }
     },
@@ -124,7 +134,7 @@ async function listen(
   const open = new Set<ByteStream>();
   const serving = (async () => {
     for await (const incoming of listener) {
-      const stream = discardWhileHanging(boot, incoming.stream);
+      const stream = discardWhileHanging(boot, cluster, incoming.stream);
       if (blocksServer(boot, network, port)) {
         stream.close();
         continue;
@@ -197,6 +207,7 @@ async function serveClient(
       nodes: cluster.nodes,
       pods: cluster.pods,
       isHealthy: () => cluster.etcd.hasQuorum(),
+      refusesWritesSinceMs: () => cluster.databases.refusesSinceMs,
       objects: cluster.objects,
       podCa: authorityOf(boot).crt,
       version: versionOf(boot.kubernetes.pods.get("kube-apiserver")?.image ?? ""),

@@ -29,6 +29,8 @@ import type { KubernetesPrograms, RealKubernetes } from "./programs.ts";
 
 /** The settings of the first control plane that starts. */
 export interface ControlPlaneMachine {
+  /** Its UUID. */
+  readonly id: string;
   readonly network?: PodNetwork;
   readonly authority: CertificateAndKey;
   /** The CAs that are trusted for client certificates, PEM. */
@@ -51,6 +53,13 @@ export interface ControlPlane {
   close(): Promise<void>;
 }
 
+/** An etcd member that runs already, for a cluster in which each control plane has its own. */
+export interface OwnMember {
+  readonly endpoint: string;
+  /** Another control plane runs the controller manager, the scheduler and the kubelets. */
+  readonly isApiOnly: boolean;
+}
+
 const POLL_MS = 200;
 
 /** Starts everything and waits until the API is ready; nothing is left running when that fails. */
@@ -59,19 +68,20 @@ export async function startControlPlane(
   machine: ControlPlaneMachine,
   nodes: NodeTable,
   realNodeSockets?: string,
+  member?: OwnMember,
 ): Promise<ControlPlane> {
   const { authority, certificate, network, log, signal } = machine;
   await using cleanup = new AsyncDisposableStack();
   const stop = new AbortController();
   await Deno.mkdir(directory, { recursive: true, mode: 0o700 });
-  const etcd = await startEtcd({
+  const etcd = member ?? await startEtcd({
     binary: programs.etcd,
     dataDirectory: join(directory, "etcd"),
     signal,
   });
-  cleanup.defer(() => etcd.close());
+  if ("close" in etcd) cleanup.defer(() => etcd.close());
   const containers: Containers = new Map();
-  const kubelet = realNodeSockets
+  const kubelet = realNodeSockets || member?.isApiOnly
     ? undefined
     : cleanup.use(serveKubeletApi({ authority, certificate, containers, nodes }));
   const port = await reservePort();
@@ -101,14 +111,16 @@ export async function startControlPlane(
   }
   if (kubelet) await registerMetrics(client, kubelet.port);
   const alone = [`--kubeconfig=${directory}/kubeconfig`, "--leader-elect=false", "--secure-port=0"];
-  run("kube-scheduler", alone);
-  run("kube-controller-manager", [
-    ...alone,
-    `--root-ca-file=${directory}/issuer.crt`,
-    `--service-account-private-key-file=${directory}/accounts.key`,
-    // By default, the controller manager would create this directory under /usr.
-    `--flex-volume-plugin-dir=${directory}/volumes`,
-  ]);
+  if (!member?.isApiOnly) run("kube-scheduler", alone);
+  if (!member?.isApiOnly) {
+    run("kube-controller-manager", [
+      ...alone,
+      `--root-ca-file=${directory}/issuer.crt`,
+      `--service-account-private-key-file=${directory}/accounts.key`,
+      // By default, the controller manager would create this directory under /usr.
+      `--flex-volume-plugin-dir=${directory}/volumes`,
+    ]);
+  }
   const kubelets = kubelet &&
     runKubelets({ client, nodes, containers, network, port: kubelet.port, log }, stop.signal);
   const started = cleanup.move();
