@@ -102,6 +102,8 @@ import {
   type DiskKeyPort,
 } from "./machines/encryption/cluster_disk_key.ts";
 import { etcdAuditResultController } from "./safety/etcd/etcd_audit_result.ts";
+import { etcdDatabaseStatusController } from "./safety/etcd/database_status.ts";
+import { etcdDefragmentationController } from "./safety/etcd/defragmentation.ts";
 import { etcdRosterController } from "./safety/etcd/etcd_roster.ts";
 import { ongoingTasksController } from "./clusters/ongoing_tasks.ts";
 import { machineSetStatusController } from "./clusters/machine_set_status.ts";
@@ -289,6 +291,8 @@ export function controllerCatalogue(adapters: Adapters): Controller[] {
     ...providerControllers(adapters),
     etcdRosterController(adapters),
     etcdAuditResultController(),
+    etcdDatabaseStatusController(adapters),
+    etcdDefragmentationController(adapters),
     machineSetDestroyStatusController(),
     clusterDestroyStatusController(),
     ongoingTasksController(),

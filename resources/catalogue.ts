@@ -62,6 +62,11 @@ import {
 } from "./cluster/cluster_machine.ts";
 import { HANDOVER_TYPES } from "./cluster/handover_catalogue.ts";
 import { ControlPlaneStatus, EtcdAuditResult, EtcdRoster } from "./cluster/control_plane.ts";
+import {
+  EtcdDatabaseStatus,
+  EtcdDefragmentation,
+  EtcdDefragmentationStatus,
+} from "./cluster/etcd_database.ts";
 import { MachineSet, MachineSetNode, NodeForceDestroyRequest } from "./cluster/machine_set.ts";
 import {
   MachineSetAllocation,
@@ -235,6 +240,9 @@ export const CATALOGUE: readonly ResourceType[] = [
   ClusterDestroyStatus,
   MachineSetDestroyStatus,
   EtcdRoster,
+  EtcdDatabaseStatus,
+  EtcdDefragmentation,
+  EtcdDefragmentationStatus,
   OngoingTask,
   MachineSetAllocation,
   MachineSetSlots,

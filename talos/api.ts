@@ -34,6 +34,7 @@ import { type UpgradeCalls, upgradeCalls } from "./upgrade.ts";
 import { clusterVolumes, readDisks, readVolumes } from "./volumes.ts";
 import type { MachineDisk, ReportedVolume } from "./volumes.ts";
 import { type EtcdMember, type EtcdMemberStatus } from "./etcd_member.ts";
+import { type EtcdUpkeepCalls, etcdUpkeepCalls, readAlarms } from "./etcd_upkeep.ts";
 
 /** Options of each call. */
 export interface TalosCallOptions {
@@ -79,7 +80,7 @@ export interface LinksReply {
 }
 
 /** Calls on machines. */
-export interface TalosApi extends UpgradeCalls, ProbeCalls, LogCalls {
+export interface TalosApi extends EtcdUpkeepCalls, UpgradeCalls, ProbeCalls, LogCalls {
   version(target: TalosTarget, options?: TalosCallOptions): Promise<TalosVersionReply>;
   /** The network links of a machine, physical or not. */
   links(target: TalosTarget, options?: TalosCallOptions): Promise<LinksReply>;
@@ -125,8 +126,14 @@ export interface TalosApi extends UpgradeCalls, ProbeCalls, LogCalls {
   ): Promise<MachineEvidence>;
   /** Lists the etcd members as this machine sees them. Throws if etcd is not running. */
   etcdMembers(target: TalosTarget, options?: TalosCallOptions): Promise<readonly EtcdMember[]>;
-  /** The status of the machine's own etcd member. Throws if etcd is not running. */
-  etcdStatus(target: TalosTarget, options?: TalosCallOptions): Promise<EtcdMemberStatus>;
+  /**
+   * The status of the machine's own etcd member. Throws if etcd is not running. With `isRunning`
+   * that is not asked first, which saves a call.
+   */
+  etcdStatus(
+    target: TalosTarget,
+    options?: TalosCallOptions & { readonly isRunning?: boolean },
+  ): Promise<EtcdMemberStatus>;
   /** Transfers the etcd leadership if this machine has it, and removes its own member. */
   etcdLeave(target: ClearedTarget, options?: TalosCallOptions): Promise<void>;
   /** Removes another member. etcd refuses this if the quorum would be lost. */
@@ -320,8 +327,10 @@ export function createTalosApi(sessions: TalosSessions): TalosApi {
       }));
     },
     etcdStatus: async (target, options) => {
-      const client = await etcdClient(sessions.open(target), options);
-      const { messages } = await client.etcdStatus({}, withTimeout(options, ETCD_READ_TIMEOUT_MS));
+      const session = sessions.open(target);
+      const client = options?.isRunning ? session.machine : await etcdClient(session, options);
+      const deadline = withTimeout(options, ETCD_READ_TIMEOUT_MS);
+      const { messages } = await client.etcdStatus({}, deadline);
       const status = messages[0]?.memberStatus;
       if (status === undefined) {
         throw new CodedError(
@@ -329,8 +338,10 @@ export function createTalosApi(sessions: TalosSessions): TalosApi {
           "The machine reported no etcd member in its reply to the etcd status request",
         );
       }
-      const { memberId, leader, isLearner, errors, dbSize } = status;
-      return { memberId, leader, isLearner, errors, databaseBytes: Number(dbSize) };
+      const { memberId, leader, isLearner, errors, dbSize, dbSizeInUse } = status;
+      const sizes = { databaseBytes: Number(dbSize), databaseInUseBytes: Number(dbSizeInUse) };
+      const alarms = await readAlarms(client, status, deadline);
+      return { memberId, leader, isLearner, errors, alarms, ...sizes };
     },
     etcdLeave: async (target, options) => {
       const client = machine(target);
@@ -343,6 +354,7 @@ export function createTalosApi(sessions: TalosSessions): TalosApi {
         withTimeout(options, ETCD_TIMEOUT_MS),
       );
     },
+    ...etcdUpkeepCalls(sessions),
     ...upgradeCalls(sessions),
     ...probeCalls(sessions),
     ...logCalls(sessions),

@@ -15,6 +15,8 @@ import type { Data } from "../proto/gen/talos/common_pb.ts";
 import type { TalosApi } from "./api.ts";
 import type { ClearedTarget, TalosTarget } from "./target.ts";
 import type { OpenDedicatedSession } from "./dedicated_session.ts";
+import { mayBeCorrupt } from "./etcd_member.ts";
+import { readAlarms } from "./etcd_upkeep.ts";
 import { clusterVolumes } from "./volumes.ts";
 
 /** The status of a running etcd member. */
@@ -24,7 +26,8 @@ export interface RunningMember {
   readonly leader: bigint;
   readonly raftIndex: bigint;
   readonly isLearner: boolean;
-  readonly hasAlarms: boolean;
+  /** An alarm names this member, and is not about its size. */
+  readonly mayBeCorrupt: boolean;
   readonly version: string;
   /** All members; empty where there is no quorum. */
   readonly members: readonly bigint[];
@@ -141,6 +144,7 @@ async function readMemberStatus(
   const listed = leader === 0n || isLearner
     ? undefined
     : await machine.etcdMemberList({ queryLocal: true }, { signal, timeoutMs });
+  const alarms = await readAlarms(machine, status, { signal, timeoutMs });
   const members = listed?.messages[0]?.members.map(({ id }) => id) ?? [];
   return {
     id,
@@ -149,7 +153,7 @@ async function readMemberStatus(
     isLearner,
     version,
     members,
-    hasAlarms: status.errors.length > 0,
+    mayBeCorrupt: mayBeCorrupt({ ...status, alarms }),
   };
 }
 

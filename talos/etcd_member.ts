@@ -16,8 +16,30 @@ export interface EtcdMemberStatus {
   /** The member ID of the leader, or 0 without quorum. */
   readonly leader: bigint;
   readonly isLearner: boolean;
-  /** Alarms and other errors that etcd reports. */
+  /** The alarms of all members and other errors, as text. */
   readonly errors: readonly string[];
+  /** The alarms of all members; absent if they are unknown. */
+  readonly alarms?: readonly EtcdAlarm[] | undefined;
   /** The size of the database file, which counts against etcd's quota. */
   readonly databaseBytes?: number;
+  /** The part of that file that a defragmentation keeps. */
+  readonly databaseInUseBytes?: number;
+}
+
+/** An alarm that one member has raised. Until it is disarmed, all members refuse writes. */
+export interface EtcdAlarm {
+  readonly memberId: bigint;
+  /** {@linkcode NOSPACE} or `CORRUPT`. */
+  readonly type: string;
+}
+
+/** The alarm of a database that has reached its quota. Its member still votes and serves reads. */
+export const NOSPACE = "NOSPACE";
+
+/** Whether an alarm says that this member's data may be wrong, or its errors are of unknown origin. */
+export function mayBeCorrupt(
+  { memberId, errors, alarms }: Pick<EtcdMemberStatus, "memberId" | "errors" | "alarms">,
+): boolean {
+  return alarms?.some((alarm) => alarm.memberId === memberId && alarm.type !== NOSPACE) ??
+    errors.length > 0;
 }

@@ -8,6 +8,7 @@ import {
   derived,
   type FactsOf,
   many,
+  narrowed,
   onDemand,
   one,
   quiet,
@@ -17,7 +18,12 @@ import type { Resource } from "../../lib/cosi/resource.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterEndpoint } from "../../resources/cluster/cluster_endpoint.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
-import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
+import { EtcdDefragmentationStatus } from "../../resources/cluster/etcd_database.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CONNECTED,
+  LABEL_CONTROL_PLANE_ROLE,
+} from "../../resources/labels.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
 import { ClusterMove } from "../../resources/cluster/handover.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
@@ -28,6 +34,7 @@ const CONTROL_PLANE = { [LABEL_CONTROL_PLANE_ROLE]: "" };
 
 const INPUTS = {
   controlPlanes: many(ClusterMachineStatus, LABEL_CLUSTER, CONTROL_PLANE),
+  defragmentation: narrowed(EtcdDefragmentationStatus, (spec) => spec?.run?.machine),
   ownAddresses: derived({
     version: one(ClusterConfigVersion),
     current: quiet(one(ClusterEndpoint)),
@@ -58,14 +65,19 @@ export function clusterEndpointController(): Controller {
 /**
  * Collects the addresses in the order of the machines' IDs. An API server whose member has left etcd
  * accepts requests and never answers, so a leaving machine is listed only if no other is ready.
+ * One whose member is being defragmented stalls, and is listed only if no other is connected.
  */
 export function planClusterEndpoint(
   _cluster: Resource<typeof Cluster>,
-  { controlPlanes, ownAddresses }: FactsOf<typeof INPUTS>,
+  { controlPlanes, defragmentation, ownAddresses }: FactsOf<typeof INPUTS>,
 ): Plan<typeof ClusterEndpoint> {
   const staying = controlPlanes.filter(({ spec }) => !spec.isRemoved);
   const serving = staying.some(({ spec }) => spec.ready) ? staying : controlPlanes;
-  const addresses = serving.map(({ spec }) => spec.managementAddress);
+  const others = serving.filter(({ metadata }) =>
+    metadata.id !== defragmentation?.spec.run?.machine
+  );
+  const hasOther = others.some(({ metadata }) => LABEL_CONNECTED in metadata.labels);
+  const addresses = (hasOther ? others : serving).map(({ spec }) => spec.managementAddress);
   return {
     kind: "write",
     spec: {

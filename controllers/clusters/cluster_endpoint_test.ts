@@ -17,6 +17,7 @@ function listedOf(...states: readonly ("ready" | "unready" | "leaving")[]): unkn
   );
   const plan = planClusterEndpoint(fakeResource(Cluster, "c", {}), {
     controlPlanes,
+    defragmentation: undefined,
     ownAddresses: undefined,
   });
   return plan.kind === "write" && plan.spec.managementAddresses;

@@ -13,6 +13,7 @@ import {
   type FactsOf,
   group,
   many,
+  narrowed,
   one,
   readInputs,
   unread,
@@ -27,6 +28,7 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterStatus, ClusterTaint } from "../../resources/cluster/cluster_statuses.ts";
+import { EtcdDatabaseStatus, refusesWrites } from "../../resources/cluster/etcd_database.ts";
 import { LoadBalancerStatus } from "../../resources/cluster/cluster_endpoint.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetStatus } from "../../resources/cluster/machine_set_statuses.ts";
@@ -72,6 +74,7 @@ export interface ClusterStatusFacts extends FactsOf<typeof INPUTS> {
   /** The cluster's user-created resources; read only while the cluster is being deleted. */
   readonly parts: readonly Parts[];
   readonly imported?: Resource<typeof ClusterImportStatus> | undefined;
+  readonly etcd?: Resource<typeof EtcdDatabaseStatus> | undefined;
   readonly detachStep?: DetachStep | undefined;
 }
 
@@ -87,7 +90,12 @@ export function clusterStatusController(
   return defineController({
     name: "cluster.ClusterStatusController",
     primary: Cluster,
-    inputs: { ...INPUTS, imported: one(ClusterImportStatus), detach: unread(group(DETACH_INPUTS)) },
+    inputs: {
+      ...INPUTS,
+      imported: one(ClusterImportStatus),
+      etcd: narrowed(EtcdDatabaseStatus, (spec) => spec?.alarms.length),
+      detach: unread(group(DETACH_INPUTS)),
+    },
     output: ClusterStatus,
     plansTeardown: true,
     gather: async (cluster, reader) => ({
@@ -161,12 +169,12 @@ function planTeardown(
 
 function statusOf(
   cluster: Resource<typeof Cluster>,
-  { sets, setStatuses, machines, balancer, configVersion, running }: ClusterStatusFacts,
+  { sets, setStatuses, machines, balancer, configVersion, running, etcd }: ClusterStatusFacts,
 ) {
   const controlPlanes = machines.filter(({ metadata }) => isControlPlane(metadata.labels));
   const controlPlaneSets = setStatuses.filter(({ metadata }) => isControlPlane(metadata.labels));
   const kubernetesAPIReady = balancer?.spec.healthy ?? false;
-  const controlplaneReady = controlPlaneSets.length > 0 &&
+  const controlplaneReady = controlPlaneSets.length > 0 && !refusesWrites(etcd) &&
     controlPlaneSets.every(({ spec }) => spec.ready);
   // The cluster is scaling up until a control plane has been ready once.
   const phase = wasUp(controlPlanes) && setStatuses.length >= sets.length

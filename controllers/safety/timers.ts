@@ -75,5 +75,16 @@ export const PROOF_MS = { ofRemoved: 30_000, unknown: 5 * MINUTE };
 /** A joining machine may be a learner for this long before it reports its member ID. */
 export const JOINING_MS = 2 * MINUTE;
 
+/** An API server is out of the load balancer for this long before its etcd member is defragmented. */
+export const DEFRAGMENT_DRAIN_MS = 5_000;
+/** The server waits this long for the defragmentation of one etcd member. */
+export const DEFRAGMENT_CALL_MS = 10 * MINUTE;
+/** The pause between the defragmentations of two etcd members, unless etcd is full. */
+export const DEFRAGMENT_PAUSE_MS = 15_000;
+/** After a defragmentation, no automatic one starts for this long. */
+export const DEFRAGMENT_REST_MS = 60 * MINUTE;
+/** The same while etcd is full. */
+export const NOSPACE_REST_MS = MINUTE;
+
 /** The next critical pod of an owner waits at most this long for a new one to be ready. */
 export const REPLACEMENT_MS = MINUTE;

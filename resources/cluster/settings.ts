@@ -137,6 +137,15 @@ export const SETTINGS = {
     ...BOOLEAN,
     read: (text) => text !== "false",
   },
+  defragment: {
+    key: "batuta.altlinux.org/defragment",
+    label: "Defragment etcd",
+    group: "Safety",
+    flag: "--defragment <mode>",
+    description: "`auto` defragments etcd when that frees enough, and recovers from a full " +
+      "database; `off` does not. The default follows `risks.automaticDefragmentation`.",
+    ...oneOf("auto", "off"),
+  },
   releaseChannel: {
     key: "batuta.altlinux.org/release-channel",
     label: "Channel",

@@ -39,7 +39,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     WaitingForFinalizers WaitingForHealthBaseline WaitingForHealthyMachine WaitingForMachineData
     WaitingForProviderPowerOn WaitingForProviderWipe WaitingForProvisionedMachines
     WaitingForReconnect WaitingForRolloutSlot WaitingForUpgradeOrder WaitingToDeprovision
-    WaitingToLeave WaitingForEtcdJoin`,
+    WaitingToLeave WaitingForEtcdJoin EtcdDefragmenting`,
   blocked: `
     ChangeFailedOnCanary PatchHeld
     KubernetesAPIDown
@@ -55,6 +55,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     EarlierUpgradeUnfinished ManifestsLeftToApply
     DisruptionBudgetExhausted HealthCheckFailed
     CordonUnknown
+    EtcdMemberUnhealthy EtcdDiskTooFull EtcdDefragmentationFailed
     DisabledAddonsRunning PodsPredateCA
     RemovalBlocked RepairBlocked RolloutStopped UpgradeCheckFailed UpgradeWaitsForMachine
     UpgradeWaitsForOtherOperation WaitingForRestoreCheck`,
@@ -91,6 +92,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     RecommendedSettingOff ServerBackupFailed ServerBackupOutdated VersionUnsupported
     SettingIgnored SettingRemoved QuorumInOneDomain
     WorkersDependOnServer KubePrismOff ControlPlaneListOutdated BootWaitsForTime DiskNeedsServer
+    EtcdNoSpace EtcdCorrupt EtcdNearQuota
     WorkloadWithoutRoom
     DiskKeyNotStored ImagesNeedServer ClockUnconfirmed`,
 };

@@ -43,6 +43,67 @@ export const EtcdReason = defineReasons({
     nextStep: "Keep the cluster. Delete its control plane machine set, and create the set again " +
       "with a `bootstrapSpec` that names a backup.",
   },
+  EtcdNoSpace: {
+    severity: "actionRequired",
+    message: (members: string, sizes: string, canRecover: boolean) =>
+      `etcd refuses all writes: it has the alarm NOSPACE on ${members}${sizes}; ` +
+      (canRecover ? "a defragmentation ends the alarm" : "only a larger quota ends the alarm"),
+    description: "An etcd database has reached its quota, so Kubernetes can only be read.",
+    nextStep:
+      "Defragment etcd, which also disarms the alarm. If the data itself fills the quota, " +
+      "first raise `cluster.etcd.extraArgs.quota-backend-bytes` and reboot the control planes " +
+      'without a drain, as "etcd is full" in the troubleshooting guide describes.',
+    command: "batuta ctl cluster defragment <cluster>",
+  },
+  EtcdCorrupt: {
+    severity: "actionRequired",
+    message: (alarm: string, members: string) =>
+      `etcd refuses all writes: it has the alarm ${alarm} on ${members}`,
+    description:
+      "The data of an etcd member differs from that of the others. Batuta never disarms " +
+      "this alarm.",
+    nextStep: "Remove the machine that the alarm names from the cluster, without a drain, and " +
+      "check its disk and memory. Then run `talosctl etcd alarm disarm`.",
+  },
+  EtcdNearQuota: {
+    severity: "actionRequired",
+    message: (sizes: string, gains: boolean) =>
+      `etcd will refuse all writes at its quota: ${sizes}` +
+      (gains ? "" : ", so a defragmentation frees little"),
+    description: "An etcd database has reached 80% of its quota.",
+    nextStep:
+      "Defragment etcd. If most of the database is in use, first delete Kubernetes objects " +
+      "and wait ten minutes, or raise `cluster.etcd.extraArgs.quota-backend-bytes` and reboot " +
+      "the control planes.",
+    command: "batuta ctl cluster defragment <cluster>",
+  },
+  EtcdDefragmenting: {
+    severity: "progress",
+    message: (step: string) => step,
+    description: "The server defragments the etcd members, one at a time.",
+    nextStep: "Batuta continues automatically.",
+  },
+  EtcdMemberUnhealthy: {
+    severity: "blocked",
+    message: (detail: string) => detail,
+    description: "A defragmentation blocks one etcd member, so all control planes must be healthy.",
+    nextStep: "Bring the unhealthy control plane machine back, or replace it.",
+    command: "batuta ctl cluster status <cluster>",
+  },
+  EtcdDiskTooFull: {
+    severity: "blocked",
+    message: (machine: string, needed: string, free: string) =>
+      `a copy of the etcd database needs ${needed} of free disk space on ${machine}, which has ${free}`,
+    description: "A defragmentation writes a second copy of the database.",
+    nextStep: "Free disk space on that machine, for example by removing unused images.",
+  },
+  EtcdDefragmentationFailed: {
+    severity: "blocked",
+    message: (error: string) => `the last defragmentation of etcd has ended early: ${error}`,
+    description: "etcd still needs a defragmentation.",
+    nextStep: "Batuta tries again after an hour, or after a minute if etcd is full.",
+    command: "batuta ctl cluster defragment <cluster>",
+  },
   EtcdMembersUnknown: {
     severity: "progress",
     isSummary: true,

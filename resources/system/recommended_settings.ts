@@ -58,6 +58,11 @@ export const RECOMMENDED_SETTINGS: readonly RecommendedSetting[] = [{
   since: "0.5",
   effect: "A machine that a config patch has broken gets its earlier patches back.",
 }, {
+  key: "risks.automaticDefragmentation",
+  value: true,
+  since: "0.5",
+  effect: "The etcd of a cluster is defragmented when that frees enough, or when it is full.",
+}, {
   key: "risks.strictDisruptions",
   value: true,
   since: "0.5",

@@ -51,6 +51,11 @@ export const RISKS = section({
     "Gives a machine its earlier config patches back when a patch makes it fail the health gate, " +
       "and holds the patch. Otherwise the machine stays broken until the patch is fixed.",
   ),
+  automaticDefragmentation: flag(
+    false,
+    "Defragments the etcd of a cluster when that frees enough, and recovers from a full database. " +
+      "This is the default for clusters without the annotation `batuta.altlinux.org/defragment`.",
+  ),
   confirmDiskOverwrite: flag(
     false,
     "An installation over an old operating system waits for an acknowledgement, and " +

@@ -103,12 +103,13 @@ export function etcdMetrics(registry: Registry, options: SamplerOptions): void {
   }, (add) => list().forEach(({ cluster, members }) => add(members.length, cluster)));
   scrapedGauge(registry, {
     name: "batuta_cluster_etcd_members_healthy",
-    help: "etcd members that answer, have a leader and report no alarm; sampled once a minute",
+    help: "etcd members that answer, have a leader and have no alarm; sampled once a minute",
     labelNames,
   }, (add) => {
     for (const { cluster, sample } of list()) {
-      const healthy = sample?.answers.filter(({ leader, errors }) =>
-        leader !== 0n && errors.length === 0
+      const healthy = sample?.answers.filter(({ memberId, leader, errors, alarms }) =>
+        leader !== 0n &&
+        (alarms?.every((alarm) => alarm.memberId !== memberId) ?? errors.length === 0)
       );
       if (healthy !== undefined) add(healthy.length, cluster);
     }

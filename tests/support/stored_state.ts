@@ -52,6 +52,7 @@ const ADDED_FIELDS = new Set([
   "outofservice: null",
   "shutdown: null",
   "automaticrollback: false",
+  "automaticdefragmentation: false",
   'observedcommand: ""',
   "observedpaused: false",
   "rolloutwaves: false",

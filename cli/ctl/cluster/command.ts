@@ -21,7 +21,7 @@ import { rebootCommand } from "./disruption_command.ts";
 import { formerCommands } from "./former_command.ts";
 import { handoverCommands } from "./handover_command.ts";
 import { lifecycleCommands } from "./lifecycle_command.ts";
-import { recoverCommand, restoreCommand } from "./recovery_command.ts";
+import { defragmentCommand, recoverCommand, restoreCommand } from "./recovery_command.ts";
 import { waitingCommand, withWaitDuration } from "../wait_options.ts";
 import { outputOption } from "../output/formats.ts";
 import { withShortHelp } from "../help.ts";
@@ -174,7 +174,12 @@ export function clusterCommand(): CommandUnknownOpts {
       lockCommand("lock", "block changes to a cluster's versions and machines, and its deletion"),
       lockCommand("unlock", "allow changes to a locked cluster again"),
     ]),
-    ...underHeading("Recover", [restoreCommand(), recoverCommand(), releaseCommand()]),
+    ...underHeading("Recover", [
+      restoreCommand(),
+      recoverCommand(),
+      defragmentCommand(),
+      releaseCommand(),
+    ]),
     ...underHeading("Move in and out", [adoptCommand(), ...handoverCommands()]),
   ], formerCommands());
   return withShortHelp(group, {
@@ -182,6 +187,6 @@ export function clusterCommand(): CommandUnknownOpts {
       "list status show create scale delete set upgrade manifests pause resume reboot restore adopt export"
         .split(" "),
     others:
-      "cluster labels, CA rotation, maintenance windows, locks, a lost quorum, forced removals and moves to another server",
+      "cluster labels, CA rotation, maintenance windows, locks, a lost quorum, a full etcd, forced removals and moves to another server",
   });
 }

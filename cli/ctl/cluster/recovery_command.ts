@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Declares the commands that restore and recover the etcd of a cluster. @module */
+/** Declares the commands that restore, recover and defragment the etcd of a cluster. @module */
 
-import type { CommandUnknownOpts } from "@commander-js/extra-typings";
+import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { collect } from "../../repeated_option.ts";
 import { serverCommand, yesOption } from "../options.ts";
+import { waitingCommand } from "../wait_options.ts";
 
 function recoveryCommand(name: string, description: string) {
   return serverCommand(name, description).argument("<cluster>", "cluster name")
@@ -43,5 +44,23 @@ export function recoverCommand(): CommandUnknownOpts {
     )
     .action(async (cluster, options) =>
       (await import("./restore.ts")).runClusterRestore(cluster, undefined, options)
+    );
+}
+
+/** The command `defragment`. */
+export function defragmentCommand(): CommandUnknownOpts {
+  return waitingCommand(
+    "defragment",
+    "defragment the etcd members in turn, and disarm the alarm NOSPACE of a full etcd",
+    { wait: true, until: "all members are defragmented", timeout: "1h" },
+  )
+    .argument("<cluster>", "cluster name")
+    .option("--now", "ignore a cluster pause and maintenance windows")
+    .addOption(
+      new Option("--cancel", "stop after the member that is being defragmented").conflicts("now"),
+    )
+    .addOption(yesOption())
+    .action(async (cluster, options) =>
+      (await import("./defragment.ts")).runClusterDefragment(cluster, options)
     );
 }

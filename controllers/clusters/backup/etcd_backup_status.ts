@@ -206,9 +206,7 @@ async function backUp(
   throw failures[0];
 }
 
-/**
- * The best etcd member to back up from, and one fallback. Followers are preferred over the leader.
- */
+/** The best etcd member to back up from, and one fallback. */
 async function findSources(
   { etcdDisk }: Ports,
   { controlPlanes, recovery }: BackupFacts,
@@ -222,10 +220,17 @@ async function findSources(
     controlPlanes.filter(({ id }) => !recovery?.spec.stale.includes(id)),
     signal,
   );
-  const rank = ({ member }: ReachableMachine): number =>
-    2 * Number(member?.hasAlarms) + Number(member?.id === member?.leader);
-  const sources = seen.filter(hasData).filter(isVoting).sort((a, b) => rank(a) - rank(b));
+  const sources = inOrderOfSources(seen.filter(hasData).filter(isVoting));
   if (sources.length > 0) return sources.slice(0, 2);
   const why = seen.map(describe).join("; ") || "the cluster has no control plane";
   throw new CodedError("unavailable", `Cannot back up etcd: no member has a quorum: ${why}`);
+}
+
+/** Followers come before the leader. A corrupt member is a source only if there is no other. */
+export function inOrderOfSources<T extends Pick<ReachableMachine, "member">>(
+  all: readonly T[],
+): T[] {
+  const intact = all.filter(({ member }) => !member?.mayBeCorrupt);
+  const rank = ({ member }: T): number => Number(member?.id === member?.leader);
+  return (intact.length > 0 ? intact : all).toSorted((a, b) => rank(a) - rank(b));
 }

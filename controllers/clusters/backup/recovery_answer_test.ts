@@ -26,7 +26,7 @@ function ask(
     };
     if (state === "away") return { ...listed, state, why: "off" };
     if (typeof state === "string") return { ...listed, state };
-    const member = { id: 1n, isLearner: false, hasAlarms: false, version: "", members: [] };
+    const member = { id: 1n, isLearner: false, mayBeCorrupt: false, version: "", members: [] };
     return {
       ...listed,
       state: "data",

@@ -25,7 +25,7 @@ function plan(
     const machine = { ...listed, target: { machineId: id } as TalosTarget };
     if (typeof state === "string") return { ...machine, state };
     const members = Array.from({ length: state }, (_, at) => BigInt(at + 1));
-    const rest = { leader: 1n, raftIndex: 1n, isLearner: false, hasAlarms: false, version: "" };
+    const rest = { leader: 1n, raftIndex: 1n, isLearner: false, mayBeCorrupt: false, version: "" };
     return { ...machine, state: "data", member: { id: BigInt(at + 1), members, ...rest } };
   });
   const { action, spec } = planRecovery(create(RunSchema, run), seen, NOW_MS);

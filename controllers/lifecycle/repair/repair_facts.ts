@@ -18,6 +18,7 @@ import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni
 import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { EtcdDatabaseStatus, refusesWrites } from "../../../resources/cluster/etcd_database.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import {
@@ -70,6 +71,7 @@ export const REPAIR_INPUTS = {
   nodes: many(MachineSetNode, LABEL_CLUSTER),
   recovery: one(EtcdRecoveryStatus),
   restore: one(RestoreCheck),
+  etcd: one(EtcdDatabaseStatus),
   stored: one(ClusterRepairStatus),
   slots: lookup(MachineSetSlots, MachineDisruption),
   requests: lookup(DisruptionRequest),
@@ -118,6 +120,7 @@ export interface RepairFacts {
   readonly current: Pick<ClusterRepairStatusSpec, "cases" | "events">;
   /** Why the cluster must not be changed: a lock, a restore or its deletion. */
   readonly lock: string | undefined;
+  readonly hasEtcdAlarm?: boolean;
   readonly nowMs: number;
   /**
    * Timeouts count from here at the earliest, so server downtime does not count against a machine.
@@ -186,7 +189,7 @@ export async function gatherRepairFacts(
       replacement: !isAsked ? "none" : replaced.has(id) ? "begun" : "asked",
     });
   }
-  return { members, current, lock: lockOf(inputs) };
+  return { members, current, lock: lockOf(inputs), hasEtcdAlarm: refusesWrites(inputs.etcd) };
 }
 
 async function isStalled(id: string, reader: Reader): Promise<boolean> {

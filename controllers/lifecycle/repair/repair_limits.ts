@@ -17,7 +17,8 @@ function countReady(members: readonly RepairMember[]): number {
 /**
  * Detects an outage that is not the fault of single machines. Repair timeouts do not run during it.
  */
-export function findOutage({ members }: RepairFacts): string | undefined {
+export function findOutage({ members, hasEtcdAlarm }: RepairFacts): string | undefined {
+  if (hasEtcdAlarm) return "etcd has an alarm and refuses writes, which no repair cures";
   const staying = members.filter(({ node }) => node !== undefined);
   const planes = staying.filter(({ isControlPlane }) => isControlPlane);
   // An unready control plane is repaired only if the ready ones are a quorum.

@@ -151,6 +151,7 @@ export async function runFinalCheck(
       return clear(target, found, {
         ...found,
         free: RemovalReason.RemovalBlocked("the machine is in a cluster"),
+        space: RemovalReason.RemovalBlocked("the free disk space was not checked"),
         quorum: quorum ?? found.quorum,
         ...await readState(),
       });

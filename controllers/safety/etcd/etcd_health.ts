@@ -62,3 +62,9 @@ export function etcdFaultOf({ metadata }: Resource<typeof ClusterMachineStatus>)
 export function isEtcdMember({ metadata }: Resource<typeof ClusterMachineStatus>): boolean {
   return (metadata.annotations[ANNOTATION_ETCD_HEALTH] ?? NO_MEMBER) !== NO_MEMBER;
 }
+
+/** Whether a machine's etcd service runs, healthy or not. Otherwise Talos holds every etcd call. */
+export function isEtcdRunning({ metadata }: Resource<typeof ClusterMachineStatus>): boolean {
+  const running: readonly EtcdHealth[] = [HEALTHY, "etcd is not healthy"];
+  return running.some((health) => health === metadata.annotations[ANNOTATION_ETCD_HEALTH]);
+}

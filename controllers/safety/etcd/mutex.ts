@@ -36,6 +36,8 @@ export interface Absence {
   readonly machine: string;
   /** False once the state or etcd itself shows that the machine is unavailable. */
   readonly isPending: () => boolean;
+  /** The machine stays up, but its member is blocked by a defragmentation. */
+  readonly isDefragmenting?: boolean;
 }
 
 const ABSENCES = new WeakMap<object, Set<Absence>>();
@@ -49,7 +51,12 @@ export function markUnavailable(adapter: object, absence: Absence): void {
  * The machines of all clusters that are registered as unavailable. Read it before slots and etcd.
  */
 export function listUnavailable(adapter: object): string[] {
+  return listAbsences(adapter).map(({ machine }) => machine);
+}
+
+/** Like {@linkcode listUnavailable}, with the cause of each. */
+export function listAbsences(adapter: object): Absence[] {
   const all = ABSENCES.get(adapter) ?? new Set();
   for (const absence of all) if (!absence.isPending()) all.delete(absence);
-  return [...all].map(({ machine }) => machine);
+  return [...all];
 }

@@ -63,8 +63,8 @@ export function findQuorumRisk(
   }
   const voters = members.filter(({ isLearner }) => !isLearner);
   const rest = voters.filter(({ id }) => id !== own?.id);
-  // An alarm that the machine shares, such as a full database, may need its reboot.
-  const suspects = isReboot && !alarmed.some((id) => id === own?.id) ? alarmed : [];
+  // A corrupt member is no substitute for an intact one. A member without a vote may always go.
+  const suspects = mayVote && !alarmed.some((id) => id === own?.id) ? alarmed : [];
   const missing = rest.filter(({ id }) => {
     const machine = alive.get(id)?.machineId;
     return machine === undefined || suspects.includes(id) || mayVote && away.includes(machine);

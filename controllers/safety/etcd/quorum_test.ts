@@ -5,7 +5,7 @@ import { canSpareOne, findQuorumRisk, type QuorumChange } from "./quorum.ts";
 import type { Survey } from "./survey.ts";
 import { fakeMember, fakeTarget } from "./testing.ts";
 
-/** `!` is down, `+` is a learner, and `*` has an alarm. */
+/** `!` is down, `+` is a learner, and `*` is corrupt. */
 function surveyOf(text: string): Survey {
   const words = text.split(" ");
   const up = words.filter((word) => !word.includes("!"));
@@ -43,7 +43,9 @@ const CASES: readonly (readonly [string | undefined, QuorumChange, RegExp, strin
   [undefined, REBOOT, /no etcd member is reachable/],
   [undefined, REMOVAL, /no etcd member is reachable/],
   ["a", REMOVAL, /last voting member/],
-  ["a b c*", REMOVAL, SAFE],
+  ["a b c*", REMOVAL, /only 1 of the 2/],
+  ["a* b c", REMOVAL, SAFE],
+  ["a! b c*", REMOVAL, SAFE],
   ["a b c d+", REMOVAL, /catching up/],
   ["a b c d+!", REMOVAL, SAFE],
   ["a! b c d+", REMOVAL, SAFE],

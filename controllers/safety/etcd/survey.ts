@@ -8,7 +8,11 @@
 
 import { CodedError } from "../../../lib/base/errors.ts";
 import type { TalosApi } from "../../../talos/api.ts";
-import type { EtcdMember } from "../../../talos/etcd_member.ts";
+import {
+  type EtcdMember,
+  type EtcdMemberStatus,
+  mayBeCorrupt,
+} from "../../../talos/etcd_member.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { findTarget, type OTHER_TARGETS } from "../../shared/talos_target.ts";
 import type { Identified, ReaderOf } from "../../../lib/cosi/inputs.ts";
@@ -22,7 +26,9 @@ export interface Survey {
   readonly members: readonly EtcdMember[];
   /** The members that answered and see a leader, with the machine that runs each. */
   readonly alive: ReadonlyMap<bigint, TalosTarget>;
-  /** Those of them that report an alarm. */
+  /** The answers of those members. */
+  readonly statuses?: ReadonlyMap<bigint, EtcdMemberStatus>;
+  /** Those of them whose data may be corrupt. A full database is no fault of one member. */
   readonly alarmed?: readonly bigint[];
 }
 
@@ -50,13 +56,11 @@ export async function surveyEtcd(
     const members = await talos.etcdMembers(target, { signal }).catch(failed);
     if (members === undefined || members.length === 0) continue;
     const listed = answers.filter(({ memberId }) => members.some(({ id }) => id === memberId));
-    const alarmed = listed.filter(({ errors }) => errors.length > 0).map(({ memberId }) =>
-      memberId
-    );
     return {
       members,
       alive: new Map(listed.map(({ memberId, target }) => [memberId, target])),
-      alarmed,
+      statuses: new Map(listed.map((status) => [status.memberId, status])),
+      alarmed: listed.filter(mayBeCorrupt).map(({ memberId }) => memberId),
     };
   }
   throw new CodedError("unavailable", "No reachable etcd member has a quorum", { cause });

@@ -8,6 +8,7 @@ import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import type { OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
 import type { TalosApi } from "../../../talos/api.ts";
+import { NOSPACE } from "../../../talos/etcd_member.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { ownApiServer } from "../../shared/kubernetes_target.ts";
 import type { LiveStatus } from "../../shared/live_status.ts";
@@ -64,7 +65,9 @@ export async function collectEvidence(
   const { applications, scheduling } = typeof baseline === "object" ? baseline : {};
   const pods = staticPods.map(({ name }) => name);
   const query = { node: nodename, daemonSets, applications, pods };
-  const node = !registersNode
+  // A full etcd stores no heartbeat and no mirror pod, and only a change can raise its quota.
+  const isFull = typeof etcd === "object" && etcd.alarms?.some(({ type }) => type === NOSPACE);
+  const node = !registersNode || isFull
     ? undefined
     : nodename === ""
     ? "the machine has no node name"

@@ -26,6 +26,7 @@ export const GUARDS = [
   "drain",
   "quorum",
   "data",
+  "space",
 ] as const;
 
 /** Something that can hold an operation. The manual defines each. */
@@ -106,6 +107,16 @@ export const OPERATIONS = {
   removeOrphan: {
     title: "Removing an etcd member that has no machine",
     always: ["lock", "pause", "restore", "quorum"],
+    unlessBroken: [],
+  },
+  defragment: {
+    title: "Defragmenting an etcd member",
+    always: ["lock", "pause", "restore", "window", "turn", "quorum", "space"],
+    unlessBroken: [],
+  },
+  recoverSpace: {
+    title: "The same during the alarm `NOSPACE`; disarming it",
+    always: ["lock", "pause", "restore", "quorum", "space"],
     unlessBroken: [],
   },
   install: { title: "Installation in maintenance mode", always: ["lock"], unlessBroken: [] },

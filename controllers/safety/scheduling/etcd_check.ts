@@ -12,7 +12,7 @@ import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import type { EtcdCheck } from "./slot_plan.ts";
-import { listUnavailable } from "../etcd/mutex.ts";
+import { listAbsences, listUnavailable } from "../etcd/mutex.ts";
 import { trySurveyEtcd } from "../etcd/survey.ts";
 import { findQuorumRisk } from "../etcd/quorum.ts";
 
@@ -38,7 +38,12 @@ export async function checkEtcd(
     survey.alive.get(id)?.machineId === machine && !isLearner && !survey.alarmed?.includes(id)
   );
   // A slot only schedules. Before a reboot, the final check needs proof that the member is down.
-  const refusal = kind === "leaves"
+  const isBlocked = listAbsences(talos).some((each) =>
+    each.machine === machine && each.isDefragmenting
+  );
+  const refusal = isBlocked
+    ? EtcdReason.WaitingForEtcd(`the etcd member on ${machine} is being defragmented`)
+    : kind === "leaves"
     ? findQuorumRisk(survey, { reboots: machine, isEtcdDown: !isReady }, away)
     : isBack
     ? undefined

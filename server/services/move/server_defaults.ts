@@ -19,6 +19,8 @@ export function safeguardsOf(state: StateView, name: string): string[] {
   const backups = listResources(state, FeaturesConfig)[0]?.spec.etcdBackupSettings;
   return Object.entries({
     "etcdBackup.defaultInterval": backups?.defaultInterval && (!cluster || followsDefault(cluster)),
+    "risks.automaticDefragmentation": risks?.automaticDefragmentation &&
+      (!cluster || settingsOf(cluster.metadata).defragment === undefined),
     "risks.automaticRollback": risks?.automaticRollback,
     "risks.canaryDrains": risks?.canaryDrains &&
       (!cluster || settingsOf(cluster.metadata).canaryDrain === undefined),

@@ -99,7 +99,7 @@ export class EtcdWorld {
     if (booting > 0) return { state: etcd && booting === 1 ? "data" : "starting" };
     if (etcd === undefined) return { state: hasLeft ? "stopped" : "empty" };
     const members = this.#hasQuorum(etcd) ? [...etcd.members.values()] : [];
-    const rest = { raftIndex: 1n, isLearner: false, hasAlarms: false, version: "" };
+    const rest = { raftIndex: 1n, isLearner: false, mayBeCorrupt: false, version: "" };
     return {
       state: "data",
       member: { id: etcd.members.get(id) ?? 0n, leader: members[0] ?? 0n, members, ...rest },

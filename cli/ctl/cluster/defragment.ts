@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** `batuta ctl cluster defragment`: requests a defragmentation of etcd, and follows it. @module */
+
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { oneLine } from "../../../lib/base/words.ts";
+import { findResources, putResource, selectionOf } from "../../../lib/cosi/typed.ts";
+import { formatSize } from "../../../lib/lang/size.ts";
+import type { EtcdDefragmentationResult } from "../../../proto/gen/batuta/etcd_database_pb.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import {
+  EtcdDefragmentation,
+  EtcdDefragmentationStatus,
+} from "../../../resources/cluster/etcd_database.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
+import { confirm, type ConfirmOptions } from "../confirm.ts";
+import { type ConnectOptions, withState } from "../connect.ts";
+import { withTimeout } from "../live_view.ts";
+import { readHostNames } from "../machine/name.ts";
+import { readTimeout } from "../usage.ts";
+import { followCluster } from "./follow.ts";
+import { getCluster } from "./list.ts";
+
+interface DefragmentOptions extends ConnectOptions, ConfirmOptions {
+  readonly now?: boolean;
+  readonly cancel?: boolean;
+  readonly wait: boolean;
+  readonly timeout: string;
+}
+
+/** Makes the request. Even without `--wait`, it returns only when the server has stored it. */
+export async function runClusterDefragment(
+  name: string,
+  options: DefragmentOptions,
+): Promise<void> {
+  const timeoutMs = readTimeout(options.timeout);
+  const { now = false, cancel = false } = options;
+  await withState(options, async (state) => {
+    const id = await getCluster(state, name);
+    const selection = selectionOf({ [LABEL_CLUSTER]: id, [LABEL_CONTROL_PLANE_ROLE]: "" });
+    const { length } = await findResources(state, ClusterMachine, selection);
+    if (length === 0) {
+      throw new CodedError(
+        "failedPrecondition",
+        `Cannot defragment the etcd of cluster "${id}": it has no control plane`,
+      );
+    }
+    if (length < 3 && !cancel) {
+      const effects = [
+        `Cluster ${id} has no spare etcd member, so its Kubernetes API may stall for some seconds.`,
+      ];
+      confirm({ effects, question: `Defragment the etcd of cluster ${id}?` }, options);
+    }
+    const names = await readHostNames(state);
+    const request = crypto.randomUUID();
+    await putResource(state, EtcdDefragmentation, { id, spec: { request, now, cancel } });
+    const printed = new Set<string>();
+    let isStored = false;
+    const follow = (signal: AbortSignal) =>
+      followCluster(state, id, [EtcdDefragmentationStatus], (view, say) => {
+        const status = view(EtcdDefragmentationStatus).get(id)?.spec;
+        isStored ||= status?.request === request;
+        if (status === undefined || !isStored) return undefined;
+        for (const result of status.results) {
+          if (result.request !== request || printed.has(result.machine)) continue;
+          printed.add(result.machine);
+          say(names.inText(describe(result)));
+        }
+        if (status.run === undefined || !options.wait) return status;
+        if (status.run.reason !== "") say(names.inText(status.run.reason));
+        return undefined;
+      }, signal);
+    const { run, error, hasDisarmed } = await withTimeout(timeoutMs, "The defragmentation", follow);
+    if (cancel) return console.log(`the etcd of cluster ${id} is not being defragmented`);
+    if (run !== undefined) {
+      const command = sh`batuta ctl explain cluster ${id}`;
+      return console.log(`defragmentation of cluster ${id} requested; "${command}" shows its step`);
+    }
+    if (error !== "") {
+      throw new CodedError(
+        "failedPrecondition",
+        oneLine(names.inText(`The defragmentation of cluster "${id}" has ended: ${error}`)),
+      );
+    }
+    if (hasDisarmed) console.log("the alarm NOSPACE is disarmed");
+    console.log(`the etcd of cluster ${id} is defragmented`);
+  });
+}
+
+function describe(result: EtcdDefragmentationResult): string {
+  const { machine, beforeBytes, afterBytes, durationMs } = result;
+  return `${machine}: from ${formatSize(beforeBytes)} to ${formatSize(afterBytes)} in ` +
+    `${(durationMs / 1000).toFixed(1)} s`;
+}

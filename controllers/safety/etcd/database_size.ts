@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Decides from the sizes of an etcd database whether it needs a warning or a defragmentation. @module */
+
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import type { EtcdDatabase } from "../../../proto/gen/batuta/etcd_database_pb.ts";
+import type { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import { MAIN_KIND } from "../../../talos/config/schema/schema.ts";
+import { pick } from "../../../talos/config/validate/checks.ts";
+import { documentsOf } from "../../config/config_text.ts";
+
+/** The sizes of one member's database. */
+export type Sizes = Pick<EtcdDatabase, "sizeBytes" | "inUseBytes" | "quotaBytes">;
+
+const QUOTA_FLAG = "quota-backend-bytes";
+const DEFAULT_QUOTA_BYTES = 2 * 1024 ** 3;
+
+/** A smaller file is not worth blocking its member, unless it is close to its quota. */
+const MIN_FILE_BYTES = 100 << 20;
+
+/** Whether the file has reached 80% of its quota. */
+export function isNearQuota({ sizeBytes, quotaBytes }: Sizes): boolean {
+  return sizeBytes >= 0.8 * quotaBytes;
+}
+
+/** Whether the file has room for writes, so that the alarm `NOSPACE` would not return at once. */
+export function hasRoom({ sizeBytes, quotaBytes }: Sizes): boolean {
+  return sizeBytes < 0.95 * quotaBytes;
+}
+
+/** Whether the file has room, or will have after a defragmentation. */
+export function canGetRoom(sizes: Sizes): boolean {
+  return hasRoom(sizes) || sizes.inUseBytes < 0.9 * sizes.quotaBytes;
+}
+
+/** Whether a defragmentation frees 45% of a large file, or a tenth of a quota that is 80% used. */
+export function gainsEnough(sizes: Sizes): boolean {
+  const { sizeBytes, inUseBytes, quotaBytes } = sizes;
+  const freeBytes = sizeBytes - inUseBytes;
+  return sizeBytes >= MIN_FILE_BYTES && freeBytes >= 0.45 * sizeBytes ||
+    isNearQuota(sizes) && freeBytes >= 0.1 * quotaBytes;
+}
+
+/**
+ * The quota with which a member runs. Talos does not report it, and restarts etcd only at a boot,
+ * so the configuration is read once in each boot.
+ */
+export function runningQuotaOf(
+  boot: string,
+  known: Pick<EtcdDatabase, "quotaBytes" | "boot"> | undefined,
+  applied: Resource<typeof ClusterMachineConfigStatus> | undefined,
+): Pick<EtcdDatabase, "quotaBytes" | "boot"> {
+  if (known?.boot && known.boot === boot) return { quotaBytes: known.quotaBytes, boot };
+  const { redactedCurrentMachineConfig: config = "", applyingSha256 = "" } = applied?.spec ?? {};
+  // The machine may have booted with a configuration that it has not confirmed yet.
+  const isSettled = config !== "" && applyingSha256 === "";
+  return { quotaBytes: configuredQuotaOf(config), boot: isSettled ? boot : "" };
+}
+
+function configuredQuotaOf(config: string): number {
+  const documents = config.includes(QUOTA_FLAG) ? documentsOf(config) : undefined;
+  const main = documents?.find(({ kind }) => kind === MAIN_KIND)?.value;
+  const bytes = Number([pick(main, `cluster.etcd.extraArgs.${QUOTA_FLAG}`)].flat().at(-1));
+  // A negative value turns the quota off.
+  return bytes < 0 ? Number.MAX_SAFE_INTEGER : bytes || DEFAULT_QUOTA_BYTES;
+}

@@ -1,0 +1,243 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Plans the defragmentation of a cluster's etcd: one member at a time, and the leader last.
+ *
+ * The next member is stored first, which takes its API server out of the load balancer. The call
+ * follows only if the guards still pass. After a crash the same member gets the call again, and
+ * etcd answers it when the first has ended, so two members are never blocked at once.
+ *
+ * @module
+ */
+
+import { create } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { type Reason, withContext } from "../../../lib/base/reason.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
+import {
+  type EtcdDatabase,
+  type EtcdDefragmentationRun as Run,
+  EtcdDefragmentationRunSchema,
+  type EtcdDefragmentationSpec,
+  type EtcdDefragmentationStatusSpec,
+} from "../../../proto/gen/batuta/etcd_database_pb.ts";
+import type { EtcdDefragmentationStatus } from "../../../resources/cluster/etcd_database.ts";
+import { EtcdReason } from "../../../resources/reasons/etcd.ts";
+import { NOSPACE } from "../../../talos/etcd_member.ts";
+import {
+  DEFRAGMENT_DRAIN_MS,
+  DEFRAGMENT_PAUSE_MS,
+  DEFRAGMENT_REST_MS,
+  NOSPACE_REST_MS,
+} from "../timers.ts";
+import { canGetRoom, gainsEnough, hasRoom } from "./database_size.ts";
+import { type Databases, findDatabaseProblem } from "./database_status.ts";
+import { faultTolerance } from "./quorum.ts";
+
+/** The stored status. */
+export type Status = Omit<EtcdDefragmentationStatusSpec, "$typeName" | "$unknown">;
+
+/** What decides whether a run exists. None of it needs a call. */
+export interface RunFacts {
+  readonly current: Status | undefined;
+  readonly request: Pick<EtcdDefragmentationSpec, "request" | "now" | "cancel"> | undefined;
+  readonly isAutomatic: boolean;
+  /** The last poll. */
+  readonly polled: Databases | undefined;
+  readonly nowMs: number;
+}
+
+/** What all members have just reported. */
+export interface Members extends Databases {
+  /** The machine of the leader. */
+  readonly leader: string;
+}
+
+/** The fresh evidence for the next step of a run. */
+export interface Evidence {
+  /** Absent if a guard has refused before etcd was asked, or a member has not answered. */
+  readonly members?: Members | undefined;
+  readonly refusal: Reason | undefined;
+}
+
+/** The inputs of the plan. */
+export interface DefragmentationFacts extends RunFacts {
+  /** Present during a run. */
+  readonly evidence: Evidence | undefined;
+  /** The load balancer still lists the API server of the run's machine. */
+  readonly isListed: boolean;
+}
+
+/** A call to a machine. */
+export type Call = { readonly kind: "defragment"; readonly machine: string } | {
+  readonly kind: "disarm";
+};
+
+type DefragmentationPlan = Plan<typeof EtcdDefragmentationStatus, Call>;
+
+const NEVER: Status = { request: "", results: [], error: "", hasDisarmed: false };
+const RECHECK_MS = 10_000;
+
+/** The status after a new request, or after an automatic run has become due or was turned off. */
+export function withRun(facts: RunFacts): Status {
+  const { current: status = NEVER, request, isAutomatic, nowMs } = facts;
+  const started = (changes: Partial<Run>): Status => ({
+    ...status,
+    run: { ...status.run ?? create(EtcdDefragmentationRunSchema), ...changes },
+    error: "",
+    hasDisarmed: false,
+  });
+  if (request?.request && request.request !== status.request) {
+    const next = !request.cancel
+      ? started({ isRequested: true, now: request.now })
+      : status.run
+      ? ended(status, nowMs, "it was canceled")
+      : status;
+    return { ...next, request: request.request };
+  }
+  if (status.run) return status.run.isRequested || isAutomatic ? status : ended(status, nowMs);
+  return isNeeded(facts) && restMsOf(facts) === 0 ? started({}) : status;
+}
+
+/** The status without its run. The load balancer then lists every API server again. */
+export function ended(status: Status, nowMs: number, error = ""): Status {
+  return { ...status, run: undefined, finished: timestampFromMs(nowMs), error };
+}
+
+function isNeeded({ isAutomatic, polled, current = NEVER }: RunFacts): boolean {
+  if (!isAutomatic || polled === undefined) return false;
+  const { alarms, databases } = polled;
+  if (alarms.some(({ type }) => type !== NOSPACE)) return false;
+  const next = findNext({ ...current, run: undefined }, { ...polled, leader: "" });
+  return next !== undefined || alarms.length > 0 && databases.every(hasRoom);
+}
+
+function restMsOf({ current, polled, nowMs }: RunFacts): number {
+  const restMs = polled?.alarms.length ? NOSPACE_REST_MS : DEFRAGMENT_REST_MS;
+  return current?.finished
+    ? Math.max(0, restMs - Math.abs(nowMs - instantMs(current.finished)))
+    : 0;
+}
+
+/** The member to defragment next; absent if none is left. */
+export function findNext(status: Status, members: Members): EtcdDatabase | undefined {
+  const { databases, alarms, leader } = members;
+  const { isRequested = false, done = [], machine = "" } = status.run ?? {};
+  const isDue = (database: EtcdDatabase): boolean => {
+    if (isRequested) return true;
+    if (wasUseless(status, database)) return false;
+    // Without a spare member, a defragmentation interrupts the Kubernetes API.
+    return alarms.length === 0
+      ? faultTolerance(databases.length) > 0 && gainsEnough(database)
+      : databases.every(canGetRoom) && (gainsEnough(database) || !hasRoom(database));
+  };
+  const left = databases.filter((each) => !done.includes(each.machine) && isDue(each));
+  return left.find((each) => each.machine === machine) ??
+    left.find((each) => each.machine !== leader) ?? left[0];
+}
+
+/** Whether the last defragmentation freed nothing, and the data has hardly changed since. */
+function wasUseless({ results }: Status, { machine, inUseBytes }: EtcdDatabase): boolean {
+  const last = results.find((each) => each.machine === machine);
+  return last !== undefined && last.afterBytes > 0.95 * last.beforeBytes &&
+    Math.abs(inUseBytes - last.inUseBytes) < 0.1 * last.inUseBytes;
+}
+
+/** Whether Talos's call, which clears every alarm, would clear only `NOSPACE`, and for good. */
+export function mayDisarm({ alarms, databases }: Databases): boolean {
+  return alarms.length > 0 && alarms.every(({ type }) => type === NOSPACE) &&
+    databases.every(hasRoom);
+}
+
+/** Plans the next step. */
+export function planDefragmentation(facts: DefragmentationFacts): DefragmentationPlan {
+  const { evidence: { members, refusal } = { refusal: undefined }, nowMs } = facts;
+  const status = withRun(facts);
+  const { run } = status;
+  if (run === undefined) return planIdle(status, facts);
+  const end = (error?: string): DefragmentationPlan => ({
+    kind: "write",
+    spec: ended(status, nowMs, error),
+    retryAfterMs: 0,
+  });
+  if (members?.alarms.some(({ type }) => type !== NOSPACE)) {
+    return end(findDatabaseProblem(members)?.message);
+  }
+  if (refusal !== undefined || members === undefined) {
+    // An automatic run that waits for a window is no problem, unless etcd is full.
+    const isShown = run.isRequested || Boolean(facts.polled?.alarms.length);
+    return {
+      kind: "write",
+      spec: { ...status, run: { ...run, machine: "", reason: refusal?.message ?? "" } },
+      ...refusal && isShown &&
+        { waiting: withContext("the defragmentation of etcd waits", refusal) },
+      retryAfterMs: RECHECK_MS,
+    };
+  }
+  const next = findNext(status, members);
+  if (next !== undefined) return planMember(status, run, next.machine, members, facts);
+  if (mayDisarm(members)) {
+    return step(status, { ...run, machine: "" }, "disarming the alarm NOSPACE", 0, {
+      kind: "disarm",
+    });
+  }
+  return end(members.alarms.length > 0 ? findDatabaseProblem(members)?.message : "");
+}
+
+function planMember(
+  status: Status,
+  run: Run,
+  machine: string,
+  { alarms, databases }: Members,
+  { isListed, nowMs }: DefragmentationFacts,
+): DefragmentationPlan {
+  const elapsedMs = Math.abs(nowMs - instantMs(run.since));
+  const leaving = `taking the API server on ${machine} out of the load balancer`;
+  if (run.machine !== machine) {
+    const restMs = alarms.length === 0 && run.done.length > 0 ? DEFRAGMENT_PAUSE_MS - elapsedMs : 0;
+    return restMs > 0
+      ? step(status, { ...run, machine: "" }, "pausing before the next member", restMs)
+      : step(status, { ...run, machine, since: timestampFromMs(nowMs) }, leaving, 0);
+  }
+  if (databases.length > 1 && (isListed || elapsedMs < DEFRAGMENT_DRAIN_MS)) {
+    return step(status, run, leaving, Math.max(1_000, DEFRAGMENT_DRAIN_MS - elapsedMs));
+  }
+  const reason = `defragmenting the etcd member on ${machine}`;
+  // The step is stored once more, because clients see nothing that is written with the call.
+  return step(
+    status,
+    run,
+    reason,
+    0,
+    run.reason === reason ? { kind: "defragment", machine } : undefined,
+  );
+}
+
+function step(
+  status: Status,
+  run: Run,
+  reason: string,
+  retryAfterMs: number,
+  action?: Call,
+): DefragmentationPlan {
+  return {
+    kind: "write",
+    spec: { ...status, run: { ...run, reason } },
+    waiting: EtcdReason.EtcdDefragmenting(reason),
+    retryAfterMs,
+    ...action && { action },
+  };
+}
+
+function planIdle(status: Status, facts: RunFacts): DefragmentationPlan {
+  if (status === NEVER) return { kind: "destroy", reason: "etcd was never defragmented" };
+  const rested = { ...facts, current: status };
+  if (!isNeeded(rested)) return { kind: "write", spec: status };
+  return {
+    kind: "write",
+    spec: status,
+    ...status.error !== "" && { waiting: EtcdReason.EtcdDefragmentationFailed(status.error) },
+    retryAfterMs: restMsOf(rested),
+  };
+}
