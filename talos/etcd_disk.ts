@@ -15,7 +15,7 @@ import type { Data } from "../proto/gen/talos/common_pb.ts";
 import type { TalosApi } from "./api.ts";
 import type { ClearedTarget, TalosTarget } from "./target.ts";
 import type { OpenDedicatedSession } from "./dedicated_session.ts";
-import { mayBeCorrupt } from "./etcd_member.ts";
+import { mayBeCorrupt } from "../resources/cluster/etcd_database.ts";
 import { readAlarms } from "./etcd_upkeep.ts";
 import { clusterVolumes } from "./volumes.ts";
 

@@ -29,17 +29,6 @@ export interface EtcdMemberStatus {
 /** An alarm that one member has raised. Until it is disarmed, all members refuse writes. */
 export interface EtcdAlarm {
   readonly memberId: bigint;
-  /** {@linkcode NOSPACE} or `CORRUPT`. */
+  /** `NOSPACE` or `CORRUPT`. */
   readonly type: string;
-}
-
-/** The alarm of a database that has reached its quota. Its member still votes and serves reads. */
-export const NOSPACE = "NOSPACE";
-
-/** Whether an alarm says that this member's data may be wrong, or its errors are of unknown origin. */
-export function mayBeCorrupt(
-  { memberId, errors, alarms }: Pick<EtcdMemberStatus, "memberId" | "errors" | "alarms">,
-): boolean {
-  return alarms?.some((alarm) => alarm.memberId === memberId && alarm.type !== NOSPACE) ??
-    errors.length > 0;
 }

@@ -49,3 +49,16 @@ export const EtcdDefragmentationStatus = defineResource({
 export function refusesWrites(status: Resource<typeof EtcdDatabaseStatus> | undefined): boolean {
   return (status?.spec.alarms.length ?? 0) > 0;
 }
+
+/** The alarm of a database that has reached its quota. Its member still votes and serves reads. */
+export const NOSPACE = "NOSPACE";
+
+/** Whether an alarm says that a member's data may be wrong, or its errors are of unknown origin. */
+export function mayBeCorrupt({ memberId, errors, alarms }: {
+  readonly memberId: bigint;
+  readonly errors: readonly string[];
+  readonly alarms?: readonly { readonly memberId: bigint; readonly type: string }[] | undefined;
+}): boolean {
+  return alarms?.some((alarm) => alarm.memberId === memberId && alarm.type !== NOSPACE) ??
+    errors.length > 0;
+}

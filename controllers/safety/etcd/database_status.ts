@@ -28,12 +28,13 @@ import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statu
 import {
   EtcdDatabaseStatus,
   EtcdDefragmentationStatus,
+  NOSPACE,
 } from "../../../resources/cluster/etcd_database.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import type { TalosApi } from "../../../talos/api.ts";
-import { type EtcdAlarm, type EtcdMemberStatus, NOSPACE } from "../../../talos/etcd_member.ts";
+import type { EtcdAlarm, EtcdMemberStatus } from "../../../talos/etcd_member.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { OTHER_TARGETS } from "../../shared/talos_target.ts";
 import { canGetRoom, gainsEnough, isNearQuota, runningQuotaOf } from "./database_size.ts";

@@ -14,13 +14,13 @@ import {
   EtcdDatabaseStatus,
   EtcdDefragmentation,
   EtcdDefragmentationStatus,
+  NOSPACE,
 } from "../../../resources/cluster/etcd_database.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import type { TalosApi } from "../../../talos/api.ts";
-import { NOSPACE } from "../../../talos/etcd_member.ts";
 import { DEFRAGMENT_CALL_MS } from "../timers.ts";
 import { CHECK_SOURCES, type CheckContext, checkDefragmentation } from "./defragmentation_check.ts";
 import {

@@ -22,9 +22,11 @@ import {
   type EtcdDefragmentationSpec,
   type EtcdDefragmentationStatusSpec,
 } from "../../../proto/gen/batuta/etcd_database_pb.ts";
-import type { EtcdDefragmentationStatus } from "../../../resources/cluster/etcd_database.ts";
+import {
+  type EtcdDefragmentationStatus,
+  NOSPACE,
+} from "../../../resources/cluster/etcd_database.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
-import { NOSPACE } from "../../../talos/etcd_member.ts";
 import {
   DEFRAGMENT_DRAIN_MS,
   DEFRAGMENT_PAUSE_MS,

@@ -8,7 +8,7 @@ import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import type { OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
 import type { TalosApi } from "../../../talos/api.ts";
-import { NOSPACE } from "../../../talos/etcd_member.ts";
+import { NOSPACE } from "../../../resources/cluster/etcd_database.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { ownApiServer } from "../../shared/kubernetes_target.ts";
 import type { LiveStatus } from "../../shared/live_status.ts";
