@@ -15,7 +15,6 @@ import type { Data } from "../proto/gen/talos/common_pb.ts";
 import type { TalosApi } from "./api.ts";
 import type { ClearedTarget, TalosTarget } from "./target.ts";
 import type { OpenDedicatedSession } from "./dedicated_session.ts";
-import { mayBeCorrupt } from "../resources/cluster/etcd_database.ts";
 import { readAlarms } from "./etcd_upkeep.ts";
 import { clusterVolumes } from "./volumes.ts";
 
@@ -153,7 +152,8 @@ async function readMemberStatus(
     isLearner,
     version,
     members,
-    mayBeCorrupt: mayBeCorrupt({ ...status, alarms }),
+    mayBeCorrupt: alarms?.some(({ memberId, type }) => memberId === id && type !== "NOSPACE") ??
+      status.errors.length > 0,
   };
 }
 

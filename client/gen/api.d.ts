@@ -88,6 +88,9 @@ export interface Resources {
   "etcdbackups3configs": Schemas["EtcdBackupS3Configs.omni.sidero.dev"];
   "etcdbackupstatuses": Schemas["EtcdBackupStatuses.omni.sidero.dev"];
   "etcdbackupstorestatuses": Schemas["EtcdBackupStoreStatuses.omni.sidero.dev"];
+  "etcddatabasestatuses": Schemas["EtcdDatabaseStatuses.batuta.altlinux.org"];
+  "etcddefragmentations": Schemas["EtcdDefragmentations.batuta.altlinux.org"];
+  "etcddefragmentationstatuses": Schemas["EtcdDefragmentationStatuses.batuta.altlinux.org"];
   "etcdmanualbackups": Schemas["EtcdManualBackups.omni.sidero.dev"];
   "etcdmembers.etcd.talos.dev": Schemas["EtcdMembers.etcd.talos.dev"];
   "etcdrecoveries": Schemas["EtcdRecoveries.batuta.altlinux.org"];
@@ -467,6 +470,9 @@ export interface Schemas {
   "EtcdBackupStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.EtcdBackupStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "EtcdBackupStoreStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.EtcdBackupStoreStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "EtcdBackups.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.EtcdBackupSpec"]; protoSpec?: string; yamlSpec?: string };
+  "EtcdDatabaseStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.EtcdDatabaseStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "EtcdDefragmentationStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.EtcdDefragmentationStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "EtcdDefragmentations.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.EtcdDefragmentationSpec"]; protoSpec?: string; yamlSpec?: string };
   "EtcdManualBackups.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.EtcdManualBackupSpec"]; protoSpec?: string; yamlSpec?: string };
   "EtcdMembers.etcd.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.etcd.MemberSpec"]; protoSpec?: string; yamlSpec?: string };
   "EtcdRecoveries.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.EtcdRecoverySpec"]; protoSpec?: string; yamlSpec?: string };
@@ -723,6 +729,13 @@ export interface Schemas {
   "batuta.DrainRequest": { machine: string; dryRun: boolean; now: boolean };
   "batuta.EarlierSchematic": { settingsHash: string; id: string };
   "batuta.EndSilenceRequest": { id: string };
+  "batuta.EtcdAlarm": { type: string; member: string; machine: string };
+  "batuta.EtcdDatabase": { machine: string; member: string; sizeBytes: number; inUseBytes: number; quotaBytes: number; boot: string };
+  "batuta.EtcdDatabaseStatusSpec": { databases: Schemas["batuta.EtcdDatabase"][]; alarms: Schemas["batuta.EtcdAlarm"][] };
+  "batuta.EtcdDefragmentationResult": { machine: string; beforeBytes: number; afterBytes: number; inUseBytes: number; durationMs: number; request: string };
+  "batuta.EtcdDefragmentationRun": { isRequested: boolean; now: boolean; done: string[]; machine: string; since?: string; reason: string };
+  "batuta.EtcdDefragmentationSpec": { request: string; now: boolean; cancel: boolean };
+  "batuta.EtcdDefragmentationStatusSpec": { request: string; run?: Schemas["batuta.EtcdDefragmentationRun"]; results: Schemas["batuta.EtcdDefragmentationResult"][]; finished?: string; error: string; hasDisarmed: boolean };
   "batuta.EtcdRecoveryAnswer": { request: string; problems: string[]; findings: string[]; steps: string[] };
   "batuta.EtcdRecoverySpec": { request: string; snapshot: string; source: string; without: string[]; dryRun: boolean; noCopy: boolean };
   "batuta.EtcdRecoveryStatusSpec": { answer?: Schemas["batuta.EtcdRecoveryAnswer"]; phase: "NONE" | "SAVING" | "WIPING" | "RESTORING" | "JOINING" | "DONE" | "ABANDONED"; reason: string; started?: string; snapshot: string; source: string; saved: string; first: string; stale: string[]; staleMembers: string[]; without: string[]; missedKubelets: string[]; earlierSaved: string[]; admitted: string; stepStarted?: string };
@@ -886,7 +899,7 @@ export interface Schemas {
   "batuta.RevokeTokenRequest": { id: string };
   "batuta.Risk": { id: string; cluster: string; code: string; message: string; advice: string; verdict: "RISK_VERDICT_WARNING" | "RISK_VERDICT_ACKNOWLEDGED" | "RISK_VERDICT_UNACKNOWLEDGED" | "RISK_VERDICT_REFUSED"; machines: string[]; count: number; isExisting: boolean };
   "batuta.RiskAcknowledgementSpec": { comment: string };
-  "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; canaryDrains: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; confirmDisruptions: boolean; rolloutWaves: boolean; confirmDiskOverwrite: boolean; defaults: string; missingSettings: string[]; strictSettings: boolean; bootWithoutServer: boolean; confirmUntestedChanges: boolean };
+  "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; canaryDrains: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; automaticDefragmentation: boolean; confirmDisruptions: boolean; rolloutWaves: boolean; confirmDiskOverwrite: boolean; defaults: string; missingSettings: string[]; strictSettings: boolean; bootWithoutServer: boolean; confirmUntestedChanges: boolean };
   "batuta.RolloutBlocker": { kind: "RECONCILE" | "CONFIG" | "UPGRADE" | "HEALTH_GATE" | "MANIFESTS" | "CA_ROTATION" | "READINESS" | "REMOVAL"; id: string; message: string; isFailure: boolean };
   "batuta.RolloutWatchSpec": { machines: Schemas["batuta.WatchedMachine"][]; failure?: Schemas["batuta.LateFailure"] };
   "batuta.RunRequest": { scale?: Schemas["batuta.ScaleOperation"]; upgrade?: Schemas["batuta.UpgradeOperation"]; revert?: Schemas["batuta.RevertOperation"]; dryRun: boolean; fingerprint: string; acceptRisks: string[] };

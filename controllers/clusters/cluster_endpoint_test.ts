@@ -4,6 +4,8 @@ import { deepStrictEqual } from "node:assert/strict";
 import { fakeResource } from "../../lib/cosi/testing.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { EtcdDefragmentationStatus } from "../../resources/cluster/etcd_database.ts";
+import { LABEL_CONNECTED } from "../../resources/labels.ts";
 import { planClusterEndpoint } from "./cluster_endpoint.ts";
 
 /** The listed control planes, whose addresses are their states. */
@@ -27,4 +29,18 @@ Deno.test("planClusterEndpoint() drops a leaving control plane only if another i
   deepStrictEqual(listedOf("leaving", "ready", "unready"), ["ready", "unready"]);
   deepStrictEqual(listedOf("leaving", "unready"), ["leaving", "unready"]);
   deepStrictEqual(listedOf("leaving"), ["leaving"]);
+});
+
+Deno.test("planClusterEndpoint() drops a control plane that is being defragmented if another is connected", () => {
+  const listed = (labels: Record<string, string>): unknown => {
+    const plan = planClusterEndpoint(fakeResource(Cluster, "c", {}), {
+      controlPlanes: [..."ab"].map((id) =>
+        fakeResource(ClusterMachineStatus, id, { managementAddress: id }, { labels })
+      ),
+      defragmentation: fakeResource(EtcdDefragmentationStatus, "c", { run: { machine: "a" } }),
+      ownAddresses: undefined,
+    });
+    return plan.kind === "write" && plan.spec.managementAddresses;
+  };
+  deepStrictEqual([listed({ [LABEL_CONNECTED]: "" }), listed({})], [["b"], ["a", "b"]]);
 });

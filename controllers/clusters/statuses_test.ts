@@ -7,6 +7,7 @@ import {
   ClusterStatusSpec_Phase as Phase,
   MachineSetPhase,
 } from "../../proto/gen/omni/specs_pb.ts";
+import { EtcdDatabaseStatus } from "../../resources/cluster/etcd_database.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { LoadBalancerStatus } from "../../resources/cluster/cluster_endpoint.ts";
@@ -190,6 +191,8 @@ Deno.test("planClusterStatus() is ready only when everything is", () => {
   });
   const balancer = fakeResource(LoadBalancerStatus, "c", { healthy: false });
   deepStrictEqual(clusterOf({ balancer }).ready, false);
+  const etcd = fakeResource(EtcdDatabaseStatus, "c", { alarms: [{ type: "NOSPACE" }] });
+  deepStrictEqual(clusterOf({ etcd }).ready, false);
   const unready = [setStatus(MachineSetPhase.Running, false)];
   deepStrictEqual(clusterOf({ setStatuses: unready }).ready, false);
   const scaling = [setStatus(MachineSetPhase.ScalingUp, false)];

@@ -17,7 +17,7 @@ import { MIB, QUOTA_BYTES, startFullEtcdSite } from "./full_etcd_site.ts";
 const programs = findKubernetesPrograms();
 
 const CONFIG_MAPS = "/api/v1/namespaces/default/configmaps";
-const VALUE = new Uint8Array(MIB).toBase64();
+const VALUE = new Uint8Array(MIB / 4).toBase64();
 
 /** The requests of one kind. */
 interface Tally {
@@ -91,7 +91,7 @@ function report(what: string, { reads, writes }: Record<"reads" | "writes", Tall
   }
 }
 
-/** Writes values of 1 MiB, and returns whether etcd has stored them all. */
+/** Writes values of 256 KiB, and returns whether etcd has stored them all. */
 async function put(member: RealMember, count: number, keyOf: (index: number) => string) {
   for (let index = 0; index < count; index++) {
     const request = { key: btoa(keyOf(index)), value: VALUE };
@@ -136,7 +136,10 @@ Deno.test("a real etcd is defragmented and recovered under requests (needs Kuber
   };
 
   await t.step("at 80% of the quota, no request fails", async () => {
-    ok(await put(member, 40, (index) => `data-${index}`) && await put(member, 64, () => "history"));
+    ok(await put(member, 120, (index) => `data-${index}`));
+    while (Number((await member.call("maintenance/status")).dbSize) < 0.82 * QUOTA_BYTES) {
+      ok(await put(member, 2, () => "history"));
+    }
     await compact(member);
     await using requests = startRequests(machine, endpoint, directory);
     await untilRun("routine", false);
@@ -150,7 +153,7 @@ Deno.test("a real etcd is defragmented and recovered under requests (needs Kuber
 
   await t.step("at the quota, only the alarm fails requests, until it is disarmed", async () => {
     await using requests = startRequests(machine, endpoint, directory);
-    ok(!await put(member, 200, () => "history"));
+    ok(!await put(member, 800, () => "history"));
     const fullMs = Date.now();
     await compact(member);
     await untilRun("NOSPACE", true);
@@ -165,7 +168,7 @@ Deno.test("a real etcd is defragmented and recovered under requests (needs Kuber
   });
 
   await t.step("the guide's commands cure an etcd that its data fills", async () => {
-    ok(!await put(member, 200, (index) => `more-${index}`));
+    ok(!await put(member, 800, (index) => `more-${index}`));
     await site.untilReported("EtcdNoSpace");
     match(await site.run(0, "explain"), /only a larger quota/);
     await site.raiseQuota();

@@ -13,7 +13,7 @@ import {
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { ClusterSecret, ClusterUUID } from "../../../resources/cluster/cluster_identity.ts";
-import { etcdBackupStatusController } from "./etcd_backup_status.ts";
+import { etcdBackupStatusController, inOrderOfSources } from "./etcd_backup_status.ts";
 import { NO_BACKUPS } from "./testing.ts";
 
 const EMPTY: Partial<Archive> = { place: "here", list: () => Promise.resolve([]) };
@@ -65,4 +65,15 @@ Deno.test("a requested backup fails at once while etcd starts", async () => {
   await bootstrap(harness);
   await harness.create(EtcdManualBackup, "c", {});
   await untilFailed(harness);
+});
+
+Deno.test("a backup prefers followers, and takes a corrupt member only if there is no other", () => {
+  const rest = { leader: 1n, raftIndex: 1n, isLearner: false, version: "", members: [] };
+  const orderOf = (...corrupt: boolean[]) =>
+    inOrderOfSources(
+      corrupt.map((mayBeCorrupt, at) => ({
+        member: { ...rest, id: BigInt(at + 1), mayBeCorrupt },
+      })),
+    ).map(({ member }) => member.id);
+  deepStrictEqual([orderOf(false, true, false), orderOf(true)], [[3n, 1n], [1n]]);
 });

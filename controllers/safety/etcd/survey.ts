@@ -8,11 +8,8 @@
 
 import { CodedError } from "../../../lib/base/errors.ts";
 import type { TalosApi } from "../../../talos/api.ts";
-import {
-  type EtcdMember,
-  type EtcdMemberStatus,
-  mayBeCorrupt,
-} from "../../../talos/etcd_member.ts";
+import { mayBeCorrupt } from "../../../resources/cluster/etcd_database.ts";
+import type { EtcdMember, EtcdMemberStatus } from "../../../talos/etcd_member.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { findTarget, type OTHER_TARGETS } from "../../shared/talos_target.ts";
 import type { Identified, ReaderOf } from "../../../lib/cosi/inputs.ts";
