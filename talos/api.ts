@@ -114,8 +114,6 @@ export interface TalosApi extends EtcdUpkeepCalls, UpgradeCalls, ProbeCalls, Log
   bootstrap(target: TalosTarget, options?: TalosCallOptions): Promise<void>;
   /** Returns before the machine goes down. */
   reboot(target: ClearedTarget, options?: RebootOptions): Promise<void>;
-  /** Powers a drained machine off, without Talos's own drain. Returns before it goes down. */
-  shutDown(target: ClearedTarget, options?: TalosCallOptions): Promise<void>;
   /** Wipes the machine's state and reboots it into maintenance mode. Talos stays installed. */
   reset(target: ClearedTarget, graceful: boolean, options?: ResetOptions): Promise<void>;
   /** The state of the kubelet, and on a control plane of the static pods. */
@@ -296,9 +294,6 @@ export function createTalosApi(sessions: TalosSessions): TalosApi {
     reboot: async (target, options) => {
       const mode = RebootRequest_Mode[options?.isPowerCycle ? "POWERCYCLE" : "DEFAULT"];
       await machine(target).reboot({ mode }, withTimeout(options));
-    },
-    shutDown: async (target, options) => {
-      await machine(target).shutdown({ force: true }, withTimeout(options));
     },
     reset: async (target, graceful, options) => {
       const volumes = await clusterVolumes(sessions.open(target).state, withTimeout(options));

@@ -55,6 +55,7 @@ import { kubernetesReleaseReconcilers } from "../seed/kubernetes_releases.ts";
 import { encodeToken } from "../seed/tokens.ts";
 import type { WatchedState } from "./store_health.ts";
 import { retryOnConflict } from "../../lib/base/retry.ts";
+import { shutDownMachine } from "../../talos/shutdown.ts";
 import { keepOff } from "../services/operations/provider_power.ts";
 import { createTeardownPort } from "./teardown_port.ts";
 import { backupAdapters } from "./backups.ts";
@@ -174,8 +175,8 @@ export function startControllers(
     history: book ?? { list: () => [] },
     notifications: notificationPorts(context, state, apiUrl),
     teardown: createTeardownPort(state),
-    shutDown: async (target, options) => {
-      await talos.shutDown(target, options);
+    shutDown: async (target, signal) => {
+      await shutDownMachine(sessions, target, signal);
       await retryOnConflict(() => keepOff(state, target.machineId));
     },
     gitSources,

@@ -120,8 +120,8 @@ export async function setMemberRole(name: string, options: RoleOptions): Promise
     const isEmpty = role === "None" && change.operation === Operation.CREATE;
     if (isEmpty) console.log("Nothing to change");
     else if (await applyPolicy(channel, change, options)) {
-      const standing = role === "None" ? "is no member of" : `has the role ${role} on`;
-      writeOutput(`"${name}" ${standing} ${clusters.join(", ")}\n`);
+      const access = role === "None" ? "is no member of" : `has the role ${role} on`;
+      writeOutput(`"${name}" ${access} ${clusters.join(", ")}\n`);
     }
     await warnOfOtherAccess(state, membership);
   });

@@ -44,6 +44,7 @@ import {
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import type { TalosApi } from "../../../talos/api.ts";
+import type { ClearedTarget } from "../../../talos/target.ts";
 import type { TeardownPort } from "../../shared/teardown_port.ts";
 import { markUnavailable, withEtcdMutex } from "../etcd/mutex.ts";
 import {
@@ -92,7 +93,7 @@ export interface ProcedurePorts extends HealthPorts {
   readonly kubernetes: HealthPorts["kubernetes"] & DrainPort;
   readonly teardown: TeardownPort;
   /** Powers a machine off, and tells its provider to leave it off. */
-  readonly shutDown: TalosApi["shutDown"];
+  readonly shutDown: (target: ClearedTarget, signal: AbortSignal) => Promise<void>;
   readonly clock: Pick<Clock, "nowMs">;
 }
 
@@ -354,7 +355,7 @@ async function takeDown(
     reboots.set(id, target.boot);
     const isPending = () => reboots.get(id) === target.boot && clock.nowMs() < untilMs;
     if (isControlPlane) markUnavailable(talos, { machine: id, isPending });
-    if (operation === "shutdown") return await ports.shutDown(cleared, { signal });
+    if (operation === "shutdown") return await ports.shutDown(cleared, signal);
     const isPowerCycle = powerCycle || settings.rebootMode === "powercycle";
     await talos.reboot(cleared, { signal, isPowerCycle });
   };

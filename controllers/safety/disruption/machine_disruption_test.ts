@@ -237,7 +237,7 @@ Deno.test("a machine that does not come back leaves the state out of service aft
   strictEqual(await site.run(120_000), undefined);
 });
 
-Deno.test("no shutdown without the wish, in another boot, or during a rollout of the machine", async () => {
+Deno.test("no shutdown unless it is requested, in another boot, or during a rollout of the machine", async () => {
   const cases: ((site: ReturnType<typeof start>) => unknown)[] = [
     (site) => takeOut(site, "w", { powerOff: false }),
     ({ boot }) => boot("2"),
