@@ -151,6 +151,7 @@ import { machineRequestSetStatusController } from "./clusters/provider/machine_r
 import { infraMachineController } from "./clusters/provider/infra_machine.ts";
 import { bmcConfigController } from "./clusters/provider/bmc_config.ts";
 import { stagedManifestsController } from "./fleet/staged_upgrades/manifests.ts";
+import { stagedStopController } from "./fleet/staged_upgrades/stop.ts";
 import { stagedUpgradeController } from "./fleet/staged_upgrades/staged_upgrade.ts";
 import { type BackendPort, backendStatusController } from "./fleet/system/backend_status.ts";
 import { type TalosCachePort, talosSessionController } from "./machines/sessions/session.ts";
@@ -359,6 +360,7 @@ function upgradeControllers(adapters: Adapters): Controller[] {
     upgradeRolloutController(adapters),
     healthCheckController(adapters),
     stagedUpgradeController(adapters),
+    stagedStopController(),
     stagedManifestsController(adapters),
     talosUpgradeStatusController(),
   ];

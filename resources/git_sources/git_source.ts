@@ -55,7 +55,7 @@ export function patternsOf(items: readonly string[]): string[] {
     .map((pattern) => pattern.trim().replaceAll("\\", "/").replace(/^\.\//, "/")).filter(Boolean);
 }
 
-/** How a source raises versions: "staged" or "immediate", in a valid spec. */
+/** How a commit reaches the clusters: "staged", "staged-all" or "immediate", in a valid spec. */
 export function upgradeStrategyOf({ upgrades }: GitSourceConfig, stagesByDefault: boolean): string {
   return upgrades?.strategy.trim().toLowerCase() || (stagesByDefault ? "staged" : "immediate");
 }

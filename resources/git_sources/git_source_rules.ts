@@ -7,7 +7,12 @@ import { isSecretName, SECRET_NAME_RULE } from "../../lib/lang/secret_references
 import { originOf } from "../config/credentials.ts";
 import { defineRules, onWrite, type Rule } from "../rules.ts";
 import { MAX_CLUSTERS } from "../staged_upgrades/staged_upgrade_config.ts";
-import { MAX_SOAK_SECONDS, MAX_WAVES } from "../staged_upgrades/staged_upgrade_rules.ts";
+import {
+  APPROVAL_RULE,
+  MAX_SOAK_SECONDS,
+  MAX_WAVES,
+} from "../staged_upgrades/staged_upgrade_rules.ts";
+import { APPROVALS } from "../staged_upgrades/summary.ts";
 import {
   GitSource,
   intervalSecondsOf,
@@ -41,9 +46,12 @@ const checkPatterns: SourceRule = ({ spec }, refuse) => {
 
 const checkUpgrades: SourceRule = ({ spec }, refuse, { problemOf }) => {
   if (spec.upgrades === undefined) return;
-  const { strategy, soak, waves, concurrency } = spec.upgrades;
-  if (!["staged", "immediate"].includes(upgradeStrategyOf(spec, false))) {
-    refuse("spec.upgrades.strategy", 'must be "staged" or "immediate"', strategy);
+  const { strategy, soak, waves, concurrency, approval } = spec.upgrades;
+  if (!["staged", "staged-all", "immediate"].includes(upgradeStrategyOf(spec, false))) {
+    refuse("spec.upgrades.strategy", 'must be "staged", "staged-all" or "immediate"', strategy);
+  }
+  if (!["", ...APPROVALS].includes(approval.trim().toLowerCase())) {
+    refuse("spec.upgrades.approval", APPROVAL_RULE, approval);
   }
   const seconds = parseDuration(soak.trim() || "0s") ?? NaN;
   if (!(seconds >= 0 && seconds <= MAX_SOAK_SECONDS)) {

@@ -51,6 +51,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     MachinePoweredOff ManifestsDryRun NodeTokenLost NotEnoughMachines OutsideMaintenanceWindow
     ProviderDisconnected ProviderError ProviderMachineCordoned ProviderNeverConnected
     ClusterManagedElsewhere StagedUpgradeAborted StagedUpgradePaused StagedUpgradeWaitsForCluster
+    StagedChangeStopped
     StagedUpgradeNotPlanned NotificationDeliveryFailed NotificationTargetInvalid
     EarlierUpgradeUnfinished ManifestsLeftToApply
     DisruptionBudgetExhausted HealthCheckFailed
@@ -80,6 +81,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     NoControlPlane NoInstallDisk NodeTokenMismatch ParentNotFound ProviderDoesNotOwnMachine
     ProviderNotFound ReconcileStopped RemovalTimedOut RepairAbandoned RepeatedFailure
     RequestRejected ResourceNotFound SchematicUnavailable TalosUpgradeFailed TalosUpgradeStalled
+    ClusterNeedsDecision StagedChangeFailed StagedUpgradeNeedsApproval
     ClusterUnhealthyAfterUpgrade ClusterUpgradeFailed NoUpgradePath StagedUpgradeStopped
     TalosVersionNotOffered TargetStillUnreachable TooManyExposedServices UpgradeNotPossible
     FirewallBlocksServer AddressNotUnique AddressStillListed ExtensionConfigRemoved VolumeRemoved

@@ -22,7 +22,8 @@ export const GitSourceReason = defineReasons({
   GitUpgradeInProgress: {
     severity: "progress",
     message: (upgrade: string, detail: string) => `staged upgrade ${upgrade}: ${detail}`,
-    description: "The commit is applied, except for the versions that a staged upgrade rolls out.",
+    description:
+      "The commit is applied, except for the versions or patches that a staged upgrade rolls out.",
     nextStep: "Follow it with `batuta ctl fleet status`.",
   },
   GitUpgradeStopped: {
@@ -30,16 +31,17 @@ export const GitSourceReason = defineReasons({
     message: (upgrade: string, detail: string) => `staged upgrade ${upgrade}: ${detail}`,
     description: "The staged upgrade of a commit has failed, or cannot be planned.",
     nextStep:
-      "Revert the commit, push other versions, or fix the cause and run `batuta ctl fleet resume`.",
+      "Revert the commit, push a correction, or fix the cause and run `batuta ctl fleet resume`.",
   },
   GitUpgradeIncomplete: {
     severity: "actionRequired",
     message: (upgrade: string, clusters: string) =>
       `staged upgrade ${upgrade} has ended without upgrading ${clusters}; to try again, run ` +
       `"${sh`batuta ctl delete stagedupgradeconfig ${upgrade}`}"`,
-    description: "A cluster keeps older versions than its template, because its staged upgrade " +
+    description:
+      "A cluster keeps older versions or patches than its template, because its staged upgrade " +
       "was aborted or left it out.",
-    nextStep: "Run the command in the message, or change the versions in the repository.",
+    nextStep: "Run the command in the message, or change them in the repository.",
   },
   GitFetchFailed: {
     severity: "blocked",

@@ -34,6 +34,41 @@ export const StagedUpgradeReason = defineReasons({
     nextStep: "Batuta continues when the cluster is available. `ctl fleet skip` leaves it out.",
     command: "batuta ctl fleet status",
   },
+  StagedUpgradeNeedsApproval: {
+    severity: "actionRequired",
+    message: (wave: number, cause: string) =>
+      `wave ${wave} needs an approval${cause && `, because ${cause}`}`,
+    description: "The earlier waves have passed their soak time. The staged upgrade asks for an " +
+      "approval, or no probe pod could test the change on the canary.",
+    nextStep: "Check the changed clusters, and run `ctl fleet approve` or `ctl fleet abort`.",
+    command: "batuta ctl fleet status",
+  },
+  ClusterNeedsDecision: {
+    severity: "actionRequired",
+    message: (detail: string) => detail,
+    description: "A staged change has a risk in this cluster that nobody has accepted, could not " +
+      "be tested there, or is held by its git source.",
+    nextStep: "Run the command in the message, or leave the cluster out with `ctl fleet skip`.",
+    command: "batuta ctl fleet status",
+  },
+  StagedChangeFailed: {
+    severity: "actionRequired",
+    message: (detail: string) => detail,
+    description: "A machine has failed its health gate or was rolled back after a staged change, " +
+      "the change was refused, or someone else has edited it.",
+    nextStep: "Run `ctl fleet revert`, or revert the commit. If the cause was elsewhere, run " +
+      "`ctl patch retry` for the cluster, and then `ctl fleet resume`.",
+    command: "batuta ctl explain cluster <cluster>",
+  },
+  StagedChangeStopped: {
+    severity: "blocked",
+    message: (upgrade: string) =>
+      `the change is held, because staged upgrade ${upgrade} has failed in another cluster`,
+    description: "The machine's cluster was in the middle of a staged change when that failed " +
+      "elsewhere. No further machine gets a new configuration.",
+    nextStep: "Revert the staged upgrade, or resume it. Aborting it also ends the hold.",
+    command: "batuta ctl fleet status",
+  },
   StagedUpgradePaused: {
     severity: "blocked",
     message: (actor: string) => `paused by ${actor}`,
@@ -52,7 +87,7 @@ export const StagedUpgradeReason = defineReasons({
     message: (detail: string) => detail,
     description: "The canary has failed, or more clusters than the failure budget allows.",
     nextStep: "Fix or skip the failed clusters and run `ctl fleet resume`, or run " +
-      "`ctl fleet abort`.",
+      "`ctl fleet abort`. `ctl fleet revert` undoes a patch or a site revision.",
     command: "batuta ctl fleet status",
   },
   ClusterUpgradeFailed: {

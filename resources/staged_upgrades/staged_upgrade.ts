@@ -7,6 +7,7 @@ import {
   type StagedCluster,
   StagedCluster_State as State,
   StagedManifestSyncSpecSchema,
+  StagedStopSpecSchema,
   type StagedUpgradeSpec,
   StagedUpgradeSpec_Phase as Phase,
   StagedUpgradeSpecSchema,
@@ -40,6 +41,15 @@ export const StagedManifestSync = defineResource({
   ephemeral: true,
 });
 
+/** Exists while the failed StagedUpgradeConfig with the same ID holds the rollouts that it has started. */
+export const StagedStop = defineResource({
+  type: "StagedStops.batuta.altlinux.org",
+  namespace: "default",
+  schema: StagedStopSpecSchema,
+  writer: "controller",
+  access: "hidden",
+});
+
 /** Whether a staged upgrade has completed or was aborted. A failed one can still be resumed. */
 export function hasEnded({ phase }: StagedUpgradeSpec): boolean {
   return phase === Phase.COMPLETED || phase === Phase.ABORTED;
@@ -50,7 +60,7 @@ export function isUnderWay(spec: StagedUpgradeSpec): boolean {
   return !hasEnded(spec) && spec.clusters.some(({ startedMs }) => startedMs > 0);
 }
 
-/** Whether a staged upgrade decides the versions of a cluster. At most one does. */
+/** Whether a staged upgrade still changes or watches a cluster. At most one does. */
 export function ownsCluster(spec: StagedUpgradeSpec, cluster: string): boolean {
   return !hasEnded(spec) &&
     spec.clusters.some(({ name, state }) => name === cluster && state !== State.SKIPPED);
@@ -63,4 +73,14 @@ export function checkRoundOf(
   const isChecking = state === State.UPGRADED ||
     state === State.UPGRADING && steps[step]?.kind === Kind.HEALTH_CHECKS;
   return isChecking && stepStartedMs > 0 ? `staged/${stepStartedMs}` : undefined;
+}
+
+/** Whether a cluster has got a staged change that has failed there, or has not reached all its machines. */
+export function isInterrupted({ state, writtenMs, step }: StagedCluster): boolean {
+  return writtenMs > 0 && (state === State.FAILED || step === 0);
+}
+
+/** Whether a cluster has got a staged change that has changed none of its machines. */
+export function isUnchanged({ state, writtenMs, changedMachines }: StagedCluster): boolean {
+  return state === State.UPGRADED && writtenMs > 0 && changedMachines === 0;
 }

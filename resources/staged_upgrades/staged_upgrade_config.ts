@@ -58,6 +58,8 @@ export function settingsOf(spec: StagedUpgradeConfigSpec): StagedUpgradeSettings
     concurrency: spec.concurrency || 1,
     maxFailures: spec.maxFailures,
     allManifests: spec.allManifests,
+    approval: spec.approval.trim().toLowerCase(),
+    ...spec.change && { change: spec.change },
   });
 }
 
@@ -72,6 +74,7 @@ export function configOf(
 
 /** The changed settings that need a new plan. The others take effect at once. */
 export function planChanges(to: StagedUpgradeSettings, from?: StagedUpgradeSettings): string[] {
-  return (["selector", "clusters", "talosVersion", "kubernetesVersion", "canary", "waves"] as const)
+  const targets = ["talosVersion", "kubernetesVersion", "change"] as const;
+  return (["selector", "clusters", ...targets, "canary", "waves"] as const)
     .filter((field) => hasChanged(from?.[field], to[field]));
 }

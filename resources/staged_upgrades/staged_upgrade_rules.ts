@@ -13,6 +13,7 @@ import {
   StagedUpgradeConfig,
 } from "./staged_upgrade_config.ts";
 import { isUnderWay, StagedUpgrade } from "./staged_upgrade.ts";
+import { APPROVALS } from "./summary.ts";
 
 type UpgradeRule = Rule<typeof StagedUpgradeConfig.schema>;
 
@@ -22,6 +23,9 @@ const MAX_TEXT_LENGTH = 1_000;
 /** The longest time between two waves. */
 export const MAX_SOAK_SECONDS = 30 * 24 * 3_600;
 
+/** The rule for the setting `approval`. */
+export const APPROVAL_RULE = `must be "${APPROVALS.join('" or "')}"`;
+
 const checkForm: UpgradeRule = ({ metadata: { id }, spec }, refuse) => {
   const { selector, clusters, waves, soakSeconds, ...rest } = settingsOf(spec);
   if (!/^[a-z\d][a-z\d.-]{0,62}$/.test(id)) {
@@ -30,8 +34,11 @@ const checkForm: UpgradeRule = ({ metadata: { id }, spec }, refuse) => {
   if ((selector === "") === (clusters.length === 0)) {
     refuse("spec", "must choose the clusters either by a label selector or by their names");
   }
-  if (rest.talosVersion + rest.kubernetesVersion === "") {
+  if (rest.talosVersion + rest.kubernetesVersion === "" && rest.change === undefined) {
     refuse("spec", "needs a Talos version, a Kubernetes version or both");
+  }
+  if (!["", ...APPROVALS].includes(rest.approval)) {
+    refuse("spec.approval", APPROVAL_RULE, spec.approval);
   }
   if (Object.values(spec).flat().some((value) => String(value).length > MAX_TEXT_LENGTH)) {
     refuse("spec", `has a selector, name or version of over ${MAX_TEXT_LENGTH} characters`);
@@ -43,6 +50,27 @@ const checkForm: UpgradeRule = ({ metadata: { id }, spec }, refuse) => {
   limit("clusters", clusters.length, MAX_CLUSTERS);
   limit("concurrency", rest.concurrency, MAX_CLUSTERS);
   limit("waves", waves.length, MAX_WAVES);
+};
+
+const checkChange: UpgradeRule = ({ spec }, refuse) => {
+  const { change, talosVersion, kubernetesVersion, allManifests, maxFailures } = settingsOf(spec);
+  if (change === undefined) return;
+  const { patch, set, weight, siteRevision, gitSource } = change;
+  if ([patch, siteRevision, gitSource].filter(Boolean).length !== 1) {
+    refuse("spec.change", "must have either a patch, a site revision or a git source");
+  }
+  if (talosVersion + kubernetesVersion !== "" || allManifests) {
+    refuse("spec.change", "cannot be combined with versions or manifests");
+  }
+  if (maxFailures > 0) {
+    refuse("spec.maxFailures", "must be 0, because the first failure stops a change", maxFailures);
+  }
+  for (const [field, name] of Object.entries({ patch, set, siteRevision, gitSource })) {
+    if (/^[^\s/\p{C}]{0,100}$/u.test(name)) continue;
+    const rule = 'must be at most 100 characters, without spaces and "/"';
+    refuse(`spec.change.${field}`, rule, name.slice(0, 100));
+  }
+  if (weight > 999) refuse("spec.change.weight", "must be from 0 to 999", weight);
 };
 
 const checkSelectors: UpgradeRule = ({ spec }, refuse, { problemOf }) => {
@@ -59,6 +87,9 @@ const checkPlan: UpgradeRule = ({ metadata: { id }, spec, stored }, refuse, { fi
   const settings = settingsOf(spec);
   const [changed] = planChanges(settings, stored && settingsOf(stored.spec));
   if (changed === undefined) return;
+  if (stored && (stored.spec.change ?? spec.change)) {
+    return refuse(`spec.${changed}`, "cannot change in a staged patch; start another one");
+  }
   const status = stored && find(StagedUpgrade, id)?.spec;
   if (status && isUnderWay(status)) {
     const advice = `wait for its end, or run "${sh`batuta ctl fleet abort ${id}`}"`;
@@ -84,6 +115,6 @@ const checkPlan: UpgradeRule = ({ metadata: { id }, spec, stored }, refuse, { fi
 /** The rules of StagedUpgradeConfig. */
 export const stagedUpgradeRules = defineRules({
   type: StagedUpgradeConfig,
-  form: [onWrite(checkForm)],
+  form: [onWrite(checkForm), onWrite(checkChange)],
   meaning: [onWrite(checkSelectors), onWrite(checkPlan)],
 });

@@ -15,6 +15,9 @@ import {
 import { StagedUpgradeReason } from "../reasons/staged_upgrade.ts";
 import type { Versions } from "../talos/upgrade_path.ts";
 
+/** The values of the setting `approval`. */
+export const APPROVALS = ["after-canary", "each-wave"] as const;
+
 /**
  * Splits the waves that a user typed. Commas, semicolons and line breaks separate waves, except
  * inside the parentheses of a selector. `&` joins the terms of one selector.
@@ -31,7 +34,11 @@ export function phaseWordOf({ phase }: StagedUpgradeSpec): string {
 }
 
 /** The state of a cluster in lower case. */
-export function stateWordOf({ state }: StagedCluster): string {
+export function stateWordOf({ state, steps, changedMachines }: StagedCluster): string {
+  if (steps[0]?.kind === Kind.CHANGE) {
+    if (state === State.UPGRADING) return "applying";
+    if (state === State.UPGRADED) return changedMachines > 0 ? "applied" : "unchanged";
+  }
   return wordsOf(State[state]);
 }
 
@@ -42,14 +49,31 @@ export function describeVersions(to: Versions, from?: Versions): string {
     .map(([name, field]) => `${name} ${to[field]}`).join(" and ");
 }
 
+/** Names what a staged upgrade rolls out, such as `Talos 1.13.9` or `patch kubelet`. */
+export function describeTarget(settings: StagedUpgradeSettings | undefined): string {
+  if (settings?.change === undefined) return settings ? describeVersions(settings) : "";
+  const { patch, set, siteRevision, gitSource, reverts } = settings.change;
+  if (gitSource !== "") return `patches of git source ${gitSource}`;
+  const name = patch ? `patch ${patch}${set && ` of ${set}`}` : `site revision ${siteRevision}`;
+  return reverts === "" ? name : `revert of ${reverts} (${name})`;
+}
+
 /** The name of each step of a cluster. */
 export function describeSteps(cluster: StagedCluster, settings?: StagedUpgradeSettings): string[] {
   return cluster.steps.map((step, index) => ({
     [Kind.VERSIONS]: describeVersions(step, cluster.steps[index - 1] ?? cluster),
+    [Kind.CHANGE]: settings?.change?.reverts ? "revert" : describeTarget(settings),
     [Kind.BACKUP]: "etcd backup",
     [Kind.MANIFESTS]: settings?.allManifests ? "bootstrap manifests" : "kube-proxy",
     [Kind.HEALTH_CHECKS]: "health checks",
   }[step.kind]));
+}
+
+/** The steps of a cluster in a plan, with their effect and what they wait for. */
+export function describePlan(cluster: StagedCluster, settings?: StagedUpgradeSettings): string {
+  const notes = [cluster.effect, cluster.message && `waits: ${cluster.message}`].filter(Boolean);
+  return describeSteps(cluster, settings).join(" → ") +
+    (notes.length > 0 ? ` (${notes.join("; ")})` : "");
 }
 
 /** The clusters in a state. */
@@ -70,8 +94,9 @@ export function describeCounts(spec: StagedUpgradeSpec): string {
   const planned = spec.clusters.filter(({ wave }) => wave >= 0);
   const count = (state: State) => planned.filter((cluster) => cluster.state === state).length;
   const noun = planned.length === 1 ? "cluster" : "clusters";
+  const verb = spec.settings?.change ? "done" : "upgraded";
   return [
-    `${count(State.UPGRADED)} of ${planned.length} ${noun} upgraded`,
+    `${count(State.UPGRADED)} of ${planned.length} ${noun} ${verb}`,
     ...[State.FAILED, State.SKIPPED].filter(count)
       .map((state) => `${count(state)} ${wordsOf(State[state])}`),
   ].join(", ");

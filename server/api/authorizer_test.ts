@@ -46,7 +46,9 @@ const HIDDEN = [
   "SignIns.batuta.altlinux.org",
   "SiteSecrets.batuta.altlinux.org",
   "StagedManifestSyncs.batuta.altlinux.org",
+  "StagedStops.batuta.altlinux.org",
   "StagedUpgradeCommands.batuta.altlinux.org",
+  "StagedWrites.batuta.altlinux.org",
   "TalosConfigs.omni.sidero.dev",
 ];
 

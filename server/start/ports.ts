@@ -160,11 +160,10 @@ export async function serveApi(
   { logs, tunnel, sessions, talos: machines }: MachineChannel,
   { planes, proxy: kubernetes, audit }: Gateway,
   runtime: Pick<Runtime, "isIdle" | "progressOf">,
-  { service, history, book, factory, changeSets, gitSources: { requests }, policy, yamlSpecOf }:
-    WritePath,
+  { service, history, book, factory, changeSets, gitSources, policy, yamlSpecOf }: WritePath,
 ): Promise<Pick<SignInApis, "adminLink">> {
   const { config, log, decompressor } = context;
-  const { authorizer } = apiPort;
+  const [{ authorizer }, { requests, changes }] = [apiPort, gitSources];
   const checks = { authorizer, types: CATALOGUE, state, decompressor };
   const reading = { policy, yamlSpecOf };
   for (const reason of describeExposure(config, CATALOGUE)) log.warn("api is public", { reason });
@@ -182,7 +181,7 @@ export async function serveApi(
       createNotificationService({ ...common, policy, scan: scanOf(context, state) }),
       ...signIn.services,
       talos.operations,
-      createStagedUpgradeService({ ...common, policy }),
+      createStagedUpgradeService({ ...common, policy, changes }),
       kubernetes.service,
       createWorkloadService({ state, authorizer, planes }),
       ...viewServices(

@@ -8,7 +8,7 @@ import { deepEqual, equal, fail, ok } from "node:assert/strict";
 import { SEED } from "../../lib/base/testing_seed.ts";
 import { setRole } from "../../access/accounts/users.ts";
 import { seededRandom } from "../../lib/base/testing_random.ts";
-import { patchesOf } from "../../controllers/config/generate/cluster_machine_config_patches.ts";
+import { patchesOf } from "../../controllers/config/generate/machine_patches.ts";
 import { type Metadata, refOf, type ResourceType } from "../../lib/cosi/resource.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
 import type { State } from "../../lib/cosi/state/state.ts";

@@ -4,6 +4,7 @@
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { commandGroup, listCommand, readingCommand, serverCommand } from "../options.ts";
+import { approvalOption } from "../wave_options.ts";
 import { timeoutOption } from "../wait_options.ts";
 
 const NAME_HELP = "name of the git source";
@@ -49,12 +50,13 @@ function createCommand(): CommandUnknownOpts {
     .addOption(
       new Option(
         "--upgrades <strategy>",
-        "how newer versions reach the clusters (default: the server's risks.stagedGitUpgrades)",
-      ).choices(["staged", "immediate"]),
+        "staged: newer versions go in waves; staged-all: config patches too (default: the server's risks.stagedGitUpgrades)",
+      ).choices(["staged", "staged-all", "immediate"]),
     )
     .option("--canary <cluster>", "cluster that a staged upgrade upgrades first and alone")
     .option("--waves <list>", "waves after the canary: label selectors or cumulative percentages")
     .option("--soak <duration>", "time between two waves (default: 10m)")
+    .addOption(approvalOption())
     .option("--concurrency <count>", "clusters that are upgraded at once (default: 1)")
     .option(
       "--max-failures <count>",

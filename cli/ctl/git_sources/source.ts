@@ -33,6 +33,7 @@ interface AddOptions extends SyncOptions {
   readonly exclude?: string[];
   readonly upgrades?: string;
   readonly canary?: string;
+  readonly approval?: string;
   readonly waves?: string;
   readonly soak?: string;
   readonly concurrency?: string;
@@ -66,7 +67,7 @@ function timeoutMsOf({ timeout }: SyncOptions): number {
 
 /** A setting of staged upgrades implies the strategy. */
 function upgradesOf(options: AddOptions) {
-  const { canary = "", soak = "", allManifests = false } = options;
+  const { canary = "", soak = "", approval = "", allManifests = false } = options;
   const count = (option: string, text = "0"): number => {
     if (/^\d{1,6}$/.test(text.trim())) return Number(text);
     throw usageError(`${option} must be a whole number: got ${JSON.stringify(text)}`);
@@ -74,7 +75,8 @@ function upgradesOf(options: AddOptions) {
   const concurrency = count("--concurrency", options.concurrency);
   const maxFailures = count("--max-failures", options.maxFailures);
   const waves = splitWaves(options.waves ?? "");
-  const isStaged = canary || soak || waves.length || concurrency || maxFailures || allManifests;
+  const isStaged = canary || soak || approval || waves.length || concurrency || maxFailures ||
+    allManifests;
   if (isStaged && options.upgrades === "immediate") {
     throw usageError(
       "--upgrades immediate takes no canary, waves or other setting of staged upgrades",
@@ -82,7 +84,7 @@ function upgradesOf(options: AddOptions) {
   }
   const strategy = options.upgrades ?? (isStaged ? "staged" : undefined);
   if (strategy === undefined) return undefined;
-  return { strategy, canary, waves, soak, concurrency, maxFailures, allManifests };
+  return { strategy, canary, waves, soak, approval, concurrency, maxFailures, allManifests };
 }
 
 /** Registers a source and shows its first sync. */

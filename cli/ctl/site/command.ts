@@ -12,6 +12,7 @@ import {
   yesOption,
 } from "../options.ts";
 import { outputOption } from "../output/formats.ts";
+import { withWaveOptions } from "../wave_options.ts";
 
 /** The command `site`. */
 export function siteCommand(): CommandUnknownOpts {
@@ -20,9 +21,12 @@ export function siteCommand(): CommandUnknownOpts {
     serverCommand("status", "show which revision of the site settings each cluster uses")
       .addOption(outputOption())
       .action(async (options) => (await load()).runStatus(options)),
-    serverCommand("apply", "preview the site settings on clusters, and start their rollout")
-      .argument("<cluster...>", "cluster names")
-      .option("--revision <number>", 'an earlier revision, or "none" (default: the current one)')
+    withWaveOptions(
+      serverCommand("apply", "preview the site settings on clusters, and start their rollout")
+        .argument("[cluster...]", "cluster names; with an option of waves, they change in stages")
+        .option("-l, --selector <selector>", "change the clusters whose labels match, in stages")
+        .option("--revision <number>", 'an earlier revision, or "none" (default: the current one)'),
+    )
       .addOption(dryRunOption())
       .addOption(acceptRiskOption())
       .addOption(yesOption())

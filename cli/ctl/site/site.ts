@@ -18,7 +18,15 @@ import {
 import { type ConnectOptions, withState } from "../connect.ts";
 import { printRows } from "../output/rows.ts";
 import { applyChange } from "../plan/change_set.ts";
-import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";
+import { reviewAndApply } from "../plan/review.ts";
+import { createClient } from "../../../lib/rpc/client.ts";
+import { StagedUpgradeService } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
+import { usageError } from "../../usage.ts";
+import {
+  type ChangeOptions,
+  changeSettingsOf,
+  startChange,
+} from "../staged_upgrades/staged_change.ts";
 import type { Format } from "../output/formats.ts";
 
 async function currentRevision(state: State): Promise<string> {
@@ -42,11 +50,17 @@ export function runStatus(options: ConnectOptions & { readonly output: Format })
   });
 }
 
-/** Moves clusters to a revision, after a preview. */
+/** Moves clusters to a revision, after a preview: at once, or in stages. */
 export function runApply(
   clusters: readonly string[],
-  options: ReviewOptions & { readonly revision?: string },
+  options: ChangeOptions & { readonly revision?: string; readonly selector?: string },
 ): Promise<void> {
+  const { selector, canary, waves, soak, concurrency, approval, name } = options;
+  const isStaged = [selector, canary, waves, soak, concurrency, approval, name]
+    .some((value) => value !== undefined);
+  if (clusters.length === 0 && selector === undefined) {
+    throw usageError("Choose the clusters either with --selector or by their names");
+  }
   return withState(options, async (state, channel) => {
     const revision = options.revision?.trim().toLowerCase() ?? await currentRevision(state);
     if (options.revision === undefined && revision === NO_REVISION) {
@@ -54,6 +68,13 @@ export function runApply(
         "failedPrecondition",
         'The server has no site settings: add the section "site" to its configuration, and restart it',
       );
+    }
+    if (isStaged) {
+      const settings = changeSettingsOf({ siteRevision: revision }, {
+        ...options,
+        cluster: clusters,
+      });
+      return await startChange(createClient(StagedUpgradeService, channel), { settings }, options);
     }
     const names = [...new Set(clusters)];
     const changes = names.map((name) =>

@@ -3,8 +3,16 @@
 /** Declares `batuta ctl fleet` and its subcommands. @module */
 
 import { Argument, type CommandUnknownOpts } from "@commander-js/extra-typings";
-import { commandGroup, dryRunOption, listCommand, serverCommand, yesOption } from "../options.ts";
+import {
+  acceptRiskOption,
+  commandGroup,
+  dryRunOption,
+  listCommand,
+  serverCommand,
+  yesOption,
+} from "../options.ts";
 import { waitingCommand } from "../wait_options.ts";
+import { approvalOption, wavesOption, withWaveOptions } from "../wave_options.ts";
 import { outputOption } from "../output/formats.ts";
 
 const NAME_HELP = "name of the staged upgrade";
@@ -13,7 +21,11 @@ function collect(value: string, values: string[] = []): string[] {
   return [...values, value];
 }
 
-const WAITING = { wait: undefined, until: "the staged upgrade ends or stops", timeout: "none" };
+const WAITING = {
+  wait: undefined,
+  until: "the staged upgrade ends, stops or needs you",
+  timeout: "none",
+};
 
 function upgradeCommand(): CommandUnknownOpts {
   return waitingCommand(
@@ -26,14 +38,11 @@ function upgradeCommand(): CommandUnknownOpts {
     .option("--talos <version>", "target Talos version")
     .option("--kubernetes <version>", "target Kubernetes version")
     .option("--canary <cluster>", "cluster to upgrade first (default: one of the first wave)")
-    .option(
-      "--waves <list>",
-      'label selectors or cumulative percentages, such as "env=staging,25%,50%"; "&" joins the terms of a selector; the other clusters follow last',
-      collect,
-    )
+    .addOption(wavesOption())
     .option("--soak <duration>", "time between the end of a wave and the next wave", "10m")
     .option("--concurrency <count>", "number of clusters that are upgraded at once", "1")
     .option("--max-failures <count>", "number of clusters that may fail, except the canary", "0")
+    .addOption(approvalOption())
     .option("--all-manifests", "apply all bootstrap manifests, and not only those of kube-proxy")
     .option("--name <name>", `${NAME_HELP} (default: "upgrade-" and a number)`)
     .addOption(dryRunOption())
@@ -41,11 +50,42 @@ function upgradeCommand(): CommandUnknownOpts {
     .action(async (options) => (await import("./staged_upgrades.ts")).runUpgrade(options));
 }
 
+function patchCommand(): CommandUnknownOpts {
+  return withWaveOptions(
+    waitingCommand("patch", "create or replace a config patch in many clusters, in waves", WAITING)
+      .argument("<patch>", "name of the patch")
+      .requiredOption("-f, --file <path>", 'file with the Talos patch, or "-" for standard input')
+      .option("-l, --selector <selector>", "patch the clusters whose labels match")
+      .option("--cluster <name>", "patch this cluster; repeatable", collect)
+      .option("--set <name>", "patch only this machine set, such as control-planes or workers")
+      .option("--weight <number>", "from 0 to 999; within a scope, the highest weight wins", "500"),
+  )
+    .addOption(dryRunOption())
+    .addOption(acceptRiskOption())
+    .addOption(yesOption())
+    .action(async (patch, options) =>
+      (await import("./staged_change.ts")).runPatch(patch, options)
+    );
+}
+
+function revertCommand(): CommandUnknownOpts {
+  return withWaveOptions(
+    waitingCommand("revert", "undo a staged patch or site revision, in the same waves", WAITING)
+      .argument("<name>", NAME_HELP),
+    { soak: "as before", concurrency: "as before" },
+  )
+    .addOption(dryRunOption())
+    .addOption(acceptRiskOption())
+    .addOption(yesOption())
+    .action(async (name, options) => (await import("./staged_change.ts")).runRevert(name, options));
+}
+
 /** The command `fleet`. */
 export function fleetCommand(): CommandUnknownOpts {
   const controls = ([
     ["pause", "start no further step of a staged upgrade; running steps finish"],
     ["resume", "continue a paused or failed staged upgrade; failed clusters are tried again"],
+    ["approve", "let the wave start that waits for an approval"],
     ["abort", "end a staged upgrade; running steps finish, and nothing is rolled back"],
   ] as const).map(([verb, description]) =>
     serverCommand(verb, description).argument("<name>", NAME_HELP)
@@ -53,8 +93,10 @@ export function fleetCommand(): CommandUnknownOpts {
         (await import("./staged_upgrades.ts")).runControl(verb, name, options)
       )
   );
-  return commandGroup("fleet", "upgrade many clusters in stages", [
+  return commandGroup("fleet", "upgrade or patch many clusters in stages", [
     upgradeCommand(),
+    patchCommand(),
+    revertCommand(),
     listCommand("list the staged upgrades, newest first")
       .action(async (options) => (await import("./staged_upgrades.ts")).runList(options)),
     waitingCommand("status", "show the waves and clusters of a staged upgrade", WAITING)

@@ -4,7 +4,10 @@
 
 import { oneLine } from "../../../lib/base/words.ts";
 import { printDuration } from "../../../lib/lang/duration.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import type {
+  CreateStagedUpgradeReply,
   StagedCluster,
   StagedUpgradeSpec,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
@@ -12,8 +15,8 @@ import { printTime } from "../../../resources/maintenance/hold.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import {
   describeCounts,
-  describeSteps,
-  describeVersions,
+  describePlan,
+  describeTarget,
   phaseWordOf,
   stateWordOf,
   templateWarningOf,
@@ -31,11 +34,12 @@ function fields(values: Readonly<Record<string, string | undefined>>): string {
 
 function settingsOf({ settings }: StagedUpgradeSpec): Record<string, string> {
   if (settings === undefined) return {};
-  const { concurrency, soakSeconds, maxFailures } = settings;
+  const { concurrency, soakSeconds, maxFailures, change, approval } = settings;
   return {
-    Target: describeVersions(settings),
+    Target: describeTarget(settings),
     Pace: `${concurrency} at a time, soak time ${printDuration(soakSeconds)}, ` +
-      `failure budget ${maxFailures}`,
+      (change ? "stops at the first failure" : `failure budget ${maxFailures}`),
+    Approval: approval.replace("-", " "),
   };
 }
 
@@ -46,6 +50,7 @@ export function rowOf(name: string, spec: StagedUpgradeSpec) {
     phase: phaseWordOf(spec),
     talos: spec.settings?.talosVersion ?? "",
     kubernetes: spec.settings?.kubernetesVersion ?? "",
+    change: spec.settings?.change ? describeTarget(spec.settings) : "",
     created: printTime(spec.createdMs),
     progress: describeCounts(spec),
     account: spec.account,
@@ -58,13 +63,31 @@ export function rowOf(name: string, spec: StagedUpgradeSpec) {
 export function formatPlan(spec: StagedUpgradeSpec): string {
   const rows = spec.clusters.map((cluster) => {
     const { name, talosVersion, kubernetesVersion, wave, message } = cluster;
-    const steps = describeSteps(cluster, spec.settings).join(" → ");
-    const text = wave < 0 ? `none: ${message}` : steps + (message && ` (waits: ${message})`);
+    const text = wave < 0 ? `none: ${message}` : describePlan(cluster, spec.settings);
     return [waveOf(spec, cluster), name, talosVersion, kubernetesVersion, text];
   });
   const table = createTable(["WAVE", "CLUSTER", "TALOS", "KUBERNETES", "STEPS"], { bold: false });
   const head = fields({ ...settingsOf(spec), Warning: templateWarningOf(spec) });
   return `${head}\n${table.render(rows)}`;
+}
+
+/** The plan of a staged change, with the diff of its first machine, its risks and its warnings. */
+export function formatChangePlan(spec: StagedUpgradeSpec, reply: CreateStagedUpgradeReply): string {
+  const rows = spec.clusters.map((cluster) => [
+    waveOf(spec, cluster),
+    cluster.name,
+    cluster.wave < 0 ? `none: ${cluster.message}` : describePlan(cluster, spec.settings),
+  ]);
+  const table = createTable(["WAVE", "CLUSTER", "STEPS"], { bold: false });
+  const risks = reply.risks.map(({ id, message, advice, verdict }) =>
+    `Risk ${id}: ${message}; ${advice}` +
+    (verdict === RiskVerdict.UNACKNOWLEDGED
+      ? `. Its cluster waits at its turn, unless you pass ${sh`--accept-risk ${id}`}`
+      : "")
+  );
+  const notes = [...risks, ...reply.warnings.map((text) => `Warning: ${text}`)];
+  return [fields(settingsOf(spec)), reply.diff, table.render(rows), notes.map(oneLine).join("\n")]
+    .filter(Boolean).map((part) => `${part.trimEnd()}\n`).join("\n");
 }
 
 /** The text of `fleet status`. */

@@ -35,9 +35,11 @@ import { formatPlan, formatStatus, rowOf } from "./print.ts";
 import type { Format, OutputOptions } from "../output/formats.ts";
 import { print } from "../output/print.ts";
 
-type FleetClient = Client<typeof StagedUpgradeService>;
+/** The client of staged upgrades. */
+export type FleetClient = Client<typeof StagedUpgradeService>;
 
-interface FollowOptions extends ConnectOptions {
+/** The options `--wait` and `--timeout`. */
+export interface FollowOptions extends ConnectOptions {
   readonly wait: boolean | undefined;
   readonly timeout: string;
 }
@@ -48,20 +50,23 @@ interface UpgradeOptions extends FollowOptions, ConfirmOptions {
   readonly talos?: string;
   readonly kubernetes?: string;
   readonly canary?: string;
-  readonly waves?: string[];
+  readonly waves?: readonly string[];
   readonly soak: string;
   readonly concurrency: string;
   readonly maxFailures: string;
   readonly allManifests?: boolean;
+  readonly approval?: string;
   readonly name?: string;
   readonly dryRun?: boolean;
 }
 
 const NO_SPEC = create(StagedUpgradeSpecSchema);
-const NONE = 'There are no staged upgrades; start one with "batuta ctl fleet upgrade"';
+const NONE =
+  'There are no staged upgrades; start one with "batuta ctl fleet upgrade" or "batuta ctl fleet patch"';
 const RECONNECT_MS = 1_000;
 
-function withFleet<T>(
+/** Connects, and runs `work` with the client. */
+export function withFleet<T>(
   options: ConnectOptions,
   work: (client: FleetClient) => Promise<T>,
 ): Promise<T> {
@@ -88,6 +93,7 @@ function settingsOf(options: UpgradeOptions) {
     concurrency: readCount("--concurrency", options.concurrency, 1),
     maxFailures: readCount("--max-failures", options.maxFailures),
     allManifests,
+    approval: options.approval ?? "",
   };
 }
 
@@ -120,7 +126,7 @@ export async function runList(
   const { upgrades } = await withFleet(options, (client) => client.list({}));
   printRows(upgrades.map(({ name, spec = NO_SPEC }) => rowOf(name, spec)), options.output, {
     key: "name",
-    wide: ["account", "code", "message"],
+    wide: ["change", "account", "code", "message"],
     empty: `${NONE}.`,
   });
 }
@@ -138,9 +144,9 @@ export async function runStatus(
   });
 }
 
-/** Pauses, resumes or aborts a staged upgrade. */
+/** Pauses, resumes, approves or aborts a staged upgrade. */
 export async function runControl(
-  verb: "pause" | "resume" | "abort",
+  verb: "pause" | "resume" | "approve" | "abort",
   name: string,
   options: ConnectOptions & ConfirmOptions,
 ): Promise<void> {
@@ -153,7 +159,7 @@ export async function runControl(
   }
   const info = await withFleet(options, (client) => client[verb]({ name }));
   const { spec = NO_SPEC } = info;
-  const cause = spec.phase === Phase.FAILED ? `: ${spec.message}` : "";
+  const cause = spec.phase === Phase.FAILED || verb === "approve" ? `: ${spec.message}` : "";
   writeOutput(`staged upgrade "${info.name}" is ${phaseWordOf(spec)}${cause}\n`);
 }
 
@@ -175,7 +181,8 @@ export async function runSkip(
   writeOutput(`cluster "${cluster.trim()}" is skipped${canary}${hint}\n`);
 }
 
-async function find(client: FleetClient, name: string): Promise<StagedUpgradeInfo> {
+/** The staged upgrade with this name; without one, the newest. */
+export async function find(client: FleetClient, name: string): Promise<StagedUpgradeInfo> {
   const [info] = (await client.list({ name })).upgrades;
   if (info === undefined) throw new CodedError("notFound", NONE);
   return info;
@@ -206,8 +213,8 @@ async function* watch(
   }
 }
 
-/** Waits for the end of a staged upgrade, and fails unless it has completed without a failure. */
-async function follow(
+/** Waits until a staged upgrade ends or needs a user, and fails unless it has completed without a failure. */
+export async function follow(
   client: FleetClient,
   name: string,
   output: Format,
@@ -225,7 +232,7 @@ async function follow(
 }
 
 function isOver(spec: StagedUpgradeSpec): boolean {
-  return hasEnded(spec) || spec.phase === Phase.FAILED;
+  return hasEnded(spec) || spec.phase === Phase.FAILED || spec.needsUser;
 }
 
 async function untilOver(
@@ -242,7 +249,9 @@ async function untilOver(
       if (spec.phase === Phase.COMPLETED && failed.length === 0) return;
       const end = spec.phase === Phase.COMPLETED
         ? `has ended, but these clusters failed: ${failed.join(", ")}`
-        : `was ${spec.message}`;
+        : hasEnded(spec) || spec.phase !== Phase.RUNNING
+        ? `was ${spec.message}`
+        : `needs you: ${spec.message}`;
       throw new CodedError("failedPrecondition", `Staged upgrade "${name}" ${end}`);
     }
     if (output === "text" && spec.message !== shown) {

@@ -13,10 +13,8 @@ import {
   LABEL_MACHINE,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
-import {
-  clusterMachineConfigPatchesController,
-  patchesOf,
-} from "./cluster_machine_config_patches.ts";
+import { clusterMachineConfigPatchesController } from "./cluster_machine_config_patches.ts";
+import { patchesOf } from "./machine_patches.ts";
 
 const ID = "1d4f0c6e-0000-4000-8000-000000000001";
 const CLUSTER = { [LABEL_CLUSTER]: "c" };

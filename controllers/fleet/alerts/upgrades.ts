@@ -18,7 +18,7 @@ import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/upgrade.t
 import { manifestStepOf } from "../../../resources/kubernetes/manifest_step.ts";
 import { KubernetesReason } from "../../../resources/reasons/kubernetes.ts";
 import { hasEnded, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
-import { describeVersions } from "../../../resources/staged_upgrades/summary.ts";
+import { describeTarget } from "../../../resources/staged_upgrades/summary.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { type Alert, type Finding, fingerprintOf } from "../notifications/findings.ts";
 import { aboutCluster } from "./clusters.ts";
@@ -101,11 +101,11 @@ export function stagedFindings(facts: ScanFacts): Finding[] {
     ({ metadata, spec }): Finding[] => {
       if (hasEnded(spec) || spec.clusters.length === 0) return [];
       const about = aboutStaged(metadata.id, spec);
-      const versions = spec.settings ? describeVersions(spec.settings) : "";
+      const target = describeTarget(spec.settings);
       const started: Finding = {
         ...about,
         event: "UpgradeStarted",
-        message: `${versions}; clusters: ${about.clusters.length}`,
+        message: `${target}; clusters: ${about.clusters.length}`,
       };
       return spec.phase === StagedPhase.FAILED
         ? [started, { ...about, event: "UpgradeFailed", message: withNames(facts, spec.message) }]

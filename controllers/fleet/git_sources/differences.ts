@@ -74,6 +74,8 @@ export interface Difference extends Managed {
   readonly doubt?: string | undefined;
   /** The source derives the resource from others. No file defines it, and no inventory lists it. */
   readonly isGenerated?: boolean;
+  /** Its patches have waited for their turn in a staged upgrade, so they are no drift. */
+  readonly isStaged?: boolean;
   /** A resource that must be gone before the remaining changes can be computed. */
   readonly waitsFor?: Ref | undefined;
   readonly hold?: Hold | undefined;

@@ -44,6 +44,7 @@ import { findDifferences, refusalOf, type StoredResources } from "./differences.
 import { findLostDefinitions } from "./ownership.ts";
 import type { Revision } from "./repository.ts";
 import { applyReview, reviewDifferences } from "./review.ts";
+import { stagePatches } from "./staged_patches.ts";
 import { planSourceSync, problemFields, type SyncAction, type SyncFacts } from "./sync_plan.ts";
 import { requestsOf, type SyncRequests } from "./sync_requests.ts";
 import { SourceUpgrades } from "./upgrades.ts";
@@ -158,7 +159,7 @@ async function observe(
   if (held) return { ...revision, reason: GitSourceReason.GitHeldAfterRestore(held.metadata.id) };
   return {
     ...revision,
-    ...await compare(ports, source, { ...revision, commit, definitions }, signal),
+    ...await compare(ports, source, { ...revision, commit, definitions }, before, signal),
   };
 }
 
@@ -170,8 +171,9 @@ async function compare(
     commit: string;
     definitions: readonly Definition[];
   },
+  { patches: records }: SyncFacts["before"],
   signal: AbortSignal,
-): Promise<Pick<Observation, "review" | "upgrade">> {
+): Promise<Pick<Observation, "review" | "upgrade" | "patches">> {
   const { metadata: { id: name }, spec } = source;
   const upgrades = new SourceUpgrades(
     ports.state,
@@ -182,9 +184,17 @@ async function compare(
   upgrades.checkCurrent();
   const permission = { ...spec, ...requestsOf(ports.requests, name), commit };
   const actor = actorOf(ports, source, signal, commit);
-  const review = await reviewDifferences(ports, differences, permission, actor);
-  const upgrade = upgrades.plan(review.differences, commit);
-  if (upgrade.differences.length === 0) return { review, upgrade };
+  const sync = { state: ports.state, name, spec, commit, definitions, patches: records };
+  const { patches, ...staged } = stagePatches(sync, differences);
+  const review = await reviewDifferences(ports, staged.differences, permission, actor);
+  const ofVersions = upgrades.plan(review.differences, commit, staged.stagedUpgrade === "");
+  const { stagedUpgrade, stagedClusters } = ofVersions.delegation;
+  const upgrade = {
+    differences: [...staged.generated, ...ofVersions.differences],
+    delegation: { stagedUpgrade: stagedUpgrade || staged.stagedUpgrade, stagedClusters },
+    reason: staged.reason ?? ofVersions.reason,
+  };
+  if (upgrade.differences.length === 0) return { review, upgrade, patches };
   const generated = !satisfies(ports.changes.roleOf(spec.runAs) ?? "None", "Operator")
     ? upgrade.differences.map((each) => ({
       ...each,
@@ -192,7 +202,11 @@ async function compare(
     }))
     : upgrade.differences;
   const all = [...review.differences, ...generated];
-  return { review: await reviewDifferences(ports, all, permission, actor, review), upgrade };
+  return {
+    review: await reviewDifferences(ports, all, permission, actor, review),
+    upgrade,
+    patches,
+  };
 }
 
 /** A failure goes into the status, which would otherwise keep saying that the source is in sync. */
@@ -233,8 +247,10 @@ export function gitSourceStatusController(ports: GitSourcePorts): Controller {
       const failure = await applyReview(ports, action.review, actor).catch((error) =>
         failureOf(error, signal)
       );
-      // The next staged upgrade starts once the earlier one is gone.
-      if (failure === undefined && action.review.allowed.some(isUpgradeDeletion)) {
+      // The next staged upgrade starts once the earlier one is gone, and the next sync confirms patches.
+      const { allowed, differences } = action.review;
+      const hasTurn = differences.some(({ isStaged, hold }) => isStaged && !hold);
+      if (failure === undefined && (hasTurn || allowed.some(isUpgradeDeletion))) {
         requests.wake?.(source.metadata.id);
       }
       if (failure === undefined) return;

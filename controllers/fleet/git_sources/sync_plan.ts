@@ -13,6 +13,7 @@
 import type { Reason } from "../../../lib/base/reason.ts";
 import type { Write } from "../../../lib/cosi/plan.ts";
 import type {
+  GitClusterPatches,
   GitSourceConfig,
   GitSourceStatusSpec,
 } from "../../../proto/gen/batuta/git_source_pb.ts";
@@ -35,6 +36,7 @@ export interface SyncFacts extends Revision {
   readonly nowMs: number;
   readonly review?: Review;
   readonly upgrade?: UpgradePlan;
+  readonly patches?: readonly GitClusterPatches[];
 }
 
 type Fields = Omit<
@@ -103,7 +105,7 @@ function resultOf(
     (blocker && GitSourceReason.GitWaitingForDeletion(describeManaged(blocker))) ?? upgrade?.reason;
   const [pending, pendingDiffs] = describe(differences.filter(({ hold }) => hold), review);
   const drifted = differences.filter((each) =>
-    !each.hold && !each.isRemoved && listed.get(keyOf(each))?.commit === commit
+    !each.hold && !each.isRemoved && !each.isStaged && listed.get(keyOf(each))?.commit === commit
   );
   const [drift, driftDiffs] = describe(drifted, review);
   const inventory = differences.flatMap(
@@ -132,6 +134,17 @@ function resultOf(
   }];
 }
 
+/** The fields that a staged upgrade reads. They are stored before the writes that depend on them. */
+function delegationOf(
+  status: Pick<GitSourceStatusSpec, "stagedUpgrade" | "stagedClusters" | "patches">,
+): unknown {
+  const staged = status.patches.filter((each) => each.stagedUpgrade !== "" || each.isRepair)
+    .map((
+      { cluster, wanted, stagedUpgrade, isRepair },
+    ) => [cluster, wanted, stagedUpgrade, isRepair]);
+  return [status.stagedUpgrade, status.stagedClusters, staged];
+}
+
 /** Plans one sync. */
 export function planSourceSync(
   spec: GitSourceConfig,
@@ -140,9 +153,10 @@ export function planSourceSync(
   const { before, review, hostKey, commit = before.commit } = facts;
   const { appliedCommit, appliedMs, inventory, drift, driftDiffs, driftMs } = before;
   const { stagedUpgrade, stagedClusters } = facts.upgrade?.delegation ?? before;
+  const patches = [...facts.patches ?? before.patches];
   const kept = {
     ...{ commit, appliedCommit, appliedMs, inventory, drift, driftDiffs, driftMs },
-    ...{ stagedUpgrade, stagedClusters, ignored: shortened(facts.ignored ?? []) },
+    ...{ stagedUpgrade, stagedClusters, patches, ignored: shortened(facts.ignored ?? []) },
   };
   const pin = {
     hostKey: hostKey ?? before.hostKey,
@@ -168,7 +182,7 @@ export function planSourceSync(
   )
     .map(({ type, id, file }) => ({ type, id, file }));
   const isDelegating = review.allowed.length > 0 &&
-    hasChanged([before.stagedUpgrade, before.stagedClusters], [stagedUpgrade, stagedClusters]);
+    hasChanged(delegationOf(before), delegationOf(kept));
   if (claims.length > 0 || isDelegating) {
     const fields = { pending, inventory: [...inventory, ...claims] };
     return write(GitSourceReason.GitSyncInProgress(), fields, "repeat");

@@ -13,49 +13,44 @@
  * @module
  */
 
-import { createHash } from "node:crypto";
 import { create, equals, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { CodedError } from "../../../lib/base/errors.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
-import { labelsMatch } from "../../../lib/cosi/state/label_query.ts";
-import { parseSelector } from "../../../lib/cosi/state/label_selector.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
+import type { GitSourceConfig } from "../../../proto/gen/batuta/git_source_pb.ts";
 import {
-  draftOf,
-  listResources,
-  newMetadata,
-  peekResource,
-  type StateView,
-} from "../../../lib/cosi/typed.ts";
-import {
-  type GitSourceConfig,
-  GitUpgradeSettingsSchema,
-} from "../../../proto/gen/batuta/git_source_pb.ts";
-import {
-  type StagedCluster,
   StagedCluster_State as State,
   type StagedUpgradeConfigSpec,
-  type StagedUpgradeSpec,
   StagedUpgradeSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { upgradeStrategyOf } from "../../../resources/git_sources/git_source.ts";
-import { managerOf } from "../../../resources/git_sources/managed.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
-import { hasEnded, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import {
   MAX_CLUSTERS,
   StagedUpgradeConfig,
 } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
-import { describeCounts } from "../../../resources/staged_upgrades/summary.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { isSameVersions, targetFor, type Versions } from "../../../resources/talos/upgrade_path.ts";
 import { observeCluster } from "../staged_upgrades/observation.ts";
 import type { Definition } from "./definitions.ts";
-import { deletionOf, type Difference } from "./differences.ts";
+import type { Difference } from "./differences.ts";
+import {
+  creationOf,
+  entryOf,
+  isOver,
+  isUnplanned,
+  listOwnUpgrades,
+  paceOf,
+  prefixOf,
+  reasonOf,
+  removalOf,
+  type Upgrade,
+} from "./own_upgrades.ts";
 
 /** The staged upgrade of a source after a sync. */
 export interface UpgradePlan {
@@ -79,32 +74,13 @@ interface Member {
   readonly raised: Versions;
 }
 
-/** A staged upgrade that the source has created. */
-interface Upgrade extends Resource<typeof StagedUpgradeConfig> {
-  readonly status: StagedUpgradeSpec | undefined;
-}
-
 const FIELDS = ["talosVersion", "kubernetesVersion"] as const;
 const NONE: Versions = { talosVersion: "", kubernetesVersion: "" };
 const NO_DELEGATION = { stagedUpgrade: "", stagedClusters: [] };
-const { GitUpgradeIncomplete, GitUpgradeInProgress, GitUpgradeStopped } = GitSourceReason;
-
-/** The name of a source has no dots, so no prefix begins another. */
-function prefixOf(source: string): string {
-  const hashed = () => createHash("sha256").update(source).digest("hex").slice(0, 40);
-  return `git.${source.length <= 40 ? source : hashed()}.`;
-}
+const { GitUpgradeIncomplete, GitUpgradeInProgress } = GitSourceReason;
 
 function hasTarget({ wanted }: Member, target: Versions): boolean {
   return FIELDS.every((field) => target[field] === "" || target[field] === wanted[field]);
-}
-
-function entryOf({ status }: Upgrade, cluster: string): StagedCluster | undefined {
-  return status?.clusters.find(({ name }) => name === cluster);
-}
-
-function isOver({ status }: Upgrade): boolean {
-  return status !== undefined && hasEnded(status);
 }
 
 /** The largest group of clusters that one pair of versions takes to their templates. */
@@ -141,15 +117,9 @@ export class SourceUpgrades {
     this.#prefix = prefixOf(name);
     this.#nowMs = nowMs;
     this.#offers = listResources(state, OfferedTalosVersion);
-    this.#upgrades = listResources(state, StagedUpgradeConfig)
-      .filter(({ metadata }) => metadata.id.startsWith(this.#prefix) && !managerOf(metadata))
-      .map(({ metadata, spec }) => ({
-        metadata,
-        spec,
-        status: peekResource(state, StagedUpgrade, metadata.id)?.spec,
-      }));
+    this.#upgrades = listOwnUpgrades(state, name).filter(({ spec }) => spec.change === undefined);
     const byDefault = peekResource(state, RiskPolicy, RISK_POLICY_ID)?.spec.stagedGitUpgrades;
-    const isStaged = upgradeStrategyOf(spec, byDefault ?? false) === "staged";
+    const isStaged = upgradeStrategyOf(spec, byDefault ?? false) !== "immediate";
     this.definitions = isStaged ? definitions.map((each) => this.#stage(each)) : definitions;
   }
 
@@ -221,45 +191,19 @@ export class SourceUpgrades {
     });
   }
 
-  /** A canary or a wave that fits no cluster of the source is kept, so that the plan reports it. */
   #specOf([target, group]: [Versions, Member[]]): StagedUpgradeConfigSpec {
-    const { $typeName: _, strategy: __, canary, waves, ...rest } = create(
-      GitUpgradeSettingsSchema,
-      this.#source.upgrades,
-    );
-    const all = [...this.#members.values()];
-    const applies = (test: (member: Member) => boolean) => group.some(test) || !all.some(test);
-    return create(StagedUpgradeConfig.schema, {
-      ...rest,
-      ...target,
-      clusters: group.map(({ id }) => id).sort(),
-      canary: applies(({ id }) => id === canary.trim()) ? canary : "",
-      waves: waves.map((wave) => wave.trim()).filter(Boolean).filter((wave) => {
-        if (wave.endsWith("%")) return true;
-        const query = [parseSelector(wave)];
-        return applies(({ labels }) => labelsMatch(query, labels));
-      }),
-    });
-  }
-
-  #deletionOf({ metadata }: Upgrade): Difference[] {
-    if (metadata.phase !== "running") return [];
-    const { type, id } = metadata;
-    return [{ type, id, file: "", changes: deletionOf(metadata), isGenerated: true }];
+    const pace = paceOf(this.#source, group, [...this.#members.values()]);
+    return create(StagedUpgradeConfig.schema, { ...pace, ...target });
   }
 
   #start(due: readonly Member[], commit: string): UpgradePlan {
     const group = largestGroup(due);
-    const [spec, [, [{ file = "", line = 0 } = {}]]] = [this.#specOf(group), group];
-    const base = this.#prefix + commit.slice(0, 7);
-    let id = base;
-    for (let n = 2; peekResource(this.#state, StagedUpgradeConfig, id); n++) id = `${base}-${n}`;
-    const resource = draftOf(StagedUpgradeConfig, newMetadata(StagedUpgradeConfig, id), { spec });
-    const changes = [{ verb: "create" as const, resource, source: { file, line } }];
+    const spec = this.#specOf(group);
+    const creation = creationOf(this.#state, this.#prefix + commit.slice(0, 7), spec, group[1][0]);
     return {
-      differences: [{ type: StagedUpgradeConfig.type, id, file, changes, isGenerated: true }],
-      delegation: { stagedUpgrade: id, stagedClusters: spec.clusters },
-      reason: GitUpgradeInProgress(id, "starting"),
+      differences: [creation],
+      delegation: { stagedUpgrade: creation.id, stagedClusters: spec.clusters },
+      reason: GitUpgradeInProgress(creation.id, "starting"),
     };
   }
 
@@ -273,35 +217,30 @@ export class SourceUpgrades {
   }
 
   #follow(upgrade: Upgrade, due: readonly Member[], changing: ReadonlySet<string>): UpgradePlan {
-    const { metadata: { id, phase }, spec, status } = upgrade;
+    const { metadata: { id, phase }, spec } = upgrade;
     // A cluster that has the target already may finish its last steps, which change no version.
     const stagedClusters = this.#membersOf(upgrade).filter((member) =>
       hasTarget(member, spec) ||
       entryOf(upgrade, member.id)?.state === State.UPGRADING && this.#hasReached(member, spec)
     ).map((member) => member.id);
     const delegation = { stagedUpgrade: id, stagedClusters };
-    const isUnplanned = status?.code === StagedUpgradeReason.StagedUpgradeNotPlanned.code;
-    const reasonOf = isUnplanned || status?.phase === Phase.FAILED
-      ? GitUpgradeStopped
-      : GitUpgradeInProgress;
-    const isOutdated = isUnplanned &&
+    const isOutdated = isUnplanned(upgrade) &&
       !equals(StagedUpgradeConfig.schema, this.#specOf(largestGroup(due)), {
         ...spec,
         runAs: undefined,
       });
     if (phase === "running" && this.#isWanted(upgrade) && !isOutdated) {
-      const parts = [status?.clusters.length ? describeCounts(status) : "", status?.message];
-      const reason = reasonOf(id, parts.filter(Boolean).join("; ") || "starting");
-      return { differences: [], delegation, reason };
+      return { differences: [], delegation, reason: reasonOf(upgrade) };
     }
     const unfinished = this.#findUnfinished(upgrade, changing);
     const reason = unfinished.length > 0
       ? reasonOf(
-        id,
+        upgrade,
+        "",
         `the next versions wait until ${listedNames(unfinished)} is ready, or until it is aborted`,
       )
       : GitUpgradeInProgress(id, "replacing it with the versions of the latest commit");
-    const differences = unfinished.length > 0 ? [] : this.#deletionOf(upgrade);
+    const differences = unfinished.length > 0 ? [] : removalOf(upgrade);
     return { differences, delegation, reason: due.length > 0 ? reason : undefined };
   }
 
@@ -313,8 +252,11 @@ export class SourceUpgrades {
     }
   }
 
-  /** @param reviewed The differences of the definitions. A held cluster joins no staged upgrade. */
-  plan(reviewed: readonly Difference[], commit: string): UpgradePlan {
+  /**
+   * @param reviewed The differences of the definitions. A held cluster joins no staged upgrade.
+   * @param mayStart False while staged patches are under way, which go first.
+   */
+  plan(reviewed: readonly Difference[], commit: string, mayStart: boolean): UpgradePlan {
     const idsOf = (test: (difference: Difference) => unknown) =>
       new Set(
         reviewed.filter((each) => each.type === Cluster.type && test(each)).map(({ id }) => id),
@@ -327,7 +269,7 @@ export class SourceUpgrades {
     const active = this.#upgrades.find((upgrade) => !isOver(upgrade));
     const plan: UpgradePlan = active !== undefined
       ? this.#follow(active, due, idsOf(({ changes }) => changes.length))
-      : due.length > 0
+      : due.length > 0 && mayStart
       ? this.#start(due, commit)
       : { differences: [], delegation: NO_DELEGATION };
     const [incomplete] = [...leftOut].flatMap(([upgrade, members]) =>
@@ -337,7 +279,7 @@ export class SourceUpgrades {
     );
     const expired = this.#upgrades.filter((upgrade) => isOver(upgrade) && !this.#isWanted(upgrade));
     return {
-      differences: [...expired.flatMap((each) => this.#deletionOf(each)), ...plan.differences],
+      differences: [...expired.flatMap(removalOf), ...plan.differences],
       delegation: plan.delegation,
       reason: plan.reason ?? incomplete,
     };

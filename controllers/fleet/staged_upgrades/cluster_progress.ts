@@ -38,7 +38,7 @@ export interface Facts {
 }
 
 /** How long a problem must last before the cluster counts as failed, in ms. */
-const GRACE_MS = {
+export const GRACE_MS = {
   /**
    * A cluster fails a staged upgrade if a step reports an error for this long. Image pulls and
    * pre-checks are retried every 30 seconds.
@@ -84,12 +84,19 @@ export function leaveOut(cluster: StagedCluster, reason: Reason, nowMs: number):
   else setState(cluster, State.FAILED, nowMs, ClusterUpgradeFailed(reason.message));
 }
 
-function report(cluster: StagedCluster, reason?: Reason): void {
+/** Stores the reason of a cluster that is not failing. */
+export function report(cluster: StagedCluster, reason?: Reason): void {
   cluster.failingSinceMs = 0;
   setReason(cluster, reason);
 }
 
-function failAfter(graceMs: number, cluster: StagedCluster, reason: Reason, facts: Facts): void {
+/** Fails a cluster once a problem has lasted for a time. */
+export function failAfter(
+  graceMs: number,
+  cluster: StagedCluster,
+  reason: Reason,
+  facts: Facts,
+): void {
   const { nowMs, isObserved } = facts;
   if (cluster.failingSinceMs === 0 || !isObserved) cluster.failingSinceMs = nowMs;
   if (nowMs - cluster.failingSinceMs >= graceMs) {
@@ -113,6 +120,11 @@ export function watchUpgraded(cluster: StagedCluster, seen: Observation, facts: 
     const path = facts.findPath(seen.versions);
     if ("code" in path || path.length > 0) return failChanged(cluster, seen, facts.nowMs);
   }
+  watchHealth(cluster, seen, facts);
+}
+
+/** Fails a finished cluster that stays unready, or keeps failing a health check. */
+export function watchHealth(cluster: StagedCluster, seen: Observation, facts: Facts): void {
   const checks = checksOf(cluster, seen);
   if (seen.notReady !== undefined) {
     failAfter(GRACE_MS.notReady, cluster, ClusterUnhealthyAfterUpgrade(seen.notReady), facts);
@@ -124,7 +136,8 @@ export function watchUpgraded(cluster: StagedCluster, seen: Observation, facts: 
   } else report(cluster, pendingManifestsOf(cluster));
 }
 
-function checksOf(cluster: StagedCluster, seen: Observation): Progress {
+/** The results of the health checks in the cluster's current round. */
+export function checksOf(cluster: StagedCluster, seen: Observation): Progress {
   return seen.checks(checkRoundOf(cluster), cluster.stepStartedMs);
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The effects of pause, resume, abort and skip. Each changes the spec that it is given. @module */
+/** The effects of pause, resume, abort, skip and approve. Each changes the spec that it is given. @module */
 
 import {
   type StagedCluster,
@@ -12,7 +12,7 @@ import {
   StagedUpgradeStep_Kind as Kind,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
-import { hasEnded } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import { hasEnded, isUnchanged } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { clustersIn } from "../../../resources/staged_upgrades/summary.ts";
 import { setReason, setState } from "./cluster_progress.ts";
 
@@ -24,10 +24,18 @@ export function control(spec: StagedUpgradeSpec, command: Command, nowMs: number
   if (command.verb === Verb.RESUME) resume(spec, command, nowMs);
   else if (command.verb === Verb.ABORT) abort(spec, command, nowMs);
   else if (command.verb === Verb.SKIP) skip(spec, command, nowMs);
+  else if (command.verb === Verb.APPROVE) approve(spec, command, nowMs);
   else if (spec.phase === Phase.RUNNING) {
     spec.phase = Phase.PAUSED;
     setReason(spec, StagedUpgradeReason.StagedUpgradePaused(command.actor));
   }
+}
+
+/** Approves only the wave that waits for it, so a repeated command approves no later one. */
+function approve(spec: StagedUpgradeSpec, { actor }: Command, nowMs: number): void {
+  const wave = spec.waves.find(({ finishedMs }) => finishedMs === 0);
+  if (!wave || spec.code !== StagedUpgradeReason.StagedUpgradeNeedsApproval.code) return;
+  [wave.approvedBy, wave.approvedMs] = [actor, nowMs];
 }
 
 /** Makes a finished wave run again. The waves after it wait for the soak time again. */
@@ -38,9 +46,9 @@ function reopen({ waves }: StagedUpgradeSpec, reopened: number): void {
   }
 }
 
-function hasNewVersions({ steps, step, stepStartedMs }: StagedCluster): boolean {
+function isChanged({ steps, step, stepStartedMs }: StagedCluster): boolean {
   return steps.slice(0, step + Number(stepStartedMs > 0)).some(({ kind }) =>
-    kind === Kind.VERSIONS
+    kind === Kind.VERSIONS || kind === Kind.CHANGE
   );
 }
 
@@ -53,7 +61,7 @@ function resume(spec: StagedUpgradeSpec, { actor }: Command, nowMs: number): voi
   if (spec.phase === Phase.RUNNING) return;
   // A backup from before the interruption may be days old.
   for (const cluster of clustersIn(spec, State.UPGRADING)) {
-    if (!hasNewVersions(cluster)) setState(cluster, State.PENDING, nowMs);
+    if (!isChanged(cluster)) setState(cluster, State.PENDING, nowMs);
   }
   spec.phase = Phase.RUNNING;
   setReason(spec, StagedUpgradeReason.StagedUpgradeInProgress(`resumed by ${actor}`));
@@ -71,17 +79,28 @@ function abort(spec: StagedUpgradeSpec, { actor }: Command, nowMs: number): void
   setReason(spec, reason);
 }
 
-/** Without another canary, the next wave would be the first to try the versions, all at once. */
-function replaceCanary(spec: StagedUpgradeSpec): void {
-  if (spec.clusters.some(({ state }) => state === State.UPGRADED || state === State.UPGRADING)) {
-    return;
-  }
+/** Whether a cluster has tested the versions or the change, or is about to. */
+function isEvidence(cluster: StagedCluster): boolean {
+  const { state, wave } = cluster;
+  if (state === State.UPGRADED) return !isUnchanged(cluster);
+  return state === State.UPGRADING || wave === 0 && state !== State.SKIPPED;
+}
+
+/** Without another canary, the next wave would be the first to try the change, all at once. */
+export function replaceCanary(spec: StagedUpgradeSpec): void {
+  if (spec.clusters.some(isEvidence)) return;
   const pending = clustersIn(spec, State.PENDING);
   const [first] = pending;
   const next = pending.find(({ wave, code }) => wave === first?.wave && code === "") ?? first;
   if (next === undefined) return;
   next.wave = 0;
-  spec.clusters = [next, ...spec.clusters.filter((cluster) => cluster !== next)];
+  // The canaries that have changed no machine keep their place.
+  const others = spec.clusters.filter((cluster) => cluster !== next);
+  spec.clusters = others.toSpliced(
+    others.findLastIndex((each) => each.wave === 0 && isUnchanged(each)) + 1,
+    0,
+    next,
+  );
   reopen(spec, 0);
 }
 

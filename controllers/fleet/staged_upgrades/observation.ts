@@ -80,6 +80,36 @@ export interface Progress {
   readonly pending?: readonly string[];
 }
 
+/** The configuration of a cluster's machines. */
+export interface Rollout {
+  readonly total: number;
+  /** The machines that do not have their configuration, or have not passed the health gate with it. */
+  readonly pending: number;
+  /** The machines that have got a new configuration since the given time. */
+  readonly changed: number;
+  /** Why a configuration cannot be generated or applied. */
+  readonly error: string | undefined;
+  /** The risk or the untested change that pending machines wait for. */
+  readonly risk: string | undefined;
+}
+
+/** A staged change in one cluster. */
+export interface ChangeObservation {
+  /** `edited`: by someone else. `withdrawn`: a git source no longer wants it. */
+  content(): "unwritten" | "written" | "edited" | "withdrawn";
+  /** It goes first and waits for nothing, because an earlier change has failed or was interrupted. */
+  readonly isRepair: boolean;
+  /** Whether the generated configurations are known to include the write. */
+  readonly isGenerated: boolean;
+  /** A machine's failed health gate or rollback, if it was detected since a time. */
+  failure(sinceMs: number): string | undefined;
+  rollout(sinceMs: number): Rollout;
+  /** Whether no probe pod can test the change now, on a server that requires such a test. */
+  isUntested(): boolean;
+  /** Whether the last probes have left anything untested. */
+  hasUntestedProbes(): boolean;
+}
+
 /** A cluster at one moment. The methods read details only when they are needed. */
 export interface Observation {
   readonly versions: Versions;
@@ -90,6 +120,12 @@ export interface Observation {
   readonly notReady: string | undefined;
   /** Why no step may start: a lock, a pause, a closed window or another operation. */
   hold(): string | undefined;
+  /** Whether only a user can end that hold. */
+  isHeldByUser(): boolean;
+  /** Why the cluster's git source lets no step start. */
+  sourceHold(): string | undefined;
+  /** Present if the staged upgrade rolls out a change of the configuration, and no versions. */
+  readonly change?: ChangeObservation;
   /** The progress of the machines toward the cluster's versions. */
   upgrade(): Progress;
   /** The bootstrap manifests that the last Kubernetes upgrade still needs, if any. */
@@ -127,7 +163,13 @@ export function observeCluster(
       (clusterLockOf(cluster.metadata) ?? recoveryLockOf(find(EtcdRecoveryStatus)) ??
         findHold(find(ClusterMaintenance)?.spec, nowMs)?.blocker)?.message ??
         (find(ClusterSecretsRotationStatus)?.spec.phase ? "a CA rotation is running" : undefined) ??
-        describeLockedMachines(state, name) ?? describeStoppedSource(state, source),
+        describeLockedMachines(state, name),
+    isHeldByUser() {
+      const hold = findHold(find(ClusterMaintenance)?.spec, nowMs);
+      return hold !== undefined && hold.untilMs === undefined ||
+        (clusterLockOf(cluster.metadata) ?? describeLockedMachines(state, name)) !== undefined;
+    },
+    sourceHold: () => describeStoppedSource(state, source),
     upgrade: () => talosProgress(state, cluster) ?? kubernetesProgress(state, cluster),
     pendingManifests: () =>
       manifestStepOf(find(KubernetesUpgradeStatus)) === "pending"
@@ -160,7 +202,8 @@ function describeStoppedSource(state: StateView, source: string): string | undef
   return `the latest commit of git source ${source} is invalid`;
 }
 
-function viewOf(state: StateView, cluster: string): LiveView {
+/** The resources with the label of a cluster. */
+export function viewOf(state: StateView, cluster: string): LiveView {
   return (type) =>
     new Map(
       listResources(state, type, { [LABEL_CLUSTER]: cluster })

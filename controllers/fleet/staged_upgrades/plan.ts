@@ -15,6 +15,7 @@ import {
   type StagedUpgradeStep,
   StagedUpgradeStep_Kind as Kind,
   StagedUpgradeStepSchema,
+  type StagedWritesSpec_Write as Write,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
 import type { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
@@ -25,7 +26,7 @@ import {
   type Versions,
   whyNoUpgradePath,
 } from "../../../resources/talos/upgrade_path.ts";
-import type { Observation } from "./observation.ts";
+import type { ChangeObservation, Observation } from "./observation.ts";
 import { assignWaves } from "./waves.ts";
 
 /** Finds the versions after each step from a cluster's versions to the target, or why there are none. */
@@ -36,6 +37,8 @@ export interface Selected {
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly seen: Observation;
+  /** What a staged change writes there, unless a git source does that. */
+  readonly write?: Write | undefined;
 }
 
 /** Creates a path finder that searches once for all clusters with the same versions. */
@@ -56,10 +59,26 @@ export function createPathFinder(
 
 /** Why no step can start on a cluster now. */
 export function findBlocker(seen: Observation): Reason | undefined {
+  const { change } = seen;
+  if (change?.isRepair || change?.content() === "written") return undefined;
   const { kind, text } = seen.upgrade();
-  const blocker = seen.hold() ??
-    (kind === "done" ? seen.notReady : `another upgrade has not finished: ${text}`);
+  const blocker = seen.hold() ?? seen.sourceHold() ??
+    (kind === "done" ? seen.notReady : `another upgrade has not finished: ${text}`) ??
+    (change && describeEarlierChange(change));
   return blocker ? StagedUpgradeReason.StagedUpgradeWaitsForCluster(blocker) : undefined;
+}
+
+/** Two changes in one rollout would share their result. */
+function describeEarlierChange(change: ChangeObservation): string | undefined {
+  const { pending, total, risk } = change.rollout(0);
+  const cause = change.failure(0) ?? risk ??
+    (pending > 0 ? `${pending} of ${total} machines are not up to date` : undefined);
+  return cause && `an earlier change has not finished: ${cause}`;
+}
+
+function changeStepsOf(seen: Observation): StagedUpgradeStep[] {
+  return [Kind.CHANGE, ...seen.needs().checks ? [Kind.HEALTH_CHECKS] : []]
+    .map((kind) => create(StagedUpgradeStepSchema, { kind }));
 }
 
 /**
@@ -102,6 +121,10 @@ export function replan(
   seen: Observation,
   findPath: FindPath,
 ): Reason | undefined {
+  if (seen.change !== undefined) {
+    [cluster.steps, cluster.step, cluster.attemptedMs] = [changeStepsOf(seen), 0, 0];
+    return undefined;
+  }
   const { versions } = seen;
   const path = isSameVersions(versions, cluster)
     ? cluster.steps.filter(({ kind }) => kind === Kind.VERSIONS)
@@ -125,7 +148,24 @@ function whyNoSteps(seen: Observation): Reason {
     : StagedUpgradeReason.ManifestsLeftToApply(manifests);
 }
 
-function planCluster({ name, seen }: Selected, findPath: FindPath): StagedCluster {
+function describeEffect({ machines, reboots }: Write): string {
+  if (machines === undefined) return "planned at its turn";
+  if (machines === 0) return "changes no machine";
+  return `${machines} machine${machines === 1 ? "" : "s"}${reboots ? ", with reboots" : ""}`;
+}
+
+/** If the same change has failed in one cluster, the next one must not become its canary. */
+function whyNoWrite({ write }: Selected, change: ChangeObservation): Reason | undefined {
+  if (write?.skipReason) return StagedUpgradeReason.ClusterSkipped(write.skipReason);
+  if (change.content() !== "written") return undefined;
+  const failure = change.failure(0);
+  return failure === undefined
+    ? StagedUpgradeReason.ClusterSkipped("up to date")
+    : StagedUpgradeReason.StagedChangeFailed(`it has the change already, and ${failure}`);
+}
+
+function planCluster(selected: Selected, findPath: FindPath): StagedCluster {
+  const { name, seen, write } = selected;
   const { talosVersion, kubernetesVersion } = seen.versions;
   const entry = (reason: Reason | undefined, steps?: StagedUpgradeStep[]) =>
     create(StagedClusterSchema, {
@@ -137,6 +177,12 @@ function planCluster({ name, seen }: Selected, findPath: FindPath): StagedCluste
       message: reason?.message ?? "",
       ...steps ? { steps } : { state: State.SKIPPED, wave: -1 },
     });
+  if (seen.change !== undefined) {
+    const reason = whyNoWrite(selected, seen.change);
+    if (reason !== undefined) return entry(reason);
+    const effect = write ? describeEffect(write) : "";
+    return { ...entry(findBlocker(seen), changeStepsOf(seen)), effect };
+  }
   const path = findPath(seen.versions);
   if (!("code" in path) && path.length === 0) return entry(whyNoSteps(seen));
   if (seen.manager !== undefined) {
@@ -155,11 +201,13 @@ export function planStagedUpgrade(
   const entries = new Map(selected.map((each) => [each.name, planCluster(each, findPath)]));
   const waves = assignWaves(
     settings,
-    selected.map(({ name, labels }) => ({
+    selected.map(({ name, labels, seen, write }) => ({
       name,
       labels,
       needsUpgrade: entries.get(name)?.state === State.PENDING,
       isAvailable: entries.get(name)?.code === "",
+      isUnaffected: write?.machines === 0,
+      isRepair: seen.change?.isRepair === true,
     })),
   );
   const planned = waves.flatMap(({ members }, wave) =>

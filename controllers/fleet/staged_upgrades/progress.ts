@@ -16,6 +16,7 @@ import {
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { printTime } from "../../../resources/maintenance/hold.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
+import { isUnchanged } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { clustersIn, describeCounts } from "../../../resources/staged_upgrades/summary.ts";
 import {
   type Facts,
@@ -26,10 +27,13 @@ import {
   setState,
   watchUpgraded,
 } from "./cluster_progress.ts";
+import { followChange } from "./change_progress.ts";
+import { replaceCanary } from "./controls.ts";
 import { findBlocker, replan } from "./plan.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 
 const { StagedUpgradeInProgress, StagedUpgradeWaitsForCluster } = StagedUpgradeReason;
+const { ClusterNeedsDecision, StagedUpgradeNeedsApproval } = StagedUpgradeReason;
 
 /** Advances a status that has not ended. Returns the clusters whose current step must start now. */
 export function advanceUpgrade(spec: StagedUpgradeSpec, facts: Facts): StagedCluster[] {
@@ -61,7 +65,8 @@ function follow(cluster: StagedCluster, facts: Facts): boolean {
   const seen = facts.observe(name);
   if (seen === undefined) {
     leaveOut(cluster, StagedUpgradeReason.ClusterSkipped("the cluster was deleted"), facts.nowMs);
-  } else if (state === State.UPGRADING) return followCluster(cluster, seen, facts);
+  } else if (seen.change) return followChange(cluster, { ...seen, change: seen.change }, facts);
+  else if (state === State.UPGRADING) return followCluster(cluster, seen, facts);
   else if (state === State.UPGRADED) watchUpgraded(cluster, seen, facts);
   else if (seen.manager !== undefined) {
     leaveOut(cluster, StagedUpgradeReason.ClusterManagedElsewhere(seen.manager), facts.nowMs);
@@ -79,14 +84,31 @@ function describe(verb: string, clusters: readonly StagedCluster[]): string {
   return `${verb} ${names}: ${clusters.length > 1 ? `${first?.name}: ` : ""}${first?.message}`;
 }
 
-/** Holds a wave for the soak time, and until the upgraded clusters pass their health checks again. */
+function findMissingApproval(spec: StagedUpgradeSpec, index: number): Reason | undefined {
+  const pending = clustersIn(spec, State.PENDING);
+  if (spec.waves[index]?.approvedMs || !pending.some(({ wave }) => wave === index)) return;
+  const done = clustersIn(spec, State.UPGRADED).filter((cluster) => !isUnchanged(cluster));
+  const isFirst = !spec.waves.some(({ approvedMs }) => approvedMs > 0);
+  if (isFirst && done.length > 0 && done.every(({ isUntested }) => isUntested)) {
+    const names = listedNames(done.map(({ name }) => name));
+    return StagedUpgradeNeedsApproval(index + 1, `no probe pod could test the change in ${names}`);
+  }
+  const { approval } = spec.settings ?? {};
+  const isNeeded = approval === "each-wave" || approval === "after-canary" && isFirst;
+  return isNeeded ? StagedUpgradeNeedsApproval(index + 1, "") : undefined;
+}
+
+/** Holds a wave for the soak time, its approval, and then the health checks of the upgraded clusters. */
 function soak(spec: StagedUpgradeSpec, index: number, facts: Facts): Reason | undefined {
   const { nowMs, settings: { soakSeconds } } = facts;
   const earlier = spec.waves.slice(0, index).map(({ finishedMs }) => finishedMs);
   const endMs = Math.max(...earlier) + soakSeconds * 1000;
   if (nowMs < endMs) return StagedUpgradeReason.StagedUpgradeSoaking(index + 1, printTime(endMs));
+  const approval = findMissingApproval(spec, index);
+  if (approval !== undefined) return approval;
+  const sinceMs = Math.max(soakSeconds > 0 ? endMs : 0, spec.waves[index]?.approvedMs ?? 0);
   const unchecked = clustersIn(spec, State.UPGRADED)
-    .filter((cluster) => soakSeconds > 0 && !recheck(cluster, endMs, facts));
+    .filter((cluster) => sinceMs > 0 && !recheck(cluster, sinceMs, facts));
   if (unchecked.length === 0) return undefined;
   const names = listedNames(unchecked.map(({ name }) => name));
   return StagedUpgradeInProgress(`wave ${index + 1} starts after the health checks of ${names}`);
@@ -98,6 +120,7 @@ function advanceWaves(
   facts: Facts,
 ): Reason | undefined {
   const { nowMs } = facts;
+  if (facts.settings.change && !spec.waves[0]?.finishedMs) replaceCanary(spec);
   const index = spec.waves.findIndex(({ finishedMs }) => finishedMs === 0);
   const wave = spec.waves[index];
   if (!wave?.startedMs && failing.length > 0) {
@@ -117,17 +140,23 @@ function advanceWaves(
   if (inWave(State.PENDING).length + inWave(State.UPGRADING).length === 0) wave.finishedMs = nowMs;
   startClusters(spec, inWave(State.PENDING), facts);
   const upgrading = clustersIn(spec, State.UPGRADING);
-  const isBlocked = ({ code }: StagedCluster) => code === StagedUpgradeWaitsForCluster.code;
+  const isBlocked = ({ code }: StagedCluster) =>
+    code === StagedUpgradeWaitsForCluster.code || code === ClusterNeedsDecision.code;
   const moving = upgrading.filter((cluster) => !isBlocked(cluster));
   if (moving.length > 0) {
+    const verb = facts.settings.change ? "changing" : "upgrading";
     return StagedUpgradeInProgress(
-      `${title}: upgrading ${listedNames(moving.map(({ name }) => name))}`,
+      `${title}: ${verb} ${listedNames(moving.map(({ name }) => name))}`,
     );
   }
   const blocked = [...upgrading, ...inWave(State.PENDING)].filter(isBlocked);
-  return blocked.length > 0
-    ? StagedUpgradeWaitsForCluster(describe(`${title}: waiting for`, blocked))
-    : StagedUpgradeInProgress(title);
+  if (blocked.length === 0) return StagedUpgradeInProgress(title);
+  const undecided = blocked.filter(({ code }) => code === ClusterNeedsDecision.code);
+  if (undecided.length > 0) {
+    return ClusterNeedsDecision(describe(`${title}: waiting for`, undecided));
+  }
+  spec.needsUser = blocked.some(({ name }) => facts.observe(name)?.isHeldByUser());
+  return StagedUpgradeWaitsForCluster(describe(`${title}: waiting for`, blocked));
 }
 
 /** A failed cluster also counts while its upgrade continues, after a retry or a rollback. */
@@ -147,7 +176,8 @@ function startClusters(
   const { nowMs } = facts;
   let room = facts.settings.concurrency - countBusy(spec, facts);
   for (const cluster of pending) {
-    const seen = room > 0 ? facts.observe(cluster.name) : undefined;
+    const isRepair = facts.settings.change?.repairs.includes(cluster.name);
+    const seen = room > 0 || isRepair ? facts.observe(cluster.name) : undefined;
     if (seen === undefined) continue;
     const blocker = findBlocker(seen);
     if (blocker !== undefined) {

@@ -3,15 +3,17 @@
 /** Selects the clusters of a new staged upgrade, and checks that it may have them. Pure. @module */
 
 import { createHash } from "node:crypto";
+import { toBinary } from "@bufbuild/protobuf";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import { compareNames } from "../../../lib/base/words.ts";
 import { labelsMatch } from "../../../lib/cosi/state/label_query.ts";
 import { parseSelector } from "../../../lib/cosi/state/label_selector.ts";
 import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
-import type {
-  StagedUpgradeConfigSpec,
-  StagedUpgradeSettings,
+import {
+  type StagedUpgradeConfigSpec,
+  type StagedUpgradeSettings,
+  StagedWritesSpec_WriteSchema,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import type { Role } from "../../../resources/auth/roles.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -21,6 +23,9 @@ import {
 } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
 import { ownsCluster, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
+import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
+import type { StagedWrite } from "./writes.ts";
+import { withChange } from "./change_observation.ts";
 import { observeCluster } from "./observation.ts";
 import { createPathFinder, planStagedUpgrade, type Selected } from "./plan.ts";
 import { invalid } from "./waves.ts";
@@ -31,6 +36,8 @@ export interface PlanFacts {
   readonly nowMs: number;
   /** Whether the staged upgrade's account has a role on a cluster. */
   readonly may: (role: Role, cluster: string) => boolean;
+  /** The writes of a staged change by cluster, unless a git source makes them. */
+  readonly writes?: ReadonlyMap<string, StagedWrite>;
 }
 
 /** Throws `permissionDenied` unless the account may upgrade a cluster. */
@@ -41,9 +48,9 @@ export function requireOperator({ may }: Pick<PlanFacts, "may">, cluster: string
 }
 
 /** A selector matches only the clusters that the account may read. */
-function selectClusters(
+export function selectClusters(
   id: string,
-  { selector, clusters }: StagedUpgradeSettings,
+  { selector, clusters, change }: StagedUpgradeSettings,
   facts: PlanFacts,
 ) {
   const queries = selector === "" ? [] : [parseSelector(selector)];
@@ -62,7 +69,15 @@ function selectClusters(
   return names.toSorted(compareNames).map((name): Selected => {
     requireOperator(facts, name);
     const seen = observeCluster(facts.state, name, facts.nowMs, id);
-    if (seen !== undefined) return { name, labels: all.get(name) ?? {}, seen };
+    const { state, writes = new Map<string, StagedWrite>() } = facts;
+    if (seen !== undefined) {
+      return {
+        name,
+        labels: all.get(name) ?? {},
+        seen: change ? withChange(seen, name, { state, upgrade: id, change, writes }) : seen,
+        write: writes.get(name)?.write,
+      };
+    }
     throw new CodedError("notFound", `Cluster "${name}" does not exist or is being deleted`);
   });
 }
@@ -71,10 +86,27 @@ function selectClusters(
 export function newPlan(id: string, config: StagedUpgradeConfigSpec, facts: PlanFacts) {
   const settings = settingsOf(config);
   const findPath = createPathFinder(listResources(facts.state, OfferedTalosVersion), settings);
-  const plan = planStagedUpgrade(settings, selectClusters(id, settings, facts), findPath);
+  const hasWrites = settings.change?.gitSource === "";
+  if (hasWrites && !facts.writes?.size) {
+    throw invalid('it has no stored change; start it with "batuta ctl fleet patch"');
+  }
+  // A cluster that has got the label since the change was reviewed has no write.
+  const selected = selectClusters(id, settings, facts).filter(({ write }) => write || !hasWrites);
+  const plan = planStagedUpgrade(settings, selected, findPath);
+  const failed = plan.clusters.find(({ code }) =>
+    code === StagedUpgradeReason.StagedChangeFailed.code
+  );
+  if (failed !== undefined) {
+    throw new CodedError(
+      "failedPrecondition",
+      `Cannot roll the change out, because of cluster "${failed.name}": ${failed.message}; ` +
+        `correct the change, or run "${sh`batuta ctl patch retry ${failed.name}`}" first`,
+    );
+  }
   for (const { metadata: { id: other }, spec } of listResources(facts.state, StagedUpgrade)) {
     const taken = plan.clusters.find(({ name, wave }) => wave >= 0 && ownsCluster(spec, name));
-    if (taken === undefined || other === id) continue;
+    // A revert ends its original before it starts.
+    if (taken === undefined || [id, settings.change?.reverts].includes(other)) continue;
     throw new CodedError(
       "failedPrecondition",
       `Cannot upgrade cluster "${taken.name}": it belongs to staged upgrade "${other}"; ` +
@@ -82,7 +114,13 @@ export function newPlan(id: string, config: StagedUpgradeConfigSpec, facts: Plan
     );
   }
   const outline = JSON.stringify(plan.clusters.map(({ name, wave, steps }) => [name, wave, steps]));
-  const fingerprint = createHash("sha256").update(outline).digest("hex").slice(0, 16);
+  const hash = createHash("sha256").update(outline);
+  const writes = [...facts.writes?.values() ?? []];
+  for (const { write } of writes) {
+    hash.update(toBinary(StagedWritesSpec_WriteSchema, { ...write, reboots: false }));
+  }
+  for (const spec of writes[0]?.specs ?? []) hash.update(spec);
+  const fingerprint = hash.digest("hex").slice(0, 16);
   if ([fingerprint, ""].includes(config.fingerprint)) return { plan, fingerprint };
   const text = "its plan has changed and does not match the fingerprint; review the new plan";
   throw new CodedError("aborted", `Cannot start the staged upgrade: ${text}`);

@@ -22,6 +22,7 @@ import type { Plan } from "../../../lib/cosi/plan.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { draftOf, newMetadata, peekResource } from "../../../lib/cosi/typed.ts";
 import {
+  type StagedChange,
   type StagedCluster,
   StagedCluster_State as State,
   StagedUpgradeCommandSpec_Verb as Verb,
@@ -51,6 +52,11 @@ import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import type { Actor, ChangePort } from "../../shared/change_port.ts";
 import { findUnobserved, OBSERVED_SOURCES } from "../../shared/observed.ts";
 import type { CheckPorts } from "../../safety/evidence/shared_checks.ts";
+import type { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { StagedWrites } from "../../../resources/staged_upgrades/staged_writes.ts";
+import { type StagedWrite, writesByCluster } from "./writes.ts";
+import { CHANGE_TYPES, GENERATOR_SOURCES, isGenerated, withChange } from "./change_observation.ts";
+import { awaitSource, writeChange } from "./change_step.ts";
 import { CHECK_RUN_SOURCES, type CheckRun, createCheckRunner } from "./check_runs.ts";
 import { setReason, setState } from "./cluster_progress.ts";
 import { control } from "./controls.ts";
@@ -63,6 +69,11 @@ import { newPlan, type PlanFacts, requireOperator } from "./selection.ts";
 export interface StagedUpgradePorts extends CheckPorts {
   readonly clock: Clock;
   readonly changes: ChangePort;
+  readonly patchText: (patch: Resource<typeof ConfigPatch>) => string;
+  /** Starts a sync of a git source. */
+  readonly gitSources: {
+    readonly requests: { readonly wake?: ((source: string) => void) | undefined };
+  };
 }
 
 const INPUTS = {
@@ -72,13 +83,16 @@ const INPUTS = {
   offers: every(OfferedTalosVersion),
   observed: OBSERVED_SOURCES,
   checks: CHECK_RUN_SOURCES,
-  state: onDemand(...OBSERVED_TYPES),
+  generator: GENERATOR_SOURCES,
+  state: onDemand(...OBSERVED_TYPES, ...CHANGE_TYPES),
 };
 
 type Upgrade = Resource<typeof StagedUpgradeConfig>;
 type Facts = FactsOf<typeof INPUTS> & PlanFacts & {
   readonly isObserved: boolean;
   readonly checkRuns: ReadonlyMap<string, CheckRun>;
+  readonly generated: ReadonlySet<string>;
+  readonly writes: ReadonlyMap<string, StagedWrite>;
 };
 
 /** The entries of a status whose current step starts, and the Clusters that the plan saw. */
@@ -92,10 +106,16 @@ const POLL_MS = 1_000;
 /** The error codes with which a step is refused. Other errors are retried. */
 const REFUSALS = ["invalidArgument", "failedPrecondition", "permissionDenied", "unauthenticated"];
 
-export function stagedUpgradeController(ports: StagedUpgradePorts): Controller {
+/** @param hasConfigs Whether the generated configurations of a cluster include its patches. */
+export function stagedUpgradeController(
+  ports: StagedUpgradePorts,
+  hasConfigs = isGenerated,
+): Controller {
   const { clock, changes } = ports;
   const runChecks = createCheckRunner(ports);
   const observed = new Set<string>();
+  /** By cluster, the time of the last write that has reached the generated configurations. */
+  const generatedMs = new Map<string, number>();
   return defineController({
     name: "upgrade.StagedUpgradeController",
     primary: StagedUpgradeConfig,
@@ -103,7 +123,11 @@ export function stagedUpgradeController(ports: StagedUpgradePorts): Controller {
     output: StagedUpgrade,
     concurrency: 1,
     isEager: true,
-    gather: async ({ spec: { runAs } }, reader, { inputs: { current }, signal }) => {
+    gather: async (
+      { metadata, spec: { runAs, change } },
+      reader,
+      { inputs: { current, state }, signal },
+    ) => {
       let isObserved = true;
       for (const { name, state } of current?.spec.clusters ?? []) {
         if (state === State.SKIPPED || observed.has(name)) continue;
@@ -113,19 +137,34 @@ export function stagedUpgradeController(ports: StagedUpgradePorts): Controller {
       const may = (role: Role, cluster: string) =>
         satisfies(changes.roleOf(runAs, cluster) ?? "None", role);
       const checkRuns = await runChecks(current?.spec, reader, signal);
-      return { isObserved, checkRuns, may, nowMs: clock.nowMs() };
+      const generated = new Set<string>();
+      for (const cluster of current?.spec.clusters ?? []) {
+        const { name, writtenMs, stepStartedMs } = cluster;
+        if (cluster.state !== State.UPGRADING || writtenMs === 0 || stepStartedMs === 0) continue;
+        if (
+          generatedMs.get(name) === writtenMs || await hasConfigs(name, reader, ports.patchText)
+        ) {
+          generatedMs.set(name, writtenMs);
+          generated.add(name);
+        }
+      }
+      const writes = writesByCluster(change, peekResource(state, StagedWrites, metadata.id)?.spec);
+      return { isObserved, checkRuns, generated, writes, may, nowMs: clock.nowMs() };
     },
     plan: planUpgrade,
     act: async (upgrade, { status, due }, { facts, signal }) => {
       await Promise.all(due.map(async ([entry, cluster]) => {
         const actor = actorOf(upgrade, entry.name, facts, signal);
         try {
-          if (cluster !== undefined) await startStep(entry, cluster, { ...facts, changes, actor });
+          const context = { ...facts, changes, actor };
+          if (cluster !== undefined) await startStep(entry, cluster, context, upgrade.spec.change);
         } catch (error) {
           signal.throwIfAborted();
           noteError(entry, error, facts.nowMs);
         }
       }));
+      const source = upgrade.spec.change?.gitSource;
+      if (source && due.some(([{ step }]) => step === 0)) ports.gitSources.requests.wake?.(source);
       return { clusters: status.clusters };
     },
   });
@@ -174,21 +213,27 @@ function planUpgrade(upgrade: Upgrade, facts: Facts): Plan<typeof StagedUpgrade,
   const { state, nowMs, offers, manifests } = facts;
   const status = followRequests(upgrade, facts);
   const { settings } = status;
+  status.needsUser = false;
   if (hasEnded(status) || settings === undefined) return { kind: "write", spec: status };
   const due = status.clusters.length === 0 ? [] : advanceUpgrade(status, {
     ...facts,
     settings,
-    observe: (cluster) =>
-      observeCluster(state, cluster, nowMs, upgrade.metadata.id, facts.checkRuns.get(cluster)),
+    observe(cluster) {
+      const [{ id }, { change }] = [upgrade.metadata, settings];
+      const seen = observeCluster(state, cluster, nowMs, id, facts.checkRuns.get(cluster));
+      return seen && change ? withChange(seen, cluster, { ...facts, upgrade: id, change }) : seen;
+    },
     manifests: manifests?.spec.syncs ?? [],
     findPath: createPathFinder(offers, settings),
   }).map((entry) => [entry, peekResource(state, Cluster, entry.name)] as const);
   if (status.clusters.length === 0) addPlan(status, upgrade, facts);
+  const waiting = status.code === "" ? undefined : storedReason(status.code, status.message);
+  status.needsUser ||= status.phase === Phase.PAUSED || waiting?.severity === "actionRequired";
   return {
     kind: "write",
     spec: status,
     retryAfterMs: POLL_MS,
-    ...status.code !== "" && { waiting: storedReason(status.code, status.message) },
+    ...waiting && { waiting },
     ...due.length > 0 && { action: { status, due } },
   };
 }
@@ -200,7 +245,7 @@ function actorOf(
   signal: AbortSignal,
 ): Actor {
   const precondition = (): void => {
-    const manager = observeCluster(state, cluster, nowMs, id)?.manager;
+    const manager = !spec.change && observeCluster(state, cluster, nowMs, id)?.manager;
     if (manager) throw new CodedError("conflict", `${manager} has taken over the versions`);
     const now = peekResource(state, StagedUpgradeConfig, id);
     if (now?.metadata.phase === "running" && equals(StagedUpgradeConfig.schema, spec, now.spec)) {
@@ -216,9 +261,16 @@ async function startStep(
   entry: StagedCluster,
   { metadata, spec }: Resource<typeof Cluster>,
   { changes, actor, ...facts }: Facts & { readonly changes: ChangePort; readonly actor: Actor },
+  change: StagedChange | undefined,
 ): Promise<void> {
   const step = entry.steps[entry.step];
   requireOperator(facts, entry.name);
+  if (step?.kind === Kind.CHANGE) {
+    entry.attemptedMs = facts.nowMs;
+    const write = facts.writes.get(entry.name);
+    if (write === undefined) return awaitSource(entry, change?.gitSource ?? "", facts.state);
+    return await writeChange(entry, write, { ...facts, changes, actor });
+  }
   if (step?.kind === Kind.VERSIONS) {
     const { talosVersion, kubernetesVersion } = step;
     const content = { spec: { ...spec, talosVersion, kubernetesVersion } };
@@ -238,7 +290,11 @@ async function startStep(
 function noteError(entry: StagedCluster, error: unknown, nowMs: number): void {
   const text = formatError(error);
   if (REFUSALS.includes(codeOf(error) ?? "")) {
-    setState(entry, State.FAILED, nowMs, StagedUpgradeReason.ClusterUpgradeFailed(text));
+    const { ClusterUpgradeFailed, StagedChangeFailed } = StagedUpgradeReason;
+    const reasonOf = entry.steps[0]?.kind === Kind.CHANGE
+      ? StagedChangeFailed
+      : ClusterUpgradeFailed;
+    setState(entry, State.FAILED, nowMs, reasonOf(text));
   } else if (codeOf(error) !== "conflict") {
     setReason(entry, StagedUpgradeReason.StagedUpgradeWaitsForCluster(text));
   }

@@ -14,6 +14,10 @@ export interface Candidate {
   readonly needsUpgrade: boolean;
   /** Its upgrade could start now. */
   readonly isAvailable: boolean;
+  /** A staged change would change none of its machines, so it can prove nothing. */
+  readonly isUnaffected?: boolean;
+  /** It gets a staged change at once. */
+  readonly isRepair?: boolean;
 }
 
 /** A wave and its clusters. */
@@ -72,10 +76,22 @@ export function assignWaves(
   { waves, canary }: Pick<StagedUpgradeSettings, "waves" | "canary">,
   selected: readonly Candidate[],
 ): Wave[] {
-  const earliest = divide(waves, selected)[0]?.members ?? [];
+  const repairs = selected.filter(({ isRepair, needsUpgrade }) => isRepair && needsUpgrade);
+  if (repairs.length > 0) {
+    const others = selected.map((each) => each.isRepair ? { ...each, needsUpgrade: false } : each);
+    return [{ name: "canary", members: repairs }, ...divide(waves, others)];
+  }
+  const all = divide(waves, selected).map(({ members }) => members);
+  const earliest = all.map((members) => members.filter(({ isUnaffected }) => !isUnaffected))
+    .find(({ length }) => length > 0) ?? all[0] ?? [];
   const first = canary === ""
     ? earliest.find(({ isAvailable }) => isAvailable) ?? earliest[0]
     : selected.find(({ name, needsUpgrade }) => name === canary && needsUpgrade);
+  if (first?.isUnaffected && earliest.some(({ isUnaffected }) => !isUnaffected)) {
+    throw invalid(
+      `the change affects no machine of the canary "${canary}", so it would test nothing`,
+    );
+  }
   if (first !== undefined) {
     return [{ name: "canary", members: [first] }, ...divide(waves, selected, first)];
   }

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Keeps a change that was rolled back on one machine from the rest of its cluster. @module */
+/** Keeps a change that was rolled back on one machine from the rest of its cluster and of a fleet. @module */
 
 import type { Reason } from "../../../lib/base/reason.ts";
-import { derived, type FactsOf, one, quiet, siblings } from "../../../lib/cosi/inputs.ts";
+import { derived, every, type FactsOf, one, quiet, siblings } from "../../../lib/cosi/inputs.ts";
 import {
   ClusterMachineConfig,
   ClusterMachineConfigPatch,
+  ClusterMachineConfigStatus,
 } from "../../../resources/config/machine_config.ts";
 import {
   AppliedPatches,
@@ -17,6 +18,8 @@ import {
 } from "../../../resources/config/config_rollback.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
+import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
+import { StagedStop } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 
 const INPUTS = {
   rollbacks: siblings(ConfigRollback, LABEL_CLUSTER),
@@ -42,8 +45,25 @@ export function findRollbackHold(
   }
 }
 
+const STOP_INPUTS = {
+  stops: every(StagedStop),
+  status: quiet(one(ClusterMachineConfigStatus)),
+  rollback: quiet(one(ConfigRollback)),
+};
+
+/** Holds the running machines of a stopped staged change, except those that need a correction. */
+export function findStagedHold(
+  cluster: string | undefined,
+  { stops, status, rollback }: FactsOf<typeof STOP_INPUTS>,
+): Reason | undefined {
+  if (!status?.spec.clusterMachineConfigSha256 || status.spec.gate || rollback) return undefined;
+  const stop = stops.find(({ spec }) => spec.clusters.includes(cluster ?? ""));
+  return stop && StagedUpgradeReason.StagedChangeStopped(stop.metadata.id);
+}
+
 /** The input for a ClusterMachine. */
 export const ROLLBACK_HOLD = derived(
-  INPUTS,
-  (facts, { metadata }) => findRollbackHold(metadata.id, facts),
+  { ...INPUTS, ...STOP_INPUTS },
+  (facts, { metadata: { id, labels } }) =>
+    findRollbackHold(id, facts) ?? findStagedHold(labels[LABEL_CLUSTER], facts),
 );

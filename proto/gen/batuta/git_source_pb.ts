@@ -20,7 +20,10 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/git_source.proto.
  */
 export const file_batuta_git_source: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvZ2l0X3NvdXJjZS5wcm90bxIGYmF0dXRhIvABChFHaXRTb3VyY2VTZXR0aW5ncxILCgN1cmwYASABKAkSCwoDcmVmGAIgASgJEgwKBHBhdGgYAyABKAkSDwoHYWNjb3VudBgEIAEoCRIYChBpbnRlcnZhbF9zZWNvbmRzGAUgASgNEhkKEWFsbG93X2Rlc3RydWN0aXZlGAYgASgIEgoKAmNhGAcgASgJEhEKCWhvc3Rfa2V5cxgIIAMoCRIPCgdpbmNsdWRlGAkgAygJEg8KB2V4Y2x1ZGUYCiADKAkSLAoIdXBncmFkZXMYCyABKAsyGi5iYXR1dGEuR2l0VXBncmFkZVNldHRpbmdzIpUBChJHaXRVcGdyYWRlU2V0dGluZ3MSEAoIc3RyYXRlZ3kYASABKAkSDgoGY2FuYXJ5GAIgASgJEg0KBXdhdmVzGAMgAygJEgwKBHNvYWsYBCABKAkSEwoLY29uY3VycmVuY3kYBSABKA0SFAoMbWF4X2ZhaWx1cmVzGAYgASgNEhUKDWFsbF9tYW5pZmVzdHMYByABKAgiXgoOR2l0Q3JlZGVudGlhbHMSEAoIdXNlcm5hbWUYASABKAkSEAoIcGFzc3dvcmQYAiABKAkSFwoPc3NoX3ByaXZhdGVfa2V5GAMgASgJEg8KB2FnZV9rZXkYBCABKAkimQMKD0dpdFNvdXJjZUNvbmZpZxILCgN1cmwYBiABKAkSCwoDcmVmGAcgASgJEgwKBHBhdGgYCCABKAkSDwoHYWNjb3VudBgJIAEoCRIQCghpbnRlcnZhbBgKIAEoCRIZChFhbGxvd19kZXN0cnVjdGl2ZRgLIAEoCBIRCglzdXNwZW5kZWQYDCABKAgSEAoIdXNlcm5hbWUYDSABKAkSFwoPcGFzc3dvcmRfc2VjcmV0GA4gASgJEhYKDnNzaF9rZXlfc2VjcmV0GA8gASgJEhYKDndlYmhvb2tfc2VjcmV0GBAgASgJEgoKAmNhGBEgASgJEhEKCWhvc3Rfa2V5cxgSIAMoCRIlCgZydW5fYXMYEyABKAsyFS5iYXR1dGEuU3RvcmVkQWNjb3VudBIPCgdpbmNsdWRlGBQgAygJEg8KB2V4Y2x1ZGUYFSADKAkSLAoIdXBncmFkZXMYFiABKAsyGi5iYXR1dGEuR2l0VXBncmFkZVNldHRpbmdzEhYKDmFnZV9rZXlfc2VjcmV0GBcgASgJSgQIARAGIqUBCg1HaXRTb3VyY2VTcGVjEisKCHNldHRpbmdzGAEgASgLMhkuYmF0dXRhLkdpdFNvdXJjZVNldHRpbmdzEisKC2NyZWRlbnRpYWxzGAIgASgLMhYuYmF0dXRhLkdpdENyZWRlbnRpYWxzEhYKDndlYmhvb2tfc2VjcmV0GAMgASgJEg8KB3VzZXJfaWQYBCABKAkSEQoJc3VzcGVuZGVkGAUgASgIIvwDChNHaXRTb3VyY2VTdGF0dXNTcGVjEg4KBmNvbW1pdBgBIAEoCRIWCg5hcHBsaWVkX2NvbW1pdBgCIAEoCRISCgphcHBsaWVkX21zGAMgASgBEgwKBGNvZGUYBCABKAkSDwoHbWVzc2FnZRgFIAEoCRImCgZlcnJvcnMYBiADKAsyFi5iYXR1dGEuR2l0U291cmNlRXJyb3ISDwoHcGVuZGluZxgHIAMoCRITCgtkZXN0cnVjdGl2ZRgIIAMoCRIUCgxjb25maXJtYXRpb24YCSABKAkSDQoFZHJpZnQYCiADKAkSEAoIZHJpZnRfbXMYCyABKAESLQoJaW52ZW50b3J5GAwgAygLMhouYmF0dXRhLkdpdE1hbmFnZWRSZXNvdXJjZRIVCg1wZW5kaW5nX2RpZmZzGA0gAygJEhMKC2RyaWZ0X2RpZmZzGA4gAygJEiUKBGhlbGQYDyADKAsyFy5iYXR1dGEuR2l0SGVsZFJlc291cmNlEhAKCGhvc3Rfa2V5GBAgASgJEhcKD2hvc3Rfa2V5X29yaWdpbhgRIAEoCRIWCg5zdGFnZWRfdXBncmFkZRgSIAEoCRIXCg9zdGFnZWRfY2x1c3RlcnMYEyADKAkSJwoHaWdub3JlZBgUIAMoCzIWLmJhdHV0YS5HaXRTb3VyY2VFcnJvciJgCg9HaXRIZWxkUmVzb3VyY2USDAoEbmFtZRgBIAEoCRIMCgRjb2RlGAIgASgJEhQKDGNvbmZpcm1hdGlvbhgDIAEoCRIbCgVyaXNrcxgEIAMoCzIMLmJhdHV0YS5SaXNrIj0KDkdpdFNvdXJjZUVycm9yEgwKBGZpbGUYASABKAkSDAoEbGluZRgCIAEoDRIPCgdtZXNzYWdlGAMgASgJIkwKEkdpdE1hbmFnZWRSZXNvdXJjZRIMCgR0eXBlGAEgASgJEgoKAmlkGAIgASgJEgwKBGZpbGUYAyABKAkSDgoGY29tbWl0GAQgASgJIrMBCg1HaXRTb3VyY2VJbmZvEgwKBG5hbWUYASABKAkSKwoIc2V0dGluZ3MYAiABKAsyGS5iYXR1dGEuR2l0U291cmNlU2V0dGluZ3MSKwoGc3RhdHVzGAMgASgLMhsuYmF0dXRhLkdpdFNvdXJjZVN0YXR1c1NwZWMSEwoLd2ViaG9va191cmwYBCABKAkSEgoKY2hlY2tlZF9tcxgFIAEoARIRCglzdXNwZW5kZWQYBiABKAgiuQEKE0FkZEdpdFNvdXJjZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIrCghzZXR0aW5ncxgCIAEoCzIZLmJhdHV0YS5HaXRTb3VyY2VTZXR0aW5ncxIrCgtjcmVkZW50aWFscxgDIAEoCzIWLmJhdHV0YS5HaXRDcmVkZW50aWFscxIPCgd3ZWJob29rGAQgASgIEg8KB3JlcGxhY2UYBSABKAgSGAoQa2VlcF9jcmVkZW50aWFscxgGIAEoCCJAChFBZGRHaXRTb3VyY2VSZXBseRIWCg53ZWJob29rX3NlY3JldBgBIAEoCRITCgt3ZWJob29rX3VybBgCIAEoCSIXChVMaXN0R2l0U291cmNlc1JlcXVlc3QiPQoTTGlzdEdpdFNvdXJjZXNSZXBseRImCgdzb3VyY2VzGAEgAygLMhUuYmF0dXRhLkdpdFNvdXJjZUluZm8iOgoUU3luY0dpdFNvdXJjZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIUCgxjb25maXJtYXRpb24YAiABKAkiOgoXU3VzcGVuZEdpdFNvdXJjZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIRCglzdXNwZW5kZWQYAiABKAgiFwoVU3VzcGVuZEdpdFNvdXJjZVJlcGx5IiYKFlJlbW92ZUdpdFNvdXJjZVJlcXVlc3QSDAoEbmFtZRgBIAEoCSIWChRSZW1vdmVHaXRTb3VyY2VSZXBseTLlAgoQR2l0U291cmNlU2VydmljZRI9CgNBZGQSGy5iYXR1dGEuQWRkR2l0U291cmNlUmVxdWVzdBoZLmJhdHV0YS5BZGRHaXRTb3VyY2VSZXBseRJCCgRMaXN0Eh0uYmF0dXRhLkxpc3RHaXRTb3VyY2VzUmVxdWVzdBobLmJhdHV0YS5MaXN0R2l0U291cmNlc1JlcGx5EjsKBFN5bmMSHC5iYXR1dGEuU3luY0dpdFNvdXJjZVJlcXVlc3QaFS5iYXR1dGEuR2l0U291cmNlSW5mbxJJCgdTdXNwZW5kEh8uYmF0dXRhLlN1c3BlbmRHaXRTb3VyY2VSZXF1ZXN0Gh0uYmF0dXRhLlN1c3BlbmRHaXRTb3VyY2VSZXBseRJGCgZSZW1vdmUSHi5iYXR1dGEuUmVtb3ZlR2l0U291cmNlUmVxdWVzdBocLmJhdHV0YS5SZW1vdmVHaXRTb3VyY2VSZXBseWIGcHJvdG8z", [file_batuta_account, file_batuta_risk]);
+  fileDesc(
+    "ChdiYXR1dGEvZ2l0X3NvdXJjZS5wcm90bxIGYmF0dXRhIvABChFHaXRTb3VyY2VTZXR0aW5ncxILCgN1cmwYASABKAkSCwoDcmVmGAIgASgJEgwKBHBhdGgYAyABKAkSDwoHYWNjb3VudBgEIAEoCRIYChBpbnRlcnZhbF9zZWNvbmRzGAUgASgNEhkKEWFsbG93X2Rlc3RydWN0aXZlGAYgASgIEgoKAmNhGAcgASgJEhEKCWhvc3Rfa2V5cxgIIAMoCRIPCgdpbmNsdWRlGAkgAygJEg8KB2V4Y2x1ZGUYCiADKAkSLAoIdXBncmFkZXMYCyABKAsyGi5iYXR1dGEuR2l0VXBncmFkZVNldHRpbmdzIqcBChJHaXRVcGdyYWRlU2V0dGluZ3MSEAoIc3RyYXRlZ3kYASABKAkSDgoGY2FuYXJ5GAIgASgJEg0KBXdhdmVzGAMgAygJEgwKBHNvYWsYBCABKAkSEwoLY29uY3VycmVuY3kYBSABKA0SFAoMbWF4X2ZhaWx1cmVzGAYgASgNEhUKDWFsbF9tYW5pZmVzdHMYByABKAgSEAoIYXBwcm92YWwYCCABKAkiXgoOR2l0Q3JlZGVudGlhbHMSEAoIdXNlcm5hbWUYASABKAkSEAoIcGFzc3dvcmQYAiABKAkSFwoPc3NoX3ByaXZhdGVfa2V5GAMgASgJEg8KB2FnZV9rZXkYBCABKAkimQMKD0dpdFNvdXJjZUNvbmZpZxILCgN1cmwYBiABKAkSCwoDcmVmGAcgASgJEgwKBHBhdGgYCCABKAkSDwoHYWNjb3VudBgJIAEoCRIQCghpbnRlcnZhbBgKIAEoCRIZChFhbGxvd19kZXN0cnVjdGl2ZRgLIAEoCBIRCglzdXNwZW5kZWQYDCABKAgSEAoIdXNlcm5hbWUYDSABKAkSFwoPcGFzc3dvcmRfc2VjcmV0GA4gASgJEhYKDnNzaF9rZXlfc2VjcmV0GA8gASgJEhYKDndlYmhvb2tfc2VjcmV0GBAgASgJEgoKAmNhGBEgASgJEhEKCWhvc3Rfa2V5cxgSIAMoCRIlCgZydW5fYXMYEyABKAsyFS5iYXR1dGEuU3RvcmVkQWNjb3VudBIPCgdpbmNsdWRlGBQgAygJEg8KB2V4Y2x1ZGUYFSADKAkSLAoIdXBncmFkZXMYFiABKAsyGi5iYXR1dGEuR2l0VXBncmFkZVNldHRpbmdzEhYKDmFnZV9rZXlfc2VjcmV0GBcgASgJSgQIARAGIqUBCg1HaXRTb3VyY2VTcGVjEisKCHNldHRpbmdzGAEgASgLMhkuYmF0dXRhLkdpdFNvdXJjZVNldHRpbmdzEisKC2NyZWRlbnRpYWxzGAIgASgLMhYuYmF0dXRhLkdpdENyZWRlbnRpYWxzEhYKDndlYmhvb2tfc2VjcmV0GAMgASgJEg8KB3VzZXJfaWQYBCABKAkSEQoJc3VzcGVuZGVkGAUgASgIIqgEChNHaXRTb3VyY2VTdGF0dXNTcGVjEg4KBmNvbW1pdBgBIAEoCRIWCg5hcHBsaWVkX2NvbW1pdBgCIAEoCRISCgphcHBsaWVkX21zGAMgASgBEgwKBGNvZGUYBCABKAkSDwoHbWVzc2FnZRgFIAEoCRImCgZlcnJvcnMYBiADKAsyFi5iYXR1dGEuR2l0U291cmNlRXJyb3ISDwoHcGVuZGluZxgHIAMoCRITCgtkZXN0cnVjdGl2ZRgIIAMoCRIUCgxjb25maXJtYXRpb24YCSABKAkSDQoFZHJpZnQYCiADKAkSEAoIZHJpZnRfbXMYCyABKAESLQoJaW52ZW50b3J5GAwgAygLMhouYmF0dXRhLkdpdE1hbmFnZWRSZXNvdXJjZRIVCg1wZW5kaW5nX2RpZmZzGA0gAygJEhMKC2RyaWZ0X2RpZmZzGA4gAygJEiUKBGhlbGQYDyADKAsyFy5iYXR1dGEuR2l0SGVsZFJlc291cmNlEhAKCGhvc3Rfa2V5GBAgASgJEhcKD2hvc3Rfa2V5X29yaWdpbhgRIAEoCRIWCg5zdGFnZWRfdXBncmFkZRgSIAEoCRIXCg9zdGFnZWRfY2x1c3RlcnMYEyADKAkSJwoHaWdub3JlZBgUIAMoCzIWLmJhdHV0YS5HaXRTb3VyY2VFcnJvchIqCgdwYXRjaGVzGBUgAygLMhkuYmF0dXRhLkdpdENsdXN0ZXJQYXRjaGVzInAKEUdpdENsdXN0ZXJQYXRjaGVzEg8KB2NsdXN0ZXIYASABKAkSDwoHYXBwbGllZBgCIAEoCRIOCgZ3YW50ZWQYAyABKAkSFgoOc3RhZ2VkX3VwZ3JhZGUYBCABKAkSEQoJaXNfcmVwYWlyGAUgASgIImAKD0dpdEhlbGRSZXNvdXJjZRIMCgRuYW1lGAEgASgJEgwKBGNvZGUYAiABKAkSFAoMY29uZmlybWF0aW9uGAMgASgJEhsKBXJpc2tzGAQgAygLMgwuYmF0dXRhLlJpc2siPQoOR2l0U291cmNlRXJyb3ISDAoEZmlsZRgBIAEoCRIMCgRsaW5lGAIgASgNEg8KB21lc3NhZ2UYAyABKAkiTAoSR2l0TWFuYWdlZFJlc291cmNlEgwKBHR5cGUYASABKAkSCgoCaWQYAiABKAkSDAoEZmlsZRgDIAEoCRIOCgZjb21taXQYBCABKAkiswEKDUdpdFNvdXJjZUluZm8SDAoEbmFtZRgBIAEoCRIrCghzZXR0aW5ncxgCIAEoCzIZLmJhdHV0YS5HaXRTb3VyY2VTZXR0aW5ncxIrCgZzdGF0dXMYAyABKAsyGy5iYXR1dGEuR2l0U291cmNlU3RhdHVzU3BlYxITCgt3ZWJob29rX3VybBgEIAEoCRISCgpjaGVja2VkX21zGAUgASgBEhEKCXN1c3BlbmRlZBgGIAEoCCK5AQoTQWRkR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEisKCHNldHRpbmdzGAIgASgLMhkuYmF0dXRhLkdpdFNvdXJjZVNldHRpbmdzEisKC2NyZWRlbnRpYWxzGAMgASgLMhYuYmF0dXRhLkdpdENyZWRlbnRpYWxzEg8KB3dlYmhvb2sYBCABKAgSDwoHcmVwbGFjZRgFIAEoCBIYChBrZWVwX2NyZWRlbnRpYWxzGAYgASgIIkAKEUFkZEdpdFNvdXJjZVJlcGx5EhYKDndlYmhvb2tfc2VjcmV0GAEgASgJEhMKC3dlYmhvb2tfdXJsGAIgASgJIhcKFUxpc3RHaXRTb3VyY2VzUmVxdWVzdCI9ChNMaXN0R2l0U291cmNlc1JlcGx5EiYKB3NvdXJjZXMYASADKAsyFS5iYXR1dGEuR2l0U291cmNlSW5mbyI6ChRTeW5jR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEhQKDGNvbmZpcm1hdGlvbhgCIAEoCSI6ChdTdXNwZW5kR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEhEKCXN1c3BlbmRlZBgCIAEoCCIXChVTdXNwZW5kR2l0U291cmNlUmVwbHkiJgoWUmVtb3ZlR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJIhYKFFJlbW92ZUdpdFNvdXJjZVJlcGx5MuUCChBHaXRTb3VyY2VTZXJ2aWNlEj0KA0FkZBIbLmJhdHV0YS5BZGRHaXRTb3VyY2VSZXF1ZXN0GhkuYmF0dXRhLkFkZEdpdFNvdXJjZVJlcGx5EkIKBExpc3QSHS5iYXR1dGEuTGlzdEdpdFNvdXJjZXNSZXF1ZXN0GhsuYmF0dXRhLkxpc3RHaXRTb3VyY2VzUmVwbHkSOwoEU3luYxIcLmJhdHV0YS5TeW5jR2l0U291cmNlUmVxdWVzdBoVLmJhdHV0YS5HaXRTb3VyY2VJbmZvEkkKB1N1c3BlbmQSHy5iYXR1dGEuU3VzcGVuZEdpdFNvdXJjZVJlcXVlc3QaHS5iYXR1dGEuU3VzcGVuZEdpdFNvdXJjZVJlcGx5EkYKBlJlbW92ZRIeLmJhdHV0YS5SZW1vdmVHaXRTb3VyY2VSZXF1ZXN0GhwuYmF0dXRhLlJlbW92ZUdpdFNvdXJjZVJlcGx5YgZwcm90bzM",
+    [file_batuta_account, file_batuta_risk],
+  );
 
 /**
  * @generated from message batuta.GitSourceSettings
@@ -107,14 +110,15 @@ export const GitSourceSettingsSchema: GenMessage<GitSourceSettings> = /*@__PURE_
   messageDesc(file_batuta_git_source, 0);
 
 /**
- * How a commit's newer versions reach the clusters. StagedUpgradeConfigSpec describes all fields but
- * `strategy`.
+ * How a commit's newer versions and patches reach the clusters. StagedUpgradeConfigSpec describes all
+ * fields but `strategy`.
  *
  * @generated from message batuta.GitUpgradeSettings
  */
 export type GitUpgradeSettings = Message<"batuta.GitUpgradeSettings"> & {
   /**
-   * "staged" or "immediate"; empty for the default of the server, `risks.stagedGitUpgrades`.
+   * "staged" for versions in waves, "staged-all" for config patches too, or "immediate"; empty for
+   * the default of the server, `risks.stagedGitUpgrades`.
    *
    * @generated from field: string strategy = 1;
    */
@@ -149,6 +153,11 @@ export type GitUpgradeSettings = Message<"batuta.GitUpgradeSettings"> & {
    * @generated from field: bool all_manifests = 7;
    */
   allManifests: boolean;
+
+  /**
+   * @generated from field: string approval = 8;
+   */
+  approval: string;
 };
 
 /**
@@ -490,6 +499,13 @@ export type GitSourceStatusSpec = Message<"batuta.GitSourceStatusSpec"> & {
    * @generated from field: repeated batuta.GitSourceError ignored = 20;
    */
   ignored: GitSourceError[];
+
+  /**
+   * With the strategy "staged-all": the config patches of each cluster.
+   *
+   * @generated from field: repeated batuta.GitClusterPatches patches = 21;
+   */
+  patches: GitClusterPatches[];
 };
 
 /**
@@ -498,6 +514,51 @@ export type GitSourceStatusSpec = Message<"batuta.GitSourceStatusSpec"> & {
  */
 export const GitSourceStatusSpecSchema: GenMessage<GitSourceStatusSpec> = /*@__PURE__*/
   messageDesc(file_batuta_git_source, 5);
+
+/**
+ * Digests of the patches in a cluster's template, with their secrets.
+ *
+ * @generated from message batuta.GitClusterPatches
+ */
+export type GitClusterPatches = Message<"batuta.GitClusterPatches"> & {
+  /**
+   * @generated from field: string cluster = 1;
+   */
+  cluster: string;
+
+  /**
+   * The patches that the server last had.
+   *
+   * @generated from field: string applied = 2;
+   */
+  applied: string;
+
+  /**
+   * The patches of the latest commit, and the staged upgrade that rolls them out, if there is one.
+   *
+   * @generated from field: string wanted = 3;
+   */
+  wanted: string;
+
+  /**
+   * @generated from field: string staged_upgrade = 4;
+   */
+  stagedUpgrade: string;
+
+  /**
+   * The cluster's earlier patches have failed or were interrupted, so the wanted ones go first.
+   *
+   * @generated from field: bool is_repair = 5;
+   */
+  isRepair: boolean;
+};
+
+/**
+ * Describes the message batuta.GitClusterPatches.
+ * Use `create(GitClusterPatchesSchema)` to create a new message.
+ */
+export const GitClusterPatchesSchema: GenMessage<GitClusterPatches> = /*@__PURE__*/
+  messageDesc(file_batuta_git_source, 6);
 
 /**
  * @generated from message batuta.GitHeldResource
@@ -535,7 +596,7 @@ export type GitHeldResource = Message<"batuta.GitHeldResource"> & {
  * Use `create(GitHeldResourceSchema)` to create a new message.
  */
 export const GitHeldResourceSchema: GenMessage<GitHeldResource> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 6);
+  messageDesc(file_batuta_git_source, 7);
 
 /**
  * @generated from message batuta.GitSourceError
@@ -566,7 +627,7 @@ export type GitSourceError = Message<"batuta.GitSourceError"> & {
  * Use `create(GitSourceErrorSchema)` to create a new message.
  */
 export const GitSourceErrorSchema: GenMessage<GitSourceError> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 7);
+  messageDesc(file_batuta_git_source, 8);
 
 /**
  * @generated from message batuta.GitManagedResource
@@ -600,7 +661,7 @@ export type GitManagedResource = Message<"batuta.GitManagedResource"> & {
  * Use `create(GitManagedResourceSchema)` to create a new message.
  */
 export const GitManagedResourceSchema: GenMessage<GitManagedResource> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 8);
+  messageDesc(file_batuta_git_source, 9);
 
 /**
  * @generated from message batuta.GitSourceInfo
@@ -646,7 +707,7 @@ export type GitSourceInfo = Message<"batuta.GitSourceInfo"> & {
  * Use `create(GitSourceInfoSchema)` to create a new message.
  */
 export const GitSourceInfoSchema: GenMessage<GitSourceInfo> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 9);
+  messageDesc(file_batuta_git_source, 10);
 
 /**
  * @generated from message batuta.AddGitSourceRequest
@@ -696,7 +757,7 @@ export type AddGitSourceRequest = Message<"batuta.AddGitSourceRequest"> & {
  * Use `create(AddGitSourceRequestSchema)` to create a new message.
  */
 export const AddGitSourceRequestSchema: GenMessage<AddGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 10);
+  messageDesc(file_batuta_git_source, 11);
 
 /**
  * @generated from message batuta.AddGitSourceReply
@@ -720,20 +781,19 @@ export type AddGitSourceReply = Message<"batuta.AddGitSourceReply"> & {
  * Use `create(AddGitSourceReplySchema)` to create a new message.
  */
 export const AddGitSourceReplySchema: GenMessage<AddGitSourceReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 11);
+  messageDesc(file_batuta_git_source, 12);
 
 /**
  * @generated from message batuta.ListGitSourcesRequest
  */
-export type ListGitSourcesRequest = Message<"batuta.ListGitSourcesRequest"> & {
-};
+export type ListGitSourcesRequest = Message<"batuta.ListGitSourcesRequest"> & {};
 
 /**
  * Describes the message batuta.ListGitSourcesRequest.
  * Use `create(ListGitSourcesRequestSchema)` to create a new message.
  */
 export const ListGitSourcesRequestSchema: GenMessage<ListGitSourcesRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 12);
+  messageDesc(file_batuta_git_source, 13);
 
 /**
  * @generated from message batuta.ListGitSourcesReply
@@ -750,7 +810,7 @@ export type ListGitSourcesReply = Message<"batuta.ListGitSourcesReply"> & {
  * Use `create(ListGitSourcesReplySchema)` to create a new message.
  */
 export const ListGitSourcesReplySchema: GenMessage<ListGitSourcesReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 13);
+  messageDesc(file_batuta_git_source, 14);
 
 /**
  * @generated from message batuta.SyncGitSourceRequest
@@ -774,7 +834,7 @@ export type SyncGitSourceRequest = Message<"batuta.SyncGitSourceRequest"> & {
  * Use `create(SyncGitSourceRequestSchema)` to create a new message.
  */
 export const SyncGitSourceRequestSchema: GenMessage<SyncGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 14);
+  messageDesc(file_batuta_git_source, 15);
 
 /**
  * @generated from message batuta.SuspendGitSourceRequest
@@ -798,20 +858,19 @@ export type SuspendGitSourceRequest = Message<"batuta.SuspendGitSourceRequest"> 
  * Use `create(SuspendGitSourceRequestSchema)` to create a new message.
  */
 export const SuspendGitSourceRequestSchema: GenMessage<SuspendGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 15);
+  messageDesc(file_batuta_git_source, 16);
 
 /**
  * @generated from message batuta.SuspendGitSourceReply
  */
-export type SuspendGitSourceReply = Message<"batuta.SuspendGitSourceReply"> & {
-};
+export type SuspendGitSourceReply = Message<"batuta.SuspendGitSourceReply"> & {};
 
 /**
  * Describes the message batuta.SuspendGitSourceReply.
  * Use `create(SuspendGitSourceReplySchema)` to create a new message.
  */
 export const SuspendGitSourceReplySchema: GenMessage<SuspendGitSourceReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 16);
+  messageDesc(file_batuta_git_source, 17);
 
 /**
  * @generated from message batuta.RemoveGitSourceRequest
@@ -828,20 +887,19 @@ export type RemoveGitSourceRequest = Message<"batuta.RemoveGitSourceRequest"> & 
  * Use `create(RemoveGitSourceRequestSchema)` to create a new message.
  */
 export const RemoveGitSourceRequestSchema: GenMessage<RemoveGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 17);
+  messageDesc(file_batuta_git_source, 18);
 
 /**
  * @generated from message batuta.RemoveGitSourceReply
  */
-export type RemoveGitSourceReply = Message<"batuta.RemoveGitSourceReply"> & {
-};
+export type RemoveGitSourceReply = Message<"batuta.RemoveGitSourceReply"> & {};
 
 /**
  * Describes the message batuta.RemoveGitSourceReply.
  * Use `create(RemoveGitSourceReplySchema)` to create a new message.
  */
 export const RemoveGitSourceReplySchema: GenMessage<RemoveGitSourceReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 18);
+  messageDesc(file_batuta_git_source, 19);
 
 /**
  * Writes GitSource resources together with their secrets, and starts syncs.
@@ -859,7 +917,7 @@ export const GitSourceService: GenService<{
     methodKind: "unary";
     input: typeof AddGitSourceRequestSchema;
     output: typeof AddGitSourceReplySchema;
-  },
+  };
   /**
    * @generated from rpc batuta.GitSourceService.List
    */
@@ -867,7 +925,7 @@ export const GitSourceService: GenService<{
     methodKind: "unary";
     input: typeof ListGitSourcesRequestSchema;
     output: typeof ListGitSourcesReplySchema;
-  },
+  };
   /**
    * Starts a sync and waits for its result. A failed sync is reported in the status.
    *
@@ -877,7 +935,7 @@ export const GitSourceService: GenService<{
     methodKind: "unary";
     input: typeof SyncGitSourceRequestSchema;
     output: typeof GitSourceInfoSchema;
-  },
+  };
   /**
    * Suspends or resumes a source. A suspended source still reports differences, but writes nothing.
    *
@@ -887,7 +945,7 @@ export const GitSourceService: GenService<{
     methodKind: "unary";
     input: typeof SuspendGitSourceRequestSchema;
     output: typeof SuspendGitSourceReplySchema;
-  },
+  };
   /**
    * Removes a source. Its resources stay, and are no longer marked as managed.
    *
@@ -897,7 +955,6 @@ export const GitSourceService: GenService<{
     methodKind: "unary";
     input: typeof RemoveGitSourceRequestSchema;
     output: typeof RemoveGitSourceReplySchema;
-  },
+  };
 }> = /*@__PURE__*/
   serviceDesc(file_batuta_git_source, 0);
-

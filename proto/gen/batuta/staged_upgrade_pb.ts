@@ -12,13 +12,18 @@ import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobu
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { StoredAccount } from "./account_pb.ts";
 import { file_batuta_account } from "./account_pb.ts";
+import type { Risk } from "./risk_pb.ts";
+import { file_batuta_risk } from "./risk_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file batuta/staged_upgrade.proto.
  */
 export const file_batuta_staged_upgrade: GenFile = /*@__PURE__*/
-  fileDesc("ChtiYXR1dGEvc3RhZ2VkX3VwZ3JhZGUucHJvdG8SBmJhdHV0YSKrAgoXU3RhZ2VkVXBncmFkZUNvbmZpZ1NwZWMSEAoIc2VsZWN0b3IYASABKAkSEAoIY2x1c3RlcnMYAiADKAkSFQoNdGFsb3NfdmVyc2lvbhgDIAEoCRIaChJrdWJlcm5ldGVzX3ZlcnNpb24YBCABKAkSDgoGY2FuYXJ5GAUgASgJEg0KBXdhdmVzGAYgAygJEgwKBHNvYWsYByABKAkSEwoLY29uY3VycmVuY3kYCCABKA0SFAoMbWF4X2ZhaWx1cmVzGAkgASgNEhUKDWFsbF9tYW5pZmVzdHMYCiABKAgSDgoGcGF1c2VkGAsgASgIEhMKC2ZpbmdlcnByaW50GAwgASgJEiUKBnJ1bl9hcxgNIAEoCzIVLmJhdHV0YS5TdG9yZWRBY2NvdW50Iq8BChhTdGFnZWRVcGdyYWRlQ29tbWFuZFNwZWMSCgoCaWQYASABKAkSMwoEdmVyYhgCIAEoDjIlLmJhdHV0YS5TdGFnZWRVcGdyYWRlQ29tbWFuZFNwZWMuVmVyYhINCgVhY3RvchgDIAEoCRIPCgdjbHVzdGVyGAQgASgJIjIKBFZlcmISCQoFUEFVU0UQABIKCgZSRVNVTUUQARIJCgVBQk9SVBACEggKBFNLSVAQAyLZAQoWU3RhZ2VkTWFuaWZlc3RTeW5jU3BlYxIyCgVzeW5jcxgBIAMoCzIjLmJhdHV0YS5TdGFnZWRNYW5pZmVzdFN5bmNTcGVjLlN5bmMaigEKBFN5bmMSDwoHY2x1c3RlchgBIAEoCRIXCg9zdGVwX3N0YXJ0ZWRfbXMYAiABKAESEgoKYXBwbGllZF9tcxgDIAEoARITCgtyb2xsaW5nX291dBgEIAEoCRINCgVlcnJvchgFIAEoCRIPCgdpc19kb25lGAYgASgIEg8KB3BlbmRpbmcYByADKAki5QEKFVN0YWdlZFVwZ3JhZGVTZXR0aW5ncxIQCghzZWxlY3RvchgBIAEoCRIQCghjbHVzdGVycxgCIAMoCRIVCg10YWxvc192ZXJzaW9uGAMgASgJEhoKEmt1YmVybmV0ZXNfdmVyc2lvbhgEIAEoCRIOCgZjYW5hcnkYBSABKAkSDQoFd2F2ZXMYBiADKAkSFAoMc29ha19zZWNvbmRzGAcgASgBEhMKC2NvbmN1cnJlbmN5GAggASgNEhQKDG1heF9mYWlsdXJlcxgJIAEoDRIVCg1hbGxfbWFuaWZlc3RzGAogASgIIrgBChFTdGFnZWRVcGdyYWRlU3RlcBIsCgRraW5kGAEgASgOMh4uYmF0dXRhLlN0YWdlZFVwZ3JhZGVTdGVwLktpbmQSFQoNdGFsb3NfdmVyc2lvbhgCIAEoCRIaChJrdWJlcm5ldGVzX3ZlcnNpb24YAyABKAkiQgoES2luZBIMCghWRVJTSU9OUxAAEgoKBkJBQ0tVUBABEg0KCU1BTklGRVNUUxACEhEKDUhFQUxUSF9DSEVDS1MQAyK7AwoNU3RhZ2VkQ2x1c3RlchIMCgRuYW1lGAEgASgJEioKBXN0YXRlGAIgASgOMhsuYmF0dXRhLlN0YWdlZENsdXN0ZXIuU3RhdGUSDAoEd2F2ZRgDIAEoBRIVCg10YWxvc192ZXJzaW9uGAQgASgJEhoKEmt1YmVybmV0ZXNfdmVyc2lvbhgFIAEoCRIoCgVzdGVwcxgGIAMoCzIZLmJhdHV0YS5TdGFnZWRVcGdyYWRlU3RlcBIMCgRzdGVwGAcgASgNEhcKD3N0ZXBfc3RhcnRlZF9tcxgIIAEoARISCgpzdGFydGVkX21zGAkgASgBEhMKC2ZpbmlzaGVkX21zGAogASgBEhgKEGZhaWxpbmdfc2luY2VfbXMYCyABKAESDAoEY29kZRgMIAEoCRIPCgdtZXNzYWdlGA0gASgJEhkKEXBlbmRpbmdfbWFuaWZlc3RzGA4gAygJEhUKDWZyb21fdGVtcGxhdGUYDyABKAgiSgoFU3RhdGUSCwoHUEVORElORxAAEg0KCVVQR1JBRElORxABEgwKCFVQR1JBREVEEAISCgoGRkFJTEVEEAMSCwoHU0tJUFBFRBAEIkMKClN0YWdlZFdhdmUSDAoEbmFtZRgBIAEoCRISCgpzdGFydGVkX21zGAIgASgBEhMKC2ZpbmlzaGVkX21zGAMgASgBIqcDChFTdGFnZWRVcGdyYWRlU3BlYxIvCghzZXR0aW5ncxgBIAEoCzIdLmJhdHV0YS5TdGFnZWRVcGdyYWRlU2V0dGluZ3MSLgoFcGhhc2UYAiABKA4yHy5iYXR1dGEuU3RhZ2VkVXBncmFkZVNwZWMuUGhhc2USDAoEY29kZRgDIAEoCRIPCgdtZXNzYWdlGAQgASgJEiEKBXdhdmVzGAUgAygLMhIuYmF0dXRhLlN0YWdlZFdhdmUSJwoIY2x1c3RlcnMYBiADKAsyFS5iYXR1dGEuU3RhZ2VkQ2x1c3RlchIPCgdhY2NvdW50GAcgASgJEg8KB3VzZXJfaWQYCCABKAkSEgoKY3JlYXRlZF9tcxgJIAEoARITCgtmaW5pc2hlZF9tcxgKIAEoARIYChBvYnNlcnZlZF9jb21tYW5kGAsgASgJEhcKD29ic2VydmVkX3BhdXNlZBgMIAEoCCJICgVQaGFzZRILCgdSVU5OSU5HEAASCgoGUEFVU0VEEAESCgoGRkFJTEVEEAISDQoJQ09NUExFVEVEEAMSCwoHQUJPUlRFRBAEIkoKEVN0YWdlZFVwZ3JhZGVJbmZvEgwKBG5hbWUYASABKAkSJwoEc3BlYxgCIAEoCzIZLmJhdHV0YS5TdGFnZWRVcGdyYWRlU3BlYyKBAQoaQ3JlYXRlU3RhZ2VkVXBncmFkZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIvCghzZXR0aW5ncxgCIAEoCzIdLmJhdHV0YS5TdGFnZWRVcGdyYWRlU2V0dGluZ3MSDwoHZHJ5X3J1bhgDIAEoCBITCgtmaW5nZXJwcmludBgEIAEoCSJbChhDcmVhdGVTdGFnZWRVcGdyYWRlUmVwbHkSKgoHdXBncmFkZRgBIAEoCzIZLmJhdHV0YS5TdGFnZWRVcGdyYWRlSW5mbxITCgtmaW5nZXJwcmludBgCIAEoCSIpChlMaXN0U3RhZ2VkVXBncmFkZXNSZXF1ZXN0EgwKBG5hbWUYASABKAkiRgoXTGlzdFN0YWdlZFVwZ3JhZGVzUmVwbHkSKwoIdXBncmFkZXMYASADKAsyGS5iYXR1dGEuU3RhZ2VkVXBncmFkZUluZm8iJAoUU3RhZ2VkVXBncmFkZVJlcXVlc3QSDAoEbmFtZRgBIAEoCSI5ChhTa2lwU3RhZ2VkQ2x1c3RlclJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgdjbHVzdGVyGAIgASgJMo0EChRTdGFnZWRVcGdyYWRlU2VydmljZRJOCgZDcmVhdGUSIi5iYXR1dGEuQ3JlYXRlU3RhZ2VkVXBncmFkZVJlcXVlc3QaIC5iYXR1dGEuQ3JlYXRlU3RhZ2VkVXBncmFkZVJlcGx5EkoKBExpc3QSIS5iYXR1dGEuTGlzdFN0YWdlZFVwZ3JhZGVzUmVxdWVzdBofLmJhdHV0YS5MaXN0U3RhZ2VkVXBncmFkZXNSZXBseRJNCgVXYXRjaBIhLmJhdHV0YS5MaXN0U3RhZ2VkVXBncmFkZXNSZXF1ZXN0Gh8uYmF0dXRhLkxpc3RTdGFnZWRVcGdyYWRlc1JlcGx5MAESQAoFUGF1c2USHC5iYXR1dGEuU3RhZ2VkVXBncmFkZVJlcXVlc3QaGS5iYXR1dGEuU3RhZ2VkVXBncmFkZUluZm8SQQoGUmVzdW1lEhwuYmF0dXRhLlN0YWdlZFVwZ3JhZGVSZXF1ZXN0GhkuYmF0dXRhLlN0YWdlZFVwZ3JhZGVJbmZvEkAKBUFib3J0EhwuYmF0dXRhLlN0YWdlZFVwZ3JhZGVSZXF1ZXN0GhkuYmF0dXRhLlN0YWdlZFVwZ3JhZGVJbmZvEkMKBFNraXASIC5iYXR1dGEuU2tpcFN0YWdlZENsdXN0ZXJSZXF1ZXN0GhkuYmF0dXRhLlN0YWdlZFVwZ3JhZGVJbmZvYgZwcm90bzM", [file_batuta_account]);
+  fileDesc(
+    "ChtiYXR1dGEvc3RhZ2VkX3VwZ3JhZGUucHJvdG8SBmJhdHV0YSLjAgoXU3RhZ2VkVXBncmFkZUNvbmZpZ1NwZWMSEAoIc2VsZWN0b3IYASABKAkSEAoIY2x1c3RlcnMYAiADKAkSFQoNdGFsb3NfdmVyc2lvbhgDIAEoCRIaChJrdWJlcm5ldGVzX3ZlcnNpb24YBCABKAkSDgoGY2FuYXJ5GAUgASgJEg0KBXdhdmVzGAYgAygJEgwKBHNvYWsYByABKAkSEwoLY29uY3VycmVuY3kYCCABKA0SFAoMbWF4X2ZhaWx1cmVzGAkgASgNEhUKDWFsbF9tYW5pZmVzdHMYCiABKAgSDgoGcGF1c2VkGAsgASgIEhMKC2ZpbmdlcnByaW50GAwgASgJEiUKBnJ1bl9hcxgNIAEoCzIVLmJhdHV0YS5TdG9yZWRBY2NvdW50EhAKCGFwcHJvdmFsGA4gASgJEiQKBmNoYW5nZRgPIAEoCzIULmJhdHV0YS5TdGFnZWRDaGFuZ2UihwEKDFN0YWdlZENoYW5nZRINCgVwYXRjaBgBIAEoCRILCgNzZXQYAiABKAkSDgoGd2VpZ2h0GAMgASgNEhUKDXNpdGVfcmV2aXNpb24YBCABKAkSEgoKZ2l0X3NvdXJjZRgFIAEoCRIPCgdyZXZlcnRzGAYgASgJEg8KB3JlcGFpcnMYByADKAkitwQKEFN0YWdlZFdyaXRlc1NwZWMSDQoFc3BlY3MYASADKAwSLgoGd3JpdGVzGAIgAygLMh4uYmF0dXRhLlN0YWdlZFdyaXRlc1NwZWMuV3JpdGUagAIKB0NvbnRlbnQSPAoGbGFiZWxzGAEgAygLMiwuYmF0dXRhLlN0YWdlZFdyaXRlc1NwZWMuQ29udGVudC5MYWJlbHNFbnRyeRJGCgthbm5vdGF0aW9ucxgCIAMoCzIxLmJhdHV0YS5TdGFnZWRXcml0ZXNTcGVjLkNvbnRlbnQuQW5ub3RhdGlvbnNFbnRyeRIMCgRzcGVjGAMgASgNGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaMgoQQW5ub3RhdGlvbnNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBGuABCgVXcml0ZRIPCgdjbHVzdGVyGAEgASgJEgoKAmlkGAIgASgJEjAKBmJlZm9yZRgDIAEoCzIgLmJhdHV0YS5TdGFnZWRXcml0ZXNTcGVjLkNvbnRlbnQSLwoFYWZ0ZXIYBCABKAsyIC5iYXR1dGEuU3RhZ2VkV3JpdGVzU3BlYy5Db250ZW50EhMKC3NraXBfcmVhc29uGAUgASgJEhUKCG1hY2hpbmVzGAYgASgNSACIAQESDwoHcmVib290cxgHIAEoCBINCgVyaXNrcxgIIAMoCUILCglfbWFjaGluZXMivAEKGFN0YWdlZFVwZ3JhZGVDb21tYW5kU3BlYxIKCgJpZBgBIAEoCRIzCgR2ZXJiGAIgASgOMiUuYmF0dXRhLlN0YWdlZFVwZ3JhZGVDb21tYW5kU3BlYy5WZXJiEg0KBWFjdG9yGAMgASgJEg8KB2NsdXN0ZXIYBCABKAkiPwoEVmVyYhIJCgVQQVVTRRAAEgoKBlJFU1VNRRABEgkKBUFCT1JUEAISCAoEU0tJUBADEgsKB0FQUFJPVkUQBCLZAQoWU3RhZ2VkTWFuaWZlc3RTeW5jU3BlYxIyCgVzeW5jcxgBIAMoCzIjLmJhdHV0YS5TdGFnZWRNYW5pZmVzdFN5bmNTcGVjLlN5bmMaigEKBFN5bmMSDwoHY2x1c3RlchgBIAEoCRIXCg9zdGVwX3N0YXJ0ZWRfbXMYAiABKAESEgoKYXBwbGllZF9tcxgDIAEoARITCgtyb2xsaW5nX291dBgEIAEoCRINCgVlcnJvchgFIAEoCRIPCgdpc19kb25lGAYgASgIEg8KB3BlbmRpbmcYByADKAkiIgoOU3RhZ2VkU3RvcFNwZWMSEAoIY2x1c3RlcnMYASADKAkinQIKFVN0YWdlZFVwZ3JhZGVTZXR0aW5ncxIQCghzZWxlY3RvchgBIAEoCRIQCghjbHVzdGVycxgCIAMoCRIVCg10YWxvc192ZXJzaW9uGAMgASgJEhoKEmt1YmVybmV0ZXNfdmVyc2lvbhgEIAEoCRIOCgZjYW5hcnkYBSABKAkSDQoFd2F2ZXMYBiADKAkSFAoMc29ha19zZWNvbmRzGAcgASgBEhMKC2NvbmN1cnJlbmN5GAggASgNEhQKDG1heF9mYWlsdXJlcxgJIAEoDRIVCg1hbGxfbWFuaWZlc3RzGAogASgIEhAKCGFwcHJvdmFsGAsgASgJEiQKBmNoYW5nZRgMIAEoCzIULmJhdHV0YS5TdGFnZWRDaGFuZ2UixAEKEVN0YWdlZFVwZ3JhZGVTdGVwEiwKBGtpbmQYASABKA4yHi5iYXR1dGEuU3RhZ2VkVXBncmFkZVN0ZXAuS2luZBIVCg10YWxvc192ZXJzaW9uGAIgASgJEhoKEmt1YmVybmV0ZXNfdmVyc2lvbhgDIAEoCSJOCgRLaW5kEgwKCFZFUlNJT05TEAASCgoGQkFDS1VQEAESDQoJTUFOSUZFU1RTEAISEQoNSEVBTFRIX0NIRUNLUxADEgoKBkNIQU5HRRAEIqQECg1TdGFnZWRDbHVzdGVyEgwKBG5hbWUYASABKAkSKgoFc3RhdGUYAiABKA4yGy5iYXR1dGEuU3RhZ2VkQ2x1c3Rlci5TdGF0ZRIMCgR3YXZlGAMgASgFEhUKDXRhbG9zX3ZlcnNpb24YBCABKAkSGgoSa3ViZXJuZXRlc192ZXJzaW9uGAUgASgJEigKBXN0ZXBzGAYgAygLMhkuYmF0dXRhLlN0YWdlZFVwZ3JhZGVTdGVwEgwKBHN0ZXAYByABKA0SFwoPc3RlcF9zdGFydGVkX21zGAggASgBEhIKCnN0YXJ0ZWRfbXMYCSABKAESEwoLZmluaXNoZWRfbXMYCiABKAESGAoQZmFpbGluZ19zaW5jZV9tcxgLIAEoARIMCgRjb2RlGAwgASgJEg8KB21lc3NhZ2UYDSABKAkSGQoRcGVuZGluZ19tYW5pZmVzdHMYDiADKAkSFQoNZnJvbV90ZW1wbGF0ZRgPIAEoCBISCgp3cml0dGVuX21zGBAgASgBEhQKDGF0dGVtcHRlZF9tcxgRIAEoARIYChBjaGFuZ2VkX21hY2hpbmVzGBIgASgNEg4KBmVmZmVjdBgTIAEoCRITCgtpc191bnRlc3RlZBgUIAEoCCJKCgVTdGF0ZRILCgdQRU5ESU5HEAASDQoJVVBHUkFESU5HEAESDAoIVVBHUkFERUQQAhIKCgZGQUlMRUQQAxILCgdTS0lQUEVEEAQibQoKU3RhZ2VkV2F2ZRIMCgRuYW1lGAEgASgJEhIKCnN0YXJ0ZWRfbXMYAiABKAESEwoLZmluaXNoZWRfbXMYAyABKAESEwoLYXBwcm92ZWRfYnkYBCABKAkSEwoLYXBwcm92ZWRfbXMYBSABKAEiuwMKEVN0YWdlZFVwZ3JhZGVTcGVjEi8KCHNldHRpbmdzGAEgASgLMh0uYmF0dXRhLlN0YWdlZFVwZ3JhZGVTZXR0aW5ncxIuCgVwaGFzZRgCIAEoDjIfLmJhdHV0YS5TdGFnZWRVcGdyYWRlU3BlYy5QaGFzZRIMCgRjb2RlGAMgASgJEg8KB21lc3NhZ2UYBCABKAkSIQoFd2F2ZXMYBSADKAsyEi5iYXR1dGEuU3RhZ2VkV2F2ZRInCghjbHVzdGVycxgGIAMoCzIVLmJhdHV0YS5TdGFnZWRDbHVzdGVyEg8KB2FjY291bnQYByABKAkSDwoHdXNlcl9pZBgIIAEoCRISCgpjcmVhdGVkX21zGAkgASgBEhMKC2ZpbmlzaGVkX21zGAogASgBEhgKEG9ic2VydmVkX2NvbW1hbmQYCyABKAkSFwoPb2JzZXJ2ZWRfcGF1c2VkGAwgASgIEhIKCm5lZWRzX3VzZXIYDSABKAgiSAoFUGhhc2USCwoHUlVOTklORxAAEgoKBlBBVVNFRBABEgoKBkZBSUxFRBACEg0KCUNPTVBMRVRFRBADEgsKB0FCT1JURUQQBCJKChFTdGFnZWRVcGdyYWRlSW5mbxIMCgRuYW1lGAEgASgJEicKBHNwZWMYAiABKAsyGS5iYXR1dGEuU3RhZ2VkVXBncmFkZVNwZWMiqwEKGkNyZWF0ZVN0YWdlZFVwZ3JhZGVSZXF1ZXN0EgwKBG5hbWUYASABKAkSLwoIc2V0dGluZ3MYAiABKAsyHS5iYXR1dGEuU3RhZ2VkVXBncmFkZVNldHRpbmdzEg8KB2RyeV9ydW4YAyABKAgSEwoLZmluZ2VycHJpbnQYBCABKAkSEgoKcGF0Y2hfdGV4dBgFIAEoCRIUCgxhY2NlcHRfcmlza3MYBiADKAkivgEKGENyZWF0ZVN0YWdlZFVwZ3JhZGVSZXBseRIqCgd1cGdyYWRlGAEgASgLMhkuYmF0dXRhLlN0YWdlZFVwZ3JhZGVJbmZvEhMKC2ZpbmdlcnByaW50GAIgASgJEhMKC2lzX3JlcGVhdGVkGAMgASgIEgwKBGRpZmYYBCABKAkSGwoFcmlza3MYBSADKAsyDC5iYXR1dGEuUmlzaxIQCgh3YXJuaW5ncxgGIAMoCRIPCgdyZWJvb3RzGAcgASgIIikKGUxpc3RTdGFnZWRVcGdyYWRlc1JlcXVlc3QSDAoEbmFtZRgBIAEoCSJGChdMaXN0U3RhZ2VkVXBncmFkZXNSZXBseRIrCgh1cGdyYWRlcxgBIAMoCzIZLmJhdHV0YS5TdGFnZWRVcGdyYWRlSW5mbyIkChRTdGFnZWRVcGdyYWRlUmVxdWVzdBIMCgRuYW1lGAEgASgJIjkKGFNraXBTdGFnZWRDbHVzdGVyUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB2NsdXN0ZXIYAiABKAky0QQKFFN0YWdlZFVwZ3JhZGVTZXJ2aWNlEk4KBkNyZWF0ZRIiLmJhdHV0YS5DcmVhdGVTdGFnZWRVcGdyYWRlUmVxdWVzdBogLmJhdHV0YS5DcmVhdGVTdGFnZWRVcGdyYWRlUmVwbHkSSgoETGlzdBIhLmJhdHV0YS5MaXN0U3RhZ2VkVXBncmFkZXNSZXF1ZXN0Gh8uYmF0dXRhLkxpc3RTdGFnZWRVcGdyYWRlc1JlcGx5Ek0KBVdhdGNoEiEuYmF0dXRhLkxpc3RTdGFnZWRVcGdyYWRlc1JlcXVlc3QaHy5iYXR1dGEuTGlzdFN0YWdlZFVwZ3JhZGVzUmVwbHkwARJACgVQYXVzZRIcLmJhdHV0YS5TdGFnZWRVcGdyYWRlUmVxdWVzdBoZLmJhdHV0YS5TdGFnZWRVcGdyYWRlSW5mbxJBCgZSZXN1bWUSHC5iYXR1dGEuU3RhZ2VkVXBncmFkZVJlcXVlc3QaGS5iYXR1dGEuU3RhZ2VkVXBncmFkZUluZm8SQAoFQWJvcnQSHC5iYXR1dGEuU3RhZ2VkVXBncmFkZVJlcXVlc3QaGS5iYXR1dGEuU3RhZ2VkVXBncmFkZUluZm8SQwoEU2tpcBIgLmJhdHV0YS5Ta2lwU3RhZ2VkQ2x1c3RlclJlcXVlc3QaGS5iYXR1dGEuU3RhZ2VkVXBncmFkZUluZm8SQgoHQXBwcm92ZRIcLmJhdHV0YS5TdGFnZWRVcGdyYWRlUmVxdWVzdBoZLmJhdHV0YS5TdGFnZWRVcGdyYWRlSW5mb2IGcHJvdG8z",
+    [file_batuta_account, file_batuta_risk],
+  );
 
 /**
  * The spec of a StagedUpgradeConfig. StagedUpgradeSettings describes the fields that both have.
@@ -98,6 +103,18 @@ export type StagedUpgradeConfigSpec = Message<"batuta.StagedUpgradeConfigSpec"> 
    * @generated from field: batuta.StoredAccount run_as = 13;
    */
   runAs?: StoredAccount | undefined;
+
+  /**
+   * @generated from field: string approval = 14;
+   */
+  approval: string;
+
+  /**
+   * Set by Create or by a git source.
+   *
+   * @generated from field: batuta.StagedChange change = 15;
+   */
+  change?: StagedChange | undefined;
 };
 
 /**
@@ -108,7 +125,187 @@ export const StagedUpgradeConfigSpecSchema: GenMessage<StagedUpgradeConfigSpec> 
   messageDesc(file_batuta_staged_upgrade, 0);
 
 /**
- * A pause, resume, abort or skip that the controller carries out once.
+ * A change of the machines' configuration, which a staged upgrade rolls out in place of versions.
+ * It has one of `patch`, `site_revision` and `git_source`.
+ *
+ * @generated from message batuta.StagedChange
+ */
+export type StagedChange = Message<"batuta.StagedChange"> & {
+  /**
+   * The name of a config patch. Its ID in each cluster is WEIGHT-NAME-CLUSTER, or WEIGHT-NAME-SET.
+   *
+   * @generated from field: string patch = 1;
+   */
+  patch: string;
+
+  /**
+   * The machine set of the patch, without the cluster's name; empty for the whole cluster.
+   *
+   * @generated from field: string set = 2;
+   */
+  set: string;
+
+  /**
+   * From 0 to 999.
+   *
+   * @generated from field: uint32 weight = 3;
+   */
+  weight: number;
+
+  /**
+   * @generated from field: string site_revision = 4;
+   */
+  siteRevision: string;
+
+  /**
+   * The git source that writes the patches of its commit at each cluster's turn.
+   *
+   * @generated from field: string git_source = 5;
+   */
+  gitSource: string;
+
+  /**
+   * The staged upgrade whose writes are undone. Create takes the other fields and the clusters from it.
+   *
+   * @generated from field: string reverts = 6;
+   */
+  reverts: string;
+
+  /**
+   * Set by the server: the clusters in which an earlier staged change has failed or was interrupted.
+   * They get this one at once, even if they are not ready.
+   *
+   * @generated from field: repeated string repairs = 7;
+   */
+  repairs: string[];
+};
+
+/**
+ * Describes the message batuta.StagedChange.
+ * Use `create(StagedChangeSchema)` to create a new message.
+ */
+export const StagedChangeSchema: GenMessage<StagedChange> = /*@__PURE__*/
+  messageDesc(file_batuta_staged_upgrade, 1);
+
+/**
+ * The write of each cluster of a staged change. No client can read it, because a patch may have passwords.
+ *
+ * @generated from message batuta.StagedWritesSpec
+ */
+export type StagedWritesSpec = Message<"batuta.StagedWritesSpec"> & {
+  /**
+   * The distinct encoded specs.
+   *
+   * @generated from field: repeated bytes specs = 1;
+   */
+  specs: Uint8Array[];
+
+  /**
+   * @generated from field: repeated batuta.StagedWritesSpec.Write writes = 2;
+   */
+  writes: StagedWritesSpec_Write[];
+};
+
+/**
+ * Describes the message batuta.StagedWritesSpec.
+ * Use `create(StagedWritesSpecSchema)` to create a new message.
+ */
+export const StagedWritesSpecSchema: GenMessage<StagedWritesSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_staged_upgrade, 2);
+
+/**
+ * @generated from message batuta.StagedWritesSpec.Content
+ */
+export type StagedWritesSpec_Content = Message<"batuta.StagedWritesSpec.Content"> & {
+  /**
+   * @generated from field: map<string, string> labels = 1;
+   */
+  labels: { [key: string]: string };
+
+  /**
+   * @generated from field: map<string, string> annotations = 2;
+   */
+  annotations: { [key: string]: string };
+
+  /**
+   * An index of `specs`.
+   *
+   * @generated from field: uint32 spec = 3;
+   */
+  spec: number;
+};
+
+/**
+ * Describes the message batuta.StagedWritesSpec.Content.
+ * Use `create(StagedWritesSpec_ContentSchema)` to create a new message.
+ */
+export const StagedWritesSpec_ContentSchema: GenMessage<StagedWritesSpec_Content> = /*@__PURE__*/
+  messageDesc(file_batuta_staged_upgrade, 2, 0);
+
+/**
+ * @generated from message batuta.StagedWritesSpec.Write
+ */
+export type StagedWritesSpec_Write = Message<"batuta.StagedWritesSpec.Write"> & {
+  /**
+   * @generated from field: string cluster = 1;
+   */
+  cluster: string;
+
+  /**
+   * The ID of the ConfigPatch or ClusterSite.
+   *
+   * @generated from field: string id = 2;
+   */
+  id: string;
+
+  /**
+   * Absent if the resource does not exist.
+   *
+   * @generated from field: batuta.StagedWritesSpec.Content before = 3;
+   */
+  before?: StagedWritesSpec_Content | undefined;
+
+  /**
+   * @generated from field: batuta.StagedWritesSpec.Content after = 4;
+   */
+  after?: StagedWritesSpec_Content | undefined;
+
+  /**
+   * Why the cluster gets no write; empty if it gets one.
+   *
+   * @generated from field: string skip_reason = 5;
+   */
+  skipReason: string;
+
+  /**
+   * How many machines the plan has changed; absent if the cluster is planned only at its turn.
+   *
+   * @generated from field: optional uint32 machines = 6;
+   */
+  machines?: number | undefined;
+
+  /**
+   * @generated from field: bool reboots = 7;
+   */
+  reboots: boolean;
+
+  /**
+   * The IDs of the risks that the user has accepted, or has seen as warnings.
+   *
+   * @generated from field: repeated string risks = 8;
+   */
+  risks: string[];
+};
+
+/**
+ * Describes the message batuta.StagedWritesSpec.Write.
+ * Use `create(StagedWritesSpec_WriteSchema)` to create a new message.
+ */
+export const StagedWritesSpec_WriteSchema: GenMessage<StagedWritesSpec_Write> = /*@__PURE__*/
+  messageDesc(file_batuta_staged_upgrade, 2, 1);
+
+/**
+ * A pause, resume, abort, skip or approval that the controller carries out once.
  *
  * @generated from message batuta.StagedUpgradeCommandSpec
  */
@@ -145,7 +342,7 @@ export type StagedUpgradeCommandSpec = Message<"batuta.StagedUpgradeCommandSpec"
  * Use `create(StagedUpgradeCommandSpecSchema)` to create a new message.
  */
 export const StagedUpgradeCommandSpecSchema: GenMessage<StagedUpgradeCommandSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 1);
+  messageDesc(file_batuta_staged_upgrade, 3);
 
 /**
  * @generated from enum batuta.StagedUpgradeCommandSpec.Verb
@@ -170,13 +367,20 @@ export enum StagedUpgradeCommandSpec_Verb {
    * @generated from enum value: SKIP = 3;
    */
   SKIP = 3,
+
+  /**
+   * @generated from enum value: APPROVE = 4;
+   */
+  APPROVE = 4,
 }
 
 /**
  * Describes the enum batuta.StagedUpgradeCommandSpec.Verb.
  */
-export const StagedUpgradeCommandSpec_VerbSchema: GenEnum<StagedUpgradeCommandSpec_Verb> = /*@__PURE__*/
-  enumDesc(file_batuta_staged_upgrade, 1, 0);
+export const StagedUpgradeCommandSpec_VerbSchema: GenEnum<
+  StagedUpgradeCommandSpec_Verb
+> = /*@__PURE__*/
+  enumDesc(file_batuta_staged_upgrade, 3, 0);
 
 /**
  * The progress of the MANIFESTS steps of one staged upgrade.
@@ -195,7 +399,7 @@ export type StagedManifestSyncSpec = Message<"batuta.StagedManifestSyncSpec"> & 
  * Use `create(StagedManifestSyncSpecSchema)` to create a new message.
  */
 export const StagedManifestSyncSpecSchema: GenMessage<StagedManifestSyncSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 2);
+  messageDesc(file_batuta_staged_upgrade, 4);
 
 /**
  * @generated from message batuta.StagedManifestSyncSpec.Sync
@@ -247,8 +451,29 @@ export type StagedManifestSyncSpec_Sync = Message<"batuta.StagedManifestSyncSpec
  * Describes the message batuta.StagedManifestSyncSpec.Sync.
  * Use `create(StagedManifestSyncSpec_SyncSchema)` to create a new message.
  */
-export const StagedManifestSyncSpec_SyncSchema: GenMessage<StagedManifestSyncSpec_Sync> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 2, 0);
+export const StagedManifestSyncSpec_SyncSchema: GenMessage<
+  StagedManifestSyncSpec_Sync
+> = /*@__PURE__*/
+  messageDesc(file_batuta_staged_upgrade, 4, 0);
+
+/**
+ * The clusters whose rollout a failure in another cluster has stopped.
+ *
+ * @generated from message batuta.StagedStopSpec
+ */
+export type StagedStopSpec = Message<"batuta.StagedStopSpec"> & {
+  /**
+   * @generated from field: repeated string clusters = 1;
+   */
+  clusters: string[];
+};
+
+/**
+ * Describes the message batuta.StagedStopSpec.
+ * Use `create(StagedStopSpecSchema)` to create a new message.
+ */
+export const StagedStopSpecSchema: GenMessage<StagedStopSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_staged_upgrade, 5);
 
 /**
  * @generated from message batuta.StagedUpgradeSettings
@@ -319,6 +544,20 @@ export type StagedUpgradeSettings = Message<"batuta.StagedUpgradeSettings"> & {
    * @generated from field: bool all_manifests = 10;
    */
   allManifests: boolean;
+
+  /**
+   * When a user must approve the next wave: "after-canary", "each-wave", or empty for never.
+   *
+   * @generated from field: string approval = 11;
+   */
+  approval: string;
+
+  /**
+   * Instead of versions. Its first failure always stops the staged upgrade.
+   *
+   * @generated from field: batuta.StagedChange change = 12;
+   */
+  change?: StagedChange | undefined;
 };
 
 /**
@@ -326,7 +565,7 @@ export type StagedUpgradeSettings = Message<"batuta.StagedUpgradeSettings"> & {
  * Use `create(StagedUpgradeSettingsSchema)` to create a new message.
  */
 export const StagedUpgradeSettingsSchema: GenMessage<StagedUpgradeSettings> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 3);
+  messageDesc(file_batuta_staged_upgrade, 6);
 
 /**
  * @generated from message batuta.StagedUpgradeStep
@@ -355,7 +594,7 @@ export type StagedUpgradeStep = Message<"batuta.StagedUpgradeStep"> & {
  * Use `create(StagedUpgradeStepSchema)` to create a new message.
  */
 export const StagedUpgradeStepSchema: GenMessage<StagedUpgradeStep> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 4);
+  messageDesc(file_batuta_staged_upgrade, 7);
 
 /**
  * @generated from enum batuta.StagedUpgradeStep.Kind
@@ -382,13 +621,20 @@ export enum StagedUpgradeStep_Kind {
    * @generated from enum value: HEALTH_CHECKS = 3;
    */
   HEALTH_CHECKS = 3,
+
+  /**
+   * Writes the StagedChange, and waits until every machine has passed the health gate.
+   *
+   * @generated from enum value: CHANGE = 4;
+   */
+  CHANGE = 4,
 }
 
 /**
  * Describes the enum batuta.StagedUpgradeStep.Kind.
  */
 export const StagedUpgradeStep_KindSchema: GenEnum<StagedUpgradeStep_Kind> = /*@__PURE__*/
-  enumDesc(file_batuta_staged_upgrade, 4, 0);
+  enumDesc(file_batuta_staged_upgrade, 7, 0);
 
 /**
  * @generated from message batuta.StagedCluster
@@ -485,6 +731,41 @@ export type StagedCluster = Message<"batuta.StagedCluster"> & {
    * @generated from field: bool from_template = 15;
    */
   fromTemplate: boolean;
+
+  /**
+   * When the StagedChange was written to the cluster. A later failure of a machine counts against it.
+   *
+   * @generated from field: double written_ms = 16;
+   */
+  writtenMs: number;
+
+  /**
+   * When that write was last attempted.
+   *
+   * @generated from field: double attempted_ms = 17;
+   */
+  attemptedMs: number;
+
+  /**
+   * How many machines have got a new configuration since the write.
+   *
+   * @generated from field: uint32 changed_machines = 18;
+   */
+  changedMachines: number;
+
+  /**
+   * The predicted effect of the StagedChange, such as "3 machines, with reboots".
+   *
+   * @generated from field: string effect = 19;
+   */
+  effect: string;
+
+  /**
+   * No probe pod could test the StagedChange in this cluster.
+   *
+   * @generated from field: bool is_untested = 20;
+   */
+  isUntested: boolean;
 };
 
 /**
@@ -492,7 +773,7 @@ export type StagedCluster = Message<"batuta.StagedCluster"> & {
  * Use `create(StagedClusterSchema)` to create a new message.
  */
 export const StagedClusterSchema: GenMessage<StagedCluster> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 5);
+  messageDesc(file_batuta_staged_upgrade, 8);
 
 /**
  * @generated from enum batuta.StagedCluster.State
@@ -532,7 +813,7 @@ export enum StagedCluster_State {
  * Describes the enum batuta.StagedCluster.State.
  */
 export const StagedCluster_StateSchema: GenEnum<StagedCluster_State> = /*@__PURE__*/
-  enumDesc(file_batuta_staged_upgrade, 5, 0);
+  enumDesc(file_batuta_staged_upgrade, 8, 0);
 
 /**
  * @generated from message batuta.StagedWave
@@ -556,6 +837,18 @@ export type StagedWave = Message<"batuta.StagedWave"> & {
    * @generated from field: double finished_ms = 3;
    */
   finishedMs: number;
+
+  /**
+   * Who has approved its start, and when.
+   *
+   * @generated from field: string approved_by = 4;
+   */
+  approvedBy: string;
+
+  /**
+   * @generated from field: double approved_ms = 5;
+   */
+  approvedMs: number;
 };
 
 /**
@@ -563,7 +856,7 @@ export type StagedWave = Message<"batuta.StagedWave"> & {
  * Use `create(StagedWaveSchema)` to create a new message.
  */
 export const StagedWaveSchema: GenMessage<StagedWave> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 6);
+  messageDesc(file_batuta_staged_upgrade, 9);
 
 /**
  * The spec of a StagedUpgrade: the plan and the progress of an upgrade across clusters.
@@ -642,6 +935,13 @@ export type StagedUpgradeSpec = Message<"batuta.StagedUpgradeSpec"> & {
    * @generated from field: bool observed_paused = 12;
    */
   observedPaused: boolean;
+
+  /**
+   * Nothing continues until a user acts, for example on an approval, a risk, a lock or a pause.
+   *
+   * @generated from field: bool needs_user = 13;
+   */
+  needsUser: boolean;
 };
 
 /**
@@ -649,7 +949,7 @@ export type StagedUpgradeSpec = Message<"batuta.StagedUpgradeSpec"> & {
  * Use `create(StagedUpgradeSpecSchema)` to create a new message.
  */
 export const StagedUpgradeSpecSchema: GenMessage<StagedUpgradeSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 7);
+  messageDesc(file_batuta_staged_upgrade, 10);
 
 /**
  * @generated from enum batuta.StagedUpgradeSpec.Phase
@@ -687,7 +987,7 @@ export enum StagedUpgradeSpec_Phase {
  * Describes the enum batuta.StagedUpgradeSpec.Phase.
  */
 export const StagedUpgradeSpec_PhaseSchema: GenEnum<StagedUpgradeSpec_Phase> = /*@__PURE__*/
-  enumDesc(file_batuta_staged_upgrade, 7, 0);
+  enumDesc(file_batuta_staged_upgrade, 10, 0);
 
 /**
  * @generated from message batuta.StagedUpgradeInfo
@@ -709,7 +1009,7 @@ export type StagedUpgradeInfo = Message<"batuta.StagedUpgradeInfo"> & {
  * Use `create(StagedUpgradeInfoSchema)` to create a new message.
  */
 export const StagedUpgradeInfoSchema: GenMessage<StagedUpgradeInfo> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 8);
+  messageDesc(file_batuta_staged_upgrade, 11);
 
 /**
  * @generated from message batuta.CreateStagedUpgradeRequest
@@ -738,14 +1038,30 @@ export type CreateStagedUpgradeRequest = Message<"batuta.CreateStagedUpgradeRequ
    * @generated from field: string fingerprint = 4;
    */
   fingerprint: string;
+
+  /**
+   * The Talos patch of `settings.change.patch`.
+   *
+   * @generated from field: string patch_text = 5;
+   */
+  patchText: string;
+
+  /**
+   * The IDs of the risks of a StagedChange to acknowledge at their cluster's turn.
+   *
+   * @generated from field: repeated string accept_risks = 6;
+   */
+  acceptRisks: string[];
 };
 
 /**
  * Describes the message batuta.CreateStagedUpgradeRequest.
  * Use `create(CreateStagedUpgradeRequestSchema)` to create a new message.
  */
-export const CreateStagedUpgradeRequestSchema: GenMessage<CreateStagedUpgradeRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 9);
+export const CreateStagedUpgradeRequestSchema: GenMessage<
+  CreateStagedUpgradeRequest
+> = /*@__PURE__*/
+  messageDesc(file_batuta_staged_upgrade, 12);
 
 /**
  * @generated from message batuta.CreateStagedUpgradeReply
@@ -762,6 +1078,39 @@ export type CreateStagedUpgradeReply = Message<"batuta.CreateStagedUpgradeReply"
    * @generated from field: string fingerprint = 2;
    */
   fingerprint: string;
+
+  /**
+   * The same StagedChange has not ended yet. It is returned, and nothing is started.
+   *
+   * @generated from field: bool is_repeated = 3;
+   */
+  isRepeated: boolean;
+
+  /**
+   * For a StagedChange: the diff of the first machine's configuration, without secrets.
+   *
+   * @generated from field: string diff = 4;
+   */
+  diff: string;
+
+  /**
+   * Its risks. One that is unacknowledged holds its cluster.
+   *
+   * @generated from field: repeated batuta.Risk risks = 5;
+   */
+  risks: Risk[];
+
+  /**
+   * @generated from field: repeated string warnings = 6;
+   */
+  warnings: string[];
+
+  /**
+   * It may reboot machines.
+   *
+   * @generated from field: bool reboots = 7;
+   */
+  reboots: boolean;
 };
 
 /**
@@ -769,7 +1118,7 @@ export type CreateStagedUpgradeReply = Message<"batuta.CreateStagedUpgradeReply"
  * Use `create(CreateStagedUpgradeReplySchema)` to create a new message.
  */
 export const CreateStagedUpgradeReplySchema: GenMessage<CreateStagedUpgradeReply> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 10);
+  messageDesc(file_batuta_staged_upgrade, 13);
 
 /**
  * @generated from message batuta.ListStagedUpgradesRequest
@@ -788,7 +1137,7 @@ export type ListStagedUpgradesRequest = Message<"batuta.ListStagedUpgradesReques
  * Use `create(ListStagedUpgradesRequestSchema)` to create a new message.
  */
 export const ListStagedUpgradesRequestSchema: GenMessage<ListStagedUpgradesRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 11);
+  messageDesc(file_batuta_staged_upgrade, 14);
 
 /**
  * @generated from message batuta.ListStagedUpgradesReply
@@ -805,7 +1154,7 @@ export type ListStagedUpgradesReply = Message<"batuta.ListStagedUpgradesReply"> 
  * Use `create(ListStagedUpgradesReplySchema)` to create a new message.
  */
 export const ListStagedUpgradesReplySchema: GenMessage<ListStagedUpgradesReply> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 12);
+  messageDesc(file_batuta_staged_upgrade, 15);
 
 /**
  * @generated from message batuta.StagedUpgradeRequest
@@ -822,7 +1171,7 @@ export type StagedUpgradeRequest = Message<"batuta.StagedUpgradeRequest"> & {
  * Use `create(StagedUpgradeRequestSchema)` to create a new message.
  */
 export const StagedUpgradeRequestSchema: GenMessage<StagedUpgradeRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 13);
+  messageDesc(file_batuta_staged_upgrade, 16);
 
 /**
  * @generated from message batuta.SkipStagedClusterRequest
@@ -844,10 +1193,11 @@ export type SkipStagedClusterRequest = Message<"batuta.SkipStagedClusterRequest"
  * Use `create(SkipStagedClusterRequestSchema)` to create a new message.
  */
 export const SkipStagedClusterRequestSchema: GenMessage<SkipStagedClusterRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_staged_upgrade, 14);
+  messageDesc(file_batuta_staged_upgrade, 17);
 
 /**
- * Upgrades many clusters in waves. Times are milliseconds since the Unix epoch; 0 means "not yet".
+ * Takes new versions, a config patch or site settings to many clusters in waves. Times are
+ * milliseconds since the Unix epoch; 0 means "not yet".
  * Every method except List needs the Operator role on each cluster of the staged upgrade.
  *
  * @generated from service batuta.StagedUpgradeService
@@ -862,7 +1212,7 @@ export const StagedUpgradeService: GenService<{
     methodKind: "unary";
     input: typeof CreateStagedUpgradeRequestSchema;
     output: typeof CreateStagedUpgradeReplySchema;
-  },
+  };
   /**
    * The staged upgrades whose clusters the caller may read, newest first.
    *
@@ -872,7 +1222,7 @@ export const StagedUpgradeService: GenService<{
     methodKind: "unary";
     input: typeof ListStagedUpgradesRequestSchema;
     output: typeof ListStagedUpgradesReplySchema;
-  },
+  };
   /**
    * Sends the reply of List now and after each change.
    *
@@ -882,7 +1232,7 @@ export const StagedUpgradeService: GenService<{
     methodKind: "server_streaming";
     input: typeof ListStagedUpgradesRequestSchema;
     output: typeof ListStagedUpgradesReplySchema;
-  },
+  };
   /**
    * Starts no further step. Running steps finish.
    *
@@ -892,7 +1242,7 @@ export const StagedUpgradeService: GenService<{
     methodKind: "unary";
     input: typeof StagedUpgradeRequestSchema;
     output: typeof StagedUpgradeInfoSchema;
-  },
+  };
   /**
    * Continues with the caller's permissions. After a failure, the failed clusters are tried again.
    *
@@ -902,7 +1252,7 @@ export const StagedUpgradeService: GenService<{
     methodKind: "unary";
     input: typeof StagedUpgradeRequestSchema;
     output: typeof StagedUpgradeInfoSchema;
-  },
+  };
   /**
    * Ends the staged upgrade. Running steps finish, and nothing is rolled back.
    *
@@ -912,7 +1262,7 @@ export const StagedUpgradeService: GenService<{
     methodKind: "unary";
     input: typeof StagedUpgradeRequestSchema;
     output: typeof StagedUpgradeInfoSchema;
-  },
+  };
   /**
    * Leaves one cluster out, so that its wave can finish without it. The canary is replaced.
    *
@@ -922,7 +1272,16 @@ export const StagedUpgradeService: GenService<{
     methodKind: "unary";
     input: typeof SkipStagedClusterRequestSchema;
     output: typeof StagedUpgradeInfoSchema;
-  },
+  };
+  /**
+   * Lets the wave start that waits for an approval.
+   *
+   * @generated from rpc batuta.StagedUpgradeService.Approve
+   */
+  approve: {
+    methodKind: "unary";
+    input: typeof StagedUpgradeRequestSchema;
+    output: typeof StagedUpgradeInfoSchema;
+  };
 }> = /*@__PURE__*/
   serviceDesc(file_batuta_staged_upgrade, 0);
-

@@ -76,6 +76,7 @@ export async function startSourceFleet(settings: object = {}) {
     status,
     settle,
     configure,
+    configureMachine: fleet.configure,
     confirm(id: string): Promise<string> {
       requestsOf(requests, "fleet").confirmations = [id];
       return settle();

@@ -94,7 +94,10 @@ Deno.test("a source upgrades all clusters at once unless it or the server opts i
   await fleet.configure({ upgrades: { strategy: "immediate" } });
   deepEqual(fleet.versions(), [NEW, NEW, NEW]);
   equal(await finish(fleet, "bc"), "Synced");
-  await rejects(fleet.configure({ upgrades: { strategy: "waves" } }), /"staged" or "immediate"/);
+  await rejects(
+    fleet.configure({ upgrades: { strategy: "waves" } }),
+    /"staged", "staged-all" or "immediate"/,
+  );
   await rejects(fleet.configure({ upgrades: { soak: "long" } }), /upgrades.soak/);
 });
 

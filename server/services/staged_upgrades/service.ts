@@ -10,9 +10,9 @@
 import { refuseLimitedBearer } from "../../../access/permissions/bearer_limits.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { CodedError, type ErrorCode } from "../../../lib/base/errors.ts";
-import { createKeyedLock } from "../../../lib/base/keyed_lock.ts";
+import { createKeyedLock, type KeyedLock } from "../../../lib/base/keyed_lock.ts";
 import { retryOnConflict } from "../../../lib/base/retry.ts";
-import { compareNames } from "../../../lib/base/words.ts";
+import type { ChangePort } from "../../../controllers/shared/change_port.ts";
 import { newPlan } from "../../../controllers/fleet/staged_upgrades/selection.ts";
 import type { AccessPolicy } from "../../../lib/cosi/remote/access_policy.ts";
 import type { StateCore } from "../../../lib/cosi/state/core.ts";
@@ -30,8 +30,10 @@ import {
   type CreateStagedUpgradeRequest,
   StagedCluster_State as State,
   StagedUpgradeCommandSpec_Verb as Verb,
+  type StagedUpgradeConfigSpec,
   StagedUpgradeService,
   type StagedUpgradeSpec,
+  type StagedWritesSpec,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { type Role, satisfies } from "../../../resources/auth/roles.ts";
 import { managerOf } from "../../../resources/git_sources/managed.ts";
@@ -41,22 +43,31 @@ import {
   StagedUpgradeConfig,
 } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
 import { hasEnded, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
+import { StagedWrites } from "../../../resources/staged_upgrades/staged_writes.ts";
+import {
+  progressOfWrite,
+  type StagedWrite,
+  writesByCluster,
+} from "../../../controllers/fleet/staged_upgrades/writes.ts";
 import { phaseWordOf } from "../../../resources/staged_upgrades/summary.ts";
 import { type CallContext, implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import { createContentChecks } from "../../api/content_checks.ts";
 import { changesOf, untilFound } from "../../api/following.ts";
+import { findRepeated, normalChange, prepareChange, settingsOfRevert } from "./staged_change.ts";
 
 export interface StagedUpgradeServiceOptions {
   readonly state: StateCore;
   readonly authorizer: Authorizer;
   readonly policy: AccessPolicy;
+  readonly changes: ChangePort;
   readonly clock: Pick<Clock, "nowMs">;
 }
 
 type Request = StagedUpgradeServiceOptions & { readonly call: CallContext };
 
-const GENERATED_NAME = /^upgrade-(\d{1,15})$/;
+const GENERATED_NAME = /^(?:upgrade|patch|site|revert)-(\d{1,15})$/;
 const KEPT_ENDED = 50;
 
 /** Creates the service. Writes are serialized, because a staged upgrade holds only one command. */
@@ -68,7 +79,7 @@ export function createStagedUpgradeService(options: StagedUpgradeServiceOptions)
     upgrades: name === "" ? listReadable({ ...options, call }) : [get({ ...options, call }, name)],
   });
   return implementService(StagedUpgradeService, {
-    create: (given, call) => lock("", () => start({ ...options, call }, given)),
+    create: (given, call) => start({ ...options, call }, given, lock),
     list,
     async *watch(given, call) {
       options.authorizer.endOnPermissionChange(call);
@@ -80,6 +91,7 @@ export function createStagedUpgradeService(options: StagedUpgradeServiceOptions)
     resume: command(Verb.RESUME),
     abort: command(Verb.ABORT),
     skip: command(Verb.SKIP),
+    approve: command(Verb.APPROVE),
   });
 }
 
@@ -118,42 +130,126 @@ function amend(state: StateCore, name: string, fields: { runAs?: object; fingerp
   });
 }
 
-async function start(request: Request, given: CreateStagedUpgradeRequest) {
-  const { state, authorizer, policy, clock, call } = request;
-  const { principal, may, runAs } = permissionsOf(request);
+function numberOf(name: string): number {
+  return Number(GENERATED_NAME.exec(name)?.[1] ?? 0);
+}
+
+function chooseName(state: StateCore, given: string, prefix: string): string {
+  const names = state.snapshot(StagedUpgradeConfig).map(({ metadata }) => metadata.id);
+  const name = given.trim().toLowerCase() || `${prefix}-${Math.max(0, ...names.map(numberOf)) + 1}`;
+  if (!names.includes(name)) return name;
+  throw new CodedError("alreadyExists", `Staged upgrade "${name}" exists; choose another name`);
+}
+
+function prefixOf({ change }: StagedUpgradeConfigSpec): string {
+  if (change === undefined) return "upgrade";
+  return change.reverts ? "revert" : change.patch ? "patch" : "site";
+}
+
+function requestedConfig(request: Request, { settings, patchText }: CreateStagedUpgradeRequest) {
+  const { runAs } = permissionsOf(request);
+  if (settings?.change === undefined) return configOf(settings, runAs);
+  const { change } = settings;
+  return configOf(
+    change.reverts.trim() === ""
+      ? { ...settings, change: normalChange(change, patchText) }
+      : settingsOfRevert(request.state, settings, get(request, change.reverts)),
+    runAs,
+  );
+}
+
+function draftOfConfig(name: string, spec: StagedUpgradeConfigSpec) {
+  return draftOf(StagedUpgradeConfig, newMetadata(StagedUpgradeConfig, name), { spec });
+}
+
+/** Planning a change takes a while, so it does not hold the lock that a pause or an abort needs. */
+async function start(request: Request, given: CreateStagedUpgradeRequest, lock: KeyedLock<string>) {
+  const { state, authorizer, changes, clock, call } = request;
+  const { principal, may } = permissionsOf(request);
   // Says that accounts are needed. Otherwise, the selector would seem to match no cluster.
   if (authorizer.mode === "exposed") authorizer.require(principal, "Operator");
-  const names = state.snapshot(StagedUpgradeConfig).map(({ metadata }) => metadata.id);
-  const numbers = names.map((name) => Number(GENERATED_NAME.exec(name)?.[1] ?? 0));
-  const name = given.name.trim().toLowerCase() || `upgrade-${Math.max(0, ...numbers) + 1}`;
-  if (names.includes(name)) {
-    throw new CodedError("alreadyExists", `Staged upgrade "${name}" exists; choose another name`);
+  const asked = requestedConfig(request, given);
+  const repeated = findRepeated(state, asked, given);
+  if (repeated !== undefined) {
+    const upgrade = get(request, repeated);
+    requireControl(request, upgrade.spec);
+    return { upgrade, isRepeated: true };
   }
-  const config = { ...configOf(given.settings, runAs), fingerprint: given.fingerprint };
-  const metadata = newMetadata(StagedUpgradeConfig, name);
-  const draft = draftOf(StagedUpgradeConfig, metadata, { spec: { ...config, fingerprint: "" } });
+  const name = chooseName(state, given.name, prefixOf(asked));
+  const draft = draftOfConfig(name, asked);
   createContentChecks([StagedUpgradeConfig], state, { decompress: (bytes) => bytes }, true)(
     "create",
-    metadata,
+    draft.metadata,
     draft,
   );
-  const { plan, fingerprint } = newPlan(name, config, { state, may, nowMs: clock.nowMs() });
-  if (given.dryRun || plan.waves.length === 0) {
-    return { upgrade: { name, spec: plan }, fingerprint };
-  }
-  refuseLimitedBearer(principal);
+  const actor = { account: asked.runAs, purpose: `staged upgrade ${name}`, signal: call.signal };
+  const context = { state, may, nowMs: clock.nowMs(), changes, actor };
+  const prepared = asked.change &&
+    await prepareChange(name, { ...asked, change: asked.change }, given, context);
+  const config = { ...prepared?.config ?? asked, fingerprint: given.fingerprint };
+  const writes = writesByCluster(config.change, prepared?.writes);
+  const planAs = (id: string) => newPlan(id, config, { ...context, nowMs: clock.nowMs(), writes });
+  const { plan, fingerprint } = planAs(name);
+  const reply = { ...prepared?.effects, fingerprint };
+  if (given.dryRun) return { ...reply, upgrade: { name, spec: plan } };
+  return await lock("", async () => {
+    if (config.change?.reverts) await endOriginal(request, config.change.reverts, writes);
+    const id = chooseName(state, given.name, prefixOf(config));
+    const { plan } = planAs(id);
+    const spec = plan.waves.length === 0
+      ? plan
+      : await store(request, id, config, prepared?.writes);
+    return { ...reply, upgrade: { name: id, spec } };
+  });
+}
+
+/** Aborts the staged upgrade that a revert undoes. Throws if it has started another cluster meanwhile. */
+async function endOriginal(
+  request: Request,
+  name: string,
+  reverts: ReadonlyMap<string, StagedWrite>,
+): Promise<void> {
+  if (hasEnded(get(request, name).spec)) return;
+  refuseLimitedBearer(permissionsOf(request).principal);
+  const { spec } = await sendCommand(request, name, Verb.ABORT);
+  const { state } = request;
+  const writes = writesByCluster(
+    spec.settings?.change,
+    peekResource(state, StagedWrites, name)?.spec,
+  );
+  const missed = spec.clusters.find(({ name, startedMs }) => {
+    const staged = startedMs > 0 && reverts.get(name)?.write.skipReason && writes.get(name);
+    return staged && progressOfWrite(state, staged) === "written";
+  });
+  if (missed === undefined) return;
+  const text = `it is aborted, but has changed cluster "${missed.name}" meanwhile; revert it again`;
+  throw new CodedError("aborted", `Cannot revert "${name}": ${text}`);
+}
+
+/** Stores a staged upgrade, and returns its first status. */
+async function store(
+  request: Request,
+  name: string,
+  config: StagedUpgradeConfigSpec,
+  writes: StagedWritesSpec | undefined,
+): Promise<StagedUpgradeSpec> {
+  const { state, policy, call } = request;
+  refuseLimitedBearer(permissionsOf(request).principal);
   await removeOldest(state);
-  const record = policy.record?.("create", metadata, call, draft);
+  if (writes) await putResource(state, StagedWrites, { id: name, spec: writes });
+  const draft = draftOfConfig(name, { ...config, fingerprint: "" });
+  const record = policy.record?.("create", draft.metadata, call, draft);
   await createResource(state, StagedUpgradeConfig, name, { spec: config });
   record?.();
   const find = () => peekResource(state, StagedUpgrade, name);
   const { spec } = await untilFound(state, StagedUpgrade, call.signal, find);
   if (spec.clusters.length === 0) {
     await removeResource(state, StagedUpgradeConfig, name);
+    await removeResource(state, StagedWrites, name);
     throw new CodedError("failedPrecondition", spec.message);
   }
   await amend(state, name, { fingerprint: "" });
-  return { upgrade: { name, spec }, fingerprint };
+  return spec;
 }
 
 /** A staged upgrade that may come from a file stays, because applying the file would restart it. */
@@ -162,9 +258,14 @@ async function removeOldest(state: StateCore): Promise<void> {
     const status = peekResource(state, StagedUpgrade, metadata.id)?.spec;
     return GENERATED_NAME.test(metadata.id) && managerOf(metadata) === undefined && status &&
       hasEnded(status);
-  }).map(({ metadata }) => metadata.id).sort(compareNames);
+  }).map(({ metadata }) => metadata.id).sort((a, b) => numberOf(a) - numberOf(b));
   for (const id of ended.slice(0, -KEPT_ENDED)) {
     await removeResource(state, StagedUpgradeConfig, id);
+  }
+  for (const { metadata: { id } } of state.snapshot(StagedWrites)) {
+    if (!peekResource(state, StagedUpgradeConfig, id)) {
+      await removeResource(state, StagedWrites, id);
+    }
   }
 }
 
@@ -174,6 +275,9 @@ function checkCommand(name: string, spec: StagedUpgradeSpec, verb: Verb, cluster
   if (hasEnded(spec)) throw refusal(`it is ${phaseWordOf(spec)}`);
   if (verb === Verb.RESUME && spec.observedPaused) {
     throw refusal('its spec has "paused: true"; remove that to resume it');
+  }
+  if (verb === Verb.APPROVE && spec.code !== StagedUpgradeReason.StagedUpgradeNeedsApproval.code) {
+    throw refusal(`no wave waits for an approval; its status is: ${spec.message}`);
   }
   if (verb !== Verb.SKIP) return;
   const entry = spec.clusters.find(({ name }) => name === cluster);
@@ -185,12 +289,17 @@ function checkCommand(name: string, spec: StagedUpgradeSpec, verb: Verb, cluster
   }
 }
 
+function requireControl(request: Request, { clusters }: StagedUpgradeSpec): void {
+  const [{ authorizer }, { principal }] = [request, permissionsOf(request)];
+  const planned = clusters.filter(({ wave }) => wave >= 0);
+  if (planned.length === 0) authorizer.require(principal, "Operator");
+  for (const each of planned) authorizer.require(principal, "Operator", each.name);
+}
+
 async function sendCommand(request: Request, given: string, verb: Verb, cluster = "") {
   const { state, authorizer, call } = request;
   const [{ name, spec }, { principal, runAs }] = [get(request, given), permissionsOf(request)];
-  const planned = spec.clusters.filter(({ wave }) => wave >= 0);
-  if (planned.length === 0) authorizer.require(principal, "Operator");
-  for (const each of planned) authorizer.require(principal, "Operator", each.name);
+  requireControl(request, spec);
   checkCommand(name, spec, verb, cluster);
   if (verb === Verb.RESUME) {
     refuseLimitedBearer(principal);

@@ -9,6 +9,7 @@ import {
   stagedManifestsController,
 } from "../../../controllers/fleet/staged_upgrades/manifests.ts";
 import { stagedUpgradeController } from "../../../controllers/fleet/staged_upgrades/staged_upgrade.ts";
+import { stagedStopController } from "../../../controllers/fleet/staged_upgrades/stop.ts";
 import type { Controller } from "../../../lib/cosi/controller.ts";
 import { startRuntime } from "../../../lib/cosi/engine/runtime.ts";
 import type { StateCore } from "../../../lib/cosi/state/core.ts";
@@ -31,20 +32,34 @@ interface Options {
   readonly timers?: Clock;
   /** Stands for the calls of a manifest step to its cluster. */
   readonly syncManifests: Parameters<typeof stagedManifestsController>[1];
+  /** Stands for the generator of machine configurations. */
+  readonly isGenerated?: (cluster: string) => boolean;
+  readonly changes?: ChangePort;
   /** Further controllers that write through the same port. */
   readonly others?: ((changes: ChangePort) => Controller[]) | undefined;
 }
 
-/** Starts the controllers. */
-export function startStagedUpgrades(
-  { state, authorizer, clock, timers = systemClock, syncManifests, others }: Options,
-) {
+/** Creates the port through which staged upgrades plan and write. */
+export function createTestPort(
+  { state, authorizer, clock }: Pick<Options, "state" | "authorizer" | "clock">,
+): ChangePort {
   const parts = { state, authorizer, types: CATALOGUE, decompressor: createDecompressor() };
   // The clusters have no machine configurations, so a plan needs no other option.
   const options = { ...parts, policy: createPolicy(parts), clock } as ChangeSetOptions;
-  const changes = createChangePort(authorizer, createChangeSets(options));
+  return createChangePort(authorizer, createChangeSets(options));
+}
+
+/** Starts the controllers. */
+export function startStagedUpgrades(options: Options) {
+  const { state, clock, timers = systemClock, syncManifests, others, isGenerated } = options;
+  const changes = options.changes ?? createTestPort(options);
+  const ports = { clock, changes, kubernetes: HEALTHY_KUBERNETES, gitSources: { requests: {} } };
   const controllers = [
-    stagedUpgradeController({ clock, changes, kubernetes: HEALTHY_KUBERNETES }),
+    stagedUpgradeController(
+      { ...ports, patchText: ({ spec }) => spec.data },
+      isGenerated && ((cluster) => Promise.resolve(isGenerated(cluster))),
+    ),
+    stagedStopController(),
     stagedManifestsController({ clock } as ManifestPorts, syncManifests),
     ...others?.(changes) ?? [],
   ];

@@ -3,11 +3,14 @@
 /** A server with accounts and staged upgrades, whose clusters are played by the test. @module */
 
 import { ok } from "node:assert/strict";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { retryOnConflict } from "../../../lib/base/retry.ts";
 import type { ChangePort } from "../../../controllers/shared/change_port.ts";
 import type { Controller } from "../../../lib/cosi/controller.ts";
 import type { StateCore } from "../../../lib/cosi/state/core.ts";
 import { peekResource, putResource, removeResource } from "../../../lib/cosi/typed.ts";
+import { GateState } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import type { PreviewReply } from "../../../proto/gen/batuta/preview_pb.ts";
 import { StagedUpgradeService } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import {
   KubernetesHealthCheckStatusSpec_State as CheckState,
@@ -15,8 +18,13 @@ import {
 } from "../../../proto/gen/omni/specs_pb.ts";
 import type { Role } from "../../../resources/auth/roles.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import {
+  ClusterMachine,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { KubernetesHealthCheckStatus } from "../../../resources/kubernetes/health_check.ts";
 import { KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
@@ -28,7 +36,7 @@ import { OfferedTalosVersion, TalosUpgradeStatus } from "../../../resources/talo
 import { createClient } from "../../../lib/rpc/client.ts";
 import { startAuthTestServer } from "../../api/testing_auth_server.ts";
 import { createStagedUpgradeService } from "./service.ts";
-import { startStagedUpgrades } from "./testing.ts";
+import { createTestPort, startStagedUpgrades } from "./testing.ts";
 
 const KUBERNETES = "1.34.1";
 /** The Talos version of the clusters. */
@@ -41,13 +49,34 @@ export const START_MS = Date.UTC(2020, 0, 1, 12);
 export const ALL = { name: "u", settings: { selector: "env", talosVersion: NEW } };
 
 /** A server with the ready clusters `a`, `b` and `c`. */
-export async function startFleet(others?: (changes: ChangePort, state: StateCore) => Controller[]) {
+export async function startFleet(
+  others?: (changes: ChangePort, state: StateCore) => Controller[],
+  /** Replaces the forecast of a plan, which needs machines with configurations. */
+  forecast: (cluster: string) => Partial<PreviewReply> = () => ({}),
+) {
+  const generated = new Set<string>();
+  const portOf = (
+    parts: Pick<Parameters<typeof createTestPort>[0], "state" | "authorizer">,
+  ): ChangePort => {
+    const port = createTestPort({ ...parts, clock });
+    return {
+      ...port,
+      async plan(changes, actor) {
+        const plan = await port.plan(changes, actor);
+        const cluster = plan.resources[0]?.ref?.id.at(-1) ?? "";
+        return {
+          ...plan,
+          ...plan.preview && { preview: { ...plan.preview, ...forecast(cluster) } },
+        };
+      },
+    };
+  };
   let nowMs = START_MS;
   const clock = { nowMs: () => nowMs, sleep: () => Promise.resolve() };
   const server = startAuthTestServer({
     extend: (policy, parts) => ({
       policy,
-      services: [createStagedUpgradeService({ ...parts, policy, clock })],
+      services: [createStagedUpgradeService({ ...parts, policy, clock, changes: portOf(parts) })],
     }),
   });
   const { state } = server;
@@ -56,6 +85,8 @@ export async function startFleet(others?: (changes: ChangePort, state: StateCore
     startStagedUpgrades({
       ...server,
       clock,
+      changes: portOf(server),
+      isGenerated: (cluster) => generated.delete(cluster),
       others: others && ((changes) => others(changes, state)),
       syncManifests: (sync) => Promise.resolve({ ...sync, isDone: true, pending }),
     });
@@ -90,6 +121,30 @@ export async function startFleet(others?: (changes: ChangePort, state: StateCore
   return {
     ...server,
     finish,
+    /** The only machine of a cluster gets its configuration: passed, still in the gate, or as it was. */
+    configure: async (cluster: string, outcome: "passed" | "pending" | "unchanged" = "passed") => {
+      const [id, labels] = [`${cluster}-1`, { [LABEL_CLUSTER]: cluster }];
+      const lastChange = { time: timestampFromMs(outcome === "unchanged" ? 0 : nowMs) };
+      const gate = outcome === "pending" ? GateState.PENDING : GateState.NONE;
+      await putResource(state, ClusterMachineConfigStatus, {
+        id,
+        labels,
+        spec: { lastChange, gate },
+      });
+      await putResource(state, ClusterMachineStatus, {
+        id,
+        labels,
+        spec: { configUpToDate: true },
+      });
+      generated.add(cluster);
+    },
+    /** That machine is rolled back, or with `false` its rollback ends. */
+    rollBack: async (cluster: string, isRolledBack = true) => {
+      const [id, labels] = [`${cluster}-1`, { [LABEL_CLUSTER]: cluster }];
+      if (!isRolledBack) return void await removeResource(state, ConfigRollback, id);
+      const failure = { summary: "kubelet keeps exiting", detected: timestampFromMs(nowMs) };
+      await putResource(state, ConfigRollback, { id, labels, spec: { failure, restored: {} } });
+    },
     declare,
     upgrade,
     /** Reports the result of the health check of `a` in the round that is requested now. */

@@ -9,7 +9,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { diffArrays } from "diff";
 import { CodedError, codeOf } from "../../../lib/base/errors.ts";
-import { patchesOf } from "../../../controllers/config/generate/cluster_machine_config_patches.ts";
+import { patchesOf } from "../../../controllers/config/generate/machine_patches.ts";
 import { redactedText } from "../../../controllers/config/config_text.ts";
 import { listResources } from "../../../lib/cosi/typed.ts";
 import type { MachineConfigReplySchema } from "../../../proto/gen/batuta/preview_pb.ts";

@@ -56,7 +56,7 @@ function touchedBy(
     !isSameVersions(stored.decode(Cluster.schema), fromBinary(Cluster.schema, draft.protoSpec))
   ) {
     const staged = listResources(state, StagedUpgrade).find(({ spec }) =>
-      ownsCluster(spec, ref.id)
+      !spec.settings?.change && ownsCluster(spec, ref.id)
     );
     const manager = resourceOwnerOf(stored.metadata);
     const delegate = delegateOf(

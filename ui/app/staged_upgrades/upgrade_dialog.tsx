@@ -12,7 +12,14 @@ import { newestFirst } from "../../../resources/talos/default_versions.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { useResources } from "../../core/hooks/resources.ts";
 import { Dialog } from "../../core/parts/dialog.tsx";
-import { Checkbox, Form, NumberField, Select, TextField } from "../../core/parts/form.tsx";
+import {
+  Checkbox,
+  Form,
+  NumberField,
+  Select,
+  TextArea,
+  TextField,
+} from "../../core/parts/form.tsx";
 import { usePropose } from "../../core/preview/proposal.ts";
 import { parseDurationField } from "../cluster/duration_field.ts";
 import { type Bind, useFields } from "../parts/fields.ts";
@@ -21,6 +28,7 @@ import { upgradeStart } from "./upgrade_proposals.tsx";
 const DEFAULTS = {
   ...{ scope: "all", selector: "", names: "", talos: "", kubernetes: "" },
   ...{ name: "", canary: "", waves: "", soak: "10m" },
+  ...{ kind: "versions", patch: "", set: "", weight: 500, text: "", approval: "" },
   ...{ concurrency: 1, maxFailures: 0, allManifests: false },
 };
 const SCOPES = [
@@ -28,23 +36,38 @@ const SCOPES = [
   { value: "selector", label: "By label" },
   { value: "names", label: "By name" },
 ];
+const KINDS = [
+  { value: "versions", label: "New versions" },
+  { value: "patch", label: "A config patch" },
+];
+const APPROVALS = [
+  { value: "", label: "Never" },
+  { value: "after-canary", label: "After the canary" },
+  { value: "each-wave", label: "Before each wave" },
+];
 const KEEP = { value: "", label: "Keep the current version" };
 
 type Fields = typeof DEFAULTS;
 type Clusters = readonly Resource<typeof Cluster>[];
 
 function settingsOf(fields: Fields, clusters: Clusters, soakSeconds: number) {
-  const { scope, concurrency, maxFailures, allManifests } = fields;
+  const { scope, concurrency, maxFailures, allManifests, approval, weight } = fields;
   return create(StagedUpgradeSettingsSchema, {
     selector: scope === "selector" ? fields.selector.trim() : "",
     clusters: scope === "all"
       ? clusters.flatMap(({ metadata: { id, phase } }) => phase === "running" ? id : [])
       : fields.names.split(/[\s,;]+/).filter((name) => name !== "" && scope === "names"),
-    talosVersion: fields.talos,
-    kubernetesVersion: fields.kubernetes,
+    ...fields.kind === "patch"
+      ? { change: { patch: fields.patch.trim(), set: fields.set.trim(), weight } }
+      : {
+        talosVersion: fields.talos,
+        kubernetesVersion: fields.kubernetes,
+        maxFailures,
+        allManifests,
+      },
     canary: fields.canary.trim(),
     waves: splitWaves(fields.waves),
-    ...{ soakSeconds, concurrency, maxFailures, allManifests },
+    ...{ soakSeconds, concurrency, approval },
   });
 }
 
@@ -54,6 +77,7 @@ function ClusterFields({ bind, clusters }: { bind: Bind<Fields>; clusters: Clust
   const { value: scope } = bind("scope");
   return (
     <div className="fields">
+      <Select label="Roll out" options={KINDS} {...bind("kind")} />
       <Select label="Clusters" options={SCOPES} {...bind("scope")} />
       {scope === "selector" && (
         <TextField
@@ -98,6 +122,29 @@ function VersionFields({ bind }: { bind: Bind<Fields> }) {
   );
 }
 
+function PatchFields({ bind }: { bind: Bind<Fields> }) {
+  return (
+    <>
+      <div className="fields">
+        <TextField
+          label="Patch name"
+          required
+          {...bind("patch")}
+          hint="Replaces a patch with this name and weight."
+        />
+        <TextField
+          label="Machine set"
+          placeholder="All machines"
+          suggestions={["control-planes", "workers"]}
+          {...bind("set")}
+        />
+        <NumberField label="Weight" max={999} {...bind("weight")} hint="The highest weight wins." />
+      </div>
+      <TextArea label="Talos patch" rows={8} {...bind("text")} />
+    </>
+  );
+}
+
 /** `onDone` gets the name of the staged upgrade that has started. */
 export function UpgradeDialog(
   { onClose, onDone }: { onClose(): void; onDone(name: string): void },
@@ -107,21 +154,27 @@ export function UpgradeDialog(
   const [fields, bind] = useFields(DEFAULTS);
   const soakSeconds = parseDuration(parseDurationField(fields.soak).word) ?? -1;
   const error = soakSeconds < 0 && "Enter a soak time, such as 2h, 30m or 0";
-  const missing = fields.talos + fields.kubernetes === "" && "Choose a Talos or Kubernetes version";
-  const preview = () =>
-    propose(upgradeStart(fields.name.trim(), settingsOf(fields, clusters, soakSeconds), onDone));
+  const isPatch = fields.kind === "patch";
+  const missing = isPatch
+    ? (fields.patch.trim() === "" || fields.text.trim() === "") && "Enter a name and a patch"
+    : fields.talos + fields.kubernetes === "" && "Choose a Talos or Kubernetes version";
+  const preview = () => {
+    const settings = settingsOf(fields, clusters, soakSeconds);
+    const patchText = isPatch ? fields.text : "";
+    propose(upgradeStart({ name: fields.name.trim(), settings, patchText }, onDone));
+  };
   return (
     <Dialog title="New staged upgrade" onClose={onClose}>
       <Form onSubmit={preview} disabled={missing || error}>
         <ClusterFields bind={bind} clusters={clusters} />
-        <VersionFields bind={bind} />
+        {isPatch ? <PatchFields bind={bind} /> : <VersionFields bind={bind} />}
         <div className="fields">
           <TextField
             label="Canary"
             placeholder="A cluster of the first wave"
             suggestions={clusters.map(({ metadata }) => metadata.id)}
             {...bind("canary")}
-            hint="Upgraded first, and alone."
+            hint="Goes first, and alone."
           />
           <TextField
             label="Waves"
@@ -137,20 +190,25 @@ export function UpgradeDialog(
             min={1}
             max={1_000}
             {...bind("concurrency")}
-            hint="Clusters that are upgraded at once."
+            hint="Clusters that change at once."
           />
-          <NumberField
-            label="Failure budget"
-            max={1_000}
-            {...bind("maxFailures")}
-            hint="Clusters that may fail, except the canary."
-          />
+          <Select label="Wait for approval" options={APPROVALS} {...bind("approval")} />
+          {!isPatch && (
+            <NumberField
+              label="Failure budget"
+              max={1_000}
+              {...bind("maxFailures")}
+              hint="Clusters that may fail, except the canary."
+            />
+          )}
           <TextField label="Name" placeholder="Automatic" {...bind("name")} />
         </div>
-        <Checkbox
-          label="Apply all bootstrap manifests, and not only those of kube-proxy"
-          {...bind("allManifests")}
-        />
+        {!isPatch && (
+          <Checkbox
+            label="Apply all bootstrap manifests, and not only those of kube-proxy"
+            {...bind("allManifests")}
+          />
+        )}
       </Form>
     </Dialog>
   );

@@ -10,11 +10,8 @@ import {
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
 import { hasEnded } from "../../../resources/staged_upgrades/staged_upgrade.ts";
-import {
-  describeCounts,
-  describeVersions,
-  phaseWordOf,
-} from "../../../resources/staged_upgrades/summary.ts";
+import { describeCounts, describeTarget } from "../../../resources/staged_upgrades/summary.ts";
+import { path, useHost } from "../../core/hooks/host.ts";
 import { Badge, Notice } from "../../core/parts/badge.tsx";
 import { type Action, Button } from "../../core/parts/button.tsx";
 import { Card, Columns } from "../../core/parts/card.tsx";
@@ -24,17 +21,32 @@ import { Text, Time } from "../../core/parts/text.tsx";
 import { usePropose } from "../../core/preview/proposal.ts";
 import { capitalize, count } from "../../core/text/format.ts";
 import { formatDurationField } from "../cluster/duration_field.ts";
-import { clusterSkip, upgradeControl } from "./upgrade_proposals.tsx";
-import { toneOf, type Upgrade, useControlRole } from "./upgrade_state.ts";
+import { clusterSkip, upgradeControl, upgradeRevert } from "./upgrade_proposals.tsx";
+import { labelOf, toneOf, type Upgrade, useControlRole } from "./upgrade_state.ts";
 import { ClusterList, membersOf, WaveSteps } from "./waves.tsx";
 
-function Status({ spec: { phase, code, message } }: { spec: StagedUpgradeSpec }) {
+const { ClusterNeedsDecision, StagedUpgradeNeedsApproval } = StagedUpgradeReason;
+
+function Status({ spec: { phase, code, message, settings } }: { spec: StagedUpgradeSpec }) {
   const title = capitalize(message);
   if (phase === Phase.FAILED) {
     return (
       <Notice tone="attention" title={title}>
-        No further step starts. Fix or skip the failed clusters, and then resume.{" "}
+        {settings?.change
+          ? `No further machine gets the change. Revert ${
+            settings.change.gitSource ? "the commit" : "it"
+          }, or fix the cause and resume.`
+          : "No further step starts. Fix or skip the failed clusters, and then resume."}{" "}
         <HelpLink to="clusters/staged-upgrades#failures" />
+      </Notice>
+    );
+  }
+  if (code === StagedUpgradeNeedsApproval.code || code === ClusterNeedsDecision.code) {
+    return (
+      <Notice tone="attention" title={title}>
+        {code === ClusterNeedsDecision.code
+          ? "Decide that on the cluster's page, or skip the cluster."
+          : "Check the changed clusters, and then approve or abort."}
       </Notice>
     );
   }
@@ -53,8 +65,15 @@ function Status({ spec: { phase, code, message } }: { spec: StagedUpgradeSpec })
 }
 
 function Settings({ spec }: { spec: StagedUpgradeSpec }) {
-  const { selector, soakSeconds = 0, concurrency = 1, maxFailures = 0, allManifests } =
-    spec.settings ?? {};
+  const {
+    selector,
+    soakSeconds = 0,
+    concurrency = 1,
+    maxFailures = 0,
+    allManifests,
+    change,
+    approval = "",
+  } = spec.settings ?? {};
   return (
     <Card title="Settings">
       <Facts
@@ -62,8 +81,9 @@ function Settings({ spec }: { spec: StagedUpgradeSpec }) {
           ["Selector", selector && <Text key="selector" value={selector} mono />],
           ["Soak time", formatDurationField(soakSeconds)],
           ["Concurrency", `${count(concurrency, "cluster")} at once`],
-          ["Failure budget", count(maxFailures, "cluster")],
-          ["Manifests", allManifests ? "all bootstrap manifests" : "kube-proxy only"],
+          ["Approval", approval.replace("-", " ")],
+          ["Failure budget", !change && count(maxFailures, "cluster")],
+          ["Manifests", !change && (allManifests ? "all bootstrap manifests" : "kube-proxy only")],
           ["Account", spec.account],
           ["Started", <Time key="started" ms={spec.createdMs} />],
           ["Ended", spec.finishedMs > 0 && <Time key="ended" ms={spec.finishedMs} />],
@@ -81,12 +101,26 @@ function canSkip({ state, failingSinceMs }: StagedCluster): boolean {
 export function UpgradePage({ upgrade }: { upgrade: Upgrade }) {
   const { name, spec } = upgrade;
   const propose = usePropose();
+  const { navigate } = useHost();
   const needs = useControlRole(spec);
-  const control = (label: "Pause" | "Resume" | "Abort", kind?: Action["kind"]): Action => ({
+  const control = (
+    label: "Pause" | "Resume" | "Approve" | "Abort",
+    kind?: Action["kind"],
+  ): Action => ({
     ...{ label, kind, needs },
     run: () => propose(upgradeControl(label, upgrade)),
   });
-  const next = spec.phase === Phase.RUNNING ? control("Pause") : control("Resume", "primary");
+  const { change } = spec.settings ?? {};
+  const next = spec.code === StagedUpgradeNeedsApproval.code
+    ? control("Approve", "primary")
+    : spec.phase === Phase.RUNNING
+    ? control("Pause")
+    : control("Resume", change && spec.phase === Phase.FAILED ? undefined : "primary");
+  const open = (name: string) => navigate(path`/upgrades?upgrade=${name}`);
+  const revert: Action[] = change?.gitSource !== "" ? [] : [{
+    ...{ label: "Revert", kind: spec.phase === Phase.FAILED ? "primary" : undefined, needs },
+    run: () => propose(upgradeRevert(upgrade, open)),
+  }];
   const controlOf = (cluster: StagedCluster) =>
     !hasEnded(spec) && canSkip(cluster) && (
       <Button
@@ -102,9 +136,9 @@ export function UpgradePage({ upgrade }: { upgrade: Upgrade }) {
     <Page
       title={name}
       crumbs={[{ label: "Staged upgrades", to: "/upgrades" }]}
-      badge={<Badge tone={toneOf(spec)} pill>{phaseWordOf(spec)}</Badge>}
-      summary={spec.settings && `To ${describeVersions(spec.settings)}`}
-      actions={hasEnded(spec) ? [] : [next, control("Abort", "danger")]}
+      badge={<Badge tone={toneOf(spec)} pill>{labelOf(spec)}</Badge>}
+      summary={capitalize(`${change ? "" : "to "}${describeTarget(spec.settings)}`)}
+      actions={hasEnded(spec) ? revert : [next, ...revert, control("Abort", "danger")]}
       help="clusters/staged-upgrades"
     >
       <Columns aside={<Settings spec={spec} />}>
@@ -115,7 +149,13 @@ export function UpgradePage({ upgrade }: { upgrade: Upgrade }) {
       </Columns>
       {spec.waves.map((wave, index) =>
         membersOf(spec, index).length > 0 && (
-          <Card key={index} title={`Wave ${index + 1}`} summary={wave.name}>{list(index)}</Card>
+          <Card
+            key={index}
+            title={`Wave ${index + 1}`}
+            summary={wave.name + (wave.approvedBy && `, approved by ${wave.approvedBy}`)}
+          >
+            {list(index)}
+          </Card>
         )
       )}
       {membersOf(spec, -1).length > 0 && (

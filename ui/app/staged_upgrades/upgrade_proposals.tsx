@@ -1,23 +1,29 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Actions on staged upgrades for the preview dialog: start, pause, resume, abort and skip. @module */
+/** Actions on staged upgrades for the preview dialog: start, revert, and the controls. @module */
 
+import { create } from "@bufbuild/protobuf";
 import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import {
+  type CreateStagedUpgradeReply,
   type StagedCluster,
   StagedCluster_State as State,
   StagedUpgradeService,
   type StagedUpgradeSettings,
+  StagedUpgradeSettingsSchema,
   type StagedUpgradeSpec,
   StagedUpgradeSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import {
   clustersIn,
-  describeSteps,
-  describeVersions,
+  describePlan,
+  describeTarget,
   templateWarningOf,
 } from "../../../resources/staged_upgrades/summary.ts";
+import { hasEnded } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import type { Api } from "../../core/connection/api.ts";
+import { Diff } from "../../core/parts/diff.tsx";
 import { Text } from "../../core/parts/text.tsx";
 import { MessageList } from "../../core/preview/preview_view.tsx";
 import type { Plan, Proposal } from "../../core/preview/proposal.ts";
@@ -29,13 +35,25 @@ import type { Upgrade } from "./upgrade_state.ts";
 
 /** The errors of a dry run that the user can correct in the form. */
 const REFUSALS = ["invalidArgument", "failedPrecondition", "notFound", "alreadyExists"];
-const STEPS_FINISH = "A version change that has started still reaches all machines of its cluster.";
+const STEPS_FINISH = "A change that has started still reaches all machines of its cluster.";
 
-function commandOf(name: string, settings: StagedUpgradeSettings): string {
+/** The arguments of Create. */
+interface Start {
+  readonly name: string;
+  readonly settings: StagedUpgradeSettings;
+  readonly patchText?: string;
+  /** The start ends this staged upgrade, even if it changes no cluster. */
+  readonly aborts?: string | undefined;
+}
+
+function commandOf({ name, settings }: Start): string {
+  const { change } = settings;
+  if (change?.reverts) return ctl("fleet", "revert", change.reverts);
   const options = {
     name,
     selector: settings.selector,
     cluster: settings.clusters.join(","),
+    ...change && { file: "patch.yaml", set: change.set, weight: String(change.weight) },
     talos: settings.talosVersion,
     kubernetes: settings.kubernetesVersion,
     canary: settings.canary,
@@ -43,16 +61,17 @@ function commandOf(name: string, settings: StagedUpgradeSettings): string {
     waves: settings.waves.map((wave) => wave.replace(/,(?![^()]*\))/g, "&")).join(","),
     soak: formatDurationField(settings.soakSeconds),
     concurrency: String(settings.concurrency),
-    "max-failures": String(settings.maxFailures),
+    "max-failures": change ? "" : String(settings.maxFailures),
+    approval: settings.approval,
   };
   const words = Object.entries(options).flatMap(([key, value]) => value ? [`--${key}`, value] : []);
+  if (change) return ctl("fleet", "patch", change.patch, ...words);
   return ctl("fleet", "upgrade", ...words, ...settings.allManifests ? ["--all-manifests"] : []);
 }
 
 function Waves({ spec: { waves, clusters, settings } }: { spec: StagedUpgradeSpec }) {
   const describe = (cluster: StagedCluster): string =>
-    `${cluster.name}: ${describeSteps(cluster, settings).join(" → ")}` +
-    (cluster.message && ` (waits: ${cluster.message})`);
+    `${cluster.name}: ${describePlan(cluster, settings)}`;
   return (
     <>
       {waves.map(({ name }, index) => (
@@ -67,44 +86,65 @@ function Waves({ spec: { waves, clusters, settings } }: { spec: StagedUpgradeSpe
   );
 }
 
-function effectsOf(spec: StagedUpgradeSpec): Omit<Plan, "steps"> {
+function effectsOf(spec: StagedUpgradeSpec, reply: CreateStagedUpgradeReply): Omit<Plan, "steps"> {
   const planned = clustersIn(spec, State.PENDING);
-  const reboots = planned.some(({ steps, talosVersion }) =>
-    steps.at(-1)?.talosVersion !== talosVersion
+  const reboots = spec.settings?.change
+    ? reply.reboots
+    : planned.some(({ steps, talosVersion }) => steps.at(-1)?.talosVersion !== talosVersion);
+  const risks = reply.risks.map(({ cluster, message, verdict }) =>
+    `${cluster}: ${message}.` +
+    (verdict === RiskVerdict.UNACKNOWLEDGED
+      ? " The cluster waits at its turn until you acknowledge this risk."
+      : "")
+  );
+  const detail = (
+    <>
+      {reply.diff !== "" && <Diff unified={reply.diff} label="Configuration diff" />}
+      <Waves spec={spec} />
+    </>
   );
   return {
     skipped: clustersIn(spec, State.SKIPPED).map(({ name, message }) => `${name}: ${message}`),
-    notes: [templateWarningOf(spec) ?? []].flat(),
+    notes: [templateWarningOf(spec) ?? [], risks, reply.warnings].flat(),
     count: planned.length,
-    ...planned.length > 0 &&
-      { weight: reboots ? "reboot" : "restart", detail: <Waves spec={spec} /> },
+    ...planned.length > 0 && { weight: reboots ? "reboot" : "restart", detail },
   };
 }
 
+function describeStart(spec: StagedUpgradeSpec): string {
+  const clusters = count(clustersIn(spec, State.PENDING).length, "cluster");
+  const [target, waves] = [describeTarget(spec.settings), count(spec.waves.length, "wave")];
+  return spec.settings?.change
+    ? `Roll the ${target} out to ${clusters}, in ${waves}`
+    : `Upgrade ${clusters} to ${target}, in ${waves}`;
+}
+
 /** Starts exactly the plan that the preview shows. `onDone` gets the name of the staged upgrade. */
-export function upgradeStart(
-  name: string,
-  settings: StagedUpgradeSettings,
-  onDone: (name: string) => void,
-): Proposal {
-  let created = name;
-  const command = commandOf(name, settings);
+export function upgradeStart(given: Start, onDone: (name: string) => void): Proposal {
+  const { aborts, ...request } = given;
+  let created = request.name;
+  const command = commandOf(given);
   const plan = async (api: Api): Promise<Plan> => {
     const client = api.client(StagedUpgradeService);
-    const { upgrade, fingerprint } = await client.create({ name, settings, dryRun: true });
-    if (upgrade?.spec === undefined) return { steps: [] };
+    const reply = await client.create({ ...request, dryRun: true });
+    const { upgrade: { name = "", spec } = {}, fingerprint } = reply;
+    if (spec === undefined) return { steps: [] };
+    if (reply.isRepeated) {
+      return { steps: [], problems: [`Staged upgrade ${name} has this change already.`], command };
+    }
     const start = async (): Promise<void> => {
-      created = (await client.create({ name, settings, fingerprint })).upgrade?.name ?? name;
+      const { upgrade } = await client.create({ ...request, fingerprint });
+      created = upgrade?.spec?.waves.length ? upgrade.name : aborts ?? created;
     };
-    const { length } = clustersIn(upgrade.spec, State.PENDING);
-    const text = `Upgrade ${count(length, "cluster")} to ${describeVersions(settings)}, in ` +
-      count(upgrade.spec.waves.length, "wave");
-    const steps = length === 0 ? [] : [call(text, start)];
-    return { ...effectsOf(upgrade.spec), steps, basis: [fingerprint], command };
+    const text = [aborts && `Abort ${aborts}`, spec.waves.length > 0 && describeStart(spec)]
+      .filter(Boolean).join(". ");
+    const steps = text === "" ? [] : [call(text, start)];
+    return { ...effectsOf(spec, reply), steps, basis: [fingerprint], command };
   };
+  const { reverts } = request.settings.change ?? {};
   return {
-    title: "Start a staged upgrade",
-    verb: "Start",
+    title: reverts ? `Revert staged upgrade ${reverts}` : "Start a staged upgrade",
+    verb: reverts ? "Revert" : "Start",
     plan: (api) =>
       plan(api).catch((error) => {
         if (!REFUSALS.includes(codeOf(error) ?? "")) throw error;
@@ -114,12 +154,21 @@ export function upgradeStart(
   };
 }
 
-/** Pauses, resumes or aborts a staged upgrade. */
+/** Undoes a staged patch or site revision, in the same waves. */
+export function upgradeRevert({ name, spec }: Upgrade, onDone: (name: string) => void): Proposal {
+  const { waves = [], soakSeconds = 0, concurrency = 1 } = spec.settings ?? {};
+  const pace = { waves, soakSeconds, concurrency };
+  const settings = create(StagedUpgradeSettingsSchema, { ...pace, change: { reverts: name } });
+  return upgradeStart({ name: "", settings, aborts: hasEnded(spec) ? undefined : name }, onDone);
+}
+
+/** Pauses, resumes, approves or aborts a staged upgrade. */
 export function upgradeControl(
-  verb: "Pause" | "Resume" | "Abort",
+  verb: "Pause" | "Resume" | "Approve" | "Abort",
   { name, spec }: Upgrade,
 ): Proposal {
-  const method = ({ Pause: "pause", Resume: "resume", Abort: "abort" } as const)[verb];
+  const method =
+    ({ Pause: "pause", Resume: "resume", Approve: "approve", Abort: "abort" } as const)[verb];
   const run = async (api: Api) => void await api.client(StagedUpgradeService)[method]({ name });
   const failed = spec.phase === Phase.FAILED ? clustersIn(spec, State.FAILED) : [];
   const retried = formatList(failed.map((cluster) => cluster.name));
@@ -129,6 +178,7 @@ export function upgradeControl(
       "The remaining steps run with your permissions.",
       ...retried ? [`The failed clusters are tried again, even after a rollback: ${retried}.`] : [],
     ],
+    approve: ["The next wave starts once the changed clusters have passed their health checks."],
     abort: ["The staged upgrade cannot be resumed, and nothing is rolled back.", STEPS_FINISH],
   }[method];
   return {

@@ -10,7 +10,7 @@ import {
   StagedUpgradeSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
-import { clustersIn } from "../../../resources/staged_upgrades/summary.ts";
+import { clustersIn, phaseWordOf } from "../../../resources/staged_upgrades/summary.ts";
 import { mapRemote, type Remote } from "../../core/connection/remote.ts";
 import { useWatch } from "../../core/hooks/call.ts";
 import { type RequiredRole, usePermissions } from "../../core/hooks/permissions.ts";
@@ -39,19 +39,29 @@ export function useControlRole({ clusters }: StagedUpgradeSpec): RequiredRole {
   return needs.find((need) => !may(need)) ?? needs[0] ?? "Operator";
 }
 
+/** The word in the badge of a staged upgrade. */
+export function labelOf(spec: StagedUpgradeSpec): string {
+  return spec.phase === Phase.RUNNING && spec.needsUser ? "needs you" : phaseWordOf(spec);
+}
+
 /** The color of a staged upgrade. */
 export function toneOf(spec: StagedUpgradeSpec): Tone {
   if (spec.phase === Phase.COMPLETED) {
     return clustersIn(spec, State.FAILED).length > 0 ? "attention" : "running";
   }
-  if (spec.phase === Phase.FAILED) return "attention";
+  if (spec.phase === Phase.FAILED || spec.phase === Phase.RUNNING && spec.needsUser) {
+    return "attention";
+  }
   return spec.phase === Phase.RUNNING ? "changing" : "offline";
 }
 
 /** How the current step of a cluster is drawn. */
 export function stepStateOf({ state, code }: StagedCluster): StepState {
   if (state === State.FAILED) return "failed";
-  if (code === StagedUpgradeReason.StagedUpgradeWaitsForCluster.code) return "blocked";
+  const { ClusterNeedsDecision, StagedUpgradeWaitsForCluster } = StagedUpgradeReason;
+  if (code === StagedUpgradeWaitsForCluster.code || code === ClusterNeedsDecision.code) {
+    return "blocked";
+  }
   if (state === State.UPGRADING) return "active";
   return state === State.UPGRADED ? "done" : "pending";
 }

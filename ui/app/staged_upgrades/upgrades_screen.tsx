@@ -3,11 +3,7 @@
 /** The "Staged upgrades" page: their list, or the staged upgrade that the URL names. @module */
 
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import {
-  describeCounts,
-  describeVersions,
-  phaseWordOf,
-} from "../../../resources/staged_upgrades/summary.ts";
+import { describeCounts, describeTarget } from "../../../resources/staged_upgrades/summary.ts";
 import { path, useHost, useParam } from "../../core/hooks/host.ts";
 import { usePermissions } from "../../core/hooks/permissions.ts";
 import { useResources } from "../../core/hooks/resources.ts";
@@ -20,15 +16,15 @@ import { Time } from "../../core/parts/text.tsx";
 import { NamedList } from "../parts/named_list.tsx";
 import { UpgradeDialog } from "./upgrade_dialog.tsx";
 import { UpgradePage } from "./upgrade_page.tsx";
-import { toneOf, type Upgrade, useUpgrades } from "./upgrade_state.ts";
+import { labelOf, toneOf, type Upgrade, useUpgrades } from "./upgrade_state.ts";
 
 const COLUMNS: readonly Column<Upgrade>[] = [
   { title: "Name", cell: ({ name }) => name, sort: ({ name }) => name },
-  { title: "Phase", cell: ({ spec }) => <Badge tone={toneOf(spec)}>{phaseWordOf(spec)}</Badge> },
+  { title: "Phase", cell: ({ spec }) => <Badge tone={toneOf(spec)}>{labelOf(spec)}</Badge> },
   { title: "Progress", cell: ({ spec }) => describeCounts(spec), width: 300, isSpare: true },
   {
     title: "Target",
-    cell: ({ spec }) => spec.settings && describeVersions(spec.settings),
+    cell: ({ spec }) => describeTarget(spec.settings),
     width: 280,
     isSpare: true,
   },
@@ -74,14 +70,14 @@ export function UpgradesScreen() {
       action={start}
       help="clusters/staged-upgrades"
     >
-      Upgrade one cluster first and the others in waves, across any number of minor versions. The
+      Take new versions or a config patch to one cluster first, and then to the others in waves. The
       server stops at the first failure.
     </Empty>
   );
   return (
     <Page
       title="Staged upgrades"
-      summary="Upgrades of many clusters, a canary first and then in waves"
+      summary="Upgrades and patches of many clusters, a canary first and then in waves"
       actions={[start]}
       help="clusters/staged-upgrades"
     >

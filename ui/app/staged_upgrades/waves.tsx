@@ -8,7 +8,11 @@ import {
   StagedCluster_State as State,
   type StagedUpgradeSpec,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
-import { describeSteps, stateWordOf } from "../../../resources/staged_upgrades/summary.ts";
+import {
+  describePlan,
+  describeSteps,
+  stateWordOf,
+} from "../../../resources/staged_upgrades/summary.ts";
 import { path } from "../../core/hooks/shell.ts";
 import { Button } from "../../core/parts/button.tsx";
 import { Link, Text } from "../../core/parts/text.tsx";
@@ -93,7 +97,7 @@ function ClusterRow(
       <span className="machine-activity">
         <strong>{state === "blocked" ? "Waiting" : capitalize(stateWordOf(cluster))}</strong>{" "}
         <span className="muted">
-          <Text value={message || steps.join(" → ")} />
+          <Text value={message || describePlan(cluster, spec.settings)} />
         </span>
       </span>{" "}
       <span className="machine-end">{controlOf(cluster)}</span>
