@@ -58,6 +58,11 @@ const MACHINE_ACTIONS: readonly ActionDefinition[] = [
     keywords: "unschedulable",
   },
   {
+    label: "Take out of service",
+    when: (row) => isMember(row) && !row.isOutOfService,
+    keywords: "hardware maintenance drain power off",
+  },
+  {
     label: "Drain",
     when: (row) => isMember(row) && !row.isOutOfService,
     keywords: "evict pods maintenance",
