@@ -88,11 +88,7 @@ export async function startFullEtcdSite(cleanup: AsyncDisposableStack, world: Wo
       await Deno.writeTextFile(file, readExample(GUIDE, "# etcd-quota.yaml"));
       const names = new Map([["prod", CLUSTER], ["etcd-quota.yaml", file]]);
       for (const words of splitCommands(readExample(GUIDE, "patch create etcd-quota"))) {
-        console.log(
-          new Date(),
-          words.join(" "),
-          await run(0, ...words.slice(2).map((word) => names.get(word) ?? word)),
-        );
+        await run(0, ...words.slice(2).map((word) => names.get(word) ?? word));
       }
     },
   };

@@ -6,7 +6,6 @@ import { findResource } from "../../lib/cosi/typed.ts";
 import { createWorld } from "../../lab/world.ts";
 import { LoadBalancerConfig } from "../../resources/cluster/cluster_endpoint.ts";
 import { CLUSTER, isReady } from "../support/emulated_cluster.ts";
-import { ctl } from "../support/server_process.ts";
 import { MIB, QUOTA_BYTES, startFullEtcdSite } from "./full_etcd_site.ts";
 
 Deno.test("the alarms of an emulated etcd are reported and ended", async (t) => {
@@ -39,11 +38,10 @@ Deno.test("the alarms of an emulated etcd are reported and ended", async (t) => 
       await site.untilReported("EtcdNoSpace");
       await site.until("the cluster is not ready", async () => !await isReady(state));
       match(await run(0, "explain"), /alarm NOSPACE .* only a larger quota/);
-      for (const command of [["cluster", "status", CLUSTER, "--timeout=0"], ["doctor"]]) {
-        console.log(await ctl(server, ...command));
-      }
+      match(await run(1, "cluster", "status", CLUSTER, "--timeout=0"), /not ready.* alarm NOSPACE/);
+      match(await run(1, "doctor"), /SERIOUS cluster one: etcd refuses all writes/);
       const metrics = await (await fetch(`http://127.0.0.1:${server.apiPort}/metrics`)).text();
-      console.log(metrics.match(/^batuta_problems.*/gm));
+      match(metrics, /^batuta_problems\{cluster="one",code="EtcdNoSpace".* 1$/m);
       await site.raiseQuota();
       strictEqual(databases.refusesSinceMs, undefined);
     },
@@ -55,7 +53,7 @@ Deno.test("the alarms of an emulated etcd are reported and ended", async (t) => 
     databases.raise({ memberId: member.id, type: "CORRUPT" });
     match(await run(1, "cluster", "defragment", CLUSTER), /alarm CORRUPT/);
     await run(0, "cluster", "set", CLUSTER, "--drain", "none");
-    console.log(await run(0, "machine", "remove", member.machineId, "--no-wait"));
+    await run(0, "machine", "remove", member.machineId, "--no-wait");
     await site.until("the member has left", () => etcd.members().length === 2);
     ok(databases.refusesSinceMs);
   });

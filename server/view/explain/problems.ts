@@ -14,6 +14,7 @@ import type { Ref } from "../../../lib/cosi/resource.ts";
 import { type Obstacle, ObstacleSchema } from "../../../proto/gen/batuta/view_pb.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
+import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { Explanation, Finding } from "./explanation.ts";
@@ -118,7 +119,12 @@ export function problemsOf(all: readonly Cause[], nowMs: number): Obstacle[] {
 }
 
 function isOutage({ machine, reason: { code } }: Cause): boolean {
-  return code === ClusterReason.KubernetesAPIDown.code ||
+  const ofCluster = [
+    ClusterReason.KubernetesAPIDown,
+    EtcdReason.EtcdNoSpace,
+    EtcdReason.EtcdCorrupt,
+  ];
+  return ofCluster.some((each) => each.code === code) ||
     machine?.isDown === true && machine.cause?.code === code;
 }
 
