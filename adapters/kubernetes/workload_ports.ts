@@ -14,6 +14,7 @@ export interface WorkloadPort {
   readonly name: string;
   readonly host: string;
   readonly port: number;
+  readonly isOfHost: boolean;
   /** The last start of a container without a readiness probe, by the machine's clock; or 0. */
   readonly uncheckedSinceMs: number;
 }
@@ -47,6 +48,7 @@ function portsOf(object: Tree): (WorkloadPort & { readonly rank: number })[] {
       name: `${place === "host" ? "host port" : "port"} ${port} of ${workload}`,
       host,
       port,
+      isOfHost: place === "host",
       uncheckedSinceMs,
       rank: place === "host" ? 0 : owners.includes("DaemonSet") ? 1 : 2,
     }];

@@ -35,6 +35,14 @@ const TRIALS: readonly Trial[] = [{
   outcome: "rolled back",
   evidence: /cannot reach host port 8443 of DaemonSet kube-system\/ingress/,
 }, {
+  // Pods of other nodes are masqueraded, so only the node's own pods are shut out.
+  name: "ingress-without-pods",
+  patch: `{apiVersion: v1alpha1, kind: NetworkRuleConfig, name: ingress,
+    portSelector: {protocol: tcp, ports: [${INGRESS_PORT}]}, ingress: [{subnet: 10.5.0.0/24}]}`,
+  scope: "workers",
+  outcome: "rolled back",
+  evidence: /a pod on the same node cannot reach host port 8443/,
+}, {
   // The rule lacks the address of the canary, so it harms only from the second worker on.
   name: "overlay-without-canary",
   patch: `{apiVersion: v1alpha1, kind: NetworkRuleConfig, name: overlay,

@@ -7,8 +7,16 @@ import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import type { Tree } from "../../adapters/kubernetes/objects.ts";
 import type { KubernetesTarget } from "../../adapters/kubernetes/target.ts";
 import { listWorkloadPorts } from "../../adapters/kubernetes/workload_ports.ts";
-import { listFollowerProbes } from "../../controllers/safety/probes/network_tests.ts";
-import { describeFailure, isOpen, isUntested } from "../../controllers/safety/probes/results.ts";
+import {
+  listFollowerProbes,
+  listNetworkProbes,
+} from "../../controllers/safety/probes/network_tests.ts";
+import {
+  describeFailure,
+  isAdditional,
+  isOpen,
+  isUntested,
+} from "../../controllers/safety/probes/results.ts";
 import { createProbeRunner, type ProbeAction } from "../../controllers/safety/probes/runner.ts";
 import type { ProbePorts } from "../../controllers/safety/probes/subject.ts";
 import { BarePodTable } from "../../lab/kubernetes/bare_pods.ts";
@@ -29,7 +37,7 @@ function database(podIP: string, status: Tree = {}): Tree {
   return podOf(podIP, "a", { container, status: { hostIP: "node", podIP, ...status } });
 }
 
-async function startNode(items: Tree[], closed: string[] = []) {
+async function startNode(items: Tree[], closed: string[] = [], isFirst = false) {
   const pods = new BarePodTable();
   for (const name of ["a", "b"]) {
     pods.hosts.add({
@@ -61,7 +69,9 @@ async function startNode(items: Tree[], closed: string[] = []) {
     cluster: {} as KubernetesTarget,
   };
   const runner = createProbeRunner(ports, "test");
-  let probes = await listFollowerProbes(ports, subject, ["b"], signal);
+  let probes = isFirst
+    ? (await listNetworkProbes(ports, subject, signal)).filter(isAdditional)
+    : await listFollowerProbes(ports, subject, ["b"], signal);
   const run = async (kind: ProbeAction["kind"], rounds = 8) => {
     for (let round = 0; round < rounds; round++, world.nowMs += 5_000) {
       probes = await runner.run({ kind, probes, run: "1" }, subject, signal);
@@ -92,6 +102,13 @@ Deno.test("a closed host port fails on a drained node, until it is open again", 
   );
   world.closed = [];
   deepStrictEqual((await run("result")).filter(isOpen), []);
+});
+
+Deno.test("the first machine's own pods must still reach its host ports", async () => {
+  const { world, run } = await startNode([database("db"), INGRESS], [], true);
+  deepStrictEqual(world.attempts, ["node:33306", "node:443"]);
+  world.closed = ["node:443"];
+  match(describeFailure(await run("result")), /a pod on the same node cannot reach host port 443/);
 });
 
 Deno.test("a port that a policy closes is not judged, and is not untested", async () => {

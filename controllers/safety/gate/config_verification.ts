@@ -297,7 +297,9 @@ async function list(
       ...onHost.map((probe) => ({ ...probe, baseline })),
       ...hasJobs ? listJobProbes(subject) : [],
       ...inPods.filter((probe) =>
-        !listed.some(({ test, target }) => test === WORKLOAD_PORT && target === probe.target)
+        !listed.some(({ test, target, peer }) =>
+          test === WORKLOAD_PORT && target === probe.target && !peer === !probe.peer
+        )
       ),
     ],
     maintenance?.spec.skippedProbes,

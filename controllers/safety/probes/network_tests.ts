@@ -76,7 +76,7 @@ export async function listNetworkProbes(
       : [],
     ...usesNodePorts ? [probe("connect", "node-port", "", peers[0])] : [],
     probe("connect", "listeners"),
-    ...await listWorkloadPortProbes(ports, subject, peers[0], signal),
+    ...await listWorkloadPortProbes(ports, subject, [...peers.slice(0, 1), ""], signal),
     probe("dns", "node-resolver", outsideName),
     probe("network", "new-pod"),
     ...["", ...peers].map((peer) => probe("network", "new-service", "", peer)),
@@ -102,7 +102,7 @@ export async function listFollowerProbes(
   if (subject.cluster === undefined || subject.node.name === "" || subject.image === "") return [];
   return [
     ...peers.map((peer) => create(ProbeSchema, { kind: "network", test: CHANGED_PEER, peer })),
-    ...await listWorkloadPortProbes(ports, subject, peers[0], signal),
+    ...await listWorkloadPortProbes(ports, subject, peers.slice(0, 1), signal),
     ...listRequestProbes(subject.healthChecks, dnsDomainOf(subject)),
   ];
 }
@@ -177,7 +177,7 @@ export function testOf(probe: Probe, node: string): NetworkTest {
     case "new-node-resolver":
       return lookupTest({ name: "new-dns", node, usesNodeDns: true }, target);
     case WORKLOAD_PORT:
-      return { from: peerPod(peer), problem: "" };
+      return { from: peer === "" ? old : peerPod(peer), problem: "" };
     case CHANGED_PEER:
     case "pod":
     case "second-family":

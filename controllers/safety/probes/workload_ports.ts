@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Connects from a probe pod on another node to the ports that a node's workloads declare.
+ * Connects from a probe pod on another node to the ports that a node's workloads declare. A host
+ * firewall sees the node's own pods under another address, so one of these tries the host ports too.
  *
- * Some databases block a host that aborts many connections. So a port gets one attempt before the
+ * Some databases block a host that aborts many connections. So each pod makes one attempt before the
  * change, and afterwards only until one succeeds.
  *
  * @module
@@ -38,18 +39,26 @@ const LISTEN_MS = 120_000;
 /** How long a failed connection is repeated after the change. */
 const ATTEMPT_SECONDS = 3;
 
-/** The probes of a node's ports. If the API does not answer, the other probes report that. */
+/**
+ * The probes of a node's ports. If the API does not answer, the other probes report that.
+ *
+ * @param sources The nodes that connect; an empty name stands for the node itself.
+ */
 export async function listWorkloadPortProbes(
   { kubernetes }: ProbePorts,
   { cluster, node }: ProbeSubject,
-  peer: string | undefined,
+  sources: readonly string[],
   signal: AbortSignal,
 ): Promise<Probe[]> {
-  if (cluster === undefined || peer === undefined) return [];
+  if (cluster === undefined || sources.length === 0) return [];
   const ports = await kubernetes.listWorkloadPorts(cluster, node.name, { signal })
     .catch((error) => messageOf(error, signal));
-  return (typeof ports === "string" ? [] : ports).slice(0, MAX_WORKLOAD_PORTS).map(({ id }) =>
-    create(ProbeSchema, { kind: "connect", test: WORKLOAD_PORT, target: id, peer })
+  return (typeof ports === "string" ? [] : ports).slice(0, MAX_WORKLOAD_PORTS).flatMap((
+    { id, isOfHost },
+  ) =>
+    sources.filter((peer) => peer !== "" || isOfHost).map((peer) =>
+      create(ProbeSchema, { kind: "connect", test: WORKLOAD_PORT, target: id, peer })
+    )
   );
 }
 
@@ -84,7 +93,8 @@ export async function runWorkloadPortProbes(
       }
       if (!error) return [probe, PASSED];
       const isNew = Math.abs(startedMs - port.uncheckedSinceMs) < LISTEN_MS;
-      const message = `a pod on ${probe.peer} cannot reach ${port.name}: ${innermost(error)}`;
+      const source = probe.peer || "the same node";
+      const message = `a pod on ${source} cannot reach ${port.name}: ${innermost(error)}`;
       return [probe, { result: isNew ? Result.UNKNOWN : Result.FAILED, message }];
     });
   } catch (error) {
