@@ -31,6 +31,7 @@ import { openWritePath } from "./start/change_sets.ts";
 import { keepClockCheckpoint } from "./start/clock_checkpoint.ts";
 import { type Context, inBackground, startReconcilers, untilStored } from "./start/context.ts";
 import { applyDefaults } from "./start/defaults.ts";
+import { startEvents } from "./start/history.ts";
 import { startKms } from "./start/kms.ts";
 import { type Gateway, GATEWAY_TYPES, startGateway, yieldToClients } from "./start/gateway.ts";
 import { startMachineChannel } from "./start/machine_channel.ts";
@@ -204,6 +205,9 @@ async function startParts(
   watchDisks(context, state, report, audit);
   const isIdle = (): boolean => runtime.isIdle;
   const writes = openWritePath(context, apiPort.authorizer, state, machines, kubernetes, isIdle);
+  startEvents(context, state, writes.events, {
+    progressOf: (output, id) => runtime.progressOf(output, id),
+  });
   const runtime = startControllers(context, { state, backend }, machines, kubernetes, {
     ...writes,
     apiUrl: apiPort.url,

@@ -19,6 +19,7 @@ import { clusterCommand } from "./cluster/command.ts";
 import { diskCommand } from "./disk/command.ts";
 import { doctorCommand } from "./doctor/command.ts";
 import { EVERYDAY_TASKS, RISK_NOTE } from "./everyday.ts";
+import { eventsCommand } from "./events/command.ts";
 import { explainCommand } from "./explain/command.ts";
 import { fleetCommand } from "./staged_upgrades/command.ts";
 import { formatExamples, type ShortHelp, WITHOUT_ALIASES, withShortHelp } from "./help.ts";
@@ -92,6 +93,7 @@ const TASKS: Readonly<Record<string, Readonly<Record<string, Declaration>>>> = {
   },
   "Find and fix problems": {
     explain: explainCommand,
+    events: eventsCommand,
     logs: logsCommand,
     doctor: doctorCommand,
     risk: riskCommand,
@@ -132,7 +134,8 @@ const TASKS: Readonly<Record<string, Readonly<Record<string, Declaration>>>> = {
 const FORMER = ["list", "watch", "token"];
 
 const SHORT_HELP: ShortHelp = {
-  commands: `login kubeconfig cluster patch template backup machine media explain doctor history
+  commands:
+    `login kubeconfig cluster patch template backup machine media explain events doctor history
     get apply user serviceaccount`.split(/\s+/),
   others: "contexts, talosconfig, secrets, git sources, fleet upgrades, join tokens, providers, " +
     "risks, reverts, other resource verbs, the audit log, notifications and server settings",

@@ -76,7 +76,7 @@ export const ClockCheckpoint = defineResource({
 
 /**
  * A page of the change history: client writes with the content before and after. The ID is the
- * number of the first change.
+ * number of the first change. Pages whose IDs start with `events/` have the events of one cluster.
  */
 export const ChangePage = defineResource({
   type: "ChangePages.batuta.altlinux.org",

@@ -30,7 +30,7 @@ export const AUDIT = section({
   retention: key({
     syntax: "duration",
     fallback: "720h",
-    doc: "Retention of audit events and the change history.",
+    doc: "Retention of audit events, the change history and the events of `ctl events`.",
     parse: parseTimeSpan(1, "above zero"),
   }),
   maximumSize: key({

@@ -42,7 +42,11 @@ export function openWritePath(
   const { config, decompressor } = context;
   const parts = { authorizer, types: CATALOGUE, state, decompressor, clock: systemClock };
   const decompress = readable(decompressor.decompress);
-  const { history, book, ...recorded } = startHistory(context, { ...parts, logs, decompress });
+  const { history, book, events, ...recorded } = startHistory(context, {
+    ...parts,
+    logs,
+    decompress,
+  });
   const factory = context.offlineFactory ?? connectImageFactory(config.imageFactory);
   const fresh = withFreshStatuses(recorded.policy, { ...parts, isIdle });
   const policy = {
@@ -76,7 +80,18 @@ export function openWritePath(
   });
   const changes = createChangePort(authorizer, changeSets);
   const gitSources = openGitSources(context, state, { changes, decompress });
-  return { service, policy, yamlSpecOf, history, book, factory, gitSources, changeSets, changes };
+  return {
+    service,
+    policy,
+    yamlSpecOf,
+    history,
+    book,
+    events,
+    factory,
+    gitSources,
+    changeSets,
+    changes,
+  };
 }
 
 /** The inputs of machine config generation that do not come from the state. */

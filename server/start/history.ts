@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Starts the change history, which has the same retention as the audit log. @module */
+/** Starts the history of changes and events, which has the same retention as the audit log. @module */
 
 import type { StateCore } from "../../lib/cosi/state/core.ts";
 import type { AccessPolicy } from "../../lib/cosi/remote/access_policy.ts";
@@ -8,13 +8,18 @@ import type { Decompress } from "../../resources/yaml_spec.ts";
 import type { Service } from "../../lib/rpc/grpc/service.ts";
 import { createPolicy, type PolicyOptions } from "../api/policy.ts";
 import { ChangeHistory } from "../changes/history/change_history.ts";
+import { machineOfChange } from "../changes/events/change_text.ts";
+import { EventRecorder, type RecorderOptions } from "../changes/events/recorder.ts";
+import { EventPages } from "../changes/history/event_pages.ts";
 import { withRecording } from "../changes/history/recording.ts";
 import { createHistoryService } from "../services/history/service.ts";
 import { knownTokens } from "../join/known_tokens.ts";
 import { withBackupChecks } from "../services/backups/write_checks.ts";
 import { archivesOf } from "./backups.ts";
 import type { Context } from "./context.ts";
+import { sharedFleet } from "./fleet.ts";
 import type { MachineChannel } from "./machine_channel.ts";
+import { scanOf } from "./notifications.ts";
 import { deferring } from "../../lib/cosi/state/write_outage.ts";
 
 const SAVE_EVERY_MS = 2_000;
@@ -31,16 +36,51 @@ export function startHistory(
   readonly policy: AccessPolicy;
   readonly history: Service;
   readonly book: ChangeHistory | undefined;
+  readonly events: EventPages;
 } {
   const findArchive = archivesOf(context.config);
   const policy = withBackupChecks(createPolicy(parts), { ...parts, findArchive });
   const book = openChangeHistory(context, parts.state);
+  const events = new EventPages(
+    deferring(parts.state),
+    context.clock,
+    context.config.audit.retention,
+  );
+  const announce = (cluster: string, machine: string): void => {
+    if (cluster !== "") context.announcements.announce(`cluster-events/${cluster}`);
+    if (machine !== "") context.announcements.announce(`events/${machine}`);
+  };
+  events.onAdd = ({ cluster, machine }) => announce(cluster, machine);
+  if (book) book.onAdd = (change) => announce(change.cluster, machineOfChange(change));
   const secretsOf = (machine: string) => knownTokens(parts.state, machine);
   return {
     policy: book === undefined ? policy : withRecording(policy, { ...parts, book }),
-    history: createHistoryService({ ...parts, book, secretsOf }),
+    history: createHistoryService({ ...parts, book, events, secretsOf }),
     book,
+    events,
   };
+}
+
+/** Records events from before the controllers' first write until after their last. */
+export function startEvents(
+  context: Context,
+  state: StateCore,
+  pages: EventPages,
+  runtime: RecorderOptions["runtime"],
+): void {
+  const { clock, log, cleanup } = context;
+  cleanup.use(
+    new EventRecorder({
+      state,
+      pages,
+      runtime,
+      clock,
+      log,
+      fleet: sharedFleet(context, state),
+      scan: scanOf(context, state),
+      secretsOf: (machine) => knownTokens(state, machine),
+    }),
+  );
 }
 
 /**

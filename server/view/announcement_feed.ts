@@ -4,8 +4,8 @@
 
 import { type Feed, type Subscription, UpdateThrottle } from "./subscription.ts";
 
-/** What can change: the offline bundles, or the events of the machine with this ID. */
-export type Topic = "bundles" | `events/${string}`;
+/** What can change: the offline bundles, or the events of one machine or cluster. */
+export type Topic = "bundles" | `events/${string}` | `cluster-events/${string}`;
 
 /** Each update costs the client a call, and a booting machine sends dozens of events. */
 const REST_MS = 1_000;

@@ -17,6 +17,7 @@ import {
   SubscribeRequestSchema,
   ViewService,
 } from "../../proto/gen/batuta/view_pb.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { ChangePage } from "../../resources/system/server.ts";
 import type { Caller } from "../../lib/rpc/grpc/caller.ts";
@@ -201,6 +202,9 @@ function feedOf(
       options.authorizer.allow(subscription.caller, "get", refOf(Machine, id));
       return options.announcements.feedOf(`events/${id}`, subscription);
     }
+    case "clusterEvents":
+      options.authorizer.allow(subscription.caller, "get", refOf(Cluster, what.value));
+      return options.announcements.feedOf(`cluster-events/${what.value}`, subscription);
     case "machineLog":
       return logFeed(options, what.value, subscription);
     case "usage":
@@ -208,7 +212,7 @@ function feedOf(
     default:
       throw new CodedError(
         "invalidArgument",
-        "Cannot subscribe: the request must set one of the fields fleet, resources, explain, problems, progress, last_change, bundles, machine_events, machine_log or usage",
+        "Cannot subscribe: the request must set one of the fields fleet, resources, explain, problems, progress, last_change, bundles, machine_events, cluster_events, machine_log or usage",
       );
   }
 }

@@ -23,7 +23,7 @@ import {
 import { stagedFindings, upgradeFindings, upgradeOutcome } from "./upgrades.ts";
 
 /** Scans the state. Machines that joined at or before `joinedAfterMs` are left out. */
-export type Scan = (joinedAfterMs: number) => Promise<Observation>;
+export type Scan = (joinedAfterMs: number) => Promise<Observation & { readonly facts: ScanFacts }>;
 
 export interface ScanOptions {
   readonly state: StateView;
@@ -73,6 +73,7 @@ export function createScan({ state, fleet, problems, expiries, clock }: ScanOpti
     if (!last || Math.abs(atMs - last.atMs) >= SHARE_MS) last = { atMs, result: scan() };
     const { facts, all } = await last.result;
     return {
+      facts,
       nowMs: facts.nowMs,
       findings: Map.groupBy(all.concat(joinedMachines(facts, joinedAfterMs)), keyOf),
       labelsOf: (cluster) =>

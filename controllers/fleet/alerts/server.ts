@@ -47,7 +47,8 @@ const REMINDER_DAYS = [30, 7, 1, 0];
 
 /** The open problems that require action, unless they have an event of their own. */
 export function problemFindings(facts: ScanFacts): Finding[] {
-  return facts.problems.flatMap(({ ref: { type, id }, cluster, reason, machine, wait }) => {
+  return facts.problems.flatMap((problem) => {
+    const { ref: { type, id }, cluster, reason, machine, wait } = problem;
     const { code, severity } = reason;
     if (severity !== "actionRequired" || OWN_EVENTS.includes(code)) return [];
     if (type === JoinRefusal.type) return [];
@@ -62,6 +63,7 @@ export function problemFindings(facts: ScanFacts): Finding[] {
       group: code,
       ...machine ? { id, name: machine.name || id } : { id: `${type}/${id}`, name },
       message: withNames(facts, withLogLine(facts, id, reason)),
+      problem,
       isExpected,
     };
   });

@@ -68,6 +68,7 @@ export function upgradeFindings(
     const from = status?.lastUpgradeVersion;
     if (status === undefined || phase.isDone && from === wanted) continue;
     const about = { ...aboutCluster(cluster.metadata.id), group: product };
+    const isNoUpgrade = !phase.isReverting && (from === "" || from === wanted);
     findings.push({
       ...about,
       event: "UpgradeStarted",
@@ -75,7 +76,8 @@ export function upgradeFindings(
         ? `rollback to ${product} ${wanted}`
         : `${product} ${from} to ${wanted}`,
       revision: phase.isReverting ? `rollback to ${wanted}` : wanted,
-      isExpected: isStaged || !phase.isReverting && (from === "" || from === wanted),
+      isExpected: isStaged || isNoUpgrade,
+      isStaged: isStaged && !isNoUpgrade,
     });
     if (phase.needsManifests) {
       const group = KubernetesReason.BootstrapManifestsOutOfSync.code;

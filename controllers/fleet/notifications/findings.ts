@@ -6,7 +6,9 @@ import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import { INVISIBLE } from "../../../lib/base/control_characters.ts";
 import { redactParameters } from "../../../lib/base/redact.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
 import { oneLine } from "../../../lib/base/words.ts";
+import type { Ref } from "../../../lib/cosi/resource.ts";
 import {
   type NotificationAlertSpec,
   NotificationAlertSpecSchema,
@@ -32,6 +34,10 @@ export interface Finding {
   readonly atMs?: number;
   /** The condition is part of a planned change: it starts no alert, but keeps an alert open. */
   readonly isExpected?: boolean;
+  /** It is expected only because a staged upgrade notifies in its place. */
+  readonly isStaged?: boolean;
+  /** The open problem behind it. Its message has nothing that a Reader of the resource may not see. */
+  readonly problem?: { readonly ref: Ref; readonly reason: Reason };
   /** The clusters whose labels route a finding that has no `cluster`. */
   readonly clusters?: readonly string[];
 }

@@ -16,7 +16,9 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/history.proto.
  */
 export const file_batuta_history: GenFile = /*@__PURE__*/
-  fileDesc("ChRiYXR1dGEvaGlzdG9yeS5wcm90bxIGYmF0dXRhInAKEkxpc3RDaGFuZ2VzUmVxdWVzdBIMCgR0eXBlGAEgASgJEgoKAmlkGAIgASgJEg8KB2NsdXN0ZXIYAyABKAkSDgoGc2VhcmNoGAQgASgJEhAKCHNpbmNlX21zGAUgASgBEg0KBWxpbWl0GAYgASgNIkYKEExpc3RDaGFuZ2VzUmVwbHkSIwoHY2hhbmdlcxgBIAMoCzISLmJhdHV0YS5QYXN0Q2hhbmdlEg0KBXRvdGFsGAIgASgNIiMKEVJlYWRDaGFuZ2VSZXF1ZXN0Eg4KBm51bWJlchgBIAEoBCLcAwoKUGFzdENoYW5nZRIOCgZudW1iZXIYASABKAQSDwoHdGltZV9tcxgCIAEoARINCgVhY3RvchgDIAEoCRIMCgR2ZXJiGAQgASgJEgwKBHR5cGUYBSABKAkSCgoCaWQYBiABKAkSDwoHY2x1c3RlchgHIAEoCRIqCgZiZWZvcmUYCCABKAsyGi5iYXR1dGEuUGFzdENoYW5nZS5Db250ZW50EikKBWFmdGVyGAkgASgLMhouYmF0dXRhLlBhc3RDaGFuZ2UuQ29udGVudBqNAgoHQ29udGVudBI2CgZsYWJlbHMYASADKAsyJi5iYXR1dGEuUGFzdENoYW5nZS5Db250ZW50LkxhYmVsc0VudHJ5EkAKC2Fubm90YXRpb25zGAIgAygLMisuYmF0dXRhLlBhc3RDaGFuZ2UuQ29udGVudC5Bbm5vdGF0aW9uc0VudHJ5EhIKCnByb3RvX3NwZWMYAyABKAwSEQoJeWFtbF9zcGVjGAQgASgJGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaMgoQQW5ub3RhdGlvbnNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIjUKDkNoYW5nZVBhZ2VTcGVjEiMKB2NoYW5nZXMYASADKAsyEi5iYXR1dGEuUGFzdENoYW5nZSInChRNYWNoaW5lRXZlbnRzUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJIpABChJNYWNoaW5lRXZlbnRzUmVwbHkSMAoGZXZlbnRzGAEgAygLMiAuYmF0dXRhLk1hY2hpbmVFdmVudHNSZXBseS5FdmVudBpICgVFdmVudBIPCgd0aW1lX21zGAEgASgBEgwKBGtpbmQYAiABKAkSDAoEdGV4dBgDIAEoCRISCgppc19mYWlsdXJlGAQgASgIMt0BCg5IaXN0b3J5U2VydmljZRJDCgtMaXN0Q2hhbmdlcxIaLmJhdHV0YS5MaXN0Q2hhbmdlc1JlcXVlc3QaGC5iYXR1dGEuTGlzdENoYW5nZXNSZXBseRI7CgpSZWFkQ2hhbmdlEhkuYmF0dXRhLlJlYWRDaGFuZ2VSZXF1ZXN0GhIuYmF0dXRhLlBhc3RDaGFuZ2USSQoNTWFjaGluZUV2ZW50cxIcLmJhdHV0YS5NYWNoaW5lRXZlbnRzUmVxdWVzdBoaLmJhdHV0YS5NYWNoaW5lRXZlbnRzUmVwbHliBnByb3RvMw");
+  fileDesc(
+    "ChRiYXR1dGEvaGlzdG9yeS5wcm90bxIGYmF0dXRhInAKEkxpc3RDaGFuZ2VzUmVxdWVzdBIMCgR0eXBlGAEgASgJEgoKAmlkGAIgASgJEg8KB2NsdXN0ZXIYAyABKAkSDgoGc2VhcmNoGAQgASgJEhAKCHNpbmNlX21zGAUgASgBEg0KBWxpbWl0GAYgASgNIkYKEExpc3RDaGFuZ2VzUmVwbHkSIwoHY2hhbmdlcxgBIAMoCzISLmJhdHV0YS5QYXN0Q2hhbmdlEg0KBXRvdGFsGAIgASgNIiMKEVJlYWRDaGFuZ2VSZXF1ZXN0Eg4KBm51bWJlchgBIAEoBCLcAwoKUGFzdENoYW5nZRIOCgZudW1iZXIYASABKAQSDwoHdGltZV9tcxgCIAEoARINCgVhY3RvchgDIAEoCRIMCgR2ZXJiGAQgASgJEgwKBHR5cGUYBSABKAkSCgoCaWQYBiABKAkSDwoHY2x1c3RlchgHIAEoCRIqCgZiZWZvcmUYCCABKAsyGi5iYXR1dGEuUGFzdENoYW5nZS5Db250ZW50EikKBWFmdGVyGAkgASgLMhouYmF0dXRhLlBhc3RDaGFuZ2UuQ29udGVudBqNAgoHQ29udGVudBI2CgZsYWJlbHMYASADKAsyJi5iYXR1dGEuUGFzdENoYW5nZS5Db250ZW50LkxhYmVsc0VudHJ5EkAKC2Fubm90YXRpb25zGAIgAygLMisuYmF0dXRhLlBhc3RDaGFuZ2UuQ29udGVudC5Bbm5vdGF0aW9uc0VudHJ5EhIKCnByb3RvX3NwZWMYAyABKAwSEQoJeWFtbF9zcGVjGAQgASgJGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaMgoQQW5ub3RhdGlvbnNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIlgKDkNoYW5nZVBhZ2VTcGVjEiMKB2NoYW5nZXMYASADKAsyEi5iYXR1dGEuUGFzdENoYW5nZRIhCgZldmVudHMYAiABKAsyES5iYXR1dGEuRXZlbnRQYWdlIpsBCgpFdmVudFF1ZXJ5Eg8KB2NsdXN0ZXIYASABKAkSDwoHbWFjaGluZRgCIAEoCRINCgVraW5kcxgDIAMoCRIQCghzaW5jZV9tcxgEIAEoARIQCgh1bnRpbF9tcxgFIAEoARIVCg1mYWlsdXJlc19vbmx5GAYgASgIEg0KBWxpbWl0GAcgASgNEhIKCnBhZ2VfdG9rZW4YCCABKAkiSgoJRXZlbnRMaXN0EiQKBmV2ZW50cxgBIAMoCzIULmJhdHV0YS5IaXN0b3J5RXZlbnQSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIr4BCgxIaXN0b3J5RXZlbnQSCgoCaWQYASABKAkSDwoHdGltZV9tcxgCIAEoARIMCgRraW5kGAMgASgJEg4KBnJlYXNvbhgEIAEoCRIPCgdjbHVzdGVyGAUgASgJEg8KB21hY2hpbmUYBiABKAkSDAoEdGV4dBgHIAEoCRISCgppc19mYWlsdXJlGAggASgIEhAKCGV2aWRlbmNlGAkgAygJEg4KBmNoYW5nZRgKIAEoBBINCgVhY3RvchgLIAEoCSKAAQoJRXZlbnRQYWdlEg8KB2NsdXN0ZXIYASABKAkSDQoFaW5kZXgYAiABKA0SDQoFY291bnQYAyABKA0SEQoJb2xkZXN0X21zGAQgASgBEhEKCW5ld2VzdF9tcxgFIAEoARINCgVraW5kcxgGIAMoCRIPCgdjb250ZW50GAcgASgMIlwKEEV2ZW50UGFnZUNvbnRlbnQSIwoGZXZlbnRzGAEgAygLMhMuYmF0dXRhLlN0b3JlZEV2ZW50EiMKBG9wZW4YAiADKAsyFS5iYXR1dGEuT3BlbkNvbmRpdGlvbiJXCgtTdG9yZWRFdmVudBIjCgVldmVudBgBIAEoCzIULmJhdHV0YS5IaXN0b3J5RXZlbnQSDAoEcm9sZRgCIAEoCRIVCg1vcGVyYXRvcl90ZXh0GAMgASgJIrwBCg1PcGVuQ29uZGl0aW9uEgsKA2tleRgBIAEoCRIOCgZyZWFzb24YAiABKAkSEAoIc2luY2VfbXMYAyABKAESDwoHc3ViamVjdBgEIAEoCRINCgVncm91cBgFIAEoCRIQCghyZXZpc2lvbhgGIAEoCRIMCgRraW5kGAcgASgJEg8KB21hY2hpbmUYCCABKAkSDAoEcm9sZRgJIAEoCRIMCgR0ZXh0GAogASgJEg8KB3BhdGNoZXMYCyADKAkiJwoUTWFjaGluZUV2ZW50c1JlcXVlc3QSDwoHbWFjaGluZRgBIAEoCSKQAQoSTWFjaGluZUV2ZW50c1JlcGx5EjAKBmV2ZW50cxgBIAMoCzIgLmJhdHV0YS5NYWNoaW5lRXZlbnRzUmVwbHkuRXZlbnQaSAoFRXZlbnQSDwoHdGltZV9tcxgBIAEoARIMCgRraW5kGAIgASgJEgwKBHRleHQYAyABKAkSEgoKaXNfZmFpbHVyZRgEIAEoCDKSAgoOSGlzdG9yeVNlcnZpY2USQwoLTGlzdENoYW5nZXMSGi5iYXR1dGEuTGlzdENoYW5nZXNSZXF1ZXN0GhguYmF0dXRhLkxpc3RDaGFuZ2VzUmVwbHkSOwoKUmVhZENoYW5nZRIZLmJhdHV0YS5SZWFkQ2hhbmdlUmVxdWVzdBoSLmJhdHV0YS5QYXN0Q2hhbmdlEjMKCkxpc3RFdmVudHMSEi5iYXR1dGEuRXZlbnRRdWVyeRoRLmJhdHV0YS5FdmVudExpc3QSSQoNTWFjaGluZUV2ZW50cxIcLmJhdHV0YS5NYWNoaW5lRXZlbnRzUmVxdWVzdBoaLmJhdHV0YS5NYWNoaW5lRXZlbnRzUmVwbHliBnByb3RvMw",
+  );
 
 /**
  * Empty fields do not filter.
@@ -211,7 +213,7 @@ export const PastChange_ContentSchema: GenMessage<PastChange_Content> = /*@__PUR
   messageDesc(file_batuta_history, 3, 0);
 
 /**
- * Changes that were stored together, the oldest first.
+ * Changes that were stored together, the oldest first, or events of one cluster.
  *
  * @generated from message batuta.ChangePageSpec
  */
@@ -220,6 +222,11 @@ export type ChangePageSpec = Message<"batuta.ChangePageSpec"> & {
    * @generated from field: repeated batuta.PastChange changes = 1;
    */
   changes: PastChange[];
+
+  /**
+   * @generated from field: batuta.EventPage events = 2;
+   */
+  events?: EventPage | undefined;
 };
 
 /**
@@ -228,6 +235,359 @@ export type ChangePageSpec = Message<"batuta.ChangePageSpec"> & {
  */
 export const ChangePageSpecSchema: GenMessage<ChangePageSpec> = /*@__PURE__*/
   messageDesc(file_batuta_history, 4);
+
+/**
+ * Empty fields do not filter.
+ *
+ * @generated from message batuta.EventQuery
+ */
+export type EventQuery = Message<"batuta.EventQuery"> & {
+  /**
+   * @generated from field: string cluster = 1;
+   */
+  cluster: string;
+
+  /**
+   * A machine's UUID.
+   *
+   * @generated from field: string machine = 2;
+   */
+  machine: string;
+
+  /**
+   * @generated from field: repeated string kinds = 3;
+   */
+  kinds: string[];
+
+  /**
+   * @generated from field: double since_ms = 4;
+   */
+  sinceMs: number;
+
+  /**
+   * @generated from field: double until_ms = 5;
+   */
+  untilMs: number;
+
+  /**
+   * @generated from field: bool failures_only = 6;
+   */
+  failuresOnly: boolean;
+
+  /**
+   * 0 means 100. A reply has at most 1,000 events.
+   *
+   * @generated from field: uint32 limit = 7;
+   */
+  limit: number;
+
+  /**
+   * The `next_page_token` of the previous reply.
+   *
+   * @generated from field: string page_token = 8;
+   */
+  pageToken: string;
+};
+
+/**
+ * Describes the message batuta.EventQuery.
+ * Use `create(EventQuerySchema)` to create a new message.
+ */
+export const EventQuerySchema: GenMessage<EventQuery> = /*@__PURE__*/
+  messageDesc(file_batuta_history, 5);
+
+/**
+ * @generated from message batuta.EventList
+ */
+export type EventList = Message<"batuta.EventList"> & {
+  /**
+   * @generated from field: repeated batuta.HistoryEvent events = 1;
+   */
+  events: HistoryEvent[];
+
+  /**
+   * Empty if there are no older events.
+   *
+   * @generated from field: string next_page_token = 2;
+   */
+  nextPageToken: string;
+};
+
+/**
+ * Describes the message batuta.EventList.
+ * Use `create(EventListSchema)` to create a new message.
+ */
+export const EventListSchema: GenMessage<EventList> = /*@__PURE__*/
+  messageDesc(file_batuta_history, 6);
+
+/**
+ * @generated from message batuta.HistoryEvent
+ */
+export type HistoryEvent = Message<"batuta.HistoryEvent"> & {
+  /**
+   * Unique, and stable across restarts.
+   *
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * @generated from field: double time_ms = 2;
+   */
+  timeMs: number;
+
+  /**
+   * "change", "rollout", "rollback", "outage", "problem", "drain", "repair", "backup", "restore",
+   * "machine" or "release".
+   *
+   * @generated from field: string kind = 3;
+   */
+  kind: string;
+
+  /**
+   * A stable code, such as "PatchRolledBack". Events that are also notifications have their name.
+   *
+   * @generated from field: string reason = 4;
+   */
+  reason: string;
+
+  /**
+   * Empty outside clusters.
+   *
+   * @generated from field: string cluster = 5;
+   */
+  cluster: string;
+
+  /**
+   * A machine's UUID; empty if the event is not about one machine.
+   *
+   * @generated from field: string machine = 6;
+   */
+  machine: string;
+
+  /**
+   * A sentence for people. Its wording may change.
+   *
+   * @generated from field: string text = 7;
+   */
+  text: string;
+
+  /**
+   * @generated from field: bool is_failure = 8;
+   */
+  isFailure: boolean;
+
+  /**
+   * The errors and log lines behind a failure. Only for Operators.
+   *
+   * @generated from field: repeated string evidence = 9;
+   */
+  evidence: string[];
+
+  /**
+   * For a client's change: its number, and its author, who is hidden from the Reader role.
+   *
+   * @generated from field: uint64 change = 10;
+   */
+  change: bigint;
+
+  /**
+   * @generated from field: string actor = 11;
+   */
+  actor: string;
+};
+
+/**
+ * Describes the message batuta.HistoryEvent.
+ * Use `create(HistoryEventSchema)` to create a new message.
+ */
+export const HistoryEventSchema: GenMessage<HistoryEvent> = /*@__PURE__*/
+  messageDesc(file_batuta_history, 7);
+
+/**
+ * A query reads `content` only if the other fields match.
+ *
+ * @generated from message batuta.EventPage
+ */
+export type EventPage = Message<"batuta.EventPage"> & {
+  /**
+   * @generated from field: string cluster = 1;
+   */
+  cluster: string;
+
+  /**
+   * The position among the cluster's pages.
+   *
+   * @generated from field: uint32 index = 2;
+   */
+  index: number;
+
+  /**
+   * @generated from field: uint32 count = 3;
+   */
+  count: number;
+
+  /**
+   * @generated from field: double oldest_ms = 4;
+   */
+  oldestMs: number;
+
+  /**
+   * @generated from field: double newest_ms = 5;
+   */
+  newestMs: number;
+
+  /**
+   * @generated from field: repeated string kinds = 6;
+   */
+  kinds: string[];
+
+  /**
+   * An EventPageContent, compressed with Zstandard.
+   *
+   * @generated from field: bytes content = 7;
+   */
+  content: Uint8Array;
+};
+
+/**
+ * Describes the message batuta.EventPage.
+ * Use `create(EventPageSchema)` to create a new message.
+ */
+export const EventPageSchema: GenMessage<EventPage> = /*@__PURE__*/
+  messageDesc(file_batuta_history, 8);
+
+/**
+ * @generated from message batuta.EventPageContent
+ */
+export type EventPageContent = Message<"batuta.EventPageContent"> & {
+  /**
+   * @generated from field: repeated batuta.StoredEvent events = 1;
+   */
+  events: StoredEvent[];
+
+  /**
+   * Only in the current page of a cluster.
+   *
+   * @generated from field: repeated batuta.OpenCondition open = 2;
+   */
+  open: OpenCondition[];
+};
+
+/**
+ * Describes the message batuta.EventPageContent.
+ * Use `create(EventPageContentSchema)` to create a new message.
+ */
+export const EventPageContentSchema: GenMessage<EventPageContent> = /*@__PURE__*/
+  messageDesc(file_batuta_history, 9);
+
+/**
+ * @generated from message batuta.StoredEvent
+ */
+export type StoredEvent = Message<"batuta.StoredEvent"> & {
+  /**
+   * @generated from field: batuta.HistoryEvent event = 1;
+   */
+  event?: HistoryEvent | undefined;
+
+  /**
+   * The role that a reader needs on the event's cluster; Reader if empty.
+   *
+   * @generated from field: string role = 2;
+   */
+  role: string;
+
+  /**
+   * Replaces the text for Operators, who may know the names of config patches.
+   *
+   * @generated from field: string operator_text = 3;
+   */
+  operatorText: string;
+};
+
+/**
+ * Describes the message batuta.StoredEvent.
+ * Use `create(StoredEventSchema)` to create a new message.
+ */
+export const StoredEventSchema: GenMessage<StoredEvent> = /*@__PURE__*/
+  messageDesc(file_batuta_history, 10);
+
+/**
+ * A problem or an operation whose start is recorded, and whose end is not.
+ *
+ * @generated from message batuta.OpenCondition
+ */
+export type OpenCondition = Message<"batuta.OpenCondition"> & {
+  /**
+   * @generated from field: string key = 1;
+   */
+  key: string;
+
+  /**
+   * The `reason` of its first event.
+   *
+   * @generated from field: string reason = 2;
+   */
+  reason: string;
+
+  /**
+   * @generated from field: double since_ms = 3;
+   */
+  sinceMs: number;
+
+  /**
+   * As in a notification's finding.
+   *
+   * @generated from field: string subject = 4;
+   */
+  subject: string;
+
+  /**
+   * @generated from field: string group = 5;
+   */
+  group: string;
+
+  /**
+   * @generated from field: string revision = 6;
+   */
+  revision: string;
+
+  /**
+   * As in its first event. The text is shortened.
+   *
+   * @generated from field: string kind = 7;
+   */
+  kind: string;
+
+  /**
+   * @generated from field: string machine = 8;
+   */
+  machine: string;
+
+  /**
+   * @generated from field: string role = 9;
+   */
+  role: string;
+
+  /**
+   * @generated from field: string text = 10;
+   */
+  text: string;
+
+  /**
+   * The config patches of a rollout.
+   *
+   * @generated from field: repeated string patches = 11;
+   */
+  patches: string[];
+};
+
+/**
+ * Describes the message batuta.OpenCondition.
+ * Use `create(OpenConditionSchema)` to create a new message.
+ */
+export const OpenConditionSchema: GenMessage<OpenCondition> = /*@__PURE__*/
+  messageDesc(file_batuta_history, 11);
 
 /**
  * @generated from message batuta.MachineEventsRequest
@@ -244,7 +604,7 @@ export type MachineEventsRequest = Message<"batuta.MachineEventsRequest"> & {
  * Use `create(MachineEventsRequestSchema)` to create a new message.
  */
 export const MachineEventsRequestSchema: GenMessage<MachineEventsRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_history, 5);
+  messageDesc(file_batuta_history, 12);
 
 /**
  * @generated from message batuta.MachineEventsReply
@@ -261,7 +621,7 @@ export type MachineEventsReply = Message<"batuta.MachineEventsReply"> & {
  * Use `create(MachineEventsReplySchema)` to create a new message.
  */
 export const MachineEventsReplySchema: GenMessage<MachineEventsReply> = /*@__PURE__*/
-  messageDesc(file_batuta_history, 6);
+  messageDesc(file_batuta_history, 13);
 
 /**
  * @generated from message batuta.MachineEventsReply.Event
@@ -297,10 +657,10 @@ export type MachineEventsReply_Event = Message<"batuta.MachineEventsReply.Event"
  * Use `create(MachineEventsReply_EventSchema)` to create a new message.
  */
 export const MachineEventsReply_EventSchema: GenMessage<MachineEventsReply_Event> = /*@__PURE__*/
-  messageDesc(file_batuta_history, 6, 0);
+  messageDesc(file_batuta_history, 13, 0);
 
 /**
- * The history of resource changes and machine events. Times are milliseconds since the Unix epoch.
+ * The history of changes and events. Times are milliseconds since the Unix epoch.
  *
  * @generated from service batuta.HistoryService
  */
@@ -314,7 +674,7 @@ export const HistoryService: GenService<{
     methodKind: "unary";
     input: typeof ListChangesRequestSchema;
     output: typeof ListChangesReplySchema;
-  },
+  };
   /**
    * Returns one change with the resource's contents.
    *
@@ -324,7 +684,17 @@ export const HistoryService: GenService<{
     methodKind: "unary";
     input: typeof ReadChangeRequestSchema;
     output: typeof PastChangeSchema;
-  },
+  };
+  /**
+   * Lists the events that the caller may read, newest first. They include the changes by clients.
+   *
+   * @generated from rpc batuta.HistoryService.ListEvents
+   */
+  listEvents: {
+    methodKind: "unary";
+    input: typeof EventQuerySchema;
+    output: typeof EventListSchema;
+  };
   /**
    * Lists the events that a machine reported, newest first.
    *
@@ -334,7 +704,6 @@ export const HistoryService: GenService<{
     methodKind: "unary";
     input: typeof MachineEventsRequestSchema;
     output: typeof MachineEventsReplySchema;
-  },
+  };
 }> = /*@__PURE__*/
   serviceDesc(file_batuta_history, 0);
-

@@ -14,6 +14,7 @@ import type { StateCore } from "../../../lib/cosi/state/core.ts";
 import { listResources, putResource, removeResource } from "../../../lib/cosi/typed.ts";
 import type { PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import { ChangePage } from "../../../resources/system/server.ts";
+import { findSurplus, type PageSize } from "./retention.ts";
 
 /**
  * Changes in the history of a cluster. The oldest changes of a quota are removed first.
@@ -55,14 +56,6 @@ interface Queue {
   bytes: number;
 }
 
-/** A stored page that is within its quota. */
-interface KeptPage {
-  readonly id: string;
-  readonly bytes: number;
-  /** The size of the newer pages of the same quota. */
-  readonly newerBytes: number;
-}
-
 function dequeue(queue: Queue, number: bigint): void {
   queue.bytes -= queue.entries.get(number)?.bytes ?? 0;
   queue.entries.delete(number);
@@ -89,6 +82,8 @@ export class ChangeHistory {
   readonly #retentionMs: number;
   readonly #maxTotalBytes: number;
   readonly #unsaved = new Map<string, Queue>();
+  /** Called with each new change. */
+  onAdd: (change: PastChange) => void = () => {};
   #lastNumber: bigint;
   #prunesAtMs = 0;
 
@@ -125,6 +120,7 @@ export class ChangeHistory {
       if (queue.entries.size <= MAX_CHANGES && queue.bytes <= MAX_BYTES) break;
       dequeue(queue, oldest);
     }
+    this.onAdd(change);
   }
 
   /** Lists all changes, newest first. */
@@ -151,29 +147,23 @@ export class ChangeHistory {
   }
 
   async #prune(): Promise<void> {
-    const used = new Map<string, { count: number; bytes: number }>();
-    const kept: KeptPage[] = [];
-    let nextMs = Infinity;
-    for (const page of this.#state.snapshot(ChangePage).toReversed()) {
-      const { changes } = page.decode(ChangePage.schema);
+    const pages = this.#state.snapshot(ChangePage).toReversed().flatMap((page): PageSize[] => {
+      const { changes, events } = page.decode(ChangePage.schema);
+      if (events !== undefined) return [];
+      const { id } = page.metadata;
       // Earlier releases wrote pages with changes of several clusters; only age removes those.
       const [only = "", another] = new Set(changes.map(quotaOf));
-      const quota = another === undefined ? only : page.metadata.id;
-      const { count, bytes } = used.get(quota) ?? { count: 0, bytes: 0 };
-      const endMs = (changes[0]?.timeMs ?? 0) + this.#retentionMs;
-      const isRetained = this.#retentionMs > 0 && endMs > earliestMs(this.#clock);
-      if (count < MAX_CHANGES && bytes < MAX_BYTES && isRetained) {
-        nextMs = Math.min(nextMs, endMs);
-        kept.push({ id: page.metadata.id, bytes: page.protoSpec.length, newerBytes: bytes });
-      } else await removeResource(this.#state, ChangePage, page.metadata.id);
-      used.set(quota, { count: count + changes.length, bytes: bytes + page.protoSpec.length });
-    }
-    // Over the total limit all quotas shrink to the same size, so a small history stays whole.
-    let total = 0;
-    for (const { id, bytes } of kept.sort((a, b) => a.newerBytes - b.newerBytes)) {
-      total += bytes;
-      if (total > this.#maxTotalBytes) await removeResource(this.#state, ChangePage, id);
-    }
+      return [{
+        id,
+        quota: another === undefined ? only : id,
+        count: changes.length,
+        bytes: page.protoSpec.length,
+        endMs: this.#retentionMs > 0 ? (changes[0]?.timeMs ?? 0) + this.#retentionMs : -Infinity,
+      }];
+    });
+    const limits = { count: MAX_CHANGES, bytes: MAX_BYTES, totalBytes: this.#maxTotalBytes };
+    const { ids, nextMs } = findSurplus(pages, limits, earliestMs(this.#clock));
+    for (const id of ids) await removeResource(this.#state, ChangePage, id);
     this.#prunesAtMs = nextMs;
   }
 }

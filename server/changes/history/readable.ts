@@ -22,11 +22,14 @@ export interface HistorySources {
   readonly book: Pick<ChangeHistory, "list"> | undefined;
 }
 
+/** A change or an event. */
+type Dated = Pick<PastChange, "cluster" | "timeMs">;
+
 /**
  * Empty if the change predates the current cluster of that name, whose roles may belong to other
  * users.
  */
-function presentClusterOf(state: StateView, { cluster, timeMs }: PastChange): string {
+function presentClusterOf(state: StateView, { cluster, timeMs }: Dated): string {
   const present = state.peek(refOf(Cluster, cluster));
   return present !== undefined && instantMs(present.metadata.created) <= timeMs ? cluster : "";
 }
@@ -37,18 +40,30 @@ function roleToRead(change: PastChange): Role | undefined {
   return type && permissionsOf(type).read;
 }
 
-/** The changes that a caller may read. */
-export function readableChanges(
-  { authorizer, state }: { readonly authorizer: Authorizer; readonly state: StateView },
+/** Creates the lookup of a caller's role on the cluster of a change or an event. */
+export function rolesOf(
+  { authorizer, state }: Pick<HistorySources, "authorizer" | "state">,
   call: Caller,
-  all: readonly PastChange[],
-): PastChange[] {
+): (entry: Dated) => Role {
   const roles = new Map<string, Role>();
-  return all.flatMap((change) => {
-    const cluster = presentClusterOf(state, change);
+  return (entry) => {
+    const cluster = presentClusterOf(state, entry);
     const role = roles.get(cluster) ??
       authorizer.permissionsOn(authorizer.principalOf(call), cluster).role;
     roles.set(cluster, role);
+    return role;
+  };
+}
+
+/** The changes that a caller may read. */
+export function readableChanges(
+  sources: Pick<HistorySources, "authorizer" | "state">,
+  call: Caller,
+  all: readonly PastChange[],
+): PastChange[] {
+  const roleOn = rolesOf(sources, call);
+  return all.flatMap((change) => {
+    const role = roleOn(change);
     const needed = roleToRead(change);
     if (needed === undefined || !satisfies(role, needed)) return [];
     return role === "Reader" || role === "None" ? { ...change, actor: "" } : change;

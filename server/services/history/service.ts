@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The gRPC service for the change history and machine events. Callers see only the resources and
+ * The gRPC service for the history of changes and events. Callers see only the resources and
  * machines that they may read.
  *
  * @module
@@ -22,6 +22,8 @@ import { type Decompress, encodeYamlSpec } from "../../../resources/yaml_spec.ts
 import { implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import type { ChangeHistory } from "../../changes/history/change_history.ts";
+import { listEvents } from "../../changes/events/query.ts";
+import type { EventPages } from "../../changes/history/event_pages.ts";
 import { describeEvent } from "../../changes/history/event_text.ts";
 import { getReadable, listReadable } from "../../changes/history/readable.ts";
 import { KEPT_TYPES } from "../../changes/history/recording.ts";
@@ -38,14 +40,17 @@ function hasWords({ actor, verb, type, id, cluster }: PastChange, words: string[
 }
 
 /** Creates the service. Without a change history it serves only events. */
-export function createHistoryService({ authorizer, state, book, logs, secretsOf, decompress }: {
-  readonly authorizer: Authorizer;
-  readonly state: StateView;
-  readonly book: ChangeHistory | undefined;
-  readonly logs: Pick<MachineStore, "readEvents">;
-  readonly secretsOf: (machine: string) => readonly string[];
-  readonly decompress: Decompress;
-}): Service {
+export function createHistoryService(
+  { authorizer, state, book, events, logs, secretsOf, decompress }: {
+    readonly authorizer: Authorizer;
+    readonly state: StateView;
+    readonly book: ChangeHistory | undefined;
+    readonly events: EventPages;
+    readonly logs: Pick<MachineStore, "readEvents">;
+    readonly secretsOf: (machine: string) => readonly string[];
+    readonly decompress: Decompress;
+  },
+): Service {
   const sources = { authorizer, state, book };
   return implementService(HistoryService, {
     listChanges: (request, call) => {
@@ -73,6 +78,7 @@ export function createHistoryService({ authorizer, state, book, logs, secretsOf,
       );
       return { ...change, before, after };
     },
+    listEvents: (request, call) => listEvents({ ...sources, events }, call, request),
     machineEvents: (request, call) => {
       const machine = parseMachineId(request.machine);
       if (machine === undefined) {
@@ -86,17 +92,19 @@ export function createHistoryService({ authorizer, state, book, logs, secretsOf,
       const seesConfig = satisfies(authorizer.principalOf(call).role, "Operator");
       const secrets = secretsOf(machine);
       const last = new Map<string, string>();
-      const events = logs.readEvents(machine, EVENTS).flatMap(({ typeUrl, value, receivedMs }) => {
-        const words = describeEvent(typeUrl, value, seesConfig);
-        if (words === undefined || last.get(words.kind) === words.text) return [];
-        last.set(words.kind, words.text);
-        return {
-          ...words,
-          timeMs: receivedMs,
-          text: redactLogLine(words.text, secrets).slice(0, EVENT_LENGTH),
-        };
-      });
-      return { events: events.reverse() };
+      const reported = logs.readEvents(machine, EVENTS).flatMap(
+        ({ typeUrl, value, receivedMs }) => {
+          const words = describeEvent(typeUrl, value, seesConfig);
+          if (words === undefined || last.get(words.kind) === words.text) return [];
+          last.set(words.kind, words.text);
+          return {
+            ...words,
+            timeMs: receivedMs,
+            text: redactLogLine(words.text, secrets).slice(0, EVENT_LENGTH),
+          };
+        },
+      );
+      return { events: reported.reverse() };
     },
   });
 }

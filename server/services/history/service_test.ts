@@ -15,6 +15,7 @@ import { createClient } from "../../../lib/rpc/client.ts";
 import { grant, startAuthTestServer, type TestClient } from "../../api/testing_auth_server.ts";
 import { systemClock } from "../../../lib/base/clock.ts";
 import { ChangeHistory } from "../../changes/history/change_history.ts";
+import { EventPages } from "../../changes/history/event_pages.ts";
 import { KEPT_TYPES, withRecording } from "../../changes/history/recording.ts";
 import { createHistoryService } from "./service.ts";
 
@@ -30,6 +31,7 @@ Deno.test("createHistoryService() shows each caller only changes to resources it
             authorizer,
             state,
             book,
+            events: new EventPages(state, systemClock, Infinity),
             logs,
             secretsOf: () => [],
             decompress: () => undefined,

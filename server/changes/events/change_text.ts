@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Words the changes by clients as events. They are stored once, in the change history, and worded
+ * when they are read. A type that this file does not know gets a general sentence.
+ *
+ * @module
+ */
+
+import { create, fromBinary } from "@bufbuild/protobuf";
+import { plainLine } from "../../../controllers/fleet/notifications/findings.ts";
+import { listedNames, wordsOf } from "../../../lib/base/words.ts";
+import type { ResourceType, SpecOf } from "../../../lib/cosi/resource.ts";
+import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import {
+  type HistoryEvent,
+  HistoryEventSchema,
+  type PastChange,
+} from "../../../proto/gen/batuta/history_pb.ts";
+import { nameOf } from "../../../resources/auth/names.ts";
+import { EtcdManualBackup } from "../../../resources/backup/etcd_backups.ts";
+import { EtcdRecovery } from "../../../resources/backup/etcd_recovery.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import {
+  ANNOTATION_MACHINE_LOCKED,
+  LABEL_CLUSTER_MACHINE,
+  LABEL_MACHINE,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
+import { uuidsIn, withHostNames } from "../../../resources/machine/host_names.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
+import { RiskAcknowledgement } from "../../../resources/risk/risk.ts";
+import { RotateKubernetesCA, RotateTalosCA } from "../../../resources/rotation/rotation.ts";
+
+/** Says what a user did, without the user; `undefined` for the general sentence. */
+type Phrase = (change: PastChange) => string | false | undefined;
+
+function phrase<T extends ResourceType>(
+  type: T,
+  describe: (
+    before: SpecOf<T> | undefined,
+    after: SpecOf<T> | undefined,
+    change: PastChange,
+  ) => ReturnType<Phrase>,
+): readonly [string, Phrase] {
+  const specOf = (content: PastChange["before"]) =>
+    content && fromBinary(type.schema, content.protoSpec) as SpecOf<T>;
+  return [type.type, (change) => describe(specOf(change.before), specOf(change.after), change)];
+}
+
+/** The names of the annotations that differ, without their domain. */
+function changedSettings({ before, after }: PastChange): string[] {
+  const keys = Object.keys({ ...before?.annotations, ...after?.annotations });
+  return keys.filter((key) => before?.annotations[key] !== after?.annotations[key])
+    .map((key) => key.slice(key.indexOf("/") + 1));
+}
+
+const PHRASES: ReadonlyMap<string, Phrase> = new Map([
+  phrase(Cluster, (before, after, change) => {
+    if (!before || !after) return undefined;
+    const settings = changedSettings(change);
+    const parts = [
+      before.talosVersion !== after.talosVersion &&
+      `the Talos version from ${before.talosVersion} to ${after.talosVersion}`,
+      before.kubernetesVersion !== after.kubernetesVersion &&
+      `the Kubernetes version from ${before.kubernetesVersion} to ${after.kubernetesVersion}`,
+      settings.length > 0 && `the cluster's settings (${listedNames(settings)})`,
+    ].filter(Boolean);
+    return parts.length > 0 && `changed ${parts.join(" and ")}`;
+  }),
+  phrase(MachineSetNode, (_before, _after, { id, before, after }) => {
+    const set = (after ?? before)?.labels[LABEL_MACHINE_SET];
+    if (!before) return after && `added ${id} to machine set ${set}`;
+    if (!after) return `removed ${id} from machine set ${set}`;
+    const [was, is] = [before, after].map((each) => ANNOTATION_MACHINE_LOCKED in each.annotations);
+    return was !== is && `${is ? "locked" : "unlocked"} ${id}`;
+  }),
+  phrase(DisruptionRequest, (before, after, { id }) => {
+    const { purpose } = after ?? before ?? {};
+    if (purpose === Purpose.DRAIN) return `${after ? "requested" : "ended"} a drain of ${id}`;
+    const action = purpose === Purpose.REBOOT ? "a reboot" : "a wipe of the data disks";
+    return `${after ? "requested" : "canceled"} ${action} of ${id}`;
+  }),
+  phrase(ClusterMaintenance, (before, after) => {
+    if (after?.pause && !before?.pause) {
+      return `paused the cluster${after.pause.reason && `: ${after.pause.reason}`}`;
+    }
+    if (before?.pause && !after?.pause) return "resumed the cluster";
+    const isRetry = (after?.patchAttempt ?? 0) > (before?.patchAttempt ?? 0);
+    return isRetry ? "retried the rolled back patches" : "changed the cluster's maintenance rules";
+  }),
+  phrase(EtcdManualBackup, (_, after) => after && "requested an etcd backup"),
+  phrase(
+    EtcdRecovery,
+    (_, after) => after && `${after.dryRun ? "previewed" : "requested"} a restore of etcd`,
+  ),
+  phrase(RotateTalosCA, (_, after) => after && "requested a rotation of the Talos CA"),
+  phrase(RotateKubernetesCA, (_, after) => after && "requested a rotation of the Kubernetes CA"),
+  phrase(RiskAcknowledgement, (_, after, { id }) => after && `accepted the risk ${id}`),
+]);
+
+/** "ConfigPatches.omni.sidero.dev" becomes "config patch". */
+function nounOf(type: string): string {
+  const [plural = ""] = type.split(".");
+  const singular = plural.replace(/ies$/, "y").replace(/(ch|ss|tus)es$|s$/, "$1");
+  return wordsOf(singular.replace(/([A-Z]+)([A-Z][a-z])/g, "$1 $2"));
+}
+
+/** The UUID of the one machine that a change is about; empty if there is none. */
+export function machineOfChange({ type, id, before, after }: PastChange): string {
+  const { labels = {} } = after ?? before ?? {};
+  const target = type === ConfigPatch.type
+    ? labels[LABEL_MACHINE] ?? labels[LABEL_CLUSTER_MACHINE]
+    : undefined;
+  return target ?? uuidsIn(id)[0] ?? "";
+}
+
+/** The ID of a change's event. */
+export function eventIdOf({ number }: PastChange): string {
+  return `c${number}`;
+}
+
+/** The event of a change that the caller may read. */
+export function eventOfChange(
+  change: PastChange,
+  hostNameOf: (id: string) => string | undefined,
+): HistoryEvent {
+  const { number, timeMs, actor, verb, type, id, cluster, before, after } = change;
+  const machine = machineOfChange(change);
+  const subject = id === machine ? `of ${id}` : JSON.stringify(id);
+  const action = (before || after) && PHRASES.get(type)?.(change) ||
+    `${verb} ${id === machine ? "the " : ""}${nounOf(type)} ${subject}`;
+  const named = type === ConfigPatch.type ? action : withHostNames(action, hostNameOf);
+  return create(HistoryEventSchema, {
+    ...{ timeMs, cluster, machine, actor },
+    id: eventIdOf(change),
+    kind: "change",
+    reason: `Resource${verb.charAt(0).toUpperCase()}${verb.slice(1)}`,
+    text: plainLine(`${actor === "" ? "A user" : nameOf(actor)} ${named}`),
+    change: number,
+  });
+}
