@@ -21,6 +21,7 @@ export const EVERYDAY_TASKS: readonly Example[] = [
   ["replace a dead machine", "machine replace MACHINE --with SPARE --release"],
   ["upgrade to a minor version", "cluster upgrade CLUSTER --talos 1.14"],
   ["why a node is not ready", "explain MACHINE"],
+  ["what happened last night", "events --since 12h"],
   ["restore etcd", "backup restore CLUSTER latest"],
   ["read access", "user create EMAIL --role Reader"],
   ["access to one cluster", "user create EMAIL --role Operator --cluster CLUSTER"],

@@ -144,23 +144,24 @@ function ofFinding(finding: Finding, { rows }: ScanFacts): Condition {
 
 /** The problems that notify nobody. The machines that wait for the same thing share one event. */
 function ofProblems(all: readonly Problem[]): Condition[] {
-  const others = all.filter(({ reason: { code, severity }, ref }) =>
+  const quiet = all.filter(({ reason: { code, severity }, ref }) =>
     severity !== "actionRequired" && !TOLD_CODES.has(code) && ref.type !== JoinRefusal.type
   );
   const subjectOf = ({ ref, wait, machine }: Problem) => wait && machine ? "" : ref.id;
   const groups = Map.groupBy(
-    others,
+    quiet,
     (problem) => `${problem.cluster}/${problem.reason.code}/${subjectOf(problem)}`,
   );
   return [...groups].flatMap(([key, [first, ...more]]): Condition[] => {
     if (first === undefined) return [];
-    const { ref, cluster, reason: { code, message }, machine } = first;
-    const subject = more.length > 0 && machine ? `${ref.id} and ${more.length} more` : ref.id;
+    const { ref, cluster, reason: { code, message } } = first;
+    const others = new Set(more.map((each) => each.ref.id).filter((id) => id !== ref.id)).size;
+    const subject = others > 0 ? `${ref.id} and ${others} more` : ref.id;
     const start = {
       kind: "problem",
       reason: OTHER_PROBLEM,
       cluster,
-      machine: machine && more.length === 0 ? ref.id : "",
+      machine: others === 0 && parseMachineId(ref.id) || "",
       text: `${subject}: ${message}`,
       isFailure: true,
       role: roleFor(ref),

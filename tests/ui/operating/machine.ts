@@ -123,7 +123,7 @@ export const MACHINE_STEPS: Steps = {
     await see(page.getByRole("log").locator(".error"), "mount failed");
     await assertAccessible(page);
     await openTab(page, "Timeline");
-    await see(page, "MachineInstallDiskConfigs created by admin@example.org");
+    await see(page, /^admin@example.org created the machine install disk config of /);
     await machine.powerOff();
     await removeResource(ui.state, Link, machine.uuid);
     await see(page, /^Deleted$/);

@@ -22,6 +22,7 @@ import { Link } from "../../core/parts/text.tsx";
 import { usePropose } from "../../core/preview/proposal.ts";
 import { ClusterProgress } from "../progress/cluster_progress.tsx";
 import { useTemplateExport } from "../templates/export_action.tsx";
+import { ClusterTimeline } from "../events/cluster_timeline.tsx";
 import { EventsTab } from "../workloads/event_list.tsx";
 import { backupRequest, BackupsTab } from "./backups_tab.tsx";
 import { BlockedNotices, HealthBadge, NoCluster } from "./cluster_parts.tsx";
@@ -169,7 +170,16 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
                       render: () => <ControlPlaneTab id={id} />,
                     },
                     { id: "workloads", label: "Workloads", render: () => <WorkloadsTab id={id} /> },
-                    { id: "events", label: "Events", render: () => <EventsTab cluster={id} /> },
+                    {
+                      id: "events",
+                      label: "Events",
+                      render: () => (
+                        <>
+                          <ClusterTimeline cluster={id} />
+                          <EventsTab cluster={id} />
+                        </>
+                      ),
+                    },
                     { id: "backups", label: "Backups", render: () => <BackupsTab id={id} /> },
                     {
                       id: "maintenance",
