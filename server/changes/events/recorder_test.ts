@@ -18,7 +18,7 @@ import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repair_status.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
-import { ControllerWait } from "../../../resources/system/controller_wait.ts";
+import { ControllerWait, LABEL_OPEN_WAIT } from "../../../resources/system/controller_wait.ts";
 import { ChangePage } from "../../../resources/system/server.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { MINUTE, TestSite } from "../../services/notifications/testing.ts";
@@ -98,7 +98,8 @@ Deno.test("a problem that a restart forgets is not resolved before it can be fou
   await using cleanup = new AsyncDisposableStack();
   const { site, restart, after } = await startRecording(cleanup);
   const wait = { itemType: Cluster.type, itemId: "a", code: "Unheard", severity: "actionRequired" };
-  const report = () => site.put(ControllerWait, "w", { ...wait, reason: `${SECRET} is wrong` });
+  const [reason, labels] = [`${SECRET} is wrong`, { [LABEL_OPEN_WAIT]: "" }];
+  const report = () => site.put(ControllerWait, "w", { ...wait, reason }, { labels });
   const forget = () => removeResource(site.state, ControllerWait, "w");
   await report();
   deepStrictEqual(await after(MINUTE), ["a: REDACTED is wrong"]);
