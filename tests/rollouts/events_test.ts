@@ -28,11 +28,14 @@ Deno.test("a rollback stays on record after a revert and a restart", async () =>
     JSON.parse((await ctl(server, "events", "--since", "12h", "-o", "json", ...more))[1]);
   const until = (reason: string) =>
     within(DEADLINE_MS, reason, async () => {
-      const reply = await fetch(`http://127.0.0.1:${server.apiPort}/api/v1/rpc/batuta.HistoryService/ListEvents`, {
-        method: "POST",
-        headers: { "content-type": "application/json" },
-        body: JSON.stringify({ cluster: "one" }),
-      });
+      const reply = await fetch(
+        `http://127.0.0.1:${server.apiPort}/api/v1/rpc/batuta.HistoryService/ListEvents`,
+        {
+          method: "POST",
+          headers: { "content-type": "application/json" },
+          body: JSON.stringify({ cluster: "one" }),
+        },
+      );
       const { events }: { events: Row[] } = await reply.json();
       return events.some((each) => each.reason === reason);
     });

@@ -184,11 +184,11 @@ export class EventRecorder implements AsyncDisposable {
       : finishRollouts({ state, runtime }, pages, latestMs(clock));
     drafts.forEach(record);
     const { machines, waits } = this.#lease.suspects;
-    const calmMs = machines.size + waits.size > 0 ? WAITING_SCAN_MS : SCAN_MS.idle;
+    const idleMs = machines.size + waits.size > 0 ? WAITING_SCAN_MS : SCAN_MS.idle;
     this.#scanned = {
       atMs,
       restMs: REST_MS_PER_ITEM * (machines.size + waits.size + wording.rows.size / 5),
-      nextMs: isPending || isDue || this.#observedMs === Infinity ? SCAN_MS.pending : calmMs,
+      nextMs: isPending || isDue || this.#observedMs === Infinity ? SCAN_MS.pending : idleMs,
     };
   }
 }

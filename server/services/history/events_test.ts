@@ -72,7 +72,7 @@ Deno.test("ListEvents shows each role only its events, and a Reader no patch, ev
     (await list(who)).events.flatMap(({ text, evidence, actor }) => [text, ...evidence, actor])
       .filter(Boolean).sort();
 
-  deepStrictEqual(await seen(await server.as("stranger@example.org", "None")), []);
+  deepStrictEqual(await seen(await server.as("nobody@example.org", "None")), []);
   deepStrictEqual(await seen(await server.as("reader@example.org", "Reader")), [
     'A user updated cluster "b"',
     "of an earlier cluster a",
