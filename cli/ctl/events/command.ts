@@ -4,6 +4,7 @@
 
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { EVENT_KINDS } from "../../../resources/system/event_kinds.ts";
+import { collect } from "../../repeated_option.ts";
 import { readingCommand } from "../options.ts";
 
 /** The command `events`. */
@@ -14,7 +15,7 @@ export function eventsCommand(): CommandUnknownOpts {
     .option(
       "--kind <kind>",
       `list only these kinds; repeatable: ${EVENT_KINDS.join(", ")}`,
-      (value: string, earlier: string[] = []) => [...earlier, value],
+      collect,
     )
     .option("--failures", "list only failures")
     .option("--since <duration>", "list only the events of this period, such as 12h")

@@ -18,7 +18,7 @@ import { readCount, readList, readSeconds } from "../usage.ts";
 interface EventsOptions extends ConnectOptions {
   readonly cluster?: string;
   readonly machine?: string;
-  readonly kind?: string[];
+  readonly kind?: readonly string[];
   readonly failures?: boolean;
   readonly since?: string;
   readonly limit?: string;

@@ -21,6 +21,7 @@ import { nameOf } from "../../../resources/auth/names.ts";
 import { EtcdManualBackup } from "../../../resources/backup/etcd_backups.ts";
 import { EtcdRecovery } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { EtcdDefragmentation } from "../../../resources/cluster/etcd_database.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import {
@@ -97,6 +98,10 @@ const PHRASES: ReadonlyMap<string, Phrase> = new Map([
     const isRetry = (after?.patchAttempt ?? 0) > (before?.patchAttempt ?? 0);
     return isRetry ? "retried the rolled back patches" : "changed the cluster's maintenance rules";
   }),
+  phrase(
+    EtcdDefragmentation,
+    (_, after) => after && `${after.cancel ? "canceled" : "requested"} a defragmentation of etcd`,
+  ),
   phrase(EtcdManualBackup, (_, after) => after && "requested an etcd backup"),
   phrase(
     EtcdRecovery,

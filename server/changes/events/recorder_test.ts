@@ -14,6 +14,7 @@ import {
 import { EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
 import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { EtcdDefragmentationStatus } from "../../../resources/cluster/etcd_database.ts";
 import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repair_status.ts";
@@ -138,6 +139,7 @@ Deno.test("transitions are recorded however briefly they last, also just before 
   const events = [{ time, machine: ID, what: "reboot", reason: "not ready for 10m" }];
   await site.put(ClusterRepairStatus, "a", { events });
   await site.put(ClusterRepairStatus, "a", { events, reason: "another write" });
+  await site.put(EtcdDefragmentationStatus, "a", { finished: time });
   await site.put(EtcdBackupStatus, "a", { status: Backup.Running });
   await site.put(EtcdBackupStatus, "a", { status: Backup.Ok, lastBackupTime: time });
   for (const phase of [Recovery.WIPING, Recovery.JOINING, Recovery.DONE]) {
@@ -149,6 +151,7 @@ Deno.test("transitions are recorded however briefly they last, also just before 
     "Uncordoned HOST",
     'Rolled back config patch "flags" on HOST: kubelet keeps exiting: bad flag --key=REDACTED',
     "Auto-repair reboots HOST: not ready for 10m",
+    "Defragmented etcd",
     "Backed up etcd",
     "The restore of etcd from the backup S started",
     "Restored etcd from the backup S",

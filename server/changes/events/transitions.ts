@@ -29,6 +29,7 @@ import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
 import { ServerBackupStatus } from "../../../resources/backup/server_backup.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { EtcdDefragmentationStatus } from "../../../resources/cluster/etcd_database.ts";
 import { ConfigRollback, heldPatches } from "../../../resources/config/config_rollback.ts";
 import { errorOf, HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
@@ -258,6 +259,15 @@ export const RULES: readonly Rule[] = [
       const isFailure = !["recovered", "replaced", "ended"].includes(what);
       return say("repair", "MachineRepair", text, { machine, isFailure });
     });
+  }),
+
+  rule(EtcdDefragmentationStatus, "cluster", ({ before, after }) => {
+    if (!after || instantMs(after.spec.finished) === instantMs(before?.spec.finished)) return [];
+    const { error, hasDisarmed } = after.spec;
+    const text = error === ""
+      ? `Defragmented etcd${hasDisarmed ? ", and disarmed its alarm NOSPACE" : ""}`
+      : `The defragmentation of etcd ended early: ${error}`;
+    return [say("repair", "DefragmentationEnded", text, { isFailure: error !== "" })];
   }),
 
   rule(EtcdBackupStatus, "cluster", ({ before, after }) => [
