@@ -291,6 +291,7 @@ export interface Calls {
   "batuta.GitSourceService/Suspend": { request: Schemas["batuta.SuspendGitSourceRequest"]; reply: Schemas["batuta.SuspendGitSourceReply"] };
   "batuta.GitSourceService/Sync": { request: Schemas["batuta.SyncGitSourceRequest"]; reply: Schemas["batuta.GitSourceInfo"] };
   "batuta.HistoryService/ListChanges": { request: Schemas["batuta.ListChangesRequest"]; reply: Schemas["batuta.ListChangesReply"] };
+  "batuta.HistoryService/ListEvents": { request: Schemas["batuta.EventQuery"]; reply: Schemas["batuta.EventList"] };
   "batuta.HistoryService/MachineEvents": { request: Schemas["batuta.MachineEventsRequest"]; reply: Schemas["batuta.MachineEventsReply"] };
   "batuta.HistoryService/ReadChange": { request: Schemas["batuta.ReadChangeRequest"]; reply: Schemas["batuta.PastChange"] };
   "batuta.KubernetesTokenService/List": { request: Schemas["batuta.ListKubernetesTokensRequest"]; reply: Schemas["batuta.ListKubernetesTokensResponse"] };
@@ -324,6 +325,7 @@ export interface Calls {
   "batuta.SignInService/AwaitKey": { request: Schemas["batuta.AwaitKeyRequest"]; reply: Schemas["batuta.AwaitKeyReply"] };
   "batuta.SignInService/CreateLink": { request: Schemas["batuta.CreateLinkRequest"]; reply: Schemas["batuta.CreateLinkReply"] };
   "batuta.StagedUpgradeService/Abort": { request: Schemas["batuta.StagedUpgradeRequest"]; reply: Schemas["batuta.StagedUpgradeInfo"] };
+  "batuta.StagedUpgradeService/Approve": { request: Schemas["batuta.StagedUpgradeRequest"]; reply: Schemas["batuta.StagedUpgradeInfo"] };
   "batuta.StagedUpgradeService/Create": { request: Schemas["batuta.CreateStagedUpgradeRequest"]; reply: Schemas["batuta.CreateStagedUpgradeReply"] };
   "batuta.StagedUpgradeService/List": { request: Schemas["batuta.ListStagedUpgradesRequest"]; reply: Schemas["batuta.ListStagedUpgradesReply"] };
   "batuta.StagedUpgradeService/Pause": { request: Schemas["batuta.StagedUpgradeRequest"]; reply: Schemas["batuta.StagedUpgradeInfo"] };
@@ -711,8 +713,8 @@ export interface Schemas {
   "batuta.ControllerWaitSpec.Blocker": { namespace: string; type: string; id: string };
   "batuta.CreateLinkReply": { url: string };
   "batuta.CreateLinkRequest": { identity: string };
-  "batuta.CreateStagedUpgradeReply": { upgrade?: Schemas["batuta.StagedUpgradeInfo"]; fingerprint: string };
-  "batuta.CreateStagedUpgradeRequest": { name: string; settings?: Schemas["batuta.StagedUpgradeSettings"]; dryRun: boolean; fingerprint: string };
+  "batuta.CreateStagedUpgradeReply": { upgrade?: Schemas["batuta.StagedUpgradeInfo"]; fingerprint: string; isRepeated: boolean; diff: string; risks: Schemas["batuta.Risk"][]; warnings: string[]; reboots: boolean };
+  "batuta.CreateStagedUpgradeRequest": { name: string; settings?: Schemas["batuta.StagedUpgradeSettings"]; dryRun: boolean; fingerprint: string; patchText: string; acceptRisks: string[] };
   "batuta.CreateTokenRequest": { account: string; ttl: string; role: string; clusters: string[]; description: string };
   "batuta.DataDisk": { path: string; serial: string; size: string; id: string };
   "batuta.DeferredChange": { id: string; before: string; after: string; needsReboot: boolean; isOrdered: boolean };
@@ -741,6 +743,8 @@ export interface Schemas {
   "batuta.EtcdRecoveryStatusSpec": { answer?: Schemas["batuta.EtcdRecoveryAnswer"]; phase: "NONE" | "SAVING" | "WIPING" | "RESTORING" | "JOINING" | "DONE" | "ABANDONED"; reason: string; started?: string; snapshot: string; source: string; saved: string; first: string; stale: string[]; staleMembers: string[]; without: string[]; missedKubelets: string[]; earlierSaved: string[]; admitted: string; stepStarted?: string };
   "batuta.EtcdRosterMember": { id: string; hostname: string; isLearner: boolean; machine: string; machineSince?: string; straySince?: string; reason: string };
   "batuta.EtcdRosterSpec": { members: Schemas["batuta.EtcdRosterMember"][]; error: string; removed: string[] };
+  "batuta.EventList": { events: Schemas["batuta.HistoryEvent"][]; nextPageToken: string };
+  "batuta.EventQuery": { cluster: string; machine: string; kinds: string[]; sinceMs: number; untilMs: number; failuresOnly: boolean; limit: number; pageToken: string };
   "batuta.ExchangeTokenRequest": { idToken: string; rule: string };
   "batuta.ExportPart": { cluster?: Schemas["batuta.ExportedCluster"]; machine?: Schemas["batuta.ExportedMachine"] };
   "batuta.ExportRequest": { cluster: string; detach: boolean };
@@ -751,6 +755,7 @@ export interface Schemas {
   "batuta.GetPodRequest": { cluster: string; namespace: string; name: string };
   "batuta.GetRecoveryKeyReply": { recoveryKey: string };
   "batuta.GetRecoveryKeyRequest": { cluster: string };
+  "batuta.GitClusterPatches": { cluster: string; applied: string; wanted: string; stagedUpgrade: string; isRepair: boolean };
   "batuta.GitCredentials": { username: string; password: string; sshPrivateKey: string; ageKey: string };
   "batuta.GitHeldResource": { name: string; code: string; confirmation: string; risks: Schemas["batuta.Risk"][] };
   "batuta.GitManagedResource": { type: string; id: string; file: string; commit: string };
@@ -758,10 +763,11 @@ export interface Schemas {
   "batuta.GitSourceError": { file: string; line: number; message: string };
   "batuta.GitSourceInfo": { name: string; settings?: Schemas["batuta.GitSourceSettings"]; status?: Schemas["batuta.GitSourceStatusSpec"]; webhookUrl: string; checkedMs: number; suspended: boolean };
   "batuta.GitSourceSettings": { url: string; ref: string; path: string; account: string; intervalSeconds: number; allowDestructive: boolean; ca: string; hostKeys: string[]; include: string[]; exclude: string[]; upgrades?: Schemas["batuta.GitUpgradeSettings"] };
-  "batuta.GitSourceStatusSpec": { commit: string; appliedCommit: string; appliedMs: number; code: string; message: string; errors: Schemas["batuta.GitSourceError"][]; pending: string[]; destructive: string[]; confirmation: string; drift: string[]; driftMs: number; inventory: Schemas["batuta.GitManagedResource"][]; pendingDiffs: string[]; driftDiffs: string[]; held: Schemas["batuta.GitHeldResource"][]; hostKey: string; hostKeyOrigin: string; stagedUpgrade: string; stagedClusters: string[]; ignored: Schemas["batuta.GitSourceError"][] };
-  "batuta.GitUpgradeSettings": { strategy: string; canary: string; waves: string[]; soak: string; concurrency: number; maxFailures: number; allManifests: boolean };
+  "batuta.GitSourceStatusSpec": { commit: string; appliedCommit: string; appliedMs: number; code: string; message: string; errors: Schemas["batuta.GitSourceError"][]; pending: string[]; destructive: string[]; confirmation: string; drift: string[]; driftMs: number; inventory: Schemas["batuta.GitManagedResource"][]; pendingDiffs: string[]; driftDiffs: string[]; held: Schemas["batuta.GitHeldResource"][]; hostKey: string; hostKeyOrigin: string; stagedUpgrade: string; stagedClusters: string[]; ignored: Schemas["batuta.GitSourceError"][]; patches: Schemas["batuta.GitClusterPatches"][] };
+  "batuta.GitUpgradeSettings": { strategy: string; canary: string; waves: string[]; soak: string; concurrency: number; maxFailures: number; allManifests: boolean; approval: string };
   "batuta.HealthCheckBaseline": { passed: string[]; unanswered: string[]; broken: string[]; time?: string; boot: string };
   "batuta.HealthGateFailureSpec": { configSha256: string; evidence: "TIMEOUT" | "CRASH_LOOP" | "PROBE" | "OUTCOME"; component: string; summary: string; detail: string; since?: string; detected?: string; log: string[]; errorLine: string; patches: Schemas["batuta.SuspectPatch"][]; isIntermittent: boolean; isOfCluster: boolean };
+  "batuta.HistoryEvent": { id: string; timeMs: number; kind: string; reason: string; cluster: string; machine: string; text: string; isFailure: boolean; evidence: string[]; change: string; actor: string };
   "batuta.ImportCheck": { version: number; differences: string[]; reboots: boolean; error: string };
   "batuta.InstallDisk": { id: string; path: string; model: string; size: string; serial: string; content?: Schemas["batuta.DiskContent"] };
   "batuta.InstallDiskChoice": { disk?: Schemas["batuta.InstallDisk"]; inputsSha256: string; isOnlyDisk: boolean; hasChanged: boolean };
@@ -921,14 +927,15 @@ export interface Schemas {
   "batuta.SiteSpec": { revision: string; netbootUrl: string; netbootNetworks: string[] };
   "batuta.SkipStagedClusterRequest": { name: string; cluster: string };
   "batuta.SlotWave": { change: string; configVersion: string; size: number; afterNumber: string };
-  "batuta.StagedCluster": { name: string; state: "PENDING" | "UPGRADING" | "UPGRADED" | "FAILED" | "SKIPPED"; wave: number; talosVersion: string; kubernetesVersion: string; steps: Schemas["batuta.StagedUpgradeStep"][]; step: number; stepStartedMs: number; startedMs: number; finishedMs: number; failingSinceMs: number; code: string; message: string; pendingManifests: string[]; fromTemplate: boolean };
-  "batuta.StagedUpgradeConfigSpec": { selector: string; clusters: string[]; talosVersion: string; kubernetesVersion: string; canary: string; waves: string[]; soak: string; concurrency: number; maxFailures: number; allManifests: boolean; paused: boolean; fingerprint: string; runAs?: Schemas["batuta.StoredAccount"] };
+  "batuta.StagedChange": { patch: string; set: string; weight: number; siteRevision: string; gitSource: string; reverts: string; repairs: string[] };
+  "batuta.StagedCluster": { name: string; state: "PENDING" | "UPGRADING" | "UPGRADED" | "FAILED" | "SKIPPED"; wave: number; talosVersion: string; kubernetesVersion: string; steps: Schemas["batuta.StagedUpgradeStep"][]; step: number; stepStartedMs: number; startedMs: number; finishedMs: number; failingSinceMs: number; code: string; message: string; pendingManifests: string[]; fromTemplate: boolean; writtenMs: number; attemptedMs: number; changedMachines: number; effect: string; isUntested: boolean };
+  "batuta.StagedUpgradeConfigSpec": { selector: string; clusters: string[]; talosVersion: string; kubernetesVersion: string; canary: string; waves: string[]; soak: string; concurrency: number; maxFailures: number; allManifests: boolean; paused: boolean; fingerprint: string; runAs?: Schemas["batuta.StoredAccount"]; approval: string; change?: Schemas["batuta.StagedChange"] };
   "batuta.StagedUpgradeInfo": { name: string; spec?: Schemas["batuta.StagedUpgradeSpec"] };
   "batuta.StagedUpgradeRequest": { name: string };
-  "batuta.StagedUpgradeSettings": { selector: string; clusters: string[]; talosVersion: string; kubernetesVersion: string; canary: string; waves: string[]; soakSeconds: number; concurrency: number; maxFailures: number; allManifests: boolean };
-  "batuta.StagedUpgradeSpec": { settings?: Schemas["batuta.StagedUpgradeSettings"]; phase: "RUNNING" | "PAUSED" | "FAILED" | "COMPLETED" | "ABORTED"; code: string; message: string; waves: Schemas["batuta.StagedWave"][]; clusters: Schemas["batuta.StagedCluster"][]; account: string; userId: string; createdMs: number; finishedMs: number; observedCommand: string; observedPaused: boolean };
-  "batuta.StagedUpgradeStep": { kind: "VERSIONS" | "BACKUP" | "MANIFESTS" | "HEALTH_CHECKS"; talosVersion: string; kubernetesVersion: string };
-  "batuta.StagedWave": { name: string; startedMs: number; finishedMs: number };
+  "batuta.StagedUpgradeSettings": { selector: string; clusters: string[]; talosVersion: string; kubernetesVersion: string; canary: string; waves: string[]; soakSeconds: number; concurrency: number; maxFailures: number; allManifests: boolean; approval: string; change?: Schemas["batuta.StagedChange"] };
+  "batuta.StagedUpgradeSpec": { settings?: Schemas["batuta.StagedUpgradeSettings"]; phase: "RUNNING" | "PAUSED" | "FAILED" | "COMPLETED" | "ABORTED"; code: string; message: string; waves: Schemas["batuta.StagedWave"][]; clusters: Schemas["batuta.StagedCluster"][]; account: string; userId: string; createdMs: number; finishedMs: number; observedCommand: string; observedPaused: boolean; needsUser: boolean };
+  "batuta.StagedUpgradeStep": { kind: "VERSIONS" | "BACKUP" | "MANIFESTS" | "HEALTH_CHECKS" | "CHANGE"; talosVersion: string; kubernetesVersion: string };
+  "batuta.StagedWave": { name: string; startedMs: number; finishedMs: number; approvedBy: string; approvedMs: number };
   "batuta.StatusNode": { text: string; reasons: string[]; parts: Schemas["batuta.StatusNode"][]; id: string; stage: string; isIdle: boolean };
   "batuta.StoredAccount": { name: string; userId: string };
   "batuta.SuspectPatch": { id: string; firstChange: string; lastChange: string; isInDiff: boolean; manager?: string };
@@ -985,7 +992,7 @@ export interface Schemas {
   "batuta.view.v1.SearchReply": { hits: Schemas["batuta.view.v1.Hit"][]; total: number };
   "batuta.view.v1.SearchRequest": { text: string; limit: number };
   "batuta.view.v1.Step": { text: string; ref?: Schemas["batuta.view.v1.Ref"] };
-  "batuta.view.v1.SubscribeRequest": { session: string; key: number; fleet?: Schemas["batuta.view.v1.FleetQuery"]; resources?: Schemas["batuta.view.v1.ResourceQuery"]; explain?: Schemas["batuta.view.v1.ExplainQuery"]; machineLog?: Schemas["batuta.view.v1.LogQuery"]; usage?: Schemas["batuta.view.v1.UsageQuery"]; progress?: string; lastChange?: boolean; bundles?: boolean; machineEvents?: string; problems?: boolean };
+  "batuta.view.v1.SubscribeRequest": { session: string; key: number; fleet?: Schemas["batuta.view.v1.FleetQuery"]; resources?: Schemas["batuta.view.v1.ResourceQuery"]; explain?: Schemas["batuta.view.v1.ExplainQuery"]; machineLog?: Schemas["batuta.view.v1.LogQuery"]; usage?: Schemas["batuta.view.v1.UsageQuery"]; progress?: string; lastChange?: boolean; bundles?: boolean; machineEvents?: string; problems?: boolean; clusterEvents?: string };
   "batuta.view.v1.UnsubscribeRequest": { session: string; key: number };
   "batuta.view.v1.Update": { session: string; key: number; fleet?: Schemas["batuta.view.v1.FleetBatch"]; resources?: Schemas["batuta.view.v1.ResourceBatch"]; explanation?: Schemas["batuta.view.v1.Explanation"]; lines?: Schemas["batuta.view.v1.LogLines"]; synced?: boolean; failure?: Schemas["batuta.view.v1.Failure"]; usage?: Schemas["batuta.usage.v1.Report"]; progress?: Schemas["batuta.ClusterProgress"]; lastChange?: string; announcements?: string };
   "batuta.view.v1.UsageQuery": { cluster?: string; machine?: string };
