@@ -7,6 +7,7 @@
  * @module
  */
 
+import process from "node:process";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { createClient } from "../../lib/rpc/client.ts";
 import {
@@ -68,12 +69,15 @@ const QUERIES: Readonly<Record<string, MessageInitShape<typeof EventQuerySchema>
 };
 for (const [name, query] of Object.entries(QUERIES)) {
   const times: number[] = [];
+  const before = process.cpuUsage();
   for (let round = 0; round < ROUNDS; round++) {
     const startMs = performance.now();
     await history.listEvents({ ...query, sinceMs, limit: 1_000 });
     times.push(performance.now() - startMs);
   }
   report(`query over a week of ${MACHINES} machines: ${name}`, median(times), "ms");
+  const { user, system } = process.cpuUsage(before);
+  report(`CPU of client and server: ${name}`, (user + system) / 1000 / ROUNDS, "ms");
 }
 const pages = server.state.snapshot(ChangePage).filter(({ metadata }) =>
   metadata.id.startsWith("events/")

@@ -68,7 +68,6 @@ Deno.test("a rollback stays on record after a revert and a restart", async () =>
     /^The rollout of config patch "500-pods" finished after \w+; it changed 0 of 3 machines$/,
   ];
   const [, text] = await ctl(server, "events", "--since", "12h");
-  console.log(text);
   strictEqual(story.length, expected.length, text);
   for (const [at, pattern] of expected.entries()) match(story[at]?.text ?? "", pattern, text);
   match(text, /one +rollback +! Rolled back .*\n {4}\| /);

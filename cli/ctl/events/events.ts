@@ -89,7 +89,7 @@ export async function runEvents(options: EventsOptions): Promise<void> {
       throw new CodedError("notFound", `Cannot list events: ${problem}`);
     }
     events.reverse();
-    if (output === "table" && events.length > 0) writeOutput(formatLines(events));
+    if (output === "text" && events.length > 0) writeOutput(formatLines(events));
     else {
       const layout = {
         key: "id",
