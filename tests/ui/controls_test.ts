@@ -11,6 +11,7 @@ import { TALOS_VERSION } from "../support/server_process.ts";
 import { drainSteps, settingSteps, statusSteps } from "./controls/clusters.ts";
 import { manifestSteps, riskSteps, secretSteps } from "./controls/configuration.ts";
 import { setPause } from "./controls/fixture.ts";
+import { memberSteps, outOfServiceSteps } from "./controls/forms.ts";
 import { disruptionSteps, searchSteps, tokenSteps } from "./controls/operations.ts";
 import { uiTest } from "./harness.ts";
 
@@ -32,6 +33,8 @@ uiTest("the controls of a running cluster", {
   await disruptionSteps(fixture);
   await searchSteps(fixture);
   await drainSteps(fixture);
+  await outOfServiceSteps(fixture);
+  await memberSteps(fixture);
   await secretSteps(fixture);
   await manifestSteps(fixture);
   await riskSteps(fixture);
