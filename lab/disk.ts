@@ -30,6 +30,8 @@ export interface SystemDisk {
   /** The STATE partition: the configuration, and one that is staged for the next boot. */
   config?: string;
   stagedConfig?: string;
+  /** The UUID that the node identity in STATE derives from, if the disk came from other hardware. */
+  identity?: string;
   /** The member ID in etcd's data directory, on the EPHEMERAL or the ETCD partition. */
   etcdMemberId?: bigint;
   /** The CA that signed the kubelet's client certificate, PEM; in the kubelet's directory. */
@@ -69,6 +71,14 @@ export function emptyDisk(): SystemDisk {
   return { meta: new Map() };
 }
 
+/** A copy of a machine's disk, for other hardware. The copy has the same node identity and token. */
+export function copyDisk(
+  { disk, uuid }: { readonly disk: SystemDisk; readonly uuid: string },
+): SystemDisk {
+  const identity = disk.config === undefined ? {} : { identity: disk.identity ?? uuid };
+  return { ...structuredClone(disk), ...identity };
+}
+
 /** The path of the disk with a META partition, which Talos takes for its system disk. */
 export function systemDiskPath({ installation, partitioned }: SystemDisk): string | undefined {
   return installation?.disk ?? partitioned;
@@ -101,6 +111,7 @@ export function wipePartitions(disk: SystemDisk, labels: Iterable<PartitionLabel
       case "STATE":
         delete disk.config;
         delete disk.stagedConfig;
+        delete disk.identity;
         disk.meta.delete(META_STATE_ENCRYPTION);
         break;
       case "EPHEMERAL":

@@ -12,7 +12,7 @@ import { CodedError, codeOf } from "../lib/base/errors.ts";
 import { serveApid } from "./api/apid.ts";
 import { type Boot, type BootEnd, createBoot, endBoot, type MachineStage } from "./boot/boot.ts";
 import { type ApiHang, clusterIdOf, type ServiceState } from "./boot/boot.ts";
-import { emptyDisk, type Installation, type SystemDisk } from "./disk.ts";
+import { copyDisk, emptyDisk, type Installation, type SystemDisk } from "./disk.ts";
 import { sendEvents, sendKernelLines } from "./logs/event_sink.ts";
 import type { Hardware } from "./hardware.ts";
 import { effectiveUuid } from "./resources/inventory.ts";
@@ -91,6 +91,8 @@ export interface EmulatedMachine {
   powerOn(): void;
   /** Replaces the disk with an empty one. The machine must be powered off. */
   wipeDisk(): void;
+  /** Moves the disk to a board with another UUID and MAC address. The machine must be powered off. */
+  replaceMainboard(board: Pick<Hardware, "uuid" | "mac" | "serialNumber">): void;
   setLatency(ms: number): void;
   /** Takes public time servers and discovery away from the next boot on, or gives them back. */
   setInternet(isReachable: boolean): void;
@@ -234,6 +236,14 @@ class Machine implements EmulatedMachine {
   wipeDisk(): void {
     if (this.#boot !== undefined) throw new TypeError("the disk of a running machine is in use");
     this.#core.disk = emptyDisk();
+  }
+
+  replaceMainboard(
+    { uuid, mac, serialNumber }: Pick<Hardware, "uuid" | "mac" | "serialNumber">,
+  ): void {
+    if (this.#boot !== undefined) throw new TypeError("the board of a running machine is in use");
+    this.#core.disk = copyDisk(this);
+    this.#core.hardware = { ...this.#core.hardware, uuid, mac, serialNumber };
   }
 
   async dial(target: HostPort, signal: AbortSignal): Promise<ByteStream> {

@@ -303,6 +303,7 @@ export interface Calls {
   "batuta.MachineOperationService/Drain": { request: Schemas["batuta.DrainRequest"]; reply: Schemas["batuta.OperationReply"] };
   "batuta.MachineOperationService/Lock": { request: Schemas["batuta.OperationRequest"]; reply: Schemas["batuta.OperationReply"] };
   "batuta.MachineOperationService/PowerOn": { request: Schemas["batuta.OperationRequest"]; reply: Schemas["batuta.OperationReply"] };
+  "batuta.MachineOperationService/ReadmitAs": { request: Schemas["batuta.ReadmitAsRequest"]; reply: Schemas["batuta.OperationReply"] };
   "batuta.MachineOperationService/Reboot": { request: Schemas["batuta.PowerRequest"]; reply: Schemas["batuta.OperationReply"] };
   "batuta.MachineOperationService/Release": { request: Schemas["batuta.ReleaseRequest"]; reply: Schemas["batuta.OperationReply"] };
   "batuta.MachineOperationService/Replace": { request: Schemas["batuta.ReplaceRequest"]; reply: Schemas["batuta.OperationReply"] };
@@ -886,6 +887,7 @@ export interface Schemas {
   "batuta.PowerRequest": { machine: string; dryRun: boolean; now: boolean; force: boolean; powerCycle: boolean; rolling: boolean };
   "batuta.Probe": { kind: string; target: string; isFromWorker: boolean; baseline: "PENDING" | "PASSED" | "FAILED" | "UNKNOWN"; result: "PENDING" | "PASSED" | "FAILED" | "UNKNOWN"; message: string; test: string; peer: string; healthCheck: string; status: number; image: string; wasUnready: boolean };
   "batuta.ReadChangeRequest": { number: string };
+  "batuta.ReadmitAsRequest": { machine: string; dryRun: boolean; uuid: string };
   "batuta.RebootVerificationSpec": { phase: "WAITING_FOR_CANARY" | "WAITING_FOR_SLOT" | "BASELINE" | "VERIFYING" | "PASSED"; disruption: string; boot: string; probes: Schemas["batuta.Probe"][]; hasRebooted: boolean; hasObjects: boolean };
   "batuta.ReceiveClusterRequest": { cluster?: Schemas["batuta.MovedCluster"]; dryRun: boolean };
   "batuta.RedirectMachineReply": { trialMs: number; problem: string };

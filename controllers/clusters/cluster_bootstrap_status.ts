@@ -211,7 +211,7 @@ async function requireEmpty(
   throw new CodedError(
     "failedPrecondition",
     `Cannot start etcd: machine "${target.machineId}" has data of an earlier etcd cluster; remove the machine ` +
-      "from the cluster, which wipes it, and add it again",
+      "from the cluster, which wipes it, only if nobody needs that data; keep it switched off otherwise",
   );
 }
 

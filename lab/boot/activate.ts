@@ -13,7 +13,9 @@ import { publishConfig, publishHostname } from "../network/network.ts";
 export function applyTo(boot: Boot, config: MachineConfig): void {
   boot.config = config;
   publishNodeSpecs(boot);
-  publishHostname(boot, config.facts.hostname ?? stableHostname(boot.core.hardware.uuid));
+  const { disk, hardware } = boot.core;
+  // Talos derives the stable host name from the node identity, not from the UUID.
+  publishHostname(boot, config.facts.hostname ?? stableHostname(disk.identity ?? hardware.uuid));
   publishConfig(boot);
   publishKubePrism(boot);
   boot.core.changed.fire();

@@ -196,9 +196,9 @@ export function hasDiscovery({ config }: Boot): boolean {
   );
 }
 
-/** The machine's node ID in discovery, derived from its hardware UUID. */
+/** The machine's node ID in discovery, which Talos keeps in STATE. */
 export function nodeIdOf({ core }: Boot): string {
-  return `lab${core.hardware.uuid.replaceAll("-", "")}`;
+  return `lab${(core.disk.identity ?? core.hardware.uuid).replaceAll("-", "")}`;
 }
 
 /** Publishes the machine's etcd member, or removes that resource. */

@@ -77,6 +77,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     InstallationIncomplete InstallationNeedsReboot ConfigReturnsAfterReset InstallerPullFailed InvalidConfig InvalidConfigPatch JoinTokenInvalid JoinTokenNoLongerValid
     KubernetesUpgradeFailed WorkerPortUnavailable LoadBalancerPortsExhausted MachineCredentialsMismatch
     ChangeUntested CniChangeFailed CNIMissing
+    MachineCopied MachineReturned
     MachineNotUpgraded MachineRevoked MachineSetConfigErrors MachineUnhealthy ManifestsFailed
     NoControlPlane NoInstallDisk NodeTokenMismatch ParentNotFound ProviderDoesNotOwnMachine
     ProviderNotFound ReconcileStopped RemovalTimedOut RepairAbandoned RepeatedFailure
@@ -164,4 +165,14 @@ Deno.test("a stored reason without a known code means progress", () => {
   for (const code of ["", "FromANewerVersion"]) {
     strictEqual(storedReason(code, "Cannot do it, needs a person").severity, "progress");
   }
+});
+
+/** The machines that these codes describe have never run in a cluster, or a user offers them. */
+const MAY_ADVISE_ERASING = ["InstallationIncomplete", "MachineNotAccepted"];
+
+Deno.test("no advice is to erase a machine that may hold etcd or data", () => {
+  const erasing =
+    /(?:^|[,.:;] |\b(?:or|and|then) )(?:reset|wipe|erase|reinstall|format)\b|\b(?:talosctl reset|machine wipe)\b|--wipe/i;
+  const found = ALL.filter(({ nextStep, command = "" }) => erasing.test(`${nextStep} ${command}`));
+  deepStrictEqual(found.map(({ code }) => code).sort(), MAY_ADVISE_ERASING);
 });

@@ -71,6 +71,8 @@ export const ConfigReason = defineReasons({
     message: "the machine is in maintenance although it was configured",
     description:
       "A cluster machine booted into maintenance mode, so its disk was wiped or replaced.",
-    nextStep: "Remove the machine from its cluster and add it again.",
+    nextStep:
+      "Check that the machine did not boot from its boot media by mistake. If its disk is new or " +
+      "empty, remove the machine from its cluster and add it again.",
   },
 });

@@ -57,6 +57,26 @@ export const JoinReason = defineReasons({
     description: "Another machine with the same UUID is connected.",
     nextStep: "If both machines are yours, give one of them its own UUID.",
   },
+  MachineReturned: {
+    severity: "actionRequired",
+    message: (id: string, uuid: string, address: string) =>
+      `machine ${id} has returned as UUID ${uuid}, from ${address}: ` +
+      `if its hardware has changed, confirm that with "${readmitAs(id, uuid)}"`,
+    description: "A machine presents the node token of a cluster member under another UUID, as " +
+      "after a new mainboard or the restore of a virtual machine. It gets no tunnel and no disk key.",
+    nextStep: "Confirm the new UUID, which keeps the machine's name, patches and data. " +
+      "If you expect no new hardware, revoke the member: its disk may be stolen.",
+  },
+  MachineCopied: {
+    severity: "actionRequired",
+    message: (id: string, uuid: string, address: string) =>
+      `a second machine, at ${address}, runs a copy of the disk of ${id}: switch it off, ` +
+      `or to keep it instead, switch the first one off and run "${readmitAs(id, uuid)}"`,
+    description: "A machine presented the node token of a cluster member while that member " +
+      "answered. The second machine gets no tunnel, and the member is not wiped or backed up.",
+    nextStep: "Switch one of the two machines off, because both act as the same Kubernetes node. " +
+      "Batuta continues three minutes after the second machine's last join request.",
+  },
   HardwareMismatch: {
     severity: "actionRequired",
     message: (id: string) => otherHardware(id, readmit(id)),
@@ -97,6 +117,10 @@ export const JoinReason = defineReasons({
 
 function readmit(id: string): string {
   return `admit it with "${ctl("machine", "readmit", id)}"`;
+}
+
+function readmitAs(id: string, uuid: string): string {
+  return ctl("machine", "readmit", id, "--as", uuid);
 }
 
 function afterGracePeriod(id: string): string {

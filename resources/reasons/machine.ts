@@ -96,7 +96,9 @@ export const MachineReason = defineReasons({
     description: "The machine runs a configuration that this server did not issue, or the server " +
       "refuses its join request. `ctl explain` and the web interface report this code.",
     nextStep:
-      "Check why the server refused the machine's join, or reset the machine to maintenance mode from its console.",
+      "Check why the server refused the machine's join. If it runs a member's disk, reboot it, so that " +
+      "the server recognizes the member; if it runs another cluster, adopt that cluster. " +
+      "Keep its disk as it is: it may hold etcd or data.",
     command: "batuta ctl get joinrefusals",
   },
   TalosAPIUnreachable: {

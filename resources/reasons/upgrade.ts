@@ -126,7 +126,8 @@ export const UpgradeReason = defineReasons({
       `the installation failed, and may have left a disk that cannot boot: ${error}`,
     description: "Up to Talos 1.13 a machine installs itself, and only onto a disk without a " +
       "system. Batuta retries if the machine returns with an empty disk.",
-    nextStep: "Check the install disk. If the machine does not return with an empty disk, reset " +
+    nextStep:
+      "Check the install disk. If the machine returns with the incomplete system, which has no data yet, reset " +
       "Talos from the menu of its boot media.",
     command: "batuta ctl machine logs <machine>",
   },

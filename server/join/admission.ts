@@ -9,7 +9,8 @@
  * the node token that the server wrote to its META partition, or before installation with its MAC
  * addresses. A request with another key than the Link's is decided by the first rule that applies:
  *
- * 1. It has the Link's node token: admit.
+ * 1. It has the Link's node token: admit. For a cluster member, refuse it as a copy if the registered
+ * machine still answers, and until an operator confirms it if it reports another UUID.
  *
  * 2. The registered machine still answers: refuse, because there are two machines.
  *
@@ -43,6 +44,7 @@
 
 import type { MachineId } from "../../lib/base/ids.ts";
 import type { Reason } from "../../lib/base/reason.ts";
+import { type Claimant, describeClaim } from "../../resources/link/identity.ts";
 import { JoinReason } from "../../resources/reasons/join.ts";
 
 /** The result of validating the presented join token. */
@@ -81,6 +83,12 @@ export interface RegisteredMachine {
   readonly isTokenReset?: boolean;
   /** An operator says that several boards have this UUID. */
   readonly isShared?: boolean;
+  /** The UUID that its hardware reports, if that is not its ID. */
+  readonly hardwareUuid?: string | undefined;
+  /** Nothing shows that the last admitted boot has ended. */
+  readonly mayBeRunning?: boolean;
+  /** The keys of the machines that presented its node token while it answered. */
+  readonly copyKeys?: readonly string[];
 }
 
 /**
@@ -119,6 +127,9 @@ export interface AdmissionFacts {
 export interface AdmissionRequest {
   /** Lower case with dashes. */
   readonly machineId: MachineId | string;
+  /** The UUID that the machine reports; by default `machineId`. */
+  readonly hardwareUuid?: string;
+  readonly remoteAddress?: string;
   readonly publicKey: string;
   /** The random part of the presented node token; empty if the machine presented none. */
   readonly nodeToken: string;
@@ -144,7 +155,9 @@ export type RefusalReason =
   | "nodeTokenAbsent"
   | "nodeTokenOther"
   | "otherHardware"
-  | "keyAlive";
+  | "keyAlive"
+  | "copy"
+  | "otherUuid";
 
 /** How a machine was admitted. It is a metric label, so the set of values is fixed. */
 export type AdmissionVerdict =
@@ -165,11 +178,20 @@ export type Admission =
     /** The machine was admitted without its node token, so the old token becomes invalid. */
     readonly reclaimed: boolean;
   }
-  | Reason & { readonly kind: "refuse"; readonly reason: RefusalReason }
+  | Reason & {
+    readonly kind: "refuse";
+    readonly reason: RefusalReason;
+    readonly claimant?: Claimant;
+  }
   /** The machine is another board with the same UUID, and gets a new UUID. */
   | { readonly kind: "rename" }
   /** The decision needs one more fact, which takes time to find out. */
-  | { readonly kind: "ask"; readonly fact: "isAlive" | "look" };
+  | {
+    readonly kind: "ask";
+    readonly fact: "isAlive" | "look";
+    /** The probe delays a machine that has probably just rebooted. */
+    readonly isUrgent?: boolean;
+  };
 
 /** Decides on one request. Pure: no I/O, no clock. */
 export function decideAdmission(
@@ -205,12 +227,17 @@ export function decideAdmission(
       return refuse("joinToken", JoinReason.JoinTokenInvalid(UNPROVEN_HARDWARE));
     }
   }
+  const isAnotherBoot = link.publicKey !== request.publicKey;
+  if (isAnotherBoot && hasNodeToken(request, facts) && link.isTokenReset !== true) {
+    const objection = checkClaim(request, link, facts);
+    if (objection !== undefined) return objection;
+  }
   // The holder of the revoked key also has the node token and the cluster's certificate.
   if (link.revokedKey === link.publicKey) {
     return link.hasReadmission ? admit("readmitted") : refuseRevoked(request.machineId);
   }
   // The same boot as before: its node token may be assigned but not yet delivered.
-  if (link.publicKey === request.publicKey) return admit("sameKey");
+  if (!isAnotherBoot) return admit("sameKey");
   if (request.nodeToken === nodeToken && link.isTokenReset !== true) return admit("nodeToken");
   if (link.isShared === true) {
     if (link.isSeen && facts.look === undefined) return { kind: "ask", fact: "look" };
@@ -234,6 +261,27 @@ export function decideAdmission(
   if (facts.look === undefined) return { kind: "ask", fact: "look" };
   const hasWaited = facts.silentMs >= rules.reclaimAfterMs;
   return decideByHardware(request, { ...facts, link, look: facts.look, hasWaited });
+}
+
+/**
+ * A node token proves the disk, not the computer. A known copy stays refused while the member is off,
+ * or each reboot of the member would hand it the tunnel.
+ */
+function checkClaim(
+  { machineId, hardwareUuid: uuid = machineId, publicKey, remoteAddress = "" }: AdmissionRequest,
+  link: RegisteredMachine,
+  { isAlive }: AdmissionFacts,
+): Admission | undefined {
+  const refuseClaim = (isCopy: boolean): Admission => {
+    const claimant = { uuid, publicKey, address: remoteAddress, isCopy };
+    const reason = isCopy ? "copy" : "otherUuid";
+    return { kind: "refuse", reason, claimant, ...describeClaim(machineId, claimant) };
+  };
+  if (link.copyKeys?.includes(publicKey)) return refuseClaim(true);
+  const isMoved = uuid !== (link.hardwareUuid ?? machineId);
+  if (!link.isMember || !isMoved && link.mayBeRunning !== true) return undefined;
+  if (isAlive === undefined) return { kind: "ask", fact: "isAlive", isUrgent: !isMoved };
+  return isAlive || isMoved ? refuseClaim(isAlive) : undefined;
 }
 
 /**

@@ -11,7 +11,7 @@
  */
 
 import type { Clock } from "../../lib/base/clock.ts";
-import type { JoinRequest } from "../../link/provision/provision.ts";
+import type { IdentifiedRequest } from "./identity.ts";
 
 export interface AdmissionQueueOptions {
   /**
@@ -20,21 +20,21 @@ export interface AdmissionQueueOptions {
    */
   readonly situation: (machineId: string) => string;
   /** Decides again; never throws. */
-  readonly take: (request: JoinRequest) => Promise<void>;
+  readonly take: (request: IdentifiedRequest) => Promise<void>;
   readonly dismiss: (publicKey: string) => Promise<void>;
   readonly clock: Clock;
 }
 
 /** The machines that wait for admission. */
 export interface AdmissionQueue {
-  add(request: JoinRequest): void;
+  add(request: IdentifiedRequest): void;
   leave(publicKey: string): void;
   /** Re-evaluates and expires the waiting machines until the signal aborts. */
   run(signal: AbortSignal): Promise<void>;
 }
 
 interface Waiting {
-  readonly request: JoinRequest;
+  readonly request: IdentifiedRequest;
   readonly sinceMs: number;
   readonly decidedIn: string;
 }

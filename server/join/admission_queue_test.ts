@@ -3,10 +3,11 @@
 import { deepStrictEqual } from "node:assert/strict";
 import type { MachineId } from "../../lib/base/ids.ts";
 import { Secret } from "../../lib/base/redact.ts";
-import type { JoinRequest } from "../../link/provision/provision.ts";
+import type { IdentifiedRequest } from "./identity.ts";
 import { createAdmissionQueue } from "./admission_queue.ts";
 
-const REQUEST: JoinRequest = {
+const REQUEST: IdentifiedRequest = {
+  hardwareUuid: "",
   machineId: "1d4f0c6e-0000-4000-8000-000000000001" as MachineId,
   publicKey: "key",
   joinToken: new Secret("join"),

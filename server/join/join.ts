@@ -10,12 +10,13 @@ import type { AuditAction } from "../../access/audit/event.ts";
 import type { Clock } from "../../lib/base/clock.ts";
 import { CodedError, codeOf } from "../../lib/base/errors.ts";
 import { createKeyedLock } from "../../lib/base/keyed_lock.ts";
+import { retryOnConflict } from "../../lib/base/retry.ts";
 import type { Logger } from "../../lib/base/log.ts";
 import { refOf, type Resource } from "../../lib/cosi/resource.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { decoded, peekResource } from "../../lib/cosi/typed.ts";
 import { type RandomBytes, SERVER_ADDRESS } from "../../link/addresses.ts";
-import type { JoinPort, JoinReply, JoinRequest } from "../../link/provision/provision.ts";
+import type { JoinPort, JoinReply } from "../../link/provision/provision.ts";
 import { PEER_DOWN_MS } from "../../link/wireguard/messages.ts";
 import { Link, LinkStatus, NodeUniqueToken } from "../../resources/link/link.ts";
 import { type Address, addressFor } from "./address.ts";
@@ -46,6 +47,9 @@ import type { JoinRefusals } from "./refusals.ts";
 import { isRevoked } from "./revocations.ts";
 import { createTokenUses, type TokenUses } from "./token_uses.ts";
 import { type AdmissionQueue, createAdmissionQueue } from "./admission_queue.ts";
+import { type Claimants, createClaimants } from "./claimants.ts";
+import { type IdentifiedRequest, identify } from "./identity.ts";
+import type { Reconciler } from "../../lib/cosi/engine/reconciler.ts";
 import { isWipedBy } from "./provided.ts";
 import { deferring, isWriteRefused } from "../../lib/cosi/state/write_outage.ts";
 
@@ -67,7 +71,7 @@ export interface JoinOptions {
   readonly refusals: JoinRefusals;
   readonly quarantine: Quarantine;
   /** Probes whether the registered machine answers. */
-  readonly answers: (machineId: string) => Promise<boolean>;
+  readonly answers: (machineId: string, isUrgent?: boolean) => Promise<boolean>;
   /** Records an event in the audit log, with the machine's source address. */
   readonly audit: (address: string, action: AuditAction) => void;
   readonly clock: Clock;
@@ -82,16 +86,19 @@ const RATE = { burst: 20_000, perSecond: 50, sources: 10_000 } as const;
 const RATE_OF_A_MACHINE = { ...RATE, burst: 1_000 } as const;
 
 /** Creates the handler of join requests for the SideroLink provision service. */
-export function createJoinPort(options: JoinOptions): JoinPort & Pick<AdmissionQueue, "run"> {
+export function createJoinPort(
+  options: JoinOptions,
+): JoinPort & Pick<AdmissionQueue, "run"> & { readonly claimants: Reconciler } {
   const { state, monitor, metrics, log, rules, clock, quarantine } = options;
   // Each request of a machine must see the writes of the previous one.
   const withMachineLock = createKeyedLock();
-  const books = { ...options, uses: createTokenUses(state) };
+  const books = { ...options, uses: createTokenUses(state), claimants: createClaimants(options) };
   const mayAsk = createRateLimit({ ...RATE, clock });
   const mayAskFor = createRateLimit({ ...RATE_OF_A_MACHINE, clock });
-  const take = (request: JoinRequest, findings: Findings): Promise<Outcome> =>
+  const take = (request: IdentifiedRequest, findings: Findings): Promise<Outcome> =>
     withMachineLock(request.machineId, async () => {
-      const outcome = await admit(request, findings, () => void takeAgain(request), books);
+      const onSeen = () => void takeAgain(request);
+      const outcome = await retryOnConflict(() => admit(request, findings, onSeen, books));
       if (outcome.kind === "refused") {
         if (isTemporaryRefusal(outcome)) line.add(request);
         else {
@@ -111,15 +118,16 @@ export function createJoinPort(options: JoinOptions): JoinPort & Pick<AdmissionQ
       monitor.expect(request.machineId, request.publicKey);
       return outcome;
     });
-  const takeFully = async (request: JoinRequest): Promise<Outcome> => {
+  const takeFully = async (request: IdentifiedRequest): Promise<Outcome> => {
     const outcome = await take(request, {});
     if (outcome.kind !== "ask") return outcome;
     // The probe runs outside the per-machine lock, so that the registered machine's requests do not
     // wait.
-    return await take(request, { isAlive: await options.answers(request.machineId) });
+    const isAlive = await options.answers(request.machineId, outcome.isUrgent);
+    return await take(request, { isAlive });
   };
   /** Decides again after an inspection, so that the machine need not repeat its request. */
-  const takeAgain = async (request: JoinRequest): Promise<void> => {
+  const takeAgain = async (request: IdentifiedRequest): Promise<void> => {
     try {
       await takeFully(request);
     } catch (error) {
@@ -141,9 +149,10 @@ export function createJoinPort(options: JoinOptions): JoinPort & Pick<AdmissionQ
   });
   return {
     run: line.run,
-    join: async (request, { signal }) => {
+    claimants: books.claimants,
+    join: async (received, { signal }) => {
       // Checked before the lock is taken: a flood of requests with one UUID must not queue.
-      const { remoteAddress, machineId } = request;
+      const { remoteAddress, machineId } = received;
       if (!mayAskFor(`${remoteAddress} ${machineId}`) || !mayAsk(remoteAddress)) {
         metrics.countRefusal("rate");
         throw new CodedError(
@@ -151,6 +160,7 @@ export function createJoinPort(options: JoinOptions): JoinPort & Pick<AdmissionQ
           "Cannot join: too many requests, try later (the server limits join requests per address and per machine)",
         );
       }
+      const request = identify(state, received, clock.nowMs());
       const outcome = await takeFully(request).catch((error) => {
         if (!isWriteRefused(error)) throw error;
         metrics.countRefusal("readOnly");
@@ -174,7 +184,7 @@ type Outcome =
   | { readonly kind: "admitted"; readonly address: Address; readonly verdict: AdmissionVerdict }
   /** The machine is in quarantine, with a temporary address. */
   | { readonly kind: "visiting"; readonly address: Address }
-  | { readonly kind: "ask" }
+  | { readonly kind: "ask"; readonly isUrgent?: boolean | undefined }
   | {
     readonly kind: "refused";
     readonly refusal: Refusal;
@@ -201,10 +211,10 @@ const ATTEMPTS = 5;
 
 /** Decides on a request and writes the Link. Retries if the Link changed in the meantime. */
 async function admit(
-  request: JoinRequest,
+  request: IdentifiedRequest,
   findings: Findings,
   onSeen: () => void,
-  options: JoinOptions & { readonly uses: TokenUses },
+  options: JoinOptions & { readonly uses: TokenUses; readonly claimants: Claimants },
 ): Promise<Outcome> {
   const { state, quarantine, uses } = options;
   const { machineId, publicKey } = request;
@@ -215,6 +225,7 @@ async function admit(
     const admission = decide(request, verdict, link, { ...findings, visit }, options);
     switch (admission.kind) {
       case "refuse": {
+        if (link && admission.claimant) await options.claimants.record(link, admission.claimant);
         const isUnauthenticated = verdict.kind === "invalid" && verdict.hasEnded !== true &&
           admission.reason === "joinToken";
         return { kind: "refused", refusal: admission, visit, isUnauthenticated };
@@ -224,17 +235,14 @@ async function admit(
         const id = ownUuid(machineId, visit.seen.cards);
         options.log.info(
           "assigning a new UUID to a machine with a shared UUID (another machine reports the same one)",
-          {
-            machine: machineId,
-            id,
-          },
+          { machine: machineId, id },
         );
         await quarantine.rename(publicKey, id);
         await options.refusals.clear(machineId);
         return { kind: "visiting", address: visit.address };
       }
       case "ask":
-        if (admission.fact === "isAlive") return { kind: "ask" };
+        if (admission.fact === "isAlive") return { kind: "ask", isUrgent: admission.isUrgent };
         visit = await quarantine.visit({
           machineId,
           publicKey,
@@ -286,7 +294,7 @@ function readmissionEvent(
 }
 
 async function recordRefusal(
-  { machineId, remoteAddress }: JoinRequest,
+  { machineId, remoteAddress }: IdentifiedRequest,
   { refusal, isUnauthenticated }: Outcome & { readonly kind: "refused" },
   { metrics, log, refusals }: JoinOptions,
 ): Promise<CodedError> {
@@ -299,13 +307,13 @@ async function recordRefusal(
 }
 
 function decide(
-  request: JoinRequest,
+  request: IdentifiedRequest,
   tokenVerdict: TokenVerdict,
   link: Resource<typeof Link> | undefined,
   { isAlive, visit }: Findings & { readonly visit: QuarantinedBoot | undefined },
   { state, monitor, rules, clock }: JoinOptions,
 ): Admission {
-  const { machineId, publicKey } = request;
+  const { machineId } = request;
   const stored = peekResource(state, NodeUniqueToken, machineId)?.spec.token;
   const silentMs = monitor.silentMs(machineId);
   // A key without a handshake for this long is down, so no probe is needed.
@@ -315,7 +323,7 @@ function decide(
     hasReadmission(state, machineId, clock.nowMs()) &&
     isReadmittedFrom(state, machineId, request.remoteAddress);
   return decideAdmission(
-    { machineId, publicKey, nodeToken: nodeTokenSecret(request.nodeToken.reveal()) },
+    { ...request, nodeToken: nodeTokenSecret(request.nodeToken.reveal()) },
     {
       tokenVerdict,
       isRevoked: isRevoked(state, machineId),
@@ -339,7 +347,7 @@ const PEER_WAIT_MS = 4_000;
 /** Waits until the device knows the machine's key, so that its first handshake is answered. */
 async function waitForPeer(
   state: StateCore,
-  { machineId, publicKey }: JoinRequest,
+  { machineId, publicKey }: IdentifiedRequest,
   signal: AbortSignal,
 ): Promise<void> {
   const isThere = (): boolean =>

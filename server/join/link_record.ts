@@ -11,7 +11,7 @@ import {
   removeResource,
   replaceResource,
 } from "../../lib/cosi/typed.ts";
-import type { JoinPort, JoinRequest } from "../../link/provision/provision.ts";
+import type { JoinPort } from "../../link/provision/provision.ts";
 import {
   ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN,
   ANNOTATION_JOINED_AT,
@@ -21,16 +21,23 @@ import {
   LABEL_MACHINE_REQUEST,
   LABEL_VIRTUAL_ENDPOINT,
 } from "../../resources/labels.ts";
+import {
+  claimantsOf,
+  hardwareUuidOf,
+  withClaimants,
+  withHardwareUuid,
+} from "../../resources/link/identity.ts";
 import { Link } from "../../resources/link/link.ts";
 import { MachineReadmission } from "../../resources/link/admission.ts";
 import { MachineStatusSnapshot } from "../../resources/machine/machine.ts";
 import type { Address } from "./address.ts";
 import type { Admission, TokenVerdict } from "./admission.ts";
+import { type IdentifiedRequest, identify } from "./identity.ts";
 import { boundLabels } from "./provided.ts";
 
 /** The inputs for writing a Link. */
 export interface LinkRecord {
-  readonly request: JoinRequest;
+  readonly request: IdentifiedRequest;
   readonly verdict: TokenVerdict;
   readonly admission: Admission & { readonly kind: "admit" };
   /** The Link that the decision was made on. */
@@ -59,9 +66,12 @@ export async function writeLink(
   const isSameWay = link?.spec.virtualAddrport === address.virtualEndpoint;
   if (admission.verdict === "sameKey" && isSameWay) return;
   if (admission.markPersistent) metrics.countPersistenceMark();
+  const own = link?.metadata ?? { id: request.machineId, labels: {} };
+  // The boot that has the tunnel may still run on hardware that an operator has since replaced.
+  const uuid = admission.verdict === "sameKey" ? hardwareUuidOf(own) : request.hardwareUuid;
   const content = {
     labels: boundLabels(state, request.machineId, {
-      ...link?.metadata.labels,
+      ...withHardwareUuid(own, uuid),
       ...providerLabels(verdict),
       [LABEL_VIRTUAL_ENDPOINT]: address.virtualEndpoint,
     }),
@@ -96,7 +106,7 @@ export function withJoinAddresses(state: StateCore, port: JoinPort): JoinPort {
       const reply = await port.join(request, options);
       const address = (options.authority ?? "").slice(0, 300);
       await retryOnConflict(async () => {
-        const link = peekResource(state, Link, request.machineId);
+        const link = peekResource(state, Link, identify(state, request, Date.now()).machineId);
         // A machine in quarantine has another key than the Link.
         if (link?.spec.nodePublicKey !== request.publicKey || link.metadata.phase !== "running") {
           return;
@@ -111,7 +121,8 @@ export function withJoinAddresses(state: StateCore, port: JoinPort): JoinPort {
 }
 
 function annotationsOf({ request, admission, link }: LinkRecord): Record<string, string> {
-  const annotations = { ...link?.metadata.annotations };
+  const others = claimantsOf(link?.metadata).filter((each) => each.publicKey !== request.publicKey);
+  const annotations = link === undefined ? {} : withClaimants(link.metadata, others);
   if (admission.markPersistent) {
     annotations[ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN] = "";
     delete annotations[ANNOTATION_RECLAIMED_WITHOUT_NODE_TOKEN];

@@ -11,16 +11,22 @@ import { TALOS_API_PORT } from "../../talos/target.ts";
 /** The connection timeout, in ms; enough for a satellite link and one lost packet. */
 const ANSWER_MS = 3_000;
 
+/**
+ * The timeout while a member waits that was reset or lost its power. If the probe misses a running
+ * machine, that one is reported as the copy at its next join request.
+ */
+const URGENT_ANSWER_MS = 1_000;
+
 /** Creates a probe that opens a TCP connection to a machine's Talos API and sends no data. */
 export function createLiveness(
   state: StateCore,
   net: Pick<TunnelNet, "dial">,
-): (machineId: string) => Promise<boolean> {
-  return async (machineId) => {
+): (machineId: string, isUrgent?: boolean) => Promise<boolean> {
+  return async (machineId, isUrgent) => {
     const address = peekResource(state, Link, machineId)?.spec.nodeSubnet.replace(/\/.*$/, "");
     if (address === undefined) return false;
     try {
-      const signal = AbortSignal.timeout(ANSWER_MS);
+      const signal = AbortSignal.timeout(isUrgent ? URGENT_ANSWER_MS : ANSWER_MS);
       (await net.dial(address, TALOS_API_PORT, { signal })).close();
       return true;
     } catch {

@@ -25,8 +25,12 @@ import {
   ANNOTATION_REVOKED_KEY,
   LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
+  LABEL_HARDWARE_UUID,
 } from "../../resources/labels.ts";
-import { type Link, NodeUniqueToken } from "../../resources/link/link.ts";
+import { claimantsOf } from "../../resources/link/identity.ts";
+import { MachineStatusSnapshot } from "../../resources/machine/machine.ts";
+import { MachineStatusEvent_MachineStage as Stage } from "../../proto/gen/talos/machine_pb.ts";
+import { Link, NodeUniqueToken } from "../../resources/link/link.ts";
 import { MachineReadmission, SharedUUID } from "../../resources/link/admission.ts";
 import { readmissionEndMs } from "../../resources/link/machine_readmission_rules.ts";
 import { MachineInstallation } from "../../resources/machine/installation.ts";
@@ -36,7 +40,7 @@ import {
 } from "../../resources/machine/maintenance_task.ts";
 import { TalosLinkStatus } from "../../resources/talos_cache/network.ts";
 import { TalosSystemDisk } from "../../resources/talos_cache/hardware.ts";
-import { TalosConfig } from "../../resources/talos/talos_session.ts";
+import { TalosConfig, TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import type { TalosCredentials } from "../../talos/target.ts";
 import type { HardwareMatch, RegisteredMachine } from "./admission.ts";
 import type { InspectionResult } from "./quarantine.ts";
@@ -54,6 +58,13 @@ export function readRegisteredMachine(
     tearingDown: phase === "tearingDown",
     revokedKey: annotations[ANNOTATION_REVOKED_KEY],
     isTokenReset: ANNOTATION_NODE_TOKEN_RESET in annotations,
+    hardwareUuid: metadata.labels[LABEL_HARDWARE_UUID],
+    get copyKeys() {
+      return claimantsOf(metadata).filter(({ isCopy }) => isCopy).map(({ publicKey }) => publicKey);
+    },
+    get mayBeRunning() {
+      return spec.connected && !hasBootEnded(state, id, spec.nodePublicKey);
+    },
     get isShared() {
       return peekResource(state, SharedUUID, id)?.metadata.phase === "running";
     },
@@ -71,6 +82,21 @@ export function readRegisteredMachine(
       return hasReadmission(state, id, nowMs);
     },
   };
+}
+
+const ENDS_BOOT: ReadonlySet<Stage | undefined> = new Set([
+  Stage.INSTALLING,
+  Stage.UPGRADING,
+  Stage.REBOOTING,
+  Stage.RESETTING,
+  Stage.SHUTTING_DOWN,
+]);
+
+/** Whether the machine has announced a reboot or closed its API, so that no probe delays its return. */
+function hasBootEnded(state: StateCore, id: string, boot: string): boolean {
+  const session = peekResource(state, TalosSessionStatus, id)?.spec;
+  return session?.boot === boot && !session.connected && !session.reconnecting ||
+    ENDS_BOOT.has(peekResource(state, MachineStatusSnapshot, id)?.spec.machineStatus?.stage);
 }
 
 /**
@@ -159,8 +185,11 @@ export function compareHardware(
   if (cards.length === 0) return "hidden";
   // One MAC address is enough: interfaces may have been added or removed while the machine was off.
   const known = new Set(storedCards(state, machineId));
+  // The token's fingerprint is that of the machine's first hardware.
+  const isMoved = LABEL_HARDWARE_UUID in
+    (peekResource(state, Link, machineId)?.metadata.labels ?? {});
   const isSame = cards.some((card) => known.has(card)) ||
-    isFingerprintOf(fingerprintOfToken(state, machineId), cards);
+    !isMoved && isFingerprintOf(fingerprintOfToken(state, machineId), cards);
   if (!isSame) return "other";
   // A certificate alone could be that of another member.
   return isMember ? "member" : "same";

@@ -19,7 +19,7 @@ import { limitsOf, tokenFingerprint } from "../../resources/link/join_token_term
 import type { TokenVerdict } from "./admission.ts";
 import { defaultToken, ended, validateJoinToken } from "./tokens.ts";
 
-type Presented = Pick<JoinRequest, "machineId" | "joinToken">;
+type Presented = Pick<JoinRequest, "machineId" | "joinToken"> & { readonly hardwareUuid?: string };
 
 /** The recorded uses of all tokens. */
 export interface TokenUses {
@@ -52,7 +52,9 @@ export function createTokenUses(state: StateCore): TokenUses {
       const verdict = validateJoinToken(state, request.joinToken, nowMs);
       if (verdict.kind !== "plain") return verdict;
       const { machines, counted } = bookOf(request);
-      if (machines?.includes(request.machineId) === false) {
+      if (
+        machines?.some((id) => id === request.machineId || id === request.hardwareUuid) === false
+      ) {
         return ended("the join token is for other machines");
       }
       if (counted === undefined || counted.uses.has(counted.id)) return verdict;

@@ -53,7 +53,7 @@ export interface MachineChannel {
   readonly monitor: LinkMonitor;
   readonly quarantine: Quarantine;
   /** Probes whether a machine's Talos API port accepts a connection. */
-  readonly answers: (machineId: string) => Promise<boolean>;
+  readonly answers: (machineId: string, isUrgent?: boolean) => Promise<boolean>;
   readonly talos: TalosApi & PartialEdits;
   readonly discovery: DiscoveryServices;
   readonly sessions: Pick<TalosSessions, "open"> & OpenSessions;

@@ -109,6 +109,7 @@ export function openProvision(
     random: secureRandom,
     log,
   });
+  startReconcilers(context, state, port.claimants);
   inBackground(context, port.run(context.signal));
   const server = createRpcServer({
     services: [
@@ -157,7 +158,7 @@ export async function serveApi(
   context: Context,
   apiPort: ApiPort,
   state: StateCore,
-  { logs, tunnel, sessions, talos: machines }: MachineChannel,
+  { logs, tunnel, sessions, answers, talos: machines }: MachineChannel,
   { planes, proxy: kubernetes, audit }: Gateway,
   runtime: Pick<Runtime, "isIdle" | "progressOf">,
   { service, history, book, factory, changeSets, gitSources, policy, yamlSpecOf }: WritePath,
@@ -167,7 +168,7 @@ export async function serveApi(
   const checks = { authorizer, types: CATALOGUE, state, decompressor };
   const reading = { policy, yamlSpecOf };
   for (const reason of describeExposure(config, CATALOGUE)) log.warn("api is public", { reason });
-  const talosParts = { net: tunnel.net, policy, talos: machines, kubernetes: planes.api };
+  const talosParts = { net: tunnel.net, policy, answers, talos: machines, kubernetes: planes.api };
   const talos = openTalosAccess(context, apiPort, state, talosParts);
   const signIn = startSignIn(context, apiPort, state);
   const common = { state, authorizer, clock: systemClock };

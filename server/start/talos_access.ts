@@ -34,7 +34,7 @@ export function openTalosAccess(
   context: Context,
   { authorizer, url, caPem }: ApiPort,
   state: StateCore,
-  { net, ...others }: Pick<OperationParts, "policy" | "talos" | "kubernetes"> & {
+  { net, ...others }: Pick<OperationParts, "policy" | "answers" | "talos" | "kubernetes"> & {
     readonly net: TunnelDialer;
   },
 ): TalosAccess {

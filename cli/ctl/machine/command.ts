@@ -245,7 +245,10 @@ function identityCommands(): CommandUnknownOpts[] {
       .action(async (machine, options) =>
         (await import("./remove.ts")).runMachineRemove(machine, options)
       ),
-    onMachine("readmit", "allow a machine that was revoked or lost its node token to rejoin")
+    onMachine(
+      "readmit",
+      "allow a machine that was revoked, lost its node token or has a new UUID to rejoin",
+    )
       .option(
         "--for <duration>",
         "time limit within which the readmitted machine may rejoin the server",
@@ -253,6 +256,15 @@ function identityCommands(): CommandUnknownOpts[] {
       )
       .option("--from <address>", "the only IP address from which it may join without a join token")
       .option("--boot-from-disk", "its disk is intact, so network boot must not start Talos on it")
+      .addOption(
+        new Option(
+          "--as <uuid>",
+          "confirm that a member's disk now runs on hardware with this UUID",
+        )
+          .conflicts(["for", "from", "bootFromDisk"]),
+      )
+      .option("--dry-run", "with --as: show the plan, and change nothing")
+      .option("-y, --yes", "with --as: do not ask for confirmation; required without a terminal")
       .action(async (machine, options) =>
         (await import("./readmit.ts")).runMachineReadmit(machine, options)
       ),

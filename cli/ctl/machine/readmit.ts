@@ -3,6 +3,7 @@
 /** `batuta ctl machine readmit`. @module */
 
 import { isIP } from "node:net";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { createResource, findResource } from "../../../lib/cosi/typed.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import {
@@ -14,16 +15,49 @@ import { MachineReadmission, MachineRevocation } from "../../../resources/link/a
 import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { readHostNames, resolveMachine } from "./name.ts";
+import { confirm, type ConfirmOptions, willAsk } from "../confirm.ts";
+import { withMachine } from "./operations.ts";
+import { findIdentityDoubt } from "../../../resources/link/identity.ts";
 import { readSeconds } from "../usage.ts";
 
-interface ReadmitOptions extends ConnectOptions {
+interface ReadmitOptions extends ConnectOptions, ConfirmOptions {
+  readonly as?: string;
+  readonly dryRun?: boolean;
   readonly for: string;
   readonly from?: string;
   readonly bootFromDisk?: boolean;
 }
 
+/** Shows the plan for a member's new hardware, and confirms it. */
+function readmitAs(word: string, as: string, options: ReadmitOptions): Promise<void> {
+  return withMachine(word, options, async ({ state, operations, machine }) => {
+    const request = { machine, uuid: await resolveMachine(state, as) };
+    const name = (await readHostNames(state)).withUuid(machine);
+    const print = (title: string, effects: readonly string[]): void =>
+      console.log([title, ...effects.map((effect) => `  ${effect}`)].join("\n"));
+    const { effects } = await operations.readmitAs({ ...request, dryRun: true });
+    if (options.dryRun) return print(`machine ${name} would be readmitted:`, effects);
+    if (!options.yes && !willAsk(options)) {
+      throw new CodedError(
+        "failedPrecondition",
+        `Cannot readmit machine "${word}" without confirmation: ${
+          effects.join("; ")
+        }; add --yes to confirm`,
+      );
+    }
+    confirm({ effects, question: `Readmit machine ${name} as ${request.uuid}?` }, options);
+    const done = await operations.readmitAs(request);
+    print(
+      `machine ${name} is readmitted, and connects within two minutes`,
+      willAsk(options) ? [] : done.effects,
+    );
+  });
+}
+
 /** Allows the next machine with this UUID to join once without its node token. */
 export async function runMachineReadmit(word: string, options: ReadmitOptions): Promise<void> {
+  if (options.as !== undefined) return await readmitAs(word, options.as, options);
+  if (options.dryRun) throw usageError("--dry-run needs --as");
   const seconds = Math.floor(readSeconds("--for", options.for, "1h"));
   const from = options.from?.trim();
   if (from !== undefined && isIP(from) === 0) {
@@ -61,6 +95,10 @@ export async function runMachineReadmit(word: string, options: ReadmitOptions): 
           "batuta: any machine that reports this UUID can now join; use --from to allow only one IP address",
         );
       }
+    }
+    const doubt = findIdentityDoubt(link?.metadata);
+    if (doubt !== undefined) {
+      console.error(`batuta: this does not admit a machine with its disk: ${doubt.message}`);
     }
     if (link?.spec.connected) {
       console.log("a machine with this UUID is connected; no other is admitted while it responds");

@@ -9,6 +9,7 @@ import { findResource } from "../../../lib/cosi/typed.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { hardwareUuidOf } from "../../../resources/link/identity.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
@@ -23,7 +24,8 @@ export async function runMachineRemove(
 ): Promise<void> {
   await withState(options, async (state) => {
     const id = await resolveMachine(state, word);
-    if (await findResource(state, Link, id) === undefined) {
+    const link = await findResource(state, Link, id);
+    if (link === undefined) {
       throw new CodedError(
         "notFound",
         `Cannot remove machine "${id}": it has not joined this server, so there is no registration to remove`,
@@ -43,7 +45,9 @@ export async function runMachineRemove(
       } removed; if it runs from boot media, it joins again within a few minutes`,
     );
     console.log(
-      `an installed machine has no join token, and joins again after "${sh`batuta ctl machine readmit ${id}`}"`,
+      `an installed machine has no join token, and joins again after "${sh`batuta ctl machine readmit ${
+        hardwareUuidOf(link.metadata)
+      }`}"`,
     );
   });
 }

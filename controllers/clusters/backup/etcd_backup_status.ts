@@ -220,10 +220,13 @@ async function findSources(
     controlPlanes.filter(({ id }) => !recovery?.spec.stale.includes(id)),
     signal,
   );
-  const sources = inOrderOfSources(seen.filter(hasData).filter(isVoting));
+  const sources = inOrderOfSources(seen.filter(hasData).filter(isVoting)).filter(({ doubt }) =>
+    !doubt
+  );
   if (sources.length > 0) return sources.slice(0, 2);
   const why = seen.map(describe).join("; ") || "the cluster has no control plane";
-  throw new CodedError("unavailable", `Cannot back up etcd: no member has a quorum: ${why}`);
+  const lack = seen.some(isVoting) ? "" : "no member has a quorum: ";
+  throw new CodedError("unavailable", `Cannot back up etcd: ${lack}${why}`);
 }
 
 /** Followers come before the leader. A corrupt member is a source only if there is no other. */

@@ -14,13 +14,22 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { ClusterSecret, ClusterUUID } from "../../../resources/cluster/cluster_identity.ts";
 import { etcdBackupStatusController, inOrderOfSources } from "./etcd_backup_status.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import {
+  ANNOTATION_CLAIMANTS,
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+} from "../../../resources/labels.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { Machine } from "../../../resources/machine/machine.ts";
+import type { EtcdObservation } from "../../../talos/etcd_disk.ts";
 import { NO_BACKUPS } from "./testing.ts";
 
 const EMPTY: Partial<Archive> = { place: "here", list: () => Promise.resolve([]) };
 
-function controllerAfter(minutes: number) {
+function controllerAfter(minutes: number, etcdDisk = NO_BACKUPS.etcdDisk) {
   return etcdBackupStatusController({
-    ...NO_BACKUPS,
+    etcdDisk,
     clock: { ...systemClock, nowMs: () => systemClock.nowMs() + minutes * 60_000 },
     findArchive: () => EMPTY as Archive,
     retention: { last: 0, daily: 0, weekly: 0, monthly: 0 },
@@ -76,4 +85,23 @@ Deno.test("a backup prefers followers, and takes a corrupt member only if there 
       })),
     ).map(({ member }) => member.id);
   deepStrictEqual([orderOf(false, true, false), orderOf(true)], [[3n, 1n], [1n]]);
+});
+
+Deno.test("no backup is taken from a control plane of which a copy runs", async () => {
+  const voter = { state: "data", member: { id: 1n, leader: 1n } } as EtcdObservation;
+  const etcdDisk = { ...NO_BACKUPS.etcdDisk, inspect: () => Promise.resolve(voter) };
+  await using harness = startHarness(controllerAfter(0, etcdDisk));
+  const labels = { [LABEL_CLUSTER]: "c", [LABEL_CONTROL_PLANE_ROLE]: "" };
+  await harness.create(ClusterMachine, "a", {}, { labels });
+  await harness.create(Machine, "a", { connected: true });
+  await harness.create(Link, "a", {}, {
+    annotations: { [ANNOTATION_CLAIMANTS]: "copy a key ::1" },
+  });
+  await bootstrap(harness);
+  await harness.create(EtcdManualBackup, "c", {});
+  await harness.eventually(
+    EtcdBackupStatus,
+    "c",
+    ({ spec }) => match(spec.error, /^Cannot back up etcd: a second machine, at ::1, runs a copy/),
+  );
 });

@@ -199,10 +199,11 @@ async function act(
   if (action.kind === "restartKubelets") {
     return { missedKubelets: await restartKubelets(etcdDisk, workers, signal) };
   }
-  const cleared = ({ target }: ReachableMachine) => clear(target, { operation: "restoreEtcd" }, {});
+  const cleared = ({ target, doubt }: ReachableMachine) =>
+    clear(target, { operation: "restoreEtcd" }, { identity: doubt });
   const wipe = async (machines: readonly ReachableMachine[]): Promise<undefined> => {
     // All resets must have returned before the machines are inspected again.
-    const calls = machines.map((machine) => etcdDisk.wipe(cleared(machine), signal));
+    const calls = machines.map(cleared).map((target) => etcdDisk.wipe(target, signal));
     await Promise.allSettled(calls);
     await Promise.all(calls);
   };

@@ -7,6 +7,7 @@
  * @module
  */
 
+import type { Reason } from "../../../lib/base/reason.ts";
 import { formatError } from "../../../lib/base/errors.ts";
 import {
   group,
@@ -23,6 +24,8 @@ import {
   ClusterMachineIdentity,
 } from "../../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
+import { findIdentityDoubt } from "../../../resources/link/identity.ts";
+import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import type { EtcdDiskApi, EtcdObservation } from "../../../talos/etcd_disk.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
@@ -38,6 +41,8 @@ export interface ListedMachine {
   readonly knownMember: bigint;
   /** Absent while the machine is disconnected. */
   readonly target: TalosTarget | undefined;
+  /** Set while another machine has its disk, so that either may have the newer data. */
+  readonly doubt?: Reason | undefined;
 }
 
 /** A reachable control plane with the state of its etcd. */
@@ -50,7 +55,12 @@ export type SurveyedMachine =
   | ReachableMachine
   | ListedMachine & { readonly state: "away"; readonly why: string; readonly member?: undefined };
 
-const OF_MACHINE = { machine: one(Machine), identity: one(ClusterMachineIdentity), target: TARGET };
+const OF_MACHINE = {
+  machine: one(Machine),
+  link: one(Link),
+  identity: one(ClusterMachineIdentity),
+  target: TARGET,
+};
 
 /** Lets a `gather` call {@linkcode listMachines}. */
 export const MACHINE_SOURCES = unread(
@@ -68,13 +78,14 @@ export async function listMachines(
     (LABEL_CONTROL_PLANE_ROLE in metadata.labels) === (role === "controlPlanes")
   );
   return await Promise.all(wanted.map(async ({ metadata }) => {
-    const { machine, identity, target } = await readInputs(OF_MACHINE, { metadata }, reader);
+    const { machine, link, identity, target } = await readInputs(OF_MACHINE, { metadata }, reader);
     return {
       id: metadata.id,
       sinceMs: instantMs(metadata.created),
       isLeaving: metadata.phase !== "running",
       knownMember: identity?.spec.etcdMemberId ?? 0n,
       target: machine?.spec.connected ? target : undefined,
+      doubt: findIdentityDoubt(link?.metadata),
     };
   }));
 }
@@ -126,7 +137,8 @@ export function isVoting({ member }: Pick<EtcdObservation, "member">): boolean {
 
 /** Describes a machine's etcd state in one line, for users. */
 export function describe(seen: SurveyedMachine): string {
-  const { id, state, member } = seen;
+  const { id, state, member, doubt } = seen;
+  if (doubt !== undefined) return doubt.message;
   if (state === "away") return `${id} is unreachable (${seen.why})`;
   if (state !== "data") return `${id} ${state === "starting" ? "is starting" : "has no data"}`;
   if (member === undefined) return `${id} has data, and its etcd does not answer`;

@@ -90,6 +90,12 @@ import {
   readUnexpectedConfig,
   withDriftReason,
 } from "./drift_plan.ts";
+import {
+  IS_AUTHENTICATED,
+  type NewcomerFacts,
+  planNewcomer,
+  readNewcomerConfig,
+} from "./running_newcomer.ts";
 import { ETCD_JOIN_SOURCES, findEtcdJoinWait } from "./etcd_join.ts";
 import { ETCD_LOSS_SOURCES, findEtcdLoss } from "./etcd_loss.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
@@ -135,6 +141,7 @@ const INPUTS = {
   installDisk: INSTALL_DISK_SOURCES,
   leaving: unread(group(REMOVAL_INPUTS)),
   live: LIVE_STATUS,
+  isAuthenticated: quiet(IS_AUTHENTICATED),
   summary: quiet(one(ClusterMachineStatus)),
   health: HEALTH_SOURCES,
   failure: one(HealthGateFailure),
@@ -179,6 +186,11 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
     gather: async (machine, reader, options) => ({
       stage: options.inputs.live?.stage,
       running: isLeaving(machine, options.inputs) ? undefined : await readRunningConfig(
+        ports.talos,
+        { ...options.inputs, stage: options.inputs.live?.stage },
+        options.signal,
+      ),
+      newcomerConfig: isLeaving(machine, options.inputs) ? undefined : await readNewcomerConfig(
         ports.talos,
         { ...options.inputs, stage: options.inputs.live?.stage },
         options.signal,
@@ -238,13 +250,14 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
 /** Decides the next call to the machine. */
 export function planClusterMachineConfigStatus(
   machine: Resource<typeof ClusterMachine>,
-  facts: ApplyFacts & GateFacts & ImportFacts & DriftFacts,
+  facts: ApplyFacts & GateFacts & ImportFacts & DriftFacts & NewcomerFacts,
 ): Plan<typeof ClusterMachineConfigStatus, ConfigAction> {
   if (facts.removal !== undefined) return planRemoval(machine, facts, facts.removal);
   if (facts.current?.spec.removal !== undefined) {
     return { ...kept(machine, facts.current, { removal: undefined }), retryAfterMs: 0 };
   }
-  const plan = planImport(machine, facts) ?? planDrift(machine, facts) ??
+  const plan = planImport(machine, facts) ?? planNewcomer(machine, facts) ??
+    planDrift(machine, facts) ??
     withDriftReason(planInstalled(machine, facts, planApply), facts);
   // The node goes back into service when the change is complete, or is given up.
   const isOver = plan.kind === "write" && plan.spec.gate !== GateState.PENDING &&

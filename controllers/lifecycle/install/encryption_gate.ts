@@ -90,7 +90,9 @@ export async function findEncryptionRisk(
   const filled = disks.flatMap(({ filledPartitions = [] }) => filledPartitions);
   const [name] = volumes.find(([name]) => filled.includes(name)) ?? [];
   if (name !== undefined) {
-    return unsafe(`its ${name} partition contains data, which Talos cannot encrypt; wipe it`);
+    return unsafe(
+      `its ${name} partition contains data, which Talos cannot encrypt; use a machine with an empty disk`,
+    );
   }
   if (!volumes.some(([name, keys]) => name === "STATE" && keys.every(isServerKey))) return;
   const problem = inputs.kms.spec.problem ||

@@ -14,6 +14,7 @@ import {
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import {
+  ANNOTATION_CLAIMANTS,
   ANNOTATION_WAS_READY,
   LABEL_CLUSTER,
   LABEL_CONNECTED,
@@ -21,6 +22,7 @@ import {
   LABEL_FROM_CLASS,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
+import { Link } from "../../../resources/link/link.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repair_status.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
@@ -31,7 +33,7 @@ import {
 } from "../../safety/evidence/testing.ts";
 import { clusterRepairStatusController } from "./cluster_repair_status.ts";
 
-Deno.test("a repair waits for a restore, and skips a machine that is being upgraded", async () => {
+Deno.test("a repair waits for a restore, and skips a machine that is upgraded or has returned", async () => {
   const unasked = () => Promise.reject(new Error("Nothing is to be done"));
   const controller = clusterRepairStatusController({
     clock: systemClock,
@@ -68,6 +70,16 @@ Deno.test("a repair waits for a restore, and skips a machine that is being upgra
     ClusterRepairStatus,
     "c",
     ({ spec }) => match(spec.reason, /going through a change/),
+  );
+  await harness.create(Link, "a", {}, {
+    annotations: { [ANNOTATION_CLAIMANTS]: "returned y key" },
+  });
+  await harness.destroy(MachineSetSlots, "p");
+  await harness.restart();
+  await harness.eventually(
+    ClusterRepairStatus,
+    "c",
+    ({ spec }) => match(spec.reason, /a is not repaired: machine a has returned as UUID y/),
   );
 });
 

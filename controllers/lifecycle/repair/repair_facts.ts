@@ -32,6 +32,8 @@ import {
   LABEL_FROM_CLASS,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
+import { findIdentityDoubt } from "../../../resources/link/identity.ts";
+import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import type { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import {
@@ -73,8 +75,8 @@ export const REPAIR_INPUTS = {
   restore: one(RestoreCheck),
   etcd: one(EtcdDatabaseStatus),
   stored: one(ClusterRepairStatus),
-  slots: lookup(MachineSetSlots, MachineDisruption),
   requests: lookup(DisruptionRequest),
+  slots: lookup(MachineSetSlots, MachineDisruption, Link),
   budget: unread(one(ClusterDisruptions)),
   settings: unread(quiet(MACHINE_SETTINGS)),
   targets: OTHER_TARGETS,
@@ -168,6 +170,9 @@ export async function gatherRepairFacts(
       : undefined;
     const slot = slots.get(id);
     const isOut = !status.spec.ready && outOfServiceOf(await reader.find(DisruptionRequest, id));
+    const doubt = status.spec.ready
+      ? undefined
+      : findIdentityDoubt((await reader.find(Link, id))?.metadata);
     members.push({
       id,
       ...status.spec.isRemoved && { isRemovalStalled: await isStalled(id, reader) },
@@ -178,8 +183,10 @@ export async function gatherRepairFacts(
       ...(verdict?.isPassed === false ? { healthGateReason: verdict.reason } : {}),
       isControlPlane: LABEL_CONTROL_PLANE_ROLE in labels,
       notReadyReason: status.spec.ready ? undefined : reason.slice(0, MAX_REASON_LENGTH),
-      skipReason: isOut ? "it is out of service" : findSkipReason(status, node, slot?.purpose) ??
-        (changed.has(id) && LABEL_CONNECTED in labels ? CHANGED : undefined),
+      skipReason: isOut
+        ? "it is out of service"
+        : doubt?.message ?? findSkipReason(status, node, slot?.purpose) ??
+          (changed.has(id) && LABEL_CONNECTED in labels ? CHANGED : undefined),
       node: node?.metadata.phase === "running" ? node : undefined,
       isRemovalCancelable: isRemovalCancelable(node?.metadata),
       isConnected: LABEL_CONNECTED in labels,

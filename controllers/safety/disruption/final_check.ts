@@ -66,6 +66,8 @@ import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { readHolds } from "../guards/holds.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import { findIdentityDoubt } from "../../../resources/link/identity.ts";
+import { Link } from "../../../resources/link/link.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
 
 /** The calls of the check. None of them changes anything. */
@@ -78,7 +80,7 @@ export interface FinalCheckPorts extends HealthPorts {
 export const FINAL_CHECK_SOURCES = unread(quiet(group({
   budget: group(BUDGET_INPUTS),
   condition: group(CONDITION_INPUTS),
-  node: lookup(ClusterBootstrapStatus, TalosNodename),
+  node: lookup(ClusterBootstrapStatus, TalosNodename, Link),
 })));
 
 /** The interval at which a refused call is checked again, in ms. */
@@ -135,6 +137,7 @@ export async function runFinalCheck(
     return {
       ...await readHolds(machine, intent.purpose, reader, clock.nowMs()),
       window: undefined,
+      identity: findIdentityDoubt((await reader.find(Link, machine.metadata.id))?.metadata),
       turn,
     };
   };

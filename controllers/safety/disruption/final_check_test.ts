@@ -16,6 +16,7 @@ import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { fakeTarget } from "../etcd/testing.ts";
 import {
+  ANNOTATION_CLAIMANTS,
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_NOT_READY_REASON,
@@ -23,6 +24,7 @@ import {
 } from "../../../resources/labels.ts";
 import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
+import { Link } from "../../../resources/link/link.ts";
 import { FRESH_MS } from "../timers.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
@@ -76,6 +78,7 @@ const CHANGES = {
     w.put(ClusterMaintenance, "c", { windows: [{ cron: "0 2 1 6 *", duration: "1h" }] }),
   locked: (w, id) => w.put(MachineSetNode, id, {}, { [ANNOTATION_MACHINE_LOCKED]: "" }),
   clusterLocked: (w) => w.put(Cluster, "c", {}, { [ANNOTATION_CLUSTER_LOCKED]: "" }),
+  copied: (w, id) => w.put(Link, id, {}, { [ANNOTATION_CLAIMANTS]: `copy ${id} key 192.0.2.1` }),
   restoring: (w) => w.put(EtcdRecoveryStatus, "c", { phase: Phase.WIPING }),
   stateRestored: (w, id) => w.put(RestoreCheck, "c", { pending: [id] }),
   now: request({ purpose: Purpose.REBOOT, now: true }),
@@ -187,6 +190,11 @@ const CASES: readonly (readonly [keyof typeof INTENTS, Changes, string?])[] = [
   ["reboot", ["otherDown", "uncordoned", "waived", "restoring", ...BROKEN]],
   ["repair", ["otherDown", "unready"], BUDGET],
   ["wipe", ["otherDraining"]],
+  ["reboot", ["copied"]],
+  ["wipe", ["copied", ...BROKEN], "MachineCopied"],
+  ["leaveEtcd", ["copied", ...BROKEN], "MachineCopied"],
+  ["release", ["copied"], "MachineCopied"],
+  ["deleteCluster", ["copied"], "MachineCopied"],
   ["wipe", ["noNode"], UNNAMED],
   ["wipe", ["noNode", "withUuids", ...BROKEN], UNNAMED],
   ["wipe", ["noNode", "unregistered", "noApi"], UNNAMED],

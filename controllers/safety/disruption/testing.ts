@@ -44,6 +44,8 @@ export function fakeFinalCheck(refusal?: Reason): FinalCheck {
   return {
     refusal,
     clear: (target, _signal, quorum) =>
-      Promise.try(() => clear(target, { operation: "release" }, { quorum: refusal ?? quorum })),
+      Promise.try(() =>
+        clear(target, { operation: "release" }, { identity: undefined, quorum: refusal ?? quorum })
+      ),
   };
 }

@@ -18,6 +18,7 @@ export const GUARDS = [
   "lock",
   "pause",
   "restore",
+  "identity",
   "window",
   "turn",
   "budget",
@@ -76,7 +77,7 @@ export const OPERATIONS = {
   },
   leaveEtcd: {
     title: "Removal: leaving etcd",
-    always: ["lock", "pause", "restore", "quorum"],
+    always: ["lock", "pause", "restore", "identity", "quorum"],
     unlessBroken: ["turn", ...ADMISSION, "budget", "drain", "data"],
   },
   wipe: {
@@ -85,6 +86,7 @@ export const OPERATIONS = {
       "lock",
       "pause",
       "restore",
+      "identity",
       "turn",
       "window",
       "jobs",
@@ -103,7 +105,7 @@ export const OPERATIONS = {
   powerNow: { title: "The same with `--now`", always: ["quorum"], unlessBroken: [] },
   powerForced: { title: "Any reboot or shutdown with `--force`", always: [], unlessBroken: [] },
   wipeDisk: { title: "`machine wipe --disk`", always: ["free"], unlessBroken: [] },
-  release: { title: "`machine release`", always: ["quorum"], unlessBroken: [] },
+  release: { title: "`machine release`", always: ["identity", "quorum"], unlessBroken: [] },
   removeOrphan: {
     title: "Removing an etcd member that has no machine",
     always: ["lock", "pause", "restore", "quorum"],
@@ -120,10 +122,10 @@ export const OPERATIONS = {
     unlessBroken: [],
   },
   install: { title: "Installation in maintenance mode", always: ["lock"], unlessBroken: [] },
-  restoreEtcd: { title: "etcd restore", always: [], unlessBroken: [] },
+  restoreEtcd: { title: "etcd restore", always: ["identity"], unlessBroken: [] },
   deleteCluster: {
     title: "Deleting a cluster or its control plane set",
-    always: [],
+    always: ["identity"],
     unlessBroken: [],
   },
 } as const satisfies Record<string, Row>;

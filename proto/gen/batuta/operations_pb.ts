@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/operations.proto.
  */
 export const file_batuta_operations: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvb3BlcmF0aW9ucy5wcm90bxIGYmF0dXRhIlwKEE9wZXJhdGlvblJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEhcKCmFsc29fd2lwZXMYAyABKAlIAIgBAUINCgtfYWxzb193aXBlcyJyCgxQb3dlclJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgsKA25vdxgDIAEoCBINCgVmb3JjZRgEIAEoCBITCgtwb3dlcl9jeWNsZRgFIAEoCBIPCgdyb2xsaW5nGAYgASgIIj0KDERyYWluUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSCwoDbm93GAMgASgIImcKE091dE9mU2VydmljZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgsKA25vdxgDIAEoCBIOCgZyZWFzb24YBCABKAkSEQoJcG93ZXJfb2ZmGAUgASgIIloKDlJlcGxhY2VSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIRCglzdWNjZXNzb3IYAyABKAkSEwoLZmluZ2VycHJpbnQYBCABKAkidwoLV2lwZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEg0KBWRpc2tzGAMgAygJEhIKCmRhdGFfZGlza3MYBCADKAkSDgoGemVyb2VzGAUgASgIEhMKC2ZpbmdlcnByaW50GAYgASgJIlsKDlJlbGVhc2VSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIRCglsb3NlX2V0Y2QYAyABKAgSFAoMb25seV9pZl9kZWFkGAQgASgIInYKDk9wZXJhdGlvblJlcGx5Eg8KB2VmZmVjdHMYASADKAkSEQoJaXNfcXVldWVkGAIgASgIEhcKD2xlZnRfYnlfcmVsZWFzZRgDIAMoCRISCgphbHNvX3dpcGVzGAQgASgJEhMKC2ZpbmdlcnByaW50GAUgASgJImMKEkNoZWNrSGVhbHRoUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEhEKCXRvbGVyYXRlZBgCIAMoCRIpCghiYXNlbGluZRgDIAEoCzIXLmJhdHV0YS5PdXRjb21lQmFzZWxpbmUibgoQQ2hlY2tIZWFsdGhSZXBseRIOCgZwYXNzZWQYASABKAgSDgoGcmVhc29uGAIgASgJEg8KB2ZhaWxpbmcYAyADKAkSKQoIYmFzZWxpbmUYBCABKAsyFy5iYXR1dGEuT3V0Y29tZUJhc2VsaW5lMvYHChdNYWNoaW5lT3BlcmF0aW9uU2VydmljZRI2CgZSZWJvb3QSFC5iYXR1dGEuUG93ZXJSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjoKBkNvcmRvbhIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjwKCFVuY29yZG9uEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSNQoFRHJhaW4SFC5iYXR1dGEuRHJhaW5SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EkcKEFRha2VPdXRPZlNlcnZpY2USGy5iYXR1dGEuT3V0T2ZTZXJ2aWNlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJDCg9SZXR1cm5Ub1NlcnZpY2USGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJACgxDYW5jZWxSZWJvb3QSGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJDCgtDaGVja0hlYWx0aBIaLmJhdHV0YS5DaGVja0hlYWx0aFJlcXVlc3QaGC5iYXR1dGEuQ2hlY2tIZWFsdGhSZXBseRI4CghTaHV0ZG93bhIULmJhdHV0YS5Qb3dlclJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOwoHUG93ZXJPbhIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjgKBExvY2sSGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI6CgZVbmxvY2sSGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI5CgdSZXBsYWNlEhYuYmF0dXRhLlJlcGxhY2VSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EkUKEUNhbmNlbFJlcGxhY2VtZW50EhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSMwoEV2lwZRITLmJhdHV0YS5XaXBlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI5CgdSZWxlYXNlEhYuYmF0dXRhLlJlbGVhc2VSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5YgZwcm90bzM", [file_batuta_rollout]);
+  fileDesc("ChdiYXR1dGEvb3BlcmF0aW9ucy5wcm90bxIGYmF0dXRhIlwKEE9wZXJhdGlvblJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEhcKCmFsc29fd2lwZXMYAyABKAlIAIgBAUINCgtfYWxzb193aXBlcyJyCgxQb3dlclJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgsKA25vdxgDIAEoCBINCgVmb3JjZRgEIAEoCBITCgtwb3dlcl9jeWNsZRgFIAEoCBIPCgdyb2xsaW5nGAYgASgIIj0KDERyYWluUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSCwoDbm93GAMgASgIImcKE091dE9mU2VydmljZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgsKA25vdxgDIAEoCBIOCgZyZWFzb24YBCABKAkSEQoJcG93ZXJfb2ZmGAUgASgIIloKDlJlcGxhY2VSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIRCglzdWNjZXNzb3IYAyABKAkSEwoLZmluZ2VycHJpbnQYBCABKAkidwoLV2lwZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEg0KBWRpc2tzGAMgAygJEhIKCmRhdGFfZGlza3MYBCADKAkSDgoGemVyb2VzGAUgASgIEhMKC2ZpbmdlcnByaW50GAYgASgJIlsKDlJlbGVhc2VSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIRCglsb3NlX2V0Y2QYAyABKAgSFAoMb25seV9pZl9kZWFkGAQgASgIIkIKEFJlYWRtaXRBc1JlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgwKBHV1aWQYAyABKAkidgoOT3BlcmF0aW9uUmVwbHkSDwoHZWZmZWN0cxgBIAMoCRIRCglpc19xdWV1ZWQYAiABKAgSFwoPbGVmdF9ieV9yZWxlYXNlGAMgAygJEhIKCmFsc29fd2lwZXMYBCABKAkSEwoLZmluZ2VycHJpbnQYBSABKAkiYwoSQ2hlY2tIZWFsdGhSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSEQoJdG9sZXJhdGVkGAIgAygJEikKCGJhc2VsaW5lGAMgASgLMhcuYmF0dXRhLk91dGNvbWVCYXNlbGluZSJuChBDaGVja0hlYWx0aFJlcGx5Eg4KBnBhc3NlZBgBIAEoCBIOCgZyZWFzb24YAiABKAkSDwoHZmFpbGluZxgDIAMoCRIpCghiYXNlbGluZRgEIAEoCzIXLmJhdHV0YS5PdXRjb21lQmFzZWxpbmUytQgKF01hY2hpbmVPcGVyYXRpb25TZXJ2aWNlEjYKBlJlYm9vdBIULmJhdHV0YS5Qb3dlclJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOgoGQ29yZG9uEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSPAoIVW5jb3Jkb24SGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI1CgVEcmFpbhIULmJhdHV0YS5EcmFpblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSRwoQVGFrZU91dE9mU2VydmljZRIbLmJhdHV0YS5PdXRPZlNlcnZpY2VSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EkMKD1JldHVyblRvU2VydmljZRIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EkAKDENhbmNlbFJlYm9vdBIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EkMKC0NoZWNrSGVhbHRoEhouYmF0dXRhLkNoZWNrSGVhbHRoUmVxdWVzdBoYLmJhdHV0YS5DaGVja0hlYWx0aFJlcGx5EjgKCFNodXRkb3duEhQuYmF0dXRhLlBvd2VyUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI7CgdQb3dlck9uEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOAoETG9jaxIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjoKBlVubG9jaxIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjkKB1JlcGxhY2USFi5iYXR1dGEuUmVwbGFjZVJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSRQoRQ2FuY2VsUmVwbGFjZW1lbnQSGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRIzCgRXaXBlEhMuYmF0dXRhLldpcGVSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjkKB1JlbGVhc2USFi5iYXR1dGEuUmVsZWFzZVJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSPQoJUmVhZG1pdEFzEhguYmF0dXRhLlJlYWRtaXRBc1JlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHliBnByb3RvMw", [file_batuta_rollout]);
 
 /**
  * An operation without options.
@@ -311,6 +311,37 @@ export const ReleaseRequestSchema: GenMessage<ReleaseRequest> = /*@__PURE__*/
   messageDesc(file_batuta_operations, 6);
 
 /**
+ * A confirmation of a member's new hardware.
+ *
+ * @generated from message batuta.ReadmitAsRequest
+ */
+export type ReadmitAsRequest = Message<"batuta.ReadmitAsRequest"> & {
+  /**
+   * @generated from field: string machine = 1;
+   */
+  machine: string;
+
+  /**
+   * @generated from field: bool dry_run = 2;
+   */
+  dryRun: boolean;
+
+  /**
+   * The UUID that the refused machine reports.
+   *
+   * @generated from field: string uuid = 3;
+   */
+  uuid: string;
+};
+
+/**
+ * Describes the message batuta.ReadmitAsRequest.
+ * Use `create(ReadmitAsRequestSchema)` to create a new message.
+ */
+export const ReadmitAsRequestSchema: GenMessage<ReadmitAsRequest> = /*@__PURE__*/
+  messageDesc(file_batuta_operations, 7);
+
+/**
  * The result of an operation.
  *
  * @generated from message batuta.OperationReply
@@ -357,7 +388,7 @@ export type OperationReply = Message<"batuta.OperationReply"> & {
  * Use `create(OperationReplySchema)` to create a new message.
  */
 export const OperationReplySchema: GenMessage<OperationReply> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 7);
+  messageDesc(file_batuta_operations, 8);
 
 /**
  * One observation of a machine's health.
@@ -392,7 +423,7 @@ export type CheckHealthRequest = Message<"batuta.CheckHealthRequest"> & {
  * Use `create(CheckHealthRequestSchema)` to create a new message.
  */
 export const CheckHealthRequestSchema: GenMessage<CheckHealthRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 8);
+  messageDesc(file_batuta_operations, 9);
 
 /**
  * The verdict of the health gate.
@@ -434,7 +465,7 @@ export type CheckHealthReply = Message<"batuta.CheckHealthReply"> & {
  * Use `create(CheckHealthReplySchema)` to create a new message.
  */
 export const CheckHealthReplySchema: GenMessage<CheckHealthReply> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 9);
+  messageDesc(file_batuta_operations, 10);
 
 /**
  * Operations on one machine. A call returns once the operation has started. A refusal says what to
@@ -599,6 +630,16 @@ export const MachineOperationService: GenService<{
   release: {
     methodKind: "unary";
     input: typeof ReleaseRequestSchema;
+    output: typeof OperationReplySchema;
+  },
+  /**
+   * Confirms that a refused machine with a member's node token is that member, which keeps its ID.
+   *
+   * @generated from rpc batuta.MachineOperationService.ReadmitAs
+   */
+  readmitAs: {
+    methodKind: "unary";
+    input: typeof ReadmitAsRequestSchema;
     output: typeof OperationReplySchema;
   },
 }> = /*@__PURE__*/

@@ -5,7 +5,7 @@
  *
  * The protocol has no credentials, so the service runs only inside the tunnel, where WireGuard
  * authenticates the caller's address. A machine can unseal only the keys that were sealed for its
- * own UUID. It need not be a cluster member: the state may be older than its membership.
+ * own ID, which new hardware does not change. It need not be a cluster member: the state may be older than its membership.
  *
  * @module
  */
@@ -34,6 +34,7 @@ import {
   unseal,
 } from "../../../resources/encryption/sealed_key.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { hardwareUuidOf } from "../../../resources/link/identity.ts";
 import { hasRevokedKey, Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import type { Caller } from "../../../lib/rpc/grpc/caller.ts";
@@ -131,7 +132,9 @@ function findRefusal(
   if (isQuarantined && !hasReadmission(state, id, clock.nowMs())) {
     return `the machine has not proved its identity; run "${sh`batuta ctl machine readmit ${id}`}"`;
   }
-  return parseMachineId(nodeUuid) === id ? undefined : `the call does not name its machine, ${id}`;
+  const named = parseMachineId(nodeUuid);
+  const isOwn = named === id || link !== undefined && named === hardwareUuidOf(link.metadata);
+  return isOwn ? undefined : `the call does not name its machine, ${id}`;
 }
 
 const sealKey: Operation = ({ id, isQuarantined, cluster }, data, { state }) => {
@@ -162,7 +165,7 @@ const unsealKey: Operation = ({ id }, sealed, { state, recoveryKeys }) => {
   const cause = deleted === undefined
     ? `key ${keyId} belongs to another server, or the LUKS header is damaged`
     : `key ${keyId} was deleted with cluster "${deleted}"`;
-  return { refusal: `${cause}; add the recovery key to kms.recoveryKeyFiles, or wipe the disk` };
+  return { refusal: `${cause}; add the recovery key to kms.recoveryKeyFiles` };
 };
 
 /** Publishes a refusal, or removes the last one. A failed write must not keep a disk locked. */

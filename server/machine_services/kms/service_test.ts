@@ -10,6 +10,8 @@ import { ClusterUUID } from "../../../resources/cluster/cluster_identity.ts";
 import { ClusterDiskKey, KMSRefusal } from "../../../resources/encryption/kms.ts";
 import { parseRecoveryKeys, seal } from "../../../resources/encryption/sealed_key.ts";
 import { MachineReadmission, MachineRevocation } from "../../../resources/link/admission.ts";
+import { LABEL_HARDWARE_UUID } from "../../../resources/labels.ts";
+import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { createClient } from "../../../lib/rpc/client.ts";
 import { outcomeOf, startAuthTestServer } from "../../api/testing_auth_server.ts";
@@ -67,6 +69,15 @@ Deno.test("the KMS unseals only the caller's own keys, and publishes a refusal",
   match(peekResource(kms.state, KMSRefusal, MACHINE)?.spec.reason ?? "", /was sealed for machine/);
   await unsealed(kms, seal(key, MACHINE, DISK_KEY));
   strictEqual(peekResource(kms.state, KMSRefusal, MACHINE), undefined);
+});
+
+Deno.test("the KMS serves a machine under another UUID only after that was confirmed", async () => {
+  await using kms = await startTestKms();
+  const data = await sealed(kms);
+  await rejects(unsealed(kms, data, OTHER), /does not name its machine/);
+  const labels = { [LABEL_HARDWARE_UUID]: OTHER };
+  await putResource(kms.state, Link, { id: MACHINE, labels, spec: { nodePublicKey: "boot" } });
+  strictEqual(await unsealed(kms, data, OTHER), DISK_KEY.toHex());
 });
 
 Deno.test("the KMS refuses revoked and unknown machines", async () => {

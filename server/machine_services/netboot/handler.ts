@@ -18,6 +18,7 @@ import {
   isInstalled,
   isReadmittedFrom,
 } from "../../join/registered_machine.ts";
+import { machineIdOf } from "../../join/identity.ts";
 import { isRevoked } from "../../join/revocations.ts";
 import type { FindBootFile } from "./boot_files.ts";
 import {
@@ -107,8 +108,9 @@ async function scriptOf(
   address: string,
 ): Promise<string> {
   const { state, origin, version } = options;
-  const machineId = parseMachineId(query.get("uuid")?.trim() ?? "");
-  if (machineId === undefined) return exitScript("The firmware of this machine reports no UUID");
+  const uuid = parseMachineId(query.get("uuid")?.trim() ?? "");
+  if (uuid === undefined) return exitScript("The firmware of this machine reports no UUID");
+  const machineId = machineIdOf(state, uuid);
   if (isRevoked(state, machineId)) return exitScript(`Machine ${machineId} is revoked`);
   const link = peekResource(state, Link, machineId);
   const isReadmitted = hasReadmission(state, machineId, options.nowMs());

@@ -91,7 +91,7 @@ function whyInUse({ state, id }: Operation): string | undefined {
   if (!status?.connected) return "it is in no cluster, and not connected";
   return status.maintenance
     ? undefined
-    : "it is in no cluster of this server, and not in maintenance; reset it from its boot menu";
+    : "it is in no cluster of this server, and not in maintenance: it runs a configuration, and its disks may hold another cluster's etcd or data";
 }
 
 /** Resolves disk names. The system disk is sorted last, because wiping it reboots the machine. */

@@ -49,6 +49,9 @@ import { getNamed } from "../../changes/named.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { lookupsOf } from "../../../controllers/shared/state_lookups.ts";
 import { describeSuccessorDisk } from "./erased_storage.ts";
+import { describeOwnPatches } from "./own_patches.ts";
+import { claimantsOf, describeClaim, findIdentityDoubt } from "../../../resources/link/identity.ts";
+import { Link } from "../../../resources/link/link.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
 
 type Node = Resource<typeof MachineSetNode>;
@@ -110,8 +113,11 @@ export async function setLocked(operation: Operation, isLocked: boolean): Promis
 
 /** Requests a replacement by the named machine, or else by a machine of the set's class. */
 export async function replace(operation: Operation, successor: string): Promise<string[]> {
-  const { state, policy, call } = operation;
+  const { state, policy, call, id, cluster = "" } = operation;
   const node = getUnlocked(operation);
+  const link = peekResource(state, Link, id)?.metadata;
+  const claimant = claimantsOf(link).findLast(({ uuid }) => uuid === successor);
+  if (claimant !== undefined) throw refusal(operation, describeClaim(id, claimant).message);
   if (successor !== "") {
     policy.check("get", refOf(MachineStatus, successor), call);
     if (peekResource(state, MachineStatus, successor) === undefined) {
@@ -125,6 +131,7 @@ export async function replace(operation: Operation, successor: string): Promise<
   return [
     `${successor || "a free machine of its class"} is installed and takes its place`,
     ...ofDisk,
+    ...describeOwnPatches(state, id, cluster),
     `then ${describeRemoval(operation, node)}`,
     ...describeHold(operation),
   ];
@@ -267,9 +274,8 @@ function describeRemoval({ state, id, cluster }: Operation, node: Node): string 
     : `${leaves} loses its configuration and /var`;
 }
 
-function describeHold({ state, clock, cluster = "" }: Operation): string[] {
+function describeHold({ state, clock, id, cluster = "" }: Operation): string[] {
   const hold = findHold(peekResource(state, ClusterMaintenance, cluster)?.spec, clock.nowMs());
-  return hold === undefined
-    ? []
-    : [`it may have to wait before it leaves: ${hold.blocker.message}`];
+  return [hold?.blocker, findIdentityDoubt(peekResource(state, Link, id)?.metadata)]
+    .flatMap((reason) => reason ? `it may have to wait before it leaves: ${reason.message}` : []);
 }

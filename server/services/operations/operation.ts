@@ -39,6 +39,8 @@ export interface OperationParts extends MachineAccess {
     & Pick<KubernetesApi, "setUnschedulable" | "listNodes" | "list">;
   /** Predicts the install disk of a successor. */
   readonly configs?: Pick<Configs, "collectPatches" | "chooseDisk">;
+  /** Probes whether a machine answers. Without it, a connected machine counts as answering. */
+  readonly answers?: (machineId: string) => Promise<boolean>;
   readonly clock: Pick<Clock, "nowMs">;
 }
 

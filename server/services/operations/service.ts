@@ -36,6 +36,7 @@ import { powerOn, reboot, shutDown } from "./power.ts";
 import { previewRelease, release, requireDead } from "./release.ts";
 import { cancelReboot, cordon, drain, uncordon } from "./requests.ts";
 import { createDestructiveCalls } from "./destructive_calls.ts";
+import { readmitAs } from "./readmit_as.ts";
 import { describeErasedStorage } from "./erased_storage.ts";
 
 interface Request {
@@ -175,6 +176,10 @@ export function createOperationService(parts: OperationParts): Service {
           ? wipeDisks(operation, disks, zeroes)
           : removeMember(operation, () => wipeMember(operation, dataDisks));
       },
+    ),
+    readmitAs: serve(
+      "readmit",
+      (operation, { uuid }) => retryOnConflict(() => readmitAs(operation, readId("uuid", uuid))),
     ),
     release: serve("release", async (operation, { loseEtcd, onlyIfDead }) => {
       const { id, call } = operation;

@@ -7,14 +7,19 @@ import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
+  ANNOTATION_CLAIMANTS,
   ANNOTATION_MAY_DRAIN,
   ANNOTATION_MAY_LEAVE,
   LABEL_CLUSTER,
+  LABEL_HARDWARE_UUID,
+  LABEL_MACHINE,
   LABEL_MACHINE_REQUEST_SET,
   LABEL_MACHINE_SET,
   LABEL_STATIC_MACHINE,
   LABEL_WORKER_ROLE,
 } from "../../../resources/labels.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { Link } from "../../../resources/link/link.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { createClient } from "../../../lib/rpc/client.ts";
@@ -24,7 +29,7 @@ import { createOperationService } from "./service.ts";
 const MEMBER = "1d4f0c6e-0000-4000-8000-000000000001";
 const FREE = "1d4f0c6e-0000-4000-8000-000000000002";
 
-async function startOperationService() {
+async function startOperationService(answering = new Set<string>()) {
   const never = () => assert.fail("a machine was called");
   const ports = {
     proxy: { tell: never },
@@ -38,6 +43,7 @@ async function startOperationService() {
       list: never,
       listNodes: never,
     },
+    answers: (id: string) => Promise.resolve(answering.has(id)),
     clock: systemClock,
   };
   const gated = startAuthTestServer({
@@ -111,4 +117,46 @@ Deno.test("a removal is canceled until its point of no return", async () => {
     /can no longer be canceled, because the machine is already leaving etcd or being wiped/,
   );
   assert.equal(stored().metadata.phase, "tearingDown");
+});
+
+Deno.test("a replacement names the machine's own patches", async () => {
+  await using site = await startOperationService();
+  for (const [id, machine] of [["store", MEMBER], ["foreign", FREE]] as const) {
+    await putResource(site.state, ConfigPatch, {
+      id,
+      spec: {},
+      labels: { [LABEL_MACHINE]: machine },
+    });
+  }
+  const request = { machine: MEMBER, successor: FREE, dryRun: true };
+  assert.match((await site.operations.replace(request)).effects.join(), /stay behind: store;/);
+});
+
+Deno.test("new hardware is confirmed only for a claimant, and while the member is silent", async () => {
+  const answering = new Set([MEMBER, FREE]);
+  await using site = await startOperationService(answering);
+  const { state, operations } = site;
+  const request = { machine: MEMBER, uuid: FREE.toUpperCase() };
+  for (const id of [MEMBER, FREE]) await putResource(state, Link, { id, spec: {} });
+  await assert.rejects(operations.readmitAs(request), /no running machine with UUID/);
+  const annotations = { [ANNOTATION_CLAIMANTS]: `returned ${FREE} key 192.0.2.7` };
+  await putResource(state, Link, { id: MEMBER, spec: {}, annotations });
+  await assert.rejects(operations.replace({ machine: MEMBER, successor: FREE }), /readmit .* --as/);
+  await assert.rejects(operations.readmitAs(request), /still answers, so .* is a copy/);
+  answering.delete(MEMBER);
+  await assert.rejects(operations.readmitAs(request), /another machine with UUID .* is connected/);
+  answering.delete(FREE);
+  const { channel } = await site.as("reader@example.com", "Reader");
+  await assert.rejects(
+    createClient(MachineOperationService, channel).readmitAs(request),
+    /Operator/,
+  );
+  await operations.readmitAs({ ...request, dryRun: true });
+  assert.deepEqual(peekResource(state, Link, MEMBER)?.metadata.labels, {});
+  for (const words of [/not wiped or rebooted/, /already/]) {
+    assert.match((await operations.readmitAs(request)).effects.join(), words);
+    const { labels, annotations } = peekResource(state, Link, MEMBER)?.metadata ?? {};
+    assert.deepEqual([labels, annotations], [{ [LABEL_HARDWARE_UUID]: FREE }, {}]);
+    assert.equal(peekResource(state, Link, FREE)?.metadata.phase, "tearingDown");
+  }
 });

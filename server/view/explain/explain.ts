@@ -22,6 +22,7 @@ import {
 } from "../../../resources/labels.ts";
 import { JoinRefusal } from "../../../resources/link/admission.ts";
 import { Link } from "../../../resources/link/link.ts";
+import { findIdentityDoubt } from "../../../resources/link/identity.ts";
 import { Machine, MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
@@ -135,7 +136,9 @@ export class Explainer {
       ref: refOf(MachineStatus, id),
       because,
     };
-    const refusal = state === MachineState.NEEDS_YOU ? this.#findRefusal(id) : undefined;
+    const refusal = state === MachineState.NEEDS_YOU
+      ? this.#findRefusal(id)
+      : findIdentityDoubt(peekResource(this.#reader, Link, id)?.metadata);
     for (
       const reason of [this.#findClockFault(machine), this.#findPause(machine), refusal ?? cause]
     ) {

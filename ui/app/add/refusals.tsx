@@ -13,6 +13,8 @@ import {
   StrangerRefusal,
 } from "../../../resources/link/admission.ts";
 import { Link as MachineLink } from "../../../resources/link/link.ts";
+import { claimantsOf } from "../../../resources/link/identity.ts";
+import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
 import { JoinReason } from "../../../resources/reasons/join.ts";
 import type { Api } from "../../core/connection/api.ts";
 import { useHost, useParam } from "../../core/hooks/host.ts";
@@ -23,7 +25,7 @@ import { FilterField } from "../../core/parts/form.tsx";
 import { Load } from "../../core/parts/load.tsx";
 import { Text, Time } from "../../core/parts/text.tsx";
 import { type Plan, usePropose } from "../../core/preview/proposal.ts";
-import { creation, put, removal } from "../../core/preview/steps.ts";
+import { call, creation, put, removal } from "../../core/preview/steps.ts";
 import { matching } from "../../core/text/matching.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { capitalize, count } from "../../core/text/format.ts";
@@ -78,6 +80,18 @@ async function splitPlan(api: Api, id: string): Promise<Plan> {
   };
 }
 
+async function readmitAsPlan(api: Api, machine: string): Promise<Plan> {
+  const link = await api.find(MachineLink, machine);
+  const request = { machine, uuid: claimantsOf(link?.metadata).at(-1)?.uuid ?? machine };
+  const ask = (dryRun: boolean) =>
+    api.client(MachineOperationService).readmitAs({ ...request, dryRun });
+  return {
+    steps: [call(`Readmit ${machine} as ${request.uuid}`, async () => void await ask(false))],
+    notes: (await ask(true)).effects.map((effect) => `${capitalize(effect)}.`),
+    command: ctl("machine", "readmit", machine, "--as", request.uuid),
+  };
+}
+
 function Refused(
   { refusal: { metadata: { id }, spec: { code, severity, reason, remoteAddress, lastSeen } } }: {
     refusal: Refusal;
@@ -116,6 +130,7 @@ function Refused(
           />
         )}
         {isOneOf(FIXED_BY.readmit) && offer("Readmit", readmitPlan)}
+        {definition === JoinReason.MachineReturned && offer("Confirm new UUID", readmitAsPlan)}
         {isOneOf(FIXED_BY.split) && offer("Assign a new UUID", splitPlan)}
       </div>
     </li>
