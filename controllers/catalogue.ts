@@ -31,6 +31,7 @@ import type { BackupPorts } from "./clusters/backup/backup_target.ts";
 import { appliedPatchesController } from "./safety/rollback/applied_patches.ts";
 import { configRollbackController } from "./safety/rollback/config_rollback.ts";
 import { autoRevertStatusController } from "./safety/rollback/auto_revert_status.ts";
+import { machineProblemsController } from "./safety/problems/machine_problems.ts";
 import { machineDiagnosisController } from "./safety/gate/machine_diagnosis.ts";
 import { rolloutWatchController } from "./safety/gate/rollout_watch.ts";
 import { healthGateFailureController } from "./safety/gate/health_gate_failure.ts";
@@ -328,6 +329,7 @@ function rolloutControllers(adapters: Adapters): Controller[] {
     healthGateFailureController(adapters),
     rolloutWatchController(adapters),
     machineDiagnosisController(adapters),
+    machineProblemsController(adapters),
     appliedPatchesController(adapters.installImages),
     configRollbackController(adapters),
     autoRevertStatusController(adapters),

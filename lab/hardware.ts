@@ -32,6 +32,8 @@ export interface Hardware {
   readonly mac: string;
   /** The address of its only network card, IPv4. */
   readonly address: string;
+  /** The address is a DHCP lease. Otherwise the platform assigns it. */
+  readonly isLeased?: boolean;
   readonly manufacturer: string;
   readonly productName: string;
   readonly memoryMib: number;

@@ -86,6 +86,10 @@ export interface EmulatedMachine {
   writeLog(message: string): void;
   /** Changes the host name until the next boot, as DHCP can. */
   rename(hostname: string): void;
+  /** Gives the machine another DHCP lease from its next boot on. */
+  renumber(address: string): void;
+  /** Fills or frees `/var`. */
+  fillVar(percent: number): void;
   /** Cuts the power, and resolves when everything has stopped. */
   powerOff(): Promise<void>;
   powerOn(): void;
@@ -119,6 +123,7 @@ class Machine implements EmulatedMachine {
   #power: AbortController | undefined;
   #boot: Boot | undefined;
   #isPowered: boolean;
+  #lease: string | undefined;
 
   constructor(core: MachineCore, isPowered: boolean) {
     this.#core = core;
@@ -213,6 +218,15 @@ class Machine implements EmulatedMachine {
     if (this.#boot !== undefined) publishHostname(this.#boot, hostname);
   }
 
+  renumber(address: string): void {
+    this.#lease = address;
+  }
+
+  fillVar(percent: number): void {
+    this.#core.quirks.varPercent = percent;
+    this.#core.changed.fire();
+  }
+
   hangApi(process: ApiHang | undefined): void {
     if (this.#boot !== undefined) this.#boot.apiHang = process;
     this.#core.changed.fire();
@@ -291,6 +305,8 @@ class Machine implements EmulatedMachine {
     if (netbootUrl !== undefined && !await selectBootDevice(this.#core, netbootUrl, power.signal)) {
       return "reboot";
     }
+    const address = this.#lease;
+    if (address) this.#core.hardware = { ...this.#core.hardware, address, isLeased: true };
     const boot = createBoot(this.#core, power.signal);
     this.#boot = boot;
     const parts = new Set<Promise<void>>();

@@ -67,6 +67,8 @@ export interface Quirks {
   losesStatusEvents: boolean;
   /** It keeps the fallback to the previous version after it becomes ready. */
   keepsFallback: boolean;
+  /** How full `/var` is. From 85% on, the kubelet reports DiskPressure. */
+  varPercent: number;
   /** Faults by a substring of the image reference: the pull, the installer or the boot fails. */
   badImages: Readonly<Record<string, "pull" | "install" | "boot">>;
 }
@@ -79,6 +81,7 @@ export const NO_QUIRKS: Readonly<Quirks> = {
   keepsWireguardKey: false,
   losesStatusEvents: false,
   keepsFallback: false,
+  varPercent: 20,
   badImages: {},
 };
 

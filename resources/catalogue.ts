@@ -142,6 +142,7 @@ import {
   MachineInstallDiskStatus,
 } from "./machine/installation.ts";
 import { MaintenanceTask, MaintenanceTaskStatus } from "./machine/maintenance_task.ts";
+import { MachineProblems, MachineVarUsage } from "./machine/machine_problems.ts";
 import { MachineDiagnosis } from "./machine/machine_diagnosis.ts";
 import { UNWRITTEN_MACHINE } from "./machine/unwritten.ts";
 import {
@@ -308,6 +309,8 @@ export const CATALOGUE: readonly ResourceType[] = [
   MachineStatus,
   MachineStatusSnapshot,
   MachineDiagnosis,
+  MachineProblems,
+  MachineVarUsage,
   InstallationMediaConfig,
   TalosExtensions,
   Quirks,

@@ -75,7 +75,7 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     ["evidence/"],
     ["guards/"],
     ["etcd/", "config_risk/"],
-    ["risk/", "independence/", "probes/"],
+    ["risk/", "independence/", "probes/", "problems/"],
     ["gate/"],
     ["scheduling/", "rollback/"],
     ["disruption/"],

@@ -24,6 +24,7 @@ import {
   StaticPodStatusSpecSchema,
 } from "../proto/gen/talos/resource/k8s_pb.ts";
 import { ServiceSpecSchema } from "../proto/gen/talos/resource/v1alpha1_pb.ts";
+import { type ExtraArgs, extraArgsOf } from "./extra_args.ts";
 
 /** A running Talos service. */
 export interface RunningService {
@@ -123,7 +124,7 @@ type PodName = keyof typeof POD_CONFIGS;
 interface PodConfig {
   /** The version of the resource that the pod is rendered from. */
   readonly version: string | undefined;
-  readonly extraArgs: Readonly<Record<string, { readonly values: readonly string[] }>>;
+  readonly extraArgs: ExtraArgs;
 }
 
 /** Limits what a machine can make the server hold. */
@@ -212,7 +213,8 @@ async function readKubeletSpec(
     findOnMachine(state, ["secrets", "KubeletSecrets.secrets.talos.dev", "kubelet"], deadline),
   ]);
   if (spec === undefined) return undefined;
-  const { extraArgs, extraConfig = {} } = specOf(KubeletConfigSpecSchema, desired);
+  const wanted = specOf(KubeletConfigSpecSchema, desired);
+  const [extraArgs, { extraConfig = {} }] = [extraArgsOf(wanted), wanted];
   const { image, args, config = {} } = specOf(KubeletSpecSpecSchema, spec);
   const missingArgs = Object.entries(extraArgs).filter(([flag, { values }]) =>
     values.length > 0 && !args.some((arg) => arg.startsWith(`--${flag}=`))
@@ -240,7 +242,7 @@ async function readPodConfig(
   // Talos 1.14 renders the pod from a "final" configuration, which includes the defaults.
   return {
     version: (final ?? plain)?.metadata?.version,
-    extraArgs: specOf(schema, plain).extraArgs,
+    extraArgs: extraArgsOf(specOf(schema, plain)),
   };
 }
 

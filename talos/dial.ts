@@ -15,6 +15,7 @@ import { CodedError } from "../lib/base/errors.ts";
 import type { ByteStream } from "../lib/rpc/stream/stream.ts";
 import { wrapTlsClient } from "../lib/rpc/stream/tls.ts";
 import { TALOS_API_PORT, type TalosCredentials, type TalosTarget } from "./target.ts";
+import { findValidityError } from "./certificate_validity.ts";
 
 /** Opens streams to addresses inside the tunnel. */
 export interface TunnelDialer {
@@ -28,8 +29,10 @@ export interface MachineConnection {
   readonly isAuthenticated: boolean;
 }
 
-/** The OpenSSL error codes for a certificate from an unknown CA. */
-const UNKNOWN_CA_CODES: ReadonlySet<unknown> = new Set([
+/** The OpenSSL error codes for a certificate from an unknown CA, or outside of its validity. */
+const UNTRUSTED_CODES: ReadonlySet<unknown> = new Set([
+  "CERT_HAS_EXPIRED",
+  "CERT_NOT_YET_VALID",
   "DEPTH_ZERO_SELF_SIGNED_CERT",
   "SELF_SIGNED_CERT_IN_CHAIN",
   "UNABLE_TO_GET_ISSUER_CERT",
@@ -52,11 +55,17 @@ export async function dialMachine(
       const stream = await authenticate(await dial(), address, credentials);
       return { stream, isAuthenticated: true };
     } catch (error) {
-      if (!isUnknownCaError(error)) throw error;
+      if (!isUntrustedError(error)) throw error;
       refusal = error;
     }
   }
   const stream = await wrapTlsClient(await dial(), { insecure: true, alpn: ["h2"] });
+  const outdated = credentials &&
+    findValidityError(stream.peerCertificate, credentials.ca, Date.now());
+  if (outdated !== undefined) {
+    stream.close();
+    throw outdated;
+  }
   return { stream: new FirstReadCheckStream(stream, refusal), isAuthenticated: false };
 }
 
@@ -69,9 +78,9 @@ function authenticate(
   return wrapTlsClient(stream, { ...credentials, verifyAddress: address, alpn: ["h2"] });
 }
 
-function isUnknownCaError(error: unknown): boolean {
+function isUntrustedError(error: unknown): boolean {
   const cause = error instanceof Error ? error.cause : undefined;
-  return cause instanceof Error && "code" in cause && UNKNOWN_CA_CODES.has(cause.code);
+  return cause instanceof Error && "code" in cause && UNTRUSTED_CODES.has(cause.code);
 }
 
 /**

@@ -24,6 +24,7 @@ import { type ControllerFailure, findControllerFailures } from "./controller_log
 import { readLines } from "./logs.ts";
 import type { TalosSession } from "./session.ts";
 import { WatchedResources } from "./watched_resources.ts";
+import { type PendingService, readPendingServices } from "./services.ts";
 
 /** Talos's own account of a machine. */
 export interface TalosOutcomes {
@@ -39,6 +40,8 @@ export interface TalosOutcomes {
 /** The components of a machine and, if they were asked for, its outcomes. */
 export interface MachineEvidence extends MachineComponents {
   readonly outcomes?: TalosOutcomes | undefined;
+  /** Absent if they were not asked for, or cannot be read. */
+  readonly pendingServices?: readonly PendingService[] | undefined;
 }
 
 /** Whether outcomes are read before or after a change. */
@@ -53,6 +56,8 @@ const MAX_LOG_BYTES = 2 << 20;
 /** How to read the evidence. */
 export interface EvidenceOptions {
   readonly outcomes?: OutcomeReading | undefined;
+  /** Also lists the services that are not up, which costs a call. */
+  readonly withPendingServices?: boolean;
   /** How long ago the machine may have answered last, in ms. By default it must answer now. */
   readonly maxAgeMs?: number;
 }
@@ -78,7 +83,7 @@ export async function readMachineEvidence(
   session: Session,
   isControlPlane: boolean,
   deadline: Deadline,
-  { outcomes: reading, maxAgeMs = 0 }: EvidenceOptions,
+  { outcomes: reading, maxAgeMs = 0, withPendingServices }: EvidenceOptions,
 ): Promise<MachineEvidence> {
   const { answer } = watches.get(session) ?? {};
   const isRecent = answer !== undefined && performance.now() - answer.atMs < maxAgeMs &&
@@ -87,11 +92,14 @@ export async function readMachineEvidence(
   const log = isRecent ? answer.log : await askMachine(session, reading, deadline);
   const watched = watchesOf(session);
   watched.answer = { atMs, log };
-  const [components, outcomes] = await Promise.all([
+  const [components, outcomes, pendingServices] = await Promise.all([
     readComponents(watched.resources, isControlPlane, deadline),
     reading && log !== undefined ? readOutcomes(watched.resources, log, deadline) : undefined,
+    withPendingServices
+      ? readPendingServices(session.machine, deadline).catch(() => {})
+      : undefined,
   ]);
-  return { ...components, outcomes };
+  return { ...components, outcomes, ...pendingServices && { pendingServices } };
 }
 
 function watchesOf(session: Session): Watched {

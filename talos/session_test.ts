@@ -24,7 +24,7 @@ function untilAborted(signal: AbortSignal): Promise<never> {
 /** Starts a fake machine whose mode can change, and a session table that connects to it. */
 async function startFixture(initial: Mode, options: Partial<TalosSessionsOptions> = {}) {
   const self = await createAuthority();
-  const machine = { mode: initial, connections: 0 };
+  const machine = { mode: initial, connections: 0, validity: {} };
   const listener = listenTcp({ hostname: "127.0.0.1", port: 0 });
   const server = createRpcServer({
     log: silentLogger,
@@ -41,8 +41,9 @@ async function startFixture(initial: Mode, options: Partial<TalosSessionsOptions
   });
   const accept = async (): Promise<void> => {
     for await (const incoming of listener) {
-      const { mode } = machine;
-      const certificate = await issue(mode === "maintenance" ? self : mode, "O=machine");
+      const { mode, validity } = machine;
+      const issuer = mode === "maintenance" ? self : mode;
+      const certificate = await issue(issuer, "O=machine", undefined, validity);
       const client = mode === "maintenance"
         ? {}
         : { ca: mode.cert, requestClientCert: "require" } as const;
@@ -101,6 +102,26 @@ Deno.test("a machine of another cluster rejects the connection with a clear erro
       return error instanceof CodedError && codeOf(error) !== "internal";
     });
     strictEqual(isAuthenticated(), false);
+  }
+});
+
+Deno.test("a certificate from a wrong clock is not taken for one of another cluster", async () => {
+  const [cluster, other] = [await createAuthority(), await createAuthority()];
+  for (
+    const [issuer, year, message] of [
+      [cluster, 1970, /cluster's CA, but expired at 1971-01-01.*clock/],
+      [cluster, 2090, /cluster's CA, but is not valid before 2090-01-01/],
+      [other, 1970, /credentials this server does not have/],
+    ] as const
+  ) {
+    await using fixture = await startFixture(issuer);
+    const [notBefore, notAfter] = [year, year + 1].map((each) => new Date(Date.UTC(each, 0)));
+    fixture.machine.validity = { notBefore, notAfter };
+    const { machine } = fixture.sessions.open(await targetWith(cluster));
+    await rejects(machine.hostname({}, { timeoutMs: 10_000 }), (error) => {
+      match(formatError(error), message);
+      return true;
+    });
   }
 });
 

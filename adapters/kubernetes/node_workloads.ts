@@ -2,7 +2,7 @@
 
 /** Reads how a node and its pods fare, for the outcome checks of the health gate. @module */
 
-import { asText, asTree, asTrees, type Tree, valueAt } from "./objects.ts";
+import { asText, asTree, asTrees, readPressure, type Tree, valueAt } from "./objects.ts";
 import {
   type Placement,
   type PlacementNode,
@@ -111,12 +111,7 @@ export async function readNodeWorkloads(
   downElsewhere.push(...await listDownElsewhere(find, pods, applications));
   return {
     node: placed,
-    pressure: asTrees(valueAt(node, "status", "conditions")).filter(({ status }) =>
-      status === "True"
-    )
-      .map(({ type }) => asText(type)).filter((type) =>
-        /^(?:Memory|Disk|PID)Pressure$|^NetworkUnavailable$/.test(type)
-      ),
+    pressure: readPressure(node),
     settings: [
       ...Object.entries(asTree(valueAt(node, "metadata", "labels"))).map(([key, value]) =>
         `label ${key}=${value}`

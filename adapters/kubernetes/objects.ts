@@ -135,6 +135,12 @@ export function matchesNodeTerm(term: Tree, { name, labels }: KubernetesNode): b
     matchesSelector({ matchExpressions: term.matchFields }, { "metadata.name": name });
 }
 
+/** The conditions of a node that report a problem, such as `DiskPressure`. */
+export function readPressure(node: Tree | undefined): string[] {
+  return ["MemoryPressure", "DiskPressure", "PIDPressure", "NetworkUnavailable"]
+    .filter((type) => hasCondition(node?.status, type));
+}
+
 /** Reads a node. */
 export function readNode(object: Tree): KubernetesNode {
   const metadata = asTree(object.metadata);

@@ -8,7 +8,16 @@
  */
 
 import { versionOfImage } from "../../lib/lang/version.ts";
-import { asText, asTree, asTrees, readLabels, readNode, type Tree, valueAt } from "./objects.ts";
+import {
+  asText,
+  asTree,
+  asTrees,
+  readLabels,
+  readNode,
+  readPressure,
+  type Tree,
+  valueAt,
+} from "./objects.ts";
 import { isRolloutTaint } from "./placement_objects.ts";
 
 /** A node. Versions here are without `v`. */
@@ -18,6 +27,8 @@ export interface ObservedNode {
   readonly isReady: boolean;
   /** The node is not ready, because no CNI is installed on it. */
   readonly lacksCni?: boolean;
+  /** The conditions that report a problem; absent without any. */
+  readonly pressure?: readonly string[];
   /** When the kubelet stopped reporting. Absent while it reports, whether ready or not. */
   readonly silentSinceMs: number | undefined;
   readonly skipsAudit: boolean;
@@ -76,11 +87,13 @@ export const NODES: WatchedCollection<ObservedNode> = {
   read: (object) => {
     const { name, kubeletVersion, isReady, reason: readiness } = readNode(object);
     const { status, lastTransitionTime } = readinessOf(object);
+    const pressure = readPressure(object);
     return {
       name,
       version: versionOfImage(`:${kubeletVersion}`) ?? "",
       isReady,
       ...readiness.includes("NetworkPluginNotReady") && { lacksCni: true },
+      ...pressure.length > 0 && { pressure },
       silentSinceMs: status === "Unknown" && Date.parse(asText(lastTransitionTime)) || undefined,
       skipsAudit:
         valueAt(object, "metadata", "annotations", "omni.sidero.dev/node-audit-skip") !== undefined,

@@ -14,6 +14,7 @@ export type Result = Schemas["Result"];
 /** The resources of each type. */
 export interface Resources {
   "accesspolicies": Schemas["AccessPolicies.omni.sidero.dev"];
+  "addressspecs.net.talos.dev": Schemas["AddressSpecs.net.talos.dev"];
   "addressstatuses.net.talos.dev": Schemas["AddressStatuses.net.talos.dev"];
   "advertisedendpoints": Schemas["AdvertisedEndpoints.omni.sidero.dev"];
   "appliedpatches": Schemas["AppliedPatches.batuta.altlinux.org"];
@@ -171,6 +172,7 @@ export interface Resources {
   "machinelabels": Schemas["MachineLabels.omni.sidero.dev"];
   "machinemaintenanceconfigs": Schemas["MachineMaintenanceConfigs.batuta.altlinux.org"];
   "machinependingupdates": Schemas["MachinePendingUpdates.omni.sidero.dev"];
+  "machineproblems": Schemas["MachineProblems.batuta.altlinux.org"];
   "machinereadmissions": Schemas["MachineReadmissions.batuta.altlinux.org"];
   "machinerequests": Schemas["MachineRequests.omni.sidero.dev"];
   "machinerequestsets": Schemas["MachineRequestSets.omni.sidero.dev"];
@@ -193,6 +195,7 @@ export interface Resources {
   "machinestatussnapshots": Schemas["MachineStatusSnapshots.omni.sidero.dev"];
   "machineupgrades": Schemas["MachineUpgrades.batuta.altlinux.org"];
   "machineupgradestatuses": Schemas["MachineUpgradeStatuses.omni.sidero.dev"];
+  "machinevarusages": Schemas["MachineVarUsages.batuta.altlinux.org"];
   "machinevolumestatuses": Schemas["MachineVolumeStatuses.batuta.altlinux.org"];
   "maintenanceconfigstatuses": Schemas["MaintenanceConfigStatuses.omni.sidero.dev"];
   "maintenancetasks": Schemas["MaintenanceTasks.batuta.altlinux.org"];
@@ -264,6 +267,7 @@ export interface Resources {
   "upgraderollouts": Schemas["UpgradeRollouts.omni.sidero.dev"];
   "users": Schemas["Users.omni.sidero.dev"];
   "versions.runtime.talos.dev": Schemas["Versions.runtime.talos.dev"];
+  "volumestatuses.block.talos.dev": Schemas["VolumeStatuses.block.talos.dev"];
 }
 
 /** The methods with one reply. */
@@ -398,6 +402,7 @@ export interface Streams {
 /** The schemas of the OpenAPI document. */
 export interface Schemas {
   "AccessPolicies.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.AccessPolicySpec"]; protoSpec?: string; yamlSpec?: string };
+  "AddressSpecs.net.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.network.AddressSpecSpec"]; protoSpec?: string; yamlSpec?: string };
   "AddressStatuses.net.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.network.AddressStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "AdvertisedEndpoints.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.AdvertisedEndpointsSpec"]; protoSpec?: string; yamlSpec?: string };
   "AppliedPatches.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.AppliedPatchesSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -556,6 +561,7 @@ export interface Schemas {
   "MachineLabels.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineLabelsSpec"]; protoSpec?: string; yamlSpec?: string };
   "MachineMaintenanceConfigs.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineMaintenanceConfigSpec"]; protoSpec?: string; yamlSpec?: string };
   "MachinePendingUpdates.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachinePendingUpdatesSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineProblems.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineProblemsSpec"]; protoSpec?: string; yamlSpec?: string };
   "MachineReadmissions.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineReadmissionSpec"]; protoSpec?: string; yamlSpec?: string };
   "MachineRequestSetStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineRequestSetStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "MachineRequestSets.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineRequestSetSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -577,6 +583,7 @@ export interface Schemas {
   "MachineStatuses.runtime.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.runtime.MachineStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "MachineUpgradeStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineUpgradeStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "MachineUpgrades.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineUpgradeSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineVarUsages.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineVarUsageSpec"]; protoSpec?: string; yamlSpec?: string };
   "MachineVolumeStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineVolumeStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "Machines.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineSpec"]; protoSpec?: string; yamlSpec?: string };
   "MaintenanceConfigStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MaintenanceConfigStatusSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -652,6 +659,7 @@ export interface Schemas {
   "UpgradeRollouts.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.UpgradeRolloutSpec"]; protoSpec?: string; yamlSpec?: string };
   "Users.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.UserSpec"]; protoSpec?: string; yamlSpec?: string };
   "Versions.runtime.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.runtime.VersionSpec"]; protoSpec?: string; yamlSpec?: string };
+  "VolumeStatuses.block.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.block.VolumeStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "auth.AwaitPublicKeyConfirmationRequest": { publicKeyId: string };
   "auth.ConfirmPublicKeyRequest": { publicKeyId: string };
   "auth.Identity": { email: string };
@@ -742,7 +750,7 @@ export interface Schemas {
   "batuta.EtcdRecoveryAnswer": { request: string; problems: string[]; findings: string[]; steps: string[] };
   "batuta.EtcdRecoverySpec": { request: string; snapshot: string; source: string; without: string[]; dryRun: boolean; noCopy: boolean };
   "batuta.EtcdRecoveryStatusSpec": { answer?: Schemas["batuta.EtcdRecoveryAnswer"]; phase: "NONE" | "SAVING" | "WIPING" | "RESTORING" | "JOINING" | "DONE" | "ABANDONED"; reason: string; started?: string; snapshot: string; source: string; saved: string; first: string; stale: string[]; staleMembers: string[]; without: string[]; missedKubelets: string[]; earlierSaved: string[]; admitted: string; stepStarted?: string };
-  "batuta.EtcdRosterMember": { id: string; hostname: string; isLearner: boolean; machine: string; machineSince?: string; straySince?: string; reason: string };
+  "batuta.EtcdRosterMember": { id: string; hostname: string; isLearner: boolean; machine: string; machineSince?: string; straySince?: string; reason: string; peerUrls: string[] };
   "batuta.EtcdRosterSpec": { members: Schemas["batuta.EtcdRosterMember"][]; error: string; removed: string[] };
   "batuta.EventList": { events: Schemas["batuta.HistoryEvent"][]; nextPageToken: string };
   "batuta.EventQuery": { cluster: string; machine: string; kinds: string[]; sinceMs: number; untilMs: number; failuresOnly: boolean; limit: number; pageToken: string };
@@ -823,6 +831,8 @@ export interface Schemas {
   "batuta.MachineInstallationSpec": { systemDisk: string; installingInBoot: string; installed: boolean; failures: number; failedInBoot: string; retryAt?: string; retryInBoot: string; error: string; wipedInBoot: string };
   "batuta.MachineMaintenanceConfigSpec": { boot: string; sha256: string; siteRevision: string };
   "batuta.MachineProbes": { machine: string; probes: Schemas["batuta.Probe"][] };
+  "batuta.MachineProblem": { code: string; item: string; message: string; since?: string; isLasting: boolean };
+  "batuta.MachineProblemsSpec": { problems: Schemas["batuta.MachineProblem"][] };
   "batuta.MachineReadmissionSpec": { validFor?: string };
   "batuta.MachineRemoval": { step: "REMOVAL_STEP_NONE" | "REMOVAL_STEP_CORDON" | "REMOVAL_STEP_DRAIN" | "REMOVAL_STEP_ETCD" | "REMOVAL_STEP_RESET" | "REMOVAL_STEP_NODE" | "REMOVAL_STEP_END"; since?: string; resetInBoot?: string; resetAt?: string; resetBoots: number; isCleared: boolean };
   "batuta.MachineRevocationSpec": { reason: string };
@@ -831,6 +841,7 @@ export interface Schemas {
   "batuta.MachineSlot": { machine: string; wasWell: boolean; since?: string; number: string; purpose: string; tolerated: string[]; isCanary: boolean; configVersion: string; baseline?: Schemas["batuta.OutcomeBaseline"]; wave?: Schemas["batuta.SlotWave"] };
   "batuta.MachineUpgradeSpec": { standing: "NEW" | "CURRENT" | "CHECKING" | "UNFIT" | "DUE" | "AWAY" | "LOCKED" | "UPGRADING" | "FAILED"; step: "NONE" | "INSPECT" | "DRAIN" | "INSTALL" | "REBOOT" | "RETURN" | "RECOVER" | "RELEASE" | "PREPARE_ETCD"; since?: string; installed?: Schemas["batuta.SystemImage"]; target?: Schemas["batuta.SystemImage"]; adopted: boolean; boot: string; ill: boolean; cordoned: boolean; hasFallback: boolean; rounds: number; status: string; obstacle: string; retryAt?: string; error: string; failure: string; attempt: string; log: string[]; drainingPods: string[]; cancelsEtcdDowngrade: boolean; reasonCode: string; unhealthyImage?: Schemas["batuta.SystemImage"]; needsReinstall: boolean; imageRisks: Schemas["batuta.MachineUpgradeSpec.ImageRisk"][]; slotRequest: "SLOT_REQUEST_NONE" | "SLOT_REQUEST_HEALTHY" | "SLOT_REQUEST_UNHEALTHY"; returnedSlot?: string; gate: "GATE_STATE_NONE" | "GATE_STATE_PENDING" | "GATE_STATE_SKIPPED" | "GATE_STATE_LOST"; earlierImages: Schemas["batuta.SystemImage"][]; hasPulledAhead: boolean };
   "batuta.MachineUpgradeSpec.ImageRisk": { code: string; message: string; advice: string; isCertain: boolean; isStrict: boolean; change: string };
+  "batuta.MachineVarUsageSpec": { usedPercent: number };
   "batuta.MachineVolume": { id: string; isEncrypted: boolean; filesystem: string; storedKeys: Schemas["batuta.VolumeKeySlot"][]; configuredKeys: Schemas["batuta.VolumeKeySlot"][]; bootKeys: Schemas["batuta.VolumeKeySlot"][]; failedSlots: number[]; openedInBoot: string; isAssumed: boolean };
   "batuta.MachineVolumeStatusSpec": { volumes: Schemas["batuta.MachineVolume"][]; boot: string; configSha256: string; isComplete: boolean };
   "batuta.MaintenancePause": { reason: string; until?: string; except: string[]; isAutomatic: boolean };
@@ -1203,7 +1214,7 @@ export interface Schemas {
   "specs.KubernetesNodeAuditResultSpec": { deletedNodes: string[] };
   "specs.KubernetesStatusSpec": { nodes: Schemas["specs.KubernetesStatusSpec.NodeStatus"][]; staticPods: Schemas["specs.KubernetesStatusSpec.NodeStaticPods"][] };
   "specs.KubernetesStatusSpec.NodeStaticPods": { nodename: string; staticPods: Schemas["specs.KubernetesStatusSpec.StaticPodStatus"][] };
-  "specs.KubernetesStatusSpec.NodeStatus": { nodename: string; kubeletVersion: string; ready: boolean; skipAudit: boolean; failureDomain: string };
+  "specs.KubernetesStatusSpec.NodeStatus": { nodename: string; kubeletVersion: string; ready: boolean; skipAudit: boolean; failureDomain: string; pressure: string[] };
   "specs.KubernetesStatusSpec.StaticPodStatus": { app: string; version: string; ready: boolean };
   "specs.KubernetesUpgradeManifestStatusSpec": { outOfSync: number; lastFatalError: string; comparedAt?: string; comparedVersion: string; syncedVersion: string; addons: string[]; disabledAddons: string[] };
   "specs.KubernetesUpgradeStatusSpec": { phase: "Unknown" | "Upgrading" | "Done" | "Failed" | "Reverting"; error: string; step: string; status: string; lastUpgradeVersion: string; upgradeVersions: string[]; currentUpgradeVersion: string };
@@ -1303,7 +1314,12 @@ export interface Schemas {
   "talos.resource.definitions.block.DeviceSpec": { type: string; major: string; minor: string; partitionName: string; partitionNumber: string; generation: string; devicePath: string; parent: string; secondaries: string[] };
   "talos.resource.definitions.block.DiscoveredVolumeSpec": { size: string; sectorSize: string; ioSize: string; name: string; uuid: string; label: string; blockSize: number; filesystemBlockSize: number; probedSize: string; partitionUuid: string; partitionType: string; partitionLabel: string; partitionIndex: string; type: string; devicePath: string; parent: string; devPath: string; parentDevPath: string; prettySize: string; offset: string };
   "talos.resource.definitions.block.DiskSpec": { size: string; ioSize: string; sectorSize: string; readonly: boolean; model: string; serial: string; modalias: string; wwid: string; busPath: string; subSystem: string; transport: string; rotational: boolean; cdrom: boolean; devPath: string; prettySize: string; secondaryDisks: string[]; uuid: string; symlinks: string[]; firmwareVersion: string };
+  "talos.resource.definitions.block.MountSpec": { targetPath: string; selinuxLabel: string; projectQuotaSupport: boolean; parentId: string; fileMode: number; uid: string; gid: string; recursiveRelabel: boolean; bindTarget: string; parameters: Schemas["talos.resource.definitions.block.ParameterSpec"][]; secure: boolean; noExec: boolean };
+  "talos.resource.definitions.block.ParameterSpec": { type: "FS_PARAMETER_TYPE_STRING_VALUE" | "FS_PARAMETER_TYPE_BOOLEAN_VALUE" | "FS_PARAMETER_TYPE_BINARY_VALUE"; name: string; string: string; binary: string };
+  "talos.resource.definitions.block.SymlinkProvisioningSpec": { symlinkTargetPath: string; force: boolean };
   "talos.resource.definitions.block.SystemDiskSpec": { diskId: string; devPath: string };
+  "talos.resource.definitions.block.TPMEncryptionOptionsInfo": { pcRs: string[]; pubKeyPcRs: string[] };
+  "talos.resource.definitions.block.VolumeStatusSpec": { phase: "VOLUME_PHASE_WAITING" | "VOLUME_PHASE_FAILED" | "VOLUME_PHASE_MISSING" | "VOLUME_PHASE_LOCATED" | "VOLUME_PHASE_PROVISIONED" | "VOLUME_PHASE_PREPARED" | "VOLUME_PHASE_READY" | "VOLUME_PHASE_CLOSED"; location: string; errorMessage: string; uuid: string; partitionUuid: string; preFailPhase: "VOLUME_PHASE_WAITING" | "VOLUME_PHASE_FAILED" | "VOLUME_PHASE_MISSING" | "VOLUME_PHASE_LOCATED" | "VOLUME_PHASE_PROVISIONED" | "VOLUME_PHASE_PREPARED" | "VOLUME_PHASE_READY" | "VOLUME_PHASE_CLOSED"; parentLocation: string; partitionIndex: string; size: string; filesystem: "FILESYSTEM_TYPE_NONE" | "FILESYSTEM_TYPE_XFS" | "FILESYSTEM_TYPE_VFAT" | "FILESYSTEM_TYPE_EXT4" | "FILESYSTEM_TYPE_ISO9660" | "FILESYSTEM_TYPE_SWAP" | "FILESYSTEM_TYPE_VIRTIOFS" | "FILESYSTEM_TYPE_BTRFS"; mountLocation: string; encryptionProvider: "ENCRYPTION_PROVIDER_NONE" | "ENCRYPTION_PROVIDER_LUKS2"; prettySize: string; encryptionFailedSyncs: string[]; mountSpec?: Schemas["talos.resource.definitions.block.MountSpec"]; type: "VOLUME_TYPE_PARTITION" | "VOLUME_TYPE_DISK" | "VOLUME_TYPE_TMPFS" | "VOLUME_TYPE_DIRECTORY" | "VOLUME_TYPE_SYMLINK" | "VOLUME_TYPE_OVERLAY" | "VOLUME_TYPE_EXTERNAL"; configuredEncryptionKeys: string[]; symlinkSpec?: Schemas["talos.resource.definitions.block.SymlinkProvisioningSpec"]; parentId: string; encryptionLockedToState: boolean; encryptionSlot: string; tpmEncryptionOptions?: Schemas["talos.resource.definitions.block.TPMEncryptionOptionsInfo"]; encryptionAllowDiscards: boolean; trimEnabled: boolean; trimInterval?: string; scrubEnabled: boolean; scrubInterval?: string };
   "talos.resource.definitions.cluster.ControlPlane": { apiServerPort: string };
   "talos.resource.definitions.cluster.IdentitySpec": { nodeId: string };
   "talos.resource.definitions.cluster.InfoSpec": { clusterId: string; clusterName: string };
@@ -1317,6 +1333,7 @@ export interface Schemas {
   "talos.resource.definitions.k8s.KubePrismEndpoint": { host: string; port: number };
   "talos.resource.definitions.k8s.NodeStatusSpec": { nodename: string; nodeReady: boolean; unschedulable: boolean; labels: Record<string, string>; annotations: Record<string, string>; podCidRs: Schemas["common.NetIPPrefix"][] };
   "talos.resource.definitions.k8s.NodenameSpec": { nodename: string; hostnameVersion: string; skipNodeRegistration: boolean };
+  "talos.resource.definitions.network.AddressSpecSpec": { address?: Schemas["common.NetIPPrefix"]; linkName: string; family: "NETHELPERS_FAMILY_UNSPECIFIED" | "FAMILY_INET4" | "FAMILY_INET6"; scope: "SCOPE_GLOBAL" | "SCOPE_SITE" | "SCOPE_LINK" | "SCOPE_HOST" | "SCOPE_NOWHERE"; flags: number; announceWithArp: boolean; configLayer: "CONFIG_DEFAULT" | "CONFIG_CMDLINE" | "CONFIG_PLATFORM" | "CONFIG_OPERATOR" | "CONFIG_MACHINE_CONFIGURATION"; priority: number };
   "talos.resource.definitions.network.AddressStatusSpec": { address?: Schemas["common.NetIPPrefix"]; local?: Schemas["common.NetIP"]; broadcast?: Schemas["common.NetIP"]; anycast?: Schemas["common.NetIP"]; multicast?: Schemas["common.NetIP"]; linkIndex: number; linkName: string; family: "NETHELPERS_FAMILY_UNSPECIFIED" | "FAMILY_INET4" | "FAMILY_INET6"; scope: "SCOPE_GLOBAL" | "SCOPE_SITE" | "SCOPE_LINK" | "SCOPE_HOST" | "SCOPE_NOWHERE"; flags: number; priority: number };
   "talos.resource.definitions.network.BondMasterSpec": { mode: "BOND_MODE_ROUNDROBIN" | "BOND_MODE_ACTIVE_BACKUP" | "BOND_MODE_XOR" | "BOND_MODE_BROADCAST" | "BOND_MODE8023_AD" | "BOND_MODE_TLB" | "BOND_MODE_ALB"; hashPolicy: "BOND_XMIT_POLICY_LAYER2" | "BOND_XMIT_POLICY_LAYER34" | "BOND_XMIT_POLICY_LAYER23" | "BOND_XMIT_POLICY_ENCAP23" | "BOND_XMIT_POLICY_ENCAP34"; lacpRate: "LACP_RATE_SLOW" | "LACP_RATE_FAST"; arpValidate: "ARP_VALIDATE_NONE" | "ARP_VALIDATE_ACTIVE" | "ARP_VALIDATE_BACKUP" | "ARP_VALIDATE_ALL" | "ARP_VALIDATE_FILTER" | "ARP_VALIDATE_FILTER_ACTIVE" | "ARP_VALIDATE_FILTER_BACKUP"; arpAllTargets: "ARP_ALL_TARGETS_ANY" | "ARP_ALL_TARGETS_ALL"; primaryIndex: number; primaryReselect: "PRIMARY_RESELECT_ALWAYS" | "PRIMARY_RESELECT_BETTER" | "PRIMARY_RESELECT_FAILURE"; failOverMac: "FAIL_OVER_MAC_NONE" | "FAIL_OVER_MAC_ACTIVE" | "FAIL_OVER_MAC_FOLLOW"; adSelect: "AD_SELECT_STABLE" | "AD_SELECT_BANDWIDTH" | "AD_SELECT_COUNT"; miiMon: number; upDelay: number; downDelay: number; arpInterval: number; resendIgmp: number; minLinks: number; lpInterval: number; packetsPerSlave: number; numPeerNotif: number; tlbDynamicLb: number; allSlavesActive: number; useCarrier: boolean; adActorSysPrio: number; adUserPortKey: number; peerNotifyDelay: number; arpipTargets: Schemas["common.NetIP"][]; nsip6Targets: Schemas["common.NetIP"][]; adlacpActive: "ADLACP_ACTIVE_OFF" | "ADLACP_ACTIVE_ON"; missedMax: number; primary: string };
   "talos.resource.definitions.network.BridgeMasterSpec": { stp?: Schemas["talos.resource.definitions.network.STPSpec"]; vlan?: Schemas["talos.resource.definitions.network.BridgeVLANSpec"] };

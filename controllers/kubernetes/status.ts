@@ -34,12 +34,13 @@ export function kubernetesStatusController(
         kind: "write",
         labels: { [LABEL_CLUSTER]: id },
         spec: {
-          nodes: nodes.map(({ name, version, isReady, skipsAudit, labels }) => ({
+          nodes: nodes.map(({ name, version, isReady, skipsAudit, labels, pressure = [] }) => ({
             nodename: name,
             kubeletVersion: version,
             ready: isReady,
             skipAudit: skipsAudit,
             failureDomain: labelOf(labels, label),
+            pressure: [...pressure],
           })),
           staticPods: [...Map.groupBy(pods, ({ node }) => node)].map(([nodename, ofNode]) => ({
             nodename,

@@ -47,7 +47,7 @@ export function usageHandlers(boot: Boot): Partial<Handlers<typeof MachineServic
           filesystem: `/dev/${name}6`,
           mountedOn: "/var",
           size: BigInt(sizeBytes),
-          available: left(sizeBytes),
+          available: BigInt(Math.floor(sizeBytes * (100 - boot.core.quirks.varPercent) / 100)),
         })),
       }],
     }),

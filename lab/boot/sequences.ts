@@ -27,7 +27,7 @@ import { prepareState, prepareVolumes, unlockState } from "./encryption.ts";
 import { runEtcd } from "../etcd/member.ts";
 import { stableHostname } from "../hardware.ts";
 import { failsAt, pullInstaller } from "../images/installer_image.ts";
-import { kernelCmdline, publishInventory } from "../resources/inventory.ts";
+import { extensionsOf, kernelCmdline, publishInventory } from "../resources/inventory.ts";
 import { runApiServer } from "../kubernetes/api_server.ts";
 import { runExposer } from "../kubernetes/exposer.ts";
 import { runKubelet } from "../kubernetes/kubelet.ts";
@@ -53,6 +53,7 @@ import { sandboxError } from "../kubernetes/containerd.ts";
 import { admits } from "../network/firewall.ts";
 import type { ClusterPeer, ClusterWorld } from "../world.ts";
 import { eraseDisk } from "../resources/disk_contents.ts";
+import { startExtensionServices } from "./extension_services.ts";
 
 /** Runs a background task. A failure is logged and does not stop the machine. */
 export type Spawn = (name: string, run: () => Promise<void>) => void;
@@ -221,6 +222,7 @@ async function startServices(boot: Boot, spawn: Spawn): Promise<void> {
       boot.services.get(id)?.health === "healthy" ||
       id === "etcd" && core.quirks.runsWithoutEtcd
     );
+  await startExtensionServices(boot, extensionsOf(boot));
   await core.changed.until(isUp, signal);
   setStage(boot, "running");
 }

@@ -40,6 +40,8 @@ interface State {
   member: EtcdMember;
   isRunning: boolean;
   isLost: boolean;
+  /** Where it listens, while that differs from the URLs that the other members know. */
+  moved?: Pick<EtcdMember, "peerUrl" | "clientUrl"> | undefined;
   /** The version of its binary; absent before its first start. */
   version?: string;
   /** The minor version of its data. */
@@ -75,10 +77,22 @@ export class EtcdCluster {
     return this.#states.size > 0;
   }
 
-  /** Whether a majority of voters runs. */
+  /**
+   * Whether a majority of voters runs. A member with a new address still calls the others, so one
+   * that has kept its address is enough to lead them.
+   */
   hasQuorum(): boolean {
     const voters = this.#voters();
-    return voters.filter(({ isRunning }) => isRunning).length * 2 > voters.length;
+    const running = voters.filter(({ isRunning }) => isRunning);
+    return running.length * 2 > voters.length &&
+      (voters.length === 1 || running.some(({ moved }) => moved === undefined));
+  }
+
+  /** Sets the URLs of a member's next start. Talos stores them in etcd as soon as it has a quorum. */
+  listenAt(id: bigint, { peerUrl, clientUrl }: EtcdApplicant): void {
+    const state = this.#states.get(id);
+    if (state === undefined) return;
+    state.moved = peerUrl === state.member.peerUrl ? undefined : { peerUrl, clientUrl };
   }
 
   /** Whether a member exists and is running. */
@@ -282,6 +296,10 @@ export class EtcdCluster {
 
   #settle(): void {
     this.#raftIndex++;
+    for (const state of this.hasQuorum() ? this.#states.values() : []) {
+      if (!state.isRunning || state.moved === undefined) continue;
+      [state.member, state.moved] = [{ ...state.member, ...state.moved }, undefined];
+    }
     this.#elect();
     this.#agreeOnVersion();
     this.#changed();

@@ -82,3 +82,19 @@ Deno.test("EtcdCluster.lose() destroys the cluster when the last member loses it
   assert.equal(etcd.isBootstrapped(), false);
   etcd.bootstrap(applicant("m3"));
 });
+
+Deno.test("members with new addresses have a quorum only while one has kept its address", () => {
+  const { etcd, ids } = clusterOf(3);
+  const restart = (at: number, name: string): void => {
+    const id = ids[at] ?? 0n;
+    etcd.stop(id);
+    etcd.listenAt(id, applicant(name));
+    etcd.start(id);
+  };
+  const hosts = () => etcd.members().map(({ peerUrl }) => new URL(peerUrl).hostname);
+  ids.forEach((id) => etcd.stop(id));
+  ["a", "b", "c"].forEach((name, at) => restart(at, name));
+  assert.deepEqual([etcd.hasQuorum(), hosts()], [false, ["m1", "m2", "m3"]]);
+  restart(0, "m1");
+  assert.deepEqual([etcd.hasQuorum(), hosts()], [true, ["m1", "b", "c"]]);
+});

@@ -70,6 +70,7 @@ export async function runEtcd(boot: Boot, cluster: ClusterWorld): Promise<void> 
   const quotaBytes = Number(extraArgs["quota-backend-bytes"]) || DEFAULT_QUOTA_BYTES;
   cluster.databases.start(id, core.hardware.uuid, quotaBytes < 0 ? Infinity : quotaBytes);
   await cluster.realDatabases?.start(id, core.hardware.uuid, quotaBytes);
+  etcd.listenAt(id, applicantOf(boot));
   if (!etcd.start(id, version)) return setService(boot, "etcd", "Failed", REMOVED);
   try {
     await superviseMember(boot, cluster, id);

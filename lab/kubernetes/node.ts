@@ -86,14 +86,14 @@ async function postStatus(
   }
   while (isConnected()) {
     const [{ pods }, { config }] = [kubernetes, boot];
-    const isReady = hasPodNetwork(cluster);
+    const [isReady, { varPercent }] = [hasPodNetwork(cluster), core.quirks];
     post();
     if (nodes.find(name)?.isReady !== isReady) nodes.edit(name, { isReady });
     await untilAny(
       [core.changed, changed, objects.changed, nodes.changesOf(name)],
       () =>
         !isConnected() || isAbandoned() || kubernetes.pods !== pods || boot.config !== config ||
-        !isReady && hasPodNetwork(cluster),
+        core.quirks.varPercent !== varPercent || !isReady && hasPodNetwork(cluster),
       signal,
     );
   }

@@ -17,6 +17,9 @@ import { componentOf, sectionOf } from "./components.ts";
 /** How much of each resource an emulated machine has free. */
 const FREE_PERCENT = 80;
 
+/** The kubelet's default for `imagefs.available` is 15%, and images are on `/var`. */
+const EVICTION_PERCENT = 85;
+
 const DIAGNOSTIC = ["Diagnostics.runtime.talos.dev", "kubelet-csr"] as const;
 const NODE_IP = ["NodeIPs.kubernetes.talos.dev", "kubelet"] as const;
 
@@ -42,6 +45,7 @@ export function pressureOf(boot: Boot): string[] {
         ? "PIDPressure"
         : "DiskPressure"
     );
+  if (boot.core.quirks.varPercent >= EVICTION_PERCENT) conditions.push("DiskPressure");
   return [...new Set(conditions)];
 }
 

@@ -5,8 +5,12 @@
 import { create } from "@bufbuild/protobuf";
 import { ipv6Bytes, parseIpv4 } from "../../link/addresses.ts";
 import { type NetIPPrefix, NetIPPrefixSchema } from "../../proto/gen/talos/common_pb.ts";
-import { NethelpersScope as Scope } from "../../proto/gen/talos/resource/enums_pb.ts";
 import {
+  NethelpersScope as Scope,
+  NetworkConfigLayer as Layer,
+} from "../../proto/gen/talos/resource/enums_pb.ts";
+import {
+  AddressSpecSpecSchema,
   AddressStatusSpecSchema,
   NodeAddressSpecSchema,
 } from "../../proto/gen/talos/resource/network_pb.ts";
@@ -41,6 +45,17 @@ export function publishAddresses(boot: Boot): void {
       }),
     );
   }
+  const { address, isLeased } = boot.core.hardware;
+  boot.resources.put(
+    "AddressSpecs.net.talos.dev",
+    `eth0/${address}/24`,
+    AddressSpecSpecSchema,
+    create(AddressSpecSpecSchema, {
+      address: prefixOf({ ip: address, length: 24 }),
+      linkName: "eth0",
+      configLayer: isLeased ? Layer.CONFIG_OPERATOR : Layer.CONFIG_PLATFORM,
+    }),
+  );
   const ids = new Set(all.map(({ link, ip, length }) => `${link}/${ip}/${length}`));
   const kind = { namespace: "network", type: "AddressStatuses.net.talos.dev" };
   for (const { metadata: { id } } of boot.resources.state.snapshot(kind)) {

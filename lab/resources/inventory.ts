@@ -181,13 +181,21 @@ export function kernelCmdline({ core, kernelArgs }: Boot): string {
   return `talos.platform=${core.platform} console=ttyS0 ${kernelArgs}`.trimEnd();
 }
 
-function publishExtensions(boot: Boot): void {
-  const { disk, mediaSchematicText } = boot.core;
-  const text = disk.installation ? disk.installation.schematicText : mediaSchematicText;
-  const extensions = text
+function schematicTextOf({ core: { disk, mediaSchematicText } }: Boot): string | undefined {
+  return disk.installation ? disk.installation.schematicText : mediaSchematicText;
+}
+
+/** The extensions of the running image, as `NAME:VERSION`. */
+export function extensionsOf(boot: Boot): readonly string[] {
+  const text = schematicTextOf(boot);
+  return text
     ? readSchematic(text).extensions.map((name) => `${name.split("/").at(-1)}:v1.0.0`)
     : boot.core.extensions;
-  const layers = extensions.map((extension) => {
+}
+
+function publishExtensions(boot: Boot): void {
+  const [{ disk }, text] = [boot.core, schematicTextOf(boot)];
+  const layers = extensionsOf(boot).map((extension) => {
     const [name = "", version = ""] = extension.split(":");
     return { name, version, author: "", extraInfo: "" };
   });

@@ -3,7 +3,7 @@
 /** Decides which Talos versions a machine in maintenance mode can install. @module */
 
 import type { Resource } from "../../lib/cosi/resource.ts";
-import { parseVersion } from "../../lib/lang/version.ts";
+import { parseVersion, talosMinor } from "../../lib/lang/version.ts";
 import { LABEL_STATIC_MACHINE } from "../labels.ts";
 import type { MachineStatus } from "./machine.ts";
 
@@ -21,11 +21,26 @@ export function canInstall(running: string, wanted: string): boolean {
   return own.minor === other.minor || own.minor >= 13 && own.minor < other.minor;
 }
 
-/** Why a machine cannot install a version, worded to follow a count. A static provider boots any. */
+/** The next step for a machine that cannot install a version. */
+export function adviseOnMedia(wanted: string): string {
+  return `boot from media with Talos ${releaseOf(wanted)}`;
+}
+
+/**
+ * Why a machine cannot install a version, worded to follow a count. A static provider boots any.
+ *
+ * @param contract The version of the cluster's configurations, which an upgrade does not raise.
+ * Boot media from that version on can read them.
+ */
 export function whyCannotInstall(
   { metadata, spec }: Resource<typeof MachineStatus>,
   wanted: string,
+  contract = wanted,
 ): string | undefined {
+  const minor = talosMinor(spec.talosVersion);
+  if (talosMinor(contract) >= 0 && talosMinor(contract) <= minor && minor < talosMinor(wanted)) {
+    return;
+  }
   if (LABEL_STATIC_MACHINE in metadata.labels || canInstall(spec.talosVersion, wanted)) return;
   return `with Talos ${releaseOf(spec.talosVersion)} that cannot install ${releaseOf(wanted)}`;
 }

@@ -25,6 +25,7 @@ import { RolloutReason } from "./rollout.ts";
 import { GitSourceReason } from "./git_sources.ts";
 import { StagedUpgradeReason } from "./staged_upgrade.ts";
 import { UpgradeReason } from "./upgrade.ts";
+import { LastingReason } from "./lasting.ts";
 import { StorageReason } from "./storage.ts";
 
 /** The reasons of one topic. */
@@ -37,6 +38,7 @@ export interface ReasonArea {
 export const REASON_AREAS: readonly ReasonArea[] = [
   area("Join requests", JoinReason),
   area("Machines", MachineReason),
+  area("Lasting problems of machines", LastingReason),
   area("Clusters and machine sets", ClusterReason),
   area("Machine configuration", ConfigReason),
   area("Risky changes", RiskReason),

@@ -61,6 +61,8 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     RemovalBlocked RepairBlocked RolloutStopped UpgradeCheckFailed UpgradeWaitsForMachine
     UpgradeWaitsForOtherOperation WaitingForRestoreCheck`,
   actionRequired: `
+    NodePressure TalosDiagnostic VolumeFailed BootWaitsForService VarFillingUp
+    EtcdPeerAddressChanged TalosVersionDiffers ControlPlaneOnDHCP InstallImagePinned
     PatchRolledBack RollbackProposed RollbackDidNotHeal MachineSetOversized
     AddressPoolExhausted HelmHookFailed MachineVariableMissing OverlayChanged
     CustomInstallerReplaced ImageArgumentsIgnored ImageLosesArguments ImageLosesExtensions

@@ -47,6 +47,10 @@ export const DoctorReason = defineReasons({
     "etcd loses its quorum if one failure domain fails. It needs control planes in at least three domains.",
     "Label the machines, and replace a control plane with a machine of another domain. The server moves none by itself.",
   ),
+  ControlPlaneOnDHCP: finding(
+    "etcd's members find each other by address, and lose their quorum if all get new leases at once.",
+    "Give the control planes their present addresses as static ones. If your DHCP server reserves them, nothing is needed.",
+  ),
   DeletionProtectionOff: finding(
     "One command, or one deleted file in git, can wipe the cluster.",
     "Turn on its deletion protection.",

@@ -125,6 +125,10 @@ export const RiskReason = defineReasons({
     "An upgrade would replace a custom Talos image with one from the image factory.",
     "Name your images in the annotation batuta.altlinux.org/installer-image or in imageFactory.installerImage, or give the machine an equivalent schematic and acknowledge the risk.",
   ),
+  InstallImagePinned: risk(
+    "A config patch sets machine.install.image, so a new machine would run another Talos version than its cluster.",
+    "Remove the field from the patch. Name custom images in the annotation batuta.altlinux.org/installer-image.",
+  ),
   SecureBootSignerChanged: risk(
     "The new image may be signed with other keys. The firmware would refuse it, or the TPM would not unlock the disks.",
     "Use images with the present keys, or enroll the new keys and acknowledge the risk.",

@@ -15,6 +15,7 @@ import * as runtime from "./runtime.ts";
  * The machines define the same type names in other namespaces.
  */
 export const CACHED_TYPES: readonly ResourceType[] = [
+  network.TalosAddressSpec,
   network.TalosAddressStatus,
   hardware.TalosBlockDevice,
   runtime.TalosBootID,
@@ -47,4 +48,5 @@ export const CACHED_TYPES: readonly ResourceType[] = [
   hardware.TalosSystemDisk,
   hardware.TalosSystemInformation,
   runtime.TalosVersion,
+  hardware.TalosVolumeStatus,
 ];

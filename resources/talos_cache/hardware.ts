@@ -8,6 +8,7 @@ import {
   DiscoveredVolumeSpecSchema,
   DiskSpecSchema,
   SystemDiskSpecSchema,
+  VolumeStatusSpecSchema,
 } from "../../proto/gen/talos/resource/block_pb.ts";
 import {
   MemoryModuleSpecSchema,
@@ -118,4 +119,11 @@ export const TalosSystemInformation = defineResource({
       { name: "SKUNumber", jsonPath: "{.skuNumber}" },
     ],
   },
+});
+
+/** A volume of the machine, with its phase and its error; the ID ends in its name. */
+export const TalosVolumeStatus = defineResource({
+  type: "VolumeStatuses.block.talos.dev",
+  schema: VolumeStatusSpecSchema,
+  ...READABLE,
 });

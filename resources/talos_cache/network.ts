@@ -4,6 +4,7 @@
 
 import { defineResource } from "../../lib/cosi/resource.ts";
 import {
+  AddressSpecSpecSchema,
   AddressStatusSpecSchema,
   HostnameStatusSpecSchema,
   LinkStatusSpecSchema,
@@ -95,4 +96,11 @@ export const TalosRouteStatus = defineResource({
       { name: "Metric", jsonPath: "{.priority}" },
     ],
   },
+});
+
+/** An address that Talos wants a link to have, and whether it is configured or leased. */
+export const TalosAddressSpec = defineResource({
+  type: "AddressSpecs.net.talos.dev",
+  schema: AddressSpecSpecSchema,
+  ...READABLE,
 });

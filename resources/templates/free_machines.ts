@@ -14,7 +14,7 @@ import {
 } from "../cluster/failure_domains.ts";
 import { talosOf } from "../talos/compatibility.ts";
 import type { OfferedTalosVersion } from "../talos/talos_version.ts";
-import { whyCannotInstall } from "../machine/can_install.ts";
+import { adviseOnMedia, whyCannotInstall } from "../machine/can_install.ts";
 import type { MachineStatus } from "../machine/machine.ts";
 import { namesOfMachine, plainName } from "../machine/machine_names.ts";
 import { parseMachineId } from "../../lib/base/ids.ts";
@@ -54,6 +54,8 @@ export interface Demand {
   readonly selector: string | undefined;
   /** The cluster's Talos version, as it is offered. */
   readonly talos: string;
+  /** The version of the configurations of a cluster that exists. */
+  readonly contract?: string | undefined;
   /** Such as "workers". */
   readonly role: string;
   /** Set if the cluster has failure domains. */
@@ -67,7 +69,7 @@ export interface Demand {
  */
 export function pickFree(
   inventory: Inventory,
-  { count, selector, talos, role, spread }: Demand,
+  { count, selector, talos, contract, role, spread }: Demand,
   taken: Set<string>,
 ): string[] {
   const offer = inventory.offers.find(({ metadata }) => metadata.id === talos);
@@ -78,7 +80,7 @@ export function pickFree(
       taken.has(machine.metadata.id)
         ? "already chosen by this command"
         : inventory.unavailable.get(machine.metadata.id) ||
-          offer && whyCannotInstall(machine, talosOf(offer)) || "free",
+          offer && whyCannotInstall(machine, talosOf(offer), contract) || "free",
   );
   const domainOf = ({ metadata }: Status) =>
     spread ? machineDomainOf(spread.label, metadata.labels) : "";
@@ -90,6 +92,11 @@ export function pickFree(
     return picked;
   }
   const causes = [...byCause].map(([cause, { length }]) => `${length} ${cause}`).join(", ");
+  const hasOtherMedia = offer &&
+    matching.some((machine) =>
+      byCause.has(whyCannotInstall(machine, talosOf(offer), contract) ?? "")
+    );
+  const advice = hasOtherMedia ? `${adviseOnMedia(talosOf(offer))}, or ` : "";
   const reason = selector === undefined
     ? causes && `machines: ${causes}`
     : causes && `machines that match "${selector}": ${causes}`;
@@ -98,7 +105,7 @@ export function pickFree(
     `Cannot find ${count} free machine${count === 1 ? "" : "s"} for ${role} (${
       reason ||
       (selector === undefined ? "no machine has joined" : `no machine matches "${selector}"`)
-    }); see "batuta ctl machine list"`,
+    }); ${advice}see "batuta ctl machine list"`,
   );
 }
 

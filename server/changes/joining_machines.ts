@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Checks the patches of a change set on the machines that the same set adds to a cluster.
+ * Checks the patches of a change set on the machines that the same set adds to a cluster, and
+ * whether their boot media can read their configuration.
  *
  * A preview compares configurations, and such a machine has none yet. Its cluster may not exist
  * either, so the inputs that controllers would derive are replaced by examples.
@@ -14,7 +15,7 @@ import { duplicateNameRisk, nodeNameOf } from "../../controllers/safety/config_r
 import { summarize } from "../../controllers/safety/config_risk/summary.ts";
 import type { Risk } from "../../controllers/safety/risk_decision.ts";
 import { refOf, type Resource, type ResourceType } from "../../lib/cosi/resource.ts";
-import { type Content, listResources, peekResource } from "../../lib/cosi/typed.ts";
+import { type Content, listResources, peekResource, type StateView } from "../../lib/cosi/typed.ts";
 import { isImporting } from "../../resources/cluster/adoption.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion, ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
@@ -29,7 +30,9 @@ import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import {
   ANNOTATION_TALOS_VERSION,
   LABEL_CLUSTER,
+  LABEL_INSTALLED,
   LABEL_MACHINE_SET,
+  LABEL_STATIC_MACHINE,
 } from "../../resources/labels.ts";
 import { MachineInstallDiskStatus } from "../../resources/machine/installation.ts";
 import { TalosConfig } from "../../resources/talos/talos_session.ts";
@@ -40,6 +43,7 @@ import { createOverlay, type Overlay } from "../api/overlay.ts";
 import type { Configs } from "../view/preview/configs.ts";
 import {
   changesToTypes,
+  clustersAfter,
   counted,
   derive,
   type Member,
@@ -47,6 +51,15 @@ import {
   readerOf,
 } from "../view/preview/context.ts";
 import type { PredictedRisk } from "../view/preview/risks.ts";
+import { hasStrictSettings } from "../view/preview/settings.ts";
+import { findPinnedImageRisks } from "../../controllers/safety/risk/pinned_image.ts";
+import { talosMinor, versionOfImage } from "../../lib/lang/version.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { adviseOnMedia, canInstall, releaseOf } from "../../resources/machine/can_install.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
+import { talosOf } from "../../resources/talos/compatibility.ts";
+import { configFacts, parseDocuments } from "../../talos/config/documents.ts";
+import { validateConfig } from "../../talos/config/validate/validate.ts";
 
 /** The most configurations that are generated for one cluster. */
 const MAX_CHECKED = 250;
@@ -70,14 +83,9 @@ export async function checkJoiningMachines(
     const joining = listResources(after, ClusterMachine, { [LABEL_CLUSTER]: name })
       .filter(({ metadata }) => before.peek(metadata) === undefined);
     if (cluster === undefined || joining.length === 0) continue;
-    const alike = Map.groupBy(joining, ({ metadata: { id, labels } }) =>
-      JSON.stringify([
-        labels[LABEL_MACHINE_SET],
-        peekResource(after, ClusterMachineConfigPatch, id)?.spec.patches,
-      ]));
     const failing = new Map<string, Member[]>();
     const nodeNames = new Set<string | undefined>();
-    for (const members of alike.values().take(MAX_CHECKED)) {
+    for (const members of groupAlike(after, joining)) {
       await context.pause();
       const { error, nodeName, found = [] } =
         members[0] && await check(context, configs, cluster, members[0]) || {};
@@ -94,7 +102,7 @@ export async function checkJoiningMachines(
       problems.push({ change, text });
     }
   }
-  return { problems, risks };
+  return { problems: [...problems, ...await checkBootMedia(context, configs)], risks };
 }
 
 /** Returns the risks, or the generation error unless it also occurs without the changed patches. */
@@ -110,8 +118,17 @@ async function check(
   const patched = await configs.generate(state, id);
   // The machines of an imported cluster run their configuration already.
   if ("data" in patched && !isImporting(cluster.metadata)) {
+    const { installImage: image } = configFacts(parseDocuments(textOf(patched.data)));
+    const pinned = { image, isStrict: hasStrictSettings(context.before) };
+    const talos = talosOfCluster(state, cluster);
+    const { patches = [] } = peekResource(state, ClusterMachineConfigPatch, id)?.spec ?? {};
+    const isPinned = image !== undefined && patches.some((text) => text.includes(image)) &&
+      !isInstalled(state, id) && versionOfImage(image) !== talos;
     return {
-      found: await readConfigRisks(member, patched.data, undefined, readerOf(state)),
+      found: [
+        ...await readConfigRisks(member, patched.data, undefined, readerOf(state)),
+        ...isPinned ? findPinnedImageRisks(pinned, cluster.spec.talosVersion) : [],
+      ],
       nodeName: nodeNameOf(summarize(patched.data).naming),
     };
   }
@@ -119,6 +136,87 @@ async function check(
   for (const { ref } of changesToTypes(context, ConfigPatch)) state.remove(ref);
   await configs.collectPatches(state, id);
   return "data" in await configs.generate(state, id) ? { error: patched.error } : {};
+}
+
+function textOf(data: Uint8Array): string {
+  return new TextDecoder().decode(data);
+}
+
+function isInstalled(state: StateView, id: string): boolean {
+  return LABEL_INSTALLED in (state.peek(refOf(MachineStatus, id))?.metadata.labels ?? {});
+}
+
+function talosOfCluster(state: StateView, { spec }: Resource<typeof Cluster>): string {
+  const offered = peekResource(state, OfferedTalosVersion, spec.talosVersion);
+  return offered ? talosOf(offered) : spec.talosVersion;
+}
+
+/** The version of boot media that are older than their cluster, and must read its configuration. */
+function olderMediaOf(state: StateView, id: string, talos: string): string | undefined {
+  const status = peekResource(state, MachineStatus, id);
+  // An installed Talos is upgraded first, and a static provider boots the cluster's version.
+  if (!status || isInstalled(state, id) || LABEL_STATIC_MACHINE in status.metadata.labels) return;
+  const running = status.spec.talosVersion;
+  const isOlder = talosMinor(running) >= 0 && talosMinor(running) < talosMinor(talos);
+  return isOlder && !canInstall(running, talos) ? running : undefined;
+}
+
+/** Validates the configuration of each joining machine as the Talos of its boot media does. */
+async function checkBootMedia(
+  context: PreviewContext,
+  configs: Configs,
+): Promise<{ change: number; text: string }[]> {
+  const { before, after } = context;
+  const problems = [];
+  for (const [name, change] of clustersAfter(context, MachineSet, MachineSetNode)) {
+    const cluster = peekResource(after, Cluster, name);
+    if (cluster === undefined || isImporting(cluster.metadata)) continue;
+    const talos = talosOfCluster(after, cluster);
+    const joining = listResources(after, ClusterMachine, { [LABEL_CLUSTER]: name })
+      .filter(({ metadata }) => before.peek(metadata) === undefined);
+    const byMedia = Map.groupBy(joining, ({ metadata }) => olderMediaOf(after, metadata.id, talos));
+    for (const [media, all] of byMedia) {
+      if (media === undefined) continue;
+      for (const members of groupAlike(after, all)) {
+        await context.pause();
+        const error = members[0] &&
+          await whyUnreadable(context, configs, cluster, members[0], media);
+        if (!error) continue;
+        const text = `${counted(members)} cannot install Talos ${releaseOf(talos)}, because Talos ${
+          releaseOf(media)
+        } on the boot media would refuse the configuration (${error}); ${adviseOnMedia(talos)}`;
+        problems.push({ change, text });
+      }
+    }
+  }
+  return problems;
+}
+
+async function whyUnreadable(
+  context: PreviewContext,
+  configs: Configs,
+  cluster: Resource<typeof Cluster>,
+  member: Member,
+  media: string,
+): Promise<string | undefined> {
+  const state = createOverlay(context.after);
+  await addExamples(state, cluster, member, context.nowMs);
+  const generated = await configs.generate(state, member.metadata.id);
+  if (!("data" in generated)) return undefined;
+  const errorsIn = (talosVersion: string) =>
+    validateConfig(textOf(generated.data), { talosVersion, mode: "cloud" })
+      .filter(({ severity }) => severity === "error").map(({ message }) => message);
+  const ofAnyVersion = errorsIn(talosOfCluster(state, cluster));
+  return errorsIn(media).find((message) => !ofAnyVersion.includes(message));
+}
+
+/** Groups the machines that get the same configuration. */
+function groupAlike(state: StateView, members: readonly Member[]): Iterable<Member[]> {
+  return Map.groupBy(members, ({ metadata: { id, labels } }) =>
+    JSON.stringify([
+      labels[LABEL_MACHINE_SET],
+      peekResource(state, ClusterMachineConfigPatch, id)?.spec.patches,
+    ])).values().take(MAX_CHECKED);
 }
 
 async function addExamples(

@@ -33,7 +33,7 @@ export const RISKS = section({
     false,
     "Refuses a new unknown or misplaced key under `batuta.altlinux.org/`. A file that drops a " +
       "cluster setting, and an unreachable endpoint, need an acknowledgement also with `omnictl`. " +
-      "Otherwise only plans report these.",
+      "So does a patch that installs another Talos version. Otherwise only plans report these.",
   ),
   canaryReboots: flag(
     false,

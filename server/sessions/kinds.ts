@@ -8,7 +8,7 @@
 
 import { fromBinary } from "@bufbuild/protobuf";
 import type { ResourceType, SpecOf } from "../../lib/cosi/resource.ts";
-import { NethelpersScope } from "../../proto/gen/talos/resource/enums_pb.ts";
+import { NethelpersScope, NetworkConfigLayer } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { CACHED_TYPES } from "../../resources/talos_cache/cached_types.ts";
 import { TalosInfo, TalosMember } from "../../resources/talos_cache/cluster.ts";
 import { TalosConfigHash } from "../../resources/talos_cache/config.ts";
@@ -17,6 +17,7 @@ import * as network from "../../resources/talos_cache/network.ts";
 import * as runtime from "../../resources/talos_cache/runtime.ts";
 import type { CachedKind, CachedResource } from "../../talos/reflector.ts";
 import { isUnnamedPartition } from "../../talos/disk_content.ts";
+import { volumeErrorOf } from "../../resources/talos_cache/volume_error.ts";
 
 /** Namespaces on a machine by the group in the type's name; fixed by Talos. */
 const NAMESPACE_OF_GROUP: Readonly<Record<string, string>> = {
@@ -83,9 +84,9 @@ const MINOR_LINKS: ReadonlySet<string> = new Set([
   "sit",
 ]);
 
-function keep<T extends ResourceType>(of: T, isKept: (spec: SpecOf<T>) => boolean) {
-  const filter = ({ protoSpec }: CachedResource): boolean =>
-    isKept(fromBinary(of.schema, protoSpec) as SpecOf<T>);
+function keep<T extends ResourceType>(of: T, isKept: (spec: SpecOf<T>, id: string) => boolean) {
+  const filter = ({ protoSpec, id }: CachedResource): boolean =>
+    isKept(fromBinary(of.schema, protoSpec) as SpecOf<T>, id);
   return [of.type, { namespace: namespaceOf(of.type), type: of.type, filter }] as const;
 }
 
@@ -97,6 +98,8 @@ const FILTERED: ReadonlyMap<string, CachedKind> = new Map([
   keep(hardware.TalosBlockDevice, isUnnamedPartition),
   keep(hardware.TalosDiscoveredVolume, ({ devPath }) => !devPath.startsWith("/dev/loop")),
   keep(hardware.TalosPCIDevice, ({ classId }) => !CHIPSET_CLASSES.has(parseInt(classId, 16))),
+  keep(hardware.TalosVolumeStatus, (spec, id) => volumeErrorOf(id, spec) !== undefined),
+  keep(network.TalosAddressSpec, (spec) => spec.configLayer === NetworkConfigLayer.CONFIG_OPERATOR),
   keep(network.TalosAddressStatus, ({ scope }) => scope === NethelpersScope.SCOPE_GLOBAL),
   keep(network.TalosLinkStatus, ({ kind }) => !MINOR_LINKS.has(kind)),
   keep(network.TalosRouteStatus, ({ destination }) => !destination?.prefixLength),

@@ -11,6 +11,7 @@ import { createUsageArchive } from "../sessions/usage/archive.ts";
 import { UsageSampler } from "../sessions/usage/sampler.ts";
 import { createUsageSources } from "../sessions/usage/sources.ts";
 import { type Context, inBackground } from "./context.ts";
+import { recordVarUsage } from "../sessions/usage/var_usage.ts";
 
 /** Samples in the background until the server stops. */
 export function startUsageSampling(
@@ -20,7 +21,13 @@ export function startUsageSampling(
   watches: ClusterWatches,
   records: UsageRecords,
 ): UsageSampler {
-  const sources = createUsageSources(state, sessions, watches);
+  const sources = {
+    ...createUsageSources(state, sessions, watches),
+    recordVarUsage: (percents: ReadonlyMap<string, number>) =>
+      recordVarUsage(state, percents).catch((error) =>
+        context.log.warn("cannot record the usage of /var", { error })
+      ),
+  };
   const archive = createUsageArchive(records, context.log);
   const sampler = new UsageSampler(sources, archive, systemClock, context.signal);
   context.cleanup.defer(() => sampler.save());

@@ -190,11 +190,15 @@ function loadRoot(
       line,
       message: message + (hint || `; ${TOO_OLD}`),
     }));
+    const isExplained = problems.every(({ path }) => path.endsWith("$$patch"));
     const places = hinted.map(({ line, message, hint }) => `line ${line}: ${message}${hint}`);
     throw new CodedError(
       "invalidArgument",
       `${prefix}: unknown keys found during decoding:\n${writeYaml(unknown)}`,
-      { cause: new Error([...places, TOO_OLD].join("\n")), details: { findings } },
+      {
+        cause: new Error([...places, ...isExplained ? [] : [TOO_OLD]].join("\n")),
+        details: { findings },
+      },
     );
   }
   const name = found.type.fields.has("name") && found.kind !== MAIN_KIND ? value.name : undefined;

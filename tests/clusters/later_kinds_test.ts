@@ -34,6 +34,7 @@ Deno.test("only the known controllers read lists that are filtered or copied on 
       "machine.MachineStatusController LinkStatuses",
       "machine.MachineStatusController RouteStatuses",
       "risk.ClusterRiskStatusController LinkStatuses",
+      "incident.MachineProblemsController VolumeStatuses",
       "verification.ConfigVerificationController LinkStatuses",
     ].sort(),
   );

@@ -86,6 +86,8 @@ const ADDED_FIELDS = new Set([
   'undrainedreason: ""',
   'runningtalosversion: ""',
   'runningkubernetesversion: ""',
+  "pressure: []",
+  "peerurls: []",
 ]);
 
 function withoutAddedFields(text: string): string {

@@ -6,7 +6,13 @@ import { retryOnConflict } from "../../../lib/base/retry.ts";
 import { oneLine } from "../../../lib/base/words.ts";
 import { sameRecord } from "../../../lib/cosi/state/same_record.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
-import { draftOf, findResource, replaceResource } from "../../../lib/cosi/typed.ts";
+import {
+  draftOf,
+  findResource,
+  findResources,
+  replaceResource,
+  selectionOf,
+} from "../../../lib/cosi/typed.ts";
 import type { ComponentReleases } from "../../../proto/gen/batuta/release_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
@@ -20,6 +26,10 @@ import { getCluster, readCluster } from "./list.ts";
 import { parseDuration } from "../../../lib/lang/duration.ts";
 import { type Description, printDescription } from "../output/print.ts";
 import type { OutputOptions } from "../output/formats.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { MachineProblems } from "../../../resources/machine/machine_problems.ts";
+import { LastingReason } from "../../../resources/reasons/lasting.ts";
 
 /** Sets the channel and the delay if they are given, and prints the available upgrades. */
 export async function runClusterChannel(
@@ -77,10 +87,22 @@ export async function describeChannel(state: State, id: string): Promise<Descrip
       ? `cluster ${id} follows no release channel`
       : `cluster ${id} follows patch releases with a delay of ${wait}`,
     status?.talos && describe("Talos", status.talos),
+    ...await describeOtherVersions(state, id),
     status?.kubernetes && describe("Kubernetes", status.kubernetes),
     status?.reason,
   ];
   return { data, text: lines.flatMap((line) => line ? `${oneLine(line)}\n` : []).join("") };
+}
+
+/** The releases compare the desired version, which some machines may not run. */
+async function describeOtherVersions(state: State, cluster: string): Promise<string[]> {
+  const all = await findResources(state, MachineProblems, selectionOf({ [LABEL_CLUSTER]: cluster }))
+    // An older server does not have the type.
+    .catch((error) => codeOf(error) === undefined ? Promise.reject(error) : []);
+  const messages = all.flatMap(({ spec }) => spec.problems)
+    .flatMap(({ code, message }) => code === LastingReason.TalosVersionDiffers.code ? message : []);
+  return [...Map.groupBy(messages, (message) => message)]
+    .map(([message, { length }]) => `warning for ${length} of its machines: ${message}`);
 }
 
 /** The annotations of a Cluster that follows this channel. */

@@ -76,3 +76,12 @@ Deno.test("pickFree() fills the smallest failure domain first, and an unknown on
   deepStrictEqual(spreading(3, []), ["a1", "b1", "c1"]);
   deepStrictEqual(spreading(2, ["a", "b"]), ["c1", "0"]);
 });
+
+Deno.test("pickFree() takes older boot media that can read the cluster's configurations", () => {
+  const demand = { count: 2, selector: undefined, talos: "1.13.9", role: "the workers" };
+  deepStrictEqual(pickFree(INVENTORY, { ...demand, contract: "v1.12" }, new Set()), ["a", "b"]);
+  throws(
+    () => pickFree(INVENTORY, { ...demand, contract: "v1.13" }, new Set()),
+    /2 with Talos 1.12 that cannot install 1.13.*boot from media with Talos 1.13/,
+  );
+});

@@ -24,6 +24,7 @@ import type { EtcdMember } from "../../../talos/etcd_member.ts";
 import { isMemberAt, memberHex, type Survey } from "./survey.ts";
 import { findQuorumRisk } from "./quorum.ts";
 import { JOINING_MS, PROOF_MS } from "../timers.ts";
+import { lostPeerAddresses } from "./peer_addresses.ts";
 
 /** A control plane of the cluster, including one that is being removed. */
 export interface AuditedMachine {
@@ -83,6 +84,11 @@ export function planAudit(facts: AuditFacts): Write<typeof EtcdRoster, EtcdMembe
   const members = [...entries.values()];
   const waiting = describeOrphanedMembers(members);
   const isHealthy = waiting === "" && members.every(({ isLearner }) => !isLearner);
+  // Talos is about to store the new address in etcd.
+  const hasMoved = members.some(({ machine, peerUrls }) =>
+    lostPeerAddresses(peerUrls, machines.find(({ id }) => id === machine)?.addresses ?? []).length >
+      0
+  );
   return {
     kind: "write",
     spec: {
@@ -91,7 +97,7 @@ export function planAudit(facts: AuditFacts): Write<typeof EtcdRoster, EtcdMembe
     },
     ...(due === undefined ? {} : { action: due }),
     ...(waiting === "" ? {} : { waiting: EtcdReason.EtcdMemberWithoutMachine(waiting) }),
-    retryAfterMs: isHealthy ? REQUEUE_MS.well : REQUEUE_MS.unclear,
+    retryAfterMs: !isHealthy ? REQUEUE_MS.unclear : hasMoved ? REQUEUE_MS.silent : REQUEUE_MS.well,
   };
 }
 
@@ -120,7 +126,8 @@ function entryOf(
   { machines, current, lock, nowMs }: AuditFacts,
 ): EtcdRosterMember {
   const { hostname, isLearner } = member;
-  const entry = create(EtcdRosterMemberSchema, { id: memberHex(member.id), hostname, isLearner });
+  const [id, peerUrls] = [memberHex(member.id), [...member.peerUrls]];
+  const entry = create(EtcdRosterMemberSchema, { id, hostname, isLearner, peerUrls });
   const owner = machines.find(({ id }) => id === survey.alive.get(member.id)?.machineId) ??
     machines.find(({ memberId }) => memberId === member.id);
   if (owner !== undefined) return { ...entry, ...ownedBy(owner) };

@@ -18,6 +18,7 @@ import type { EtcdMemberStatus } from "../../../talos/etcd_member.ts";
 import type { MachineComponents, StaticPod } from "../../../talos/components.ts";
 import type { MachineEvidence } from "../../../talos/outcomes.ts";
 import type { LiveStatus } from "../../shared/live_status.ts";
+import { serviceFaults } from "./machine_faults.ts";
 
 /** The checks that a machine may fail before a change, causes before symptoms. Names are stored. */
 export const TOLERABLE_CHECKS = [
@@ -141,7 +142,7 @@ export function evaluate(evidence: Evidence): Observation {
     return { findings: [finding], instances: {}, heartbeat: undefined };
   }
   const failures: Partial<Record<Check, string | undefined>> = {
-    ...talosFailures(live),
+    ...talosFailures(live, components),
     ...kubeletFailures(components),
     ...nodeFailures(components, node),
     ...(evidence.isControlPlane ? controlPlaneFailures(components, evidence) : {}),
@@ -212,12 +213,18 @@ function inconclusiveChecks(
   return checks;
 }
 
-function talosFailures({ stage, status }: LiveStatus): Partial<Record<Check, string>> {
+function talosFailures(
+  { stage, status }: LiveStatus,
+  { pendingServices = [] }: MachineEvidence,
+): Partial<Record<Check, string>> {
   const unmet = status?.unmetConditions ?? [];
   const failures = Object.fromEntries(
     unmet.map(({ name, reason }) => [CONDITION_CHECKS.get(name) ?? "talos", `${name}: ${reason}`]),
   );
-  if (stage === Stage.MACHINE_STAGE_BOOTING) return { talos: "Talos is booting", ...failures };
+  if (stage === Stage.MACHINE_STAGE_BOOTING) {
+    const waits = serviceFaults(pendingServices).map(({ reason }) => reason.message);
+    return { talos: waits.join("; ") || "Talos is booting", ...failures };
+  }
   return status?.ready === true || unmet.length > 0 ? failures : { talos: "Talos is not ready" };
 }
 

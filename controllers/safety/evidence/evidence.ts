@@ -15,6 +15,7 @@ import type { LiveStatus } from "../../shared/live_status.ts";
 import { type Evidence, isBooted } from "./checks.ts";
 import { readSharedPlacement } from "./shared_placement.ts";
 import { hasShrunk } from "./workloads.ts";
+import { waitsForServices } from "./machine_faults.ts";
 
 /** The calls that provide evidence. None of them changes anything. */
 export interface EvidencePorts {
@@ -53,8 +54,9 @@ export async function collectEvidence(
   };
   const options = { signal, timeoutMs: CALL_MS };
   const outcomes = baseline === "new" ? "before" : baseline && "after";
+  const wanted = { outcomes, maxAgeMs, withPendingServices: waitsForServices(live) } as const;
   const [components, etcd] = await Promise.all([
-    talos.readComponents(target, isControlPlane, { ...options, outcomes, maxAgeMs }).catch(asText),
+    talos.readComponents(target, isControlPlane, { ...options, ...wanted }).catch(asText),
     isControlPlane ? talos.etcdStatus(target, options).catch(asText) : undefined,
   ]);
   const evidence = { isControlPlane, live, components, etcd };

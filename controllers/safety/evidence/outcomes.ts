@@ -37,6 +37,7 @@ import {
   schedulingBaselineOf,
   STARTING,
 } from "./workloads.ts";
+import { diagnosticFaults, type MachineFault, pressureFaults } from "./machine_faults.ts";
 
 /** The evidence about a machine that answers. */
 interface Sources {
@@ -112,24 +113,14 @@ const CHECKS: Readonly<Record<OutcomeCheck, Run>> = {
         message: `the Node lacks the configured ${each.split("=")[0]}`,
       }))
   ),
-  "diagnostics": ({ talos }) =>
-    (talos.outcomes?.diagnostics ?? []).map(({ id, message }) => ({
-      item: id,
-      message: `Talos reports ${id}: ${message}`,
-    })),
+  "diagnostics": ({ talos }) => diagnosticFaults(talos.outcomes?.diagnostics ?? []).map(asFault),
   "controllers": ({ talos, machineMs }) => {
     const { controllers = [] } = talos.outcomes ?? {};
     if (typeof controllers === "string") return controllers;
     return controllers.filter(({ untilMs }) => untilMs >= machineMs)
       .map(({ name }) => ({ item: name, message: `the Talos controller ${name} fails` }));
   },
-  "pressure": withWorkloads(({ pressure }) =>
-    pressure.map((item) => ({
-      item,
-      message: `the Node has ${item}`,
-      isStarting: item === "NetworkUnavailable",
-    }))
-  ),
+  "pressure": withWorkloads(({ pressure }) => pressureFaults(pressure).map(asFault)),
   "pods": withWorkloads((workloads, sources, before) => {
     const ranBefore = ({ uid }: NodePod): boolean => before.pods.includes(hashOf(uid));
     const context = { ...sources, before, ranBefore };
@@ -154,6 +145,10 @@ const CHECKS: Readonly<Record<OutcomeCheck, Run>> = {
     })
   ),
 };
+
+function asFault({ reason: { message }, ...rest }: MachineFault): Fault {
+  return { ...rest, message };
+}
 
 function withWorkloads(
   run: (workloads: NodeWorkloads, sources: Sources, before: OutcomeBaseline) => Fault[],

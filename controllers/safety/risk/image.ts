@@ -17,6 +17,7 @@ import {
 } from "../../../talos/config/schematic_text.ts";
 import { findArgumentRisks, networkArgumentsOf, type NextBoot } from "./image_arguments.ts";
 import type { Risk } from "../risk_decision.ts";
+import { findPinnedImageRisks, type PinnedImage } from "./pinned_image.ts";
 
 /** An installation or an upgrade. */
 export interface ImageChange extends Omit<NextBoot, "args" | "hasEmbeddedConfig"> {
@@ -33,6 +34,8 @@ export interface ImageChange extends Omit<NextBoot, "args" | "hasEmbeddedConfig"
   readonly formerInstaller: string | undefined;
   /** A patch sets `machine.install.image`. */
   readonly hasOwnImage: boolean;
+  /** That image, and whether the server has `risks.strictSettings`. */
+  readonly pinned?: PinnedImage | undefined;
   /** The custom installer that the machine's settings name. */
   readonly installer?: string | undefined;
   /** The machine's settings name an overlay or its options. */
@@ -57,6 +60,7 @@ export function findImageRisks(change: ImageChange): Risk[] {
       ...findInstallerRisks(change),
       ...findCustomRisks(change),
       ...findPrebuiltRisks(change),
+      ...running.isInstalled ? [] : findPinnedImageRisks(change.pinned, change.version),
     ];
   }
   const risks = [...findInstallerRisks(change), ...findSignerRisks(change)];

@@ -62,6 +62,7 @@ import { findImageRisks, type ImageChange } from "./image.ts";
 import { hasEarlyConfig, networkArgumentsOf } from "./image_arguments.ts";
 import { ACCEPTANCE, findRiskHold, type Risk } from "../risk_decision.ts";
 import { createSchematicReader, type SchematicReader } from "./schematic_texts.ts";
+import { RiskPolicy } from "../../../resources/risk/risk.ts";
 
 /** The inputs of {@linkcode imageRisksOf}, for a ClusterMachine. */
 export const IMAGE_RISK_INPUTS = {
@@ -79,6 +80,7 @@ export const IMAGE_RISK_INPUTS = {
   api: first(every(SiderolinkAPIConfig)),
   kms: first(every(KMSStatus)),
   site: CURRENT_SITE,
+  policy: quiet(first(every(RiskPolicy))),
 };
 
 /** The values of {@linkcode IMAGE_RISK_INPUTS}. */
@@ -144,6 +146,7 @@ export function imageRisksOf(
   const config = running.isInstalled && facts.applied?.spec.redactedCurrentMachineConfig ||
     generated;
   const former = api?.spec.servedJoinUrls ?? [];
+  const isPinned = hasOwnImage(facts, unpinned);
   return findImageRisks({
     running,
     version,
@@ -152,7 +155,11 @@ export function imageRisksOf(
     isMoved: sourcesOf(contract)?.formerFactory !== undefined,
     isExtensionChoice: isExtensionChoice(running, facts),
     formerInstaller: facts.imported?.spec.installers[machine],
-    hasOwnImage: hasOwnImage(facts, unpinned),
+    hasOwnImage: isPinned,
+    pinned: !isPinned ? undefined : {
+      image: configFacts(documentsOf(generated) ?? []).installImage,
+      isStrict: facts.policy?.spec.strictSettings === true,
+    },
     installer: facts.settings.installerImage,
     setsOverlay: facts.requested.overlay !== undefined,
     // Without a configuration, the installer always uses the image's command line.

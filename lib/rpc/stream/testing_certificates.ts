@@ -54,9 +54,11 @@ export async function issue(
   authority: Authority,
   subject: string,
   name = "localhost",
+  validity: { readonly notBefore?: Date; readonly notAfter?: Date } = {},
 ): Promise<Pair> {
   const keys = await generateKeys();
   const certificate = await x509.X509CertificateGenerator.create({
+    ...validity,
     subject,
     issuer: authority.certificate.subject,
     publicKey: keys.publicKey,

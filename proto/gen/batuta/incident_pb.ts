@@ -20,7 +20,10 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/incident.proto.
  */
 export const file_batuta_incident: GenFile = /*@__PURE__*/
-  fileDesc("ChViYXR1dGEvaW5jaWRlbnQucHJvdG8SBmJhdHV0YSKuAwoVSGVhbHRoR2F0ZUZhaWx1cmVTcGVjEhUKDWNvbmZpZ19zaGEyNTYYASABKAkSOAoIZXZpZGVuY2UYAiABKA4yJi5iYXR1dGEuSGVhbHRoR2F0ZUZhaWx1cmVTcGVjLkV2aWRlbmNlEhEKCWNvbXBvbmVudBgDIAEoCRIPCgdzdW1tYXJ5GAQgASgJEg4KBmRldGFpbBgFIAEoCRIpCgVzaW5jZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZGV0ZWN0ZWQYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEgsKA2xvZxgIIAMoCRISCgplcnJvcl9saW5lGAkgASgJEiUKB3BhdGNoZXMYCiADKAsyFC5iYXR1dGEuU3VzcGVjdFBhdGNoEhcKD2lzX2ludGVybWl0dGVudBgLIAEoCBIVCg1pc19vZl9jbHVzdGVyGAwgASgIIj8KCEV2aWRlbmNlEgsKB1RJTUVPVVQQABIOCgpDUkFTSF9MT09QEAESCQoFUFJPQkUQAhILCgdPVVRDT01FEAMiewoMU3VzcGVjdFBhdGNoEgoKAmlkGAEgASgJEhQKDGZpcnN0X2NoYW5nZRgCIAEoBBITCgtsYXN0X2NoYW5nZRgDIAEoBBISCgppc19pbl9kaWZmGAQgASgIEhQKB21hbmFnZXIYBSABKAlIAIgBAUIKCghfbWFuYWdlciI7ChRBdXRvUmV2ZXJ0U3RhdHVzU3BlYxIjCgdyZXZlcnRzGAEgAygLMhIuYmF0dXRhLkF1dG9SZXZlcnQi5wEKCkF1dG9SZXZlcnQSJwoFc3RhdGUYASABKA4yGC5iYXR1dGEuQXV0b1JldmVydC5TdGF0ZRIjCgVwYXRjaBgCIAEoCzIULmJhdHV0YS5TdXNwZWN0UGF0Y2gSDwoHbWFjaGluZRgDIAEoCRIPCgdmYWlsdXJlGAQgASgJEg4KBnJlYXNvbhgFIAEoCRIoCgR0aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIvCgVTdGF0ZRILCgdQRU5ESU5HEAASDAoIUkVWRVJURUQQARILCgdTS0lQUEVEEAIinQEKCFBhdGNoU2V0EgsKA2lkcxgBIAMoCRINCgV0ZXh0cxgCIAMoCRIPCgdzZWNyZXRzGAMgASgJEjIKCXRlbXBsYXRlcxgEIAMoCzIfLmJhdHV0YS5QYXRjaFNldC5UZW1wbGF0ZXNFbnRyeRowCg5UZW1wbGF0ZXNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIqkBChJBcHBsaWVkUGF0Y2hlc1NwZWMSFQoNY29uZmlnX3NoYTI1NhgBIAEoCRIhCgdwZW5kaW5nGAIgASgLMhAuYmF0dXRhLlBhdGNoU2V0EiAKBnBhc3NlZBgDIAEoCzIQLmJhdHV0YS5QYXRjaFNldBIhCgdlYXJsaWVyGAQgASgLMhAuYmF0dXRhLlBhdGNoU2V0EhQKDGhhc19yZWJvb3RlZBgFIAEoCCKfAgoSQ29uZmlnUm9sbGJhY2tTcGVjEi4KB2ZhaWx1cmUYASABKAsyHS5iYXR1dGEuSGVhbHRoR2F0ZUZhaWx1cmVTcGVjEiAKBmZhaWxlZBgCIAEoCzIQLmJhdHV0YS5QYXRjaFNldBIiCghyZXN0b3JlZBgDIAEoCzIQLmJhdHV0YS5QYXRjaFNldBITCgtza2lwX3JlYXNvbhgEIAEoCRIPCgdhdHRlbXB0GAUgASgNEhUKDW5ldHdvcmtfdHJpYWwYBiABKAkSEwoLaXNfY29tcGxldGUYByABKAgSDAoEcG9kcxgIIAMoCRIPCgdpc19sYXRlGAkgASgIEiIKCHByb3Bvc2VkGAogASgLMhAuYmF0dXRhLlBhdGNoU2V0ImIKEFJvbGxvdXRXYXRjaFNwZWMSKAoIbWFjaGluZXMYASADKAsyFi5iYXR1dGEuV2F0Y2hlZE1hY2hpbmUSJAoHZmFpbHVyZRgCIAEoCzITLmJhdHV0YS5MYXRlRmFpbHVyZSKUAQoOV2F0Y2hlZE1hY2hpbmUSIQoEc2xvdBgBIAEoCzITLmJhdHV0YS5NYWNoaW5lU2xvdBIPCgdjaGFuZ2VzGAIgAygJEhUKDWNvbmZpZ19zaGEyNTYYAyABKAkSDAoEYm9vdBgEIAEoCRIpCgV1bnRpbBgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiqQIKC0xhdGVGYWlsdXJlEiwKB3ZlcmRpY3QYASABKA4yGy5iYXR1dGEuTGF0ZUZhaWx1cmUuVmVyZGljdBIPCgdtYWNoaW5lGAIgASgJEg8KB2NoYW5nZXMYAyADKAkSDQoFZmF1bHQYBCABKAkSLgoHZmFpbHVyZRgFIAEoCzIdLmJhdHV0YS5IZWFsdGhHYXRlRmFpbHVyZVNwZWMSKwoHZGVjaWRlZBgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHYXR0ZW1wdBgHIAEoDRIVCg1uZXR3b3JrX3RyaWFsGAggASgJIjYKB1ZlcmRpY3QSDQoJU1VTUEVDVEVEEAASDQoJQ09ORklSTUVEEAESDQoJVU5SRUxBVEVEEAIiaQoUTWFjaGluZURpYWdub3Npc1NwZWMSDAoEY29kZRgBIAEoCRIPCgdtZXNzYWdlGAIgASgJEhEKCWNvbXBvbmVudBgDIAEoCRILCgNsb2cYBCADKAkSEgoKZXJyb3JfbGluZRgFIAEoCWIGcHJvdG8z", [file_batuta_rollout, file_google_protobuf_timestamp]);
+  fileDesc(
+    "ChViYXR1dGEvaW5jaWRlbnQucHJvdG8SBmJhdHV0YSKuAwoVSGVhbHRoR2F0ZUZhaWx1cmVTcGVjEhUKDWNvbmZpZ19zaGEyNTYYASABKAkSOAoIZXZpZGVuY2UYAiABKA4yJi5iYXR1dGEuSGVhbHRoR2F0ZUZhaWx1cmVTcGVjLkV2aWRlbmNlEhEKCWNvbXBvbmVudBgDIAEoCRIPCgdzdW1tYXJ5GAQgASgJEg4KBmRldGFpbBgFIAEoCRIpCgVzaW5jZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZGV0ZWN0ZWQYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEgsKA2xvZxgIIAMoCRISCgplcnJvcl9saW5lGAkgASgJEiUKB3BhdGNoZXMYCiADKAsyFC5iYXR1dGEuU3VzcGVjdFBhdGNoEhcKD2lzX2ludGVybWl0dGVudBgLIAEoCBIVCg1pc19vZl9jbHVzdGVyGAwgASgIIj8KCEV2aWRlbmNlEgsKB1RJTUVPVVQQABIOCgpDUkFTSF9MT09QEAESCQoFUFJPQkUQAhILCgdPVVRDT01FEAMiewoMU3VzcGVjdFBhdGNoEgoKAmlkGAEgASgJEhQKDGZpcnN0X2NoYW5nZRgCIAEoBBITCgtsYXN0X2NoYW5nZRgDIAEoBBISCgppc19pbl9kaWZmGAQgASgIEhQKB21hbmFnZXIYBSABKAlIAIgBAUIKCghfbWFuYWdlciI7ChRBdXRvUmV2ZXJ0U3RhdHVzU3BlYxIjCgdyZXZlcnRzGAEgAygLMhIuYmF0dXRhLkF1dG9SZXZlcnQi5wEKCkF1dG9SZXZlcnQSJwoFc3RhdGUYASABKA4yGC5iYXR1dGEuQXV0b1JldmVydC5TdGF0ZRIjCgVwYXRjaBgCIAEoCzIULmJhdHV0YS5TdXNwZWN0UGF0Y2gSDwoHbWFjaGluZRgDIAEoCRIPCgdmYWlsdXJlGAQgASgJEg4KBnJlYXNvbhgFIAEoCRIoCgR0aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIvCgVTdGF0ZRILCgdQRU5ESU5HEAASDAoIUkVWRVJURUQQARILCgdTS0lQUEVEEAIinQEKCFBhdGNoU2V0EgsKA2lkcxgBIAMoCRINCgV0ZXh0cxgCIAMoCRIPCgdzZWNyZXRzGAMgASgJEjIKCXRlbXBsYXRlcxgEIAMoCzIfLmJhdHV0YS5QYXRjaFNldC5UZW1wbGF0ZXNFbnRyeRowCg5UZW1wbGF0ZXNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIqkBChJBcHBsaWVkUGF0Y2hlc1NwZWMSFQoNY29uZmlnX3NoYTI1NhgBIAEoCRIhCgdwZW5kaW5nGAIgASgLMhAuYmF0dXRhLlBhdGNoU2V0EiAKBnBhc3NlZBgDIAEoCzIQLmJhdHV0YS5QYXRjaFNldBIhCgdlYXJsaWVyGAQgASgLMhAuYmF0dXRhLlBhdGNoU2V0EhQKDGhhc19yZWJvb3RlZBgFIAEoCCKfAgoSQ29uZmlnUm9sbGJhY2tTcGVjEi4KB2ZhaWx1cmUYASABKAsyHS5iYXR1dGEuSGVhbHRoR2F0ZUZhaWx1cmVTcGVjEiAKBmZhaWxlZBgCIAEoCzIQLmJhdHV0YS5QYXRjaFNldBIiCghyZXN0b3JlZBgDIAEoCzIQLmJhdHV0YS5QYXRjaFNldBITCgtza2lwX3JlYXNvbhgEIAEoCRIPCgdhdHRlbXB0GAUgASgNEhUKDW5ldHdvcmtfdHJpYWwYBiABKAkSEwoLaXNfY29tcGxldGUYByABKAgSDAoEcG9kcxgIIAMoCRIPCgdpc19sYXRlGAkgASgIEiIKCHByb3Bvc2VkGAogASgLMhAuYmF0dXRhLlBhdGNoU2V0ImIKEFJvbGxvdXRXYXRjaFNwZWMSKAoIbWFjaGluZXMYASADKAsyFi5iYXR1dGEuV2F0Y2hlZE1hY2hpbmUSJAoHZmFpbHVyZRgCIAEoCzITLmJhdHV0YS5MYXRlRmFpbHVyZSKUAQoOV2F0Y2hlZE1hY2hpbmUSIQoEc2xvdBgBIAEoCzITLmJhdHV0YS5NYWNoaW5lU2xvdBIPCgdjaGFuZ2VzGAIgAygJEhUKDWNvbmZpZ19zaGEyNTYYAyABKAkSDAoEYm9vdBgEIAEoCRIpCgV1bnRpbBgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiqQIKC0xhdGVGYWlsdXJlEiwKB3ZlcmRpY3QYASABKA4yGy5iYXR1dGEuTGF0ZUZhaWx1cmUuVmVyZGljdBIPCgdtYWNoaW5lGAIgASgJEg8KB2NoYW5nZXMYAyADKAkSDQoFZmF1bHQYBCABKAkSLgoHZmFpbHVyZRgFIAEoCzIdLmJhdHV0YS5IZWFsdGhHYXRlRmFpbHVyZVNwZWMSKwoHZGVjaWRlZBgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHYXR0ZW1wdBgHIAEoDRIVCg1uZXR3b3JrX3RyaWFsGAggASgJIjYKB1ZlcmRpY3QSDQoJU1VTUEVDVEVEEAASDQoJQ09ORklSTUVEEAESDQoJVU5SRUxBVEVEEAIiaQoUTWFjaGluZURpYWdub3Npc1NwZWMSDAoEY29kZRgBIAEoCRIPCgdtZXNzYWdlGAIgASgJEhEKCWNvbXBvbmVudBgDIAEoCRILCgNsb2cYBCADKAkSEgoKZXJyb3JfbGluZRgFIAEoCSI/ChNNYWNoaW5lUHJvYmxlbXNTcGVjEigKCHByb2JsZW1zGAEgAygLMhYuYmF0dXRhLk1hY2hpbmVQcm9ibGVtInwKDk1hY2hpbmVQcm9ibGVtEgwKBGNvZGUYASABKAkSDAoEaXRlbRgCIAEoCRIPCgdtZXNzYWdlGAMgASgJEikKBXNpbmNlGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBISCgppc19sYXN0aW5nGAUgASgIIisKE01hY2hpbmVWYXJVc2FnZVNwZWMSFAoMdXNlZF9wZXJjZW50GAEgASgNYgZwcm90bzM",
+    [file_batuta_rollout, file_google_protobuf_timestamp],
+  );
 
 /**
  * Why a machine has failed the health gate after a configuration change.
@@ -152,7 +155,9 @@ export enum HealthGateFailureSpec_Evidence {
 /**
  * Describes the enum batuta.HealthGateFailureSpec.Evidence.
  */
-export const HealthGateFailureSpec_EvidenceSchema: GenEnum<HealthGateFailureSpec_Evidence> = /*@__PURE__*/
+export const HealthGateFailureSpec_EvidenceSchema: GenEnum<
+  HealthGateFailureSpec_Evidence
+> = /*@__PURE__*/
   enumDesc(file_batuta_incident, 0, 0);
 
 /**
@@ -676,3 +681,83 @@ export type MachineDiagnosisSpec = Message<"batuta.MachineDiagnosisSpec"> & {
 export const MachineDiagnosisSpecSchema: GenMessage<MachineDiagnosisSpec> = /*@__PURE__*/
   messageDesc(file_batuta_incident, 10);
 
+/**
+ * The faults that last on a cluster machine, whether or not a change has caused them.
+ *
+ * @generated from message batuta.MachineProblemsSpec
+ */
+export type MachineProblemsSpec = Message<"batuta.MachineProblemsSpec"> & {
+  /**
+   * @generated from field: repeated batuta.MachineProblem problems = 1;
+   */
+  problems: MachineProblem[];
+};
+
+/**
+ * Describes the message batuta.MachineProblemsSpec.
+ * Use `create(MachineProblemsSpecSchema)` to create a new message.
+ */
+export const MachineProblemsSpecSchema: GenMessage<MachineProblemsSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_incident, 11);
+
+/**
+ * @generated from message batuta.MachineProblem
+ */
+export type MachineProblem = Message<"batuta.MachineProblem"> & {
+  /**
+   * A reason code.
+   *
+   * @generated from field: string code = 1;
+   */
+  code: string;
+
+  /**
+   * The condition, diagnostic, volume or service that is at fault; may be empty.
+   *
+   * @generated from field: string item = 2;
+   */
+  item: string;
+
+  /**
+   * @generated from field: string message = 3;
+   */
+  message: string;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp since = 4;
+   */
+  since?: Timestamp | undefined;
+
+  /**
+   * It has lasted longer than it does in a normal boot. Only then is it reported.
+   *
+   * @generated from field: bool is_lasting = 5;
+   */
+  isLasting: boolean;
+};
+
+/**
+ * Describes the message batuta.MachineProblem.
+ * Use `create(MachineProblemSchema)` to create a new message.
+ */
+export const MachineProblemSchema: GenMessage<MachineProblem> = /*@__PURE__*/
+  messageDesc(file_batuta_incident, 12);
+
+/**
+ * The last sample of a filesystem.
+ *
+ * @generated from message batuta.MachineVarUsageSpec
+ */
+export type MachineVarUsageSpec = Message<"batuta.MachineVarUsageSpec"> & {
+  /**
+   * @generated from field: uint32 used_percent = 1;
+   */
+  usedPercent: number;
+};
+
+/**
+ * Describes the message batuta.MachineVarUsageSpec.
+ * Use `create(MachineVarUsageSpecSchema)` to create a new message.
+ */
+export const MachineVarUsageSpecSchema: GenMessage<MachineVarUsageSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_incident, 13);

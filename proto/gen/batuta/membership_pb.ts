@@ -18,7 +18,10 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/membership.proto.
  */
 export const file_batuta_membership: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvbWVtYmVyc2hpcC5wcm90bxIGYmF0dXRhItcBChhNYWNoaW5lU2V0QWxsb2NhdGlvblNwZWMSDgoGd2FudGVkGAEgASgNEg8KB21pc3NpbmcYAiABKA0SDgoGcmVhc29uGAMgASgJEg8KB21pc2ZpdHMYBCADKAkSDgoGZm9ybWVyGAUgAygJEhgKEGRlcGFydHVyZV9yZWFzb24YBiABKAkSHQoVZGVwYXJ0dXJlX3JlYXNvbl9jb2RlGAcgASgJEhwKD3VubmFtZWRfc3VycGx1cxgIIAEoDUgAiAEBQhIKEF91bm5hbWVkX3N1cnBsdXMiWwoORXRjZFJvc3RlclNwZWMSKQoHbWVtYmVycxgBIAMoCzIYLmJhdHV0YS5FdGNkUm9zdGVyTWVtYmVyEg0KBWVycm9yGAIgASgJEg8KB3JlbW92ZWQYAyADKAkiyQEKEEV0Y2RSb3N0ZXJNZW1iZXISCgoCaWQYASABKAkSEAoIaG9zdG5hbWUYAiABKAkSEgoKaXNfbGVhcm5lchgDIAEoCBIPCgdtYWNoaW5lGAQgASgJEjEKDW1hY2hpbmVfc2luY2UYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi8KC3N0cmF5X3NpbmNlGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZyZWFzb24YByABKAki6QEKFU1hY2hpbmVBc3NpZ25tZW50U3BlYxIPCgdjbHVzdGVyGAEgASgJEhIKCm1lbWJlcnNoaXAYAiABKAkSPwoJdmFyaWFibGVzGAMgAygLMiwuYmF0dXRhLk1hY2hpbmVBc3NpZ25tZW50U3BlYy5WYXJpYWJsZXNFbnRyeRITCgtpc19wcm92aWRlZBgEIAEoCBIOCgZyZWFzb24YBSABKAkSEwoLcmVhc29uX2NvZGUYBiABKAkaMAoOVmFyaWFibGVzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4AWIGcHJvdG8z", [file_google_protobuf_timestamp]);
+  fileDesc(
+    "ChdiYXR1dGEvbWVtYmVyc2hpcC5wcm90bxIGYmF0dXRhItcBChhNYWNoaW5lU2V0QWxsb2NhdGlvblNwZWMSDgoGd2FudGVkGAEgASgNEg8KB21pc3NpbmcYAiABKA0SDgoGcmVhc29uGAMgASgJEg8KB21pc2ZpdHMYBCADKAkSDgoGZm9ybWVyGAUgAygJEhgKEGRlcGFydHVyZV9yZWFzb24YBiABKAkSHQoVZGVwYXJ0dXJlX3JlYXNvbl9jb2RlGAcgASgJEhwKD3VubmFtZWRfc3VycGx1cxgIIAEoDUgAiAEBQhIKEF91bm5hbWVkX3N1cnBsdXMiWwoORXRjZFJvc3RlclNwZWMSKQoHbWVtYmVycxgBIAMoCzIYLmJhdHV0YS5FdGNkUm9zdGVyTWVtYmVyEg0KBWVycm9yGAIgASgJEg8KB3JlbW92ZWQYAyADKAki3AEKEEV0Y2RSb3N0ZXJNZW1iZXISCgoCaWQYASABKAkSEAoIaG9zdG5hbWUYAiABKAkSEgoKaXNfbGVhcm5lchgDIAEoCBIPCgdtYWNoaW5lGAQgASgJEjEKDW1hY2hpbmVfc2luY2UYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi8KC3N0cmF5X3NpbmNlGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZyZWFzb24YByABKAkSEQoJcGVlcl91cmxzGBQgAygJIukBChVNYWNoaW5lQXNzaWdubWVudFNwZWMSDwoHY2x1c3RlchgBIAEoCRISCgptZW1iZXJzaGlwGAIgASgJEj8KCXZhcmlhYmxlcxgDIAMoCzIsLmJhdHV0YS5NYWNoaW5lQXNzaWdubWVudFNwZWMuVmFyaWFibGVzRW50cnkSEwoLaXNfcHJvdmlkZWQYBCABKAgSDgoGcmVhc29uGAUgASgJEhMKC3JlYXNvbl9jb2RlGAYgASgJGjAKDlZhcmlhYmxlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAFiBnByb3RvMw",
+    [file_google_protobuf_timestamp],
+  );
 
 /**
  * The difference between the desired and the actual machines of a machine set.
@@ -174,6 +177,13 @@ export type EtcdRosterMember = Message<"batuta.EtcdRosterMember"> & {
    * @generated from field: string reason = 7;
    */
   reason: string;
+
+  /**
+   * Where the other members look for it. Without a quorum, etcd cannot be asked for them.
+   *
+   * @generated from field: repeated string peer_urls = 20;
+   */
+  peerUrls: string[];
 };
 
 /**
@@ -234,4 +244,3 @@ export type MachineAssignmentSpec = Message<"batuta.MachineAssignmentSpec"> & {
  */
 export const MachineAssignmentSpecSchema: GenMessage<MachineAssignmentSpec> = /*@__PURE__*/
   messageDesc(file_batuta_membership, 3);
-

@@ -131,6 +131,7 @@ async function toSize(scaling: Scaling, set: SetResource, size: number): Promise
     spread: label === undefined ? undefined : { label, present },
     selector: selector || undefined,
     talos: cluster.spec.talosVersion,
+    contract: scaling.contract,
     role: set.metadata.id,
   };
   return [

@@ -12,7 +12,7 @@ import {
 } from "../../../controllers/clusters/allocation/members.ts";
 import { peekDomains } from "../../../controllers/shared/failure_domains.ts";
 import { refOf, type Resource, type ResourceType } from "../../../lib/cosi/resource.ts";
-import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   ClusterMachine,
@@ -25,6 +25,7 @@ import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterMachineRequestStatus } from "../../../resources/provider/machine_request.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { readerOf } from "../../view/preview/context.ts";
+import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 
 /** A machine set. */
 export type SetResource = Resource<typeof MachineSet>;
@@ -32,6 +33,8 @@ export type SetResource = Resource<typeof MachineSet>;
 /** A cluster with its machines, and without the sets that are being deleted. */
 export interface ClusterFacts {
   readonly cluster: Resource<typeof Cluster>;
+  /** The Talos version of its configurations. */
+  readonly contract?: string | undefined;
   readonly sets: readonly SetResource[];
   readonly members: readonly SetMember[];
   readonly requests: readonly Resource<typeof ClusterMachineRequestStatus>[];
@@ -52,6 +55,7 @@ export function readClusterFacts(
     nowMs,
   );
   return {
+    contract: peekResource(state, ClusterConfigVersion, cluster.metadata.id)?.spec.version,
     cluster,
     sets: own(MachineSet).filter(({ metadata }) => metadata.phase === "running"),
     members: withDomains(members, peekDomains(state, cluster.metadata.id, members)),

@@ -63,6 +63,8 @@ export class MachineMeter {
   readonly history = new History();
   /** When the pods were last counted. */
   podsAtMs = -Infinity;
+  /** When the filesystems were last asked for. */
+  filesystemsAtMs = -Infinity;
   #counters: Counters | undefined;
   #pods: number | undefined;
   #details: Pick<Report, "filesystems" | "interfaces"> = {};
@@ -77,6 +79,13 @@ export class MachineMeter {
     return this.#counters && this.history.last;
   }
 
+  /** How full `/var` was at its last sample. */
+  get varPercent(): number | undefined {
+    const { used = 0, size = 0 } =
+      this.#details.filesystems?.find(({ mountedOn }) => mountedOn === "/var") ?? {};
+    return size > 0 ? Math.floor(100 * Number(used) / Number(size)) : undefined;
+  }
+
   /** The history, and the details of the last sample. */
   report(nowMs: number): Report {
     const bootTimeMs = this.#counters?.cpu.bootTimeMs ?? 0;
@@ -87,7 +96,7 @@ export class MachineMeter {
   fail(nowMs: number, error: string): void {
     if (this.#counters !== undefined) this.history.add({ timeMs: nowMs });
     [this.#counters, this.#pods, this.podsAtMs] = [undefined, undefined, -Infinity];
-    [this.#details, this.#error] = [{}, error.slice(0, MAX_ERROR)];
+    [this.#details, this.#error, this.filesystemsAtMs] = [{}, error.slice(0, MAX_ERROR), -Infinity];
   }
 
   /** Takes a sample, or waits for the sample in progress. Never throws. */
@@ -124,6 +133,7 @@ export class MachineMeter {
     const rateOf = (kind: "links" | "disks", names: readonly string[], way: "input" | "output") =>
       rate(names, before?.[kind], { links, disks }[kind], way, seconds);
     if (parts.pods) [this.#pods, this.podsAtMs] = [pods, atMs];
+    if (parts.filesystems) this.filesystemsAtMs = atMs;
     const diskNames = [...disks?.keys() ?? []];
     this.history.add({
       timeMs: atMs,

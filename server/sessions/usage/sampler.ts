@@ -21,6 +21,7 @@ import {
   type Report,
   type Source,
 } from "./machine_meter.ts";
+import { varIntervalMs } from "./var_usage.ts";
 
 /** A machine in a cluster. */
 export interface Member {
@@ -42,6 +43,8 @@ export interface UsageSources {
   etcdMemberOf(id: string): bigint | undefined;
   /** How to sample a machine, or why it cannot be sampled. */
   sourceOf(member: Member): Source | string;
+  /** Takes the known usage of `/var` by machine, in percent, after each round. Never throws. */
+  recordVarUsage(percents: ReadonlyMap<string, number>): Promise<void>;
 }
 
 /** The calls per second for all background samples, and for the samples of all open pages. */
@@ -121,6 +124,7 @@ export class UsageSampler {
       }
       if (this.#stop.aborted) return;
       this.#forgetDeleted();
+      await this.#sources.recordVarUsage(this.#varPercents());
       if (!this.#isYounger(savedMs, SAVE_MS)) {
         savedMs = this.#clock.nowMs();
         this.#archive.removeExcept(this.#sources.clusters().flatMap((id) => this.#keyOf(id) ?? []));
@@ -204,6 +208,14 @@ export class UsageSampler {
     }
   }
 
+  #varPercents(): Map<string, number> {
+    return new Map(
+      this.#machines.entries().flatMap(([id, { varPercent }]) =>
+        varPercent === undefined ? [] : [[id, varPercent] as const]
+      ),
+    );
+  }
+
   #currentOf(cluster: string): [string, Point][] {
     return this.#sources.membersOf(cluster).flatMap((member): [string, Point][] => {
       const { current } = this.#machineMeter(member);
@@ -231,7 +243,8 @@ export class UsageSampler {
     const parts = {
       pods: !this.#isYounger(meter.podsAtMs, podsMs),
       io: isDetailed || this.#isSmallFleet,
-      filesystems: isDetailed,
+      filesystems: isDetailed ||
+        !this.#isYounger(meter.filesystemsAtMs, varIntervalMs(meter.varPercent)),
     };
     const source = this.#sources.sourceOf(member);
     if (typeof source === "string") return void meter.fail(nowMs(), source);

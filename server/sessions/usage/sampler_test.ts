@@ -13,6 +13,7 @@ import { CLUSTER_RETENTION_MS, History, RETENTION_MS } from "./history.ts";
 import { BACKGROUND_CALLS, LIVE_CALLS, type Member, UsageSampler } from "./sampler.ts";
 
 const MINUTE_MS = 60_000;
+const NO_USAGE: ReadonlyMap<string, number> = new Map();
 const NO_ARCHIVE: UsageArchive = { load: () => [], save: () => {}, removeExcept: () => {} };
 
 /** The replies of a machine with 4 processors, of which one is busy, after `seconds` of uptime. */
@@ -56,7 +57,7 @@ function fleetOf(machines: number, size = machines, archive = NO_ARCHIVE, clock 
     }];
   }));
   const byCluster = Map.groupBy(members.values(), ({ cluster }) => cluster);
-  const world = { calls: 0, bootMs: clock.nowMs() - 1000, life: "first" };
+  const world = { calls: 0, bootMs: clock.nowMs() - 1000, life: "first", percents: NO_USAGE };
   const [offline, failing] = [new Set<string>(), new Set<string>()];
   const clientOf = (id: string) =>
     new Proxy({}, {
@@ -81,6 +82,7 @@ function fleetOf(machines: number, size = machines, archive = NO_ARCHIVE, clock 
       lifeOf: (cluster) => byCluster.has(cluster) ? world.life : undefined,
       membersOf: (cluster) => byCluster.get(cluster) ?? [],
       findMember: (id) => members.get(id),
+      recordVarUsage: (percents) => Promise.resolve(void (world.percents = percents)),
       etcdMemberOf: (id) => BigInt(id.slice(1)) + 1n,
       sourceOf: ({ id }) =>
         offline.has(id)
@@ -277,4 +279,11 @@ Deno.test("a machine whose usage is still unknown does not lower its cluster's s
   await fleet.look("cluster");
   const { cpu, cpuCapacity, pods, podsCapacity, memoryCapacity } = fleet.cluster().history[1] ?? {};
   deepStrictEqual([cpu, cpuCapacity, pods, podsCapacity, memoryCapacity], [1, 4, 2, 110, 16_384]);
+});
+
+Deno.test("the background samples report how full /var is", async () => {
+  await using fleet = fleetOf(2);
+  fleet.offline.add("m1");
+  await fleet.clock.pass(5 * MINUTE_MS);
+  deepStrictEqual([...fleet.world.percents], [["m0", 60]]);
 });

@@ -36,7 +36,7 @@ export function createUsageSources(
   state: StateView,
   sessions: OpenSessions,
   watches: Pick<ClusterWatches, "findNode">,
-): UsageSources {
+): Omit<UsageSources, "recordVarUsage"> {
   const identityOf = (id: string) => peekResource(state, ClusterMachineIdentity, id)?.spec;
   return {
     clusters: () => state.snapshot(Cluster).map(({ metadata }) => metadata.id),

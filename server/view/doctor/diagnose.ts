@@ -35,6 +35,7 @@ import {
 } from "./server_checks.ts";
 import { createVersionCheck } from "./version_check.ts";
 import { checkTalosSupport } from "./talos_support.ts";
+import { checkLeases } from "./dhcp_check.ts";
 
 /** The checks of the server, each with the type that the caller must be able to read. */
 const SERVER_CHECKS = [
@@ -76,6 +77,7 @@ export async function diagnose(given: DoctorFacts): Promise<Diagnosis> {
       ...checkControlPlanes(facts, cluster),
       ...checkFailureDomains(state, id),
       ...checkDrains(state, id),
+      ...checkLeases(state, id),
       ...checkProtection(facts, cluster),
       ...checkVersions(cluster, judgeVersions(cluster.spec)),
     );

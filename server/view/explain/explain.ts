@@ -42,6 +42,7 @@ import { incidentOf } from "./incident.ts";
 import { causesOf } from "./problems.ts";
 import { describeResource } from "./render.ts";
 import { type ExplainReader, MAX_DEPENDENTS, Walk } from "./walk.ts";
+import { explainLasting, listAffected } from "./lasting.ts";
 
 /** The resources of one machine; all have its UUID as their ID. */
 const MACHINE_PARTS = [ClusterMachine, MachineSetNode, MachineStatus, Machine, Link];
@@ -80,13 +81,27 @@ export class Explainer {
     for (const ref of refs) {
       await longLoops.pause();
       const machine = MACHINE_TYPES.has(ref.type) ? this.#reader.findMachine(ref.id) : undefined;
-      if (refs.length === 1) trees.push(await this.explain(ref));
+      const lasting = this.#lasting(ref, machine);
+      const explain = async (): Promise<void> => {
+        const tree = await this.explain(ref);
+        trees.push({ ...tree, because: [...lasting, ...tree.because] });
+      };
+      if (refs.length === 1) await explain();
       else if (this.#walk.isSpent || this.#reader.look(ref) === "hidden") omitted++;
-      else if (machine === undefined || machine.cause) trees.push(await this.explain(ref));
+      else if (machine === undefined || machine.cause || lasting.length > 0) await explain();
     }
     return { trees, omitted };
   }
 
+  #lasting({ type, id }: Ref, machine: Row | undefined): Explanation[] {
+    const reader = this.#reader;
+    const rows = type === Cluster.type
+      ? listAffected(reader, id).map(reader.findMachine)
+      : [machine];
+    return rows.flatMap((row) => explainLasting(reader, row));
+  }
+
+  /** Has no lasting problems, because they stop no operation. */
   async explain(ref: Ref): Promise<Explanation> {
     const stored = this.#reader.look(ref);
     if (typeof stored !== "string" && ref.type === ConfigPatch.type) {

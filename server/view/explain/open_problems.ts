@@ -28,6 +28,7 @@ import type { Fleet, Lease } from "../fleet/table.ts";
 import { findingOf, findingOfWait } from "./findings.ts";
 import { type Cause, isFault, isSummary, rank } from "./problems.ts";
 import { describeResource } from "./render.ts";
+import { lastingFindings, listAffected, withoutSymptoms } from "./lasting.ts";
 
 /** A problem of one resource. */
 export interface OpenProblem extends Cause {
@@ -79,7 +80,12 @@ export async function listOpenProblems(
     if (problem !== undefined) ofWaits.push(problem);
     return false;
   });
-  return [...refusals, ...withoutCopies([...ofMachines, ...ofWaits])];
+  const lasting: OpenProblem[] = [];
+  await inSlices(listAffected(state), (id) => {
+    lasting.push(...ofLasting(facts, id));
+    return false;
+  });
+  return withoutSymptoms([...refusals, ...withoutCopies([...ofMachines, ...ofWaits]), ...lasting]);
 }
 
 function ofRefusal({ rows }: Facts, { metadata, spec }: Resource<typeof JoinRefusal>): OpenProblem {
@@ -102,6 +108,14 @@ function ofMachine({ rows }: Facts, id: string): OpenProblem | undefined {
   const { reason } = findingOf(finderIn(rows, cluster), id, cause);
   const ref = refOf(MachineStatus, id);
   return { reason, general, machine, cluster, sinceMs, source, ref, path: [] };
+}
+
+function ofLasting({ state, rows }: Facts, id: string): OpenProblem[] {
+  const machine = rows.get(id);
+  if (machine === undefined) return [];
+  const place = { cluster: machine.cluster, source: machine.metadata, path: [] };
+  const ref = refOf(MachineStatus, id);
+  return lastingFindings(state, machine).map((finding) => ({ ...finding, ...place, ref }));
 }
 
 function ofWait(

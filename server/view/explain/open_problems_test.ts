@@ -39,6 +39,8 @@ import { listOpenProblems } from "./open_problems.ts";
 import { causesOf, problemsOf } from "./problems.ts";
 import { viewOf } from "./testing.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
+import { MachineProblems } from "../../../resources/machine/machine_problems.ts";
+import { LastingReason } from "../../../resources/reasons/lasting.ts";
 
 const labels = { [label.LABEL_CLUSTER]: "prod" };
 const READY = { stage: Stage.RUNNING, ready: true, configUpToDate: true };
@@ -97,8 +99,12 @@ async function openFleet(size: number) {
     const all = await listOpenProblems(counted, lease, clock.nowMs());
     const view = viewOf(CATALOGUE.flatMap((type) => state.snapshot(type)));
     for (const { ref, reason } of all) {
-      const tree = await new Explainer(createReader(view, view, clock.nowMs())).explain(ref);
-      ok(causesOf(tree).some((one) => one.reason.message === reason.message), reason.message);
+      const explainer = new Explainer(createReader(view, view, clock.nowMs()));
+      const { trees } = await explainer.explainAll([ref]);
+      ok(
+        trees.flatMap(causesOf).some((one) => one.reason.message === reason.message),
+        reason.message,
+      );
     }
     return problemsOf(all, clock.nowMs()).map(({ code, count, clusters, isOutage }) =>
       `${code} ${count} [${clusters}]${isOutage ? " outage" : ""}`
@@ -212,4 +218,25 @@ Deno.test("the list reads as much for a large rollout as for a small one", async
     reads.push([fleet.reads(), machines.size, waits.size]);
   }
   deepStrictEqual(reads[1], reads[0]);
+});
+
+Deno.test("a lasting problem is listed, and replaces the advice to reboot or replace", async () => {
+  using fleet = await openFleet(2);
+  const put = (index: number, { code, message }: Reason, isLasting = true) =>
+    putResource(fleet.state, MachineProblems, {
+      id: idOf(index),
+      labels,
+      spec: { problems: [{ code, message, isLasting }] },
+    });
+  await put(1, LastingReason.NodePressure("NetworkUnavailable"), false);
+  deepStrictEqual(await fleet.list(), []);
+  await put(1, LastingReason.NodePressure("DiskPressure"));
+  deepStrictEqual(await fleet.list(), ["NodePressure 1 [prod]"]);
+  await fleet.putMachine(1, READY, false);
+  deepStrictEqual(await fleet.list(), ["MachineDisconnected 1 [prod] outage"]);
+  await fleet.putMachine(1);
+  await removeResource(fleet.state, MachineProblems, idOf(1));
+  await fleet.putMachine(0, { ...READY, ready: false });
+  await put(0, LastingReason.EtcdPeerAddressChanged("10.0.0.1", "10.9.0.1"));
+  deepStrictEqual(await fleet.list(125_000), ["EtcdPeerAddressChanged 1 [prod]"]);
 });

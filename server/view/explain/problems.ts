@@ -19,6 +19,7 @@ import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { Explanation, Finding } from "./explanation.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
+import { withoutSymptoms } from "./lasting.ts";
 
 /** A finding and the path to it from the root of its explanation. */
 export interface Cause extends Finding {
@@ -83,7 +84,7 @@ export function problemsOf(all: readonly Cause[], nowMs: number): Obstacle[] {
   // That a machine is not ready adds nothing to its incident.
   const isNotReady = ({ reason }: Cause) => reason.code === MachineReason.MachineNotReady.code;
   const failed = new Set(all.flatMap((one) => one.incident && !isNotReady(one) ? one.ref.id : []));
-  const telling = all.filter((one) => !isNotReady(one) || !failed.has(one.ref.id));
+  const telling = withoutSymptoms(all).filter((one) => !isNotReady(one) || !failed.has(one.ref.id));
   const groups = Map.groupBy(telling, ({ reason, general }) => `${reason.code} ${general}`);
   return [...groups.values()].flatMap((group) => {
     const causes = [...new Map(group.map((cause) => [cause.ref.id, cause])).values()];

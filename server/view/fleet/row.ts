@@ -64,6 +64,7 @@ import { TalosSystemInformation } from "../../../resources/talos_cache/hardware.
 import { isRemovalCancelable } from "../../../resources/cluster/node_removal.ts";
 import { MachineDiagnosis } from "../../../resources/machine/machine_diagnosis.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
+import { MachineProblems } from "../../../resources/machine/machine_problems.ts";
 
 /** A machine's table row. It contains only data that a Reader of the machine's cluster may see. */
 export interface Row extends MachineCondition {
@@ -95,6 +96,7 @@ export const ROW_SOURCES: readonly ResourceType[] = [
   MachineSetNode,
   MachineUpgrade,
   MachineDiagnosis,
+  MachineProblems,
   ControllerWait,
   JoinRefusal,
   MaintenanceTask,

@@ -153,6 +153,18 @@ export function stayingIn({ before, after }: PreviewContext, cluster: string): M
     );
 }
 
+/** Like {@linkcode clustersOf}, and also the clusters that the changes create. */
+export function clustersAfter(
+  context: PreviewContext,
+  ...types: ResourceType[]
+): Map<string, number> {
+  const created = changesToTypes(context, Cluster).filter(({ ref }) => !context.before.peek(ref));
+  return new Map([
+    ...created.map(({ ref, index }) => [ref.id, index] as const),
+    ...clustersOf(context, ...types),
+  ]);
+}
+
 /** A member as one state has it; its machine set differs if it moves. */
 export function memberIn(state: StateView, member: Member): Member {
   return peekResource(state, ClusterMachine, member.metadata.id) ?? member;

@@ -44,6 +44,7 @@ import { predictUpgradeChecks } from "./upgrade_checks.ts";
 import { predictDependencies } from "./independence.ts";
 import { predictInstallDisks } from "./install_disks.ts";
 import { predictWipedStorage } from "./wiped_storage.ts";
+import { predictUnconfiguredExtensions } from "./extension_configs.ts";
 
 type Answered = Difference & DryRunResult;
 
@@ -97,6 +98,7 @@ export async function forecast(
     ...predictDependencies(context, configs, differences),
     ...await predictUpgradeChecks(context),
     ...await predictUnknownExtensions(context),
+    ...await predictUnconfiguredExtensions(context, configs),
   ];
   all.push(...await predictConsequences(context, { all, moves }, answered));
   const predicted = distinctByWeight(all);

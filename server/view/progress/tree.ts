@@ -4,7 +4,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import type { Metadata, Resource, ResourceType } from "../../../lib/cosi/resource.ts";
-import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import {
   type RolloutBlocker,
   RolloutBlocker_Kind as Blocker,
@@ -44,6 +44,9 @@ import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/control
 import { compareNames, distinctMessages, listedNames, wordsOf } from "../../../lib/base/words.ts";
 import { machinesOf } from "./blockers.ts";
 import type { ProgressFacts } from "./operation.ts";
+import { LastingReason } from "../../../resources/reasons/lasting.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
+import { lastingProblems } from "../explain/lasting.ts";
 
 /** Builds the tree from the resources that the caller may read. */
 export function statusTree(
@@ -71,9 +74,12 @@ export function statusTree(
     const name = hostname ? `${hostname} (${id})` : id;
     if (member === undefined) return branch(`${name}: not in the cluster yet`, waitsOf(state, id));
     const pending = member.spec.configUpToDate ? "" : ", configuration pending";
-    const isIdle = !blocked.has(id) && stage === "ready" && cause?.severity !== "actionRequired";
+    const lasting = lastingProblems(state, { id, cluster, flags: rows.get(id)?.flags })
+      .map(({ message }) => message);
+    const isIdle = !blocked.has(id) && stage === "ready" && cause?.severity !== "actionRequired" &&
+      lasting.length === 0;
     const reported = member.metadata.annotations[ANNOTATION_NOT_READY_REASON];
-    const reasons = isIdle ? [] : [...reasonsOfMember(member), ...waitsOf(state, id)]
+    const reasons = isIdle ? [] : [...lasting, ...reasonsOfMember(member), ...waitsOf(state, id)]
       .map((text) => isDiagnosed && text === reported ? cause?.message : text);
     return { ...branch(`${name}: ${stage}${pending}`, reasons), id, stage, isIdle };
   };
@@ -100,7 +106,7 @@ export function statusTree(
   const { spec, metadata } = status;
   const upgrade = view(KubernetesUpgradeStatus).get(cluster);
   const { talos, kubernetes } = describeVersions(spec);
-  const versions = `Talos ${talos}, Kubernetes ${kubernetes}`;
+  const versions = `Talos ${talosOf(talos, facts, state)}, Kubernetes ${kubernetes}`;
   return branch(`cluster ${cluster}: ${summary(Phase[spec.phase], spec)} (${versions})`, [
     LABEL_TAINTED in metadata.labels && "break-glass credentials have been issued",
     !spec.kubernetesAPIReady && "the Kubernetes API is not ready",
@@ -111,6 +117,24 @@ export function statusTree(
     manifestStepOf(upgrade) !== "none" && upgrade?.spec.status,
     ...blockers.filter(({ kind }) => kind === Blocker.MANIFESTS).map(({ message }) => message),
   ], sets);
+}
+
+/** The desired version, after those that the machines run if no upgrade will end the difference. */
+function talosOf(
+  desired: string,
+  { rows, cluster: { metadata } }: ProgressFacts,
+  state: StateView,
+): string {
+  const differs = rows.entries().some(([id, { flags }]) =>
+    lastingProblems(state, { id, cluster: metadata.id, flags })
+      .some(({ code }) => code === LastingReason.TalosVersionDiffers.code)
+  );
+  if (!differs) return desired;
+  const running = new Set(
+    rows.keys().map((id) => peekResource(state, MachineStatus, id)?.spec.talosVersion ?? "")
+      .filter(Boolean).map((version) => version.replace(/^v/, "")),
+  );
+  return `${[...running].sort(compareNames).join(" and ")} instead of ${desired}`;
 }
 
 function waitsOf(state: StateView, id: string, of?: ResourceType): string[] {

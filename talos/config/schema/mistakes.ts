@@ -66,9 +66,9 @@ export const MAX_HINTS = 50;
 
 /** The "did you mean" suffix for the message about a misspelled key; empty if no key is close. */
 export function hintOf({ path, known }: DecodeProblem): string {
-  const nearest = known === undefined
-    ? undefined
-    : findNearest(path.slice(path.lastIndexOf(".") + 1), known);
+  const key = path.slice(path.lastIndexOf(".") + 1);
+  // talhelper substitutes environment variables, so its files escape the dollar sign.
+  const nearest = known && (key === "$$patch" ? "$patch" : findNearest(key, known));
   return nearest === undefined ? "" : `; did you mean "${nearest}"?`;
 }
 

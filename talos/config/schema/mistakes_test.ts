@@ -20,6 +20,7 @@ const MISTAKES: readonly (readonly [text: string, message: RegExp])[] = [
   ["op: remove\npath: /machine/env\n", /JSON 6902/],
   ["machine:\n  instal: {wipe: true}\n", /unknown key "instal"; did you mean "install"\?/],
   ["machine: {install: {wipe: true\u00a0}}", /no-break space/],
+  ["machine:\n  install: {$$patch: delete}\n", /did you mean "\$patch"\?/],
   ["machine: {token:hush}", /token:…/],
   ['{"machine": {"token hush"}}', /token …/],
   ["machine: {other: {A=hush}}", /other/],
