@@ -72,7 +72,7 @@ Deno.test("a bad patch for 30 clusters touches one machine, which is healed", as
       "the machine is healed",
       async () =>
         (await findResources(state, ConfigRollback))[0]?.spec.isComplete === true &&
-        await countReady(state) === CLUSTERS,
+        machines.every((machine) => machine.view().isReady),
     );
     deepStrictEqual([...touched], [1]);
     deepStrictEqual(machines.map(({ config }) => config), original);

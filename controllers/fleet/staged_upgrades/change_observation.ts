@@ -112,7 +112,7 @@ function contentOf(
 }
 
 /**
- * Describes a machine's rollback or failed health gate. After a rollback the cluster is ready again,
+ * Describes a machine's rollback or failed health gate. After a rollback the machine is ready again,
  * so its readiness shows nothing. Readers see the text, so it has no detail of a patch.
  */
 export function findFailure(state: StateView, cluster: string, sinceMs = 0): string | undefined {
