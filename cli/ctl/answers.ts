@@ -49,13 +49,15 @@ export async function* ask(
   }
 }
 
+/** The first blocker of a cluster while the server is away. */
+export const SERVER_AWAY = create(RolloutBlockerSchema, { message: "the server is unreachable" });
+
 /** Follows the progress of a cluster. A server that is away is one more blocker. */
 export function progressFrames({ state, channel }: Server, id: string): Frames<ClusterProgress> {
-  const away = create(RolloutBlockerSchema, { message: "the server is unreachable" });
   let last: ClusterProgress | undefined;
   return framesOf((changed, signal) =>
     keepOpen(signal, () => last !== undefined, async () => {
-      if (last !== undefined) changed({ ...last, blockers: [away, ...last.blockers] });
+      if (last !== undefined) changed({ ...last, blockers: [SERVER_AWAY, ...last.blockers] });
       // The server delays this read until it has processed the preceding writes.
       await findResource(state, ClusterStatus, id);
       for await (const update of ask(channel, { case: "progress", value: id }, signal)) {

@@ -36,6 +36,7 @@ import { patchCommand } from "./patch/command.ts";
 import { providerCommand } from "./provider/command.ts";
 import { apiResourcesCommand, resourceCommands } from "./resource/command.ts";
 import { riskCommand } from "./risk/command.ts";
+import { addWait, rolloutCommand } from "./rollout/command.ts";
 import { secretCommand } from "./secret/command.ts";
 import { netbootCommand, siteCommand } from "./site/command.ts";
 import { sourceCommand } from "./git_sources/command.ts";
@@ -76,6 +77,7 @@ const TASKS: Readonly<Record<string, Readonly<Record<string, Declaration>>>> = {
   "Run clusters": {
     cluster: clusterCommand,
     patch: patchCommand,
+    rollout: rolloutCommand,
     secret: secretCommand,
     template: templateCommand,
     source: sourceCommand,
@@ -141,10 +143,10 @@ const SHORT_HELP: ShortHelp = {
 };
 
 /** Hides aliases. A script can pass `--yes` to every command, without knowing which ones may ask. */
-function finish(command: CommandUnknownOpts): CommandUnknownOpts {
-  command.configureHelp({ ...WITHOUT_ALIASES, ...command.configureHelp() }).commands.forEach(
-    finish,
-  );
+function finish(command: CommandUnknownOpts, words: readonly string[] = []): CommandUnknownOpts {
+  command.configureHelp({ ...WITHOUT_ALIASES, ...command.configureHelp() });
+  for (const child of command.commands) finish(child, [...words, child.name()]);
+  if (command.commands.length === 0) addWait(command, words.join(" "));
   if (command.commands.length > 0 || command.options.some(({ long }) => long === "--yes")) {
     return command;
   }

@@ -108,6 +108,39 @@ Deno.test("--wait is a switch, and --timeout limits the wait", () => {
   throws(() => parse("cluster status --watch --timeout 1m"), /cannot be used with/);
 });
 
+/** These have a plan, and always return only when their work is done. */
+const WAIT_ANYWAY = [
+  "backup restore",
+  "cluster export",
+  "cluster move",
+  "cluster recover",
+  "cluster restore",
+];
+
+Deno.test("every command that writes can wait", () => {
+  const waitOf = (command: CommandUnknownOpts) =>
+    command.options.find(({ long }) => long === "--wait");
+  const writing = [...LEAVES].filter(([, command]) => ACTIONS.includes(command.name()));
+  deepStrictEqual(
+    writing.flatMap(([words, command]) => waitOf(command) ? [] : words),
+    ["provider accept", "provider power-cycle"],
+  );
+  // A command with a plan changes machines, so its option must do something.
+  const planning = writing.filter(([, command]) => flagsOf(command).includes("--dry-run"));
+  ok(planning.length > 20);
+  deepStrictEqual(
+    planning.flatMap(([words, command]) => waitOf(command)?.hidden ? words : []).sort(),
+    WAIT_ANYWAY,
+  );
+  for (const words of ["patch retry", "cluster resume", "machine uncordon", "risk acknowledge"]) {
+    ok(flagsOf(LEAVES.get(words) ?? ctlCommand()).includes("--wait"), words);
+  }
+  assertParses("patch delete a", { wait: undefined, timeout: "30m" });
+  assertParses("patch delete a --dry-run --timeout 1m", { wait: true, timeout: "1m" });
+  assertParses("user delete a --wait", { wait: true });
+  throws(() => parse("cluster list --wait"), /unknown option/);
+});
+
 Deno.test("released spellings mean what they meant", () => {
   const released = {
     "cluster status --wait 5m": { wait: true, timeout: "5m", args: "" },

@@ -20,6 +20,8 @@ export const EVERYDAY_TASKS: readonly Example[] = [
   ["hardware maintenance", "machine out-of-service MACHINE --reason TEXT --power-off"],
   ["replace a dead machine", "machine replace MACHINE --with SPARE --release"],
   ["upgrade to a minor version", "cluster upgrade CLUSTER --talos 1.14"],
+  ["follow a patch or upgrade", "rollout status CLUSTER"],
+  ["undo a patch", "revert configpatch PATCH --wait"],
   ["why a node is not ready", "explain MACHINE"],
   ["what happened last night", "events --since 12h"],
   ["restore etcd", "backup restore CLUSTER latest"],

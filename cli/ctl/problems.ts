@@ -31,18 +31,27 @@ export async function readProblems(channel: Channel): Promise<Obstacle[]> {
   return updates.flatMap((each) => each.case === "explanation" ? each.value.obstacles : []);
 }
 
-/** By UUID, why each machine is not idle. */
-export async function readMachineReasons(
+/** The word for a machine's state, and why it is not idle. */
+export interface MachineCondition {
+  readonly stage: string;
+  readonly reason: string;
+}
+
+/** By UUID, the condition of each machine as the web interface shows it. */
+export async function readMachineConditions(
   channel: Channel,
   query: { readonly cluster?: string; readonly machine?: string },
-): Promise<Map<string, string>> {
+): Promise<Map<string, MachineCondition>> {
   const updates = await askIfOffered(channel, { case: "fleet", value: query });
   return new Map(updates.flatMap((each) => {
     if (each.case !== "fleet") return [];
-    const { ids, names, reason, strings } = each.value;
+    const { ids, names, reason, stage, strings } = each.value;
     return ids.map((id, at) => {
       const text = strings[reason[at] ?? 0] ?? "";
-      return [id, text.replaceAll("<machine>", () => names[at] || id)] as const;
+      return [id, {
+        stage: strings[stage[at] ?? 0] ?? "",
+        reason: text.replaceAll("<machine>", () => names[at] || id),
+      }] as const;
     });
   }));
 }

@@ -176,7 +176,7 @@ async function stopsAtABudget(site: Pair): Promise<void> {
   await untilStatus(site, /^Failed .*shop\/db-\d+ \(PodDisruptionBudget "db"\)/);
   deepStrictEqual(versionsOf(site), ["v1.13.9", "v1.12.11"]);
   const output = await upgrade(site, 0, "--reboot-anyway", "--kubernetes", "1.35.0");
-  match(output, /Kubernetes: .*is at Talos 1.13.9 and Kubernetes 1.35.0/s);
+  match(output, /Upgrading Kubernetes to 1.35.0.*is at Talos 1.13.9 and Kubernetes 1.35.0/s);
   deepStrictEqual(versionsOf(site), ["v1.13.9", "v1.13.9"]);
   ok(site.worker.config?.includes("kubelet:v1.35.0"));
   match(site.worker.installation?.schematicText ?? "", /iscsi-tools/);

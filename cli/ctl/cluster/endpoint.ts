@@ -69,7 +69,7 @@ export async function runClusterEndpoint(
     const question = `Move cluster ${id} to ${target}? Every node must be able to reach this URL.`;
     if (!await reviewAndApply(channel, [change], { question, alwaysAsks: true }, options)) return;
     writeOutput(
-      `cluster ${id} is moving to ${target}; to follow the rollout, run "${sh`batuta ctl cluster status ${id}`}"\n` +
+      `cluster ${id} is moving to ${target}; to follow the rollout, run "${sh`batuta ctl rollout status ${id}`}"\n` +
         (ANNOTATION_FROM_TEMPLATE in annotations
           ? `If you keep a template, add this to its Cluster:\n  annotations:\n${
             templateLines(annotations)

@@ -18,6 +18,8 @@ import type { Resource } from "../../../lib/cosi/resource.ts";
 import { readSelection } from "../usage.ts";
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import type { Channel } from "../../../lib/rpc/client.ts";
+import { subjects } from "../rollout/subjects.ts";
+import { describeVersion } from "../../../resources/cluster/running_versions.ts";
 import { readProblems, warnOfProblems } from "../problems.ts";
 
 /** Whether a label is one that users may set. */
@@ -44,6 +46,8 @@ export function rowOf(
     connected: spec.machines?.connected ?? 0,
     talos: spec.talosVersion,
     kubernetes: spec.kubernetesVersion,
+    runningTalos: spec.runningTalosVersion || spec.talosVersion,
+    runningKubernetes: spec.runningKubernetesVersion || spec.kubernetesVersion,
     available: spec.available,
     tainted: LABEL_TAINTED in metadata.labels,
     labels: userLabelsOf(metadata.labels),
@@ -53,6 +57,11 @@ export function rowOf(
       ),
     ],
   };
+}
+
+/** A running and a target version as one word, so that `awk` finds the later columns. */
+export function versionCell(running: string, target: string): string {
+  return describeVersion(running, target).replaceAll(" ", "");
 }
 
 /** Prints one line for each cluster. */
@@ -66,12 +75,17 @@ export async function runClusterList(
     const problems = await readProblems(channel);
     const ids = new Set(statuses.map(({ metadata }) => metadata.id));
     shown.push(...problems.filter(({ clusters }) => clusters.some((id) => ids.has(id))));
-    return statuses.map((status) => rowOf(status, problems));
+    const rows = statuses.map((status) => rowOf(status, problems));
+    return isData(options.output) ? rows : rows.map((row) => ({
+      ...row,
+      talos: versionCell(row.runningTalos, row.talos),
+      kubernetes: versionCell(row.runningKubernetes, row.kubernetes),
+    }));
   };
   await printList(options, read, {
     key: "name",
     wide: ["connected", "available", "tainted"],
-    dataOnly: ["problems"],
+    dataOnly: ["problems", "runningTalos", "runningKubernetes"],
     empty: "no clusters",
   });
   if (options.output !== "name" && !isData(options.output)) warnOfProblems(shown);
@@ -88,7 +102,10 @@ export async function readCluster(state: State, id: string): Promise<Resource<ty
 export async function getCluster(state: State, word: string | undefined): Promise<string> {
   const names = (await findResources(state, Cluster)).map(({ metadata }) => metadata.id);
   const name = word?.trim() ?? (names.length === 1 ? names[0] : undefined);
-  if (name !== undefined && names.includes(name)) return name;
+  if (name !== undefined && names.includes(name)) {
+    subjects.clusters.add(name);
+    return name;
+  }
   const there = `existing clusters: ${names.slice(0, 10).join(", ") || "none"}${
     names.length > 10 ? ", …" : ""
   }`;

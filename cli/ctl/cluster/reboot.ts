@@ -16,11 +16,13 @@ import {
 import { createClient } from "../../../lib/rpc/client.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { followRequests, isRebootOver } from "../machine/drain.ts";
 import { readHostNames } from "../machine/name.ts";
 import { readBootId } from "../machine/power.ts";
 import { readTimeout } from "../usage.ts";
 import { getCluster } from "./list.ts";
+import type { ClusterProgress } from "../../../proto/gen/batuta/progress_pb.ts";
+import { type Server, SERVER_AWAY } from "../answers.ts";
+import { checkEnding, findFailed, followRollout } from "../rollout/follow.ts";
 
 interface RebootOptions extends ConnectOptions, ConfirmOptions {
   readonly set?: string;
@@ -95,11 +97,30 @@ export async function runClusterReboot(name: string, options: RebootOptions): Pr
     const locked = nodes.map(({ id }) => id).filter((id) => !ids.includes(id));
     if (locked.length > 0) console.log(`locked, and not rebooted: ${listed(locked)}`);
     if (!options.wait) return;
-    await followRequests(state, ids, untilMs, isRebootOver);
+    await followReboots({ state, channel }, cluster, new Set(ids), untilMs);
     for (const [id, boot] of boots) {
       if (await readBootId(machines, id) !== boot) continue;
       throw new CodedError("aborted", `The reboot of ${listed([id])} was withdrawn`);
     }
     console.log(`cluster ${cluster} is rebooted`);
   });
+}
+
+async function followReboots(
+  server: Server,
+  cluster: string,
+  own: ReadonlySet<string>,
+  untilMs: number,
+): Promise<void> {
+  const reboots = ({ operations }: ClusterProgress) =>
+    operations.filter(({ kind }) => kind === "reboot");
+  const ending = await followRollout(server, cluster, {
+    untilMs,
+    isReached: (progress) =>
+      !progress.blockers.includes(SERVER_AWAY) &&
+      reboots(progress).flatMap(({ machines }) => machines)
+        .every(({ id, phase }) => phase === "done" || !own.has(id)),
+    findStop: (progress) => findFailed({ ...progress, operations: reboots(progress) }),
+  });
+  checkEnding(ending, "The reboot", cluster);
 }

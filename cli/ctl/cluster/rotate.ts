@@ -2,8 +2,8 @@
 
 /** `batuta ctl cluster rotate`. @module */
 
-import { codeOf } from "../../../lib/base/errors.ts";
-import { listedNames } from "../../../lib/base/words.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { listedNames, oneLine } from "../../../lib/base/words.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { findResource, putResource } from "../../../lib/cosi/typed.ts";
 import { SecretRotationSpec_Component as Component } from "../../../proto/gen/omni/specs_pb.ts";
@@ -16,12 +16,15 @@ import {
 import { getCluster } from "./list.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { followCluster } from "./follow.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
-import { withTimeout } from "../live_view.ts";
+import { acrossRestarts } from "../live_view.ts";
 import { readTimeout } from "../usage.ts";
 import type { WaitOptions } from "../wait_options.ts";
+import type { Server } from "../answers.ts";
+import { checkEnding, findFailed, followRollout } from "../rollout/follow.ts";
+
+const READ_INTERVAL_MS = 500;
 
 const CAS = [
   {
@@ -57,7 +60,7 @@ export async function runClusterRotate(
       `the CA must be talos-ca or kubernetes-ca: got ${JSON.stringify(which)}`,
     );
   }
-  await withState(options, async (state) => {
+  await withState(options, async (state, channel) => {
     const id = await getCluster(state, word);
     const before = await findResource(state, ClusterSecretsRotationStatus, id);
     if (before?.spec.component !== ca.component) {
@@ -72,19 +75,40 @@ export async function runClusterRotate(
       });
     }
     if (!options.wait) return console.log(`CA rotation of ${id} requested`);
-    await withTimeout(
-      timeoutMs,
-      "The CA rotation",
-      (signal) =>
-        followCluster(state, id, [ClusterSecretsRotationStatus], (view, say) => {
-          const { metadata, spec } = view(ClusterSecretsRotationStatus).get(id) ?? {};
-          if (spec?.step) say(`${spec.status}: ${spec.step}`);
-          return spec?.status === "" && metadata?.version !== before?.metadata.version || undefined;
-        }, signal),
-    );
+    await followRotation({ state, channel }, id, before?.metadata.version, Date.now() + timeoutMs);
     console.log(`CA rotated; ${ca.after}`);
     if (ca.component === Component.KUBERNETES_CA) await printOldPods(state, id);
   });
+}
+
+/** A rotation that has not begun is no operation yet, so only its status shows that it has ended. */
+async function followRotation(
+  server: Server,
+  id: string,
+  versionBefore: number | undefined,
+  untilMs: number,
+): Promise<void> {
+  const state = acrossRestarts(server.state, untilMs);
+  let [readMs, said] = [0, ""];
+  const ending = await followRollout(server, id, {
+    untilMs,
+    async isReached({ phase, operations }) {
+      if (phase !== "running") throw new CodedError("notFound", `Cluster "${id}" is being removed`);
+      if (operations.some(({ kind }) => kind === "rotation")) return false;
+      if (Date.now() - readMs < READ_INTERVAL_MS) return false;
+      readMs = Date.now();
+      const { metadata, spec } = await findResource(state, ClusterSecretsRotationStatus, id) ?? {};
+      const wait = spec?.step && !spec.phase ? oneLine(`${spec.status}: ${spec.step}`) : said;
+      if (wait !== said) console.log(said = wait);
+      return spec?.status === "" && metadata?.version !== versionBefore;
+    },
+    findStop: (progress) =>
+      findFailed({
+        ...progress,
+        operations: progress.operations.filter(({ kind }) => kind === "rotation"),
+      }),
+  });
+  checkEnding(ending, "The CA rotation", id);
 }
 
 async function printOldPods(state: State, id: string): Promise<void> {

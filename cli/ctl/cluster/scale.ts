@@ -124,7 +124,7 @@ export async function runMachineMove(
     console.log(
       `moved ${
         names.join(", ")
-      } to machine set ${set}; to follow the rollout, run "${sh`batuta ctl cluster status ${cluster}`}"`,
+      } to machine set ${set}; to follow the rollout, run "${sh`batuta ctl rollout status ${cluster}`}"`,
     );
   });
 }

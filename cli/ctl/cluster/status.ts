@@ -9,7 +9,7 @@ import {
   RolloutBlocker_Kind as Blocker,
   type StatusNode,
 } from "../../../proto/gen/batuta/progress_pb.ts";
-import { terminalCode, writeOutput } from "../../output_write.ts";
+import { writeOutput } from "../../output_write.ts";
 import { progressFrames } from "../answers.ts";
 import { getCluster, rowOf } from "./list.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
@@ -24,6 +24,8 @@ import { formatData, formatItem, timeOrNull } from "../output/print.ts";
 import { isData, type OutputOptions } from "../output/formats.ts";
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import { readProblems } from "../problems.ts";
+import { createRedrawing, type Show } from "../output/redraw.ts";
+import { createLogDisplay, findFailed, followRollout } from "../rollout/follow.ts";
 
 /** The options of `cluster status`. */
 export interface StatusOptions extends ConnectOptions, OutputOptions {
@@ -34,7 +36,8 @@ export interface StatusOptions extends ConnectOptions, OutputOptions {
 
 /**
  * Prints the status of a cluster. Keeps updating it indefinitely with `watch`, or until its rollout
- * is complete with `wait` or as text on a terminal. Otherwise prints it once.
+ * is complete or needs a person, with `wait` or as text on a terminal. Otherwise prints it once. A
+ * wait without a terminal prints one line for each change, and then the status.
  */
 export async function runClusterStatus(
   word: string | undefined,
@@ -47,43 +50,56 @@ export async function runClusterStatus(
   await withState(options, async (state, channel) => {
     const cluster = await getCluster(state, word);
     const show = isTerminal ? createRedrawing() : createAppending();
-    let printed = "";
+    const log = createLogDisplay();
+    const lines = (progress: ClusterProgress, isBrief: boolean): string[] => [
+      ...progress.tree ? draw(progress.tree, isBrief) : [],
+      ...progress.operations.flatMap(({ headline, phase }) =>
+        phase === "watching" ? [] : oneLine(headline)
+      ),
+      ...progress.secondsLeft > 0 ? [`${aboutDuration(progress.secondsLeft)} left`] : [],
+    ];
     // A wait continues while the server is away, and its last frame says so.
     const ownProblems = () =>
       readProblems(channel).then(
         (all) => all.filter(({ clusters }) => clusters.includes(cluster)),
         (error) => isLive && codeOf(error) === "unavailable" ? [] : Promise.reject(error),
       );
-    for await (const { view, isChanged } of progressFrames({ state, channel }, cluster)) {
-      const { phase, blockers: [blocker], tree } = view;
-      const timeLeft = view.secondsLeft > 0 ? [`${aboutDuration(view.secondsLeft)} left`] : [];
-      const isGone = phase === "";
-      const isDone = !isLive || !watch && blocker === undefined;
-      const isLast = isDone || isGone || Date.now() >= untilMs;
-      if (!isData(output)) {
-        const advice = isLast ? (await ownProblems()).flatMap(adviceOf) : [];
-        if (tree && (isChanged || isLast)) {
-          show((isBrief) => [...draw(tree, isBrief), ...timeLeft, ...advice], isLast);
-        }
-      } else if (!isGone && (watch ? isChanged : isLast)) {
-        const data = await describe(
-          acrossRestarts(state, untilMs),
-          cluster,
-          view,
-          await ownProblems(),
-        );
-        const text = (watch ? formatItem : formatData)(output, data);
+    const dataOf = async (progress: ClusterProgress) =>
+      describe(acrossRestarts(state, untilMs), cluster, progress, await ownProblems());
+    if (watch && isData(output)) {
+      let printed = "";
+      for await (const { view, isChanged } of progressFrames({ state, channel }, cluster)) {
+        if (view.phase === "") return;
+        const text = isChanged ? formatItem(output, await dataOf(view)) : printed;
         if (text !== printed) writeOutput(printed = text);
       }
-      if (!isLast) continue;
-      if (isDone || !wait) return;
-      if (isGone) throw new CodedError("notFound", `Cluster "${cluster}" was removed`);
-      const cause = blocker ? `: ${blocker.message}` : "";
-      throw new CodedError(
-        "deadlineExceeded",
-        `Cluster "${cluster}" is not ready after ${timeout}${cause}`,
-      );
     }
+    const { outcome, progress, cause } = await followRollout({ state, channel }, cluster, {
+      untilMs,
+      isReached: ({ phase, blockers }) =>
+        !isLive || phase === "" || !watch && blockers.length === 0,
+      findStop: (view) => watch ? undefined : findFailed(view),
+    }, (view, isLast) => {
+      if (isLast || isData(output)) return;
+      if (isTerminal || watch) show((isBrief) => lines(view, isBrief), false);
+      else log(view, false);
+    });
+    const isGone = progress.phase === "";
+    if (!isData(output)) {
+      const advice = (await ownProblems()).flatMap(adviceOf);
+      show((isBrief) => [...lines(progress, isBrief), ...advice], true);
+    } else if (!isGone) writeOutput(formatData(output, await dataOf(progress)));
+    if (!wait) return;
+    if (isGone) throw new CodedError("notFound", `Cluster "${cluster}" was removed`);
+    if (outcome === "stopped") {
+      throw new CodedError("failedPrecondition", `Cluster "${cluster}" needs a person: ${cause}`);
+    }
+    if (outcome === "reached") return;
+    const [blocker] = progress.blockers;
+    throw new CodedError(
+      "deadlineExceeded",
+      `Cluster "${cluster}" is not ready after ${timeout}${blocker ? `: ${blocker.message}` : ""}`,
+    );
   });
 }
 
@@ -107,8 +123,10 @@ async function describe(
     blockers: blockers.map(({ kind, id, message, isFailure }) => (
       { kind: wordsOf(Blocker[kind]).replaceAll(" ", "-"), id, message, failed: isFailure }
     )),
-    operations: operations.map(({ kind, summary, startedMs, steps }) => ({
+    operations: operations.map(({ kind, phase, headline, summary, startedMs, steps }) => ({
       kind,
+      phase,
+      headline,
       summary,
       started: timeOrNull(startedMs),
       steps: steps.map(({ label, state, passed, total }) => ({ label, state, passed, total })),
@@ -140,33 +158,11 @@ function draw({ text, reasons, parts }: StatusNode, isBrief: boolean): string[] 
   ];
 }
 
-type Show = (render: (isBrief: boolean) => string[], isLast: boolean) => void;
-
 function createAppending(): Show {
   let shown = "";
   return (render) => {
     const text = render(false).join("\n");
     if (text !== shown) writeOutput(`${shown === "" ? "" : "\n"}${text}\n`);
     shown = text;
-  };
-}
-
-/**
- * Redraws the status in place. Lines that have scrolled off the screen cannot be overwritten, so
- * every frame except the last is cut to the window size.
- */
-function createRedrawing(): Show {
-  let drawn = 0;
-  return (render, isLast) => {
-    const size = Deno.consoleSize();
-    // Some terminals do not report their size.
-    const [width, height] = size.columns < 20 ? [79, 23] : [size.columns - 1, size.rows - 1];
-    const piece = new RegExp(`.{1,${width}}`, "gu");
-    const wrapped = (isBrief: boolean): string[] =>
-      render(isBrief).flatMap((line) => line.match(piece) ?? []);
-    let lines = isLast ? render(false) : wrapped(false);
-    if (!isLast && lines.length > height) lines = [...wrapped(true).slice(0, height - 1), "…"];
-    writeOutput(`${drawn === 0 ? "" : terminalCode(`\x1b[${drawn}A\x1b[J`)}${lines.join("\n")}\n`);
-    drawn = lines.length;
   };
 }

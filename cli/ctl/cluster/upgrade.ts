@@ -6,7 +6,10 @@ import { CodedError } from "../../../lib/base/errors.ts";
 import { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
 import { selectionOf } from "../../../lib/cosi/typed.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
-import { RolloutBlocker_Kind as Blocker } from "../../../proto/gen/batuta/progress_pb.ts";
+import {
+  type ClusterProgress,
+  RolloutBlocker_Kind as Blocker,
+} from "../../../proto/gen/batuta/progress_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
@@ -17,7 +20,7 @@ import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { isSameVersions, type Versions } from "../../../resources/talos/upgrade_path.ts";
 import { writeOutput } from "../../output_write.ts";
-import { progressFrames, type Server } from "../answers.ts";
+import type { Server } from "../answers.ts";
 import { getCluster } from "./list.ts";
 import { renderLogs, renderNotes, renderPlan } from "./upgrade_view.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
@@ -28,15 +31,13 @@ import { applyChanges, hasChanges, planOperation, refusalOf } from "../plan/chan
 import { usageError } from "../../usage.ts";
 import { checkDryRun, type RiskOptions } from "../plan/risks.ts";
 import { readTimeout } from "../usage.ts";
-import { aboutDuration, oneLine } from "../../../lib/base/words.ts";
+import { oneLine } from "../../../lib/base/words.ts";
 import type { WaitOptions } from "../wait_options.ts";
+import { checkEnding, findFailed, followRollout } from "../rollout/follow.ts";
 
 interface UpgradeOptions extends ConnectOptions, UpgradeRequest, RiskOptions, WaitOptions {
   readonly dryRun?: boolean;
 }
-
-/** A failure must last this long to count, because `--retry` takes a moment to clear the old one. */
-const FAILED_MS = 3_000;
 
 /** Shows the server's plan, starts the upgrade, and follows until the upgrade has ended or stopped. */
 export async function runClusterUpgrade(word: string, options: UpgradeOptions): Promise<void> {
@@ -85,12 +86,7 @@ function frames(state: State, id: string) {
 
 /** An upgrade is not held up by machines that it has not changed, or by manifest groups. */
 const AWAITED = [Blocker.RECONCILE, Blocker.UPGRADE, Blocker.HEALTH_GATE];
-
-/** Asks again, because the progress of a large cluster is updated only every few seconds. */
-async function hasFailed(server: Server, id: string): Promise<boolean> {
-  const { blockers } = await firstFrame(progressFrames(server, id));
-  return blockers.some(({ kind, isFailure }) => isFailure && AWAITED.includes(kind));
-}
+const UPGRADES = ["talos", "kubernetes"];
 
 async function follow(
   server: Server,
@@ -98,39 +94,40 @@ async function follow(
   wanted: Versions,
   untilMs: number,
 ): Promise<void> {
-  let [shown, lastOkMs] = ["", Date.now()];
-  for await (const { view } of progressFrames(server, id)) {
-    const { phase, upgrade, blockers, secondsLeft } = view;
-    if (phase !== "running" || upgrade === undefined) {
-      throw new CodedError("notFound", `Cluster "${id}" is being removed`);
-    }
-    if (!isSameVersions(upgrade, wanted)) {
-      throw new CodedError(
-        "aborted",
-        `The upgrade of cluster "${id}" was aborted or replaced: someone else has set it to Talos ${upgrade.talosVersion} and Kubernetes ${upgrade.kubernetesVersion}`,
-      );
-    }
-    // The upgrade ends only when the last machine has passed its gate.
-    const blocker = blockers.find(({ kind }) => AWAITED.includes(kind));
-    const text = upgrade.isDone && blocker ? oneLine(blocker.message) : upgrade.text;
-    const error = upgrade.isDone && blocker?.isFailure ? text : upgrade.error;
-    const left = secondsLeft > 0 ? ` (${aboutDuration(secondsLeft)} left)` : "";
-    if (text !== shown) writeOutput(`${new Date().toTimeString().slice(0, 8)} ${text}${left}\n`);
-    shown = text;
-    if (blocker === undefined) return;
-    if (error === "") lastOkMs = Date.now();
-    if (Date.now() - lastOkMs > FAILED_MS && await hasFailed(server, id)) {
-      writeOutput(renderLogs(await firstFrame(frames(server.state, id))));
-      throw new CodedError(
-        "failedPrecondition",
-        `The upgrade of cluster "${id}" has stopped (--abort rolls it back): ${error}`,
-      );
-    }
-    if (Date.now() >= untilMs) {
-      throw new CodedError(
-        "deadlineExceeded",
-        `The upgrade of cluster "${id}" did not finish in time; it continues on the server`,
-      );
-    }
+  const awaited = ({ blockers }: ClusterProgress) =>
+    blockers.filter(({ kind }) => AWAITED.includes(kind));
+  const ending = await followRollout(server, id, {
+    untilMs,
+    isReached(progress) {
+      const { phase, upgrade } = progress;
+      if (phase !== "running" || upgrade === undefined) {
+        throw new CodedError("notFound", `Cluster "${id}" is being removed`);
+      }
+      if (!isSameVersions(upgrade, wanted)) {
+        throw new CodedError(
+          "aborted",
+          `The upgrade of cluster "${id}" was aborted or replaced: someone else has set it to Talos ${upgrade.talosVersion} and Kubernetes ${upgrade.kubernetesVersion}`,
+        );
+      }
+      // The upgrade ends only when the last machine has passed its gate.
+      return awaited(progress).length === 0;
+    },
+    findStop(progress) {
+      const failure = awaited(progress).find(({ isFailure }) => isFailure);
+      if (failure?.kind === Blocker.UPGRADE || failure && progress.upgrade?.isDone) {
+        return { message: oneLine(failure.message) };
+      }
+      const operations = progress.operations.filter(({ kind }) => UPGRADES.includes(kind));
+      return findFailed({ ...progress, operations });
+    },
+  });
+  if (ending.outcome === "stopped") {
+    writeOutput(renderLogs(await firstFrame(frames(server.state, id))));
+    throw new CodedError(
+      "failedPrecondition",
+      `The upgrade of cluster "${id}" has stopped (--abort rolls it back): ${ending.cause}`,
+    );
   }
+  checkEnding(ending, `The upgrade of cluster "${id}"`, id);
+  writeOutput(`${ending.progress.upgrade?.text}\n`);
 }

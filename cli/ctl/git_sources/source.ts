@@ -18,6 +18,7 @@ import { readSeconds, readTimeout } from "../usage.ts";
 import { formatStatus, rowOf } from "./status.ts";
 import type { Format, OutputOptions } from "../output/formats.ts";
 import { print } from "../output/print.ts";
+import { subjects } from "../rollout/subjects.ts";
 
 type SourceClient = Client<typeof GitSourceService>;
 
@@ -136,6 +137,7 @@ async function syncAndShow(
   confirmation: string,
   timeoutMs: number,
 ): Promise<void> {
+  subjects.sources.add(name);
   const info = await client.sync({ name, confirmation }, { timeoutMs }).catch((error) => {
     if (codeOf(error) !== "deadlineExceeded") throw error;
     throw new CodedError(
@@ -184,10 +186,12 @@ export async function runStatus(
 export async function runSuspend(
   name: string,
   suspended: boolean,
-  options: ConnectOptions,
+  options: ConnectOptions & { readonly wait?: boolean; readonly timeout?: string },
 ): Promise<void> {
   await withSources(options, (client) => client.suspend({ name, suspended }));
   console.log(`git source "${name}" is ${suspended ? "suspended" : "resumed"}`);
+  const { wait, timeout } = options;
+  if (wait && timeout !== undefined) await runSync(name, { ...options, timeout });
 }
 
 /** Removes a source. */

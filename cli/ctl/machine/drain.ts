@@ -16,6 +16,7 @@ import { acrossRestarts } from "../live_view.ts";
 import { readTimeout } from "../usage.ts";
 import { readHostNames } from "./name.ts";
 import { withMachine } from "./operations.ts";
+import { findReason } from "../../../resources/reasons/catalogue.ts";
 
 const POLL_MS = 1_000;
 
@@ -98,6 +99,12 @@ export async function followRequests(
           : `${id}: ${disruption.reason}`;
         if (!printed.has(line)) console.log(`  ${oneLine(names.inText(line))}`);
         printed.add(line);
+        if (findReason(disruption.reasonCode)?.severity === "actionRequired") {
+          const message = oneLine(
+            names.inText(`Machine ${id} needs a person: ${disruption.reason}`),
+          );
+          throw new CodedError("failedPrecondition", `${message}; the request stays on the server`);
+        }
       }
     }
     const [first] = open;

@@ -12,7 +12,7 @@ import { findMainAddress } from "../../../resources/machine/machine_names.ts";
 import { isPhysicalDisk, MachineStatus } from "../../../resources/machine/machine.ts";
 import { reasonsOfMember, stageOf } from "../../../resources/machine/machine_state.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
-import { getCluster } from "../cluster/list.ts";
+import { getCluster, versionCell } from "../cluster/list.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { type ContextsOptions, printList, spansContexts } from "../across_contexts.ts";
 import { readSelection } from "../usage.ts";
@@ -20,7 +20,13 @@ import { compareNames, wordsOf } from "../../../lib/base/words.ts";
 import { type Format, isData } from "../output/formats.ts";
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import type { Channel } from "../../../lib/rpc/client.ts";
-import { readMachineReasons, readProblems, warnOfProblems } from "../problems.ts";
+import {
+  type MachineCondition,
+  readMachineConditions,
+  readProblems,
+  warnOfProblems,
+} from "../problems.ts";
+import { MachineUpgradeSpec_Standing as Standing } from "../../../proto/gen/batuta/upgrade_pb.ts";
 
 interface ListOptions extends ContextsOptions {
   readonly output: Format;
@@ -41,11 +47,11 @@ export async function runMachineList(options: ListOptions): Promise<void> {
       const clusters = await state.list(Cluster);
       isClusterFound ||= clusters.some(({ metadata }) => metadata.id === cluster);
     }
-    const [machines, statuses, upgradeList, reasons] = await Promise.all([
+    const [machines, statuses, upgradeList, conditions] = await Promise.all([
       findResources(state, MachineStatus, selection),
       findResources(state, ClusterMachineStatus),
       findResources(state, MachineUpgrade),
-      readMachineReasons(channel, { cluster: cluster ?? "" }),
+      readMachineConditions(channel, { cluster: cluster ?? "" }),
     ]);
     if (isTable) problems.push(...await readProblems(channel));
     const members = new Map(statuses.map((member) => [member.metadata.id, member]));
@@ -56,8 +62,18 @@ export async function runMachineList(options: ListOptions): Promise<void> {
           machine,
           members.get(machine.metadata.id),
           upgrades.get(machine.metadata.id),
-          reasons.get(machine.metadata.id),
+          conditions.get(machine.metadata.id),
         )
+      )
+      .map((row) =>
+        isTable && row.talos !== ""
+          ? {
+            ...row,
+            talos: row.targetTalosVersion === row.talosVersion
+              ? row.talos
+              : versionCell(row.talos, `v${row.targetTalosVersion}`),
+          }
+          : row
       )
       .sort((a, b) =>
         compareNames(a.cluster, b.cluster) || compareNames(a.role, b.role) ||
@@ -67,7 +83,14 @@ export async function runMachineList(options: ListOptions): Promise<void> {
   await printList(options, read, {
     key: "uuid",
     wide: ["arch", "cores", "memory", "disks"],
-    dataOnly: ["connected", "talosVersion", "memoryBytes", "diskBytes", "labels"],
+    dataOnly: [
+      "connected",
+      "talosVersion",
+      "targetTalosVersion",
+      "memoryBytes",
+      "diskBytes",
+      "labels",
+    ],
     empty: "no machines",
   });
   // No row shows the problems of machine sets, clusters and the server.
@@ -91,23 +114,30 @@ export function gigabytesOf(bytes: number): string {
   return `${Math.round(bytes / 1e9)}GB`;
 }
 
-/** The row of a machine in `machine list`. An older server gives no `reason`. */
+/** The row of a machine in `machine list`. An older server gives no `condition`. */
 export function rowOf(
   status: Resource<typeof MachineStatus>,
   member: Resource<typeof ClusterMachineStatus> | undefined,
   upgrade: Resource<typeof MachineUpgrade> | undefined,
-  reason = member ? reasonsOfMember(member).join("; ") : status.spec.lastError,
+  condition: MachineCondition | undefined,
 ) {
+  const {
+    stage = stageOf({ status, member, upgrade }),
+    reason = member ? reasonsOfMember(member).join("; ") : status.spec.lastError,
+  } = condition ?? {};
   const { metadata, spec } = status;
   const { processors = [], memoryModules = [], arch = "" } = spec.hardware ?? {};
   const memoryMib = memoryModules.reduce((sum, { sizeMb }) => sum + sizeMb, 0);
+  const { standing = Standing.NEW, target } = upgrade?.spec ?? {};
+  const isUpgrading = member !== undefined && standing !== Standing.NEW &&
+    standing !== Standing.CURRENT;
   const sizes = disksOf(spec).map(({ size }) => Number(size));
   return {
     name: spec.network?.hostname ?? "",
     uuid: metadata.id,
     cluster: spec.cluster,
     role: spec.role === Role.NONE ? "" : wordsOf(Role[spec.role]).replace(" ", "-"),
-    status: stageOf({ status, member, upgrade }).replaceAll(" ", "-"),
+    status: stage.replaceAll(" ", "-"),
     talos: spec.talosVersion,
     address: findMainAddress(spec) ?? "",
     arch,
@@ -117,6 +147,7 @@ export function rowOf(
     reason,
     connected: spec.connected,
     talosVersion: spec.talosVersion.replace(/^v/, ""),
+    targetTalosVersion: (isUpgrading && target?.talos || spec.talosVersion).replace(/^v/, ""),
     memoryBytes: memoryMib * 2 ** 20,
     diskBytes: sizes.reduce((sum, size) => sum + size, 0),
     labels: metadata.labels,

@@ -17,6 +17,7 @@ import {
 } from "../../../resources/machine/machine_names.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { usageError } from "../../usage.ts";
+import { subjects } from "../rollout/subjects.ts";
 
 /** The types whose IDs are the UUIDs of machines. */
 const OF_MACHINES = new RegExp(
@@ -47,7 +48,10 @@ export async function resolveMachines(state: State, words: readonly string[]): P
   const find = createFinder(machines);
   return names.map((name) => {
     const found = parseMachineId(name) ?? find(name);
-    if (found !== undefined) return found;
+    if (found !== undefined) {
+      subjects.machines.add(found);
+      return found;
+    }
     const nearest = findNearest(name, machines.map(({ spec }) => spec.network?.hostname ?? ""));
     const hint = nearest ? `; did you mean "${nearest}"?` : "";
     throw new CodedError(

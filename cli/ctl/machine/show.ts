@@ -17,7 +17,8 @@ import { labelWords } from "../output/rows.ts";
 import { disksOf, gigabytesOf, rowOf } from "./list.ts";
 import { resolveMachine } from "./name.ts";
 import type { Server } from "../answers.ts";
-import { readMachineReasons } from "../problems.ts";
+import { describeVersion } from "../../../resources/cluster/running_versions.ts";
+import { readMachineConditions } from "../problems.ts";
 import { describeContent } from "../../../resources/machine/disks.ts";
 
 /** The fields of `machine list`, and more. */
@@ -38,7 +39,12 @@ async function describe({ state, channel }: Server, word: string) {
   const { metadata, spec } = status;
   const { addresses = [], defaultGateways = [], networkLinks = [] } = spec.network ?? {};
   return {
-    ...rowOf(status, member, upgrade, (await readMachineReasons(channel, { machine: id })).get(id)),
+    ...rowOf(
+      status,
+      member,
+      upgrade,
+      (await readMachineConditions(channel, { machine: id })).get(id),
+    ),
     machineSet: node?.metadata.labels[LABEL_MACHINE_SET] ?? "",
     locked: ANNOTATION_MACHINE_LOCKED in (node?.metadata.annotations ?? {}),
     configUpToDate: member?.spec.configUpToDate ?? null,
@@ -85,7 +91,7 @@ function formatMachine(machine: Awaited<ReturnType<typeof describe>>): string {
       ? []
       : [machine.configUpToDate ? "up to date" : "a change is pending"],
     "Joined": [machine.joined ?? ""],
-    "Talos": [machine.talosVersion],
+    "Talos": [describeVersion(machine.talosVersion, machine.targetTalosVersion)],
     "Platform": [listed(machine.platform, machine.arch, machine.secureBoot && "Secure Boot")],
     "Extensions": machine.extensions,
     "Processors": machine.processors.map(({ model, cores }) => listed(model, `${cores} cores`)),

@@ -27,6 +27,7 @@ import type { OutputOptions } from "../output/formats.ts";
 import { readSelection } from "../usage.ts";
 import { print } from "../output/print.ts";
 import type { LabelQuery } from "../../../lib/cosi/state/label_query.ts";
+import { readStatuses } from "./statuses.ts";
 
 /** The option `--cluster` of the patch commands. */
 export interface PatchOptions extends ConnectOptions {
@@ -141,19 +142,23 @@ export async function runPatchList(
 ): Promise<void> {
   const { cluster, machine, output } = options;
   const [selector] = readSelection(options.selector).labelQueries ?? [];
-  await withState(options, async (state) => {
+  await withState(options, async (state, channel) => {
     const isWanted = machine === undefined ? () => true : await selectorOf(state, machine);
     const names = output === "table" || output === "wide" ? await readHostNames(state) : undefined;
     const patches = (await listPatches(state, cluster, selector)).map(({ metadata }) => metadata)
       .filter(isWanted).sort((a, b) => scopeOf(a).rank - scopeOf(b).rank);
     const byCluster = Map.groupBy(patches, ({ labels }) => labels[LABEL_CLUSTER] ?? "");
+    const statusOf = await readStatuses({ state, channel }, output === "name" ? [] : patches);
     const rows = [...byCluster.keys()].sort().flatMap((name) =>
-      (byCluster.get(name) ?? []).map((patch) => rowOf(patch, names))
+      (byCluster.get(name) ?? []).map((patch) => {
+        const { phase, text } = statusOf(patch);
+        return { ...rowOf(patch, names), status: names ? text : phase, statusText: text };
+      })
     );
     printRows(rows, output, {
       key: "id",
       wide: ["updated", "owner"],
-      dataOnly: ["labels"],
+      dataOnly: ["labels", "statusText"],
       empty: "no config patches",
     });
   });

@@ -25,7 +25,7 @@ import { applyChange, deleteChange } from "../plan/change_set.ts";
 import { creationOf, reviewAndApply, type ReviewOptions } from "../plan/review.ts";
 import { getPatch, type PatchOptions, textOfPatch } from "./read.ts";
 
-type WriteOptions = PatchOptions & ReviewOptions;
+type WriteOptions = PatchOptions & ReviewOptions & { readonly wait?: boolean };
 
 interface CreateOptions extends WriteOptions {
   readonly file: string;
@@ -76,11 +76,15 @@ async function resolveScope(
   return { labels: { ...labels, [LABEL_MACHINE_SET]: id }, target: id };
 }
 
-function report({ id, labels }: Pick<Metadata, "id" | "labels">, outcome: string): void {
+function report(
+  { id, labels }: Pick<Metadata, "id" | "labels">,
+  outcome: string,
+  { wait }: WriteOptions,
+): void {
   const cluster = labels[LABEL_CLUSTER];
-  const next = cluster === undefined
+  const next = cluster === undefined || wait
     ? ""
-    : `; to follow the rollout, run "${ctl("cluster", "status", cluster)}"`;
+    : `; to follow the rollout, run "${ctl("rollout", "status", cluster)}"`;
   console.log(`config patch ${id} ${outcome}${next}`);
 }
 
@@ -109,7 +113,7 @@ export async function runPatchCreate(word: string, options: CreateOptions): Prom
     }
     const change = creationOf(ConfigPatch, id, { spec: { data }, labels, annotations: { name } });
     if (await reviewAndApply(channel, [change], { question: `Create patch ${id}?` }, options)) {
-      report({ id, labels }, "created");
+      report({ id, labels }, "created", options);
     }
   });
 }
@@ -126,7 +130,7 @@ export async function runPatchEdit(
       const change = applyChange(draftOf(ConfigPatch, metadata, { spec: { data } }));
       const question = `Change patch ${metadata.id}?`;
       if (await reviewAndApply(channel, [change], { question }, options)) {
-        report(metadata, "updated");
+        report(metadata, "updated", options);
       }
     };
     if (fromFile !== undefined) return await write(patch.metadata, fromFile);
@@ -148,7 +152,7 @@ export async function runPatchDelete(word: string, options: WriteOptions): Promi
     const { metadata } = await getPatch(state, word, options);
     const confirmation = { question: `Delete patch ${metadata.id}?`, alwaysAsks: true };
     if (await reviewAndApply(channel, [deleteChange(metadata)], confirmation, options)) {
-      report(metadata, "deleted");
+      report(metadata, "deleted", options);
     }
   });
 }

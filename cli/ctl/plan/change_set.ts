@@ -24,6 +24,7 @@ import {
 import type { Channel } from "../../../lib/rpc/channel.ts";
 import { createClient } from "../../../lib/rpc/client.ts";
 import { errorCodeOfStatus } from "../../../lib/rpc/grpc/status.ts";
+import { notePlan } from "../rollout/subjects.ts";
 import { confirmRisks, parseRiskIds, type RiskOptions } from "./risks.ts";
 
 /** The most changes that the server accepts in one set. */
@@ -73,7 +74,8 @@ export async function planChanges(
   changes: readonly Change[],
 ): Promise<ChangePlan> {
   await warnOfOwners(channel, changes);
-  return await createClient(ChangeSetService, channel).plan({ changes: [...changes] }).catch(
+  return await createClient(ChangeSetService, channel).plan({ changes: [...changes] }).then(
+    notePlan,
     explainOldServer,
   );
 }
@@ -89,7 +91,7 @@ export async function planOperation(
       explainOldServer,
     );
   if (plan === undefined) throw new CodedError("internal", "The server's reply has no plan");
-  return { plan, changes };
+  return { plan: notePlan(plan), changes };
 }
 
 /**
@@ -123,7 +125,7 @@ export async function applyChanges(
     const accepted = [...acceptRisk, ...risks.map(({ id }) => id)];
     return await applyChanges(channel, work, { ...options, acceptRisk: accepted });
   }
-  if (failure === undefined) return plan;
+  if (failure === undefined) return notePlan(plan);
   const total = plan.resources.filter(({ outcome }) => outcome !== "unchanged").length;
   const progress = written.length === 0
     ? "nothing was changed"

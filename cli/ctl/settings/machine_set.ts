@@ -42,7 +42,7 @@ export async function runMachineSet(word: string, options: Options): Promise<voi
       `machine ${name} updated; ${
         cluster === undefined
           ? "it gets these settings when it joins a cluster"
-          : `to follow the rollout, run "${ctl("cluster", "status", cluster)}"`
+          : `to follow the rollout, run "${ctl("rollout", "status", cluster)}"`
       }`,
     );
   });

@@ -4,16 +4,15 @@
 
 import { CodedError } from "../../../lib/base/errors.ts";
 import { oneLine } from "../../../lib/base/words.ts";
-import { RolloutBlocker_Kind as Blocker } from "../../../proto/gen/batuta/progress_pb.ts";
 import type { ChangeSet } from "../../../resources/templates/change_set.ts";
-import { progressFrames, type Server } from "../answers.ts";
-import { firstFrame } from "../live_view.ts";
+import type { Server } from "../answers.ts";
+import { findFailed, followRollout, isCurrent } from "../rollout/follow.ts";
 
 /**
  * Says which clusters match their templates, and which are still changing.
  *
  * @param waitMs How long to wait for all rollouts to complete; absent to only report them.
- * @throws CodedError after that time, or if an unchanged cluster has failed to follow its template.
+ * @throws CodedError after that time, or if a cluster has failed to follow its template.
  */
 export async function reportRollouts(
   server: Server,
@@ -22,16 +21,18 @@ export async function reportRollouts(
 ): Promise<void> {
   const untilMs = Date.now() + (waitMs ?? 0);
   const failures: string[] = [];
+  let isLate = false;
   for (const { cluster, isInSync } of sets) {
     if (!isInSync && waitMs === undefined) continue;
-    const { blockers } = await firstFrame(
-      progressFrames(server, cluster),
-      ({ blockers }) => blockers.length === 0 || Date.now() >= untilMs,
-    );
-    const [first] = blockers;
-    const isCurrent = blockers.every(({ kind }) => kind !== Blocker.RECONCILE);
-    if (first !== undefined && (waitMs !== undefined || isCurrent && first.isFailure)) {
-      failures.push(`cluster "${cluster}": ${oneLine(first.message)}`);
+    const { progress, cause } = await followRollout(server, cluster, {
+      untilMs,
+      isReached: ({ blockers }) => blockers.length === 0,
+      findStop: findFailed,
+    }, waitMs === undefined ? () => {} : undefined);
+    const [first] = progress.blockers;
+    if (first !== undefined && (waitMs !== undefined || isCurrent(progress) && first.isFailure)) {
+      failures.push(`cluster "${cluster}": ${cause || oneLine(first.message)}`);
+      isLate ||= waitMs !== undefined && cause === "";
       continue;
     }
     if (isInSync) console.log(`cluster ${cluster} matches its template`);
@@ -41,7 +42,7 @@ export async function reportRollouts(
   }
   if (failures.length === 0) return;
   throw new CodedError(
-    waitMs === undefined ? "failedPrecondition" : "deadlineExceeded",
+    isLate ? "deadlineExceeded" : "failedPrecondition",
     `The templates are stored, but not rolled out: ${failures.join("; ")}`,
   );
 }

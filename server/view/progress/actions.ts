@@ -11,6 +11,7 @@ import {
   Operation_ActionSchema as ActionSchema,
 } from "../../../proto/gen/batuta/progress_pb.ts";
 import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
+import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/upgrade.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
@@ -19,7 +20,7 @@ import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { listDrained } from "../fleet/drains.ts";
-import { isRollout, type ProgressFacts } from "./operation.ts";
+import type { ProgressFacts } from "./operation.ts";
 
 type Draft = MessageInitShape<typeof ActionSchema> & { readonly kind: string };
 

@@ -11,12 +11,13 @@ import {
   type Operation_Machine as MachineProgress,
 } from "../../../proto/gen/batuta/progress_pb.ts";
 import { type Probe, Probe_Result as Result } from "../../../proto/gen/batuta/verification_pb.ts";
+import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
 import {
   ConfigVerification,
   RebootVerification,
 } from "../../../resources/config/config_verification.ts";
 import { withHostNames } from "../../../resources/machine/host_names.ts";
-import { isRollout, type ProgressFacts } from "./operation.ts";
+import type { ProgressFacts } from "./operation.ts";
 
 /** A wave can have hundreds of machines. */
 const MAX_MACHINES = 5;

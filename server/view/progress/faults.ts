@@ -12,6 +12,7 @@ import {
   ObstacleSchema,
 } from "../../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
@@ -24,13 +25,7 @@ import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
-import {
-  countSteps,
-  currentStepOf,
-  isRollout,
-  type ProgressFacts,
-  type Rows,
-} from "./operation.ts";
+import { countSteps, currentStepOf, type ProgressFacts, type Rows } from "./operation.ts";
 import { isControlPlaneChanging } from "../fleet/row.ts";
 
 /** The codes of some reasons. */

@@ -78,11 +78,6 @@ const PHASES: Readonly<Record<Position["state"], string>> = {
   done: "done",
 };
 
-/** Whether an operation of this kind changes running machines in turn, behind the health gate. */
-export function isRollout(kind: Operation["kind"]): boolean {
-  return ["config", "talos", "kubernetes", "reboot", "rotation"].includes(kind);
-}
-
 /** The rollout slots that the cluster's machines hold. */
 export function listSlots({ state, view }: ProgressFacts): MachineSlot[] {
   return [...view(MachineSet).keys()]

@@ -12,6 +12,7 @@ import type {
   Operation_Machine as MachineProgress,
 } from "../../../proto/gen/batuta/progress_pb.ts";
 import { type Obstacle, ObstacleSchema } from "../../../proto/gen/batuta/view_pb.ts";
+import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
@@ -30,7 +31,7 @@ import { listActions } from "./actions.ts";
 import { addChecks } from "./checks.ts";
 import { subjectOfChanges } from "./configs.ts";
 import { codesOf } from "./faults.ts";
-import { isRollout, type ProgressFacts } from "./operation.ts";
+import type { ProgressFacts } from "./operation.ts";
 
 /** A user's decisions. They are read from the cluster, because a wait for them may not exist yet. */
 const HOLDS = codesOf(

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Shows the operations of a cluster until a goal is reached, a person is needed, or time is up. @module */
+
+import { CodedError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { oneLine } from "../../../lib/base/words.ts";
+import {
+  type ClusterProgress,
+  type Operation,
+  RolloutBlocker_Kind as Blocker,
+} from "../../../proto/gen/batuta/progress_pb.ts";
+import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
+import { writeOutput } from "../../output_write.ts";
+import { progressFrames, type Server, SERVER_AWAY } from "../answers.ts";
+import { firstFrame } from "../live_view.ts";
+import { createRedrawing } from "../output/redraw.ts";
+import { createRolloutLog } from "./log.ts";
+import { clockOf, renderOperations } from "./render.ts";
+
+/** Receives every frame that has changed, and the last one. */
+export type Display = (progress: ClusterProgress, isLast: boolean) => void;
+
+/** What a command waits for. */
+export interface Goal {
+  readonly untilMs: number;
+  isReached(progress: ClusterProgress): boolean | Promise<boolean>;
+  /** Why the goal needs a person; absent if waiting may help. */
+  findStop(progress: ClusterProgress): Stop | undefined;
+}
+
+/** A reason to end a wait early. */
+export interface Stop {
+  readonly message: string;
+  /** How long it must last; by default as long as a retry takes to clear an earlier failure. */
+  readonly graceMs?: number;
+}
+
+/** How a wait has ended. */
+export interface Ending {
+  readonly outcome: "reached" | "stopped" | "timedOut";
+  readonly progress: ClusterProgress;
+  /** The message of the stop. */
+  readonly cause: string;
+}
+
+const GRACE_MS = 3_000;
+
+/** Faults of a machine that joins or leaves, such as a CNI that is not installed yet, often end. */
+export const MEMBERSHIP_GRACE_MS = 30_000;
+
+/** Whether the server has processed all writes, so that its answer is not about an earlier change. */
+export function isCurrent({ blockers }: ClusterProgress): boolean {
+  return blockers.every(({ kind }) => kind !== Blocker.RECONCILE);
+}
+
+/** The first of some operations that needs a person. */
+export function findStopped(operations: readonly Operation[]): Stop | undefined {
+  const stopped = operations.find(({ needsPerson }) => needsPerson);
+  if (stopped === undefined) return undefined;
+  const { kind, headline, phase, obstacle } = stopped;
+  const cause = phase === "blocked" || phase === "paused" ? "" : `: ${obstacle?.reason}`;
+  const message = oneLine(headline + cause);
+  return isRollout(kind) ? { message } : { message, graceMs: MEMBERSHIP_GRACE_MS };
+}
+
+/** Like {@linkcode findStopped} for the rollouts, for a command that has always waited in a pause. */
+export function findFailed({ operations }: ClusterProgress): Stop | undefined {
+  return findStopped(operations.filter(({ kind, phase }) => isRollout(kind) && phase !== "paused"));
+}
+
+/** Writes one line for each change, with the time of day. */
+export function createLogDisplay(write: (text: string) => void = writeOutput): Display {
+  const linesOf = createRolloutLog();
+  let wasAway = false;
+  return (progress) => {
+    const isAway = progress.blockers.includes(SERVER_AWAY);
+    const lines = isAway && !wasAway ? [SERVER_AWAY.message] : linesOf(progress);
+    wasAway = isAway;
+    if (lines.length > 0) write(lines.map((line) => `${clockOf(Date.now())} ${line}\n`).join(""));
+  };
+}
+
+/** Redraws the operations on a terminal, and writes a log otherwise. */
+export function createDisplay(): Display {
+  if (!Deno.stdout.isTerminal()) return createLogDisplay();
+  const show = createRedrawing();
+  return (progress, isLast) => {
+    const away = progress.blockers.includes(SERVER_AWAY) ? [SERVER_AWAY.message] : [];
+    show((isBrief) => [...away, ...renderOperations(progress, isBrief)], isLast);
+  };
+}
+
+/** Follows a cluster, also across restarts of the server. */
+export async function followRollout(
+  server: Server,
+  cluster: string,
+  goal: Goal,
+  display: Display = createDisplay(),
+): Promise<Ending> {
+  let lastOkMs = Date.now();
+  for await (const { view, isChanged } of progressFrames(server, cluster)) {
+    const end = (outcome: Ending["outcome"], progress = view, cause = ""): Ending => {
+      display(progress, true);
+      return { outcome, progress, cause };
+    };
+    if (await goal.isReached(view)) return end("reached");
+    if (Date.now() >= goal.untilMs) return end("timedOut");
+    if (isChanged) display(view, false);
+    const stop = view.blockers.includes(SERVER_AWAY) ? undefined : goal.findStop(view);
+    if (stop === undefined) lastOkMs = Date.now();
+    if (Date.now() - lastOkMs <= (stop?.graceMs ?? GRACE_MS)) continue;
+    // The progress of a large cluster is updated only every few seconds, so it is asked for again.
+    const fresh = await firstFrame(progressFrames(server, cluster));
+    const cause = isCurrent(fresh) ? goal.findStop(fresh)?.message : undefined;
+    if (cause !== undefined) return end("stopped", fresh, cause);
+    lastOkMs = Date.now();
+  }
+  throw new TypeError("The frames of a watch have ended without an error");
+}
+
+/** Throws unless the goal was reached. `subject` starts a sentence, such as "The reboot". */
+export function checkEnding({ outcome, cause }: Ending, subject: string, cluster: string): void {
+  if (outcome === "reached") return;
+  const see = `see "${sh`batuta ctl rollout status ${cluster}`}"`;
+  throw outcome === "stopped"
+    ? new CodedError("failedPrecondition", `Cluster "${cluster}" needs a person: ${cause}; ${see}`)
+    : new CodedError(
+      "deadlineExceeded",
+      `${subject} did not finish in time; it continues on the server; ${see}`,
+    );
+}

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Turns the frames of a cluster's progress into one line for each change, for a log. @module */
+
+import { aboutDuration, oneLine } from "../../../lib/base/words.ts";
+import type { ClusterProgress, Operation } from "../../../proto/gen/batuta/progress_pb.ts";
+import { describeChange, describeCheck, listAdvice, nameOf, phaseOf } from "./render.ts";
+
+/** Something whose lines are printed whenever its value changes. */
+interface Entry {
+  readonly key: string;
+  readonly value: string;
+  readonly lines: readonly string[];
+}
+
+function entriesOf(operation: Operation, secondsLeft: number, isFirst: boolean): Entry[] {
+  const { kind, title, phase, headline, obstacle, changes, machines, detail } = operation;
+  const left = secondsLeft > 0 ? ` (${aboutDuration(secondsLeft)} left)` : "";
+  const isNormal = phase === "progressing";
+  const overall = {
+    key: kind,
+    value: isNormal ? title : `${phase} ${obstacle?.code} ${obstacle ? headline : ""}`,
+    lines: isNormal
+      ? [oneLine(headline) + left]
+      : [oneLine(headline), ...listAdvice(operation).map((one) => `  ${one}`)],
+  };
+  const once = (key: string, line: string): Entry => ({ key, value: "", lines: [oneLine(line)] });
+  const ofMachines = machines.flatMap((machine): Entry[] => {
+    const { id, phase, checks, isCanary, text, step } = machine;
+    const isSilent = phase === "queued" || phase === "done" && isFirst;
+    const why = phase === "skipped" ? `: ${text}` : "";
+    const line = `${nameOf(machine)}: ${phaseOf(operation, machine)}${why}`;
+    const results = checks.filter(({ result }) =>
+      result === "failed" || isCanary && (result === "passed" || result === "untested")
+    );
+    return [
+      ...results.map((check) =>
+        once(
+          `${kind} ${id} ${check.name} ${check.result}`,
+          `${machine.name}: ${describeCheck(check)}`,
+        )
+      ),
+      { key: `${kind} ${id}`, value: `${phase} ${step}`, lines: isSilent ? [] : [oneLine(line)] },
+    ];
+  });
+  return [
+    ...isNormal ? [overall] : [],
+    ...changes.filter(({ number }) => number > 0n).map((change) =>
+      once(`${kind} ${change.number}`, `Change: ${describeChange(change)}`)
+    ),
+    ...ofMachines,
+    ...detail && machines.every(({ state }) => state !== "active") && isNormal
+      ? [once(`${kind} ${detail}`, detail)]
+      : [],
+    ...isNormal ? [] : [overall],
+  ];
+}
+
+/** Creates a function that returns the lines that are new in a frame. */
+export function createRolloutLog(): (progress: ClusterProgress) => string[] {
+  const values = new Map<string, string>();
+  return ({ operations, secondsLeft }) =>
+    operations.flatMap((operation) =>
+      entriesOf(operation, secondsLeft, !values.has(operation.kind))
+    ).flatMap(({ key, value, lines }) => {
+      if (values.get(key) === value) return [];
+      values.set(key, value);
+      return lines;
+    });
+}

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import {
+  type ClusterProgress,
+  ClusterProgressSchema,
+  type OperationSchema,
+} from "../../../proto/gen/batuta/progress_pb.ts";
+import { findFailed } from "./follow.ts";
+import { settledGoal } from "./goal.ts";
+import { createRolloutLog } from "./log.ts";
+import { renderOperations } from "./render.ts";
+
+function frameOf(
+  phases: readonly string[],
+  own: MessageInitShape<typeof OperationSchema> = {},
+): ClusterProgress {
+  const done = phases.filter((phase) => phase === "done").length;
+  const machines = phases.map((phase, at) => (
+    { id: `${at}`, name: `w${at}`, phase, isCanary: at === 0, text: `detail ${Math.random()}` }
+  ));
+  const { phase = "progressing", headline = `Patch: ${done} done`, kind = "config" } = own;
+  const { obstacle, actions = [], needsPerson = false } = own;
+  return create(ClusterProgressSchema, {
+    operations: [
+      { kind, title: "Patch", phase, headline, machines, actions, needsPerson, ...obstacle && { obstacle } },
+    ],
+  });
+}
+
+const ROLLED_BACK = {
+  phase: "rolled-back",
+  headline: "Patch was rolled back on w1",
+  needsPerson: true,
+  obstacle: { reason: "kubelet\x1b[2J exits" },
+  actions: [{ label: "Retry", command: "batuta ctl patch retry prod" }],
+};
+
+Deno.test("a log has one line for each change, and none for a new detail or count", () => {
+  const frames = [
+    frameOf(["queued", "queued"]),
+    frameOf(["verifying", "queued"]),
+    frameOf(["verifying", "queued"]),
+    frameOf(["done", "applying"]),
+    frameOf(["done", "rolled-back"], ROLLED_BACK),
+    frameOf(["done", "rolled-back"], ROLLED_BACK),
+  ];
+  deepStrictEqual(frames.flatMap(createRolloutLog()), [
+    "Patch: 0 done",
+    "w0 (canary): verifying",
+    "w0 (canary): done",
+    "w1: applying",
+    "w1: rolled back",
+    "Patch was rolled back on w1",
+    "  Cause: kubelet [2J exits",
+    "  Retry: batuta ctl patch retry prod",
+  ]);
+});
+
+Deno.test("a brief view of a large rollout keeps the canary and the machines in their turn", () => {
+  const phases = [...Array(50).fill("done"), "verifying", ...Array(50).fill("queued")];
+  deepStrictEqual(
+    renderOperations(frameOf(phases), true).slice(2).map((line) => line.trim().split(" ")[0]),
+    ["w0", "w47", "w48", "w49", "w50", "w51", "w52", "w53", "and"],
+  );
+});
+
+Deno.test("a wait ends with the rollout and not with its watch, and stops for a person", () => {
+  const { isReached, findStop } = settledGoal("rollouts", Infinity);
+  const paused = frameOf([], { phase: "paused", headline: "Patch waits", needsPerson: true });
+  const frames = [frameOf([]), frameOf([], { phase: "watching" }), frameOf([], { kind: "join" })];
+  deepStrictEqual(frames.map(isReached), [false, true, true]);
+  strictEqual(isReached(create(ClusterProgressSchema, { blockers: [{}] })), false);
+  deepStrictEqual([findStop(paused), findFailed(paused)], [{ message: "Patch waits" }, undefined]);
+  deepStrictEqual(findFailed(frameOf([], ROLLED_BACK)), {
+    message: "Patch was rolled back on w1: kubelet [2J exits",
+  });
+});

@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** `--wait` of the commands that only write: follows the clusters that the command has touched. @module */
+
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { systemClock } from "../../../lib/base/clock.ts";
+import type { Ref } from "../../../lib/cosi/resource.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { findResource, findResources } from "../../../lib/cosi/typed.ts";
+import { oneLine } from "../../../lib/base/words.ts";
+import { type Channel, createClient } from "../../../lib/rpc/client.ts";
+import { GitSourceService } from "../../../proto/gen/batuta/git_source_pb.ts";
+import { findReason } from "../../../resources/reasons/catalogue.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { managerOf, sourceOfManager } from "../../../resources/git_sources/managed.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE } from "../../../resources/labels.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { writeOutput } from "../../output_write.ts";
+import { progressFrames, type Server } from "../answers.ts";
+import { type ConnectOptions, withState } from "../connect.ts";
+import { firstFrame, waitFor } from "../live_view.ts";
+import { isData, type OutputOptions } from "../output/formats.ts";
+import type { Aftermath } from "./command.ts";
+import { checkEnding, createLogDisplay, followRollout, type Goal, isCurrent } from "./follow.ts";
+import { describeSettled, settledGoal } from "./goal.ts";
+import { subjects } from "./subjects.ts";
+
+/** How often the clusters are looked at that are not being followed yet, and how many at once. */
+const SURVEY_MS = 10_000;
+const SURVEY_SIZE = 16;
+const SOURCE_POLL_MS = 5_000;
+
+/** The cluster or the machine that a resource belongs to. A deleted one is known from the plan. */
+async function noteOwner(state: State, ref: Ref): Promise<void> {
+  if ([Cluster, ClusterMaintenance].some(({ type }) => type === ref.type)) {
+    return void subjects.clusters.add(ref.id);
+  }
+  const stored = await state.get(ref).catch((error) => {
+    if (codeOf(error) !== "notFound" && codeOf(error) !== "permissionDenied") throw error;
+  });
+  const { labels = {} } = stored?.metadata ?? {};
+  const cluster = labels[LABEL_CLUSTER];
+  if (cluster !== undefined) subjects.clusters.add(cluster);
+  else subjects.machines.add(labels[LABEL_MACHINE] ?? ref.id);
+}
+
+async function listClusters(state: State): Promise<string[]> {
+  const { clusters, machines, sources, resources } = subjects;
+  const refs = resources.values();
+  await Promise.all(Array.from({ length: SURVEY_SIZE }, async () => {
+    for (const ref of refs) await noteOwner(state, ref);
+  }));
+  const isManaged = ({ metadata }: { metadata: Parameters<typeof managerOf>[0] }) =>
+    sources.has(sourceOfManager(managerOf(metadata) ?? "") ?? "");
+  const existing = await findResources(state, Cluster);
+  const related = [
+    ...machines.size === 0
+      ? []
+      : (await state.list(MachineSetNode)).filter(({ metadata }) => machines.has(metadata.id)),
+    ...sources.size === 0 ? [] : (await state.list(ConfigPatch)).filter(isManaged),
+  ];
+  for (const { metadata } of related) clusters.add(metadata.labels[LABEL_CLUSTER] ?? "");
+  return existing.filter((one) => clusters.has(one.metadata.id) || isManaged(one))
+    .map(({ metadata }) => metadata.id);
+}
+
+/** The first of some clusters that needs a person. */
+async function findStoppedCluster(server: Server, clusters: readonly string[], goal: Goal) {
+  for (let at = 0; at < clusters.length; at += SURVEY_SIZE) {
+    const stopped = await Promise.all(
+      clusters.slice(at, at + SURVEY_SIZE).map(async (id) => {
+        const progress = await firstFrame(progressFrames(server, id));
+        return isCurrent(progress) && goal.findStop(progress) ? [id] : [];
+      }),
+    );
+    const [first] = stopped.flat();
+    if (first !== undefined) return first;
+  }
+  return undefined;
+}
+
+/** Follows one cluster after another, and turns to a later one that needs a person. */
+async function followAll(server: Server, clusters: string[], goal: Goal, isQuiet: boolean) {
+  const say = isQuiet ? (text: string) => console.error(text.trimEnd()) : writeOutput;
+  if (clusters.length === 0) {
+    say("the change affects no cluster, so there is nothing to wait for\n");
+  }
+  for (let [cluster, ...others] = clusters; cluster !== undefined; [cluster, ...others] = others) {
+    let [surveyedMs, urgent] = [systemClock.nowMs(), undefined as string | undefined];
+    const isReached: Goal["isReached"] = async (progress) => {
+      if (await goal.isReached(progress)) return true;
+      if (goal.findStop(progress) || systemClock.nowMs() - surveyedMs < SURVEY_MS) return false;
+      urgent = await findStoppedCluster(server, others, goal);
+      surveyedMs = systemClock.nowMs();
+      return urgent !== undefined;
+    };
+    if (clusters.length > 1) say(`cluster ${cluster}:\n`);
+    const display = isQuiet ? createLogDisplay(say) : undefined;
+    const ending = await followRollout(server, cluster, { ...goal, isReached }, display);
+    checkEnding(ending, "The rollout", cluster);
+    if (urgent === undefined) say(`${describeSettled(cluster, ending.progress)}\n`);
+    else others = [urgent, cluster, ...others.filter((id) => id !== urgent)];
+  }
+}
+
+async function untilPoweredOff(state: State, untilMs: number): Promise<void> {
+  for (const id of subjects.machines) {
+    const isOff = async (watched: State) =>
+      !(await findResource(watched, MachineStatus, id))?.spec.connected;
+    if (await waitFor(state, untilMs, isOff)) continue;
+    throw new CodedError(
+      "deadlineExceeded",
+      `Machine "${id}" is still connected after the timeout`,
+    );
+  }
+}
+
+/** A git source may give its change to one cluster after another. */
+async function untilStagesEnd(channel: Channel, name: string, untilMs: number): Promise<void> {
+  for (let said = "";; await systemClock.sleep(SOURCE_POLL_MS)) {
+    const { sources } = await createClient(GitSourceService, channel).list({});
+    const { code = "", message = "" } = sources.find((each) => each.name === name)?.status ?? {};
+    if (code === "") return;
+    if (findReason(code)?.severity !== "progress") {
+      const cause = oneLine(message || code);
+      throw new CodedError("failedPrecondition", `Git source "${name}" is not in sync: ${cause}`);
+    }
+    if (message !== said) writeOutput(`${oneLine(said = message)}\n`);
+    if (Date.now() < untilMs) continue;
+    throw new CodedError(
+      "deadlineExceeded",
+      `The change of git source "${name}" did not finish in time; it continues on the server`,
+    );
+  }
+}
+
+/** Waits for what the server does after the command's write. Data on standard output stays alone. */
+export function waitAfter(
+  options: ConnectOptions & Partial<OutputOptions>,
+  aftermath: Exclude<Aftermath, "stages">,
+  untilMs: number,
+): Promise<void> {
+  return withState(options, async (state, channel) => {
+    if (aftermath === "powerOff") return await untilPoweredOff(state, untilMs);
+    for (const source of subjects.sources) await untilStagesEnd(channel, source, untilMs);
+    const isQuiet = options.output !== undefined && isData(options.output);
+    const goal = settledGoal(aftermath, untilMs);
+    await followAll({ state, channel }, await listClusters(state), goal, isQuiet);
+  });
+}
