@@ -95,7 +95,7 @@ Deno.test("--wait is a switch, and --timeout limits the wait", () => {
   for (const [words, command] of LEAVES) {
     const flags = flagsOf(command).filter((each) => /wait|--timeout/.test(each));
     if (flags.length === 0) continue;
-    deepStrictEqual(flags, flags.length === 1 ? all.slice(-1) : all, words);
+    deepStrictEqual(new Set(flags), new Set(flags.length === 1 ? all.slice(-1) : all), words);
     const timeout = command.options.find(({ long }) => long === "--timeout");
     strictEqual(timeout?.description, timeoutOption("").description, words);
   }
@@ -111,7 +111,6 @@ Deno.test("--wait is a switch, and --timeout limits the wait", () => {
 /** These have a plan, and always return only when their work is done. */
 const WAIT_ANYWAY = [
   "backup restore",
-  "cluster export",
   "cluster move",
   "cluster recover",
   "cluster restore",

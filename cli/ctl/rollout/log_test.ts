@@ -24,7 +24,16 @@ function frameOf(
   const { obstacle, actions = [], needsPerson = false } = own;
   return create(ClusterProgressSchema, {
     operations: [
-      { kind, title: "Patch", phase, headline, machines, actions, needsPerson, ...obstacle && { obstacle } },
+      {
+        kind,
+        title: "Patch",
+        phase,
+        headline,
+        machines,
+        actions,
+        needsPerson,
+        ...obstacle && { obstacle },
+      },
     ],
   });
 }

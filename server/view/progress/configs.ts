@@ -27,6 +27,7 @@ import type {
   Operation_Change as Change,
 } from "../../../proto/gen/batuta/progress_pb.ts";
 import { ConfigVerificationSpec_Phase as TestPhase } from "../../../proto/gen/batuta/verification_pb.ts";
+import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
@@ -143,6 +144,10 @@ function positionOf(facts: ProgressFacts, one: Member, hasSlot: boolean): Positi
   }
   if (machineLockOf(view(MachineSetNode).get(id)?.metadata) !== undefined) {
     return { state: "skipped", step: APPLYING, text: "locked" };
+  }
+  const { flags = 0, stage } = rows.get(id) ?? {};
+  if (flags & MachineFlag.OUT_OF_SERVICE && stage === "disconnected" && !isInGate) {
+    return { state: "skipped", step: APPLYING, text: "out of service" };
   }
   if (member.configUpToDate && isInGate) {
     const failure = peekResource(state, HealthGateFailure, id)?.spec;

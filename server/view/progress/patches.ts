@@ -40,7 +40,7 @@ function verdictOf(
   if (rolledBack) return { phase: "rolled-back", text: `rolled back on ${rolledBack}` };
   if (failed) return { phase: "failed", text: `failed on ${failed}` };
   if (open.every(({ position }) => position.state === "skipped")) {
-    return { phase: "partial", text: `on ${count}; locked: ${where("skipped")}` };
+    return { phase: "partial", text: `on ${count}; skipped: ${where("skipped")}` };
   }
   // The failure of another patch holds this one too.
   const { phase = "progressing" } = rollout ?? {};

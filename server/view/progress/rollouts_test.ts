@@ -93,7 +93,14 @@ function member(id: string, stage: "queued" | "locked" | "verifying" | "done", s
 function obstacle(code: string, id: string): Obstacle {
   const { severity = "" } = findReason(code) ?? {};
   const needsPerson = severity === "actionRequired";
-  return create(ObstacleSchema, { code, severity, needsPerson, reason: code, machine: id, refs: [{ id }] });
+  return create(ObstacleSchema, {
+    code,
+    severity,
+    needsPerson,
+    reason: code,
+    machine: id,
+    refs: [{ id }],
+  });
 }
 
 /** Derives the view; `open` are the machines that have a blocker. */
@@ -208,7 +215,7 @@ Deno.test("a finished patch is watched, and a locked machine keeps no rollout op
   deepStrictEqual(derive(done, []).patches, ["applied: applied"]);
   const partial = derive([...done, ...member("w3", "locked")], ["w3"]);
   strictEqual(partial.operation, undefined);
-  deepStrictEqual(partial.patches, ["partial: on 2 of 3 machines; locked: host-w3"]);
+  deepStrictEqual(partial.patches, ["partial: on 2 of 3 machines; skipped: host-w3"]);
 });
 
 Deno.test("only a pause without an end needs a person, and only after the running step", () => {
@@ -219,7 +226,11 @@ Deno.test("only a pause without an end needs a person, and only after the runnin
   };
   const queued = [PATCH, ...member("w1", "queued")];
   deepStrictEqual(verdictOf(queued, {}), ["paused", true, "cluster resume prod"]);
-  deepStrictEqual(verdictOf(queued, { until: at(20_000) }), ["paused", false, "cluster resume prod"]);
+  deepStrictEqual(verdictOf(queued, { until: at(20_000) }), [
+    "paused",
+    false,
+    "cluster resume prod",
+  ]);
   deepStrictEqual(verdictOf(TESTING, {}).slice(0, 2), ["progressing", false]);
 });
 
@@ -243,7 +254,9 @@ Deno.test("an upgrade that waits for a drained machine is blocked, and offers th
       resourceOf(MachineUpgrade, "w1", { standing: Standing.DUE }),
       resourceOf(MachineUpgrade, "cp1", upgrade),
       resourceOf(MachineDisruption, "cp1", { purpose: Purpose.UPGRADE, step: Step.QUEUED }),
-      resourceOf(ClusterDisruptions, "prod", { grants: [{ machine: "w1", purpose: Purpose.DRAIN }] }),
+      resourceOf(ClusterDisruptions, "prod", {
+        grants: [{ machine: "w1", purpose: Purpose.DRAIN }],
+      }),
     ],
     [],
     { problems: [obstacle("DrainUsesBudget", "cp1")] },
