@@ -58,8 +58,11 @@ export function isCurrent({ blockers }: ClusterProgress): boolean {
 export function findStopped(operations: readonly Operation[]): Stop | undefined {
   const stopped = operations.find(({ needsPerson }) => needsPerson);
   if (stopped === undefined) return undefined;
-  const { kind, headline, phase, obstacle } = stopped;
-  const cause = phase === "blocked" || phase === "paused" ? "" : `: ${obstacle?.reason}`;
+  const { kind, headline, phase, obstacle, machines } = stopped;
+  const failed = machines.find((one) => one.state === "failed" && one.phase !== "queued");
+  const cause = phase === "blocked" || phase === "paused"
+    ? ""
+    : `: ${failed?.text || obstacle?.reason}`;
   const message = oneLine(headline + cause);
   return isRollout(kind) ? { message } : { message, graceMs: MEMBERSHIP_GRACE_MS };
 }

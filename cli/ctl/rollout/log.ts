@@ -60,11 +60,12 @@ function entriesOf(operation: Operation, secondsLeft: number, isFirst: boolean):
 export function createRolloutLog(): (progress: ClusterProgress) => string[] {
   const values = new Map<string, string>();
   return ({ operations, secondsLeft }) =>
-    operations.flatMap((operation) =>
-      entriesOf(operation, secondsLeft, !values.has(operation.kind))
-    ).flatMap(({ key, value, lines }) => {
-      if (values.get(key) === value) return [];
-      values.set(key, value);
-      return lines;
-    });
+    // The watch of an earlier patch would interrupt the lines of the present rollout.
+    operations.filter(({ phase }) => phase !== "watching" || operations.length === 1)
+      .flatMap((operation) => entriesOf(operation, secondsLeft, !values.has(operation.kind)))
+      .flatMap(({ key, value, lines }) => {
+        if (values.get(key) === value) return [];
+        values.set(key, value);
+        return lines;
+      });
 }

@@ -57,6 +57,20 @@ export function listAdvice({ obstacle, phase, actions }: Operation): string[] {
   ].map(oneLine);
 }
 
+/** A canary has about twenty probes, so a brief view counts those that have no message. */
+function renderChecks(checks: readonly Check[], isBrief: boolean): string[] {
+  const { listed = [], counted = [] } = Object.groupBy(
+    checks,
+    ({ message }) => isBrief && message === "" ? "counted" : "listed",
+  );
+  const counts = [...Map.groupBy(counted, ({ result }) => result)]
+    .map(([result, { length }]) => `${length} ${result}`);
+  return [
+    ...listed.map(describeCheck),
+    ...counts.length > 0 ? [`checks: ${counts.join(", ")}`] : [],
+  ];
+}
+
 function renderMachines(operation: Operation, isBrief: boolean): string[] {
   const { machines } = operation;
   const inPhase = (wanted: string) =>
@@ -79,7 +93,7 @@ function renderMachines(operation: Operation, isBrief: boolean): string[] {
     head,
     ...rows.flatMap((row, at) => [
       row,
-      ...shown[at]?.checks.map((check) => `  ${oneLine(describeCheck(check))}`) ?? [],
+      ...renderChecks(shown[at]?.checks ?? [], isBrief).map((line) => `  ${oneLine(line)}`),
     ]),
     ...hidden.size > 0 ? [`and ${hidden.size} more that are done or queued`] : [],
   ];

@@ -9,6 +9,7 @@
 
 import type { Ref } from "../../../lib/cosi/resource.ts";
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE } from "../../../resources/labels.ts";
 
 /** Clusters and git sources by name, machines by UUID, and other resources. */
 export const subjects = {
@@ -21,6 +22,12 @@ export const subjects = {
 /** Adds a resource whose cluster is looked up later. */
 export function noteResource({ namespace, type, id }: Ref): void {
   subjects.resources.set(`${type}/${id}`, { namespace, type, id });
+}
+
+/** Adds the cluster or the machine of a resource that the command may delete. */
+export function noteLabels(labels: Readonly<Record<string, string>> = {}): void {
+  subjects.clusters.add(labels[LABEL_CLUSTER] ?? "");
+  if (LABEL_MACHINE in labels) subjects.machines.add(labels[LABEL_MACHINE] ?? "");
 }
 
 /** Adds the resources of a plan, and the machines that it changes. */

@@ -13,6 +13,7 @@ import type {
 } from "../../../proto/gen/batuta/progress_pb.ts";
 import { type Obstacle, ObstacleSchema } from "../../../proto/gen/batuta/view_pb.ts";
 import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
+import { withHostNames } from "../../../resources/machine/host_names.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
@@ -218,6 +219,7 @@ function headlineOf(operation: Operation): string {
 export function conclude(facts: ProgressFacts, operation: Operation): void {
   if (isRollout(operation.kind)) sortMachines(operation);
   Object.assign(operation, findVerdict(facts, operation));
+  operation.detail = withHostNames(operation.detail, (id) => facts.rows.get(id)?.name);
   operation.headline = headlineOf(operation);
   operation.actions = listActions(facts, operation);
   if (operation.phase !== "watching") addChecks(facts, operation);
