@@ -26,7 +26,7 @@ import {
   readProblems,
   warnOfProblems,
 } from "../problems.ts";
-import { MachineUpgradeSpec_Standing as Standing } from "../../../proto/gen/batuta/upgrade_pb.ts";
+import { MachineUpgradeSpec_Standing as UpgradeState } from "../../../proto/gen/batuta/upgrade_pb.ts";
 
 interface ListOptions extends ContextsOptions {
   readonly output: Format;
@@ -128,9 +128,9 @@ export function rowOf(
   const { metadata, spec } = status;
   const { processors = [], memoryModules = [], arch = "" } = spec.hardware ?? {};
   const memoryMib = memoryModules.reduce((sum, { sizeMb }) => sum + sizeMb, 0);
-  const { standing = Standing.NEW, target } = upgrade?.spec ?? {};
-  const isUpgrading = member !== undefined && standing !== Standing.NEW &&
-    standing !== Standing.CURRENT;
+  const { standing = UpgradeState.NEW, target } = upgrade?.spec ?? {};
+  const isUpgrading = member !== undefined && standing !== UpgradeState.NEW &&
+    standing !== UpgradeState.CURRENT;
   const sizes = disksOf(spec).map(({ size }) => Number(size));
   return {
     name: spec.network?.hostname ?? "",

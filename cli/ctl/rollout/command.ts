@@ -7,7 +7,7 @@ import { commandGroup, optionalCluster } from "../options.ts";
 import { outputOption } from "../output/formats.ts";
 import { readTimeout } from "../usage.ts";
 import { timeoutOption, waitingCommand } from "../wait_options.ts";
-import type { Scope } from "./goal.ts";
+import type { Aftermath } from "./goal.ts";
 import { forgetSubjects } from "./subjects.ts";
 
 /** The command `rollout`. */
@@ -26,8 +26,6 @@ export function rolloutCommand(): CommandUnknownOpts {
   ]);
 }
 
-/** What the server does after a command has returned. */
-export type Aftermath = Scope | "powerOff" | "stages";
 
 /** The commands that return before their effect, and have no wait of their own. */
 const AFTERMATHS: Readonly<Record<string, Aftermath>> = {
@@ -43,6 +41,7 @@ const AFTERMATHS: Readonly<Record<string, Aftermath>> = {
   "cluster window delete": "all",
   "cluster window open": "all",
   "edit": "all",
+  "fleet approve": "stages",
   "fleet resume": "stages",
   "fleet skip": "stages",
   "machine move": "rollouts",

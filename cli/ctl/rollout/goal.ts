@@ -13,6 +13,9 @@ import { findStopped, type Goal, isCurrent, MEMBERSHIP_GRACE_MS } from "./follow
 /** `rollouts` leaves out machines that join or leave, and manifest groups. */
 export type Scope = "rollouts" | "all";
 
+/** What the server does after a command has returned. */
+export type Aftermath = Scope | "powerOff" | "stages";
+
 /** The watch after a rollout is not awaited, nor are the manifests that a user may apply. */
 export function settledGoal(scope: Scope, untilMs: number): Goal {
   const awaited = ({ operations }: ClusterProgress) =>

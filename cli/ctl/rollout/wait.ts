@@ -23,9 +23,8 @@ import { progressFrames, type Server } from "../answers.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { firstFrame, waitFor } from "../live_view.ts";
 import { isData, type OutputOptions } from "../output/formats.ts";
-import type { Aftermath } from "./command.ts";
 import { checkEnding, createLogDisplay, followRollout, type Goal, isCurrent } from "./follow.ts";
-import { describeSettled, settledGoal } from "./goal.ts";
+import { type Aftermath, describeSettled, settledGoal } from "./goal.ts";
 import { subjects } from "./subjects.ts";
 
 /** How often the clusters are looked at that are not being followed yet, and how many at once. */

@@ -9,7 +9,7 @@ import { withHostNames } from "../../../resources/machine/host_names.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
-import { listDrained } from "../fleet/drains.ts";
+import { listDrained } from "../../../resources/maintenance/drains.ts";
 import { type Finding, findingOf } from "./finding.ts";
 
 /** A forgotten drain holds the cluster's next upgrade. */

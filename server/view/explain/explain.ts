@@ -34,7 +34,7 @@ import { IndependenceReason } from "../../../resources/reasons/independence.ts";
 import { ClusterClockStatus } from "../../../resources/risk/independence.ts";
 import { Controller } from "../../../resources/system/meta.ts";
 import type { FilteredView } from "../filtered_view.ts";
-import { listDrained } from "../fleet/drains.ts";
+import { listDrained } from "../../../resources/maintenance/drains.ts";
 import { machineFinder, type Row } from "../fleet/row.ts";
 import type { Explanation } from "./explanation.ts";
 import { findingOf } from "./findings.ts";

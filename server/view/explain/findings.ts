@@ -30,7 +30,7 @@ import {
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
-import { listDrained } from "../fleet/drains.ts";
+import { listDrained } from "../../../resources/maintenance/drains.ts";
 import { API_WAITS } from "../fleet/suspects.ts";
 
 /** What the finding of a wait depends on. */

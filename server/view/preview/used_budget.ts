@@ -14,7 +14,7 @@ import { withHostNames } from "../../../resources/machine/host_names.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { isReady } from "../../../resources/machine/machine_state.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
-import { listDrained } from "../fleet/drains.ts";
+import { listDrained } from "../../../resources/maintenance/drains.ts";
 import type { Effect } from "./context.ts";
 
 /** The warning for the effects that take machines of one cluster down; absent if they can begin. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** What a user can do about an operation: the remedies for its obstacle first. @module */
+/** What a user can do about an operation: the remedies for its blocker first. @module */
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { ctl } from "../../../lib/base/shell.ts";
@@ -19,7 +19,7 @@ import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
-import { listDrained } from "../fleet/drains.ts";
+import { listDrained } from "../../../resources/maintenance/drains.ts";
 import type { ProgressFacts } from "./operation.ts";
 
 type Draft = MessageInitShape<typeof ActionSchema> & { readonly kind: string };
@@ -27,14 +27,14 @@ type Draft = MessageInitShape<typeof ActionSchema> & { readonly kind: string };
 /** More buttons than this would hide the rollout. */
 const MAX_OF_KIND = 3;
 
-/** The obstacles that a retry of the patches ends. */
+/** The blockers that a retry of the patches ends. */
 const RETRIED = [
   RolloutReason.PatchRolledBack,
   RolloutReason.RollbackProposed,
   RolloutReason.PatchHeld,
 ].map(({ code }) => code);
 
-function ofObstacle({ view, rows, cluster }: ProgressFacts, code: string): Draft[] {
+function ofBlocker({ view, rows, cluster }: ProgressFacts, code: string): Draft[] {
   const { id } = cluster.metadata;
   switch (code) {
     case RolloutReason.ClusterPaused.code:
@@ -113,12 +113,12 @@ function ofOperation(facts: ProgressFacts, operation: Operation): Draft[] {
   return actions;
 }
 
-/** The actions of an operation whose phase and obstacle are known. */
+/** The actions of an operation whose phase and blocker are known. */
 export function listActions(facts: ProgressFacts, operation: Operation): Action[] {
   const { kind, phase, obstacle } = operation;
   const isFailure = phase === "failed" || phase === "rolled-back";
   const command = ctl("cluster", "pause", facts.cluster.metadata.id);
-  const remedies = obstacle ? ofObstacle(facts, obstacle.code).slice(0, MAX_OF_KIND) : [];
+  const remedies = obstacle ? ofBlocker(facts, obstacle.code).slice(0, MAX_OF_KIND) : [];
   return [
     ...remedies.map((draft) => ({ ...draft, isRemedy: true })),
     ...isRollout(kind) && phase === "progressing"

@@ -10,7 +10,7 @@ import {
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { type PastChange, PastChangeSchema } from "../../../proto/gen/batuta/history_pb.ts";
 import {
-  MachineUpgradeSpec_Standing as Standing,
+  MachineUpgradeSpec_Standing as UpgradeState,
   MachineUpgradeSpec_Step as UpgradeStep,
 } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { Probe_Result as Result } from "../../../proto/gen/batuta/verification_pb.ts";
@@ -246,12 +246,12 @@ Deno.test("a fault that the change may fix, or of a machine whose turn is later,
 });
 
 Deno.test("an upgrade that waits for a drained machine is blocked, and offers the uncordon", () => {
-  const upgrade = { standing: Standing.UPGRADING, step: UpgradeStep.DRAIN };
+  const upgrade = { standing: UpgradeState.UPGRADING, step: UpgradeStep.DRAIN };
   const { operation, machines, actions } = derive(
     [
       ...["cp1", "w1"].flatMap((id) => machineOf(id, "ready")),
       resourceOf(TalosUpgradeStatus, "prod", { lastUpgradeVersion: "1.12.11" }),
-      resourceOf(MachineUpgrade, "w1", { standing: Standing.DUE }),
+      resourceOf(MachineUpgrade, "w1", { standing: UpgradeState.DUE }),
       resourceOf(MachineUpgrade, "cp1", upgrade),
       resourceOf(MachineDisruption, "cp1", { purpose: Purpose.UPGRADE, step: Step.QUEUED }),
       resourceOf(ClusterDisruptions, "prod", {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Sums an operation up: the order of its machines, its phase, its obstacle and its headline. @module */
+/** Sums an operation up: the order of its machines, its phase, its blocker and its headline. @module */
 
 import { create } from "@bufbuild/protobuf";
 import { clusterLockOf } from "../../../controllers/safety/guards/slot_state.ts";
@@ -92,7 +92,7 @@ function isActive({ phase }: MachineProgress): boolean {
   return phase === "applying" || phase === "verifying";
 }
 
-function obstacleOf(reason: Reason, machine?: MachineProgress): Obstacle {
+function blockerOf(reason: Reason, machine?: MachineProgress): Obstacle {
   return create(ObstacleSchema, {
     code: reason.code,
     severity: reason.severity,
@@ -116,7 +116,7 @@ function findFailure(failed: MachineProgress, faults: readonly Obstacle[]): Obst
     : failed.step === 0
     ? MachineReason.MachineUnhealthy
     : RolloutReason.HealthGateFailed;
-  return found ?? obstacleOf({ code, severity: "actionRequired", message: failed.text }, failed);
+  return found ?? blockerOf({ code, severity: "actionRequired", message: failed.text }, failed);
 }
 
 /** While a machine is being changed, only its own fault stops the operation. */
@@ -152,7 +152,7 @@ function findVerdict(
   const obstacle = findBlocker(operation, faults);
   if (held && isRollout(kind) && !machines.some(isActive) && !obstacle?.needsPerson) {
     const needsPerson = lock !== undefined || hold?.untilMs === undefined;
-    return { phase: "paused", obstacle: obstacleOf(held), needsPerson };
+    return { phase: "paused", obstacle: blockerOf(held), needsPerson };
   }
   if (obstacle === undefined) return { phase: "progressing", needsPerson: false };
   const { code, needsPerson } = obstacle;

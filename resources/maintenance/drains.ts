@@ -5,7 +5,7 @@
 import {
   type ClusterDisruptionsSpec,
   DisruptionPurpose,
-} from "../../../proto/gen/batuta/disruption_pb.ts";
+} from "../../proto/gen/batuta/disruption_pb.ts";
 
 /** The UUIDs of a cluster's machines that are drained, or are being drained, on request. */
 export function listDrained(budget: ClusterDisruptionsSpec | undefined): string[] {
