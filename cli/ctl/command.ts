@@ -138,8 +138,9 @@ const FORMER = ["list", "watch", "token"];
 const SHORT_HELP: ShortHelp = {
   commands: `login kubeconfig cluster patch template backup machine media explain events doctor
     get apply user serviceaccount`.split(/\s+/),
-  others: "contexts, talosconfig, secrets, git sources, fleet upgrades, join tokens, providers, " +
-    "risks, history, reverts, other resource verbs, audit, notifications and server settings",
+  others: "contexts, talosconfig, rollouts, secrets, git sources, fleet upgrades, join tokens, " +
+    "providers, risks, history, reverts, other resource verbs, audit, " +
+    "notifications and server settings",
 };
 
 /** Hides aliases. A script can pass `--yes` to every command, without knowing which ones may ask. */

@@ -26,7 +26,6 @@ export function rolloutCommand(): CommandUnknownOpts {
   ]);
 }
 
-
 /** The commands that return before their effect, and have no wait of their own. */
 const AFTERMATHS: Readonly<Record<string, Aftermath>> = {
   "address update-images": "rollouts",

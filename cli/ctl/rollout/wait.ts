@@ -85,7 +85,7 @@ async function findStoppedCluster(server: Server, clusters: readonly string[], g
 async function followAll(server: Server, clusters: string[], goal: Goal, isQuiet: boolean) {
   const say = isQuiet ? (text: string) => console.error(text.trimEnd()) : writeOutput;
   if (clusters.length === 0) {
-    say("the change affects no cluster, so there is nothing to wait for\n");
+    say("the command has left no rollout to wait for\n");
   }
   for (let [cluster, ...others] = clusters; cluster !== undefined; [cluster, ...others] = others) {
     let [surveyedMs, urgent] = [systemClock.nowMs(), undefined as string | undefined];
