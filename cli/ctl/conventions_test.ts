@@ -16,7 +16,7 @@ const ACTIONS = `abort accept acknowledge adopt apply approve bucket cordon crea
   key link lock login logout make-default offer pause power-cycle power-on readmit reboot
   recover reject release rename renew replace reset-token restart-service restore resume revert
   revoke rotate scale set set-role shutdown silence skip split sync test uncordon unlock
-  out-of-service return-to-service
+  out-of-service return-to-service defragment
   move retry unrevoke update-images upgrade use wipe withdraw`.split(/\s+/);
 
 /** These write a file or speak a protocol of another program. */

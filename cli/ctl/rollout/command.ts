@@ -44,6 +44,7 @@ const AFTERMATHS: Readonly<Record<string, Aftermath>> = {
   "fleet resume": "stages",
   "fleet skip": "stages",
   "machine move": "rollouts",
+  "machine readmit": "all",
   "machine release": "all",
   "machine set": "rollouts",
   "machine shutdown": "powerOff",

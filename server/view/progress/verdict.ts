@@ -191,7 +191,8 @@ function headlineOf(operation: Operation): string {
   // The steps of these kinds change every machine several times.
   const others = ["config", "talos", "reboot"].includes(kind) ? describeOthers(machines) : "";
   const who = obstacle?.machineNames.length === 1 ? obstacle.machineNames[0] : undefined;
-  const reason = obstacle?.reason.replaceAll("<machine>", () => who ?? "a machine")
+  const general = obstacle?.reason;
+  const reason = general?.replaceAll("<machine>", () => who ?? "a machine")
     .replace(/^the machine\b/, (words) => who ?? words);
   switch (phase) {
     case "rolled-back": {
