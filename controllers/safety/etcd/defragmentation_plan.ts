@@ -126,13 +126,16 @@ function restMsOf({ current, polled, nowMs }: RunFacts): number {
 export function findNext(status: Status, members: Members): EtcdDatabase | undefined {
   const { databases, alarms, leader } = members;
   const { isRequested = false, done = [], machine = "" } = status.run ?? {};
+  // All members have the same data, but one may have finished a compaction before the others.
+  const inUseBytes = Math.min(...databases.map((each) => each.inUseBytes));
+  const gains = (database: EtcdDatabase): boolean => gainsEnough({ ...database, inUseBytes });
   const isDue = (database: EtcdDatabase): boolean => {
     if (isRequested) return true;
     if (wasUseless(status, database)) return false;
     // Without a spare member, a defragmentation interrupts the Kubernetes API.
     return alarms.length === 0
-      ? faultTolerance(databases.length) > 0 && gainsEnough(database)
-      : databases.every(canGetRoom) && (gainsEnough(database) || !hasRoom(database));
+      ? faultTolerance(databases.length) > 0 && gains(database)
+      : databases.every(canGetRoom) && (gains(database) || !hasRoom(database));
   };
   const left = databases.filter((each) => !done.includes(each.machine) && isDue(each));
   return left.find((each) => each.machine === machine) ??

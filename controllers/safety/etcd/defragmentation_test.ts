@@ -88,6 +88,13 @@ Deno.test("the members are defragmented in turn, out of the load balancer, the l
   ]);
 });
 
+Deno.test("the leader is last also if it has finished a compaction first", async () => {
+  const site = createSite();
+  site.etcd.onStatus = (machine) => site.etcd.inUse = machine === "a" ? 0.3 * GIB : 0.9 * GIB;
+  await site.pass(5);
+  strictEqual((await site.status())?.run?.machine, "b");
+});
+
 Deno.test("nothing is automatic that gains little, is turned off, or stalls the only API server", async () => {
   const cases: readonly [string, (site: Site) => unknown][] = [
     ["abc", ({ etcd }) => etcd.inUse = 0.6 * GIB],
