@@ -11,7 +11,7 @@
 
 import { fromBinary } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
-import { CodedError, codeOf, formatError } from "../lib/base/errors.ts";
+import { CodedError, codeOf } from "../lib/base/errors.ts";
 import { MachineConfigSpecSchema } from "../proto/gen/talos/config_pb.ts";
 import {
   ApplyConfigurationRequest_Mode as ApplyMode,
@@ -22,7 +22,6 @@ import {
   type LinkStatusSpec,
   LinkStatusSpecSchema,
 } from "../proto/gen/talos/resource/network_pb.ts";
-import { readService } from "./components.ts";
 import { type Installation, type InstallResult, installSystem } from "./install.ts";
 import { type LogCalls, logCalls } from "./logs.ts";
 import { type EvidenceOptions, type MachineEvidence, readMachineEvidence } from "./outcomes.ts";
@@ -33,15 +32,11 @@ import type { ClearedTarget, TalosTarget } from "./target.ts";
 import { type UpgradeCalls, upgradeCalls } from "./upgrade.ts";
 import { clusterVolumes, readDisks, readVolumes } from "./volumes.ts";
 import type { MachineDisk, ReportedVolume } from "./volumes.ts";
-import { type EtcdMember, type EtcdMemberStatus } from "./etcd_member.ts";
-import { type EtcdUpkeepCalls, etcdUpkeepCalls, readAlarms } from "./etcd_upkeep.ts";
+import { type TalosCallOptions, withTimeout } from "./call_options.ts";
+import { type EtcdMembershipCalls, etcdMembershipCalls } from "./etcd_membership.ts";
+import { type EtcdUpkeepCalls, etcdUpkeepCalls } from "./etcd_upkeep.ts";
 
-/** Options of each call. */
-export interface TalosCallOptions {
-  readonly signal?: AbortSignal;
-  /** Overrides the default timeout. */
-  readonly timeoutMs?: number;
-}
+export type { TalosCallOptions };
 
 type ResetOptions = TalosCallOptions & {
   readonly powersOff?: boolean;
@@ -80,7 +75,8 @@ export interface LinksReply {
 }
 
 /** Calls on machines. */
-export interface TalosApi extends EtcdUpkeepCalls, UpgradeCalls, ProbeCalls, LogCalls {
+export interface TalosApi
+  extends EtcdMembershipCalls, EtcdUpkeepCalls, UpgradeCalls, ProbeCalls, LogCalls {
   version(target: TalosTarget, options?: TalosCallOptions): Promise<TalosVersionReply>;
   /** The network links of a machine, physical or not. */
   links(target: TalosTarget, options?: TalosCallOptions): Promise<LinksReply>;
@@ -104,14 +100,6 @@ export interface TalosApi extends EtcdUpkeepCalls, UpgradeCalls, ProbeCalls, Log
     config: Uint8Array,
     options?: ApplyOptions,
   ): Promise<ApplyEffect | void>;
-  /** Whether a machine has etcd data, even if etcd is not running. */
-  hasEtcdData(target: TalosTarget, options?: TalosCallOptions): Promise<boolean>;
-  /**
-   * Bootstraps etcd on the first control plane. The caller must first check that it has no etcd
-   * data. Does nothing if etcd already runs or has data, which means that the reply to an earlier
-   * call was lost.
-   */
-  bootstrap(target: TalosTarget, options?: TalosCallOptions): Promise<void>;
   /** Returns before the machine goes down. */
   reboot(target: ClearedTarget, options?: RebootOptions): Promise<void>;
   /** Wipes the machine's state and reboots it into maintenance mode. Talos stays installed. */
@@ -122,20 +110,6 @@ export interface TalosApi extends EtcdUpkeepCalls, UpgradeCalls, ProbeCalls, Log
     isControlPlane: boolean,
     options?: TalosCallOptions & EvidenceOptions,
   ): Promise<MachineEvidence>;
-  /** Lists the etcd members as this machine sees them. Throws if etcd is not running. */
-  etcdMembers(target: TalosTarget, options?: TalosCallOptions): Promise<readonly EtcdMember[]>;
-  /**
-   * The status of the machine's own etcd member. Throws if etcd is not running. With `isRunning`
-   * that is not asked first, which saves a call.
-   */
-  etcdStatus(
-    target: TalosTarget,
-    options?: TalosCallOptions & { readonly isRunning?: boolean },
-  ): Promise<EtcdMemberStatus>;
-  /** Transfers the etcd leadership if this machine has it, and removes its own member. */
-  etcdLeave(target: ClearedTarget, options?: TalosCallOptions): Promise<void>;
-  /** Removes another member. etcd refuses this if the quorum would be lost. */
-  etcdRemoveMember(target: ClearedTarget, id: bigint, options?: TalosCallOptions): Promise<void>;
   /** The ID of the running schematic; empty if the image is not from an image factory. */
   readSchematicId(target: TalosTarget, options?: TalosCallOptions): Promise<string>;
   /** The volumes of a machine at this moment, by their IDs. */
@@ -163,22 +137,8 @@ export interface TalosApi extends EtcdUpkeepCalls, UpgradeCalls, ProbeCalls, Log
   ): Promise<void>;
 }
 
-const CALL_TIMEOUT_MS = 30_000;
-
-/** A running etcd member answers a read at once, or hangs because it has no quorum. */
-const ETCD_READ_TIMEOUT_MS = 10_000;
-
-// A graceful leave first transfers the leadership and waits for the other members.
-const ETCD_TIMEOUT_MS = 60_000;
-
 /** Long enough for an image pull over a slow link. */
 const INSTALL_TIMEOUT_MS = 30 * 60_000;
-
-/** The etcd data directory, which exists after etcd's first start. */
-const ETCD_DATA = "/var/lib/etcd/member";
-
-/** Talos has no error code for a missing path, only this text. */
-const MISSING = /no such file or directory/;
 
 /** The Talos resource that contains the active configuration. */
 const ACTIVE_CONFIG = {
@@ -272,25 +232,6 @@ export function createTalosApi(sessions: TalosSessions): TalosApi {
         );
       }
     },
-    hasEtcdData: async (target, options) => {
-      try {
-        const files = machine(target).list({ root: ETCD_DATA }, withTimeout(options));
-        for await (const { error } of files) if (error === "") return true;
-        return false;
-      } catch (error) {
-        if (MISSING.test(formatError(error))) return false;
-        throw error;
-      }
-    },
-    bootstrap: async (target, options) => {
-      if (await hasEtcd(sessions.open(target), options)) return;
-      try {
-        await machine(target).bootstrap({}, withTimeout(options));
-      } catch (error) {
-        // If etcd already has data, an earlier attempt bootstrapped this machine.
-        if (codeOf(error) !== "alreadyExists") throw error;
-      }
-    },
     reboot: async (target, options) => {
       const mode = RebootRequest_Mode[options?.isPowerCycle ? "POWERCYCLE" : "DEFAULT"];
       await machine(target).reboot({ mode }, withTimeout(options));
@@ -307,48 +248,7 @@ export function createTalosApi(sessions: TalosSessions): TalosApi {
     },
     readComponents: (target, isControlPlane, options = {}) =>
       readMachineEvidence(sessions.open(target), isControlPlane, withTimeout(options), options),
-    etcdMembers: async (target, options) => {
-      const client = await etcdClient(sessions.open(target), options);
-      // Without queryLocal, Talos dials only endpoints that it learned from Kubernetes or discovery.
-      const { messages } = await client.etcdMemberList(
-        { queryLocal: true },
-        withTimeout(options, ETCD_READ_TIMEOUT_MS),
-      );
-      return (messages[0]?.members ?? []).map(({ id, hostname, isLearner, peerUrls }) => ({
-        id,
-        hostname,
-        isLearner,
-        peerUrls,
-      }));
-    },
-    etcdStatus: async (target, options) => {
-      const session = sessions.open(target);
-      const client = options?.isRunning ? session.machine : await etcdClient(session, options);
-      const deadline = withTimeout(options, ETCD_READ_TIMEOUT_MS);
-      const { messages } = await client.etcdStatus({}, deadline);
-      const status = messages[0]?.memberStatus;
-      if (status === undefined) {
-        throw new CodedError(
-          "unavailable",
-          "The machine reported no etcd member in its reply to the etcd status request",
-        );
-      }
-      const { memberId, leader, isLearner, errors, dbSize, dbSizeInUse } = status;
-      const sizes = { databaseBytes: Number(dbSize), databaseInUseBytes: Number(dbSizeInUse) };
-      const alarms = await readAlarms(client, status, deadline);
-      return { memberId, leader, isLearner, errors, alarms, ...sizes };
-    },
-    etcdLeave: async (target, options) => {
-      const client = machine(target);
-      await client.etcdForfeitLeadership({}, withTimeout(options, ETCD_TIMEOUT_MS));
-      await client.etcdLeaveCluster({}, withTimeout(options, ETCD_TIMEOUT_MS));
-    },
-    etcdRemoveMember: async (target, memberId, options) => {
-      await machine(target).etcdRemoveMemberByID(
-        { memberId },
-        withTimeout(options, ETCD_TIMEOUT_MS),
-      );
-    },
+    ...etcdMembershipCalls(sessions),
     ...etcdUpkeepCalls(sessions),
     ...upgradeCalls(sessions),
     ...probeCalls(sessions),
@@ -373,40 +273,4 @@ async function failureOf(call: Promise<unknown>): Promise<unknown> {
   } catch (error) {
     return error;
   }
-}
-
-/** Returns the client for etcd calls, or throws if etcd is not running: the calls would hang. */
-async function etcdClient(
-  { state, machine }: TalosSession,
-  options: TalosCallOptions | undefined,
-): Promise<TalosSession["machine"]> {
-  if (await readService(state, "etcd", withTimeout(options, ETCD_READ_TIMEOUT_MS))) return machine;
-  throw new CodedError("unavailable", "The etcd service is not running");
-}
-
-/** Whether etcd answers on a machine. */
-async function hasEtcd(
-  session: TalosSession,
-  options: TalosCallOptions | undefined,
-): Promise<boolean> {
-  try {
-    const client = await etcdClient(session, options);
-    const { messages } = await client.etcdMemberList(
-      { queryLocal: true },
-      withTimeout(options, ETCD_READ_TIMEOUT_MS),
-    );
-    return (messages[0]?.members.length ?? 0) > 0;
-  } catch {
-    return false;
-  }
-}
-
-function withTimeout(
-  options: TalosCallOptions = {},
-  timeoutMs = CALL_TIMEOUT_MS,
-): { timeoutMs: number; signal?: AbortSignal } {
-  return {
-    timeoutMs: options.timeoutMs ?? timeoutMs,
-    ...(options.signal === undefined ? {} : { signal: options.signal }),
-  };
 }
