@@ -24,7 +24,8 @@ import { checkEndpointChange, checkEndpointSyntax, checkTalosName } from "./endp
 import { checkImageSources } from "./image_source_rules.ts";
 import { checkDiskEncryption } from "./encryption_rules.ts";
 import { checkVariableSources } from "../config/assignment_rules.ts";
-import { checkSettings, SETTINGS } from "./settings.ts";
+import { checkSettings } from "./settings_rule.ts";
+import { SETTINGS } from "./settings.ts";
 import { checkVersionChoice } from "./version_rules.ts";
 import { checkBackupSchedule, checkRestoreFrom } from "../backup/backup_rules.ts";
 import { checkImageSettings } from "../talos/upgrade_rules.ts";

@@ -40,7 +40,7 @@ import { readAutoscaling } from "../provider/autoscaling.ts";
 import { checkBootstrapSpec } from "../backup/backup_rules.ts";
 import { checkVariableSources } from "../config/assignment_rules.ts";
 import { checkImageSettings } from "../talos/upgrade_rules.ts";
-import { checkSettings } from "./settings.ts";
+import { checkSettings } from "./settings_rule.ts";
 import { checkMove, isMove } from "./node_move_rules.ts";
 import { checkCancellation } from "./node_removal_rules.ts";
 

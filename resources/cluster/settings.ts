@@ -11,7 +11,7 @@
  * @module
  */
 
-import type { Metadata, Refuse } from "../../lib/cosi/resource.ts";
+import type { Metadata } from "../../lib/cosi/resource.ts";
 import type { Setting } from "./setting_declaration.ts";
 import {
   BOOLEAN,
@@ -389,15 +389,4 @@ export function settingsOf(cluster?: Annotated, set?: Annotated, node?: Annotate
     const text = own ?? cluster?.annotations[key];
     return [name, read === undefined ? text : read(text)];
   })) as Settings;
-}
-
-/** A rule that checks the syntax of a cluster's settings, or of those that machines override. */
-export function checkSettings(scope: "cluster" | "machine") {
-  return ({ metadata }: { readonly metadata: Annotated }, refuse: Refuse): void => {
-    for (const [, { key, isPerMachine, syntax }] of ENTRIES) {
-      const text = isPerMachine || scope === "cluster" ? metadata?.annotations[key] : undefined;
-      if (text === undefined || syntax === undefined || syntax[1](text)) continue;
-      refuse(`metadata.annotations["${key}"]`, `must be ${syntax[0]}`, text.slice(0, 200));
-    }
-  };
 }

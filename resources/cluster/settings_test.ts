@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import { checkSettings, SETTINGS, settingsOf } from "./settings.ts";
+import { checkSettings } from "./settings_rule.ts";
+import { SETTINGS, settingsOf } from "./settings.ts";
 
 function annotated(drain: string, protection: string) {
   const { drainTimeoutMs, deletionProtection } = SETTINGS;

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Validates the annotations that store a cluster's settings. @module */
+
+import type { Metadata, Refuse } from "../../lib/cosi/resource.ts";
+import type { Setting } from "./setting_declaration.ts";
+import { SETTINGS } from "./settings.ts";
+
+type Annotated = Pick<Metadata, "annotations"> | undefined;
+
+/** A rule that checks the syntax of a cluster's settings, or of those that machines override. */
+export function checkSettings(scope: "cluster" | "machine") {
+  return ({ metadata }: { readonly metadata: Annotated }, refuse: Refuse): void => {
+    for (const { key, isPerMachine, syntax } of Object.values<Setting>(SETTINGS)) {
+      const text = isPerMachine || scope === "cluster" ? metadata?.annotations[key] : undefined;
+      if (text === undefined || syntax === undefined || syntax[1](text)) continue;
+      refuse(`metadata.annotations["${key}"]`, `must be ${syntax[0]}`, text.slice(0, 200));
+    }
+  };
+}
