@@ -10,7 +10,7 @@ import {
   MachineDisruptionSpec_Step as Step,
 } from "../../proto/gen/batuta/disruption_pb.ts";
 import {
-  MachineUpgradeSpec_Standing as Standing,
+  MachineUpgradeSpec_Standing as UpgradeState,
   MachineUpgradeSpec_Step as UpgradeStep,
 } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery.ts";
@@ -81,7 +81,7 @@ export function listAwaitingDrain(state: StateView, cluster: string, nowMs: numb
     listResources(state, type, { [LABEL_CLUSTER]: cluster });
   if (isHeld(state, cluster, nowMs)) return new Set();
   const upgrades = own(MachineUpgrade);
-  if (upgrades.some(({ spec }) => spec.standing === Standing.FAILED || spec.error)) {
+  if (upgrades.some(({ spec }) => spec.standing === UpgradeState.FAILED || spec.error)) {
     return new Set();
   }
 
@@ -95,7 +95,7 @@ export function listAwaitingDrain(state: StateView, cluster: string, nowMs: numb
     if (!rebootFree.has(id)) purposes.set(id, Purpose.CONFIG);
   }
   for (const { metadata, spec: { standing, step } } of upgrades) {
-    if (standing === Standing.DUE || step === UpgradeStep.INSPECT) {
+    if (standing === UpgradeState.DUE || step === UpgradeStep.INSPECT) {
       purposes.set(metadata.id, Purpose.UPGRADE);
     }
   }

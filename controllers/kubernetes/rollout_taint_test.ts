@@ -17,7 +17,7 @@ import {
 } from "../../resources/config/machine_config.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
-import { MachineUpgradeSpec_Standing as Standing } from "../../proto/gen/batuta/upgrade_pb.ts";
+import { MachineUpgradeSpec_Standing as UpgradeState } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ANNOTATION_CLUSTER_LOCKED, ANNOTATION_MACHINE_LOCKED } from "../../resources/labels.ts";
@@ -78,7 +78,7 @@ Deno.test("a Node has the taint until its drain begins, beside its other taints"
   strictEqual(await pass(), "abc");
   deepStrictEqual(nodes.get("a"), [FOREIGN, TAINT]);
   await put(MachineDisruption, "a", { purpose: Purpose.UPGRADE, step: Step.DRAIN });
-  await put(MachineUpgrade, "b", { standing: Standing.CURRENT });
+  await put(MachineUpgrade, "b", { standing: UpgradeState.CURRENT });
   strictEqual(await pass(), "c");
   strictEqual(await pass(), "c");
   deepStrictEqual([nodes.get("a"), writes.join("")], [[FOREIGN], "abcab"]);
@@ -92,7 +92,7 @@ Deno.test("no taint outlasts a pause, a lock, a stop or a failure, also after a 
     [(put) => put(ClusterMaintenance, "c", { pause: {} }), ""],
     [(put) => put(Cluster, "c", {}, { [ANNOTATION_CLUSTER_LOCKED]: "" }), ""],
     [(put) => put(Cluster, "c", {}, { [SETTINGS.drain.key]: "none" }), ""],
-    [(put) => put(MachineUpgrade, "a", { standing: Standing.FAILED }), ""],
+    [(put) => put(MachineUpgrade, "a", { standing: UpgradeState.FAILED }), ""],
     [(put) => put(MachineSetNode, "a", {}, { [ANNOTATION_MACHINE_LOCKED]: "" }), "b"],
     [stopping("RolloutStopped"), ""],
     [stopping("ChangeFailedOnCanary"), ""],
@@ -110,7 +110,7 @@ Deno.test("no taint outlasts a pause, a lock, a stop or a failure, also after a 
 
 Deno.test("only a change or a request that will drain the node taints it", async () => {
   const { put, pass } = await startNodes([..."abcd"]);
-  for (const id of "abcd") await put(MachineUpgrade, id, { standing: Standing.CURRENT });
+  for (const id of "abcd") await put(MachineUpgrade, id, { standing: UpgradeState.CURRENT });
   const config = (fields: string) => `version: v1alpha1\nmachine: {type: worker, ${fields}}\n`;
   const changes = { a: "udev: {rules: [x]}", b: "nodeLabels: {x: y}" };
   for (const [id, fields] of Object.entries(changes)) {

@@ -8,7 +8,7 @@ import { createState } from "../../lib/cosi/state/core.ts";
 import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
 import { type SpecInit, startHarness } from "../../lib/cosi/testing.ts";
 import { putResource } from "../../lib/cosi/typed.ts";
-import { MachineUpgradeSpec_Standing as Standing } from "../../proto/gen/batuta/upgrade_pb.ts";
+import { MachineUpgradeSpec_Standing as UpgradeState } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { LoadBalancerConfig } from "../../resources/cluster/cluster_endpoint.ts";
 import { ClusterConfigVersion, ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
@@ -40,7 +40,7 @@ export async function startDueCluster(names: readonly string[]) {
   await put(MachineSet, "w", {});
   for (const name of names) {
     await put(ClusterMachineIdentity, name, { nodename: name });
-    await put(MachineUpgrade, name, { standing: Standing.DUE });
+    await put(MachineUpgrade, name, { standing: UpgradeState.DUE });
   }
   return { state, put };
 }

@@ -10,7 +10,7 @@ import { rolloutTaintReconciler } from "../../controllers/kubernetes/rollout_tai
 import { startDueCluster } from "../../controllers/kubernetes/testing_rollout.ts";
 import { systemClock as clock } from "../../lib/base/clock.ts";
 import { startHarness } from "../../lib/cosi/testing.ts";
-import { MachineUpgradeSpec_Standing as Standing } from "../../proto/gen/batuta/upgrade_pb.ts";
+import { MachineUpgradeSpec_Standing as UpgradeState } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { within } from "../support/server_process.ts";
@@ -55,7 +55,7 @@ export async function taintsWaitingNodes(
   {
     await using _server = startServer();
     for (const name of ["a", "b"]) await until(name, true);
-    await put(MachineUpgrade, "a", { standing: Standing.CURRENT });
+    await put(MachineUpgrade, "a", { standing: UpgradeState.CURRENT });
     await until("a", false);
   }
   await put(ClusterMaintenance, "c", { pause: {} });

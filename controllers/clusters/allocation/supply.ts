@@ -71,8 +71,8 @@ export async function findSupply(
   const hasAny = (await pick(ordered, demand, 1, new Set(), reader)).length > 0;
   const reserved = hasAny ? await findReserved(set, reader) : new Set<string>();
   const spread = hasAny ? await readSpread(set, reader, replaced) : undefined;
-  const wish = { demand, count, spread, former };
-  const free = hasAny ? await pickEvenly(ordered, wish, reserved, reader) : [];
+  const claim = { demand, count, spread, former };
+  const free = hasAny ? await pickEvenly(ordered, claim, reserved, reader) : [];
   const isServed = free.length > 0 || count === Infinity && await hasNodes(set, reader);
   return { free, shortage: isServed ? "" : await explainShortage(set, demand, reader) };
 }

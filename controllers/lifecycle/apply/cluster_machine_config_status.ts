@@ -92,10 +92,10 @@ import {
 } from "./drift_plan.ts";
 import {
   IS_AUTHENTICATED,
-  type NewcomerFacts,
-  planNewcomer,
-  readNewcomerConfig,
-} from "./running_newcomer.ts";
+  planRunningConfig,
+  readConfigOfNewMember,
+  type RunningConfigFacts,
+} from "./running_config.ts";
 import { ETCD_JOIN_SOURCES, findEtcdJoinWait } from "./etcd_join.ts";
 import { ETCD_LOSS_SOURCES, findEtcdLoss } from "./etcd_loss.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
@@ -190,11 +190,13 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
         { ...options.inputs, stage: options.inputs.live?.stage },
         options.signal,
       ),
-      newcomerConfig: isLeaving(machine, options.inputs) ? undefined : await readNewcomerConfig(
-        ports.talos,
-        { ...options.inputs, stage: options.inputs.live?.stage },
-        options.signal,
-      ),
+      configOfNewMember: isLeaving(machine, options.inputs)
+        ? undefined
+        : await readConfigOfNewMember(
+          ports.talos,
+          { ...options.inputs, stage: options.inputs.live?.stage },
+          options.signal,
+        ),
       unexpectedConfig: isLeaving(machine, options.inputs)
         ? undefined
         : await readUnexpectedConfig(ports.talos, options.inputs, options.signal),
@@ -250,13 +252,13 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
 /** Decides the next call to the machine. */
 export function planClusterMachineConfigStatus(
   machine: Resource<typeof ClusterMachine>,
-  facts: ApplyFacts & GateFacts & ImportFacts & DriftFacts & NewcomerFacts,
+  facts: ApplyFacts & GateFacts & ImportFacts & DriftFacts & RunningConfigFacts,
 ): Plan<typeof ClusterMachineConfigStatus, ConfigAction> {
   if (facts.removal !== undefined) return planRemoval(machine, facts, facts.removal);
   if (facts.current?.spec.removal !== undefined) {
     return { ...kept(machine, facts.current, { removal: undefined }), retryAfterMs: 0 };
   }
-  const plan = planImport(machine, facts) ?? planNewcomer(machine, facts) ??
+  const plan = planImport(machine, facts) ?? planRunningConfig(machine, facts) ??
     planDrift(machine, facts) ??
     withDriftReason(planInstalled(machine, facts, planApply), facts);
   // The node goes back into service when the change is complete, or is given up.

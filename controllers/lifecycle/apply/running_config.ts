@@ -33,19 +33,19 @@ export const IS_AUTHENTICATED = derived(
   ({ session }) => LABEL_CLUSTER in (session?.metadata.labels ?? {}),
 );
 
-/** The result of {@linkcode readNewcomerConfig}. */
-export interface NewcomerFacts {
-  readonly newcomerConfig?: { readonly sha256: string; readonly redacted: string } | undefined;
+/** The result of {@linkcode readConfigOfNewMember}. */
+export interface RunningConfigFacts {
+  readonly configOfNewMember?: { readonly sha256: string; readonly redacted: string } | undefined;
 }
 
 /** Reads a running configuration that differs from the first generated one. Others are not called. */
-export async function readNewcomerConfig(
+export async function readConfigOfNewMember(
   talos: Pick<TalosApi, "readConfiguration">,
   facts: Pick<ConfigStatusFacts, "config" | "current" | "target" | "stage"> & ImportFacts & {
     readonly isAuthenticated: boolean;
   },
   signal: AbortSignal,
-): Promise<NewcomerFacts["newcomerConfig"]> {
+): Promise<RunningConfigFacts["configOfNewMember"]> {
   const { config, current, target, stage, isAuthenticated } = facts;
   const isUp = stage === Stage.MACHINE_STAGE_RUNNING || stage === Stage.MACHINE_STAGE_BOOTING;
   if (!isUp || !isAuthenticated || wasConfigured(current) || isBeingImported(facts)) return;
@@ -59,16 +59,18 @@ export async function readNewcomerConfig(
 }
 
 /** Records the running configuration; `undefined` if there is none to record. */
-export function planNewcomer(
+export function planRunningConfig(
   { metadata: { labels } }: Resource<typeof ClusterMachine>,
-  { newcomerConfig, status, boot }: Pick<ConfigStatusFacts, "status" | "boot"> & NewcomerFacts,
+  { configOfNewMember, status, boot }:
+    & Pick<ConfigStatusFacts, "status" | "boot">
+    & RunningConfigFacts,
 ): Plan<typeof ClusterMachineConfigStatus, ConfigAction> | undefined {
-  return newcomerConfig && {
+  return configOfNewMember && {
     kind: "write",
     labels,
     spec: {
-      clusterMachineConfigSha256: newcomerConfig.sha256,
-      redactedCurrentMachineConfig: newcomerConfig.redacted,
+      clusterMachineConfigSha256: configOfNewMember.sha256,
+      redactedCurrentMachineConfig: configOfNewMember.redacted,
       talosVersion: status?.spec.talosVersion ?? "",
       schematicId: status?.spec.schematic?.fullId ?? "",
       appliedInBoot: boot,
