@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * A cache of all machine rows, shared by all browser tabs and kept only while a tab uses it.
+ * A cache of all machine rows, shared by browser tabs, notifications and events.
  *
  * @module
  */
@@ -115,7 +115,10 @@ class Table {
   }
 
   async refresh(): Promise<ReadonlyMap<string, Row>> {
-    await (this.#work = this.#work.then(() => this.#renew()));
+    const work = this.#work.then(() => this.#renew());
+    // The table lasts as long as the server, so one failed row must not fail every later refresh.
+    this.#work = work.catch(() => {});
+    await work;
     return this.#rows;
   }
 
@@ -135,24 +138,31 @@ class Table {
   }
 
   async #renew(): Promise<void> {
-    const { state, clock } = this.#options;
     const stale = this.#stale;
     this.#stale = new Set();
-    for (const id of stale) {
-      const pause = longLoops.pause();
-      if (pause !== undefined) await pause;
-      const before = this.#rows.get(id);
-      const row = await findTableRow(state, id, clock.nowMs());
-      if (row === undefined) this.#rows.delete(id);
-      else {this.#rows.set(
-          id,
-          before?.state === row.state ? { ...row, sinceMs: before.sinceMs } : row,
-        );}
-      this.suspects.updateRow(id, row);
-      this.#refreshAt(row?.untilMs);
-      if (looksSame(before, row)) continue;
-      for (const { changed } of this.viewers) changed?.add(id);
+    try {
+      for (const id of stale) {
+        stale.delete(id);
+        const pause = longLoops.pause();
+        if (pause !== undefined) await pause;
+        this.#setRow(id, await findTableRow(this.#options.state, id, this.#options.clock.nowMs()));
+      }
+    } finally {
+      for (const id of stale) this.#touch(id);
     }
+  }
+
+  #setRow(id: string, row: Row | undefined): void {
+    const before = this.#rows.get(id);
+    if (row === undefined) this.#rows.delete(id);
+    else {this.#rows.set(
+        id,
+        before?.state === row.state ? { ...row, sinceMs: before.sinceMs } : row,
+      );}
+    this.suspects.updateRow(id, row);
+    this.#refreshAt(row?.untilMs);
+    if (looksSame(before, row)) return;
+    for (const { changed } of this.viewers) changed?.add(id);
   }
 
   #refreshAt(atMs = Infinity): void {

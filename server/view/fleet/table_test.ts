@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { virtualClock } from "../../../lib/base/testing_clock.ts";
 import { EngineReason } from "../../../lib/cosi/reasons.ts";
@@ -240,4 +240,18 @@ Deno.test("a row is available exactly while the allocation controller would take
   await expect("made for another set");
   await putResource(state, MachineSetNode, { id: "m", spec: {} });
   await expect("in a cluster");
+});
+
+Deno.test("a row that fails once leaves the table working", async () => {
+  const [state, stop] = [createState({ store: openMemoryStore() }, []), new AbortController()];
+  for (const id of ["a", "b"]) await putResource(state, MachineStatus, { id, spec: {} });
+  const failures = [new TypeError("a fault")];
+  const nowMs = (): number => {
+    if (failures.length > 0) throw failures.pop();
+    return 0;
+  };
+  using lease = shareFleet({ state, clock: { ...virtualClock(), nowMs }, signal: stop.signal })({});
+  await rejects(lease.refresh(), /a fault/);
+  strictEqual((await lease.refresh()).has("b"), true);
+  stop.abort();
 });
