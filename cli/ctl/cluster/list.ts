@@ -20,6 +20,7 @@ import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import type { Channel } from "../../../lib/rpc/client.ts";
 import { subjects } from "../rollout/subjects.ts";
 import { describeVersion } from "../../../resources/cluster/running_versions.ts";
+import { findOnlyOutOfService } from "./out_of_service.ts";
 import { readProblems, warnOfProblems } from "../problems.ts";
 
 /** Whether a label is one that users may set. */
@@ -70,14 +71,21 @@ export async function runClusterList(
 ): Promise<void> {
   const selection = readSelection(options.selector);
   const shown: Obstacle[] = [];
+  let hasPlanned = false;
   const read = async (state: State, channel: Channel) => {
     const statuses = await findResources(state, ClusterStatus, selection);
     const problems = await readProblems(channel);
     const ids = new Set(statuses.map(({ metadata }) => metadata.id));
     shown.push(...problems.filter(({ clusters }) => clusters.some((id) => ids.has(id))));
     const rows = statuses.map((status) => rowOf(status, problems));
-    return isData(options.output) ? rows : rows.map((row) => ({
+    if (isData(options.output)) return rows;
+    const planned = await findOnlyOutOfService(state, statuses);
+    const isPlanned = ({ name, problems }: typeof rows[number]): boolean =>
+      planned.includes(name) && problems.length === 0;
+    hasPlanned ||= rows.some(isPlanned);
+    return rows.map((row) => ({
       ...row,
+      ready: isPlanned(row) ? "true*" : row.ready,
       talos: versionCell(row.runningTalos, row.talos),
       kubernetes: versionCell(row.runningKubernetes, row.kubernetes),
     }));
@@ -88,7 +96,9 @@ export async function runClusterList(
     dataOnly: ["problems", "runningTalos", "runningKubernetes"],
     empty: "no clusters",
   });
-  if (options.output !== "name" && !isData(options.output)) warnOfProblems(shown);
+  if (options.output === "name" || isData(options.output)) return;
+  if (hasPlanned) console.error("* except for machines that are out of service");
+  warnOfProblems(shown);
 }
 
 /** Reads a cluster that {@linkcode getCluster} has found. */

@@ -4,6 +4,11 @@ import assert from "node:assert/strict";
 import { systemClock } from "../../../lib/base/clock.ts";
 import { draftOf, peekResource, putResource } from "../../../lib/cosi/typed.ts";
 import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
+import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { InfraMachineConfigSpec_AcceptanceStatus as Acceptance } from "../../../proto/gen/omni/specs_pb.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
+import { InfraMachine, InfraMachineConfig } from "../../../resources/provider/infra_machine.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
@@ -24,6 +29,7 @@ import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { createClient } from "../../../lib/rpc/client.ts";
 import { startAuthTestServer } from "../../api/testing_auth_server.ts";
+import { keepOff } from "./provider_power.ts";
 import { createOperationService } from "./service.ts";
 
 const MEMBER = "1d4f0c6e-0000-4000-8000-000000000001";
@@ -159,4 +165,31 @@ Deno.test("new hardware is confirmed only for a claimant, and while the member i
     assert.deepEqual([labels, annotations], [{ [LABEL_HARDWARE_UUID]: FREE }, {}]);
     assert.equal(peekResource(state, Link, FREE)?.metadata.phase, "tearingDown");
   }
+});
+
+Deno.test("a provider powers on a machine that returns to service, unless it is cordoned", async () => {
+  await using site = await startOperationService();
+  const [{ state, operations }, labels] = [site, { [LABEL_CLUSTER]: "a" }];
+  const outOfService = { reason: "fan", powerOff: true };
+  const request = { purpose: DisruptionPurpose.DRAIN, ticket: "t", outOfService };
+  await putResource(state, ClusterMachine, { id: MEMBER, spec: {}, labels });
+  await putResource(state, InfraMachine, { id: MEMBER, spec: {}, labels });
+  await putResource(state, DisruptionRequest, { id: MEMBER, spec: request });
+  const shutDown = async (cordoned: boolean): Promise<void> => {
+    const spec = { acceptanceStatus: Acceptance.ACCEPTED, cordoned };
+    await putResource(state, InfraMachineConfig, { id: MEMBER, spec });
+    await keepOff(state, MEMBER);
+  };
+  const stored = () => ({
+    isKeptOff: peekResource(state, InfraMachineConfig, MEMBER)?.spec.powerOffRequestId !== "",
+    isReturning: peekResource(state, DisruptionRequest, MEMBER)?.spec.outOfService?.isReturning,
+  });
+  await shutDown(true);
+  await assert.rejects(operations.returnToService({ machine: MEMBER }), /provider uncordon/);
+  await shutDown(false);
+  await operations.returnToService({ machine: MEMBER, dryRun: true });
+  assert.deepEqual(stored(), { isKeptOff: true, isReturning: false });
+  const { effects } = await operations.returnToService({ machine: MEMBER });
+  assert.match(effects.join(), /its provider switches it on/);
+  assert.deepEqual(stored(), { isKeptOff: false, isReturning: true });
 });
