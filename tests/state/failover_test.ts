@@ -13,6 +13,7 @@ import { systemClock } from "../../lib/base/clock.ts";
 import { createRemoteState } from "../../lib/cosi/remote/client.ts";
 import { startMachine } from "../../lab/machine.ts";
 import { createWorld } from "../../lab/world.ts";
+import { HistoryService } from "../../proto/gen/batuta/history_pb.ts";
 import { AuthService } from "../../proto/gen/omni/auth_pb.ts";
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
 import { type Channel, createChannel, createClient } from "../../lib/rpc/client.ts";
@@ -58,7 +59,8 @@ function untilKubectlWorks({ terminal }: Site): Promise<void> {
 }
 
 Deno.test({
-  name: "an upgrade, kubeconfigs and sign-ins survive a failover (needs etcd, kubectl and nginx)",
+  name:
+    "an upgrade, events, kubeconfigs and sign-ins survive a failover (needs etcd, kubectl and nginx)",
   ignore: !["etcd", "kubectl", "nginx", "curl"].every(hasProgram) ||
     !existsSync("/usr/lib/nginx/modules/ngx_stream_module.so"),
   fn: async () => {
@@ -114,6 +116,11 @@ Deno.test({
     await untilStatus({ state }, new RegExp(`^Done ${NEXT_VERSION}`));
     await within(DEADLINE_MS, "the cluster is ready", () => isReady(state));
     report("the upgrade ended");
+    const story = async (): Promise<string[]> =>
+      (await createClient(HistoryService, channel).listEvents({ cluster: CLUSTER })).events
+        .map(({ reason }) => reason).filter((reason) => /^Upgrade(Started|Finished)/.test(reason));
+    await within(DEADLINE_MS, "its end is an event", async () => (await story()).length > 1);
+    deepStrictEqual(await story(), ["UpgradeFinished", "UpgradeStarted"]);
     match(await site.terminal.run(`${KUBECTL} --request-timeout=2m`), /(?: Ready [^]*){3}/);
   },
 });

@@ -69,7 +69,8 @@ const WORDS: Readonly<Partial<Record<string, Words>>> = {
   },
   ActionRequired: {
     kind: "problem",
-    start: ({ name, problem, message }) => `${name}: ${problem?.reason.message ?? message}`,
+    start: ({ id, name, problem, message }) =>
+      `${parseMachineId(id) ?? name}: ${problem?.reason.message ?? message}`,
   },
   MachineRefused: { kind: "problem", start: ({ id, message }) => `Refused ${id}: ${message}` },
   MachineJoined: { kind: "machine", start: ({ id }) => `${id} registered with the server` },

@@ -10,7 +10,7 @@ import { redactLogLine } from "../../../link/logs/log_secrets.ts";
 import { HistoryEventSchema, StoredEventSchema } from "../../../proto/gen/batuta/history_pb.ts";
 import { withHostNames } from "../../../resources/machine/host_names.ts";
 import type { EventKind } from "../../../resources/system/event_kinds.ts";
-import type { Stored } from "../history/event_pages.ts";
+import type { Stored } from "../history/event_encoding.ts";
 
 /** An event. Its texts name machines by UUID. */
 export interface Draft {

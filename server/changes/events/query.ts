@@ -12,7 +12,8 @@ import { type Role, satisfies } from "../../../resources/auth/roles.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { EVENT_KINDS } from "../../../resources/system/event_kinds.ts";
 import { createFilteredView } from "../../view/filtered_view.ts";
-import type { EventPages, Stored } from "../history/event_pages.ts";
+import type { Stored } from "../history/event_encoding.ts";
+import type { EventPages } from "../history/event_pages.ts";
 import { type HistorySources, readableChanges, rolesOf } from "../history/readable.ts";
 import { eventIdOf, eventOfChange, machineOfChange } from "./change_text.ts";
 
@@ -107,13 +108,15 @@ export async function listEvents(
     oldestMs <= before.timeMs && roleOn({ cluster, timeMs: newestMs }) !== "None"
   ).sort((a, b) => b.newestMs - a.newestMs);
   for (const batch of batches) {
-    if (batch.newestMs < (found[limit]?.timeMs ?? 0)) break;
+    const fromMs = found[limit]?.timeMs ?? sinceMs;
+    if (batch.newestMs < fromMs) break;
     await longLoops.pause();
-    const matches = batch.read(machine).flatMap((stored): Match | [] => {
+    const matches = batch.read((head) =>
+      head.timeMs >= fromMs && head.timeMs <= before.timeMs && hasKind(head.kind) &&
+      (machine === "" || head.machine === machine) && (head.isFailure || !query.failuresOnly)
+    ).flatMap((stored): Match | [] => {
       const { event } = stored;
-      const show = hasKind(event.kind) && (machine === "" || event.machine === machine) &&
-        (event.isFailure || !query.failuresOnly) && isInRange(event) &&
-        shownTo(roleOn(event), stored);
+      const show = isInRange(event) && shownTo(roleOn(event), stored);
       return show ? { timeMs: event.timeMs, id: event.id, show } : [];
     });
     if (matches.length === 0) continue;

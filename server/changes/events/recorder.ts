@@ -17,10 +17,12 @@ import type { ResourceType } from "../../../lib/cosi/resource.ts";
 import type { StateCore } from "../../../lib/cosi/state/core.ts";
 import { longLoops } from "../../../lib/cosi/state/slices.ts";
 import type { StateEvent } from "../../../lib/cosi/state/state.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { AutoRevertStatus } from "../../../resources/config/health_gate_failure.ts";
+import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/upgrade.ts";
-import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import type { Fleet, Lease } from "../../view/fleet/table.ts";
 import { readerOf } from "../../view/preview/context.ts";
@@ -30,7 +32,9 @@ import type { EventPages } from "../history/event_pages.ts";
 import { ConditionTracker } from "./conditions.ts";
 import { type Draft, storedOf, type Wording } from "./draft.ts";
 import { finishRollouts, followRollout, ROLLOUT_TYPES } from "./rollouts.ts";
-import { RULES, type Transition } from "./transitions.ts";
+import type { Transition } from "./rule.ts";
+import { STAGED_UPGRADE_RULE } from "./staged_upgrades.ts";
+import { CLUSTER_RULES } from "./transitions.ts";
 
 /** The dependencies of the recorder. */
 export interface RecorderOptions extends Pick<Wording, "secretsOf"> {
@@ -55,14 +59,17 @@ const REST_MS_PER_ITEM = 1;
 const JOINED_MS = 600_000;
 const MAX_QUEUED = 200_000;
 
-/** A scan reads these types, and the machine table does not. */
+/** A scan reads these types, and neither a rule nor the machine table follows them. */
 const SCANNED_TYPES: readonly ResourceType[] = [
   AutoRevertStatus,
+  Cluster,
+  ClusterReleaseStatus,
+  GitSourceStatus,
   KubernetesUpgradeStatus,
   MachineSetSlots,
-  StagedUpgrade,
   TalosUpgradeStatus,
 ];
+const RULES = [...CLUSTER_RULES, STAGED_UPGRADE_RULE];
 const RULE_OF = new Map(RULES.map((rule) => [rule.type.type, rule]));
 
 /** Records events until it is disposed of. */

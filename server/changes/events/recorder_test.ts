@@ -5,6 +5,17 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { createScan } from "../../../controllers/fleet/alerts/scan.ts";
 import { silentLogger } from "../../../lib/base/log.ts";
 import { removeResource } from "../../../lib/cosi/typed.ts";
+import {
+  StagedCluster_State as Staged,
+  StagedUpgradeSpec_Phase as Phase,
+} from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
+import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
+import { withClaimants } from "../../../resources/link/identity.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { MachineProblems } from "../../../resources/machine/machine_problems.ts";
+import { LastingReason } from "../../../resources/reasons/lasting.ts";
+import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
+import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { EtcdRecoveryStatusSpec_Phase as Recovery } from "../../../proto/gen/batuta/recovery_pb.ts";
 import {
@@ -16,7 +27,7 @@ import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { EtcdDefragmentationStatus } from "../../../resources/cluster/etcd_database.ts";
 import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
-import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_HARDWARE_UUID } from "../../../resources/labels.ts";
 import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repair_status.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { ControllerWait, LABEL_OPEN_WAIT } from "../../../resources/system/controller_wait.ts";
@@ -59,6 +70,7 @@ async function startRecording(cleanup: AsyncDisposableStack) {
   cleanup.defer(() => stop());
   return {
     site,
+    events: () => open().batches().flatMap((batch) => batch.read(() => true)),
     async restart(meanwhile?: () => Promise<unknown>) {
       await stop();
       await meanwhile?.();
@@ -157,4 +169,82 @@ Deno.test("transitions are recorded however briefly they last, also just before 
     "Restored etcd from the backup S",
   ]);
   deepStrictEqual(await after(MINUTE), []);
+});
+
+Deno.test("whatever a target is notified of is an event by then, also on an idle server", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const { site, after, events } = await startRecording(cleanup);
+  await site.add("ops", { delaySeconds: 30 });
+  const { code, message } = LastingReason.NodePressure("DiskPressure");
+  const problems = [{ code, message, isLasting: true }];
+  const talos = { version: "1.12.0", newestPatch: "1.12.1" };
+  const writes = [
+    () => site.put(ClusterReleaseStatus, "a", { talos }),
+    () => site.put(GitSourceStatus, "git", { driftMs: site.clock.nowMs(), drift: ["a"] }),
+    () => site.put(MachineProblems, ID, { problems }, { labels: { [LABEL_CLUSTER]: "a" } }),
+    () => site.machine(ID, { connected: false }),
+  ];
+  await after(10_000);
+  for (const [at, write] of writes.entries()) {
+    await write();
+    await after(25_000);
+    const recorded = events().map(({ event }) => event.reason);
+    await site.pass(MINUTE);
+    const notified = site.received.flatMap(({ message }) =>
+      message.alerts.map(({ event }) => event)
+    );
+    strictEqual(new Set(notified).size, at + 1);
+    deepStrictEqual(notified.filter((name) => !recorded.includes(name)), []);
+  }
+  const [{ event } = {}] = events().filter(({ event }) => event.reason === "ActionRequired");
+  deepStrictEqual([event?.machine, event?.text], [ID, `${HOST}: the Node has DiskPressure`]);
+});
+
+Deno.test("a member's new hardware is in its timeline, however often that boots", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const { site, after } = await startRecording(cleanup);
+  await site.put(Link, ID, {});
+  await after(5_000);
+  const claimant = { uuid: "new", address: "10.0.0.9", isCopy: false };
+  for (const publicKey of ["first", "second"]) {
+    const annotations = withClaimants({ annotations: {} }, [{ ...claimant, publicKey }]);
+    await site.put(Link, ID, {}, { annotations });
+  }
+  await site.put(Link, ID, {}, { labels: { [LABEL_HARDWARE_UUID]: "new" } });
+  deepStrictEqual(await after(5_000), [
+    "Refused a machine at 10.0.0.9, which has the node token of HOST and the UUID new",
+    "HOST was readmitted with the UUID new",
+  ]);
+});
+
+Deno.test("a staged patch is in the timeline of each cluster that it reaches", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const { site, after, events } = await startRecording(cleanup);
+  const put = (phase: Phase, a: Staged, b: Staged, approvedMs = 0) =>
+    site.put(StagedUpgrade, "s", {
+      phase,
+      settings: { change: { patch: "db" } },
+      waves: [{}, { approvedMs, approvedBy: "ann" }],
+      clusters: [
+        { name: "a", state: a },
+        { name: "b", state: b, wave: 1, message: "db was rolled back" },
+        { name: "c", state: Staged.SKIPPED, wave: -1 },
+        { name: "d", wave: 1 },
+      ],
+    });
+  await put(Phase.RUNNING, Staged.UPGRADING, Staged.PENDING);
+  await put(Phase.RUNNING, Staged.UPGRADED, Staged.PENDING);
+  await put(Phase.RUNNING, Staged.UPGRADED, Staged.UPGRADING, 1);
+  await put(Phase.FAILED, Staged.UPGRADED, Staged.FAILED, 1);
+  deepStrictEqual((await after(MINUTE)).filter((text) => !text.startsWith("An upgrade")), [
+    "Staged upgrade s started in a as its canary: patch db",
+    "Staged upgrade s finished in a: patch db",
+    "Wave 2 of staged upgrade s was approved by ann",
+    "Staged upgrade s started in b in wave 2: patch db",
+    "Staged upgrade s failed in b: db was rolled back",
+  ]);
+  deepStrictEqual(
+    events().flatMap(({ event }) => event.cluster === "b" ? event.text : []),
+    ["Staged upgrade s started in b in wave 2", "Staged upgrade s failed in b"],
+  );
 });

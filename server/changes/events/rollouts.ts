@@ -29,7 +29,7 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { listBlockers, type RolloutSources } from "../../view/progress/blockers.ts";
 import type { EventPages } from "../history/event_pages.ts";
 import { aboutPatches, type Draft, spanOf } from "./draft.ts";
-import type { Transition } from "./transitions.ts";
+import type { Transition } from "./rule.ts";
 
 /** The key of a cluster's open rollout. */
 export const ROLLOUT_KEY = "rollout";

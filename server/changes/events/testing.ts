@@ -2,7 +2,8 @@
 
 /** Events for tests and benchmarks. @module */
 
-import type { EventPages, Stored } from "../history/event_pages.ts";
+import type { Stored } from "../history/event_encoding.ts";
+import type { EventPages } from "../history/event_pages.ts";
 import { type Draft, storedOf } from "./draft.ts";
 
 /** An event of the cluster "a", unless `more` says otherwise. */
@@ -13,7 +14,7 @@ export function sampleEvent(text: string, timeMs: number, more: Partial<Draft> =
 
 /** The texts of all events, oldest first. */
 export function textsOf(pages: EventPages): string[] {
-  return pages.batches().flatMap((batch) => batch.read())
+  return pages.batches().flatMap((batch) => batch.read(() => true))
     .sort((a, b) => a.event.timeMs - b.event.timeMs || (a.event.id < b.event.id ? -1 : 1))
     .map(({ event, operatorText }) => operatorText || event.text);
 }

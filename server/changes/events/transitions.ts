@@ -1,16 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/**
- * Derives events from the change of one resource. Controllers write only while the server runs, so
- * no transition is seen twice.
- *
- * @module
- */
+/** The rules for the events of clusters and their machines. @module */
 
 import { describeLastChange } from "../../../controllers/config/last_change.ts";
 import { instantMs, refOf, type Resource, type ResourceType } from "../../../lib/cosi/resource.ts";
-import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
-import { decoded, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import { GateState } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import {
@@ -34,67 +28,16 @@ import { ConfigRollback, heldPatches } from "../../../resources/config/config_ro
 import { errorOf, HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
-import { ANNOTATION_WAS_READY, LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { ANNOTATION_WAS_READY } from "../../../resources/labels.ts";
+import { type Claimant, claimantsOf, hardwareUuidOf } from "../../../resources/link/identity.ts";
+import { Link } from "../../../resources/link/link.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repair_status.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { permissionsOf } from "../../../resources/permissions.ts";
 import { ClusterSecretsRotationStatus } from "../../../resources/rotation/rotation.ts";
-import { aboutPatches, type Draft, type Wording } from "./draft.ts";
-
-/** A write of one resource. It has no `before` if it creates it, and no `after` if it deletes it. */
-export interface Transition<R = RawResource> {
-  readonly before: R | undefined;
-  readonly after: R | undefined;
-  readonly timeMs: number;
-}
-
-/** The state shortly after a transition. */
-export interface Surroundings extends Pick<Wording, "rows"> {
-  readonly state: StateView;
-}
-
-/** The events of one resource type. */
-export interface Rule {
-  readonly type: ResourceType;
-  derive(transition: Transition, surroundings: Surroundings): Draft[];
-}
-
-/** An event without the fields that follow from its resource. */
-type Sentence = Omit<Draft, "cluster" | "timeMs"> & { readonly timeMs?: number };
-
-/** @param subject What the ID of a resource names. */
-function rule<T extends ResourceType>(
-  type: T,
-  subject: "machine" | "cluster" | "server",
-  describe: (
-    change: Transition<Resource<T>> & { readonly id: string; readonly state: StateView },
-  ) => readonly (Sentence | false | undefined)[],
-): Rule {
-  return {
-    type,
-    derive({ timeMs, ...versions }, { state, rows }) {
-      const [before, after] = [versions.before, versions.after].map((raw) =>
-        raw && decoded(type, raw)
-      );
-      const { id = "", labels = {} } = (after ?? before)?.metadata ?? {};
-      const about = subject === "machine"
-        ? { machine: id, cluster: labels[LABEL_CLUSTER] ?? rows.get(id)?.cluster ?? "" }
-        : { cluster: subject === "cluster" ? id : "" };
-      return describe({ before, after, timeMs, id, state })
-        .flatMap((sentence) => sentence ? { timeMs, ...about, ...sentence } : []);
-    },
-  };
-}
-
-function say(
-  kind: Draft["kind"],
-  reason: string,
-  text: string,
-  more: Partial<Draft> = {},
-): Sentence {
-  return { kind, reason, text, ...more };
-}
+import { aboutPatches } from "./draft.ts";
+import { type Rule, rule, say } from "./rule.ts";
 
 /** The errors of a failed change, and the end of the failing component's log. */
 function evidenceOf({ detail, errorLine, log }: HealthGateFailureSpec): string[] {
@@ -107,6 +50,12 @@ function causeOf(failure: HealthGateFailureSpec): string {
 
 function hasBeenReady(resource: Resource<ResourceType> | undefined): boolean {
   return resource?.metadata.annotations[ANNOTATION_WAS_READY] !== undefined;
+}
+
+function describeClaimant(id: string, { uuid, address, isCopy }: Claimant): string {
+  return isCopy
+    ? `Refused a second machine at ${address}, which runs a copy of the disk of ${id}`
+    : `Refused a machine at ${address}, which has the node token of ${id} and the UUID ${uuid}`;
 }
 
 const DRAINED_FOR: Readonly<Partial<Record<Purpose, string>>> = {
@@ -133,8 +82,8 @@ const STAGES: Readonly<Partial<Record<Stage, readonly [reason: string, verb: str
   [Stage.SHUTTING_DOWN]: ["MachineShuttingDown", "is shutting down"],
 };
 
-/** All rules. A state that needs a person needs none: it is in the list of problems. */
-export const RULES: readonly Rule[] = [
+/** A state that needs a person needs none: it is in the list of problems. */
+export const CLUSTER_RULES: readonly Rule[] = [
   rule(ClusterStatus, "cluster", ({ before, after, id }) => [
     !hasBeenReady(before) && hasBeenReady(after) &&
     say("rollout", "ClusterCreated", `Cluster ${id} is ready for the first time`),
@@ -150,6 +99,24 @@ export const RULES: readonly Rule[] = [
       stage && say("machine", stage[0], `${id} ${stage[1]}`),
       // A wiped machine has lost its host name.
       !after && say("machine", "MachineRemoved", `${before?.spec.hostname || id} left the cluster`),
+    ];
+  }),
+
+  rule(Link, "machine", ({ before, after, id }) => {
+    if (!before || !after) return [];
+    const known = claimantsOf(before.metadata);
+    // The refusal of a claimant with the member's own UUID is a problem of this cluster already.
+    const added = claimantsOf(after.metadata).filter(({ uuid, isCopy }) =>
+      uuid !== id && !known.some((each) => each.uuid === uuid && each.isCopy === isCopy)
+    );
+    const uuid = hardwareUuidOf(after.metadata);
+    const hardware = uuid === id ? "with its first UUID again" : `with the UUID ${uuid}`;
+    return [
+      ...added.map((claimant) =>
+        say("problem", "IdentityClaimed", describeClaimant(id, claimant), { isFailure: true })
+      ),
+      uuid !== hardwareUuidOf(before.metadata) &&
+      say("machine", "MachineReadmitted", `${id} was readmitted ${hardware}`),
     ];
   }),
 

@@ -11,9 +11,7 @@
  * @module
  */
 
-import { Buffer } from "node:buffer";
-import { zstdCompressSync, zstdDecompressSync } from "node:zlib";
-import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { create } from "@bufbuild/protobuf";
 import { earliestMs, latestMs, type TimeSource } from "../../../lib/base/clock.ts";
 import type { StateCore } from "../../../lib/cosi/state/core.ts";
 import {
@@ -24,14 +22,18 @@ import {
 } from "../../../lib/cosi/typed.ts";
 import {
   type EventPage,
-  type EventPageContent,
-  EventPageContentSchema,
   EventPageSchema,
   type HistoryEvent,
   type OpenCondition,
-  type StoredEvent,
 } from "../../../proto/gen/batuta/history_pb.ts";
 import { ChangePage } from "../../../resources/system/server.ts";
+import {
+  decodeConditions,
+  decodeEvents,
+  encodeContent,
+  type EventHead,
+  type Stored,
+} from "./event_encoding.ts";
 import { findSurplus, type PageLimits } from "./retention.ts";
 
 /** Events of a cluster. The oldest are removed first. @limit Server */
@@ -48,28 +50,13 @@ const MAX_UNSAVED = 50_000;
 
 const EVENT_PAGE = { "batuta.altlinux.org/events": "" };
 
-/** A stored event that has its content. */
-export type Stored = StoredEvent & { readonly event: HistoryEvent };
-
 /** Events that a query reads together. */
 export interface EventBatch extends Pick<EventPage, "cluster" | "oldestMs" | "newestMs" | "kinds"> {
-  /** May leave out the events that are not about `machine`. */
-  read(machine?: string): readonly Stored[];
+  read(isWanted: (head: EventHead) => boolean): readonly Stored[];
 }
 
 function currentId(cluster: string): string {
   return `events/${cluster}/current`;
-}
-
-function contentOf(page: EventPage | undefined, word = ""): EventPageContent {
-  const bytes = page && Buffer.from(zstdDecompressSync(page.content));
-  return bytes?.includes(word)
-    ? fromBinary(EventPageContentSchema, bytes)
-    : create(EventPageContentSchema);
-}
-
-function eventsIn({ events }: EventPageContent): Stored[] {
-  return events.filter((each): each is Stored => each.event !== undefined);
 }
 
 function summarize(cluster: string, events: readonly Stored[]) {
@@ -103,7 +90,7 @@ export class EventPages {
     this.#limits = limits;
     for (const { id, page } of this.#pages()) {
       if (id !== currentId(page.cluster)) continue;
-      for (const condition of contentOf(page).open) this.open(page.cluster, condition);
+      for (const condition of decodeConditions(page)) this.open(page.cluster, condition);
     }
   }
 
@@ -146,15 +133,11 @@ export class EventPages {
 
   /** All events at this moment, in no order. One that is being saved can be in two batches. */
   batches(): EventBatch[] {
-    const stored = this.#pages().filter(({ id, page }) => this.#counts(id, page)).map((
-      { page },
-    ) => ({
-      ...page,
-      read: (machine?: string) => eventsIn(contentOf(page, machine)),
-    }));
-    const unsaved = [...this.#unsaved].map(([cluster, [...events]]) => ({
+    const stored = this.#pages().filter(({ id, page }) => this.#counts(id, page))
+      .map(({ page }): EventBatch => ({ ...page, read: (test) => decodeEvents(page, test) }));
+    const unsaved = [...this.#unsaved].map(([cluster, [...events]]): EventBatch => ({
       ...summarize(cluster, events),
-      read: () => events,
+      read: (test) => events.filter(({ event }) => test(event)),
     }));
     return [...stored, ...unsaved];
   }
@@ -185,7 +168,7 @@ export class EventPages {
   async #append(cluster: string, queue: Stored[]): Promise<void> {
     const [current, { length }, { oldestMs }] = [this.#current(cluster), queue, this];
     const open = [...this.#open.get(cluster)?.values() ?? []];
-    const events = [...eventsIn(contentOf(current)), ...queue]
+    const events = [...decodeEvents(current), ...queue]
       .filter(({ event }) => event.timeMs > oldestMs);
     let index = current?.index ?? 0;
     for (; events.length > PAGE_EVENTS; index++) {
@@ -199,11 +182,7 @@ export class EventPages {
   }
 
   #put(id: string, cluster: string, index: number, events: Stored[], open: OpenCondition[] = []) {
-    const bytes = toBinary(
-      EventPageContentSchema,
-      create(EventPageContentSchema, { events, open }),
-    );
-    const content = new Uint8Array(zstdCompressSync(bytes));
+    const content = encodeContent(events, open);
     const page = create(EventPageSchema, { ...summarize(cluster, events), index, content });
     return putResource(this.#state, ChangePage, { id, labels: EVENT_PAGE, spec: { events: page } });
   }
@@ -224,7 +203,7 @@ export class EventPages {
       if (!surplus.has(id)) continue;
       const isNeeded = id === currentId(cluster) && (this.#open.has(cluster) || inUse.has(cluster));
       if (!isNeeded) await removeResource(this.#state, ChangePage, id);
-      else if (count > 0) await this.#put(id, cluster, index, [], contentOf(page).open);
+      else if (count > 0) await this.#put(id, cluster, index, [], decodeConditions(page));
     }
     this.#prunesAtMs = nextMs;
   }

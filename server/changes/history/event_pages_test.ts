@@ -3,8 +3,13 @@
 import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { CodedError } from "../../../lib/base/errors.ts";
-import { createState, type StateCore } from "../../../lib/cosi/state/core.ts";
+import { createState, openState, type StateCore } from "../../../lib/cosi/state/core.ts";
 import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
+import { openSqliteStore } from "../../../lib/cosi/store/sqlite/store.ts";
+import { extendStore } from "../../../lib/cosi/state/store.ts";
+import { deferring } from "../../../lib/cosi/state/write_outage.ts";
+import { isDeferrable } from "../../../resources/deferrable.ts";
+import { FORMAT } from "../../../lib/cosi/store/format.ts";
 import { OpenConditionSchema } from "../../../proto/gen/batuta/history_pb.ts";
 import { ChangePage } from "../../../resources/system/server.ts";
 import { sampleEvent, textsOf } from "../events/testing.ts";
@@ -59,6 +64,35 @@ for (const room of [0, 1, 2]) {
     deepStrictEqual([...restarted.conditions.get("a")?.keys() ?? []], ["lost"]);
   });
 }
+
+Deno.test("the events of a full disk are readable at once, and stored when it has room", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const directory = await Deno.makeTempDir();
+  cleanup.defer(() => Deno.remove(directory, { recursive: true }));
+  const [{ clock }, disk] = [setUp(), { isFull: false }];
+  const open = async (): Promise<StateCore> => {
+    const file = await openSqliteStore({ path: `${directory}/state` });
+    const full = () => Promise.reject(new CodedError("resourceExhausted", "the disk is full"));
+    const store = extendStore(file, {
+      commit: (batch) => disk.isFull ? full() : file.commit(batch),
+    });
+    return await openState({ store, format: FORMAT, isDeferrable: () => isDeferrable(ChangePage) });
+  };
+  const state = await open();
+  const pages = new EventPages(deferring(state), clock, DAY_MS);
+  const texts = addMany(pages, 0, 200);
+  await pages.save();
+  disk.isFull = true;
+  for (const from of [200, 500]) {
+    texts.push(...addMany(pages, from, from + 300));
+    await pages.save();
+  }
+  deepStrictEqual(textsOf(pages), texts);
+  disk.isFull = false;
+  await state.close();
+  const reopened = cleanup.adopt(await open(), (each) => each.close());
+  deepStrictEqual(textsOf(new EventPages(reopened, clock, DAY_MS)), texts);
+});
 
 Deno.test("a busy cluster loses its oldest events, and not those of another", async () => {
   const { state, clock } = setUp();
