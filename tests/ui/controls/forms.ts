@@ -48,6 +48,7 @@ export async function outOfServiceSteps({ ui, page, cluster, t }: Fixture): Prom
     await inspect(page, "out-of-service-cluster");
     const list = await succeed(ui, "machine list");
     match(list, /out of service: new <b>fan/);
+    match(await succeed(ui, "cluster list"), /^one +running +true\* +3 +2 /m);
     const clusters = JSON.parse(await succeed(ui, "cluster list -o json"));
     deepStrictEqual(clusters.find(({ name }: { name: string }) => name === "one").problems, []);
   });
@@ -75,6 +76,18 @@ export async function outOfServiceSteps({ ui, page, cluster, t }: Fixture): Prom
     other.powerOn();
     match(await succeed(ui, `machine return-to-service ${other.uuid}`), /is in service/);
     deepStrictEqual([cordoned(), other.view().stage], [0, "running"]);
+  });
+  await t.step("the cluster's events and the machine's timeline tell all that", async () => {
+    const timeline = page.getByRole("list", { name: "Timeline" });
+    await go(page, `/machines/${worker.uuid}?tab=timeline`);
+    await timeline.getByText(/took \S+ out of service, with a shutdown: new <b>fan/).waitFor();
+    await inspect(page, "machine-timeline");
+    await go(page, "/clusters/one?tab=events");
+    await timeline.getByText(/returned \S+ to service/).first().waitFor();
+    await inspect(page, "cluster-events");
+    await page.getByLabel("Kind").selectOption("drain");
+    await timeline.getByText(/to service/).first().waitFor({ state: "detached" });
+    await timeline.getByText(/^Uncordoned /).first().waitFor();
   });
 }
 
