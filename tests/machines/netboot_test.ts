@@ -24,6 +24,7 @@ import {
   ANNOTATION_READMIT_FROM_DISK,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
+  LABEL_HARDWARE_UUID,
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
@@ -138,6 +139,14 @@ Deno.test("network boot does not run Talos on the data of an installed machine",
   match(await ask(readmit), HALTS);
   match(await ask((id) => readmit(id, { [ANNOTATION_READMIT_FROM_DISK]: "" })), DISK);
   match(await ask((id) => putResource(state, DetachedMachine, { id, spec: {} })), DISK);
+  const withNewBoard = (uuid: string) =>
+    putResource(state, Link, {
+      id: crypto.randomUUID(),
+      labels: { [LABEL_HARDWARE_UUID]: uuid },
+      annotations: { [ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN]: "" },
+      spec: {},
+    });
+  match(await ask(withNewBoard), DISK);
 });
 
 Deno.test("network boot recovers a machine that lost power during its installation", async () => {
