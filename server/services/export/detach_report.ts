@@ -2,6 +2,7 @@
 
 /** Finds what would stop working if a cluster were detached from the server. @module */
 
+import { listAwaitingDrain } from "../../../controllers/kubernetes/awaiting_drain.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import type { Metadata, Resource } from "../../../lib/cosi/resource.ts";
 import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
@@ -37,6 +38,12 @@ function* findInCluster(state: StateView, { metadata, spec }: Resource<typeof Cl
   const { id } = metadata;
   if (peekResource(state, ClusterMove, id)) {
     yield blocker("the cluster is moving between servers: finish or abort the move");
+  }
+  // Nobody would finish the rollout, or remove the taint of the Nodes that wait.
+  if (listAwaitingDrain(state, id, Date.now()).size > 0) {
+    yield blocker(
+      `nodes wait for their drain: wait until the rollout ends, or see "${sh`batuta ctl rollout status ${id}`}"`,
+    );
   }
   if (usesBalancer(metadata)) {
     yield blocker(

@@ -16,6 +16,8 @@ import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identit
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { hardwareUuidOf } from "../../../resources/link/identity.ts";
+import { Link } from "../../../resources/link/link.ts";
 import { findMainAddress } from "../../../resources/machine/machine_names.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { SiteRevision } from "../../../resources/site/site.ts";
@@ -89,11 +91,13 @@ function loopbackAddressOf({ network }: MachineStatusSpec): string {
   return network?.addresses.find((prefix) => /^127\.(?!0\.0\.)/.test(prefix))?.split("/")[0] ?? "";
 }
 
-function exportMachine(state: StateCore, id: string, detachFrom: ServerServices | undefined) {
+/** Without the server, a machine is known only by the UUID that its hardware reports. */
+export function exportMachine(state: StateCore, id: string, detachFrom?: ServerServices) {
   const config = configOfMachine(state, id);
+  const link = peekResource(state, Link, id)?.metadata;
   const status = peekResource(state, MachineStatus, id)?.spec;
   return {
-    id,
+    id: link === undefined ? id : hardwareUuidOf(link),
     hostname: nameOfMachine(state, id),
     address: status === undefined ? "" : findMainAddress(status) ?? loopbackAddressOf(status),
     config: detachFrom === undefined || config === ""

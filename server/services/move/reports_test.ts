@@ -12,8 +12,10 @@ import {
   putResource,
   removeResource,
 } from "../../../lib/cosi/typed.ts";
+import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
+import { ClusterMachineIdentity } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterImportStatus, ClusterMove } from "../../../resources/cluster/handover.ts";
 import { ClusterStatus, OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
 import { decideSources, formatSources } from "../../../resources/cluster/image_sources.ts";
@@ -27,6 +29,7 @@ import {
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_IMAGE_SOURCES,
   ANNOTATION_MANAGED_BY_GITOPS,
+  LABEL_HARDWARE_UUID,
   LABEL_INFRA_PROVIDER_ID,
   LABEL_MACHINE,
   LABEL_MACHINE_SET,
@@ -35,13 +38,14 @@ import {
 import { Link } from "../../../resources/link/link.ts";
 import { MachineRevocation } from "../../../resources/link/admission.ts";
 import { Machine, MachineClass } from "../../../resources/machine/machine.ts";
-import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
+import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { ClusterSite, SiteRevision, SiteSecret } from "../../../resources/site/site.ts";
 import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { FeaturesConfig } from "../../../resources/system/server.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { reportDetach } from "../export/detach_report.ts";
+import { exportMachine } from "../export/service.ts";
 import { describeCluster } from "./contents.ts";
 import { requireOwnResources } from "./receive.ts";
 import { reportSending } from "./source_report.ts";
@@ -141,6 +145,11 @@ Deno.test("the server names each reason why a cluster cannot be detached", () =>
     ...COMMON,
     [put(Cluster, "c", { spec: SPEC }), /load balancer/],
     [put(ClusterMove, "c", { spec: MOVE }), /is moving/],
+    [async (state) => {
+      await put(ClusterMachineIdentity, "m", { spec: { nodename: "m" } })(state);
+      const spec = { purpose: DisruptionPurpose.REBOOT };
+      await put(MachineDisruption, "m", { spec, labels: IN_CLUSTER })(state);
+    }, /nodes wait for their drain/],
     [
       (state) => configure(state, { machine: { time: { servers: ["source"] } } }),
       /only time server/,
@@ -152,6 +161,15 @@ Deno.test("the server names each reason why a cluster cannot be detached", () =>
     const settings = { builtIn: ["source"], publicDiscovery: undefined, isOffline: true };
     return (await reportDetach(state, clusterOf(state), settings)).blockers;
   }));
+
+Deno.test("a machine with new hardware is exported and moved with its present UUID", async () => {
+  const source = await serverWithCluster();
+  assert.equal(exportMachine(source, "m").id, "m");
+  await put(Link, "m", { spec: {}, labels: { [LABEL_HARDWARE_UUID]: "board" } })(source);
+  assert.equal(exportMachine(source, "m").id, "board");
+  const link = arrivalsOf(describeCluster(source, "c", MOVE)).find(({ type }) => type === Link);
+  assert.equal(link?.resource.metadata.labels[LABEL_HARDWARE_UUID], "board");
+});
 
 Deno.test("the target names each clash", async () => {
   const source = await serverWithCluster();
