@@ -3,6 +3,7 @@
 /** Backs up and restores the server's state, and follows what the restored server reports. @module */
 
 import { peekResource } from "../../../lib/cosi/typed.ts";
+import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { ANNOTATION_REPLACE } from "../../../resources/labels.ts";
 import { idsIn } from "./machine.ts";
@@ -53,6 +54,8 @@ export async function restore(site: Site, backupMs: number): Promise<void> {
   // The restored server takes a cordon from after its backup for the user's own.
   for (const node of world.nodes.values()) {
     if (!node.isCordoned || node.cordonedMs < backupMs || node.cordonedMs > restoredMs) continue;
+    // The server respects this uncordon, so the user no longer wants a drain either.
+    if (user.requestOf(node.machine) === Purpose.DRAIN) await user.withdraw(node.machine);
     world.command("uncordon with kubectl", node.machine.id);
     node.isCordoned = false;
   }
