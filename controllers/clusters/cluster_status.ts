@@ -63,8 +63,8 @@ const INPUTS = {
   running: derived(
     { talos: one(TalosUpgradeStatus), kubernetes: one(KubernetesUpgradeStatus) },
     ({ talos, kubernetes }) => ({
-      talos: talos?.spec.lastUpgradeVersion ?? "",
-      kubernetes: kubernetes?.spec.lastUpgradeVersion ?? "",
+      talos: [talos?.spec.lastUpgradeVersion, talos?.spec.currentUpgradeVersion],
+      kubernetes: [kubernetes?.spec.lastUpgradeVersion, kubernetes?.spec.currentUpgradeVersion],
     }),
   ),
 };
@@ -167,6 +167,11 @@ function planTeardown(
   };
 }
 
+/** In a rollback, the last version is the target, and the current one is being abandoned. */
+function findOutgoing(versions: readonly (string | undefined)[], target: string): string {
+  return versions[0] ? versions.find((version) => version && version !== target) ?? "" : "";
+}
+
 function statusOf(
   cluster: Resource<typeof Cluster>,
   { sets, setStatuses, machines, balancer, configVersion, running, etcd }: ClusterStatusFacts,
@@ -195,10 +200,8 @@ function statusOf(
     disablePublicDiscoveryService: cluster.spec.features?.disablePublicDiscoveryService ?? false,
     talosVersion: cluster.spec.talosVersion,
     kubernetesVersion: cluster.spec.kubernetesVersion,
-    runningTalosVersion: running.talos === cluster.spec.talosVersion ? "" : running.talos,
-    runningKubernetesVersion: running.kubernetes === cluster.spec.kubernetesVersion
-      ? ""
-      : running.kubernetes,
+    runningTalosVersion: findOutgoing(running.talos, cluster.spec.talosVersion),
+    runningKubernetesVersion: findOutgoing(running.kubernetes, cluster.spec.kubernetesVersion),
     initialTalosVersion: configVersion?.spec.version ?? "",
   };
 }

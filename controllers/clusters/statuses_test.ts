@@ -166,7 +166,7 @@ function setStatus(phase: MachineSetPhase, ready: boolean) {
 
 const RUNNING: ClusterStatusFacts = {
   taint: undefined,
-  running: { talos: "", kubernetes: "" },
+  running: { talos: [], kubernetes: [] },
   sets: [SET],
   setStatuses: [setStatus(MachineSetPhase.Running, true)],
   machines: [machine("a")],
@@ -203,6 +203,15 @@ Deno.test("planClusterStatus() is ready only when everything is", () => {
   deepStrictEqual(clusterOf({ setStatuses: failed }).phase, Phase.RUNNING);
   const machines = [machine("a", { ready: false }, { wasReady: false })];
   deepStrictEqual(clusterOf({ machines, setStatuses: failed }).phase, Phase.SCALING_UP);
+});
+
+Deno.test("planClusterStatus() has the outgoing version of an upgrade and of a rollback", () => {
+  const cluster = fakeResource(Cluster, "c", { talosVersion: "new" });
+  const outgoing = [["old", "new"], ["new", "bad"], ["new", ""], []].map((talos) => {
+    const plan = planClusterStatus(cluster, { ...RUNNING, running: { talos, kubernetes: [] } });
+    return plan.kind === "write" && plan.spec.runningTalosVersion;
+  });
+  deepStrictEqual(outgoing, ["old", "bad", "", ""]);
 });
 
 Deno.test("planClusterStatus() deletes a cluster in order: sets, patches, then its status", () => {

@@ -66,6 +66,7 @@ export function encodeBatch(rows: readonly Row[], removed: readonly string[]): U
     stage: texts((row) => row.stage),
     provider: texts((row) => row.metadata.labels[LABEL_INFRA_PROVIDER_ID] ?? ""),
     unavailable: texts((row) => row.unavailable ?? ""),
+    targetTalos: texts((row) => row.targetTalos ?? ""),
     labels,
     labelCounts,
   }, {

@@ -18,6 +18,7 @@ import {
   selectionOf,
   type StateView,
 } from "../../../lib/cosi/typed.ts";
+import { MachineUpgradeSpec_Standing as Upgrade } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { MachineFlag, MachineState } from "../../../proto/gen/batuta/view_pb.ts";
 import {
   ClusterMachine,
@@ -27,6 +28,7 @@ import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_s
 import {
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_REPLACE,
+  ANNOTATION_WAS_READY,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_REQUEST,
@@ -57,7 +59,7 @@ import {
 import { MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
 import { readerOf } from "../preview/context.ts";
-import { readActivity } from "./activity.ts";
+import { type MemberActivity, readActivity } from "./activity.ts";
 import { type Fields, partialDecoder } from "./partial_decoder.ts";
 import { TalosNodeStatus } from "../../../resources/talos_cache/cluster.ts";
 import { TalosSystemInformation } from "../../../resources/talos_cache/hardware.ts";
@@ -80,6 +82,8 @@ export interface Row extends MachineCondition {
   readonly set: string;
   readonly flags: number;
   readonly talos: string;
+  /** Absent unless the member is to be upgraded to another version. */
+  readonly targetTalos?: string;
   readonly addresses: string;
   readonly serial: string;
   /** Set while the machine's removal can be canceled. */
@@ -147,6 +151,7 @@ const readUpgrade = partOf(MachineUpgrade, {
   step: true,
   status: true,
   obstacle: true,
+  target: { talos: "word" },
   error: true,
 });
 const readFirmware = partOf(TalosSystemInformation, { serialNumber: true });
@@ -184,6 +189,22 @@ export async function findTableRow(
   return { ...row, unavailable, flags: row.flags | (unavailable ? 0 : MachineFlag.AVAILABLE) };
 }
 
+function findTarget(upgrade: SpecOf<typeof MachineUpgrade> | undefined): string | undefined {
+  const isDue = upgrade?.standing !== Upgrade.NEW && upgrade?.standing !== Upgrade.CURRENT;
+  return isDue ? upgrade?.target?.talos : undefined;
+}
+
+/** A machine that has never been ready is still joining. */
+function isInRollout(
+  member: Resource<typeof ClusterMachineStatus> | undefined,
+  activity: MemberActivity | undefined,
+  isSkipped: boolean,
+): boolean {
+  if (member === undefined || !(ANNOTATION_WAS_READY in member.metadata.annotations)) return false;
+  return activity?.work === "applying" || activity?.work === "verifying" ||
+    !member.spec.configUpToDate && !isSkipped;
+}
+
 /** The row of a machine at this moment. */
 export function findRow(state: StateView, id: string, nowMs: number): Row | undefined {
   const status = readStatus(state, id);
@@ -194,9 +215,8 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
     (part?.metadata.labels[LABEL_CLUSTER] ?? spec.cluster) === spec.cluster ? part : undefined;
   const node = state.peek(refOf(MachineSetNode, id));
   const member = here(readMember(state, id));
-  const waits = listResources(state, ControllerWait, { [LABEL_ITEM_ID]: id }).map(({ spec }) =>
-    spec
-  )
+  const waits = listResources(state, ControllerWait, { [LABEL_ITEM_ID]: id })
+    .map(({ spec }) => spec)
     .filter(({ itemType }) => (MACHINE_TYPES.has(itemType) ||
       itemType === MachineSetNode.type && (spec.cluster === "" || here(node)) ||
       itemType === ClusterMachine.type && here(state.peek(refOf(ClusterMachine, id))))
@@ -206,11 +226,12 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
     : undefined;
   const activity = spec.cluster === "" ? undefined : readActivity(state, id);
   const mark = member && outOfServiceOf(peekResource(state, DisruptionRequest, id));
+  const upgrade = member && here(readUpgrade(state, id));
   const { state: condition, stage, cause, sinceMs, untilMs = Infinity, ...marks } = conditionOf({
     diagnosis: found && storedReason(found.code, found.message),
     status,
     member,
-    upgrade: member && here(readUpgrade(state, id)),
+    upgrade,
     waits,
     activity,
     outOfService: mark &&
@@ -220,9 +241,12 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
     linkMs: writtenMs((state.peek(refOf(Machine, id)) ?? status).metadata),
     nowMs,
   });
+  const message = cause?.message ?? activity?.wait ?? "";
   const name = spec.network?.hostname ?? "";
   const annotations = here(node)?.metadata.annotations;
   const isLocked = annotations?.[ANNOTATION_MACHINE_LOCKED] !== undefined;
+  const talos = spec.talosVersion.replace(/^v/, "");
+  const targetTalos = findTarget(upgrade?.spec);
   return {
     state: condition,
     stage,
@@ -231,13 +255,8 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
     cause,
     isDiagnosed: marks.isDiagnosed === true,
     isDown: marks.isDown === true,
-    reason: reasonText(state, cause?.message ?? activity?.wait ?? "", {
-      id,
-      name,
-      cluster: spec.cluster,
-    }),
-    ...isRemovalCancelable(here(node)?.metadata) &&
-      { canBeKept: true },
+    reason: reasonText(state, message, { id, name, cluster: spec.cluster }),
+    ...isRemovalCancelable(here(node)?.metadata) && { canBeKept: true },
     metadata,
     id,
     name,
@@ -248,8 +267,10 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
       (isLocked ? MachineFlag.LOCKED : 0) | (spec.maintenance ? MachineFlag.MAINTENANCE : 0) |
       (annotations?.[ANNOTATION_REPLACE] === undefined ? 0 : MachineFlag.REPLACING) |
       (member?.spec.ready ? MachineFlag.READY : 0) | (activity?.flags ?? 0) |
-      (mark ? MachineFlag.OUT_OF_SERVICE : 0),
-    talos: spec.talosVersion.replace(/^v/, ""),
+      (mark ? MachineFlag.OUT_OF_SERVICE : 0) |
+      (isInRollout(member, activity, isLocked || Boolean(mark)) ? MachineFlag.IN_ROLLOUT : 0),
+    talos,
+    ...targetTalos && targetTalos !== talos && { targetTalos },
     addresses: listAddresses(spec).join(" "),
     serial: readFirmware(state, `${id}/systeminformation`)?.spec.serialNumber ?? "",
   };

@@ -192,6 +192,7 @@ const SHOWN = [
   "cluster",
   "flags",
   "talos",
+  "targetTalos",
   "addresses",
   "serial",
   "unavailable",

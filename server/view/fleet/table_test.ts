@@ -17,6 +17,7 @@ import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
+  ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_NOT_READY_CODE,
   ANNOTATION_NOT_READY_REASON,
   ANNOTATION_WAS_READY,
@@ -161,6 +162,26 @@ Deno.test("findRow() reports state and reason", async () => {
       now,
       later,
     ]);
+  }
+});
+
+Deno.test("findRow() has the target version, and marks a member that awaits a change", async () => {
+  const ran = { annotations: { [ANNOTATION_WAS_READY]: "" } };
+  const behind = put(ClusterMachineStatus, { ready: true }, ran);
+  const locked = put(MachineSetNode, {}, { annotations: { [ANNOTATION_MACHINE_LOCKED]: "" } });
+  const upgrade = (standing: Upgrade) =>
+    put(MachineUpgrade, { standing, target: { talos: "1.2" } });
+  const cases: [Write[], boolean, string?][] = [
+    [[behind, upgrade(Upgrade.DUE)], true, "1.2"],
+    [[behind, locked, upgrade(Upgrade.CURRENT)], false],
+    [[PENDING, upgrade(Upgrade.NEW)], false],
+    [[put(ClusterMachineStatus, { ready: true, configUpToDate: true }, ran)], false],
+  ];
+  for (const [writes, isInRollout, target] of cases) {
+    const state = createState({ store: openMemoryStore() }, []);
+    for (const write of [HERE, ...writes]) await write(state);
+    const { flags = 0, targetTalos } = findRow(state, "m", 0) ?? {};
+    deepStrictEqual([(flags & MachineFlag.IN_ROLLOUT) > 0, targetTalos], [isInRollout, target]);
   }
 });
 

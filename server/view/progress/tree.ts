@@ -105,7 +105,7 @@ export function statusTree(
     });
   const { spec, metadata } = status;
   const upgrade = view(KubernetesUpgradeStatus).get(cluster);
-  const { talos, kubernetes } = describeVersions(spec);
+  const { talos, kubernetes } = describeVersions(spec, spec);
   const versions = `Talos ${talosOf(talos, facts, state)}, Kubernetes ${kubernetes}`;
   return branch(`cluster ${cluster}: ${summary(Phase[spec.phase], spec)} (${versions})`, [
     LABEL_TAINTED in metadata.labels && "break-glass credentials have been issued",
