@@ -9,7 +9,7 @@ import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { assertAccessible } from "../browser.ts";
 import { uiTest } from "../harness.ts";
-import { button, choose, confirmPreview, region, runInstead } from "./page_actions.ts";
+import { button, confirmPreview, region, runInstead } from "./page_actions.ts";
 
 uiTest("a cluster is upgraded in the browser", { machines: 2, cluster: true }, async (ui, t) => {
   await createResource(ui.state, ClusterMaintenance, "one", { spec: { controlPlaneWatch: "0s" } });
@@ -18,10 +18,9 @@ uiTest("a cluster is upgraded in the browser", { machines: 2, cluster: true }, a
   ok(worker);
   const row = (name: RegExp) => page.getByRole("row", { name });
   const talos = region(page, "Upgrading Talos to 1.13.9");
-  const problemAt = (step: string) =>
-    talos.getByRole("list", { name: `Problem at the step ${step}` });
+  const obstacle = talos.getByRole("list", { name: "Obstacle" });
   const untilFailed = async () => {
-    await problemAt("Health check").getByText(/^Fix the cause/).waitFor();
+    await obstacle.getByText(/^Fix the cause/).waitFor();
     await talos.getByRole("listitem").getByText("Health check failed").first().waitFor();
     await talos.getByText("1 of 2 machines upgraded").waitFor();
   };
@@ -44,7 +43,7 @@ uiTest("a cluster is upgraded in the browser", { machines: 2, cluster: true }, a
     await confirmPreview(page, "Start");
     await region(page, "Health gates").getByText("the cluster is paused").waitFor();
     await talos.getByText("0 of 2 machines upgraded").waitFor();
-    await problemAt("Draining").getByText("the cluster is paused").first().waitFor();
+    await obstacle.getByText("the cluster is paused").first().waitFor();
     await act("Roll back");
     await page.getByText("is at Talos 1.12.11").waitFor();
     await act("Resume");
@@ -63,8 +62,7 @@ uiTest("a cluster is upgraded in the browser", { machines: 2, cluster: true }, a
     deepStrictEqual(versions(), ["v1.13.9", "v1.12.11"]);
     await act("Include");
     await untilFailed();
-    await choose(page, "Reboot anyway");
-    await confirmPreview(page);
+    await act("Reboot anyway");
     deepStrictEqual(
       peekResource(ui.state, Cluster, "one")?.metadata.annotations[SETTINGS.rebootAnyway.key],
       "1.13.9",

@@ -45,7 +45,7 @@ export function block(page: Page, name: string): Promise<string> {
 export async function confirmPreview(page: Page, verb = "Apply", result?: string): Promise<string> {
   const panel = page.getByRole("dialog").filter({ hasText: "Expected effects" });
   await press(panel, verb);
-  await see(page, /^Applied$/);
+  await see(page, /^(?:Applied|Accepted)$/);
   const text = result === undefined ? "" : await block(page, result);
   await press(page, "Done");
   return text;

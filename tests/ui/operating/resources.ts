@@ -149,6 +149,6 @@ export const RESOURCE_STEPS: Steps = {
         details: { case: "talosUpgrade", value: { error: ODD } },
       },
     });
-    await see(rowWith(page, "failing"), ODD_SHOWN);
+    await see(rowWith(page, "failed"), ODD_SHOWN);
   },
 };

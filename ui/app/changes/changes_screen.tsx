@@ -5,11 +5,9 @@
 import { useState } from "react";
 import { HistoryService, type PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import { nameOf } from "../../../resources/auth/names.ts";
-import { OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
 import { READS_HISTORY, useCall } from "../../core/hooks/call.ts";
 import { path, useParam } from "../../core/hooks/host.ts";
-import { useResources } from "../../core/hooks/resources.ts";
 import { usePermissions } from "../../core/hooks/permissions.ts";
 import { ResourceName } from "../../core/machines/resource_name.tsx";
 import { Badge, type Tone } from "../../core/parts/badge.tsx";
@@ -27,7 +25,7 @@ import { count, formatNumber } from "../../core/text/format.ts";
 import { AuditEvents } from "./audit_events.tsx";
 import { type ChangeRow, foldBatches } from "./batches.ts";
 import { useChangeFilter } from "./filter.ts";
-import { RunningTasks } from "./tasks.tsx";
+import { RunningTasks, useTasks } from "./tasks.tsx";
 
 const ChangePanel = onDemand(async () => (await import("./change_panel.tsx")).ChangePanel);
 
@@ -95,7 +93,7 @@ const FIRST = 200;
 /** Renders the Changes page. */
 export function ChangesScreen() {
   const [[change, setChange], [tab]] = [useParam("change"), useParam("tab")];
-  const tasks = useResources(OngoingTask);
+  const tasks = useTasks();
   const panel = change && tab === "" && (
     <ChangePanel
       number={change}

@@ -1,67 +1,112 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Lists the upgrades, CA rotations and cluster deletions that are in progress. @module */
+/** Lists the rollouts and cluster deletions that are in progress. @module */
 
 import { type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
+import type { Operation } from "../../../proto/gen/batuta/progress_pb.ts";
 import { OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
-import type { Remote } from "../../core/connection/remote.ts";
+import { mapRemote, type Remote } from "../../core/connection/remote.ts";
+import { listClustersInRollout } from "../../core/fleet/row.ts";
 import { useFleet } from "../../core/hooks/fleet.ts";
 import { path, useHost } from "../../core/hooks/host.ts";
+import { useResources } from "../../core/hooks/resources.ts";
 import { Badge } from "../../core/parts/badge.tsx";
 import { Empty, Load } from "../../core/parts/load.tsx";
-import { type Column, Table } from "../../core/parts/table.tsx";
-import { Link, Text, Time } from "../../core/parts/text.tsx";
+import { type Column, LongText, Table } from "../../core/parts/table.tsx";
+import { Link, Time } from "../../core/parts/text.tsx";
+import { useProgress } from "../cluster/progress_hook.ts";
+import { describePhase, toneOfPhase } from "../progress/phases.ts";
 
-type Task = Resource<typeof OngoingTask>;
+/** A row. The cluster's operation, if there is one, replaces `phase` and `text`. */
+interface Task {
+  readonly id: string;
+  readonly title: string;
+  readonly to: string;
+  readonly cluster?: string;
+  readonly kinds: readonly string[];
+  readonly phase: string;
+  readonly text: string;
+  readonly updatedMs: number;
+}
 
-function progressOf({ spec: { details } }: Task): { text: string; error: string } {
-  if (details.case === undefined) return { text: "", error: "" };
-  if (details.case === "destroy") return { text: details.value.phase, error: "" };
-  const { status, error } = details.value;
+const KINDS: Readonly<Record<string, string>> = {
+  talosUpgrade: "talos",
+  kubernetesUpgrade: "kubernetes",
+  secretsRotation: "rotation",
+  destroy: "leave",
+};
+
+/** Each row on the screen follows its cluster, and a tab has a limited number of subscriptions. */
+const MAX_FOLLOWED = 20;
+
+function ofStored(
+  { metadata, spec: { title, resourceId, details } }: Resource<typeof OngoingTask>,
+  names: ReadonlyMap<string, string>,
+): Task {
+  const { status = "", step = "", error = "" }: Partial<
+    Record<"status" | "step" | "error", string>
+  > = details.case === "destroy" ? { status: details.value.phase } : details.value ?? {};
+  const isOfMachine = details.case === "machineUpgrade";
   return {
-    text: [status, "step" in details.value && details.value.step].filter(Boolean).join(": "),
-    error,
+    id: metadata.id,
+    // The title of a machine's task ends with its UUID.
+    title: title.replace(/\S+$/, (word) => isOfMachine ? names.get(word) ?? word : word),
+    to: isOfMachine
+      ? path`/machines/${resourceId}`
+      : path`/clusters/${resourceId}` + (details.case?.endsWith("Upgrade") ? "/upgrade" : ""),
+    ...!isOfMachine && { cluster: resourceId },
+    kinds: [KINDS[details.case ?? ""] ?? ""],
+    phase: error ? "failed" : "progressing",
+    text: error || [status, step].filter(Boolean).join(": "),
+    updatedMs: writtenMs(metadata),
   };
 }
 
-function pageOf({ spec: { details, resourceId } }: Task): string {
-  if (details.case === "machineUpgrade") return path`/machines/${resourceId}`;
-  return path`/clusters/${resourceId}` + (details.case?.endsWith("Upgrade") ? "/upgrade" : "");
+function ofRollout(cluster: string): Task {
+  return {
+    id: `rollout ${cluster}`,
+    title: `Rolling out a change to ${cluster}`,
+    to: path`/clusters/${cluster}`,
+    cluster,
+    kinds: ["config", "reboot"],
+    phase: "progressing",
+    text: "",
+    updatedMs: 0,
+  };
 }
 
-/** The title of a machine's task ends with its UUID. */
-function TaskLink({ task }: { task: Task }) {
-  const { title, resourceId } = task.spec;
-  const name = useFleet().value?.find(({ id }) => id === resourceId)?.name ?? resourceId;
-  return (
-    <Link to={pageOf(task)}>
-      <Text value={title.replace(/\S+$/, (word) => word === resourceId ? name : word)} />
-    </Link>
-  );
+/** Watches the stored tasks, and the patches and reboots of the clusters that have none. */
+export function useTasks(): Remote<readonly Task[]> {
+  const rows = useFleet().value ?? [];
+  return mapRemote(useResources(OngoingTask), (stored) => {
+    const names = new Map(stored.length > 0 ? rows.map(({ id, name }) => [id, name]) : []);
+    const withTask = new Set(stored.map(({ spec }) => spec.resourceId));
+    return [
+      ...listClustersInRollout(rows).filter((cluster) => !withTask.has(cluster)).map(ofRollout),
+      ...stored.map((task) => ofStored(task, names)),
+    ].map((task, at) => at < MAX_FOLLOWED ? task : { ...task, kinds: [] });
+  });
+}
+
+function useOperation({ cluster, kinds }: Task): Operation | undefined {
+  const operations = useProgress(kinds.length > 0 ? cluster : undefined).value?.operations;
+  return operations?.find(({ kind, phase }) => kinds.includes(kind) && phase !== "watching");
+}
+
+function State({ task }: { readonly task: Task }) {
+  const { phase } = useOperation(task) ?? task;
+  return <Badge tone={toneOfPhase(phase)}>{describePhase(phase)}</Badge>;
+}
+
+function Headline({ task }: { readonly task: Task }) {
+  return <LongText value={useOperation(task)?.headline ?? task.text} />;
 }
 
 const COLUMNS: readonly Column<Task>[] = [
-  {
-    title: "Task",
-    width: 240,
-    grow: 2,
-    cell: (task) => <TaskLink task={task} />,
-  },
-  {
-    title: "State",
-    grow: 0,
-    cell: (task) =>
-      progressOf(task).error
-        ? <Badge tone="attention">failing</Badge>
-        : <Badge tone="changing">in progress</Badge>,
-  },
-  {
-    title: "Current step",
-    width: 240,
-    grow: 4,
-    cell: (task) => progressOf(task).error || progressOf(task).text,
-  },
-  { title: "Updated", grow: 0, cell: (task) => <Time ms={writtenMs(task.metadata)} /> },
+  { title: "Task", width: 240, grow: 2, cell: ({ to, title }) => <Link to={to}>{title}</Link> },
+  { title: "State", grow: 0, cell: (task) => <State task={task} /> },
+  { title: "Current step", width: 240, grow: 4, cell: (task) => <Headline task={task} /> },
+  { title: "Updated", isSpare: true, grow: 0, cell: (task) => <Time ms={task.updatedMs} /> },
 ];
 
 /** Renders the "In progress" tab. */
@@ -74,7 +119,8 @@ export function RunningTasks({ of }: { of: Remote<readonly Task[]> }) {
       needs="Reader"
       empty={
         <Empty title="No tasks in progress">
-          Upgrades, CA rotations and removals of clusters are listed here while they run.
+          Patches, upgrades, reboots, CA rotations and removals of clusters are listed here while
+          they run.
         </Empty>
       }
     >
@@ -83,9 +129,9 @@ export function RunningTasks({ of }: { of: Remote<readonly Task[]> }) {
           main
           label="Tasks"
           rows={rows}
-          idOf={(task) => task.metadata.id}
+          idOf={({ id }) => id}
           columns={COLUMNS}
-          onOpen={(task) => navigate(pageOf(task))}
+          onOpen={({ to }) => navigate(to)}
         />
       )}
     </Load>

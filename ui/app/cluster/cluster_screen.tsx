@@ -6,6 +6,7 @@ import { refOf } from "../../../lib/cosi/resource.ts";
 import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { isProtected } from "../../../resources/cluster/deletion_protection.ts";
+import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { ClusterStatus, OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
@@ -47,10 +48,12 @@ import {
   formatHealthyCount,
   healthOf,
   restoreActivities,
+  ROLLING_OUT,
   withProblem,
 } from "./health.ts";
 import { MaintenanceTab, usePause } from "./maintenance.tsx";
 import { OverviewTab } from "./overview_tab.tsx";
+import { useProgress } from "./progress_hook.ts";
 import { RestoreFollowUp } from "./restore_result.tsx";
 import { ScaleDialog } from "./scale_dialog.tsx";
 import { SetsTab } from "./sets_tab.tsx";
@@ -81,7 +84,12 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
   ];
   const members = useMembers(id).value ?? [];
   const problem = findClusterProblem(useProblems().value?.obstacles ?? [], id);
-  const health = withProblem(healthOf(status?.spec, activities, members), problem);
+  const operations = useProgress(id).value?.operations ?? [];
+  const own = healthOf(status?.spec, activities, members);
+  const isRollingOut = own.tone === "running" &&
+    operations.some(({ kind, phase }) => isRollout(kind) && phase !== "watching");
+  const health = withProblem(isRollingOut ? ROLLING_OUT : own, problem);
+  const hasObstacle = operations.some(({ obstacle }) => obstacle !== undefined);
   const isLocked = cluster !== undefined && isLockedCluster(cluster);
   const policy = useExisting(RiskPolicy, RISK_POLICY_ID).value;
   const hasProtection = isProtected(cluster?.metadata, policy);
@@ -149,7 +157,7 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
                     work until the CAs are rotated.
                   </Notice>
                 )}
-                {problem && status?.spec.ready && activities.length === 0 && (
+                {problem && status?.spec.ready && activities.length === 0 && !hasObstacle && (
                   <Notice tone="attention" title={capitalize(problem.reason)}>
                     {problem.nextStep}
                   </Notice>

@@ -10,7 +10,8 @@
 import { useMemo } from "react";
 import type { LiveView, Resource, ResourceType } from "../../../lib/cosi/resource.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
-import { OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { describeVersions } from "../../../resources/cluster/running_versions.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { mapRemote, type Remote } from "../../core/connection/remote.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";
@@ -19,7 +20,6 @@ import { path } from "../../core/hooks/host.ts";
 import { useExisting, useResources } from "../../core/hooks/resources.ts";
 import type { RequiredRole } from "../../core/hooks/permissions.ts";
 import { sortedBy } from "../../core/text/order.ts";
-import { type RunningVersions, runningVersionsOf } from "./running_versions.ts";
 
 /**
  * The types to watch: `named` ones use the cluster name as ID, `labelled` ones have the cluster
@@ -64,9 +64,9 @@ export function useMembers(cluster: string): Remote<readonly MachineRow[]> {
 export function useRunningVersions(
   id: string,
   cluster: Resource<typeof Cluster> | undefined,
-): RunningVersions | undefined {
-  const tasks = useResources(OngoingTask, { labels: { [LABEL_CLUSTER]: id } }).value;
-  return cluster && runningVersionsOf(cluster.spec, tasks ?? []);
+): ReturnType<typeof describeVersions> | undefined {
+  const status = useExisting(ClusterStatus, id).value;
+  return cluster && describeVersions(cluster.spec, status?.spec);
 }
 
 /** The permission that is required to change a cluster. */

@@ -31,6 +31,9 @@ export interface Activity extends Health {
   readonly text: string;
 }
 
+/** A cluster that is ready while a patch or a reboot is rolled out. */
+export const ROLLING_OUT: Activity = { tone: "changing", word: "rolling out", text: "" };
+
 const WORDS = {
   talosUpgrade: "upgrading Talos",
   kubernetesUpgrade: "upgrading Kubernetes",

@@ -76,6 +76,19 @@ export function resumption(id: string): Proposal {
   return proposalOf(`Resume ${id}`, id, ["resume", id], ({ pause: _, ...fields }) => fields);
 }
 
+/** Applies the patches that were rolled back once more. */
+export function patchRetry(id: string): Proposal {
+  const edit: Edit = (fields) => ({ ...fields, patchAttempt: fields.patchAttempt + 1 });
+  const note = "The patches that were rolled back are rolled out again, unchanged. " +
+    "They can break a machine again.";
+  const { title, plan } = proposalOf(`Retry the patches of ${id}`, id, [], edit, note);
+  return {
+    title,
+    verb: "Retry",
+    plan: async (api) => ({ ...await plan(api), command: ctl("patch", "retry", id) }),
+  };
+}
+
 /** Adds a window. */
 export function windowAddition(
   id: string,

@@ -8,12 +8,13 @@ import type { Remote } from "../../core/connection/remote.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";
 import { StateBadge } from "../../core/fleet/state_badge.tsx";
 import { path, useHost } from "../../core/hooks/host.ts";
+import { hasTargets, talosColumn } from "../../core/machines/talos_column.ts";
 import { Card } from "../../core/parts/card.tsx";
 import { Empty, Load } from "../../core/parts/load.tsx";
 import { type Column, Table } from "../../core/parts/table.tsx";
 import { ShareBar } from "../usage/share_bar.tsx";
 
-function columnsOf(samples: Report["machines"]): Column<MachineRow>[] {
+function columnsOf(samples: Report["machines"], isUpgrading: boolean): Column<MachineRow>[] {
   const share = (title: string, field: "cpu" | "memory"): Column<MachineRow> => {
     const of = ({ id }: MachineRow) => ({
       used: samples[id]?.[field],
@@ -49,13 +50,7 @@ function columnsOf(samples: Report["machines"]): Column<MachineRow>[] {
     },
     { title: "Role", isSpare: true, width: 112, cell: (row) => row.role, sort: (row) => row.role },
     { title: "Address", isSpare: true, width: 120, cell: (row) => row.addresses.split(" ", 1)[0] },
-    {
-      title: "Talos",
-      isSpare: true,
-      width: 80,
-      cell: (row) => row.talos,
-      sort: (row) => row.talos,
-    },
+    talosColumn(isUpgrading),
   ];
 }
 
@@ -68,7 +63,11 @@ interface NodesProps {
 /** Renders the table of nodes. A row opens the machine's page. */
 export function Nodes({ id, members, usage }: NodesProps) {
   const { navigate } = useHost();
-  const columns = useMemo(() => columnsOf(usage?.machines ?? {}), [usage]);
+  const isUpgrading = hasTargets(members.value);
+  const columns = useMemo(() => columnsOf(usage?.machines ?? {}, isUpgrading), [
+    usage,
+    isUpgrading,
+  ]);
   const manage = {
     label: "Manage machines",
     run: () => navigate(path`/clusters/${id}?tab=machines`),

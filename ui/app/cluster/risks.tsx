@@ -26,7 +26,8 @@ function sentenceOf({ message, advice }: Risk): string {
   return `Risk: ${message}; ${advice}.`;
 }
 
-function acknowledgement(risk: Risk, comment: string): Proposal {
+/** Acknowledges a risk, so that its change goes ahead. */
+export function acknowledgement(risk: Risk, comment: string): Proposal {
   const { id, cluster, message } = risk;
   const content = { spec: { comment }, labels: { [LABEL_CLUSTER]: cluster } };
   return {

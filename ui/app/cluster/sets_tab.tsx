@@ -20,6 +20,7 @@ import { Empty, Load } from "../../core/parts/load.tsx";
 import { Section } from "../../core/parts/page.tsx";
 import { type Column, LongText, Table } from "../../core/parts/table.tsx";
 import { Text } from "../../core/parts/text.tsx";
+import { talosColumn } from "../../core/machines/talos_column.ts";
 import { usePropose } from "../../core/preview/proposal.ts";
 import { removal } from "../../core/preview/steps.ts";
 import { count } from "../../core/text/format.ts";
@@ -40,14 +41,7 @@ const COLUMNS: readonly Column<MachineRow>[] = [
     grow: 0,
   },
   { title: "Address", isSpare: true, cell: (row) => row.addresses.split(" ", 1)[0], width: 130 },
-  {
-    title: "Talos",
-    isSpare: true,
-    cell: (row) => row.talos,
-    sort: (row) => row.talos,
-    width: 80,
-    grow: 0,
-  },
+  talosColumn(true),
   {
     title: "Reason",
     isSpare: true,

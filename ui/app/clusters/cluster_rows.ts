@@ -6,6 +6,7 @@ import { useMemo } from "react";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterStatus, OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
+import { describeVersions } from "../../../resources/cluster/running_versions.ts";
 import { LABEL_TAINTED } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
@@ -32,7 +33,6 @@ import {
   healthOf,
   withProblem,
 } from "../cluster/health.ts";
-import { type RunningVersions, runningVersionsOf } from "../cluster/running_versions.ts";
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import { useProblems } from "../../core/hooks/problems.ts";
 
@@ -48,13 +48,13 @@ function rowOf(
   cluster: Resource<typeof Cluster>,
   status: Resource<typeof ClusterStatus> | undefined,
   activities: readonly Activity[],
-  versions: RunningVersions,
   members: readonly MachineRow[],
   isPaused: boolean,
   isOutdated: boolean,
   problem: Obstacle | undefined,
 ) {
   const { metadata, metadata: { id } } = cluster;
+  const versions = describeVersions(cluster.spec, status?.spec);
   const labels = userLabelsOf(metadata.labels);
   const health = withProblem(healthOf(status?.spec, activities, members), problem);
   const remarks = [
@@ -120,7 +120,6 @@ export function useClusterRows(): Remote<readonly ClusterRow[]> {
         cluster,
         statusOf.get(id),
         activities,
-        runningVersionsOf(cluster.spec, tasksOf.get(id) ?? []),
         membersOf.get(id) ?? [],
         paused.has(id),
         outdated.has(id),

@@ -13,10 +13,12 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { both } from "../../core/connection/remote.ts";
 import { path, useHost } from "../../core/hooks/host.ts";
 import { useResource, useResources } from "../../core/hooks/resources.ts";
+import { Notice } from "../../core/parts/badge.tsx";
 import type { Action } from "../../core/parts/button.tsx";
 import { Load } from "../../core/parts/load.tsx";
 import { Page } from "../../core/parts/page.tsx";
 import { Tabs } from "../../core/parts/tabs.tsx";
+import { Link } from "../../core/parts/text.tsx";
 import { BlockedNotices, NoCluster } from "../cluster/cluster_parts.tsx";
 import {
   clusterBreadcrumbs,
@@ -24,6 +26,7 @@ import {
   useMembers,
   useRunningVersions,
 } from "../cluster/cluster_view.ts";
+import { isSettled, useProgress } from "../cluster/progress_hook.ts";
 import { ImageTab } from "./image_tab.tsx";
 import { ManifestsTab } from "./manifests_tab.tsx";
 import { PatchesTab } from "./patches_tab.tsx";
@@ -36,6 +39,8 @@ export function ConfigurationScreen({ params: [id = ""] }: { readonly params: re
   const sets = useResources(MachineSet, { labels: { [LABEL_CLUSTER]: id } });
   const parts = both(sets, useMembers(id));
   const versions = useRunningVersions(id, remote.value);
+  const progress = useProgress(id).value;
+  const stopped = progress?.operations.find(({ kind, obstacle }) => kind === "config" && obstacle);
   const create: Action = {
     label: "New patch",
     kind: "primary",
@@ -54,6 +59,7 @@ export function ConfigurationScreen({ params: [id = ""] }: { readonly params: re
       crumbs={clusterBreadcrumbs(id)}
       actions={remote.value ? [history, create] : []}
       why={[refOf(Cluster, id)]}
+      isHealthy={isSettled(progress)}
       summary={versions && `Talos ${versions.talos}`}
     >
       <Load of={remote} what="the cluster" empty={<NoCluster id={id} />}>
@@ -64,6 +70,11 @@ export function ConfigurationScreen({ params: [id = ""] }: { readonly params: re
               return (
                 <>
                   <BlockedNotices cluster={cluster} />
+                  {stopped && stopped.phase !== "paused" && (
+                    <Notice tone="attention" title={stopped.headline}>
+                      <Link to={path`/clusters/${id}`}>Show the rollout</Link>
+                    </Notice>
+                  )}
                   <Tabs
                     tabs={[
                       {

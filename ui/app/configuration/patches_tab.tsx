@@ -9,7 +9,7 @@
 
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
-import { LABEL_CLUSTER, LABEL_DISABLED, LABEL_MACHINE } from "../../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE } from "../../../resources/labels.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
 import { path, useHost, useParam } from "../../core/hooks/host.ts";
 import { useKeys } from "../../core/hooks/keys.ts";
@@ -21,6 +21,8 @@ import { Empty, Load } from "../../core/parts/load.tsx";
 import { Link, Text } from "../../core/parts/text.tsx";
 import { matching } from "../../core/text/matching.ts";
 import { compareNames } from "../../core/text/order.ts";
+import { useProgress } from "../cluster/progress_hook.ts";
+import { toneOfPhase } from "../progress/phases.ts";
 import { PatchEditor } from "./patch_editor.tsx";
 import { ResultSection } from "./result.tsx";
 import { type ClusterOutline, scopeOf } from "./scopes.ts";
@@ -108,9 +110,11 @@ function PatchList(
     useParam("patch"),
     useParam("machine"),
   ];
+  const progress = useProgress(outline.cluster.metadata.id).value;
+  const statuses = new Map(progress?.patches.map((status) => [status.id, status]));
   const found = patches.map((
     { metadata: { id, labels, annotations: { name = "", description = "" } }, spec: { data } },
-  ) => ({ id, labels, name, description, data, scope: scopeOf(labels, outline.members) }))
+  ) => ({ id, name, description, data, scope: scopeOf(labels, outline.members) }))
     .filter(({ id, name, description, scope, data }) =>
       matching(filter)([id, name, description, scope.label, data].join("\n"))
     )
@@ -138,12 +142,16 @@ function PatchList(
             <Text value={scope} />
           </h2>
           <ul>
-            {ofScope.map(({ id, labels, name, description, data }) => {
+            {ofScope.map(({ id, name, description, data }) => {
+              const status = statuses.get(id);
               const line = filter && data.split("\n").find((one) => matching(filter)(one));
               return (
                 <li key={id} aria-current={id === current}>
-                  <Link to={addressOf(id)}>{id}</Link>{" "}
-                  {LABEL_DISABLED in labels && <Badge tone="offline">disabled</Badge>}
+                  <Link to={addressOf(id)}>{id}</Link> {status && (
+                    <div>
+                      <Badge tone={toneOfPhase(status.phase)}>{status.text}</Badge>
+                    </div>
+                  )}
                   <small className="muted">
                     <Text
                       value={(line || description || name).slice(0, 200)}

@@ -14,6 +14,7 @@ import { type Host, useHost, useStore } from "../../core/hooks/host.ts";
 import { usePermissions } from "../../core/hooks/permissions.ts";
 import { Badge } from "../../core/parts/badge.tsx";
 import { Menu } from "../../core/parts/button.tsx";
+import { onDemand } from "../../core/parts/load.tsx";
 import { OutlineContext } from "../../core/parts/page.tsx";
 import { Root } from "../../core/root/root.tsx";
 import { visible } from "../../core/text/safe.ts";
@@ -27,10 +28,14 @@ import { searchServer } from "./search.ts";
 const ITEMS = MENU_ITEMS.filter(({ to }) => ROUTES.some(({ path }) => path === to))
   .map((item) => item.to === "/" ? { ...item, badge: <ActionRequiredCount /> } : item);
 
+const ClusterProgress = onDemand(async () =>
+  (await import("../progress/cluster_progress.tsx")).ClusterProgress
+);
+
 /** The whole page. */
 export function Frame({ host }: { host: Host }) {
   return (
-    <Root host={host} className={useAppearance()}>
+    <Root host={host} className={useAppearance()} progress={ClusterProgress}>
       <Layout />
     </Root>
   );

@@ -3,17 +3,19 @@
 /** Shows the operations that are in progress in a cluster, and the faults that stop them. @module */
 
 import type { ReactNode } from "react";
-import type {
-  Operation,
-  Operation_Machine as MachineProgress,
+import {
+  type Operation,
+  RolloutBlocker_Kind as Blocker,
 } from "../../../proto/gen/batuta/progress_pb.ts";
+import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
 import { path, useHost } from "../../core/hooks/host.ts";
+import { Badge } from "../../core/parts/badge.tsx";
 import { Card } from "../../core/parts/card.tsx";
 import { Load } from "../../core/parts/load.tsx";
 import { Problem } from "../../core/why/why.tsx";
 import { useProgress } from "../cluster/progress_hook.ts";
-import { aboutDuration } from "../../../lib/base/words.ts";
-import { Stepper } from "./stepper.tsx";
+import type { ControlOf } from "./machine_list.tsx";
+import { OperationCard } from "./operation_card.tsx";
 
 const MAX_PROBLEMS = 5;
 
@@ -21,40 +23,53 @@ interface ProgressProps {
   readonly id: string;
   /** Shows only these operations, and no link to the Upgrade page. */
   readonly only?: readonly Operation["kind"][];
-  readonly controlOf?: (machine: MachineProgress) => ReactNode;
+  readonly controlOf?: ControlOf;
+  /** Shown by a dialog, after its change, while the cluster has no operation. */
+  readonly otherwise?: ReactNode;
 }
 
-/** Renders a stepper for each operation. */
-export function ClusterProgress({ id, only, controlOf }: ProgressProps) {
+/** Renders a card for each operation. */
+export function ClusterProgress({ id, only, controlOf, otherwise }: ProgressProps) {
   const { navigate } = useHost();
   const progress = useProgress(id);
   if (progress.status === "failed") {
     return <Load of={progress} what="the progress">{() => null}</Load>;
   }
-  const { operations = [], otherFaults: others = [], secondsLeft = 0 } = progress.value ?? {};
-  const upgrade = operations.find(({ kind }) => kind === "talos" || kind === "kubernetes");
-  const link = (label: string, to: string) => only ? [] : [{ label, run: () => navigate(to) }];
+  const { operations = [], blockers = [], otherFaults = [], secondsLeft = 0 } = progress.value ??
+    {};
+  if (otherwise !== undefined && operations.length === 0) {
+    const isBehind = progress.status === "loading" || blockers[0]?.kind === Blocker.RECONCILE;
+    return isBehind ? <Badge tone="changing">In progress</Badge> : <>{otherwise}</>;
+  }
+  const isWholePage = only === undefined && otherwise === undefined;
+  const link = (label: string, to: string) =>
+    isWholePage ? [{ label, run: () => navigate(to) }] : [];
   const manage = link("Manage upgrade", path`/clusters/${id}/upgrade`);
   const review = link("Review manifests", path`/clusters/${id}?tab=workloads`);
+  const shown = operations.filter(({ kind }) => only?.includes(kind) ?? true);
+  const upgrade = shown.find(({ kind }) => kind === "talos" || kind === "kubernetes");
+  // The estimate covers all rollouts.
+  const timed = shown.find(({ kind, phase }) => isRollout(kind) && phase === "progressing");
   return (
     <>
-      {operations.filter(({ kind }) => only?.includes(kind) ?? true).map((operation) => (
-        <Stepper
+      {shown.map((operation) => (
+        <OperationCard
           key={operation.kind}
+          cluster={id}
           operation={operation}
+          secondsLeft={operation === timed ? secondsLeft : 0}
           controlOf={controlOf}
-          actions={operation === upgrade ? manage : operation.kind === "manifests" ? review : []}
+          links={operation === upgrade ? manage : operation.kind === "manifests" ? review : []}
         />
       ))}
-      {secondsLeft > 0 && <p className="muted">Rollout: {aboutDuration(secondsLeft)} left</p>}
-      {others.length > 0 && !only && (
+      {otherFaults.length > 0 && !only && (
         <Card title="Why the cluster is not ready">
           <ul className="list">
-            {others.slice(0, MAX_PROBLEMS).map((one) => (
+            {otherFaults.slice(0, MAX_PROBLEMS).map((one) => (
               <Problem key={one.code + one.reason} obstacle={one} />
             ))}
           </ul>
-          {others.length > MAX_PROBLEMS && (
+          {otherFaults.length > MAX_PROBLEMS && (
             <p className="muted">Choose “Why?” to see all problems.</p>
           )}
         </Card>

@@ -15,7 +15,6 @@ import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identit
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { nameOf } from "../../../resources/cluster/upgrade_summary.ts";
-import type { UpgradeRequest } from "../../../resources/cluster/upgrade_request.ts";
 import {
   KubernetesRollout,
   KubernetesUpgradeStatus,
@@ -28,14 +27,9 @@ import {
   whyNoKubernetesStep,
   whyNoTalosStep,
 } from "../../../resources/talos/compatibility.ts";
-import {
-  isTalosUpgrading,
-  OfferedTalosVersion,
-  TalosUpgradeStatus,
-} from "../../../resources/talos/talos_version.ts";
+import { OfferedTalosVersion, TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { path, useHost, useParam } from "../../core/hooks/host.ts";
 import { useResource, useResources } from "../../core/hooks/resources.ts";
-import { Badge } from "../../core/parts/badge.tsx";
 import { type Action, Button } from "../../core/parts/button.tsx";
 import { Card } from "../../core/parts/card.tsx";
 import { Form, Select } from "../../core/parts/form.tsx";
@@ -53,7 +47,7 @@ import {
   useClusterView,
 } from "../cluster/cluster_view.ts";
 import { usePause } from "../cluster/maintenance.tsx";
-import { useProgress } from "../cluster/progress_hook.ts";
+import { isSettled, useProgress } from "../cluster/progress_hook.ts";
 import { BootstrapManifests } from "../cluster/workloads_tab.tsx";
 import { ClusterProgress } from "../progress/cluster_progress.tsx";
 import { Gates } from "./gates.tsx";
@@ -73,57 +67,25 @@ interface UpgradeProps {
 /** Renders the Upgrade page. The parameter is the cluster name. */
 export function UpgradeScreen({ params: [id = ""] }: { readonly params: readonly string[] }) {
   const propose = usePropose();
-  const { navigate } = useHost();
   const [stored, followed] = [useResource(Cluster, id), useClusterView(id, TYPES)];
   const pause = usePause(id, "Pause");
-  const [cluster, view] = [stored.value, followed.value];
-  const progress = useProgress(id).value?.upgrade;
-  const actions: Action[] = [];
-  if (cluster && view && progress?.isDone === false) {
-    const upgradeAction = (
-      label: string,
-      request: UpgradeRequest,
-      disabled: string | false,
-    ): Action => ({
-      label,
-      disabled,
-      needs: clusterOperatorRole(id),
-      run: () =>
-        propose({
-          ...upgradeProposal(`${label}: ${id}`, id, request),
-          onDone: () => navigate(path`/clusters/${id}/upgrade`, { replace: true }),
-        }),
-    });
-    const talos = view(TalosUpgradeStatus).get(id);
-    const isBack = talos?.spec.lastUpgradeVersion === cluster.spec.talosVersion &&
-      view(KubernetesUpgradeStatus).get(id)?.spec.lastUpgradeVersion ===
-        cluster.spec.kubernetesVersion;
-    actions.push(
-      upgradeAction("Roll back", { abort: true }, isBack && "No version change to roll back"),
-      upgradeAction(
-        "Retry",
-        { retry: true },
-        !view(MachineUpgrade).values().some(({ spec }) => spec.failure) && "No machine has failed",
-      ),
-      upgradeAction(
-        "Reboot anyway",
-        { rebootAnyway: true },
-        !isTalosUpgrading(cluster, talos) && "No Talos upgrade is in progress",
-      ),
-    );
-  }
+  const progress = useProgress(id).value;
+  const { upgrade, operations = [] } = progress ?? {};
+  const running = operations.find(({ kind }) => kind === "talos" || kind === "kubernetes");
+  const rebootAnyway: Action = {
+    label: "Reboot anyway",
+    needs: clusterOperatorRole(id),
+    run: () => propose(upgradeProposal(`Reboot anyway: ${id}`, id, { rebootAnyway: true })),
+  };
+  const actions = running?.kind === "talos" ? [rebootAnyway] : [];
   return (
     <Page
       title="Upgrade"
       crumbs={clusterBreadcrumbs(id)}
-      actions={cluster ? [pause.action, ...actions] : []}
+      actions={stored.value ? [pause.action, ...actions] : []}
       why={[refOf(Cluster, id)]}
-      summary={progress?.isComplete ? capitalize(progress.text) : ""}
-      badge={progress?.isDone === false && (
-        <Badge tone={progress.error ? "attention" : "changing"}>
-          {progress.error ? "stopped" : "in progress"}
-        </Badge>
-      )}
+      isHealthy={isSettled(progress)}
+      summary={upgrade?.isComplete ? capitalize(upgrade.text) : ""}
     >
       <Load of={stored} what="the cluster" empty={<NoCluster id={id} />}>
         {(cluster) => (

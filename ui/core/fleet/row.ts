@@ -8,6 +8,7 @@
 
 import type { Ref } from "../../../lib/cosi/resource.ts";
 import { type FleetBatch, MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
+import { describeVersion } from "../../../resources/cluster/running_versions.ts";
 import type { Accumulator } from "../connection/live.ts";
 import { compareNames } from "../text/order.ts";
 
@@ -56,6 +57,19 @@ export function reasonOf({ reason, name }: MachineRow): string {
   return reason.replaceAll("<machine>", () => name);
 }
 
+/** The Talos version of a machine, such as "1.12.11 → 1.13.9" until it is upgraded. */
+export function talosOf({ talos, targetTalos }: MachineRow): string {
+  return describeVersion(talos, targetTalos || talos);
+}
+
+/** The clusters in which a configuration change or a reboot is not complete. */
+export function listClustersInRollout(rows: readonly MachineRow[]): string[] {
+  const open = rows.filter(({ isInRollout, isRebootRequested }) =>
+    isInRollout || isRebootRequested
+  );
+  return [...new Set(open.map(({ cluster }) => cluster))].sort(compareNames);
+}
+
 type Labels = Readonly<Record<string, string>>;
 
 /** One machine. Immutable: a change creates a new object. */
@@ -71,6 +85,8 @@ export interface MachineRow {
   readonly reason: string;
   readonly sinceMs: number;
   readonly talos: string;
+  /** Empty unless it is to be upgraded to another version. */
+  readonly targetTalos: string;
   readonly provider: string;
   /** Separated by spaces. */
   readonly addresses: string;
@@ -84,6 +100,8 @@ export interface MachineRow {
   /** Empty while its node takes new pods and no drain is requested. */
   readonly cordon: "" | "cordoned" | "drain pending" | "draining" | "drained";
   readonly isRebootRequested: boolean;
+  /** It waits for a new configuration, gets it or tests it. */
+  readonly isInRollout: boolean;
   /** Its `reason` says why, and who has decided that. */
   readonly isOutOfService: boolean;
   /** Has no inherited properties, because a label may have any name. */
@@ -145,6 +163,7 @@ function readRows(batch: FleetBatch): MachineRow[] {
       reason: text(batch.reason[at]),
       sinceMs: (batch.since[at] ?? 0) * 1000,
       talos: text(batch.talos[at]),
+      targetTalos: text(batch.targetTalos[at]),
       provider: text(batch.provider[at]),
       addresses: batch.addresses[at] ?? "",
       serial: batch.serials[at] ?? "",
@@ -155,6 +174,7 @@ function readRows(batch: FleetBatch): MachineRow[] {
       isAvailable: (flags & MachineFlag.AVAILABLE) !== 0,
       cordon: cordonOf(flags),
       isRebootRequested: (flags & MachineFlag.REBOOT_REQUESTED) !== 0,
+      isInRollout: (flags & MachineFlag.IN_ROLLOUT) !== 0,
       isOutOfService: (flags & MachineFlag.OUT_OF_SERVICE) !== 0,
       labels: readLabels(batch.labelCounts[at] ?? 0),
     };

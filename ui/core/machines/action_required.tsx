@@ -5,7 +5,7 @@
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import { seek } from "../connection/fields.ts";
 import { literal } from "../fleet/filter.ts";
-import type { MachineRow } from "../fleet/row.ts";
+import { listClustersInRollout, type MachineRow } from "../fleet/row.ts";
 import { path } from "../hooks/host.ts";
 import { useProblems } from "../hooks/problems.ts";
 import { useRawResources } from "../hooks/resources.ts";
@@ -27,6 +27,7 @@ interface Line {
 const MAX_LINES = 7;
 const TASKS = { namespace: "ephemeral", type: "OngoingTasks.omni.sidero.dev" };
 const TITLE = 1;
+const RESOURCE_ID = 6;
 const ALL_PROBLEMS = "/?why=1";
 
 /** Who has a problem, and the page that shows its next step. */
@@ -72,12 +73,16 @@ export function ActionRequired({ rows }: { rows: readonly MachineRow[] }) {
   const names = new Map(tasks.length > 0 ? rows.map(({ id, name }) => [id, name]) : []);
   const titles = [...new Set(tasks.map((one) => seek(one, TITLE)?.string() ?? ""))]
     .map((title) => title.replace(/\S+$/, (id) => names.get(id) ?? id));
-  if (tasks.length > 0 && lines.length < MAX_LINES) {
+  // An upgrade or a rotation changes the configuration too.
+  const withTask = new Set(tasks.map((one) => seek(one, RESOURCE_ID)?.string()));
+  const rollouts = listClustersInRollout(rows).filter((cluster) => !withTask.has(cluster));
+  titles.push(...rollouts.map((cluster) => `Rolling out a change to ${cluster}`));
+  if (titles.length > 0 && lines.length < MAX_LINES) {
     lines.push({
       tone: "changing",
-      who: `${count(tasks.length, "task")} in progress`,
+      who: `${count(tasks.length + rollouts.length, "task")} in progress`,
       reason: formatList(titles),
-      to: "/changes",
+      to: "/changes?tab=tasks",
     });
   }
   return (

@@ -10,6 +10,7 @@ import { weightOf } from "../fleet/summary.ts";
 import { type Column, LongText } from "../parts/table.tsx";
 import { Text, Time } from "../parts/text.tsx";
 import { csv } from "../text/safe.ts";
+import { talosColumn } from "./talos_column.ts";
 
 function plain(
   title: string,
@@ -21,7 +22,11 @@ function plain(
 }
 
 /** Returns the default columns, plus one column for each label. */
-export function columnsOf(labels: readonly string[], hasReasons: boolean): Column<MachineRow>[] {
+export function columnsOf(
+  labels: readonly string[],
+  hasReasons: boolean,
+  hasTargets: boolean,
+): Column<MachineRow>[] {
   return [
     {
       ...plain("Name", 170, 2, (row) => row.name),
@@ -53,7 +58,7 @@ export function columnsOf(labels: readonly string[], hasReasons: boolean): Colum
         isSpare: true,
       }]
       : [],
-    { ...plain("Talos", 80, 0, (row) => row.talos), isSpare: true },
+    talosColumn(hasTargets),
     { title: "Address", isSpare: true, cell: (row) => row.addresses.split(" ", 1)[0] },
     {
       title: "Hardware",

@@ -3,7 +3,7 @@
 import { mapRemote } from "../connection/remote.ts";
 import { SYSTEM_LABEL_PREFIX } from "../fleet/filter.ts";
 import { hardwareOf } from "../fleet/hardware.ts";
-import { machineRef, type MachineRow } from "../fleet/row.ts";
+import { machineRef, type MachineRow, talosOf } from "../fleet/row.ts";
 import { StateBadge } from "../fleet/state_badge.tsx";
 import { useFleet } from "../hooks/fleet.ts";
 import { path } from "../hooks/host.ts";
@@ -81,7 +81,7 @@ function MachineFacts({ row }: { row: MachineRow }) {
         ],
         ["Role", row.isLocked ? `${row.role}, locked` : row.role],
         ["Scheduling", row.cordon],
-        ["Talos", row.talos],
+        ["Talos", talosOf(row)],
         ["Hardware", hardwareOf(row, "arch", "cores", "mem", "storage")],
         ["Addresses", row.addresses.replaceAll(" ", ", ")],
         ["Serial", row.serial],

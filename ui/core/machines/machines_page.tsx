@@ -9,6 +9,7 @@ import { inOrder, Table } from "../parts/table.tsx";
 import { download } from "../text/transfer.ts";
 import { BrowsingPage, useBrowsing } from "./browsing.tsx";
 import { columnsOf, exportOf } from "./columns.tsx";
+import { hasTargets } from "./talos_column.ts";
 
 /** The Machines page: all machines as a table. */
 export function MachinesPage() {
@@ -20,7 +21,12 @@ export function MachinesPage() {
   const [offered, setOffered] = useState<readonly string[]>();
   const labels = listed.split(",").filter(Boolean);
   const hasReasons = all.some(({ reason }) => reason !== "");
-  const columns = useMemo(() => columnsOf(labels, hasReasons), [listed, hasReasons]);
+  const isUpgrading = hasTargets(all);
+  const columns = useMemo(() => columnsOf(labels, hasReasons, isUpgrading), [
+    listed,
+    hasReasons,
+    isUpgrading,
+  ]);
   const disabled = fleet.status === "loading"
     ? "The machines are still loading"
     : choosing.rows.length === 0 && "No machine is shown";

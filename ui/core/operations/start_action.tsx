@@ -6,14 +6,14 @@
  * @module
  */
 
-import { useLayoutEffect } from "react";
+import { type ReactNode, useContext, useLayoutEffect } from "react";
 import { type MachineRow, reasonOf } from "../fleet/row.ts";
 import { StateBadge } from "../fleet/state_badge.tsx";
 import { useFleet } from "../hooks/fleet.ts";
 import { Button } from "../parts/button.tsx";
 import { Dialog } from "../parts/dialog.tsx";
 import { type Column, LongText, Table } from "../parts/table.tsx";
-import { type Proposal, usePropose } from "../preview/proposal.ts";
+import { ProgressContext, type Proposal, usePropose } from "../preview/proposal.ts";
 import { Text } from "../parts/text.tsx";
 import { count, formatList } from "../text/format.ts";
 import { type Choices, findOverride, planCalls, type Verb } from "./call_plan.ts";
@@ -54,7 +54,15 @@ export function StartMachineAction(
       async plan(api) {
         const plan = await makePlan(api);
         const ids = new Set(plan.follow?.map(({ id }) => id));
-        return { ...plan, follow: [], progress: ids.size > 0 && <Progress ids={ids} /> };
+        const clusters = new Set(rows.map(({ cluster }) => cluster));
+        const [cluster] = clusters;
+        const isRollout = actionName === "Reboot" && clusters.size === 1 && cluster;
+        const table = ids.size > 0 && <Progress ids={ids} />;
+        return {
+          ...plan,
+          follow: [],
+          progress: isRollout ? <Reboots cluster={cluster} table={table} /> : table,
+        };
       },
     });
   const previewCalls = (verb: Verb, choices: Choices): void =>
@@ -88,6 +96,12 @@ export function StartMachineAction(
       </Dialog>
     )
     : null;
+}
+
+/** A reboot with `--now` is no rollout, so only the table shows it. */
+function Reboots({ cluster, table }: { cluster: string; table: ReactNode }) {
+  const View = useContext(ProgressContext);
+  return View ? <View id={cluster} otherwise={table} /> : <>{table}</>;
 }
 
 const COLUMNS: readonly Column<MachineRow>[] = [

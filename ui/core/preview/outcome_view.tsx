@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { Fragment } from "react";
+import { Fragment, useContext } from "react";
 import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import type { Ref } from "../../../lib/cosi/resource.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { Notice } from "../parts/badge.tsx";
 import { shown } from "../parts/text.tsx";
 import { formatNumber } from "../text/format.ts";
@@ -10,6 +14,7 @@ import type { Outcome } from "./apply.ts";
 import { masked } from "./documents.ts";
 import type { PreviewResult } from "./preview_result.ts";
 import { MessageList } from "./preview_view.tsx";
+import { ProgressContext } from "./proposal.ts";
 import { isWrite, titleOf } from "./steps.ts";
 
 const HEADINGS = [
@@ -21,6 +26,16 @@ const HEADINGS = [
 
 function lineOf({ step, error }: Outcome): string {
   return titleOf(step) + (error ? `: ${formatError(error)} (${codeOf(error) ?? "unknown"})` : "");
+}
+
+/** The cluster that the followed resources belong to, if it is only one. */
+function findCluster(refs: readonly (Ref & { labels?: Readonly<Record<string, string>> })[]) {
+  const clusters = new Set(
+    refs.flatMap(({ type, id, labels }) =>
+      type === Cluster.type || type === ClusterMaintenance.type ? id : labels?.[LABEL_CLUSTER] ?? []
+    ),
+  );
+  return clusters.size === 1 ? [...clusters][0] : undefined;
 }
 
 /** Shows which steps were applied, and the progress of the affected resources. */
@@ -39,13 +54,18 @@ export function OutcomeView(
     ...made.flatMap(({ step }) => isWrite(step) && step.after ? [step.after.metadata] : []),
   ];
   const refs = [...new Map(follow.map((ref) => [`${ref.type}/${ref.id}`, ref])).values()];
+  const Progress = useContext(ProgressContext);
+  const cluster = findCluster(follow);
+  // The write has succeeded, but its effect can still fail.
+  const isFollowed = made.length > 0 && Boolean(plan.progress || refs.length > 0);
+  const why = refs.length > 0 && <Why refs={refs} mayGo={removes} isBrief />;
   return (
     <>
       <div role={isWhole ? "status" : "alert"}>
         <Notice
-          tone={isWhole ? "running" : "attention"}
+          tone={!isWhole ? "attention" : isFollowed ? undefined : "running"}
           title={isWhole
-            ? "Applied"
+            ? isFollowed ? "Accepted" : "Applied"
             : `${formatNumber(made.length)} of ${formatNumber(outcomes.length)} applied`}
         >
           {plan.skipped?.length
@@ -62,11 +82,11 @@ export function OutcomeView(
         )
       )}
       {made.map(({ result }, at) => result && <Fragment key={at}>{shown(result)}</Fragment>)}
-      {made.length > 0 && (plan.progress || refs.length > 0) && (
+      {isFollowed && (
         <section className="stack tight" aria-label="Progress">
           <h3>Progress</h3>
           {plan.progress}
-          {refs.length > 0 && <Why refs={refs} mayGo={removes} isBrief />}
+          {Progress && cluster ? <Progress id={cluster} otherwise={why} /> : why}
           <p className="muted">
             The operation continues in the background if you close this dialog.
           </p>

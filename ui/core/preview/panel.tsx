@@ -23,7 +23,7 @@ import {
 } from "./preview_result.ts";
 import { PreviewView } from "./preview_view.tsx";
 import { OutcomeView } from "./outcome_view.tsx";
-import type { Proposal } from "./proposal.ts";
+import { type Proposal, ProposeContext, usePropose } from "./proposal.ts";
 
 type Stage =
   | { name: "asking" }
@@ -73,12 +73,18 @@ function useStages(proposal: Proposal) {
 /** Previews a proposal, applies it after confirmation, and shows the outcome. */
 export function PreviewPanel({ proposal, onClose }: { proposal: Proposal; onClose(): void }) {
   const { stage, advance, stop } = useStages(proposal);
+  const propose = usePropose();
   const foot = useRef<HTMLDivElement>(null);
   const isMade = stage.name === "over" && stage.outcomes.every(({ status }) => status === "made");
   const close = (): void => {
     if (stage.name === "applying") return;
     onClose();
     if (isMade) proposal.onDone?.();
+  };
+  // A button of the progress view, such as Revert, opens its preview in place of this dialog.
+  const proposeNext = (next: Proposal): void => {
+    close();
+    propose(next);
   };
   useLayoutEffect(() => {
     const isWaiting = stage.name === "asking" || stage.name === "applying";
@@ -111,7 +117,9 @@ export function PreviewPanel({ proposal, onClose }: { proposal: Proposal; onClos
           onClick={({ target }) =>
             (target as Element).closest("a:not([download],[target])") && onClose()}
         >
-          <OutcomeView forecast={stage.forecast} outcomes={stage.outcomes} />
+          <ProposeContext.Provider value={proposeNext}>
+            <OutcomeView forecast={stage.forecast} outcomes={stage.outcomes} />
+          </ProposeContext.Provider>
         </div>
       )}
       <div

@@ -30,7 +30,9 @@ const MORE_ITEMS = 100;
 const WEIGHT_WORDS = { restart: "restarts services", reboot: "reboots", dataLoss: "loses data" };
 
 function useFirst<T>(all: readonly T[]) {
-  const [most, setMost] = useState(FIRST_ITEMS);
+  const [limit, setMost] = useState(FIRST_ITEMS);
+  // The button for one or two more items would take as much room as they do.
+  const most = all.length <= limit + 2 ? all.length : limit;
   const more = all.length > most && (
     <li>
       <Button

@@ -60,6 +60,12 @@ export interface Proposal {
   readonly onDone?: (() => void) | undefined;
 }
 
+/** Shows the operations of a cluster, or `otherwise` while it has none. */
+export type ProgressView = (props: { id: string; otherwise: ReactNode }) => ReactNode;
+
+/** Provided by `Root`, if the host application has such a view. */
+export const ProgressContext = createContext<ProgressView | undefined>(undefined);
+
 /** Provided by `Root`. */
 export const ProposeContext = createContext<(proposal: Proposal) => void>(() => {});
 

@@ -17,7 +17,12 @@ import { PermissionsContext, UNKNOWN_PERMISSIONS } from "../hooks/permissions.ts
 import { Button } from "../parts/button.tsx";
 import { onDemand } from "../parts/load.tsx";
 import { Text } from "../parts/text.tsx";
-import { type Proposal, ProposeContext } from "../preview/proposal.ts";
+import {
+  ProgressContext,
+  type ProgressView,
+  type Proposal,
+  ProposeContext,
+} from "../preview/proposal.ts";
 import { attachToDocument } from "./document_events.ts";
 import { readPermissions } from "./read_permissions.ts";
 
@@ -28,16 +33,20 @@ interface RootProps {
   host: Host;
   /** Theme and density classes: `light` or `dark`, and optionally `compact`. */
   className?: string;
+  /** Follows a cluster in the dialog that has changed it. */
+  progress?: ProgressView;
   children?: ReactNode;
 }
 
 /** Keeps the stream open and provides styles, permissions, shortcuts and the shared dialogs. */
-export function Root({ host, className = "", children }: RootProps) {
+export function Root({ host, className = "", progress, children }: RootProps) {
   useLayoutEffect(() => attachToDocument(host), [host]);
   return (
     <HostContext.Provider value={host}>
       <ShellRoot shell={host} className={className}>
-        <Providers>{children}</Providers>
+        <ProgressContext.Provider value={progress}>
+          <Providers>{children}</Providers>
+        </ProgressContext.Provider>
       </ShellRoot>
     </HostContext.Provider>
   );

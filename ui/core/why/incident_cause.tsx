@@ -9,7 +9,9 @@ import { Code, Link, Text } from "../parts/text.tsx";
 import { usePropose } from "../preview/proposal.ts";
 
 /** Shows the problem's whole `reason` if the server has found no error line. */
-export function IncidentCause({ incident, reason }: { incident: Incident; reason: string }) {
+export function IncidentCause(
+  { incident, reason, hasRemedies }: { incident: Incident; reason: string; hasRemedies: boolean },
+) {
   const { error, patches, cluster, autoRevert } = incident;
   return (
     <>
@@ -18,7 +20,9 @@ export function IncidentCause({ incident, reason }: { incident: Incident; reason
           <Text value={reason} />
         </p>
       )}
-      {patches.map((patch) => <Suspect key={patch.id} patch={patch} cluster={cluster} />)}
+      {patches.filter(({ change }) => !hasRemedies || change === 0n).map((patch) => (
+        <Suspect key={patch.id} patch={patch} cluster={cluster} />
+      ))}
       {autoRevert && (
         <p>
           <Text value={autoRevert} />

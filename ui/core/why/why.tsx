@@ -110,21 +110,30 @@ function asSentence(text: string): string {
     : text;
 }
 
-/** A list item with a reason and its next step. `context` names the step that it stops. */
-export function Problem(
-  { obstacle, context }: { obstacle: Obstacle; context?: string | undefined },
-) {
+interface ProblemProps {
+  readonly obstacle: Obstacle;
+  /** Names the step or the clusters that it stops. */
+  readonly context?: string | undefined;
+  /** The consequence of the problem, which comes first. */
+  readonly headline?: string;
+  /** The headline has the reason too. */
+  readonly isInHeadline?: boolean;
+  /** Buttons, in place of the suggested command and the patches to revert. */
+  readonly remedies?: ReactNode;
+}
+
+/** A list item with a reason and its next step. */
+export function Problem({ obstacle, context, headline, isInHeadline, remedies }: ProblemProps) {
   const { reason, since, attempts, code, severity, nextStep, command, chain, machine } = obstacle;
   const { machineNames: names, count: total, incident } = obstacle;
   const isNormal = parseSeverity(severity) === "progress";
+  const cause = asSentence(incident?.headline ?? (context ? `${context}: ${reason}` : reason));
   return (
     <li className="stack tight">
       <strong>
-        <Text
-          lines
-          value={asSentence(incident?.headline ?? (context ? `${context}: ${reason}` : reason))}
-        />
+        <Text lines value={headline ?? cause} />
       </strong>
+      {headline !== undefined && !isInHeadline && <Text lines value={cause} />}
       <div className="row dotted muted">
         <SeverityBadge severity={severity} />
         {code && <ReasonCode code={code} />}
@@ -146,13 +155,17 @@ export function Problem(
         )}
         {attempts > 1 && <span>{count(attempts, "attempt")}</span>}
       </div>
-      {incident && <IncidentCause incident={incident} reason={reason} />}
+      {incident && (
+        <IncidentCause incident={incident} reason={reason} hasRemedies={Boolean(remedies)} />
+      )}
       {nextStep && !isNormal && (
         <p>
           <Text value={nextStep} />
         </p>
       )}
-      {command && !isNormal && <Code text={command} label="Suggested command" />}
+      {remedies
+        ? <div className="row">{remedies}</div>
+        : command && !isNormal && <Code text={command} label="Suggested command" />}
       {chain.length > 0 && (
         <Fold title="Details">
           <ol className="chain">
@@ -177,7 +190,7 @@ export function Problem(
 }
 
 /** Collapsed content is not rendered, so it opens no subscription. */
-function Fold({ title, children }: { title: string; children: ReactNode }) {
+export function Fold({ title, children }: { title: string; children: ReactNode }) {
   const [open, setOpen] = useState(false);
   return (
     <details open={open} onToggle={(event) => setOpen(event.currentTarget.open)}>
