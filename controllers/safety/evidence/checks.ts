@@ -148,10 +148,11 @@ export function evaluate(evidence: Evidence): Observation {
     ...(evidence.isControlPlane ? controlPlaneFailures(components, evidence) : {}),
   };
   const known = typeof node === "string" ? undefined : node;
-  const pods = components.staticPods.map(({ name, versions }) => [
-    name,
-    JSON.stringify([Object.entries(versions).sort(), known?.pods[name]?.instance]),
-  ]);
+  const pods = components.staticPods.map(({ name, versions, status }) => {
+    // Without mirror pods, only the kubelet's count shows a crash between two observations.
+    const instance = node === undefined ? status?.restarts : known?.pods[name]?.instance;
+    return [name, JSON.stringify([Object.entries(versions).sort(), instance])];
+  });
   const unknown = inconclusiveChecks(components, evidence);
   return {
     findings: TOLERABLE_CHECKS.flatMap((check) => {

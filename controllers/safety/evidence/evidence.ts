@@ -67,7 +67,8 @@ export async function collectEvidence(
   const { applications, scheduling } = typeof baseline === "object" ? baseline : {};
   const pods = staticPods.map(({ name }) => name);
   const query = { node: nodename, daemonSets, applications, pods };
-  // A full etcd stores no heartbeat and no mirror pod, and only a change can raise its quota.
+  // A full etcd stores no heartbeat and no mirror pod, and only a change can raise its quota. The
+  // alarm fails the check `etcd`, so the machine is never healthy on this evidence, only no worse.
   const isFull = typeof etcd === "object" && etcd.alarms?.some(({ type }) => type === NOSPACE);
   const node = !registersNode || isFull
     ? undefined

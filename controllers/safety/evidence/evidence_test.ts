@@ -6,12 +6,14 @@ import { OutcomeBaselineSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
 import { createWorld } from "../disruption/testing_world.ts";
 import { fakeTarget } from "../etcd/testing.ts";
+import type { EtcdMemberStatus } from "../../../talos/etcd_member.ts";
+import { evaluate } from "./checks.ts";
 import { collectEvidence, type Subject } from "./evidence.ts";
 import { fakeComponents, liveStatus } from "./testing.ts";
 
 /** Collects the evidence of a worker, and reports what Talos and Kubernetes were asked for. */
 async function collect(
-  subject: Partial<Subject>,
+  { etcd, ...subject }: Partial<Subject> & { readonly etcd?: Partial<EtcdMemberStatus> | Error },
   components: object | Error = {},
   signal = new AbortController().signal,
 ) {
@@ -24,6 +26,11 @@ async function collect(
       ? Promise.reject(components)
       : Promise.resolve({ ...fakeComponents(isControlPlane), registersNode: true, ...components });
   };
+  if (etcd !== undefined) {
+    const member = { memberId: 1n, leader: 1n, isLearner: false, errors: ["alarm"] };
+    ports.talos.etcdStatus = () =>
+      etcd instanceof Error ? Promise.reject(etcd) : Promise.resolve({ ...member, ...etcd });
+  }
   ports.kubernetes.readNodeEvidence = (api, query, options) => {
     Object.assign(asked, { api, daemonSets: query.daemonSets });
     return readNodeEvidence(api, query, options);
@@ -64,4 +71,34 @@ Deno.test("a missing source and a failed call are evidence, but an abort is not"
   strictEqual((await collect({}, { nodename: "" })).node, "the machine has no node name");
   strictEqual((await collect({}, new Error("No answer"))).components, "No answer");
   await rejects(collect({}, new Error("No answer"), AbortSignal.abort()));
+});
+
+const FULL = { isControlPlane: true, etcd: { alarms: [{ memberId: 2n, type: "NOSPACE" }] } };
+
+Deno.test("the Node is left out only if the control plane's own member lists NOSPACE", async () => {
+  strictEqual((await collect(FULL)).node, undefined);
+  const others = [
+    { isControlPlane: false },
+    { etcd: { alarms: [{ memberId: 2n, type: "CORRUPT" }] } },
+    { etcd: { alarms: undefined } },
+    { etcd: new Error("No answer") },
+  ];
+  for (const other of others) {
+    strictEqual(typeof (await collect({ ...FULL, ...other })).node, "object");
+  }
+});
+
+Deno.test("a control plane of a full etcd is never healthy, and its crashes still show", async () => {
+  const observe = async (isReady: boolean, restarts: number) => {
+    const status = { isReady, reason: "", restarts };
+    const staticPods = fakeComponents(true).staticPods.map((pod) => ({ ...pod, status }));
+    const evidence = await collect(FULL, { staticPods });
+    strictEqual(evidence.readyz?.isReady, true);
+    const { findings, instances } = evaluate(evidence);
+    return { failed: findings.map(({ check }) => check), instances };
+  };
+  const running = await observe(true, 0);
+  deepStrictEqual(running.failed, ["etcd"]);
+  deepStrictEqual((await observe(false, 0)).failed, ["etcd", "kube-apiserver"]);
+  notDeepStrictEqual((await observe(true, 1)).instances, running.instances);
 });
