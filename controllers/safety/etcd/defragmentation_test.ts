@@ -136,6 +136,8 @@ const GUARDS: readonly [(site: Site) => unknown, RegExp, boolean][] = [
     true,
   ],
   [({ etcd }) => etcd.silent = "c", /"c" does not answer/, true],
+  [({ etcd }) => etcd.learners = "c", /on c is still a learner/, true],
+  [({ etcd }) => etcd.unlisted = "c", /on c does not list its alarms/, true],
   [({ talos }) => markUnavailable(talos, { machine: "c", isPending: () => true }), /reboot/, true],
   [({ hooks }) => hooks.freeBytes = 0.5 * GIB, /needs 614.4 MiB .* has 512 MiB/, true],
   [({ hooks }) => hooks.freeBytes = -1, /unknown amount/, true],
@@ -206,6 +208,18 @@ Deno.test("CORRUPT is never disarmed, even if it is raised between the plan and 
   site.hooks.onDisarm = () => void site.etcd.alarms.push({ memberId: 1n, type: "CORRUPT" });
   await site.pass(60);
   match((await site.status())?.error ?? "", /raised the alarm CORRUPT .* during the call/);
+});
+
+Deno.test("no member is blocked once CORRUPT is raised, even after the plan", async () => {
+  const site = createSite("a");
+  site.request();
+  while (!(await site.status())?.run?.reason.startsWith("defragmenting")) await site.pass(5);
+  // The third read is that for the call.
+  let reads = 0;
+  site.etcd.onStatus = () => {
+    if (++reads === 3) site.etcd.alarms.push({ memberId: 1n, type: "CORRUPT" });
+  };
+  strictEqual(await site.pass(60), "");
 });
 
 Deno.test("a defragmentation that frees nothing is not repeated", async () => {

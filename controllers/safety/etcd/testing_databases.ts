@@ -27,6 +27,10 @@ export function createDatabases(planes: string) {
     leader: 1n,
     /** The machines that do not answer. */
     silent: "",
+    /** The machines whose members do not vote yet. */
+    learners: "",
+    /** The machines whose members fail to list the alarms. */
+    unlisted: "",
     onStatus(_machine: string): void {},
   };
   const reboot = (id: string) => world.put(Link, id, { nodePublicKey: crypto.randomUUID() });
@@ -43,7 +47,10 @@ export function createDatabases(planes: string) {
     reboot(id);
   }
   const talos: SurveyPort = {
-    etcdMembers: () => Promise.resolve([...planes].map(fakeMember)),
+    etcdMembers: () =>
+      Promise.resolve(
+        [...planes].map((id) => ({ ...fakeMember(id), isLearner: etcd.learners.includes(id) })),
+      ),
     etcdStatus: ({ machineId }) => {
       etcd.onStatus(machineId);
       if (etcd.silent.includes(machineId)) {
@@ -54,7 +61,7 @@ export function createDatabases(planes: string) {
         leader: etcd.leader,
         isLearner: false,
         errors: etcd.alarms.map(({ type }) => type),
-        alarms: [...etcd.alarms],
+        alarms: etcd.unlisted.includes(machineId) ? undefined : [...etcd.alarms],
         databaseBytes: etcd.sizes[machineId] ?? 0,
         databaseInUseBytes: etcd.inUse,
       });
