@@ -62,9 +62,11 @@ async function listUnconfigured(
 ): Promise<string[]> {
   const { id } = member.metadata;
   const isJoining = before.peek(member.metadata) === undefined;
-  const running = async () =>
-    (await RUNNING_IMAGE.read(member, readerOf(before)))?.extensions ?? [];
-  // Without a list, a new machine keeps the extensions of its boot media.
+  const running = async () => {
+    const image = await RUNNING_IMAGE.read(member, readerOf(before));
+    return isJoining && !image?.schematic ? [] : image?.extensions ?? [];
+  };
+  // Without a list, a new machine keeps the extensions of boot media from an image factory.
   const wanted = await REQUESTED_EXTENSIONS.read(member, readerOf(after)) ??
     (isJoining ? await running() : []);
   const services = servicesOf(wanted);
