@@ -86,8 +86,13 @@ Deno.test("a waiting service and a full /var are reported, hold nothing back, an
   const receiver = cleanup.use(startReceiver());
   const site = await startSite(cleanup, 0);
   const plane = site.startMachine({ hardware: hardwareOf("faults", 1) });
+  const registered = await fetch(`${site.server.factory.url}/schematics`, {
+    method: "POST",
+    body: "customization: {systemExtensions: {officialExtensions: [siderolabs/tailscale]}}",
+  });
   const worker = site.startMachine({
     hardware: hardwareOf("faults", 2),
+    schematic: (await registered.json()).id,
     extensions: ["tailscale:v1.0.0"],
   });
   const { home, say, run, until } = await openClient(site, cleanup);
