@@ -109,11 +109,9 @@ async function compact(member: RealMember): Promise<void> {
   await member.call("kv/compaction", { revision, physical: true });
 }
 
-Deno.test("a real etcd is defragmented and recovered under requests (needs Kubernetes and etcd)", {
-  ignore: programs === undefined,
-}, async (t) => {
+/** Starts a cluster on three real etcd members. */
+async function startRealSite(cleanup: AsyncDisposableStack) {
   ok(programs);
-  await using cleanup = new AsyncDisposableStack();
   const { world, members, directory } = await startRealEtcd(cleanup, programs, QUOTA_BYTES);
   const site = await startFullEtcdSite(cleanup, world);
   const [[member], [machine]] = [members, site.machines];
@@ -135,24 +133,38 @@ Deno.test("a real etcd is defragmented and recovered under requests (needs Kuber
     );
   };
 
-  await t.step("at 80% of the quota, no request fails", async () => {
-    ok(await put(member, 120, (index) => `data-${index}`));
-    while (Number((await member.call("maintenance/status")).dbSize) < 0.82 * QUOTA_BYTES) {
-      ok(await put(member, 2, () => "history"));
-    }
-    await compact(member);
-    await using requests = startRequests(machine, endpoint, directory);
-    await untilRun("routine", false);
-    await requests.end();
-    report("routine", requests);
-    deepStrictEqual([requests.reads.failures, requests.writes.failures], [[], []]);
-    const [{ leader } = {}] = await statuses();
-    const last = (await site.status())?.results.at(-1)?.machine;
-    strictEqual(last, members.find(({ realId }) => realId === leader)?.machineId);
-  });
+  const send = () => startRequests(machine, endpoint, directory);
+  return { site, members, member, statuses, untilRun, startRequests: send };
+}
 
-  await t.step("at the quota, only the alarm fails requests, until it is disarmed", async () => {
-    await using requests = startRequests(machine, endpoint, directory);
+const REAL = { ignore: programs === undefined };
+
+Deno.test("at 80% of the quota, no request fails (needs Kubernetes and etcd)", REAL, async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const { site, members, member, statuses, untilRun, startRequests } = await startRealSite(cleanup);
+  ok(await put(member, 120, (index) => `data-${index}`));
+  while (Number((await member.call("maintenance/status")).dbSize) < 0.82 * QUOTA_BYTES) {
+    ok(await put(member, 2, () => "history"));
+  }
+  await compact(member);
+  await using requests = startRequests();
+  await untilRun("routine", false);
+  await requests.end();
+  report("routine", requests);
+  deepStrictEqual([requests.reads.failures, requests.writes.failures], [[], []]);
+  const [{ leader } = {}] = await statuses();
+  const last = (await site.status())?.results.at(-1)?.machine;
+  strictEqual(last, members.find(({ realId }) => realId === leader)?.machineId);
+});
+
+Deno.test(
+  "at the quota, only the alarm fails requests (needs Kubernetes and etcd)",
+  REAL,
+  async () => {
+    await using cleanup = new AsyncDisposableStack();
+    const { site, member, untilRun, startRequests } = await startRealSite(cleanup);
+    ok(await put(member, 120, (index) => `data-${index}`));
+    await using requests = startRequests();
     ok(!await put(member, 800, () => "history"));
     const fullMs = Date.now();
     await compact(member);
@@ -165,14 +177,16 @@ Deno.test("a real etcd is defragmented and recovered under requests (needs Kuber
     for (const text of requests.writes.failures) match(text, /database space exceeded/);
     ok(await put(member, 1, () => "history"));
     await site.until("the cluster is ready", () => isReady(site.state));
-  });
+  },
+);
 
-  await t.step("the guide's commands cure an etcd that its data fills", async () => {
-    ok(!await put(member, 800, (index) => `more-${index}`));
-    await site.untilReported("EtcdNoSpace");
-    match(await site.run(0, "explain"), /only a larger quota/);
-    await site.raiseQuota();
-    deepStrictEqual(members.map(({ quotaBytes }) => quotaBytes), Array(3).fill(4096 * MIB));
-    ok(await put(member, 8, (index) => `after-${index}`));
-  });
+Deno.test("the guide's commands raise the quota (needs Kubernetes and etcd)", REAL, async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const { site, members, member } = await startRealSite(cleanup);
+  ok(!await put(member, 800, (index) => `data-${index}`));
+  await site.untilReported("EtcdNoSpace");
+  match(await site.run(0, "explain"), /only a larger quota/);
+  await site.raiseQuota();
+  deepStrictEqual(members.map(({ quotaBytes }) => quotaBytes), Array(3).fill(4096 * MIB));
+  ok(await put(member, 8, (index) => `after-${index}`));
 });
