@@ -45,6 +45,7 @@ export async function outOfServiceSteps({ ui, page, cluster, t }: Fixture): Prom
     await inspect(page, "out-of-service");
     await go(page, "/clusters/one");
     await badge("running").waitFor();
+    await page.getByText("2 of 3 machines healthy · 1 out of service").waitFor();
     await inspect(page, "out-of-service-cluster");
     const list = await succeed(ui, "machine list");
     match(list, /out of service: new <b>fan/);

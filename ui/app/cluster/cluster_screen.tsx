@@ -125,8 +125,10 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
     },
   ];
   const versions = useRunningVersions(id, remote.value);
+  const outOfService = members.filter((each) => each.isOutOfService).length;
   const summary = [
     ...status ? [`${formatHealthyCount(status.spec.machines)} machines healthy`] : [],
+    ...outOfService > 0 ? [`${outOfService} out of service`] : [],
     ...versions ? [`Talos ${versions.talos}`, `Kubernetes ${versions.kubernetes}`] : [],
   ];
   return (

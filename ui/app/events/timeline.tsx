@@ -6,7 +6,7 @@ import { type ReactNode, useState } from "react";
 import { type HistoryEvent, HistoryService } from "../../../proto/gen/batuta/history_pb.ts";
 import { useCall } from "../../core/hooks/call.ts";
 import { Button } from "../../core/parts/button.tsx";
-import { Link, Text, Time } from "../../core/parts/text.tsx";
+import { Link, Text } from "../../core/parts/text.tsx";
 import "./timeline.css";
 
 /** One line of a timeline. */
@@ -24,6 +24,15 @@ interface Filter {
   readonly kinds?: string[];
   readonly failuresOnly?: boolean;
 }
+
+/** Last night's events would all be "9 h ago". */
+const CLOCK = new Intl.DateTimeFormat("en-GB", {
+  day: "numeric",
+  month: "short",
+  hour: "2-digit",
+  minute: "2-digit",
+  second: "2-digit",
+});
 
 /** Reads the newest `first` events of a cluster or machine, and more on request. */
 export function useEvents(filter: Filter, first: number) {
@@ -78,9 +87,9 @@ export function Timeline({ entries, showMore }: {
       <ol className="time-line" aria-label="Timeline">
         {entries.map((entry) => (
           <li key={entry.id} className={entry.isFailure ? "wrong" : undefined}>
-            <span className="muted">
-              <Time ms={entry.timeMs} />
-            </span>
+            <time className="muted" title={new Date(entry.timeMs).toString()}>
+              {CLOCK.format(entry.timeMs)}
+            </time>
             <span className="muted">
               {entry.kind}
               {entry.isFailure && <span className="unseen">, failure</span>}

@@ -13,6 +13,8 @@ import { Timeline, type TimelineEntry, useEvents } from "../events/timeline.tsx"
 import { type MachineProps, useAppliedDiffs } from "./machine_hooks.ts";
 
 const FIRST = 100;
+/** Each boot has many events of these kinds, and its stages tell the same. */
+const DETAILS = ["service", "sequence"];
 
 /** Renders the Timeline tab. */
 export function MachineTimeline({ machine }: MachineProps) {
@@ -37,14 +39,14 @@ export function MachineTimeline({ machine }: MachineProps) {
     ...(ofTalos.value?.events ?? []).map((event, at, { length }) => ({
       ...event,
       id: String(length - at),
-    })).filter(({ kind, isFailure }) => services || isFailure || kind !== "service"),
+    })).filter(({ kind, isFailure }) => services || isFailure || !DETAILS.includes(kind)),
     ...events.filter((event) => !diffs.some((diff) => diff.id === event.id)),
     ...diffs,
   ].sort((a, b) => b.timeMs - a.timeMs);
   return (
     <Card title="Events">
       <Checkbox
-        label="Include service events"
+        label="Include services and boot sequences"
         value={services !== ""}
         onChange={(isOn) => setServices(isOn ? "1" : "")}
       />
