@@ -74,6 +74,9 @@ export const ClockCheckpoint = defineResource({
   access: "hidden",
 });
 
+/** Marks the ChangePages that have events. */
+export const LABEL_EVENTS = "batuta.altlinux.org/events";
+
 /**
  * A page of the change history: client writes with the content before and after. The ID is the
  * number of the first change. Pages whose IDs start with `events/` have the events of one cluster.

@@ -26,7 +26,7 @@ import {
   type HistoryEvent,
   type OpenCondition,
 } from "../../../proto/gen/batuta/history_pb.ts";
-import { ChangePage } from "../../../resources/system/server.ts";
+import { ChangePage, LABEL_EVENTS } from "../../../resources/system/server.ts";
 import {
   decodeConditions,
   decodeEvents,
@@ -48,7 +48,7 @@ const MAX_OPEN = 10_000;
 /** The events of all clusters that wait for a store that fails. Further ones are dropped. */
 const MAX_UNSAVED = 50_000;
 
-const EVENT_PAGE = { "batuta.altlinux.org/events": "" };
+const EVENT_PAGE = { [LABEL_EVENTS]: "" };
 
 /** Events that a query reads together. */
 export interface EventBatch extends Pick<EventPage, "cluster" | "oldestMs" | "newestMs" | "kinds"> {

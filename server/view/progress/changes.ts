@@ -12,7 +12,7 @@ import {
 } from "../../../proto/gen/batuta/progress_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { managerOf } from "../../../resources/git_sources/managed.ts";
-import { ChangePage } from "../../../resources/system/server.ts";
+import { ChangePage, LABEL_EVENTS } from "../../../resources/system/server.ts";
 import type { ProgressFacts } from "./operation.ts";
 
 /** A rollout follows its write soon, so an answer reads only the end of the history. */
@@ -23,7 +23,9 @@ const MAX_BYTES = 4 << 20;
 export function readRecentChanges(state: StateView): PastChange[] {
   const changes: PastChange[] = [];
   let bytes = 0;
-  for (const page of state.snapshot(ChangePage).slice(-MAX_PAGES).reverse()) {
+  const pages = state.snapshot(ChangePage)
+    .filter(({ metadata }) => !(LABEL_EVENTS in metadata.labels));
+  for (const page of pages.slice(-MAX_PAGES).reverse()) {
     if ((bytes += page.protoSpec.length) > MAX_BYTES) break;
     changes.push(...page.decode(ChangePage.schema).changes);
   }
