@@ -57,14 +57,14 @@ uiTest("a bad patch is reverted from the Fleet page", {
 
   await t.step("a Reader sees the error on the cluster's page, but no patch", async () => {
     const other = await ui.open("/ui/clusters/one", { role: "Reader" });
-    await other.getByText(headline).waitFor();
-    await other.getByText(ERROR).waitFor();
+    await other.getByText(headline).first().waitFor();
+    await other.getByText(ERROR).first().waitFor();
     doesNotMatch(await other.locator("body").innerText(), /500-pods|Revert/);
     await other.close();
     if (PICTURES === undefined) return;
     const own = await ui.open("/ui/clusters/one", { role: "Operator" });
     await own.getByText("Last lines of the kubelet log").click();
-    await savePictures(own, "cluster", own.getByText(headline));
+    await savePictures(own, "cluster", own.getByText(headline).first());
     await own.close();
   });
 
