@@ -123,7 +123,7 @@ Deno.test("every command that writes can wait", () => {
   const writing = [...LEAVES].filter(([, command]) => ACTIONS.includes(command.name()));
   deepStrictEqual(
     writing.flatMap(([words, command]) => waitOf(command) ? [] : words),
-    ["provider accept", "provider power-cycle"],
+    [],
   );
   // A command with a plan changes machines, so its option must do something.
   const planning = writing.filter(([, command]) => flagsOf(command).includes("--dry-run"));

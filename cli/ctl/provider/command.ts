@@ -7,12 +7,15 @@ import { ttlOption } from "../account/shared.ts";
 import type { MachineVerb } from "./machines.ts";
 import { commandGroup, listCommand, serverCommand, yesOption } from "../options.ts";
 import { outputOption } from "../output/formats.ts";
-import { timeoutOption } from "../wait_options.ts";
+import { timeoutOption, waitingCommand } from "../wait_options.ts";
 
 const ID_HELP = "provider ID";
 
-function onMachines(verb: MachineVerb, description: string) {
-  return serverCommand(verb, description).argument("<machine...>", "machine UUIDs or hostnames")
+function onMachines(verb: MachineVerb, description: string, until?: string) {
+  const command = until === undefined
+    ? serverCommand(verb, description)
+    : waitingCommand(verb, description, { wait: undefined, until, timeout: "30m" });
+  return command.argument("<machine...>", "machine UUIDs or hostnames")
     .action(async (machines, options) =>
       (await import("./machines.ts")).runOnMachines(verb, machines, options)
     );
@@ -63,6 +66,7 @@ export function providerCommand(): CommandUnknownOpts {
     onMachines(
       "accept",
       "allow a static (bare-metal) provider to wipe machines and offer them to clusters",
+      "the provider reports them as ready to use",
     )
       .option("--wipe", "confirm that all disks of the machines will be wiped"),
     onMachines(
@@ -71,6 +75,10 @@ export function providerCommand(): CommandUnknownOpts {
     ),
     onMachines("cordon", "stop a static provider from wiping, rebooting or powering machines"),
     onMachines("uncordon", "let a static provider manage cordoned machines again"),
-    onMachines("power-cycle", "power-cycle machines through their BMC, without draining them"),
+    onMachines(
+      "power-cycle",
+      "power-cycle machines through their BMC, without draining them",
+      "the provider has done it",
+    ),
   ]).alias("infraprovider");
 }

@@ -13,7 +13,11 @@ import {
   MachineStatusSpec_PowerState as Power,
 } from "../../../proto/gen/omni/specs_pb.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
-import { InfraMachine, InfraMachineConfig } from "../../../resources/provider/infra_machine.ts";
+import {
+  InfraMachine,
+  InfraMachineConfig,
+  InfraMachineStatus,
+} from "../../../resources/provider/infra_machine.ts";
 import { createClient } from "../../../lib/rpc/client.ts";
 import { usageError } from "../../usage.ts";
 import type { ConfirmOptions } from "../confirm.ts";
@@ -22,6 +26,7 @@ import { readHostNames, resolveMachine } from "../machine/name.ts";
 import { confirmDisruption } from "../plan/ask.ts";
 import { readTimeout } from "../usage.ts";
 import { waitFor } from "../live_view.ts";
+import type { WaitOptions } from "../wait_options.ts";
 
 const CHANGES = {
   accept: ["is accepted", () => ({ acceptanceStatus: Acceptance.ACCEPTED })],
@@ -41,8 +46,9 @@ export type MachineVerb = keyof typeof CHANGES;
 export async function runOnMachines(
   verb: MachineVerb,
   words: readonly string[],
-  options: ConnectOptions & ConfirmOptions & { readonly wipe?: boolean },
+  options: ConnectOptions & ConfirmOptions & { readonly wipe?: boolean } & Partial<WaitOptions>,
 ): Promise<void> {
+  const timeoutMs = readTimeout(options.timeout ?? "none");
   if (verb === "accept" && options.wipe !== true) {
     throw usageError(
       "the provider wipes all disks of an accepted machine (bare metal) before it offers the machine to clusters; add --wipe to confirm",
@@ -96,7 +102,28 @@ export async function runOnMachines(
       else await replaceResource(state, InfraMachineConfig, stored, { spec });
       console.log(`machine ${names.withUuid(id)} ${outcome}`);
     }
+    if (!options.wait || verb !== "accept" && verb !== "power-cycle") return;
+    const untilMs = Date.now() + timeoutMs;
+    for (const id of ids) {
+      const end = verb === "accept" ? "ready to use" : "restarted";
+      if (!await waitFor(state, untilMs, (watched) => isCarriedOut(watched, verb, id))) {
+        throw new CodedError(
+          "deadlineExceeded",
+          `Machine ${
+            names.withUuid(id)
+          } is not ${end} after ${options.timeout}: see "batuta ctl provider list" and the provider's log`,
+        );
+      }
+      console.log(`machine ${names.withUuid(id)} is ${end}`);
+    }
   });
+}
+
+async function isCarriedOut(state: State, verb: MachineVerb, id: string): Promise<boolean> {
+  const report = (await findResource(state, InfraMachineStatus, id))?.spec;
+  if (verb === "accept") return report?.readyToUse === true;
+  const config = await findResource(state, InfraMachineConfig, id);
+  return report !== undefined && report.lastRebootId === config?.spec.requestedRebootId;
 }
 
 /** Powers on a machine, and waits until its provider confirms it. */
