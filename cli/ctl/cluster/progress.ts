@@ -14,9 +14,6 @@ import { writeOutput } from "../../output_write.ts";
 import { progressFrames, type Server } from "../answers.ts";
 import { acrossRestarts } from "../live_view.ts";
 import { readHostNames } from "../machine/name.ts";
-import { MachineReason } from "../../../resources/reasons/machine.ts";
-import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
-import { MEMBERSHIP_GRACE_MS } from "../rollout/follow.ts";
 
 /** The end of an operation. A scaling does not wait for the sets and machines that it left alone. */
 type Goal =
@@ -42,21 +39,14 @@ const INVALID: readonly string[] = [
   ConfigReason.InvalidConfigPatch.code,
 ];
 
-/** A script may install its CNI beside the command, and the server repeats an installation. */
-const RECOVERING: readonly string[] = [
-  MachineReason.CNIMissing.code,
-  UpgradeReason.InstallationFailed.code,
-];
-
-/** Prints the progress until the goal is reached, or a machine needs a person. */
+/** Prints the progress until the goal is reached. */
 export async function followProgress(
   server: Server,
   cluster: string,
   goal: Goal,
   timeoutMs: number,
 ): Promise<void> {
-  const startMs = Date.now();
-  const untilMs = startMs + timeoutMs;
+  const untilMs = Date.now() + timeoutMs;
   const names = await readHostNames(acrossRestarts(server.state, untilMs));
   // A starting machine alternates between two stages, so each line is printed once.
   const said = new Set<string>();
@@ -98,21 +88,6 @@ export async function followProgress(
       throw new CodedError(
         "failedPrecondition",
         `Cluster "${cluster}" waits until its configuration is fixed: ${invalid.reason}`,
-      );
-    }
-    const stop = view.longWaits.find(({ code, machine, needsPerson, since, refs }) =>
-      needsPerson && machine && !RECOVERING.includes(code) &&
-      Date.now() - Math.max(startMs, since * 1000) > MEMBERSHIP_GRACE_MS &&
-      view.operations.some(({ kind, obstacle }) =>
-        (kind === "join" || kind === "leave") && obstacle?.code === code
-      ) && refs.some(({ id }) => isAwaited(goal, id))
-    );
-    if (stop !== undefined) {
-      throw new CodedError(
-        "failedPrecondition",
-        `Cluster "${cluster}" needs a person: ${
-          oneLine(stop.reason)
-        }; the server continues afterwards`,
       );
     }
     if (Date.now() < untilMs) continue;

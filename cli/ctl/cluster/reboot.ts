@@ -22,7 +22,7 @@ import { readTimeout } from "../usage.ts";
 import { getCluster } from "./list.ts";
 import type { ClusterProgress } from "../../../proto/gen/batuta/progress_pb.ts";
 import { type Server, SERVER_AWAY } from "../answers.ts";
-import { checkEnding, findFailed, followRollout } from "../rollout/follow.ts";
+import { checkEnding, followRollout } from "../rollout/follow.ts";
 
 interface RebootOptions extends ConnectOptions, ConfirmOptions {
   readonly set?: string;
@@ -120,7 +120,6 @@ async function followReboots(
       !progress.blockers.includes(SERVER_AWAY) &&
       reboots(progress).flatMap(({ machines }) => machines)
         .every(({ id, phase }) => phase === "done" || !own.has(id)),
-    findStop: (progress) => findFailed({ ...progress, operations: reboots(progress) }),
   });
   checkEnding(ending, "The reboot", cluster);
 }

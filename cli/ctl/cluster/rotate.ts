@@ -22,7 +22,7 @@ import { acrossRestarts } from "../live_view.ts";
 import { readTimeout } from "../usage.ts";
 import type { WaitOptions } from "../wait_options.ts";
 import type { Server } from "../answers.ts";
-import { checkEnding, findFailed, followRollout } from "../rollout/follow.ts";
+import { checkEnding, followRollout } from "../rollout/follow.ts";
 
 const READ_INTERVAL_MS = 500;
 
@@ -102,11 +102,6 @@ async function followRotation(
       if (wait !== said) console.log(said = wait);
       return spec?.status === "" && metadata?.version !== versionBefore;
     },
-    findStop: (progress) =>
-      findFailed({
-        ...progress,
-        operations: progress.operations.filter(({ kind }) => kind === "rotation"),
-      }),
   });
   checkEnding(ending, "The CA rotation", id);
 }

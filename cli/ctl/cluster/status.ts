@@ -25,7 +25,7 @@ import { isData, type OutputOptions } from "../output/formats.ts";
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import { readProblems } from "../problems.ts";
 import { createRedrawing, type Show } from "../output/redraw.ts";
-import { createLogDisplay, findFailed, followRollout } from "../rollout/follow.ts";
+import { createLogDisplay, findRolledBack, followRollout } from "../rollout/follow.ts";
 
 /** The options of `cluster status`. */
 export interface StatusOptions extends ConnectOptions, OutputOptions {
@@ -36,7 +36,7 @@ export interface StatusOptions extends ConnectOptions, OutputOptions {
 
 /**
  * Prints the status of a cluster. Keeps updating it indefinitely with `watch`, or until its rollout
- * is complete or needs a person, with `wait` or as text on a terminal. Otherwise prints it once. A
+ * is complete or rolled back, with `wait` or as text on a terminal. Otherwise prints it once. A
  * wait without a terminal prints one line for each change, and then the status.
  */
 export async function runClusterStatus(
@@ -78,7 +78,7 @@ export async function runClusterStatus(
       untilMs,
       isReached: ({ phase, blockers }) =>
         !isLive || phase === "" || !watch && blockers.length === 0,
-      findStop: (view) => watch ? undefined : findFailed(view),
+      findStop: (view) => watch ? undefined : findRolledBack(view),
     }, (view, isLast) => {
       if (isLast || isData(output)) return;
       if (isTerminal || watch) show((isBrief) => lines(view, isBrief), false);

@@ -33,7 +33,7 @@ import { checkDryRun, type RiskOptions } from "../plan/risks.ts";
 import { readTimeout } from "../usage.ts";
 import { oneLine } from "../../../lib/base/words.ts";
 import type { WaitOptions } from "../wait_options.ts";
-import { checkEnding, findFailed, followRollout } from "../rollout/follow.ts";
+import { checkEnding, followRollout } from "../rollout/follow.ts";
 
 interface UpgradeOptions extends ConnectOptions, UpgradeRequest, RiskOptions, WaitOptions {
   readonly dryRun?: boolean;
@@ -86,7 +86,6 @@ function frames(state: State, id: string) {
 
 /** An upgrade is not held up by machines that it has not changed, or by manifest groups. */
 const AWAITED = [Blocker.RECONCILE, Blocker.UPGRADE, Blocker.HEALTH_GATE];
-const UPGRADES = ["talos", "kubernetes"];
 
 async function follow(
   server: Server,
@@ -114,11 +113,8 @@ async function follow(
     },
     findStop(progress) {
       const failure = awaited(progress).find(({ isFailure }) => isFailure);
-      if (failure?.kind === Blocker.UPGRADE || failure && progress.upgrade?.isDone) {
-        return { message: oneLine(failure.message) };
-      }
-      const operations = progress.operations.filter(({ kind }) => UPGRADES.includes(kind));
-      return findFailed({ ...progress, operations });
+      const hasFailed = failure?.kind === Blocker.UPGRADE || progress.upgrade?.isDone;
+      return failure && hasFailed ? { message: oneLine(failure.message) } : undefined;
     },
   });
   if (ending.outcome === "stopped") {

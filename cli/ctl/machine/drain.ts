@@ -75,12 +75,17 @@ export function isDrainOver(
 export const isRebootOver: IsDone = (request, disruption) =>
   request === undefined && disruption?.reboot === undefined;
 
-/** Waits until the requests of some machines are done, and prints each new reason to wait once. */
+/**
+ * Waits until the requests of some machines are done, and prints each new reason to wait once.
+ *
+ * @param stopsForPerson Also fail at a reason that requires action, although it may end by itself.
+ */
 export async function followRequests(
   connection: State,
   machines: readonly string[],
   untilMs: number,
   isDone: IsDone,
+  stopsForPerson = false,
 ): Promise<void> {
   const state = acrossRestarts(connection, untilMs);
   const names = await readHostNames(state);
@@ -99,7 +104,7 @@ export async function followRequests(
           : `${id}: ${disruption.reason}`;
         if (!printed.has(line)) console.log(`  ${oneLine(names.inText(line))}`);
         printed.add(line);
-        if (findReason(disruption.reasonCode)?.severity === "actionRequired") {
+        if (stopsForPerson && findReason(disruption.reasonCode)?.severity === "actionRequired") {
           const message = oneLine(
             names.inText(`Machine ${id} needs a person: ${disruption.reason}`),
           );

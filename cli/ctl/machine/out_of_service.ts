@@ -54,7 +54,7 @@ export async function runOutOfService(word: string, options: OutOfServiceOptions
         "aborted",
         `Machine "${word}" is drained, but stays on, because it has restarted meanwhile; repeat the command to power it off`,
       );
-    });
+    }, true);
     console.log(
       `machine ${word} is drained${powerOff ? " and is shutting down" : ""}; afterwards, run ` +
         `"${sh`batuta ctl machine return-to-service ${word}`}"`,
@@ -75,7 +75,7 @@ export async function runReturnToService(word: string, options: WaitOptions): Pr
       }
       const isCordoned = disruption?.purpose === DisruptionPurpose.DRAIN && disruption.cordoned;
       return request?.outOfService === undefined && !isCordoned;
-    });
+    }, true);
     const member = await findResource(state, ClusterMachineStatus, machine);
     if (member !== undefined && isReady(member)) {
       return console.log(`machine ${word} is in service`);

@@ -67,14 +67,11 @@ const AFTERMATHS: Readonly<Record<string, Aftermath>> = {
 /** The commands of these names write, although they have `--output`. */
 const WRITES_WITH_OUTPUT = ["create", "label", "pause"];
 
-/** These only ask a provider, which reports no end of the work. */
-const ONLY_ASK = ["provider accept", "provider power-cycle"];
-
 const UNTIL: Readonly<Record<Aftermath, string>> = {
   rollouts: "the change is rolled out; fail as soon as a person is needed",
   all: "the change is rolled out; fail as soon as a person is needed",
   powerOff: "the machine is off",
-  stages: "all waves have ended; fail as soon as a person is needed",
+  stages: "the staged upgrade ends, stops or needs an approval",
 };
 
 /**
@@ -89,7 +86,7 @@ export function addWait(command: CommandUnknownOpts, words: string): void {
   const aftermath = Object.hasOwn(AFTERMATHS, words) ? AFTERMATHS[words] : undefined;
   if (aftermath === undefined) {
     const isReading = has("--output") && !WRITES_WITH_OUTPUT.includes(command.name());
-    if (!isReading && !ONLY_ASK.includes(words)) command.addOption(new Option("--wait").hideHelp());
+    if (!isReading) command.addOption(new Option("--wait").hideHelp());
     return;
   }
   command.option("--wait", `wait until ${UNTIL[aftermath]}`);

@@ -26,7 +26,7 @@ export interface Goal {
   readonly untilMs: number;
   isReached(progress: ClusterProgress): boolean | Promise<boolean>;
   /** Why the goal needs a person; absent if waiting may help. */
-  findStop(progress: ClusterProgress): Stop | undefined;
+  findStop?(progress: ClusterProgress): Stop | undefined;
 }
 
 /** A reason to end a wait early. */
@@ -67,9 +67,14 @@ export function findStopped(operations: readonly Operation[]): Stop | undefined 
   return isRollout(kind) ? { message } : { message, graceMs: MEMBERSHIP_GRACE_MS };
 }
 
-/** Like {@linkcode findStopped} for the rollouts, for a command that has always waited in a pause. */
-export function findFailed({ operations }: ClusterProgress): Stop | undefined {
-  return findStopped(operations.filter(({ kind, phase }) => isRollout(kind) && phase !== "paused"));
+/**
+ * A completed rollback, for the commands that have always waited while a rollout is paused, blocked
+ * or failing. Those states can end by themselves, and scripts rely on that.
+ */
+export function findRolledBack({ operations }: ClusterProgress): Stop | undefined {
+  return findStopped(
+    operations.filter(({ machines }) => machines.some(({ phase }) => phase === "rolled-back")),
+  );
 }
 
 /** Writes one line for each change, with the time of day. */
@@ -110,12 +115,12 @@ export async function followRollout(
     if (await goal.isReached(view)) return end("reached");
     if (Date.now() >= goal.untilMs) return end("timedOut");
     if (isChanged) display(view, false);
-    const stop = view.blockers.includes(SERVER_AWAY) ? undefined : goal.findStop(view);
+    const stop = view.blockers.includes(SERVER_AWAY) ? undefined : goal.findStop?.(view);
     if (stop === undefined) lastOkMs = Date.now();
     if (Date.now() - lastOkMs <= (stop?.graceMs ?? GRACE_MS)) continue;
     // The progress of a large cluster is updated only every few seconds, so it is asked for again.
     const fresh = await firstFrame(progressFrames(server, cluster));
-    const cause = isCurrent(fresh) ? goal.findStop(fresh)?.message : undefined;
+    const cause = isCurrent(fresh) ? goal.findStop?.(fresh)?.message : undefined;
     if (cause !== undefined) return end("stopped", fresh, cause);
     lastOkMs = Date.now();
   }

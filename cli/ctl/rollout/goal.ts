@@ -17,7 +17,7 @@ export type Scope = "rollouts" | "all";
 export type Aftermath = Scope | "powerOff" | "stages";
 
 /** The watch after a rollout is not awaited, nor are the manifests that a user may apply. */
-export function settledGoal(scope: Scope, untilMs: number): Goal {
+export function settledGoal(scope: Scope, untilMs: number): Required<Goal> {
   const awaited = ({ operations }: ClusterProgress) =>
     operations.filter(({ kind, phase }) =>
       phase !== "watching" && (isRollout(kind) || scope === "all" && kind !== "manifests")

@@ -7,7 +7,7 @@ import {
   ClusterProgressSchema,
   type OperationSchema,
 } from "../../../proto/gen/batuta/progress_pb.ts";
-import { findFailed } from "./follow.ts";
+import { findRolledBack } from "./follow.ts";
 import { settledGoal } from "./goal.ts";
 import { createRolloutLog } from "./log.ts";
 import { renderOperations } from "./render.ts";
@@ -81,8 +81,20 @@ Deno.test("a wait ends with the rollout and not with its watch, and stops for a 
   const frames = [frameOf([]), frameOf([], { phase: "watching" }), frameOf([], { kind: "join" })];
   deepStrictEqual(frames.map(isReached), [false, true, true]);
   strictEqual(isReached(create(ClusterProgressSchema, { blockers: [{}] })), false);
-  deepStrictEqual([findStop(paused), findFailed(paused)], [{ message: "Patch waits" }, undefined]);
-  deepStrictEqual(findFailed(frameOf([], ROLLED_BACK)), {
+  deepStrictEqual(findStop(paused), { message: "Patch waits" });
+});
+
+Deno.test("a released wait outlasts every state that can end by itself", () => {
+  const states = [
+    ["paused", "queued"],
+    ["blocked", "applying"],
+    ["failed", "failed"],
+    ["rolled-back", "rolling-back"],
+  ] as const;
+  for (const [phase, ofMachine] of states) {
+    strictEqual(findRolledBack(frameOf([ofMachine], { phase, needsPerson: true })), undefined);
+  }
+  deepStrictEqual(findRolledBack(frameOf(["done", "rolled-back"], ROLLED_BACK)), {
     message: "Patch was rolled back on w1: kubelet [2J exits",
   });
 });

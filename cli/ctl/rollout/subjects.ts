@@ -16,6 +16,8 @@ export const subjects = {
   clusters: new Set<string>(),
   machines: new Set<string>(),
   sources: new Set<string>(),
+  /** The command has followed these itself. */
+  stagedUpgrades: new Set<string>(),
   resources: new Map<string, Ref>(),
 } as const;
 

@@ -10,6 +10,7 @@ import { findResource, findResources } from "../../../lib/cosi/typed.ts";
 import { oneLine } from "../../../lib/base/words.ts";
 import { type Channel, createClient } from "../../../lib/rpc/client.ts";
 import { GitSourceService } from "../../../proto/gen/batuta/git_source_pb.ts";
+import { StagedUpgradeService } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
@@ -72,7 +73,7 @@ async function findStoppedCluster(server: Server, clusters: readonly string[], g
     const stopped = await Promise.all(
       clusters.slice(at, at + SURVEY_SIZE).map(async (id) => {
         const progress = await firstFrame(progressFrames(server, id));
-        return isCurrent(progress) && goal.findStop(progress) ? [id] : [];
+        return isCurrent(progress) && goal.findStop?.(progress) ? [id] : [];
       }),
     );
     const [first] = stopped.flat();
@@ -84,14 +85,14 @@ async function findStoppedCluster(server: Server, clusters: readonly string[], g
 /** Follows one cluster after another, and turns to a later one that needs a person. */
 async function followAll(server: Server, clusters: string[], goal: Goal, isQuiet: boolean) {
   const say = isQuiet ? (text: string) => console.error(text.trimEnd()) : writeOutput;
-  if (clusters.length === 0) {
+  if (clusters.length + subjects.stagedUpgrades.size === 0) {
     say("the command has left no rollout to wait for\n");
   }
   for (let [cluster, ...others] = clusters; cluster !== undefined; [cluster, ...others] = others) {
     let [surveyedMs, urgent] = [systemClock.nowMs(), undefined as string | undefined];
     const isReached: Goal["isReached"] = async (progress) => {
       if (await goal.isReached(progress)) return true;
-      if (goal.findStop(progress) || systemClock.nowMs() - surveyedMs < SURVEY_MS) return false;
+      if (goal.findStop?.(progress) || systemClock.nowMs() - surveyedMs < SURVEY_MS) return false;
       urgent = await findStoppedCluster(server, others, goal);
       surveyedMs = systemClock.nowMs();
       return urgent !== undefined;
@@ -121,8 +122,20 @@ async function untilPoweredOff(state: State, untilMs: number): Promise<void> {
 async function untilStagesEnd(channel: Channel, name: string, untilMs: number): Promise<void> {
   for (let said = "";; await systemClock.sleep(SOURCE_POLL_MS)) {
     const { sources } = await createClient(GitSourceService, channel).list({});
-    const { code = "", message = "" } = sources.find((each) => each.name === name)?.status ?? {};
+    const { status } = sources.find((each) => each.name === name) ?? {};
+    const { code = "", message = "", stagedUpgrade = "" } = status ?? {};
     if (code === "") return;
+    const { upgrades = [] } = stagedUpgrade === ""
+      ? {}
+      : await createClient(StagedUpgradeService, channel).list({});
+    const waiting = upgrades.find((each) => each.name === stagedUpgrade && each.spec?.needsUser);
+    if (waiting !== undefined) {
+      const cause = oneLine(waiting.spec?.message ?? "");
+      throw new CodedError(
+        "failedPrecondition",
+        `Staged upgrade "${stagedUpgrade}" of git source "${name}" needs you: ${cause}`,
+      );
+    }
     if (findReason(code)?.severity !== "progress") {
       const cause = oneLine(message || code);
       throw new CodedError("failedPrecondition", `Git source "${name}" is not in sync: ${cause}`);

@@ -23,7 +23,7 @@ function collect(value: string, values: string[] = []): string[] {
 
 const WAITING = {
   wait: undefined,
-  until: "the staged upgrade ends, stops or needs you",
+  until: "the staged upgrade ends, stops or needs an approval",
   timeout: "none",
 };
 

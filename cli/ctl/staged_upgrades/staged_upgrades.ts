@@ -15,6 +15,7 @@ import {
   StagedUpgradeSpec_Phase as Phase,
   StagedUpgradeSpecSchema,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
+import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
 import { hasEnded } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import {
   clustersIn,
@@ -231,8 +232,11 @@ export async function follow(
   );
 }
 
+/** Scripts rely on an upgrade of versions being awaited until somebody ends its pause. */
 function isOver(spec: StagedUpgradeSpec): boolean {
-  return hasEnded(spec) || spec.phase === Phase.FAILED || spec.needsUser;
+  const stopsForUser = spec.settings?.change !== undefined ||
+    spec.code === StagedUpgradeReason.StagedUpgradeNeedsApproval.code;
+  return hasEnded(spec) || spec.phase === Phase.FAILED || stopsForUser && spec.needsUser;
 }
 
 async function untilOver(
