@@ -138,8 +138,8 @@ const FORMER = ["list", "watch", "token"];
 const SHORT_HELP: ShortHelp = {
   commands: `login kubeconfig cluster patch template backup machine media explain events doctor
     get apply user serviceaccount`.split(/\s+/),
-  others: "contexts, talosconfig, rollouts, secrets, git sources, fleet upgrades, join tokens, " +
-    "providers, risks, history, reverts, other resource verbs, audit, " +
+  others: "contexts, talosconfig, rollouts, secrets, git sources, fleet upgrades and patches, " +
+    "join tokens, providers, risks, history, reverts, other resource verbs, audit, " +
     "notifications and server settings",
 };
 

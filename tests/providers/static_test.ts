@@ -66,7 +66,8 @@ async function accepts(run: Run): Promise<void> {
   );
   match(await batuta(`ctl provider accept ${id}`, 2), /add --wipe/);
   deepStrictEqual(board.history, ["agent"]);
-  await batuta(`ctl provider accept ${id} --wipe`);
+  await batuta(`ctl provider accept ${id} --wipe --wait`);
+  deepStrictEqual(board.history, ["agent", "wipe"]);
   await untilOff(run);
   deepStrictEqual(board.history.splice(0), ["agent", "wipe"]);
   match(await batuta(`ctl provider power-cycle ${id}`, 1), /it is powered off.*power-on/);
@@ -146,7 +147,7 @@ async function cycles({ server: { state }, batuta, board, id }: Run): Promise<vo
   await batuta(`ctl provider uncordon ${id}`);
   await until(state, "it is not cordoned", () => !isCordoned());
   deepStrictEqual(board.history.splice(0), []);
-  await batuta(`ctl provider power-cycle ${id}`);
+  match(await batuta(`ctl provider power-cycle ${id} --wait`), /is restarted/);
   await until(
     state,
     "it is back",

@@ -46,7 +46,7 @@ function entriesOf(operation: Operation, secondsLeft: number, isFirst: boolean):
   return [
     ...isNormal ? [overall] : [],
     ...changes.filter(({ number }) => number > 0n).map((change) =>
-      once(`${kind} ${change.number}`, `Change: ${describeChange(change)}`)
+      once(`${kind} ${change.number}`, describeChange(operation, change))
     ),
     ...ofMachines,
     ...detail && machines.every(({ state }) => state !== "active") && isNormal

@@ -21,10 +21,15 @@ export function clockOf(ms: number): string {
   return new Date(ms).toTimeString().slice(0, 8);
 }
 
-/** Such as "no-forward created by alice at 2027-01-01T12:00:00Z". */
-export function describeChange({ name, verb, author, manager, timeMs }: Change): string {
+/**
+ * Such as "Change: no-forward created by alice at 2027-01-01T12:00:00Z". The resource that starts
+ * an upgrade, a reboot or a rotation means nothing to its reader.
+ */
+export function describeChange({ kind }: Operation, change: Change): string {
+  const { name, verb, author, manager, timeMs } = change;
   const by = author || manager;
-  return `${name} ${verb}${by && ` by ${by}`} at ${timeOf(timeMs)}`;
+  const start = kind === "config" ? `Change: ${name} ${verb}` : "Started";
+  return `${start}${by && ` by ${by}`} at ${timeOf(timeMs)}`;
 }
 
 /** Such as "probe dns example.com: failed: no such host". */
@@ -102,7 +107,7 @@ function renderMachines(operation: Operation, isBrief: boolean): string[] {
 function renderOperation(operation: Operation, isBrief: boolean): string[] {
   const { headline, changes, detail, watchUntilMs, phase } = operation;
   const facts = [
-    ...changes.map((change) => `Change: ${describeChange(change)}`),
+    ...changes.map((change) => describeChange(operation, change)),
     ...detail ? [detail] : [],
     ...watchUntilMs > 0 ? [`Watched until ${timeOf(watchUntilMs)}`] : [],
   ];
