@@ -93,7 +93,7 @@ export function advance(
     describeFindings(regressions(findings, permanent)) ||
     (lasts(healthy, periodMs)
       ? "kubelet has not renewed its node lease since the change"
-      : "the stabilization period has not ended");
+      : `the stabilization period of ${Math.ceil(periodMs / 1000)}s has not ended`);
   const { awaited } = observation;
   const verdict = { isPassed, reason: isPassed ? "" : reason, ...awaited && { awaited } };
   return { progress: { healthy, noWorse }, verdict };
