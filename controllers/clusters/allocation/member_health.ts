@@ -60,10 +60,12 @@ export async function withHealth(
     const hasSession = findings?.every((each) =>
       each.check !== "talos-api" || each.isInconclusive && !each.isUnreachable
     );
+    // No other control plane can pass the health gate until a corrupt member has left.
+    const isCorrupt = findings?.some((each) => each.isCorrupt) === true;
     return {
       ...member,
       healthGateReason: verdicts.get(member.id)?.reason ?? "it has not been checked yet",
-      ...(findings && hasSession ? { servesApi: mayServeApi(findings) } : {}),
+      ...(findings && hasSession ? { servesApi: mayServeApi(findings) && !isCorrupt } : {}),
       // A machine that was never ready, for example without a CNI, may still serve the API.
       ...(findings && !hasSession && unobserved.includes(member.id) ? { servesApi: true } : {}),
     };

@@ -39,6 +39,8 @@ Deno.test("withHealth() assumes that a leaving control plane serves the API unti
   const rows: readonly (readonly [string, Partial<Finding>[], boolean | undefined])[] = [
     ["a-", [], true],
     ["u-", [{ check: "kube-apiserver-readyz" }], false],
+    ["a-", [{ check: "etcd" }], true],
+    ["a-", [{ check: "etcd", isCorrupt: true }], false],
     ["a-", [silent], true],
     ["a-", [{ check: "talos-api" }], undefined],
     ["a-", [{ ...silent, isUnreachable: true }], undefined],

@@ -72,6 +72,8 @@ export interface Finding {
   readonly isInconclusive?: boolean;
   /** The server has no session with the machine. */
   readonly isUnreachable?: boolean;
+  /** The alarm `CORRUPT` names the machine's own etcd member. */
+  readonly isCorrupt?: boolean;
 }
 
 /**
@@ -158,6 +160,7 @@ export function evaluate(evidence: Evidence): Observation {
     findings: TOLERABLE_CHECKS.flatMap((check) => {
       const message = failures[check]?.slice(0, MAX_MESSAGE_LENGTH);
       if (message === undefined) return [];
+      if (check === "etcd" && isCorrupt(evidence.etcd)) return { check, message, isCorrupt: true };
       return { check, message, ...unknown.includes(check) && { isInconclusive: true } };
     }),
     instances: {
@@ -321,6 +324,12 @@ function podFailure(
     Object.entries(versions).every(([key, version]) => mirror.annotations[key] === version);
   if (!isCurrent) return "has not restarted with its new configuration";
   return mirror.isReady ? undefined : "is not ready";
+}
+
+function isCorrupt(etcd: Evidence["etcd"]): boolean {
+  if (typeof etcd !== "object") return false;
+  const { memberId: own, alarms = [] } = etcd;
+  return alarms.some(({ memberId, type }) => memberId === own && type === "CORRUPT");
 }
 
 function etcdFailure(etcd: Evidence["etcd"]): string | undefined {

@@ -102,3 +102,14 @@ Deno.test("a control plane of a full etcd is never healthy, and its crashes stil
   deepStrictEqual((await observe(false, 0)).failed, ["etcd", "kube-apiserver"]);
   notDeepStrictEqual((await observe(true, 1)).instances, running.instances);
 });
+
+Deno.test("a control plane is corrupt only if the alarm CORRUPT names its own member", async () => {
+  const cases = [[1n, "CORRUPT", true], [2n, "CORRUPT", false], [1n, "NOSPACE", false]] as const;
+  for (const [memberId, type, expected] of cases) {
+    const evidence = await collect({
+      isControlPlane: true,
+      etcd: { alarms: [{ memberId, type }] },
+    });
+    strictEqual(evaluate(evidence).findings.some(({ isCorrupt }) => isCorrupt), expected);
+  }
+});
