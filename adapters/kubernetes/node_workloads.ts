@@ -28,6 +28,7 @@ export interface NodePod {
   readonly selectedLabels: readonly string[];
   readonly phase: string;
   readonly isReady: boolean;
+  readonly createdMs: number;
   /** When its readiness last changed, or else when it was created. */
   readonly unreadySinceMs: number;
   /** How long its startup and readiness probes may take to find a running container ready, in ms. */
@@ -183,6 +184,7 @@ function readNodePod(pod: Tree, allocatable: Tree, topology: readonly string[]):
         .concat(encodeURIComponent(asText(controller?.name))).join("/")
       : "",
     selectedLabels: [...selectedLabelsOf(placed), ...placed.claims.length > 0 ? topology : []],
+    createdMs: placed.createdMs,
     unreadySinceMs: Date.parse(asText(condition("Ready")?.lastTransitionTime)) || placed.createdMs,
     probeMs: Math.max(0, ...asTrees(valueAt(pod, "spec", "containers")).map(probeMs)),
     crashedMs: Math.max(...containers.map(crashedMs)),

@@ -158,6 +158,7 @@ Deno.test("an application that worked on the node must be ready again", async ()
     match(await found({}, { pods: [podOf("new", "a", fields)] }), /^pod shop\/new is not ready/);
   }
   strictEqual(await found(unready, crashing), "", "it was failing");
+  strictEqual(await found({ pods: web({ createdAt: 990 }) }, crashing), "", "it had just started");
   const containerStatuses = [{ lastState: { terminated: { finishedAt: at(950) } } }];
   strictEqual(await found({ pods: web({ status: { containerStatuses } }) }, crashing), "");
   const conditions = [{ type: "Ready", status: "False", lastTransitionTime: at(950) }];

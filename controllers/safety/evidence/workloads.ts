@@ -40,6 +40,9 @@ export const STARTING: readonly string[] = ["", "ContainerCreating", "PodInitial
 /** The kubelet forgets a container's crash after this time. */
 const STABLE_MS = 10 * 60_000;
 
+/** A younger pod may be ready only because it has not reached its first crash, in ms. */
+const MIN_AGE_MS = 30_000;
+
 /**
  * An application's pod may be unready for this long if it is new on a changed node, or runs on a
  * control plane, whose clients exit while its API server restarts.
@@ -59,11 +62,13 @@ export function awaitsProbe(
   return reason === "" && probeMs > QUICK_PROBE_MS && machineMs - unreadySinceMs < probeMs;
 }
 
-/** The workloads whose pods on a node are all ready, and have not crashed lately. */
+/** The workloads whose pods on a node are all ready, and have neither just started nor crashed lately. */
 export function listWorking(pods: readonly NodePod[], machineMs: number): string[] {
   return [...Map.groupBy(pods.filter(isApplication), ({ application }) => application)]
     .filter(([, own]) =>
-      own.every(({ isReady, crashedMs }) => isReady && crashedMs + STABLE_MS <= machineMs)
+      own.every(({ isReady, createdMs, crashedMs }) =>
+        isReady && Math.max(createdMs + MIN_AGE_MS, crashedMs + STABLE_MS) <= machineMs
+      )
     ).map(([id]) => id);
 }
 

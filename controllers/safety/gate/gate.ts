@@ -23,10 +23,12 @@ import {
   readInputs,
   unread,
 } from "../../../lib/cosi/inputs.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import type { OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
+import { AppliedPatches } from "../../../resources/config/config_rollback.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
@@ -50,6 +52,7 @@ import type { CheckCalls } from "../evidence/health_checks.ts";
 import { collectEvidence, type EvidencePorts, type Subject } from "../evidence/evidence.ts";
 import { baselineOf, hasFailedCall, withOutcomes } from "../evidence/outcomes.ts";
 import { isCanaryDrain } from "../guards/operation_ids.ts";
+import { hasHadGoodPatches } from "./restored_patches.ts";
 import { advance, isMidPeriod, type Progress, type Verdict } from "./stabilization.ts";
 
 /** The external dependencies of the health gate. */
@@ -63,6 +66,7 @@ const INPUTS = {
   machine: one(Machine),
   applied: one(ClusterMachineConfigStatus),
   failure: one(HealthGateFailure),
+  patches: one(AppliedPatches),
   secret: parent(ClusterSecret, LABEL_CLUSTER),
   live: LIVE_STATUS,
   target: TARGET,
@@ -313,8 +317,14 @@ export async function observe(
   // In this step of a Kubernetes CA rotation no pod trusts the API. The next step restarts them.
   const isCutOff = facts.secret?.spec.rotationStep === RotationStep.ISSUE_FIRST &&
     facts.secret.spec.extraCerts?.k8s !== undefined;
-  const baseline = isCutOff && typeof before === "object"
-    ? { ...before, daemonSets: [], applications: [] }
+  const isRestored = hasHadGoodPatches({
+    failure: facts.failure?.spec,
+    patches: facts.patches?.spec,
+    changedMs: instantMs(facts.applied?.spec.lastChange?.time),
+    nowMs: ports.clock.nowMs(),
+  });
+  const baseline = typeof before === "object" && (isCutOff || isRestored)
+    ? { ...before, applications: [], ...isCutOff && { daemonSets: [] } }
     : before;
   const collected = await collectEvidence(ports, {
     baseline,
