@@ -7,7 +7,6 @@ import { create } from "@bufbuild/protobuf";
 import { INVISIBLE } from "../../../lib/base/control_characters.ts";
 import { redactParameters } from "../../../lib/base/redact.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
-import { oneLine } from "../../../lib/base/words.ts";
 import type { Ref } from "../../../lib/cosi/resource.ts";
 import {
   type NotificationAlertSpec,
@@ -67,7 +66,8 @@ export function keyOf(
 
 /** One line without control characters, of at most `length` characters. */
 export function plainLine(text: string, length = MAX_MESSAGE_LENGTH): string {
-  const line = oneLine(redactParameters(text.slice(0, 4 * length))).replace(INVISIBLE, "").trim();
+  const line = redactParameters(text.slice(0, 4 * length)).replace(/[\s\p{Cc}]+/gu, " ")
+    .replace(INVISIBLE, "").trim();
   return line.length > length ? `${line.slice(0, length - 1).toWellFormed()}…` : line;
 }
 
