@@ -10,6 +10,7 @@ import { findResource } from "../../lib/cosi/typed.ts";
 import { findKubernetesPrograms } from "../../lab/kubernetes/real/programs.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { LoadBalancerConfig } from "../../resources/cluster/cluster_endpoint.ts";
+import { EtcdDatabaseStatus } from "../../resources/cluster/etcd_database.ts";
 import { CLUSTER, isReady } from "../support/emulated_cluster.ts";
 import { type RealMember, startRealEtcd } from "../support/real_etcd.ts";
 import { MIB, QUOTA_BYTES, startFullEtcdSite } from "./full_etcd_site.ts";
@@ -183,7 +184,14 @@ Deno.test(
 Deno.test("the guide's commands raise the quota (needs Kubernetes and etcd)", REAL, async () => {
   await using cleanup = new AsyncDisposableStack();
   const { site, members, member } = await startRealSite(cleanup);
-  ok(!await put(member, 800, (index) => `data-${index}`));
+  // At first an eighth of the file is free pages, so the server ends the alarm by itself.
+  await site.until("the data fills the quota", async () => {
+    await put(member, 800, () => crypto.randomUUID());
+    const { alarms = [], databases = [] } =
+      (await findResource(site.state, EtcdDatabaseStatus, CLUSTER))?.spec ?? {};
+    return alarms.length > 0 &&
+      databases.every(({ inUseBytes }) => inUseBytes >= 0.9 * QUOTA_BYTES);
+  });
   await site.untilReported("EtcdNoSpace");
   match(await site.run(0, "explain"), /only a larger quota/);
   await site.raiseQuota();
