@@ -985,7 +985,7 @@ export interface Schemas {
   "batuta.view.v1.ExplainQuery": { refs: Schemas["batuta.view.v1.Ref"][]; isBrief: boolean };
   "batuta.view.v1.Explanation": { obstacles: Schemas["batuta.view.v1.Obstacle"][]; text: string; omitted: number };
   "batuta.view.v1.Failure": { code: number; message: string };
-  "batuta.view.v1.FleetBatch": { ids: string[]; names: string[]; cluster: number[]; set: number[]; state: ("RUNNING" | "CHANGING" | "NEEDS_YOU" | "OFFLINE" | "FREE")[]; flags: number[]; talos: number[]; reason: number[]; since: number[]; removed: string[]; strings: string[]; labels: number[]; labelCounts: number[]; addresses: string[]; serials: string[]; stage: number[]; provider: number[]; unavailable: number[] };
+  "batuta.view.v1.FleetBatch": { ids: string[]; names: string[]; cluster: number[]; set: number[]; state: ("RUNNING" | "CHANGING" | "NEEDS_YOU" | "OFFLINE" | "FREE")[]; flags: number[]; talos: number[]; reason: number[]; since: number[]; removed: string[]; strings: string[]; labels: number[]; labelCounts: number[]; addresses: string[]; serials: string[]; stage: number[]; provider: number[]; unavailable: number[]; targetTalos: number[] };
   "batuta.view.v1.FleetQuery": { onlyNeedsYou: boolean; cluster: string; machine: string };
   "batuta.view.v1.FollowRequest": Record<string, never>;
   "batuta.view.v1.Hit": { ref?: Schemas["batuta.view.v1.Ref"]; name: string; state: string; cluster: string; match: string };
