@@ -18,9 +18,9 @@ uiTest("a cluster is upgraded in the browser", { machines: 2, cluster: true }, a
   ok(worker);
   const row = (name: RegExp) => page.getByRole("row", { name });
   const talos = region(page, "Upgrading Talos to 1.13.9");
-  const obstacle = talos.getByRole("list", { name: "Obstacle" });
+  const blocker = talos.getByRole("list", { name: "Blocker" });
   const untilFailed = async () => {
-    await obstacle.getByText(/^Fix the cause/).waitFor();
+    await blocker.getByText(/^Fix the cause/).waitFor();
     await talos.getByRole("listitem").getByText("Health check failed").first().waitFor();
     await talos.getByText("1 of 2 machines upgraded").waitFor();
   };
@@ -43,7 +43,7 @@ uiTest("a cluster is upgraded in the browser", { machines: 2, cluster: true }, a
     await confirmPreview(page, "Start");
     await region(page, "Health gates").getByText("the cluster is paused").waitFor();
     await talos.getByText("0 of 2 machines upgraded").waitFor();
-    await obstacle.getByText("the cluster is paused").first().waitFor();
+    await blocker.getByText("the cluster is paused").first().waitFor();
     await act("Roll back");
     await page.getByText("is at Talos 1.12.11").waitFor();
     await act("Resume");

@@ -89,7 +89,7 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
   const isRollingOut = own.tone === "running" &&
     operations.some(({ kind, phase }) => isRollout(kind) && phase !== "watching");
   const health = withProblem(isRollingOut ? ROLLING_OUT : own, problem);
-  const hasObstacle = operations.some(({ obstacle }) => obstacle !== undefined);
+  const isBlocked = operations.some(({ obstacle }) => obstacle !== undefined);
   const isLocked = cluster !== undefined && isLockedCluster(cluster);
   const policy = useExisting(RiskPolicy, RISK_POLICY_ID).value;
   const hasProtection = isProtected(cluster?.metadata, policy);
@@ -159,7 +159,7 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
                     work until the CAs are rotated.
                   </Notice>
                 )}
-                {problem && status?.spec.ready && activities.length === 0 && !hasObstacle && (
+                {problem && status?.spec.ready && activities.length === 0 && !isBlocked && (
                   <Notice tone="attention" title={capitalize(problem.reason)}>
                     {problem.nextStep}
                   </Notice>

@@ -120,7 +120,7 @@ function MachineItem(
   const { id, name, isControlPlane, isCanary, phase, text, sinceMs, checks } = machine;
   const tone = toneOfPhase(phase);
   const isBusy = tone === "changing" || tone === "attention";
-  // The card's obstacle, or a check, has the same text.
+  // The card's blocker, or a check, has the same text.
   const isRepeated = isDecisive(machine) && checks.some(({ message }) => message === text) ||
     phase === "queued" && operation.obstacle !== undefined;
   return (

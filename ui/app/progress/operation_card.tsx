@@ -93,7 +93,7 @@ export function OperationCard({ cluster, operation, secondsLeft, links, controlO
       </div>
       {obstacle && (
         <div role={phase === "paused" ? "status" : "alert"}>
-          <ul className={`notice fault ${toneOfPhase(phase)}`} aria-label="Obstacle">
+          <ul className={`notice fault ${toneOfPhase(phase)}`} aria-label="Blocker">
             <Problem
               obstacle={obstacle}
               headline={operation.headline}
@@ -171,7 +171,7 @@ function ChangeLine({ cluster, change }: { readonly cluster: string; readonly ch
   );
 }
 
-/** The faults of the steps. Beside an obstacle, they are mostly its consequences. */
+/** The faults of the steps. Beside a blocker, they are mostly its consequences. */
 function OtherFaults({ operation: { steps, obstacle } }: Pick<CardProps, "operation">) {
   const faults = steps.flatMap(({ label, faults }) => faults.map((fault) => ({ label, fault })))
     .filter(({ fault }) => fault.code !== obstacle?.code);
@@ -184,5 +184,6 @@ function OtherFaults({ operation: { steps, obstacle } }: Pick<CardProps, "operat
       {faults.length > MAX_FAULTS && <li className="muted">Choose “Why?” to see all problems.</li>}
     </ul>
   );
-  return obstacle ? <Fold title={count(faults.length, "other problem")}>{list}</Fold> : list;
+  if (obstacle === undefined) return list;
+  return <Fold title={count(faults.length, "other problem")}>{list}</Fold>;
 }

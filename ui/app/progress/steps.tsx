@@ -7,7 +7,7 @@ import { formatNumber } from "../../core/text/format.ts";
 import { StepMark, type StepState } from "./step_mark.tsx";
 
 function stateOf({ phase, obstacle, steps }: Operation, { state, faults }: Step): StepState {
-  // An obstacle that belongs to no step, such as a pause, stops the current one.
+  // A blocker that belongs to no step, such as a pause, stops the current one.
   const stopped = steps.some((step) => step.faults.length > 0)
     ? faults.length > 0
     : obstacle !== undefined && state === "active";
