@@ -64,6 +64,7 @@ const WRITABLE = [
   "DefaultJoinTokens.omni.sidero.dev",
   "DisruptionRequests.batuta.altlinux.org",
   "EtcdBackupS3Configs.omni.sidero.dev",
+  "EtcdDefragmentations.batuta.altlinux.org",
   "EtcdManualBackups.omni.sidero.dev",
   "EtcdRecoveries.batuta.altlinux.org",
   "ExtensionsConfigurations.omni.sidero.dev",

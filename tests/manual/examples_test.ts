@@ -39,7 +39,10 @@ const MINIMAL_CONFIG = {
 function disarm(command: Command): Command {
   command.exitOverride().configureOutput({ writeOut: () => {}, writeErr: () => {} });
   if (command.commands.length === 0 || command.registeredArguments.length > 0) {
-    command.action(() => {});
+    // Ends the command like `--help`, so that no hook waits for a server afterwards.
+    command.action(() => {
+      throw new CommanderError(0, "parsed", "");
+    });
   }
   command.commands.forEach(disarm);
   return command;
