@@ -225,8 +225,6 @@ export const ANNOTATION_FORGOTTEN_AT = "batuta.altlinux.org/forgotten-at";
 export const ANNOTATION_REVOKED_KEY = "batuta.altlinux.org/revoked-key";
 /** On a Link: the UUID that the machine's hardware reports, if that is not the machine's ID. */
 export const LABEL_HARDWARE_UUID = "batuta.altlinux.org/hardware-uuid";
-/** On a Link: the other machines that present its node token, and are refused. */
-export const ANNOTATION_CLAIMANTS = "batuta.altlinux.org/claimants";
 /** On a Link: an operator has reset the node token, which is no longer valid. */
 export const ANNOTATION_NODE_TOKEN_RESET = "batuta.altlinux.org/node-token-reset";
 /** On a JoinToken: the maximum number of machines that may join with it. @setting */

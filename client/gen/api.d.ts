@@ -691,6 +691,7 @@ export interface Schemas {
   "batuta.CheckHealthReply": { passed: boolean; reason: string; failing: string[]; baseline?: Schemas["batuta.OutcomeBaseline"] };
   "batuta.CheckHealthRequest": { machine: string; tolerated: string[]; baseline?: Schemas["batuta.OutcomeBaseline"] };
   "batuta.ClaimMachineReply": { problem: string; joinUrl: string };
+  "batuta.Claimant": { uuid: string; publicKey: string; address: string; isCopy: boolean };
   "batuta.ClusterCanariesSpec": { canaries: Schemas["batuta.Canary"][]; passed: string[]; failed: Schemas["batuta.Canary"][]; inconclusive: Schemas["batuta.Canary"][]; watched: string[]; untested: Schemas["batuta.UntestedChange"][] };
   "batuta.ClusterClockStatusSpec": { unconfirmed: Record<string, string> };
   "batuta.ClusterDiskKeySpec": { keyId: string; deleted: boolean };
@@ -1300,7 +1301,7 @@ export interface Schemas {
   "specs.ServiceAccountStatusSpec.PgpPublicKey": { id: string; armored: string; expiration?: string; created?: string; lastUsed?: string };
   "specs.SiderolinkAPIConfigSpec": { machineApiAdvertisedUrl: string; wireguardAdvertisedEndpoint: string; enforceGrpcTunnel: boolean; eventsPort: number; logsPort: number; formerJoinUrls: string[]; servedJoinUrls: string[] };
   "specs.SiderolinkCounterSpec": { bytesReceived: string; bytesSent: string; lastAlive?: string };
-  "specs.SiderolinkSpec": { nodeSubnet: string; nodePublicKey: string; lastEndpoint: string; connected: boolean; virtualAddrport: string; remoteAddr: string; nodeUniqueToken: string };
+  "specs.SiderolinkSpec": { nodeSubnet: string; nodePublicKey: string; lastEndpoint: string; connected: boolean; virtualAddrport: string; remoteAddr: string; nodeUniqueToken: string; claimants: Schemas["batuta.Claimant"][] };
   "specs.StripeSettings": { enabled: boolean; minCommit: number };
   "specs.SupportSpec": { supportEnabled: boolean; officeHours?: Schemas["specs.OfficeHoursConfig"] };
   "specs.SysVersionSpec": { backendVersion: string; instanceName: string; backendApiVersion: number };

@@ -10,20 +10,14 @@
  */
 
 import type { Reason } from "../../lib/base/reason.ts";
-import type { Metadata } from "../../lib/cosi/resource.ts";
-import { ANNOTATION_CLAIMANTS, LABEL_HARDWARE_UUID } from "../labels.ts";
+import type { Metadata, Resource } from "../../lib/cosi/resource.ts";
+import type { Claimant as ClaimantMessage } from "../../proto/gen/batuta/controller_state_pb.ts";
+import { LABEL_HARDWARE_UUID } from "../labels.ts";
 import { JoinReason } from "../reasons/join.ts";
+import type { Link } from "./link.ts";
 
 /** One boot of a refused machine that has presented the node token of a cluster member. */
-export interface Claimant {
-  /** The UUID that it reports. */
-  readonly uuid: string;
-  readonly publicKey: string;
-  /** The source address of its join request. */
-  readonly address: string;
-  /** It was running while the member answered. */
-  readonly isCopy: boolean;
-}
+export type Claimant = Readonly<Omit<ClaimantMessage, "$typeName" | "$unknown">>;
 
 /** The UUID that the hardware of a Link's machine reports. */
 export function hardwareUuidOf({ id, labels }: Pick<Metadata, "id" | "labels">): string {
@@ -39,35 +33,13 @@ export function withHardwareUuid(
   return uuid === id ? others : { ...others, [LABEL_HARDWARE_UUID]: uuid };
 }
 
-/** The claimants of a Link, the latest last. */
-export function claimantsOf(link: Pick<Metadata, "annotations"> | undefined): Claimant[] {
-  return link?.annotations[ANNOTATION_CLAIMANTS]?.split(",").map((entry) => {
-    const [kind, uuid = "", publicKey = "", address = ""] = entry.split(" ");
-    return { uuid, publicKey, address, isCopy: kind === "copy" };
-  }) ?? [];
-}
-
-/** The annotations of a Link with these claimants. */
-export function withClaimants(
-  { annotations }: Pick<Metadata, "annotations">,
-  claimants: readonly Claimant[],
-): Record<string, string> {
-  const { [ANNOTATION_CLAIMANTS]: _, ...others } = annotations;
-  const text = claimants.map(({ isCopy, uuid, publicKey, address }) =>
-    `${isCopy ? "copy" : "returned"} ${uuid} ${publicKey} ${address}`
-  ).join();
-  return text === "" ? others : { ...others, [ANNOTATION_CLAIMANTS]: text };
-}
-
 /** Why a claimant of the machine with this ID is refused. */
 export function describeClaim(id: string, { uuid, address, isCopy }: Claimant): Reason {
   return (isCopy ? JoinReason.MachineCopied : JoinReason.MachineReturned)(id, uuid, address);
 }
 
 /** Why it is in doubt which computer has this machine's data; `undefined` if it is not. */
-export function findIdentityDoubt(
-  link: Pick<Metadata, "id" | "annotations"> | undefined,
-): Reason | undefined {
-  const latest = claimantsOf(link).at(-1);
-  return link && latest && describeClaim(link.id, latest);
+export function findIdentityDoubt(link: Resource<typeof Link> | undefined): Reason | undefined {
+  const latest = link?.spec.claimants.at(-1);
+  return link && latest && describeClaim(link.metadata.id, latest);
 }

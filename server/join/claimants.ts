@@ -10,20 +10,16 @@
  * @module
  */
 
+import { create, equals } from "@bufbuild/protobuf";
 import type { Clock } from "../../lib/base/clock.ts";
 import type { Reconciler } from "../../lib/cosi/engine/reconciler.ts";
 import type { Resource } from "../../lib/cosi/resource.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { deferring } from "../../lib/cosi/state/write_outage.ts";
 import { peekResource, replaceResource } from "../../lib/cosi/typed.ts";
-import { ANNOTATION_CLAIMANTS } from "../../resources/labels.ts";
 import { JoinRefusal } from "../../resources/link/admission.ts";
-import {
-  type Claimant,
-  claimantsOf,
-  withClaimants,
-  withHardwareUuid,
-} from "../../resources/link/identity.ts";
+import { ClaimantSchema } from "../../proto/gen/batuta/controller_state_pb.ts";
+import { type Claimant, withHardwareUuid } from "../../resources/link/identity.ts";
 import { Link } from "../../resources/link/link.ts";
 import { JoinReason } from "../../resources/reasons/join.ts";
 import type { JoinRefusals } from "./refusals.ts";
@@ -66,20 +62,18 @@ export function createClaimants(
     return times;
   };
   const store = async (link: Resource<typeof Link>, claimants: readonly Claimant[]) => {
-    const annotations = withClaimants(link.metadata, claimants);
-    if (annotations[ANNOTATION_CLAIMANTS] === link.metadata.annotations[ANNOTATION_CLAIMANTS]) {
-      return;
-    }
-    await replaceResource(deferring(state), Link, link, { annotations, spec: link.spec });
+    const spec = { ...link.spec, claimants: claimants.map((each) => create(ClaimantSchema, each)) };
+    if (equals(Link.schema, spec, link.spec)) return;
+    await replaceResource(deferring(state), Link, link, { spec });
   };
   return {
     name: "join.Claimants",
     watches: [[
       Link,
-      ({ id, annotations }) => ANNOTATION_CLAIMANTS in annotations || heard.has(id) ? [id] : [],
+      ({ id }) => peekResource(state, Link, id)?.spec.claimants.length || heard.has(id) ? [id] : [],
     ]],
     record: async (link, claimant) => {
-      const known = claimantsOf(link.metadata);
+      const known: readonly Claimant[] = link.spec.claimants;
       const at = known.findIndex(({ publicKey }) => publicKey === claimant.publicKey);
       const claimants = at < 0
         ? [...known, claimant].slice(-MAX_CLAIMANTS)
@@ -89,7 +83,7 @@ export function createClaimants(
     },
     reconcile: async (id) => {
       const link = peekResource(state, Link, id);
-      const known = link?.metadata.phase === "running" ? claimantsOf(link.metadata) : [];
+      const known = link?.metadata.phase === "running" ? link.spec.claimants : [];
       if (link === undefined || known.length === 0) {
         if (CODES.includes(peekResource(state, JoinRefusal, id)?.spec.code ?? "")) {
           await refusals.clear(id);
@@ -116,10 +110,9 @@ export async function acceptClaimant(
   link: Resource<typeof Link>,
   uuid: string,
 ): Promise<void> {
-  const others = claimantsOf(link.metadata).filter((claimant) => claimant.uuid !== uuid);
+  const claimants = link.spec.claimants.filter((claimant) => claimant.uuid !== uuid);
   await replaceResource(state, Link, link, {
     labels: withHardwareUuid(link.metadata, uuid),
-    annotations: withClaimants(link.metadata, others),
-    spec: link.spec,
+    spec: { ...link.spec, claimants },
   });
 }

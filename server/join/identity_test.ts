@@ -97,7 +97,7 @@ Deno.test("a member under another UUID is refused until that is confirmed", asyn
   await acceptClaimant(site.state, site.link(), Y);
   site.restart();
   for (const key of ["new", "new", "next"]) strictEqual(await site.join(Y, key, ""), "fdae::a/64");
-  strictEqual(findIdentityDoubt(site.link().metadata), undefined);
+  strictEqual(findIdentityDoubt(site.link()), undefined);
   strictEqual(machineIdOf(site.state, Y), X);
   strictEqual(await site.join(X, "old-board"), "MachineReturned");
 });
@@ -110,7 +110,7 @@ Deno.test("a copy gets no tunnel, also while the member is off and after a serve
     site.restart();
     strictEqual(await site.join(uuid, "copy"), "MachineCopied");
     strictEqual(await site.join(X, "rebooted"), "fdae::a/64");
-    strictEqual(findIdentityDoubt(site.link().metadata)?.code, "MachineCopied");
+    strictEqual(findIdentityDoubt(site.link())?.code, "MachineCopied");
     await acceptClaimant(site.state, site.link(), uuid);
     strictEqual(await site.join(uuid, "copy"), "fdae::a/64");
   }
@@ -122,7 +122,7 @@ Deno.test("a copy is forgotten after three minutes of silence that the server ha
     site.nowMs += seconds * 1000;
     await site.reconcile();
     await site.reconcile();
-    return findIdentityDoubt(site.link().metadata) !== undefined;
+    return findIdentityDoubt(site.link()) !== undefined;
   };
   await site.join(X, "copy");
   ok(await isHeldAfter(170));

@@ -21,12 +21,7 @@ import {
   LABEL_MACHINE_REQUEST,
   LABEL_VIRTUAL_ENDPOINT,
 } from "../../resources/labels.ts";
-import {
-  claimantsOf,
-  hardwareUuidOf,
-  withClaimants,
-  withHardwareUuid,
-} from "../../resources/link/identity.ts";
+import { hardwareUuidOf, withHardwareUuid } from "../../resources/link/identity.ts";
 import { Link } from "../../resources/link/link.ts";
 import { MachineReadmission } from "../../resources/link/admission.ts";
 import { MachineStatusSnapshot } from "../../resources/machine/machine.ts";
@@ -84,6 +79,8 @@ export async function writeLink(
       connected: false,
       remoteAddr: request.remoteAddress,
       virtualAddrport: address.virtualEndpoint,
+      claimants: link?.spec.claimants.filter(({ publicKey }) => publicKey !== request.publicKey) ??
+        [],
     },
   };
   if (link === undefined) {
@@ -121,8 +118,7 @@ export function withJoinAddresses(state: StateCore, port: JoinPort): JoinPort {
 }
 
 function annotationsOf({ request, admission, link }: LinkRecord): Record<string, string> {
-  const others = claimantsOf(link?.metadata).filter((each) => each.publicKey !== request.publicKey);
-  const annotations = link === undefined ? {} : withClaimants(link.metadata, others);
+  const annotations = { ...link?.metadata.annotations };
   if (admission.markPersistent) {
     annotations[ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN] = "";
     delete annotations[ANNOTATION_RECLAIMED_WITHOUT_NODE_TOKEN];

@@ -27,7 +27,6 @@ import {
   LABEL_CLUSTER,
   LABEL_HARDWARE_UUID,
 } from "../../resources/labels.ts";
-import { claimantsOf } from "../../resources/link/identity.ts";
 import { MachineStatusSnapshot } from "../../resources/machine/machine.ts";
 import { MachineStatusEvent_MachineStage as Stage } from "../../proto/gen/talos/machine_pb.ts";
 import { Link, NodeUniqueToken } from "../../resources/link/link.ts";
@@ -60,7 +59,7 @@ export function readRegisteredMachine(
     isTokenReset: ANNOTATION_NODE_TOKEN_RESET in annotations,
     hardwareUuid: metadata.labels[LABEL_HARDWARE_UUID],
     get copyKeys() {
-      return claimantsOf(metadata).filter(({ isCopy }) => isCopy).map(({ publicKey }) => publicKey);
+      return spec.claimants.filter(({ isCopy }) => isCopy).map(({ publicKey }) => publicKey);
     },
     get mayBeRunning() {
       return spec.connected && !hasBootEnded(state, id, spec.nodePublicKey);

@@ -96,7 +96,7 @@ export async function runMachineReadmit(word: string, options: ReadmitOptions): 
         );
       }
     }
-    const doubt = findIdentityDoubt(link?.metadata);
+    const doubt = findIdentityDoubt(link);
     if (doubt !== undefined) {
       console.error(`batuta: this does not admit a machine with its disk: ${doubt.message}`);
     }

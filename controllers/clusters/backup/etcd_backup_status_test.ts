@@ -15,11 +15,7 @@ import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statu
 import { ClusterSecret, ClusterUUID } from "../../../resources/cluster/cluster_identity.ts";
 import { etcdBackupStatusController, inOrderOfSources } from "./etcd_backup_status.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import {
-  ANNOTATION_CLAIMANTS,
-  LABEL_CLUSTER,
-  LABEL_CONTROL_PLANE_ROLE,
-} from "../../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import type { EtcdObservation } from "../../../talos/etcd_disk.ts";
@@ -94,9 +90,7 @@ Deno.test("no backup is taken from a control plane of which a copy runs", async 
   const labels = { [LABEL_CLUSTER]: "c", [LABEL_CONTROL_PLANE_ROLE]: "" };
   await harness.create(ClusterMachine, "a", {}, { labels });
   await harness.create(Machine, "a", { connected: true });
-  await harness.create(Link, "a", {}, {
-    annotations: { [ANNOTATION_CLAIMANTS]: "copy a key ::1" },
-  });
+  await harness.create(Link, "a", { claimants: [{ uuid: "a", address: "::1", isCopy: true }] });
   await bootstrap(harness);
   await harness.create(EtcdManualBackup, "c", {});
   await harness.eventually(

@@ -85,7 +85,7 @@ export async function listMachines(
       isLeaving: metadata.phase !== "running",
       knownMember: identity?.spec.etcdMemberId ?? 0n,
       target: machine?.spec.connected ? target : undefined,
-      doubt: findIdentityDoubt(link?.metadata),
+      doubt: findIdentityDoubt(link),
     };
   }));
 }

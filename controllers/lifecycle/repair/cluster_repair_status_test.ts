@@ -14,7 +14,6 @@ import {
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import {
-  ANNOTATION_CLAIMANTS,
   ANNOTATION_WAS_READY,
   LABEL_CLUSTER,
   LABEL_CONNECTED,
@@ -71,9 +70,7 @@ Deno.test("a repair waits for a restore, and skips a machine that is upgraded or
     "c",
     ({ spec }) => match(spec.reason, /going through a change/),
   );
-  await harness.create(Link, "a", {}, {
-    annotations: { [ANNOTATION_CLAIMANTS]: "returned y key" },
-  });
+  await harness.create(Link, "a", { claimants: [{ uuid: "y" }] });
   await harness.destroy(MachineSetSlots, "p");
   await harness.restart();
   await harness.eventually(

@@ -170,9 +170,7 @@ export async function gatherRepairFacts(
       : undefined;
     const slot = slots.get(id);
     const isOut = !status.spec.ready && outOfServiceOf(await reader.find(DisruptionRequest, id));
-    const doubt = status.spec.ready
-      ? undefined
-      : findIdentityDoubt((await reader.find(Link, id))?.metadata);
+    const doubt = status.spec.ready ? undefined : findIdentityDoubt(await reader.find(Link, id));
     members.push({
       id,
       ...status.spec.isRemoved && { isRemovalStalled: await isStalled(id, reader) },

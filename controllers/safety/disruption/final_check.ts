@@ -137,7 +137,7 @@ export async function runFinalCheck(
     return {
       ...await readHolds(machine, intent.purpose, reader, clock.nowMs()),
       window: undefined,
-      identity: findIdentityDoubt((await reader.find(Link, machine.metadata.id))?.metadata),
+      identity: findIdentityDoubt(await reader.find(Link, machine.metadata.id)),
       turn,
     };
   };

@@ -16,7 +16,6 @@ import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { fakeTarget } from "../etcd/testing.ts";
 import {
-  ANNOTATION_CLAIMANTS,
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_NOT_READY_REASON,
@@ -78,7 +77,8 @@ const CHANGES = {
     w.put(ClusterMaintenance, "c", { windows: [{ cron: "0 2 1 6 *", duration: "1h" }] }),
   locked: (w, id) => w.put(MachineSetNode, id, {}, { [ANNOTATION_MACHINE_LOCKED]: "" }),
   clusterLocked: (w) => w.put(Cluster, "c", {}, { [ANNOTATION_CLUSTER_LOCKED]: "" }),
-  copied: (w, id) => w.put(Link, id, {}, { [ANNOTATION_CLAIMANTS]: `copy ${id} key 192.0.2.1` }),
+  copied: (w, id) =>
+    w.put(Link, id, { claimants: [{ uuid: id, address: "192.0.2.1", isCopy: true }] }),
   restoring: (w) => w.put(EtcdRecoveryStatus, "c", { phase: Phase.WIPING }),
   stateRestored: (w, id) => w.put(RestoreCheck, "c", { pending: [id] }),
   now: request({ purpose: Purpose.REBOOT, now: true }),

@@ -10,7 +10,6 @@ import {
   StagedUpgradeSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
-import { withClaimants } from "../../../resources/link/identity.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { MachineProblems } from "../../../resources/machine/machine_problems.ts";
 import { LastingReason } from "../../../resources/reasons/lasting.ts";
@@ -207,8 +206,7 @@ Deno.test("a member's new hardware is in its timeline, however often that boots"
   await after(5_000);
   const claimant = { uuid: "new", address: "10.0.0.9", isCopy: false };
   for (const publicKey of ["first", "second"]) {
-    const annotations = withClaimants({ annotations: {} }, [{ ...claimant, publicKey }]);
-    await site.put(Link, ID, {}, { annotations });
+    await site.put(Link, ID, { claimants: [{ ...claimant, publicKey }] });
   }
   await site.put(Link, ID, {}, { labels: { [LABEL_HARDWARE_UUID]: "new" } });
   deepStrictEqual(await after(5_000), [

@@ -29,7 +29,7 @@ import { errorOf, HealthGateFailure } from "../../../resources/config/health_gat
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
 import { ANNOTATION_WAS_READY } from "../../../resources/labels.ts";
-import { type Claimant, claimantsOf, hardwareUuidOf } from "../../../resources/link/identity.ts";
+import { type Claimant, hardwareUuidOf } from "../../../resources/link/identity.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repair_status.ts";
@@ -104,9 +104,9 @@ export const CLUSTER_RULES: readonly Rule[] = [
 
   rule(Link, "machine", ({ before, after, id }) => {
     if (!before || !after) return [];
-    const known = claimantsOf(before.metadata);
+    const known = before.spec.claimants;
     // The refusal of a claimant with the member's own UUID is a problem of this cluster already.
-    const added = claimantsOf(after.metadata).filter(({ uuid, isCopy }) =>
+    const added = after.spec.claimants.filter(({ uuid, isCopy }) =>
       uuid !== id && !known.some((each) => each.uuid === uuid && each.isCopy === isCopy)
     );
     const uuid = hardwareUuidOf(after.metadata);

@@ -50,7 +50,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { lookupsOf } from "../../../controllers/shared/state_lookups.ts";
 import { describeSuccessorDisk } from "./erased_storage.ts";
 import { describeOwnPatches } from "./own_patches.ts";
-import { claimantsOf, describeClaim, findIdentityDoubt } from "../../../resources/link/identity.ts";
+import { describeClaim, findIdentityDoubt } from "../../../resources/link/identity.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
 
@@ -115,8 +115,9 @@ export async function setLocked(operation: Operation, isLocked: boolean): Promis
 export async function replace(operation: Operation, successor: string): Promise<string[]> {
   const { state, policy, call, id, cluster = "" } = operation;
   const node = getUnlocked(operation);
-  const link = peekResource(state, Link, id)?.metadata;
-  const claimant = claimantsOf(link).findLast(({ uuid }) => uuid === successor);
+  const claimant = peekResource(state, Link, id)?.spec.claimants.findLast(({ uuid }) =>
+    uuid === successor
+  );
   if (claimant !== undefined) throw refusal(operation, describeClaim(id, claimant).message);
   if (successor !== "") {
     policy.check("get", refOf(MachineStatus, successor), call);
@@ -276,6 +277,6 @@ function describeRemoval({ state, id, cluster }: Operation, node: Node): string 
 
 function describeHold({ state, clock, id, cluster = "" }: Operation): string[] {
   const hold = findHold(peekResource(state, ClusterMaintenance, cluster)?.spec, clock.nowMs());
-  return [hold?.blocker, findIdentityDoubt(peekResource(state, Link, id)?.metadata)]
+  return [hold?.blocker, findIdentityDoubt(peekResource(state, Link, id))]
     .flatMap((reason) => reason ? `it may have to wait before it leaves: ${reason.message}` : []);
 }

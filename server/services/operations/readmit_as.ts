@@ -10,7 +10,7 @@ import { peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { ANNOTATION_REPLACE, LABEL_INFRA_PROVIDER_ID } from "../../../resources/labels.ts";
-import { claimantsOf, hardwareUuidOf } from "../../../resources/link/identity.ts";
+import { hardwareUuidOf } from "../../../resources/link/identity.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { acceptClaimant } from "../../join/claimants.ts";
 import { isMember } from "../../join/registered_machine.ts";
@@ -25,7 +25,7 @@ export async function readmitAs(operation: Operation, uuid: string): Promise<str
   const { state, id, authorizer, call, answers } = operation;
   const link = peekResource(state, Link, id);
   if (link?.metadata.phase !== "running") throw refusal(operation, "it has not joined this server");
-  const claimant = claimantsOf(link.metadata).findLast((each) => each.uuid === uuid);
+  const claimant = link.spec.claimants.findLast((each) => each.uuid === uuid);
   if (claimant === undefined) {
     if (hardwareUuidOf(link.metadata) === uuid) return [`it is known by UUID ${uuid} already`];
     throw refusal(

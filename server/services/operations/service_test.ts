@@ -12,7 +12,6 @@ import { InfraMachine, InfraMachineConfig } from "../../../resources/provider/in
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
-  ANNOTATION_CLAIMANTS,
   ANNOTATION_MAY_DRAIN,
   ANNOTATION_MAY_LEAVE,
   LABEL_CLUSTER,
@@ -145,8 +144,8 @@ Deno.test("new hardware is confirmed only for a claimant, and while the member i
   const request = { machine: MEMBER, uuid: FREE.toUpperCase() };
   for (const id of [MEMBER, FREE]) await putResource(state, Link, { id, spec: {} });
   await assert.rejects(operations.readmitAs(request), /no running machine with UUID/);
-  const annotations = { [ANNOTATION_CLAIMANTS]: `returned ${FREE} key 192.0.2.7` };
-  await putResource(state, Link, { id: MEMBER, spec: {}, annotations });
+  const claimants = [{ uuid: FREE, publicKey: "key", address: "192.0.2.7" }];
+  await putResource(state, Link, { id: MEMBER, spec: { claimants } });
   await assert.rejects(operations.replace({ machine: MEMBER, successor: FREE }), /readmit .* --as/);
   await assert.rejects(operations.readmitAs(request), /still answers, so .* is a copy/);
   answering.delete(MEMBER);

@@ -153,7 +153,7 @@ export class Explainer {
     };
     const refusal = state === MachineState.NEEDS_YOU
       ? this.#findRefusal(id)
-      : findIdentityDoubt(peekResource(this.#reader, Link, id)?.metadata);
+      : findIdentityDoubt(peekResource(this.#reader, Link, id));
     for (
       const reason of [this.#findClockFault(machine), this.#findPause(machine), refusal ?? cause]
     ) {

@@ -13,7 +13,6 @@ import {
   StrangerRefusal,
 } from "../../../resources/link/admission.ts";
 import { Link as MachineLink } from "../../../resources/link/link.ts";
-import { claimantsOf } from "../../../resources/link/identity.ts";
 import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
 import { JoinReason } from "../../../resources/reasons/join.ts";
 import type { Api } from "../../core/connection/api.ts";
@@ -82,7 +81,7 @@ async function splitPlan(api: Api, id: string): Promise<Plan> {
 
 async function readmitAsPlan(api: Api, machine: string): Promise<Plan> {
   const link = await api.find(MachineLink, machine);
-  const request = { machine, uuid: claimantsOf(link?.metadata).at(-1)?.uuid ?? machine };
+  const request = { machine, uuid: link?.spec.claimants.at(-1)?.uuid ?? machine };
   const ask = (dryRun: boolean) =>
     api.client(MachineOperationService).readmitAs({ ...request, dryRun });
   return {
