@@ -242,7 +242,6 @@ export function gitSourceStatusController(ports: GitSourcePorts): Controller {
     },
     plan: ({ spec }, facts) => planSourceSync(spec, facts),
     act: async (source, action: SyncAction, { facts, signal }) => {
-      if (action === "repeat") return requests.wake?.(source.metadata.id);
       const actor = actorOf(ports, source, signal, facts.commit);
       const failure = await applyReview(ports, action.review, actor).catch((error) =>
         failureOf(error, signal)

@@ -44,8 +44,11 @@ type Fields = Omit<
   "$typeName"
 >;
 
-/** Syncs again once the status is stored, or applies a review. `ifFailed` then overrides the status. */
-export type SyncAction = "repeat" | { readonly review: Review; readonly ifFailed: Fields };
+/** Applies a review. If that fails, `ifFailed` overrides the status. */
+export interface SyncAction {
+  readonly review: Review;
+  readonly ifFailed: Fields;
+}
 
 const MAX_LISTED = 100;
 const MAX_MESSAGE_LENGTH = 2_000;
@@ -185,7 +188,8 @@ export function planSourceSync(
     hasChanged(delegationOf(before), delegationOf(kept));
   if (claims.length > 0 || isDelegating) {
     const fields = { pending, inventory: [...inventory, ...claims] };
-    return write(GitSourceReason.GitSyncInProgress(), fields, "repeat");
+    // Syncs again once the status is stored.
+    return { ...write(GitSourceReason.GitSyncInProgress(), fields), retryAfterMs: 0 };
   }
   const action = { review, ifFailed: { ...kept, pending, pendingDiffs } };
   return write(...resultOf(review, facts), review.allowed.length > 0 ? action : undefined);
