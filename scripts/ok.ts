@@ -19,6 +19,8 @@ export interface Step {
   /** How to fix a failure, if the output does not make that obvious. */
   readonly hint?: string;
   readonly env?: Readonly<Record<string, string>>;
+  /** The runtime can hang. After this time in ms, the step is killed and runs once more. */
+  readonly timeoutMs?: number;
 }
 
 /** The result of a step. */
@@ -28,6 +30,9 @@ export interface StepResult {
   readonly output: string;
   readonly seconds: number;
 }
+
+/** The slowest check takes three minutes on two busy cores. */
+const CHECK_TIMEOUT_MS = 600_000;
 
 const CHECKS: readonly Step[] = [
   { name: "check", args: ["check", "--quiet", "."] },
@@ -55,7 +60,7 @@ const CHECKS: readonly Step[] = [
   },
   { name: "budgets", args: script("check_ui_budgets.ts") },
   { name: "tidy", args: script("tidy.ts") },
-];
+].map((step) => ({ ...step, timeoutMs: CHECK_TIMEOUT_MS }));
 
 const TEST: Step = { name: "test", args: script("run_tests.ts") };
 
@@ -64,22 +69,43 @@ export function script(name: string, ...args: readonly string[]): string[] {
   return ["run", "--allow-all", "--no-prompt", `scripts/${name}`, ...args];
 }
 
-/** Runs one step to completion, and combines its stderr and stdout. */
+/** Runs a step's command, and combines its stderr and stdout. Returns nothing after its timeout. */
+async function runCommand(
+  { args, env, timeoutMs }: Step,
+  cwd: string,
+): Promise<Pick<StepResult, "code" | "output"> | undefined> {
+  const child = new Deno.Command(Deno.execPath(), {
+    args: [...args],
+    cwd,
+    env: { NO_COLOR: "1", DENO_NO_UPDATE_CHECK: "1", RUST_BACKTRACE: "0", ...env },
+    stdin: "null",
+    stdout: "piped",
+    stderr: "piped",
+  }).spawn();
+  const timeout = Promise.withResolvers<undefined>();
+  const timer = timeoutMs === undefined ? undefined : setTimeout(timeout.resolve, timeoutMs);
+  // A process that the command has started can keep the pipes open, so the timeout ends the wait.
+  const ended = await Promise.race([child.output(), timeout.promise]);
+  clearTimeout(timer);
+  if (ended === undefined) {
+    child.kill("SIGKILL");
+    await child.status;
+    return undefined;
+  }
+  const parts = [ended.stderr, ended.stdout].map((part) => new TextDecoder().decode(part).trim());
+  return { code: ended.code, output: parts.filter(Boolean).join("\n") };
+}
+
+/** Runs one step to completion. */
 export async function runStep(step: Step, cwd: string = ROOT): Promise<StepResult> {
   const start = performance.now();
-  const { code, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
-    args: [...step.args],
-    cwd,
-    env: { NO_COLOR: "1", DENO_NO_UPDATE_CHECK: "1", RUST_BACKTRACE: "0", ...step.env },
-    stdin: "null",
-  }).output();
-  const decoder = new TextDecoder();
-  return {
-    step,
-    code,
-    output: [stderr, stdout].map((part) => decoder.decode(part).trim()).filter(Boolean).join("\n"),
-    seconds: (performance.now() - start) / 1000,
-  };
+  let result = await runCommand(step, cwd);
+  if (result === undefined) {
+    console.log(`${step.name} did not end within ${step.timeoutMs} ms, and runs once more`);
+    result = await runCommand(step, cwd) ??
+      { code: 124, output: `It did not end within ${step.timeoutMs} ms, twice` };
+  }
+  return { step, ...result, seconds: (performance.now() - start) / 1000 };
 }
 
 /**

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { renderResult, runSteps, type Step, type StepResult } from "./ok.ts";
+import { renderResult, runStep, runSteps, type Step, type StepResult } from "./ok.ts";
 
 function evaluate(name: string, code: string): Step {
   return { name, args: ["eval", code] };
@@ -16,6 +16,12 @@ Deno.test("runSteps() runs every step and reports each, also after a failure", a
   );
   deepStrictEqual(reported.toSorted(), ["bad 3", "good 0", "last 0"]);
   strictEqual(results.length, 3);
+});
+
+Deno.test("runStep() kills a step that hangs, and fails it after a second try", async () => {
+  const step = { ...evaluate("hangs", "while (true);"), timeoutMs: 50 };
+  const { code, output } = await runStep(step);
+  deepStrictEqual([code, output], [124, "It did not end within 50 ms, twice"]);
 });
 
 function failed(output: string): StepResult {
