@@ -83,7 +83,9 @@ async function runCommand(
     stderr: "piped",
   }).spawn();
   const timeout = Promise.withResolvers<undefined>();
-  const timer = timeoutMs === undefined ? undefined : setTimeout(timeout.resolve, timeoutMs);
+  const timer = timeoutMs === undefined
+    ? undefined
+    : setTimeout(() => timeout.resolve(undefined), timeoutMs);
   // A process that the command has started can keep the pipes open, so the timeout ends the wait.
   const ended = await Promise.race([child.output(), timeout.promise]);
   clearTimeout(timer);

@@ -37,7 +37,8 @@ export async function createFleet(
   const settings = { kubernetesProxy: { bindAddress: `127.0.0.1:${freeTcpPort()}` } };
   const server = cleanup.use(await startServerProcess({ program, settings }));
   const { signal } = new AbortController();
-  const site: Site = { server, labs: [], signal, emptyKib: Promise.resolve(0), machines: 0 };
+  const emptyKib = Promise.resolve({ current: NaN, baseline: NaN });
+  const site: Site = { server, labs: [], signal, emptyKib, machines: 0 };
   cleanup.defer(async () => void await Promise.all(site.labs.map((lab) => lab.stop("kill"))));
   const clusters = await createMembers(site, members, Math.ceil(members / MEMBERS_OF_A_CLUSTER));
   const channel = createChannel({

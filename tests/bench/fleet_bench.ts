@@ -6,8 +6,8 @@
  * Usage: `fleet_bench.ts [SIZE…]`. Each size runs with a new compiled server on SQLite. A size is a
  * number of machines; `1000+4000` adds them in steps; `100:15` creates 15 clusters of them. The
  * emulated machines run in other processes, with real tunnels and sessions. `20:3x500` copies the
- * state of such a fleet 500 times, and simulates the connections. `docs/internals/benchmarks.md`
- * has the method and the variables.
+ * state of such a fleet 500 times, and simulates the connections. `100:15-create` only creates the
+ * clusters. `docs/internals/benchmarks.md` has the method and the variables.
  *
  * @module
  */
@@ -22,7 +22,7 @@ import { KubernetesStatus } from "../../resources/kubernetes/nodes.ts";
 import { LABEL_READY_TO_USE } from "../../resources/labels.ts";
 import { NodeUniqueTokenStatus } from "../../resources/link/link.ts";
 import { Machine, MachineStatus } from "../../resources/machine/machine.ts";
-import { type ServerProcess, startServerProcess } from "../support/server_process.ts";
+import { startServerProcess } from "../support/server_process.ts";
 import { writeExecutable } from "../support/program.ts";
 import { cpuMs, median, residentKib, sized } from "./figures.ts";
 import {
@@ -34,11 +34,13 @@ import {
   untilAllHave,
   untilNamed,
 } from "./fleet_client.ts";
-import { BASELINE, createLauncher, type Launcher } from "./fleet_launcher.ts";
+import { BASELINE, createLauncher, type Launcher, type Release } from "./fleet_launcher.ts";
+import { createMembers } from "./fleet_members.ts";
 import { measureMembers } from "./fleet_restarts.ts";
 import type { SimulationFigures } from "./fleet_simulation.ts";
 import {
   cpuOf,
+  HAS_IDLE_PHASES,
   HAS_SESSION,
   inTime,
   labOf,
@@ -49,6 +51,7 @@ import {
   settle,
   SETTLE_MS,
   show,
+  showIdle,
   type Site,
   until,
   untilQuiet,
@@ -56,8 +59,6 @@ import {
 import { type LineProcess, startProgram } from "./line_process.ts";
 
 const SIZES = sized(["100", "1000+4000", "20:3x500"], ["20", "7:1x5"]);
-
-const HAS_IDLE_PHASES = Deno.env.get("BATUTA_BENCH_IDLE") !== "0";
 
 /** The time limit for the default sizes, in ms. Results up to that point are kept. */
 const USUAL_MS = 520_000;
@@ -196,7 +197,7 @@ async function measureReal(site: Site, { steps }: Size): Promise<() => Promise<v
   if (!HAS_IDLE_PHASES || site.machines < RESTING_MACHINES) return () => Promise.resolve();
   return async () => {
     await settle(site);
-    await measureIdle(site, `${site.machines} machines`);
+    showIdle(`${site.machines} machines`, await measureIdle(site));
   };
 }
 
@@ -214,16 +215,35 @@ async function burstOf(program: string, steps: readonly number[], shared: Shared
   return kb;
 }
 
-async function measureBursts(launcher: Launcher, { steps }: Size, shared: Shared): Promise<void> {
-  const of = async (release: "baseline" | "current"): Promise<number> => {
+/** The server's CPU time to create a member on a new server, in ms. */
+async function creationOf(program: string, size: Size, shared: Shared): Promise<number> {
+  await using cleanup = new AsyncDisposableStack();
+  const site = await openSite(cleanup, program, shared);
+  const beforeMs = await cpuMs(site.server.pid);
+  await createMembers(site, size.steps.reduce((sum, added) => sum + added), size.clusters);
+  return (await cpuMs(site.server.pid) - beforeMs) / site.machines;
+}
+
+/** Reports the median of a measurement on new servers, beside that of the baseline. */
+async function compare(
+  launcher: Launcher,
+  name: string,
+  unit: string,
+  measure: () => Promise<number>,
+): Promise<void> {
+  const of = async (release: Release): Promise<number> => {
     await launcher.select(release);
     const rounds = [];
-    while (rounds.length < ROUNDS) rounds.push(await burstOf(launcher.path, steps, shared));
+    while (rounds.length < ROUNDS) rounds.push(await measure());
     return median(rounds);
   };
   const own = await of("current");
-  const peer = BASELINE ? { peer: "baseline", peerValue: await of("baseline") } : undefined;
-  show(`${steps.join("+")} bare-metal machines: peak RSS per added machine`, own, "KB", peer);
+  show(
+    name,
+    own,
+    unit,
+    BASELINE ? { peer: "baseline", peerValue: await of("baseline") } : undefined,
+  );
 }
 
 type Shared = Pick<Site, "signal" | "emptyKib">;
@@ -241,7 +261,7 @@ async function openSite(
 }
 
 interface Size {
-  readonly isBareMetal: boolean;
+  readonly only: string | undefined;
   readonly steps: readonly number[];
   readonly clusters: number;
   /** 0 for a fleet that is not simulated. */
@@ -249,42 +269,44 @@ interface Size {
 }
 
 function parseSize(size: string): Size {
-  if (!/^[1-9]\d*(?:\+[1-9]\d*)*(?:-metal|(?::\d+)?(?:x[1-9]\d{0,3})?)$/.test(size)) {
+  if (
+    !/^[1-9]\d*(?:\+[1-9]\d*)*(?:-metal|:[1-9]\d*-create|(?::\d+)?(?:x[1-9]\d{0,3})?)$/.test(size)
+  ) {
     throw new Error(
-      `"${size}" is not a valid size: use 1000, 1000+4000, 100+400-metal, 100:15 for clusters, or 20:3x500`,
+      `"${size}" is not a valid size: use 1000, 1000+4000, 100+400-metal, 100:15 for clusters, 100:15-create, or 20:3x500`,
     );
   }
-  const [fleet = "", times = "0"] = size.replace("-metal", "").split("x");
+  const [numbers = "", only] = size.split("-");
+  const [fleet = "", times = "0"] = numbers.split("x");
   const [machines = "", clusters = "0"] = fleet.split(":");
   const steps = machines.split("+").map(Number);
   if (Number(clusters) > steps.reduce((sum, added) => sum + added)) {
     throw new Error(`"${size}" has more clusters than machines: write the machines first`);
   }
-  return {
-    steps,
-    clusters: Number(clusters),
-    times: Number(times),
-    isBareMetal: size.endsWith("-metal"),
-  };
+  return { steps, clusters: Number(clusters), times: Number(times), only };
 }
 
-/** Measures the idle RSS of a server without machines, in KiB. */
-async function measureEmpty(server: ServerProcess): Promise<number> {
-  await using empty = server;
-  show(
-    "no machines: RSS after the first start",
-    await residentKib(empty.pid) / 1024,
-    "MiB",
-  );
-  await systemClock.sleep(2 * SETTLE_MS);
-  const kib = await residentKib(empty.pid);
-  show("no machines: idle RSS", kib / 1024, "MiB");
-  show(
-    "no machines: idle anonymous RSS",
-    await residentKib(empty.pid, "RssAnon") / 1024,
-    "MiB",
-  );
-  return kib;
+/**
+ * Measures the idle RSS of servers without machines, in KiB. They idle during the first sizes
+ * without affecting them.
+ */
+async function measureEmpty(program: string): Promise<Record<Release, number>> {
+  const of = async (executable: string): Promise<[number, number]> => {
+    // Each gets its own copy, as in production: pages shared with another process are not released.
+    await using cleanup = new AsyncDisposableStack();
+    const copy = cleanup.adopt(await Deno.makeTempFile(), Deno.remove);
+    await writeFile(copy, await Deno.readFile(executable), { flush: true });
+    await Deno.chmod(copy, 0o755);
+    const { pid } = cleanup.use(await startServerProcess({ program: copy }));
+    await systemClock.sleep(2 * SETTLE_MS);
+    return [await residentKib(pid), await residentKib(pid, "RssAnon")];
+  };
+  const [own, baseline] = await Promise.all([of(program), BASELINE ? of(BASELINE) : undefined]);
+  for (const [at, what] of [[0, "idle RSS"], [1, "idle anonymous RSS"]] as const) {
+    const peer = baseline && { peer: "baseline", peerValue: baseline[at] / 1024 };
+    show(`no machines: ${what}`, own[at] / 1024, "MiB", peer);
+  }
+  return { current: own[0], baseline: (baseline ?? own)[0] };
 }
 
 async function measure(
@@ -298,8 +320,15 @@ async function measure(
   for (const size of sizes) {
     // Idle measurements and simulations count CPU time and bytes, so they can run concurrently.
     if (size.times === 0) await before;
-    if (size.isBareMetal) {
-      await measureBursts(launcher, size, shared);
+    const machines = size.steps.join("+");
+    if (size.only === "metal") {
+      const name = `${machines} bare-metal machines: peak RSS per added machine`;
+      await compare(launcher, name, "KB", () => burstOf(launcher.path, size.steps, shared));
+      continue;
+    }
+    if (size.only === "create") {
+      const name = `${machines} members of ${size.clusters} clusters: CPU to create a member`;
+      await compare(launcher, name, "ms", () => creationOf(launcher.path, size, shared));
       continue;
     }
     const hasMembers = size.clusters > 0 && size.times === 0;
@@ -333,14 +362,9 @@ if (import.meta.main) {
   cleanup.defer(() => Deno.remove(program));
   await writeExecutable(program);
   const signal = isUsual ? AbortSignal.timeout(USUAL_MS) : new AbortController().signal;
-  // The empty server idles during the first sizes without affecting them. It gets its own copy of
-  // the executable, as in production, because pages shared with another process are not released.
-  const own = `${program}.empty`;
-  await writeFile(own, await Deno.readFile(program), { mode: 0o755, flush: true });
-  cleanup.defer(() => Deno.remove(own));
   const resting = HAS_IDLE_PHASES
-    ? measureEmpty(await startServerProcess({ program: own }))
-    : Promise.resolve(NaN);
+    ? measureEmpty(program)
+    : Promise.resolve({ current: NaN, baseline: NaN });
   const launcher = createLauncher(program);
   cleanup.defer(() => Deno.remove(launcher.path));
   await measure(sizes, launcher, { signal, emptyKib: resting }).catch((error) => {

@@ -11,6 +11,7 @@ import { refOf, type ResourceType } from "../../lib/cosi/resource.ts";
 import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
 import type { State } from "../../lib/cosi/state/state.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import {
   LABEL_CLUSTER,
@@ -18,7 +19,7 @@ import {
   LABEL_MACHINE_SET,
   LABEL_WORKER_ROLE,
 } from "../../resources/labels.ts";
-import { MachineStatus } from "../../resources/machine/machine.ts";
+import { Machine, MachineStatus } from "../../resources/machine/machine.ts";
 import { CACHED_TYPES } from "../../resources/talos_cache/cached_types.ts";
 import { createResource, type ServerProcess, TALOS_VERSION } from "../support/server_process.ts";
 
@@ -134,15 +135,21 @@ export async function createCluster(
   }
 }
 
-/** The IDs that met any of the goals in a change between the server's start and the signal. */
-export async function findEver(
+const IS_DOWN: readonly Goal[] = [
+  { type: Machine, holds: (raw) => !raw.decode(Machine.schema).connected },
+  { type: ClusterMachineStatus, holds: (raw) => !raw.decode(ClusterMachineStatus.schema).ready },
+];
+
+/** The machines that a change reports as down until the signal, from the server's start or now. */
+export async function findDown(
   state: State,
-  goals: readonly Goal[],
+  since: "start" | "now",
   signal: AbortSignal,
 ): Promise<Set<string>> {
   const ids = new Set<string>();
-  await Promise.all(goals.map(async ({ type, holds }) => {
-    for await (const events of await state.watchKind(type, { tailEvents: 4096, signal })) {
+  const options = { ...since === "start" && { tailEvents: 4096 }, signal };
+  await Promise.all(IS_DOWN.map(async ({ type, holds }) => {
+    for await (const events of await state.watchKind(type, options)) {
       for (const { type: change, resource, error } of events) {
         if (change === "errored") {
           throw new Error(`The watch of ${type.type} was cut off: ${error}`);

@@ -9,11 +9,13 @@ import { shellWord } from "../../lib/base/shell.ts";
 /** The executable of an earlier release, which is measured with the same machines. */
 export const BASELINE: string | undefined = Deno.env.get("BATUTA_BENCH_BASELINE") || undefined;
 
+export type Release = "baseline" | "current";
+
 export interface Launcher {
   /** The program to start as the server. */
   readonly path: string;
   /** Selects the executable of the next start. Without a baseline, it is always the current one. */
-  select(release: "baseline" | "current"): Promise<void>;
+  select(release: Release): Promise<void>;
 }
 
 function allowedCores(): number[] {

@@ -3,20 +3,21 @@
 /** Measures a fleet of cluster members: its creation, restarts of the server, and its idle cost. @module */
 
 import { dirname, join } from "node:path";
-import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
-import { Machine } from "../../resources/machine/machine.ts";
 import { cpuMs, median, residentKib, sized } from "./figures.ts";
-import { findEver, type Goal, logUnexpectedExit, untilNamed } from "./fleet_client.ts";
-import { BASELINE, type Launcher } from "./fleet_launcher.ts";
+import { findDown, logUnexpectedExit, untilNamed } from "./fleet_client.ts";
+import { BASELINE, type Launcher, type Release } from "./fleet_launcher.ts";
 import { type Clusters, createMembers, step, untilTrue } from "./fleet_members.ts";
 import {
   askLabs,
   cpuOf,
+  HAS_IDLE_PHASES,
+  type Idle,
   measureIdle,
   ROUNDS,
   secondsSince,
   settle,
   show,
+  showIdle,
   type Site,
   untilQuiet,
 } from "./fleet_site.ts";
@@ -24,11 +25,6 @@ import { measureSampling } from "./fleet_usage.ts";
 
 /** The machines of smaller fleets are sampled too rarely to measure the cost of a sample. */
 const SAMPLED_MACHINES = sized(1_000, 0);
-
-const IS_DOWN: readonly Goal[] = [
-  { type: Machine, holds: (raw) => !raw.decode(Machine.schema).connected },
-  { type: ClusterMachineStatus, holds: (raw) => !raw.decode(ClusterMachineStatus.schema).ready },
-];
 
 const FIGURES = [
   ["apiSeconds", "API ready after SIGKILL", "s"],
@@ -59,7 +55,7 @@ export async function restart(site: Site, clusters: Clusters): Promise<Restart> 
   const apiSeconds = secondsSince(startMs);
   using cleanup = new DisposableStack();
   const stop = cleanup.adopt(new AbortController(), (controller) => controller.abort());
-  const reported = findEver(server.state, IS_DOWN, stop.signal);
+  const reported = findDown(server.state, "start", stop.signal);
   reported.catch(() => {});
   await untilTrue(site, clusters, new Set(crash));
   await step(site, "host names", (signal) => untilNamed(server.state, renamed, rename, signal));
@@ -133,6 +129,24 @@ async function measureCreation(site: Site, create: () => Promise<Clusters>): Pro
   return clusters;
 }
 
+/** Measures the baseline's fleet, upgrades the server, and measures the same fleet again. */
+async function compareReleases(site: Site, launcher: Launcher, clusters: Clusters): Promise<void> {
+  const measure = async (release: Release): Promise<[Restart[], Idle | undefined]> => {
+    console.error(`Restarts of the ${release} release:`);
+    const restarts = await restartRounds(site, clusters);
+    if (!HAS_IDLE_PHASES) return [restarts, undefined];
+    await settle(site);
+    return [restarts, await measureIdle(site, release)];
+  };
+  const [baselineRestarts, baselineIdle] = await measure("baseline");
+  await launcher.select("current");
+  console.error("The upgrade, which is not counted:");
+  await restart(site, clusters);
+  const [restarts, idle] = await measure("current");
+  showRestarts(nameOf(site, clusters), restarts, baselineRestarts);
+  if (idle !== undefined) showIdle(nameOf(site, clusters), idle, baselineIdle);
+}
+
 /**
  * Grows a fleet in steps, and restarts the server after each. A baseline creates the first step and
  * is then upgraded, because a release need not open a later one's state. Returns the idle
@@ -148,22 +162,25 @@ export async function measureMembers(
   for (const added of steps) {
     const create = () =>
       createMembers(site, added, Math.max(1, Math.round(count * added / total)), clusters);
-    let baseline: Restart[] | undefined;
     if (BASELINE !== undefined && clusters.size === 0) {
       clusters = await create();
-      console.error("Restarts of the baseline:");
-      baseline = await restartRounds(site, clusters);
-      await launcher.select("current");
-      console.error("The upgrade, which is not counted:");
-      await restart(site, clusters);
-    } else clusters = await measureCreation(site, create);
+      await compareReleases(site, launcher, clusters);
+      continue;
+    }
+    clusters = await measureCreation(site, create);
     console.error("Restarts:");
-    showRestarts(nameOf(site, clusters), await restartRounds(site, clusters), baseline);
+    showRestarts(nameOf(site, clusters), await restartRounds(site, clusters));
   }
   return async () => {
+    if (BASELINE !== undefined && steps.length === 1) return;
     await settle(site);
-    const idle = () => measureIdle(site, nameOf(site, clusters));
+    const name = nameOf(site, clusters);
+    const idle = async (): Promise<number> => {
+      const figures = await measureIdle(site);
+      showIdle(name, figures);
+      return figures.percent;
+    };
     if (site.machines < SAMPLED_MACHINES) await idle();
-    else await measureSampling(site, nameOf(site, clusters), [...clusters.keys()], idle);
+    else await measureSampling(site, name, [...clusters.keys()], idle);
   };
 }

@@ -8,7 +8,8 @@ import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import { formatValue } from "../../scripts/bench_table.ts";
 import type { ServerProcess } from "../support/server_process.ts";
 import { cpuMs, type PeerValue, report, residentKib, sized } from "./figures.ts";
-import { type Goal, untilAll } from "./fleet_client.ts";
+import { findDown, type Goal, untilAll } from "./fleet_client.ts";
+import type { Release } from "./fleet_launcher.ts";
 import { type LineProcess, startProgram } from "./line_process.ts";
 
 /** Machines per process: limited by the heap, and extra processes compete for the CPU caches. */
@@ -26,6 +27,8 @@ export const LAB_ENVIRONMENT = {
   ].join(),
   GLIBC_TUNABLES: "glibc.malloc.mxfast=0:glibc.malloc.tcache_count=1000",
 };
+
+export const HAS_IDLE_PHASES = Deno.env.get("BATUTA_BENCH_IDLE") !== "0";
 
 /** The idle measurement lasts one WireGuard rekey interval, in ms. */
 export const REST_MS = sized(125_000, 2_000);
@@ -55,7 +58,7 @@ export interface Site {
   readonly labs: LineProcess[];
   readonly signal: AbortSignal;
   /** The idle RSS of a server without machines. */
-  readonly emptyKib: Promise<number>;
+  readonly emptyKib: Promise<Record<Release, number>>;
   machines: number;
 }
 
@@ -138,15 +141,35 @@ export async function idleCpu(site: Site): Promise<number> {
   return (await cpuMs(site.server.pid) - beforeMs) / REST_MS * 100;
 }
 
-/** Reports the CPU and memory usage of a settled fleet. Returns the CPU usage. */
-export async function measureIdle(site: Site, name: string): Promise<number> {
-  const percent = await idleCpu(site);
-  show(`${name}: idle CPU`, percent, "% of a core");
+const IDLE_FIGURES = [
+  ["percent", "idle CPU", "% of a core"],
+  ["mib", "idle RSS", "MiB"],
+  ["kbEach", "idle RSS per machine", "KB"],
+  ["down", "healthy machines reported as down while idle", ""],
+] as const;
+
+export type Idle = Readonly<Record<typeof IDLE_FIGURES[number][0], number>>;
+
+/** Measures the CPU and memory usage of a settled fleet. */
+export async function measureIdle(site: Site, release: Release = "current"): Promise<Idle> {
+  const stop = new AbortController();
+  const [percent, down] = await Promise.all([
+    idleCpu(site).finally(() => stop.abort()),
+    findDown(site.server.state, "now", stop.signal),
+  ]);
   const kib = await residentKib(site.server.pid);
-  show(`${name}: idle RSS`, kib / 1024, "MiB");
-  const added = (kib - await site.emptyKib) * 1.024;
-  show(`${name}: idle RSS per machine`, added / site.machines, "KB");
-  return percent;
+  const kbEach = (kib - (await site.emptyKib)[release]) * 1.024 / site.machines;
+  const idle = { percent, mib: kib / 1024, kbEach, down: down.size };
+  console.error(`  ${IDLE_FIGURES.map(([key]) => `${key} ${idle[key].toFixed(1)}`).join(", ")}`);
+  return idle;
+}
+
+/** Reports the usage of an idle fleet. */
+export function showIdle(name: string, own: Idle, baseline?: Idle): void {
+  for (const [key, what, unit] of IDLE_FIGURES) {
+    const peer = baseline && { peer: "baseline", peerValue: baseline[key] };
+    show(`${name}: ${what}`, own[key], unit, peer);
+  }
 }
 
 /**
