@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
+import { create } from "@bufbuild/protobuf";
 import {
   DisruptionPurpose as Purpose,
   MachineDisruptionSpec_Step as Step,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { BLOCKED, planFor } from "./testing_procedure.ts";
 import { createWorld } from "./testing_world.ts";
 import { machineSetSlotsController } from "../scheduling/machine_set_slots.ts";
 import {
@@ -17,7 +19,10 @@ import { BUDGET_INPUTS, gatherBudgetFacts } from "../scheduling/budget_facts.ts"
 import { startHarness } from "../../../lib/cosi/testing.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { assignBudgetSlots } from "../scheduling/budget_plan.ts";
-import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
+import {
+  ClusterDisruptions,
+  MachineDisruption,
+} from "../../../resources/maintenance/disruption.ts";
 import {
   ClusterMachine,
   ClusterMachineStatus,
@@ -73,6 +78,23 @@ Deno.test("only a blocked drain yields, and only to a change that needs no reboo
       assignBudgetSlots(facts).spec.waits.map(({ mustYield }) => mustYield),
       expected,
     );
+  }
+});
+
+Deno.test("a drain that is asked to yield keeps evicting, so it sees its blocker end", () => {
+  const blocked = { ...BLOCKED, blockerCode: "DrainBlockedByPDB" };
+  const cases = [
+    ["DrainBlockedByPDB", "drain"],
+    ["DrainTimedOut", "drain"],
+    ["DisruptionBudgetExhausted", undefined],
+  ] as const;
+  for (const [reasonCode, call] of cases) {
+    const waits = [{ machine: "m", reasonCode, mustYield: true }];
+    const plan = planFor(blocked, { budget: create(ClusterDisruptions.schema, { waits }) });
+    deepStrictEqual(plan.kind === "write" && [plan.action?.call, plan.spec.mustYield], [
+      call,
+      true,
+    ]);
   }
 });
 

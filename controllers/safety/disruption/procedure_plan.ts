@@ -51,7 +51,7 @@ import {
   type ProcedureFacts,
   type Situation,
 } from "./procedure_facts.ts";
-import { isNodeChange, lacksRolloutSlot } from "../guards/operation_ids.ts";
+import { isDrainBlocker, isNodeChange, lacksRolloutSlot } from "../guards/operation_ids.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
 
 type Member = Resource<typeof ClusterMachine>;
@@ -255,12 +255,20 @@ function skipDrain({ record, hasNode, nowMs }: Situation): Move {
 }
 
 function drain(situation: Situation): Move {
-  const { record, settings, nowMs } = situation;
+  const { record } = situation;
   const wait = findWait(situation);
   if (record.purpose === Purpose.CANARY) {
     return planCanaryDrain(situation, { wait: wait?.waiting, hasSlot: true });
   }
-  if (wait !== undefined) return wait;
+  if (wait?.waiting && !isDrainBlocker(wait.waiting.code, record)) return wait;
+  // The budget repeats a blocker to ask for the rollout slot, which an operation that has started
+  // cannot return. Only another eviction shows that the blocker has ended.
+  const move = continueDrain(situation);
+  return { ...move, changes: { ...wait?.changes, ...move.changes } };
+}
+
+function continueDrain(situation: Situation): Move {
+  const { record, settings, nowMs } = situation;
   const call = record.step === Step.INSPECT ? "inspect" : "drain";
   const elapsedMs = nowMs - instantMs(record.since);
   // The correction may be what brings the Kubernetes API back.

@@ -29,6 +29,7 @@ import {
 } from "../../../resources/maintenance/disruption.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
+import { RemovalReason } from "../../../resources/reasons/removal.ts";
 
 type Disruption = MachineDisruptionSpec | undefined;
 
@@ -83,6 +84,14 @@ export function findYield(disruption: Disruption, operationId: string): Reason |
   return disruption?.mustYield && disruption.tickets.includes(operationId)
     ? findDisruptionWait(disruption, operationId)
     : undefined;
+}
+
+/** Whether a reason is the blocker of the drain itself, and no hold or wait for the budget. */
+export function isDrainBlocker(
+  reasonCode: string,
+  { blockerCode }: MachineDisruptionSpec,
+): boolean {
+  return reasonCode === blockerCode || reasonCode === RemovalReason.DrainTimedOut.code;
 }
 
 /** Whether the node is uncordoned after an operation, or stays down for another one. */

@@ -63,9 +63,8 @@ import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kub
 import { machineLockOf } from "../guards/slot_state.ts";
 import { findUnobserved, OBSERVED_SOURCES } from "../../shared/observed.ts";
 import { type BudgetFacts, type Candidate, isGoverned } from "./budget_plan.ts";
-import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import { lacksRolloutSlot } from "../guards/operation_ids.ts";
+import { isDrainBlocker, lacksRolloutSlot } from "../guards/operation_ids.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { listRebootFreeRequests } from "./reboot_free.ts";
 import { parallelismOf } from "./parallelism.ts";
@@ -227,13 +226,11 @@ async function listCandidates(
  * Why a drain makes no progress by itself. The record also repeats the budget's own waits, which must
  * not come back as a blocker: the two controllers would pass a wait that has ended back and forth.
  */
-function findDrainBlocker(
-  { step, reason, reasonCode, blockerCode }: MachineDisruptionSpec,
-): Reason | undefined {
+function findDrainBlocker(record: MachineDisruptionSpec): Reason | undefined {
+  const { step, reason, reasonCode } = record;
   if (step !== Step.INSPECT && step !== Step.DRAIN) return undefined;
-  const isOwn = reasonCode === blockerCode || reasonCode === RemovalReason.DrainTimedOut.code;
   const wait = storedReason(reasonCode, reason);
-  return isOwn && wait.severity !== "progress" ? wait : undefined;
+  return isDrainBlocker(reasonCode, record) && wait.severity !== "progress" ? wait : undefined;
 }
 
 /** For each machine that waits for the budget or its drain, what else waits for a rollout slot of its set. */
