@@ -4,9 +4,11 @@
 
 import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
+import { checkDisks, physicalDisksOf } from "../../controllers/config/install/install_disk.ts";
 import { parseMachineId } from "../../lib/base/ids.ts";
 import { refOf } from "../../lib/cosi/resource.ts";
 import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
+import { peekResource, type StateView } from "../../lib/cosi/typed.ts";
 import { type ChangePlan, ChangePlanSchema } from "../../proto/gen/batuta/change_set_pb.ts";
 import { ActionSchema, type PreviewReply, Weight } from "../../proto/gen/batuta/preview_pb.ts";
 import { ConfigSecret } from "../../resources/config/config_secret.ts";
@@ -56,7 +58,7 @@ function hostnamesOf(
 
 /** Leaves out warnings and reboots, which depend on the health of machines at the moment. */
 function fingerprintOf(
-  { steps }: Trial,
+  { steps, context }: Trial,
   { actions, problems, installDisks }: PreviewReply,
 ): string {
   const hash = createHash("sha256");
@@ -81,12 +83,24 @@ function fingerprintOf(
     hash.update(JSON.stringify([ref?.id, count, machines.toSorted()]));
   }
   const named = new Set(steps.map(({ ref }) => ref.id));
-  for (const [machine, disk] of Object.entries(installDisks)) {
-    // A class may take another machine with an empty disk, as when two clusters grow at once.
-    if (!named.has(machine) && isEmptyDisk(disk)) continue;
-    hash.update(JSON.stringify([machine, disk.id, describeContent(disk.content)]));
-  }
+  const installs = Object.entries(installDisks).map(([machine, disk]) =>
+    named.has(machine) || !isEmptyDisk(disk)
+      ? JSON.stringify([machine, disk.id, describeContent(disk.content)])
+      : describeChoiceOfDisks(context.before, machine)
+  );
+  hash.update(installs.sort().join(""));
   // Only a plan that was reviewed with problems can be forced.
   if (problems.length > 0) hash.update("problems");
   return hash.digest("hex");
+}
+
+/**
+ * The disks among which the server chooses, without their IDs; empty if there is only one. So a class
+ * may take an equal machine, as when two clusters grow at once, but new data cannot change the disk.
+ */
+function describeChoiceOfDisks(state: StateView, machine: string): string {
+  const devices = peekResource(state, MachineStatus, machine)?.spec.hardware?.blockdevices ?? [];
+  const disks = physicalDisksOf(checkDisks(devices))
+    .map(({ device }) => `${device.size} ${isEmptyDisk(device)}`);
+  return disks.length > 1 ? JSON.stringify(disks.sort()) : "";
 }

@@ -20,6 +20,7 @@ import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { CLUSTER, MACHINE, WORKER } from "../../api/testing_rules.ts";
 import { put } from "../../changes/testing.ts";
+import { startPool, uuid } from "./testing_pool.ts";
 import { refusalOf, startOperations } from "./testing_run.ts";
 
 const LABELS = { ...WORKER, [CLUSTER]: "other" };
@@ -87,6 +88,40 @@ Deno.test("a reviewed plan is refused if another disk has taken the path", async
   match(refusalOf(await site.run({ ...request, fingerprint })), /has changed/);
   await site.report("first");
   strictEqual(refusalOf(await site.run({ ...request, fingerprint })), "");
+});
+
+Deno.test("a class may take an equal machine after its plan, but not another disk", async () => {
+  await using pool = await startPool();
+  const report = (number: number, ...kinds: Kind[]) =>
+    putResource(pool.state, MachineStatus, {
+      id: uuid(number),
+      labels: { [LABEL_READY_TO_USE]: "", ...kinds.length > 0 && { rack: "" } },
+      spec: {
+        talosVersion: "v1.12.9",
+        connected: true,
+        maintenance: true,
+        hardware: {
+          blockdevices: kinds.map((kind, at) => ({
+            devPath: `/dev/sd${"ab"[at]}`,
+            serial: `${number}/${at}`,
+            size: 9_000_000_000n,
+            content: { kind, summary: "Ceph" },
+          })),
+        },
+      },
+    });
+  await report(4, Kind.EMPTY, Kind.EMPTY);
+  const changes = [pool.size(4)];
+  const { fingerprint } = await pool.changeSets.plan(changes, pool.admin);
+  const apply = async () =>
+    refusalOf(await pool.changeSets.apply(changes, pool.admin, { fingerprint }));
+  for (const second of [Kind.EMPTY, Kind.DATA]) {
+    await report(4, Kind.DATA, second);
+    match(await apply(), /has changed/);
+  }
+  await report(4);
+  await report(5, Kind.EMPTY, Kind.EMPTY);
+  strictEqual(await apply(), "");
 });
 
 Deno.test("a machine whose named disk has data is added only with an acknowledgement", async () => {
