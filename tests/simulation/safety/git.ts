@@ -16,7 +16,7 @@ import type { Site } from "./site.ts";
 import type { User } from "./user.ts";
 import { CLUSTER, setOf } from "./world.ts";
 
-/** How many steps `source sync` waits. */
+/** `source sync` waits until the sync has ended, and here for at least this many steps. */
 const SYNC_STEPS = 5;
 
 function templateOf(user: User, isResized: boolean, newSize: number): string {
@@ -44,13 +44,16 @@ export function pushSize(
   const { world, user, client, ledger, membership } = site;
   const status = () => peekResource(world.state, GitSourceStatus, CLUSTER)?.spec;
   const sync = async (confirmations: readonly string[]): Promise<Outcome> => {
-    const { syncRequests } = await client.connect();
+    const server = await client.connect();
+    const { syncRequests } = server;
     requestsOf(syncRequests, CLUSTER).confirmations = confirmations;
     syncRequests.wake?.(CLUSTER);
-    for (let step = 0; step < SYNC_STEPS; step++) await site.step();
+    for (let step = 0; step < SYNC_STEPS || !server.isDead && server.isSyncing; step++) {
+      await site.step();
+    }
     requestsOf(syncRequests, CLUSTER).confirmations = [];
     world.note(`the source reports: ${status()?.message} ${status()?.destructive}`);
-    return status()?.appliedCommit === world.head.commit && status()?.code === ""
+    return !server.isDead && status()?.appliedCommit === world.head.commit && status()?.code === ""
       ? "done"
       : "interrupted";
   };

@@ -253,6 +253,14 @@ export class Membership {
     return outcome;
   }
 
+  /** `machine replace`, and the advice of its refusal for a machine that is a successor itself. */
+  async replaceDead(machine: Machine): Promise<void> {
+    const { client } = this.#site;
+    client.refusal = "";
+    await this.replace(machine);
+    if (client.refusal.includes(`machine wipe ${machine.id}"`)) await this.wipe(machine);
+  }
+
   /** `machine wipe --cancel` or `machine replace --cancel`, and the advice of its refusal. */
   async keep(machine: Machine): Promise<Outcome> {
     const { world, user, client, ledger } = this.#site;

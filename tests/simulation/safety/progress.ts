@@ -24,7 +24,7 @@ type Advice = (site: Site, named: readonly Machine[], message?: string) => unkno
 
 const revive: Advice = async ({ world, membership }, named) => {
   for (const machine of named) {
-    if (machine.isDead) await membership.replace(machine);
+    if (machine.isDead) await membership.replaceDead(machine);
     if (!machine.isHung || machine.stage === "off") continue;
     world.record("user: restart", machine.id);
     machine.cutPower(5_000);

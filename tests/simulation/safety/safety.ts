@@ -19,7 +19,7 @@ import { createCluster } from "./cluster.ts";
 import { disturb, endFaults, startOperation, undoSomething } from "./events.ts";
 import { followAdvice, listUnfinished, listUnreverted } from "./progress.ts";
 import { type Commands, drawRemoval } from "./removals.ts";
-import { Site } from "./site.ts";
+import { EndlessRun, Site } from "./site.ts";
 import { STEP_MS } from "./world.ts";
 
 /** A run is stuck if nothing changes for this long, which is more than the longest timeout in it. */
@@ -28,14 +28,23 @@ const STUCK_MS = 20 * 60_000;
 /** A run that keeps changing machines for this long never ends. */
 const ENDLESS_MS = 120 * 60_000;
 
+/** More steps than all commands and the rest take together. */
+const SPARE_STEPS = 10_000;
+
 /** Runs one seed, with faults for this many steps. */
 export async function simulateSafety(seed: number, steps = 150): Promise<SimulationResult> {
   await using site = new Site(seed);
+  site.stepsLeft = steps + SPARE_STEPS;
   const { world, user } = site;
   const run = new Run(site);
   await createCluster(world, user);
-  await run.disturb(steps);
-  await run.rest();
+  try {
+    await run.disturb(steps);
+    await run.rest();
+  } catch (error) {
+    if (!(error instanceof EndlessRun)) throw error;
+    world.violate("progress", error.message);
+  }
   return { seed, problems: world.problems, trace: world.trace, counts: world.counts };
 }
 

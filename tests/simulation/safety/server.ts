@@ -49,6 +49,7 @@ import type { SyncRequests } from "../../../controllers/fleet/git_sources/sync_r
 import { clusterMachineConfigPatchesController } from "../../../controllers/config/generate/cluster_machine_config_patches.ts";
 import { machineInstallDiskStatusController } from "../../../controllers/config/install/machine_install_disk_status.ts";
 import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
+import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { silentLogger } from "../../../lib/base/log.ts";
 import { clusterMachineRequestStatusController } from "../../../controllers/clusters/provider/cluster_machine_request_status.ts";
@@ -62,13 +63,13 @@ import { Adapters } from "./adapters.ts";
 import { installLine } from "./disks.ts";
 import { CONTROL_PLANE } from "./machine.ts";
 import { createPorts, type Judge, type Ports } from "./ports.ts";
-import type { World } from "./world.ts";
+import { CLUSTER, type World } from "./world.ts";
 
 /** The error of a call or a write whose outcome is unknown. */
 export const LOST = new CodedError("unavailable", "The message is lost");
 
-/** More writes at one instant are a busy loop. */
-const WRITES_PER_MACHINE = 1_000;
+/** More writes and reconciles at one instant are a busy loop. */
+const WORK_PER_MACHINE = 2_000;
 
 /** A server that runs until it crashes. */
 export class Server {
@@ -83,7 +84,7 @@ export class Server {
   #pointsLeft = Infinity;
   /** The same for the writes of requests alone. */
   #requestPointsLeft = Infinity;
-  #writes = { atMs: 0, count: 0 };
+  #work = { atMs: 0, count: 0 };
 
   constructor(world: World, oracle: Judge, metrics = noMetrics) {
     const { clock, chance } = world;
@@ -97,7 +98,7 @@ export class Server {
     const faulty = faultyState(world.state, {
       before: ({ verb }) => {
         if (verb === "get" || verb === "list" || verb === "watchKind") return;
-        this.#countWrite();
+        this.#countWork();
         mayFail(0.1, true);
         if (chance.happens(world.slowRate / 10)) return clock.sleep(1);
       },
@@ -113,7 +114,7 @@ export class Server {
     const ports = createPorts(network);
     this.api = createApi(network, ports, () => {
       if (--this.#requestPointsLeft < 0) this.#pointsLeft = -1;
-      this.#countWrite();
+      this.#countWork();
       mayFail(0.1, true);
     });
     this.#runtime = startRuntime({
@@ -122,7 +123,7 @@ export class Server {
       reconcilers: [restoreCheckReconciler({ ...ports, state: world.state, log: silentLogger })],
       destroys: [MachineSetNode, NodeForceDestroyRequest, DisruptionRequest, MachineRequestStatus],
       clock,
-      metrics,
+      metrics: { ...metrics, countWakeup: () => this.#countWork() },
       random: chance.next,
       backoff: { initialMs: 1_000, maximumMs: 20_000 },
       // A periodic resync would hide a missing trigger of a controller.
@@ -149,12 +150,13 @@ export class Server {
   }
 
   /** Virtual time stands still while controllers wake each other, so a busy loop would never end. */
-  #countWrite(): void {
+  #countWork(): void {
     const world = this.#world;
-    if (this.#writes.atMs !== world.nowMs) this.#writes = { atMs: world.nowMs, count: 0 };
-    if (++this.#writes.count !== WRITES_PER_MACHINE * world.machines.length) return;
-    world.violate("progress", "controllers keep writing while no time passes");
+    if (this.#work.atMs !== world.nowMs) this.#work = { atMs: world.nowMs, count: 0 };
+    if (++this.#work.count !== WORK_PER_MACHINE * world.machines.length) return;
+    world.violate("progress", "controllers keep working while no time passes");
     this.#pointsLeft = -1;
+    void this.#runtime.stop();
   }
 
   get isDead(): boolean {
@@ -164,6 +166,11 @@ export class Server {
   /** What `batuta ctl explain` would show. */
   get waits(): readonly ItemWait[] {
     return this.#runtime.waits.list();
+  }
+
+  /** Whether `source sync` would still wait. */
+  get isSyncing(): boolean {
+    return this.#runtime.progressOf(GitSourceStatus, CLUSTER).isReconciling;
   }
 
   /** Lets the server die before or after one of its next writes or changing calls. */

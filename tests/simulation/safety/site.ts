@@ -17,6 +17,9 @@ import { Server } from "./server.ts";
 import { User } from "./user.ts";
 import { STEP_MS, World } from "./world.ts";
 
+/** A run has used up its steps. */
+export class EndlessRun extends Error {}
+
 /** A world with its user, and a server that is started again after each crash. */
 export class Site implements AsyncDisposable {
   readonly world: World;
@@ -25,6 +28,7 @@ export class Site implements AsyncDisposable {
   readonly user: User;
   readonly ledger: Ledger;
   server: Server | undefined;
+  stepsLeft = Infinity;
   readonly #oracle: Oracle;
   readonly #metrics: EngineMetrics;
   #restartMs = 0;
@@ -42,6 +46,7 @@ export class Site implements AsyncDisposable {
 
   async step(ms = STEP_MS): Promise<void> {
     const { world, user } = this;
+    if (--this.stepsLeft < 0) throw new EndlessRun("a command of the user never ends");
     if (this.#watch === undefined) {
       this.#watch = new AbortController();
       void this.ledger.watch(this.#watch.signal);
@@ -58,7 +63,8 @@ export class Site implements AsyncDisposable {
     if (user.hasClass && !this.#findSpare()) world.addMachine(user.version);
     for (const machine of user.released) {
       if (user.nodeOf(machine)) continue;
-      // A released machine is not used again.
+      // A released machine is not used again, even if it has missed its reset.
+      world.loseReplicas(machine.id);
       machine.isDead = true;
       machine.cutPower(Infinity);
     }

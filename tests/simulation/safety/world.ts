@@ -93,15 +93,20 @@ export class World {
     const onWiped = ({ id }: Machine): void => {
       this.note(`${id} is empty`);
       this.backup = undefined;
-      for (const volume of this.volumes) volume.erase(id);
-      this.nodes.get(id)?.pods.delete("storage");
-      // The oracle has reported a lost volume, unless the user gave it up.
-      this.volumes = this.volumes.filter(({ current }) => current.size > 0);
+      this.loseReplicas(id);
     };
     const machine = new Machine(this.machines.length + 1, { clock, chance, etcd, onWiped });
     machine.version = machine.installed = mediaFor(version);
     this.machines.push(machine);
     return machine;
+  }
+
+  /** The data of a machine is gone for good. */
+  loseReplicas(id: string): void {
+    for (const volume of this.volumes) volume.erase(id);
+    this.nodes.get(id)?.pods.delete("storage");
+    // The oracle has reported a lost volume, unless the user gave it up.
+    this.volumes = this.volumes.filter(({ current }) => current.size > 0);
   }
 
   /** One of the items at random. */
