@@ -183,7 +183,7 @@ async function* download(
     const messages = withStallTimeout("The machine", signal, (signal) => call(session, signal));
     for await (const { bytes, metadata } of messages) {
       if (metadata?.error) throw new CodedError("unavailable", metadata.error);
-      // Each gRPC reply has a buffer of its own, which is never shared or reused.
+      // The memory of a gRPC reply is never reused.
       yield bytes as Uint8Array<ArrayBuffer>;
     }
   } finally {

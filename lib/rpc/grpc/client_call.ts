@@ -2,7 +2,7 @@
 
 /** The client side of one gRPC call on an established HTTP/2 connection. @module */
 
-import { CodedError, type ErrorCode } from "../../base/errors.ts";
+import { CodedError, codeOf, type ErrorCode } from "../../base/errors.ts";
 import type { BeginSpan, CallSpan } from "./call_tracing.ts";
 import { compress, decompress } from "./compression.ts";
 import { Http2Code } from "../http2/frames.ts";
@@ -44,6 +44,8 @@ export interface CallOptions {
 /** The callbacks of a {@linkcode ClientCall}. */
 export interface CallEvents {
   onMessage(message: Uint8Array): void;
+  /** Is offered each message before it is decompressed. If true, `onMessage` is not called. */
+  defer?(bytes: Uint8Array, compressed: boolean): boolean;
   /** The call is over; `error` is absent when the status is OK. */
   onEnd(error: CodedError | undefined): void;
   /** Called if the peer did not process the call. Returns true if the call is being retried. */
@@ -219,17 +221,29 @@ export class ClientCall implements StreamEvents, MessageTarget {
 
   onMessage(bytes: Uint8Array, compressed: boolean): void {
     if (this.done || this.#stream === undefined) return;
-    if (!compressed) return this.#events.onMessage(bytes);
+    if (this.#events.defer?.(bytes, compressed)) return;
+    const message = compressed ? this.decompress(bytes) : bytes;
+    if (message instanceof CodedError) this.cancel(message.code, message.message, message.cause);
+    else this.#events.onMessage(message);
+  }
+
+  /** The size limit of a reply. */
+  get maxMessageBytes(): number {
+    return this.#stream?.session.limits.maxMessageBytes ?? 0;
+  }
+
+  /** Whether the peer has announced that it compresses replies with gzip. */
+  get isGzip(): boolean {
+    return this.#encoding === "gzip";
+  }
+
+  /** Decompresses a reply, or returns the error that must end the call. */
+  decompress(bytes: Uint8Array): Uint8Array | CodedError {
     try {
-      const { maxMessageBytes } = this.#stream.session.limits;
-      this.#events.onMessage(decompress(bytes, this.#encoding, maxMessageBytes));
-    } catch (error) {
-      const isLarge = error instanceof CodedError && error.code === "resourceExhausted";
-      this.cancel(
-        isLarge ? "resourceExhausted" : "internal",
-        "Cannot read a compressed gRPC reply",
-        error,
-      );
+      return decompress(bytes, this.#encoding, this.maxMessageBytes);
+    } catch (cause) {
+      const code = codeOf(cause) === "resourceExhausted" ? "resourceExhausted" : "internal";
+      return new CodedError(code, "Cannot read a compressed gRPC reply", { cause });
     }
   }
 

@@ -2,9 +2,10 @@
 
 /** The client side of a streaming gRPC call. @module */
 
-import type { CodedError } from "../../base/errors.ts";
+import { CodedError } from "../../base/errors.ts";
 import type { BeginSpan } from "./call_tracing.ts";
 import { type CallEvents, type CallOptions, ClientCall } from "./client_call.ts";
+import { ReplyBacklog } from "./reply_backlog.ts";
 import { MessageQueue, type QueueOwner } from "../stream/message_queue.ts";
 
 /** A call with streams of messages as bytes. */
@@ -31,6 +32,10 @@ export class ClientStream implements RawStream, CallEvents, QueueOwner<Uint8Arra
   readonly call: ClientCall;
   readonly messages = new MessageQueue<Uint8Array>(this);
   #queuedBytes = 0;
+  /** The replies after those in `messages`. It exists only while neither is empty. */
+  #backlog: ReplyBacklog | undefined;
+  /** The end of the call, while it waits behind the backlog. */
+  #end: { readonly error: CodedError | undefined } | undefined;
   #isOpen = false;
   /** Callbacks that wait for the stream to open. */
   #waiters: (() => void)[] | undefined;
@@ -71,22 +76,49 @@ export class ClientStream implements RawStream, CallEvents, QueueOwner<Uint8Arra
   onMessage(message: Uint8Array): void {
     this.#queuedBytes += message.length;
     this.messages.push(message);
-    if (this.#queuedBytes > this.#windowBytes) this.call.pause();
+    if (this.#isFull) this.call.pause();
+  }
+
+  defer(bytes: Uint8Array, compressed: boolean): boolean {
+    if (compressed && this.#queuedBytes > 0) this.#backlog ??= new ReplyBacklog(this.call);
+    if (this.#backlog === undefined) return false;
+    this.#backlog.push(bytes, compressed);
+    if (this.#isFull) this.call.pause();
+    return true;
   }
 
   onEnd(error: CodedError | undefined): void {
     this.opened();
-    if (error === undefined) this.messages.end();
+    if (this.#backlog !== undefined) this.#end = { error };
+    else if (error === undefined) this.messages.end();
     else this.messages.fail(error);
   }
 
   onTaken(message: Uint8Array): void {
     this.#queuedBytes -= message.length;
-    if (this.#queuedBytes <= this.#windowBytes) this.call.resume();
+    if (this.#queuedBytes === 0 && this.#backlog !== undefined) this.#refill(this.#backlog);
+    if (!this.#isFull) this.call.resume();
   }
 
   onReturn(): void {
+    this.#backlog = undefined;
     this.cancel();
+  }
+
+  get #isFull(): boolean {
+    return this.#queuedBytes + (this.#backlog?.bytes ?? 0) > this.#windowBytes;
+  }
+
+  #refill(backlog: ReplyBacklog): void {
+    const next = backlog.take();
+    if (next instanceof CodedError) {
+      this.messages.fail(next);
+      return this.onReturn();
+    }
+    for (const message of next) this.onMessage(message);
+    if (!backlog.isEmpty) return;
+    this.#backlog = undefined;
+    if (this.#end !== undefined) this.onEnd(this.#end.error);
   }
 
   #whenOpen(): Promise<void> {

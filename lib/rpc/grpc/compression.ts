@@ -8,7 +8,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { createGunzip, gunzipSync, gzipSync } from "node:zlib";
+import { constants, createGunzip, gunzipSync, gzipSync } from "node:zlib";
 import { CodedError } from "../../base/errors.ts";
 import { yieldIfBusy } from "../stream/fair_scheduling.ts";
 
@@ -46,6 +46,34 @@ export function decompress(
     if (cause instanceof RangeError) throw tooLarge(maxBytes);
     throw notGzip(cause);
   }
+}
+
+/** The decompressed size that the trailer of gzip data states. Decompression verifies it. */
+export function statedSize(bytes: Uint8Array): number {
+  const at = bytes.length - 4;
+  const byte = (index: number): number => bytes[at + index] ?? 0;
+  return byte(0) + (byte(1) << 8) + (byte(2) << 16) + byte(3) * 0x100_0000;
+}
+
+/**
+ * Decompresses several gzip messages into one buffer, in one call: for a small message, a call of
+ * zlib costs far more than the decompression. The caller limits the sum of their stated sizes.
+ * Returns `undefined` unless each is one valid gzip member.
+ */
+export function tryDecompressAll(messages: readonly Uint8Array[]): Uint8Array[] | undefined {
+  const sizes = messages.map(statedSize);
+  const total = sizes.reduce((sum, size) => sum + size, 0);
+  let plain: Uint8Array;
+  try {
+    // With a spare byte, zlib sees the end of the data without allocating a second chunk.
+    const chunkSize = Math.max(total + 1, constants.Z_DEFAULT_CHUNK);
+    plain = gunzipSync(Buffer.concat(messages), { chunkSize, maxOutputLength: total });
+  } catch {
+    return undefined;
+  }
+  if (plain.length !== total) return undefined;
+  let end = plain.byteOffset;
+  return sizes.map((size) => new Uint8Array(plain.buffer, (end += size) - size, size));
 }
 
 /**
