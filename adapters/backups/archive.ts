@@ -10,7 +10,7 @@
 import type { Clock } from "../../lib/base/clock.ts";
 import { CodedError, codeOf } from "../../lib/base/errors.ts";
 import { createKeyedLock } from "../../lib/base/keyed_lock.ts";
-import { type Chunks, readChunks } from "./chunks.ts";
+import { type BorrowedChunks, type Chunks, free, readChunks } from "./chunks.ts";
 import { openFolderStore } from "./folder_store.ts";
 import { type Backup, type BackupHeader, decryptBackup, openBackup, sealBackup } from "./format.ts";
 import type { Bucket, S3Addressing } from "./s3_client.ts";
@@ -77,6 +77,9 @@ export interface ArchiveOptions {
  * A backup name is the negated timestamp, so an alphabetical listing has the newest backup first.
  */
 const NAME = /^(F{7}[0-9A-F]{9})\.snapshot$/;
+
+/** Talos sends a snapshot in messages of 1 KiB. They are joined, because each chunk costs CPU. */
+const BLOCK_BYTES = 128 * 1024;
 
 /** The file name of a backup that was created at the given time. */
 export function nameOfBackup(createdMs: number): string {
@@ -190,10 +193,12 @@ async function save(
   return { name, createdMs };
 }
 
+/** Reads decrypted frames to their end. Each has a buffer of its own. */
 async function drain(chunks: AsyncGenerator<Uint8Array, BackupHeader>): Promise<BackupHeader> {
   for (;;) {
     const { done, value } = await chunks.next();
     if (done) return value;
+    free(value);
   }
 }
 
@@ -226,8 +231,10 @@ async function* read(
 
 function createPace({ clock, bytesPerSecond = Infinity }: ArchiveOptions) {
   let freeAtMs = 0;
-  return async function* (chunks: Chunks, signal: AbortSignal): Chunks {
-    for await (const chunk of chunks) {
+  return async function* (chunks: Chunks, signal: AbortSignal): BorrowedChunks {
+    await using reader = readChunks(chunks);
+    const buffer = new Uint8Array(BLOCK_BYTES);
+    for (let chunk; (chunk = await reader.fill(buffer)).length > 0;) {
       const nowMs = performance.now();
       freeAtMs = Math.max(freeAtMs, nowMs) + chunk.length * 1000 / bytesPerSecond;
       // Sleep in steps of at least 50 ms: a timer per small chunk would lower the rate below the

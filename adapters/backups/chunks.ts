@@ -6,7 +6,7 @@
 export type Chunks = AsyncIterable<Uint8Array>;
 
 /**
- * A byte stream that reuses one buffer: a chunk is valid only until the next one is requested. New
+ * A byte stream that reuses or frees its buffers: a chunk is valid only until the next one is requested. New
  * buffers at the speed of a disk would cause a full garbage collection every 30 MiB.
  */
 export type BorrowedChunks = AsyncIterable<Uint8Array>;
@@ -19,10 +19,20 @@ export interface ChunkReader extends AsyncDisposable {
   rest(): Chunks;
 }
 
+const NOTHING = new Uint8Array();
+
+/**
+ * Frees the whole buffer of a chunk now. The garbage collector would need a full collection for
+ * that, whose cost grows with the fleet.
+ */
+export function free({ buffer }: Uint8Array): void {
+  if (buffer instanceof ArrayBuffer && buffer.byteLength > 0) buffer.transfer(0);
+}
+
 /** Creates a reader for a byte stream. */
 export function readChunks(chunks: Chunks | BorrowedChunks): ChunkReader {
   const iterator = chunks[Symbol.asyncIterator]();
-  let left: Uint8Array = new Uint8Array();
+  let left: Uint8Array = NOTHING;
   return {
     async fill(buffer) {
       for (let filled = 0;;) {
@@ -31,6 +41,8 @@ export function readChunks(chunks: Chunks | BorrowedChunks): ChunkReader {
         left = left.subarray(count);
         filled += count;
         if (filled === buffer.length) return buffer;
+        // The stream may free a borrowed chunk now, and a view of freed memory throws when used.
+        left = NOTHING;
         const { done, value } = await iterator.next();
         if (done) return buffer.subarray(0, filled);
         left = value;

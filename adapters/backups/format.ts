@@ -13,7 +13,7 @@
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { CodedError } from "../../lib/base/errors.ts";
-import { type ChunkReader, type Chunks, readChunks } from "./chunks.ts";
+import { type BorrowedChunks, type ChunkReader, type Chunks, free, readChunks } from "./chunks.ts";
 import { checkedSnapshot } from "./snapshot.ts";
 
 /** The unencrypted metadata of a backup. */
@@ -70,7 +70,7 @@ export async function* sealBackup(
   { header, secrets, snapshot }: Backup,
   clusterKey: Uint8Array,
   recoveryKeys: readonly string[],
-): Chunks {
+): BorrowedChunks {
   const raw = crypto.getRandomValues(new Uint8Array(32));
   const key = await importKey(raw);
   const head = Buffer.from(
@@ -86,7 +86,11 @@ export async function* sealBackup(
     yield* header.content === "server" ? snapshot : checkedSnapshot(snapshot);
   }());
   try {
-    yield* mapFrames(reader, FRAME_BYTES, (plain, nonce) => encrypt(key, nonce, bound, plain));
+    const seal = (plain: Bytes, nonce: Bytes) => encrypt(key, nonce, bound, plain);
+    for await (const frame of mapFrames(reader, FRAME_BYTES, seal)) {
+      yield frame;
+      free(frame);
+    }
   } finally {
     await reader[Symbol.asyncDispose]();
   }

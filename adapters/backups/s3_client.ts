@@ -33,6 +33,8 @@ export interface S3Request {
   readonly path?: string;
   readonly query?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array<ArrayBuffer>;
+  /** Sends only the SHA-256 of the body. Buckets with object lock refuse that. */
+  readonly omitsMd5?: boolean;
 }
 
 /** The XML elements of S3 responses that this client reads. */
@@ -114,7 +116,7 @@ export function downloadS3(bucket: Bucket, path: string, signal: AbortSignal): B
 /** With `timeoutMs`, the whole response is read. */
 async function send(
   bucket: Bucket,
-  { method, path, query = {}, body }: S3Request,
+  { method, path, query = {}, body, omitsMd5 }: S3Request,
   signal: AbortSignal,
   timeoutMs?: number,
 ): Promise<Response> {
@@ -143,7 +145,7 @@ async function send(
     headers: {
       "x-amz-content-sha256": new Uint8Array(await crypto.subtle.digest("SHA-256", content))
         .toHex(),
-      ...(body && { "content-md5": createHash("md5").update(body).digest("base64") }),
+      ...(body && !omitsMd5 && { "content-md5": createHash("md5").update(body).digest("base64") }),
     },
   }).sign();
   try {

@@ -4,7 +4,7 @@
 
 import { CodedError } from "../../lib/base/errors.ts";
 import { type Chunks, readChunks } from "./chunks.ts";
-import { type Bucket, callS3, downloadS3, urlOfBucket } from "./s3_client.ts";
+import { type Bucket, callS3, downloadS3, type S3Request, urlOfBucket } from "./s3_client.ts";
 import type { Store, StoredFile } from "./store.ts";
 
 /** The minimum part size of S3. With the limit of 10,000 parts, a file can be 48 GiB. */
@@ -76,9 +76,10 @@ async function upload(
   if (!uploadId) throw notS3(bucket);
   try {
     const parts: string[] = [];
+    const putPart = createPartSender(bucket, signal);
     for (; body.length > 0; body = await reader.fill(buffer)) {
       const query = { partNumber: String(parts.length + 1), uploadId };
-      const { etag } = await callS3(bucket, { method: "PUT", path, query, body }, signal);
+      const { etag } = await putPart({ method: "PUT", path, query, body });
       const text = etag.replace(/[<&>]/g, (sign) => `&#${sign.charCodeAt(0)};`);
       parts.push(`<Part><PartNumber>${query.partNumber}</PartNumber><ETag>${text}</ETag></Part>`);
     }
@@ -91,6 +92,24 @@ async function upload(
     await abortUpload(bucket, path, uploadId).catch(() => {});
     throw error;
   }
+}
+
+/**
+ * Sends the parts of one upload. Their MD5 only repeats the signed SHA-256, so it is computed only
+ * after a part has failed without it. Any failure counts: a bucket with object lock may close the
+ * connection before its refusal is read.
+ */
+function createPartSender(bucket: Bucket, signal: AbortSignal) {
+  let omitsMd5 = true;
+  return async (request: S3Request): ReturnType<typeof callS3> => {
+    try {
+      return await callS3(bucket, { ...request, omitsMd5 }, signal);
+    } catch (error) {
+      if (!omitsMd5 || signal.aborted) throw error;
+      omitsMd5 = false;
+      return await callS3(bucket, request, signal);
+    }
+  };
 }
 
 async function abortUpload(bucket: Bucket, path: string, uploadId: string): Promise<void> {

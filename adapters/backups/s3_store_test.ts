@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { systemClock } from "../../lib/base/clock.ts";
 import { createArchives } from "./archive.ts";
 import { openS3Store } from "./s3_store.ts";
@@ -13,14 +14,14 @@ const OWNER = { uuid: "u", key: new Uint8Array(32) };
  * A mock S3 server, for responses that a real one cannot be made to send. Records the method and
  * first query parameter of each request.
  */
-function serve(answer: (call: string, body: ArrayBuffer) => string | Response) {
+function serve(answer: (call: string, body: ArrayBuffer, headers: Headers) => string | Response) {
   const calls: string[] = [];
   const server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, async (request) => {
     const body = await request.arrayBuffer();
     const call = `${request.method} ${[...new URL(request.url).searchParams.keys()][0] ?? ""}`
       .trim();
     calls.push(call);
-    const given = answer(call, body);
+    const given = answer(call, body, request.headers);
     return typeof given === "string" ? new Response(given) : given;
   });
   const endpoint = `http://127.0.0.1:${server.addr.port}`;
@@ -76,6 +77,33 @@ Deno.test("a failed upload is aborted, and a file that fails verification is rem
   deepStrictEqual(s3.calls.slice(-2), ["PUT partNumber", "DELETE uploadId"]);
   await rejects(archive.save(OWNER, backupOf(fakeSnapshot(512)), signal), /Cannot read backup/);
   deepStrictEqual(s3.calls.slice(-3), ["PUT", "GET", "DELETE"]);
+});
+
+Deno.test("each part has its SHA-256, and also its MD5 once the bucket has refused one without", async () => {
+  const refusal = "<Error><Code>InvalidRequest</Code></Error>";
+  for (const hasObjectLock of [false, true]) {
+    const parts: string[] = [];
+    await using s3 = serve((call, body, headers) => {
+      if (call !== "PUT partNumber") {
+        return "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>";
+      }
+      const hash = (name: string) => createHash(name).update(new Uint8Array(body));
+      const hasSha256 = headers.get("x-amz-content-sha256") === hash("sha256").digest("hex");
+      const hasMd5 = headers.get("content-md5") === hash("md5").digest("base64");
+      parts.push(`${hasSha256 ? "sha256" : ""}${hasMd5 ? "+md5" : ""}`);
+      return hasObjectLock && !hasMd5 ? new Response(refusal, { status: 400 }) : "";
+    });
+    await openS3Store(s3.bucket).write(
+      "u/a",
+      ReadableStream.from([new Uint8Array(6 << 20)]),
+      signal,
+    );
+    deepStrictEqual(
+      parts,
+      hasObjectLock ? ["sha256", "sha256+md5", "sha256+md5"] : ["sha256", "sha256"],
+    );
+    strictEqual(s3.calls.at(-1), "POST uploadId");
+  }
 });
 
 Deno.test("a backup that the bucket returns changed or truncated is removed", async () => {

@@ -15,7 +15,10 @@ const HASH_BYTES = 32;
  */
 const BOLT = { mark: 0xed0cdaed, markAt: 16, pageSizeAt: 24, pagesAt: 56, headBytes: 64 };
 
-/** Passes a snapshot through, and throws `dataLoss` at the end if it is incomplete or corrupt. */
+/**
+ * Passes a snapshot through, and throws `dataLoss` at the end if it is incomplete or corrupt. It
+ * keeps no chunk, so they may be borrowed.
+ */
 export async function* checkedSnapshot(chunks: Chunks): Chunks {
   const hash = createHash("sha256");
   let head = Buffer.alloc(0);
@@ -27,7 +30,7 @@ export async function* checkedSnapshot(chunks: Chunks): Chunks {
     if (chunk.length >= HASH_BYTES) hash.update(tail);
     const open = chunk.length >= HASH_BYTES ? chunk : Buffer.concat([tail, chunk]);
     hash.update(open.subarray(0, -HASH_BYTES));
-    tail = open.subarray(-HASH_BYTES);
+    tail = new Uint8Array(open.subarray(-HASH_BYTES));
     yield chunk;
   }
   const broken = (why: string) =>

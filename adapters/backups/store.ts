@@ -25,7 +25,7 @@ export interface Store {
   /** Lists the names of a folder's subfolders. */
   listFolders(folder: string, signal: AbortSignal): Promise<string[]>;
   /** Writes a file atomically. */
-  write(path: string, chunks: Chunks, signal: AbortSignal): Promise<void>;
+  write(path: string, chunks: Chunks | BorrowedChunks, signal: AbortSignal): Promise<void>;
   read(path: string, signal: AbortSignal): BorrowedChunks;
   remove(path: string, signal: AbortSignal): Promise<void>;
   /** Removes the remains of interrupted writes. No write to the folder may run meanwhile. */
