@@ -24,8 +24,6 @@ export interface Upload {
 
 const PAGE_BYTES = 4096;
 const BOLT_MARK = 0xed0cdaed;
-/** The chunk size of etcd's snapshot stream. */
-const PIECE_BYTES = 32_768;
 /** Enough for the nodes of the largest emulated cluster. The rest of a file is padding. */
 const HEAD_BYTES = 8 << 20;
 
@@ -33,6 +31,10 @@ const HEAD_BYTES = 8 << 20;
 export class EtcdContent {
   /** An emulated database is padded to this size. */
   sizeBytes = 0;
+  /** Each chunk of padding begins with these bytes, and continues with zeros. */
+  padding: Uint8Array = new Uint8Array();
+  /** The chunk size of a snapshot. Talos uses 1 KiB, which costs the emulator far more CPU. */
+  pieceBytes = 32_768;
   /** Fault injection: the number of snapshots that are truncated without an error. */
   cutSnapshots = 0;
   /** Incremented whenever the data is lost. */
@@ -59,10 +61,11 @@ export class EtcdContent {
   async read(): Promise<{ size: number; pieces: Iterable<Uint8Array> }> {
     const head = await this.#real?.database() ?? this.#emulated();
     const size = Math.ceil(Math.max(head.length, this.sizeBytes) / PAGE_BYTES) * PAGE_BYTES;
+    const { padding, pieceBytes } = this;
     const pieces = function* () {
-      for (let at = 0; at < size; at += PIECE_BYTES) {
-        const piece = new Uint8Array(Math.min(PIECE_BYTES, size - at));
-        piece.set(head.subarray(at, at + PIECE_BYTES));
+      for (let at = 0; at < size; at += pieceBytes) {
+        const piece = new Uint8Array(Math.min(pieceBytes, size - at));
+        piece.set((at < head.length ? head.subarray(at) : padding).subarray(0, piece.length));
         yield piece;
       }
     };

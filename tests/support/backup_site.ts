@@ -24,6 +24,7 @@ import {
   ctl,
   listResources,
   type ServerProcess,
+  type ServerProcessOptions,
   TALOS_VERSION,
   within,
 } from "./server_process.ts";
@@ -84,9 +85,11 @@ export async function startBackupSite(
   size: number,
   settings: object,
   real?: RealKubernetes,
+  serverOptions: Pick<ServerProcessOptions, "program"> = {},
 ): Promise<BackupSite> {
   await using cleanup = new AsyncDisposableStack();
   const { server, state, world, startMachine } = await startSite(cleanup, 0, {
+    ...serverOptions,
     versions: { [TALOS_VERSION]: KUBERNETES, "1.13.9": KUBERNETES },
     settings: { etcdBackup: settings },
     world: createWorld(Date.now, real),
