@@ -33,7 +33,7 @@ function scale(value: { add?: string[]; remove?: string[]; workers?: number }) {
 /** A free machine with a Ceph disk and a larger, empty disk. */
 async function start() {
   const site = await startOperations();
-  const report = (serial: string, labels = {}) =>
+  const report = (serial: string, labels = {}, kernelCmdline = "") =>
     putResource(site.state, MachineStatus, {
       id: MACHINE,
       labels: { ...FREE, ...labels },
@@ -41,6 +41,7 @@ async function start() {
         talosVersion: "v1.12.9",
         connected: true,
         maintenance: true,
+        kernelCmdline,
         network: { hostname: "spare" },
         hardware: {
           blockdevices: [
@@ -154,4 +155,25 @@ Deno.test("the plan of a removal names the data disks that a provider or a reque
     spec: { purpose: DisruptionPurpose.REMOVAL, dataDisks },
   });
   ok(await namesDisk());
+});
+
+Deno.test("the plan of a removal warns if the machine cannot rejoin after its reset", async () => {
+  await using site = await start();
+  await site.run(scale({ add: [MACHINE] }));
+  const labels = { ...LABELS, [LABEL_MACHINE_SET]: "other-workers" };
+  await putResource(site.state, ClusterMachine, { id: MACHINE, labels, spec: {} });
+  const cases = [
+    ["talos.platform=metal", {}, true],
+    ["talos.platform=metal", { [LABEL_STATIC_MACHINE]: "" }, false],
+    ["talos.platform=metal siderolink.api=https://batuta.example.org", {}, false],
+    ["", {}, false],
+  ] as const;
+  for (const [cmdline, labels, warns] of cases) {
+    await site.report("first", labels, cmdline);
+    const { plan } = await site.run({ ...scale({ remove: [MACHINE] }), dryRun: true });
+    strictEqual(
+      plan?.preview?.actions.some(({ text }) => /wait after the reset/.test(text)),
+      warns,
+    );
+  }
 });

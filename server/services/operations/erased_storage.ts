@@ -15,7 +15,7 @@ import { describeContent, describeDisk } from "../../../resources/machine/disks.
 import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
 import { createOverlay } from "../../api/overlay.ts";
 import { derive, readerOf } from "../../view/preview/context.ts";
-import { describeProviderDisks } from "../../view/preview/wiped_storage.ts";
+import { describeLostConnection, describeProviderDisks } from "../../view/preview/wiped_storage.ts";
 import type { Operation } from "./operation.ts";
 import { countMissing } from "../../../controllers/clusters/allocation/allocation_plan.ts";
 import { findDemand } from "../../../controllers/clusters/allocation/candidates.ts";
@@ -33,6 +33,7 @@ export async function describeErasedStorage(
   return [
     ...describeProviderDisks(state, id).map((disk) => `its provider erases ${disk}`),
     ...(await describePinnedVolumes(kubernetes, cluster, [id], readerOf(state))).values(),
+    ...describeLostConnection(state, id),
   ];
 }
 

@@ -9,7 +9,12 @@ import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { LABEL_CLUSTER, LABEL_STATIC_MACHINE } from "../../../resources/labels.ts";
+import { NodeForceDestroyRequest } from "../../../resources/cluster/machine_set.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_MACHINE_REQUEST_SET,
+  LABEL_STATIC_MACHINE,
+} from "../../../resources/labels.ts";
 import { describeDisk, identifyDisks, isEmptyDisk } from "../../../resources/machine/disks.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
@@ -22,6 +27,20 @@ export function describeProviderDisks(state: StateView, id: string): string[] {
   const devices = (status.spec.hardware?.blockdevices ?? [])
     .filter((disk) => !disk.systemDisk && !disk.readonly && !disk.cdrom && !isEmptyDisk(disk));
   return identifyDisks(devices).map(describeDisk);
+}
+
+/** Warns if a machine, such as an adopted one, joins only by the configuration that its wipe erases. */
+export function describeLostConnection(state: StateView, id: string): string[] {
+  const status = peekResource(state, MachineStatus, id);
+  if (status === undefined || state.peek(refOf(NodeForceDestroyRequest, id))) return [];
+  const { metadata: { labels }, spec: { kernelCmdline, platformMetadata } } = status;
+  // Other platforms load their user data again.
+  const mayReturn = kernelCmdline === "" || (platformMetadata?.platform || "metal") !== "metal" ||
+    /(?:^|\s)(?:siderolink\.api=|talos\.config=(?!none\b))/.test(kernelCmdline);
+  return mayReturn || LABEL_MACHINE_REQUEST_SET in labels || LABEL_STATIC_MACHINE in labels ? [] : [
+    "its kernel arguments lack this server's address, so its removal may wait after the reset " +
+    'until you boot it from installation media or run "batuta ctl machine release"',
+  ];
 }
 
 /** Describes the disks that the machine's DisruptionRequest adds to its removal. */
@@ -74,7 +93,11 @@ export async function predictWipedStorage(
     const volumes = cluster && kubernetes
       ? await describePinnedVolumes(kubernetes, cluster, ids, readerOf(before))
       : [];
-    return [...Map.groupBy([...disks, ...volumes], ([, text]) => text)]
+    const waits = ids.flatMap((id) =>
+      describeLostConnection(context.after, id)
+        .map((text) => [id, `A wiped machine may not rejoin: ${text}`] as const)
+    );
+    return [...Map.groupBy([...disks, ...volumes, ...cluster ? waits : []], ([, text]) => text)]
       .map(([text, all]) => ({ ref, text: `${text}.`, machines: all.map(([id]) => id) }));
   }));
   return predicted.flat();
