@@ -14,6 +14,18 @@ export interface DeadlineOptions {
   readonly signal: AbortSignal;
 }
 
+const CALLS = new WeakMap<AbortSignal, Set<AbortController>>();
+
+/** The calls that abort with a signal. A listener for each would scan the listeners of all others. */
+function callsOf(signal: AbortSignal): Set<AbortController> {
+  const known = CALLS.get(signal);
+  if (known !== undefined) return known;
+  const calls = new Set<AbortController>();
+  signal.addEventListener("abort", () => calls.forEach((call) => call.abort(signal.reason)));
+  CALLS.set(signal, calls);
+  return calls;
+}
+
 /** Creates its signal and its timer only when the signal is first used. */
 export class Deadline implements CallOptions {
   readonly #options: DeadlineOptions;
@@ -38,7 +50,7 @@ export class Deadline implements CallOptions {
         ),
     );
     if (signal.aborted) abort.abort(signal.reason);
-    else signal.addEventListener("abort", this.#stop);
+    else callsOf(signal).add(abort);
     this.#started = { abort, timer };
     return abort.signal;
   }
@@ -47,8 +59,6 @@ export class Deadline implements CallOptions {
   release(): void {
     if (this.#started === undefined) return;
     this.#started.timer.clear();
-    this.#options.signal.removeEventListener("abort", this.#stop);
+    callsOf(this.#options.signal).delete(this.#started.abort);
   }
-
-  readonly #stop = (): void => this.#started?.abort.abort(this.#options.signal.reason);
 }
