@@ -13,7 +13,7 @@
  */
 const EVENT_INTERVAL = ["DENO_TOKIO_EVENT_INTERVAL", "1"] as const;
 
-/** Limits on heap growth. */
+/** The growth and the layout of the heap. */
 export const HEAP_FLAGS = [
   "DENO_V8_FLAGS",
   [
@@ -21,6 +21,8 @@ export const HEAP_FLAGS = [
     "--max-semi-space-size=16",
     // Starts a full GC when the heap has grown by half, instead of two- to fourfold.
     "--heap-growing-percent=50",
+    // Above 12 fields, a protobuf message would be a hash table: larger, and slower to build.
+    "--fast-properties-soft-limit=64",
   ].join(),
 ] as const;
 
