@@ -23,9 +23,14 @@ export interface EventListener extends DropListener {
   close(): void;
 }
 
-function sortedResources(slots: Iterable<Slot>): RawResource[] {
+function resourcesOf(slots: Iterable<Slot>): RawResource[] {
   const resources: RawResource[] = [];
   for (const { resource } of slots) resources.push(resource);
+  return resources;
+}
+
+function sortedResources(slots: Iterable<Slot>): RawResource[] {
+  const resources = resourcesOf(slots);
   if (resources.length < 2) return resources;
   return resources.sort((a, b) => compareCodePoints(a.metadata.id, b.metadata.id));
 }
@@ -115,7 +120,7 @@ export class KindTable implements DropListener {
   /** The resources that have a label with a value, sorted by ID. */
   labelled(key: string, value: string): RawResource[] {
     const holders = this.#labels.holdersOf(key, value);
-    if (holders instanceof Set) return sortedResources(holders);
+    if (holders instanceof Set) return resourcesOf(holders);
     return holders === undefined ? [] : [holders.resource];
   }
 

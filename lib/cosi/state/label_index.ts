@@ -4,7 +4,7 @@
 
 import { StringTable } from "../../base/string_table.ts";
 import type { Metadata } from "../resource.ts";
-import type { LabelQuery, LabelTerm } from "./label_query.ts";
+import { compareCodePoints, type LabelQuery, type LabelTerm } from "./label_query.ts";
 import type { Slot } from "./sorted_slots.ts";
 
 /** Most values of an identifying label match one resource, so a lone slot needs no `Set`. */
@@ -15,6 +15,8 @@ type Labels = Metadata["labels"];
 /** Slots by label key and value. */
 export class LabelIndex {
   readonly #byKey = new Map<string, StringTable<LabelSlots>>();
+  /** The sets that iterate in the order of their IDs. Only an addition disturbs it. */
+  readonly #inOrder = new WeakSet<Set<Slot>>();
 
   /** Indexes a slot by its labels, skipping those that are unchanged from `before`. */
   add(slot: Slot, labels: Labels, before?: Labels): void {
@@ -25,7 +27,7 @@ export class LabelIndex {
       if (byValue === undefined) this.#byKey.set(key, byValue = new StringTable());
       const holders = byValue.get(value);
       if (holders === undefined) byValue.set(value, slot);
-      else if (holders instanceof Set) holders.add(slot);
+      else if (holders instanceof Set) this.#inOrder.delete(holders.add(slot));
       else if (holders !== slot) byValue.set(value, new Set([holders, slot]));
     }
   }
@@ -47,9 +49,15 @@ export class LabelIndex {
     }
   }
 
-  /** The slots that have a label with a value. */
+  /** The slots that have a label with a value, sorted by ID. */
   holdersOf(key: string, value: string): LabelSlots | undefined {
-    return this.#byKey.get(key)?.get(value);
+    const byValue = this.#byKey.get(key);
+    const holders = byValue?.get(value);
+    if (!(holders instanceof Set) || this.#inOrder.has(holders)) return holders;
+    const sorted = new Set([...holders].sort((a, b) => compareCodePoints(a.id, b.id)));
+    byValue?.set(value, sorted);
+    this.#inOrder.add(sorted);
+    return sorted;
   }
 
   /** A superset of the slots that match the queries, or `undefined` if a full scan is needed. */
