@@ -23,7 +23,7 @@ import { type HistoryLimits, KindEvent } from "./history.ts";
 import type { KindTable } from "./kind_table.ts";
 import { type LoadOptions, loadState } from "./load.ts";
 import { PendingRemovals } from "./pending_removals.ts";
-import { RawResource } from "./raw_resource.ts";
+import { ageDecodedSpecs, RawResource } from "./raw_resource.ts";
 import { decideCreate, decideDestroy, decideTeardown, decideUpdate, notFound } from "./rules.ts";
 import { compileSelection, select } from "./selection.ts";
 import { inSlices } from "./slices.ts";
@@ -64,7 +64,7 @@ export interface StateCore extends State {
   resourceCounts(): ReadonlyMap<string, number>;
   /** The number of open watches. */
   watchCount(): number;
-  /** See {@linkcode Tables.ageHistories}. */
+  /** See {@linkcode Tables.ageHistories} and {@linkcode ageDecodedSpecs}. */
   ageHistories(most: number): void;
   /** Like `create`, but returns no promise if the write is synchronous. May throw synchronously. */
   createNow(draft: ResourceDraft, options: WriteOptions): RawResource | Promise<RawResource>;
@@ -192,6 +192,7 @@ class Core implements StateCore {
 
   ageHistories(most: number): void {
     this.#tables.ageHistories(most);
+    ageDecodedSpecs();
   }
 
   watchCount(): number {

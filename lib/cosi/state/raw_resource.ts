@@ -22,6 +22,18 @@ function ringOf(size: number): { readonly held: (RawResource | undefined)[]; nex
 /** Copies of a machine's resources, which have a text, are many and are rarely read again. */
 const RINGS = { plain: ringOf(16_384), withText: ringOf(4_096) };
 
+/**
+ * Large specs that were needed again after a full GC, in two generations. Holding them also keeps
+ * what controllers have derived from them, such as a redacted configuration.
+ */
+let inUse: readonly [recent: object[], earlier: object[]] = [[], []];
+const MAX_IN_USE = { specs: 1_000, bytes: 32 << 10 };
+
+/** Lets the GC take the specs that were already held at the last call. */
+export function ageDecodedSpecs(): void {
+  inUse = [[], inUse[0]];
+}
+
 /** One version of one resource. Immutable; shared by all readers and watchers. */
 export class RawResource {
   readonly metadata: Metadata;
@@ -126,6 +138,9 @@ export class RawResource {
     const spec = fromBinary(schema, this.protoSpec);
     const isSmall = this.#specEnd - this.#specStart <= SMALL_SPEC_BYTES &&
       this.messageSize <= 8 * SMALL_SPEC_BYTES;
+    const [held] = inUse;
+    const isAgain = this.#decoded !== undefined && this.messageSize <= MAX_IN_USE.bytes;
+    if (isAgain && held.length < MAX_IN_USE.specs) held.push(spec);
     this.#decoded = isSmall ? spec : new WeakRef(spec);
     if (!isSmall) return spec;
     const ring = this.#hasText ? RINGS.withText : RINGS.plain;
