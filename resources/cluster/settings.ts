@@ -381,12 +381,21 @@ type ValueOf<S> = S extends { read(text?: string): infer T } ? T : string | unde
 export type Settings = { readonly [N in keyof typeof SETTINGS]: ValueOf<(typeof SETTINGS)[N]> };
 
 const ENTRIES = Object.entries<Setting>(SETTINGS);
+const BY_KEY = new Map<string, [string, Setting]>(ENTRIES.map((entry) => [entry[1].key, entry]));
+
+/** Most settings are absent, and controllers read all of them in each reconcile. */
+const DEFAULTS = Object.fromEntries(ENTRIES.map(([name, { read }]) => [name, read?.(undefined)]));
 
 /** The settings of a cluster, or of one of its machines. The narrowest scope wins. */
 export function settingsOf(cluster?: Annotated, set?: Annotated, node?: Annotated): Settings {
-  return Object.fromEntries(ENTRIES.map(([name, { key, isPerMachine, read }]) => {
-    const own = isPerMachine && (node?.annotations[key] ?? set?.annotations[key]);
-    const text = own ?? cluster?.annotations[key];
-    return [name, read === undefined ? text : read(text)];
-  })) as Settings;
+  const settings = { ...DEFAULTS };
+  for (const [at, scope] of [cluster, set, node].entries()) {
+    for (const key in scope?.annotations) {
+      const [name, setting] = BY_KEY.get(key) ?? [];
+      const text = scope.annotations[key];
+      if (name === undefined || text === undefined || at > 0 && !setting?.isPerMachine) continue;
+      settings[name] = setting?.read === undefined ? text : setting.read(text);
+    }
+  }
+  return settings as Settings;
 }
