@@ -46,7 +46,8 @@ export interface TrustdOptions {
 /** The server's trustd certificate, issued by one cluster's CA. */
 interface OwnCertificate {
   readonly authority: string;
-  readonly pair: CertificateAndKey;
+  /** The workers of a new cluster connect while it is being issued. */
+  readonly pair: Promise<CertificateAndKey>;
   readonly renewAtMs: number;
 }
 
@@ -82,7 +83,7 @@ async function accept(
   }
 }
 
-async function ownCertificate(
+function ownCertificate(
   cluster: string,
   { certs: { os } }: Bundle,
   certificates: Map<string, OwnCertificate>,
@@ -95,10 +96,12 @@ async function ownCertificate(
   if (known?.authority === os.crt && nowMs < known.renewAtMs && known.renewAtMs <= renewAtMs) {
     return known.pair;
   }
-  const pair = await issueMachineServerCertificate(os, {
+  const pair = issueMachineServerCertificate(os, {
     ...validityOf(clock, MACHINE_SERVER_LIFETIME_MS),
     ipAddresses: [SERVER_ADDRESS],
   });
+  // The callers report a failure, and the next connection tries again.
+  pair.catch(() => certificates.delete(cluster));
   // Drop the certificates of deleted clusters and those due for renewal whenever a new one is
   // issued.
   for (const [name, { renewAtMs: endMs }] of certificates) {

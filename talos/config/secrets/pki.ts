@@ -202,12 +202,12 @@ async function sign(
   publicKey: x509.PublicKeyType,
   random: RandomBytes,
 ): Promise<string> {
-  const issuer = parseCertificate(caCrt);
+  const issuer = issuerOf(caCrt);
   const notBefore = wholeSeconds(profile.notBeforeMs);
   const certificate = await x509.X509CertificateGenerator.create({
     serialNumber: randomSerial(random),
     subject: subjectName(profile.organizations, profile.commonName),
-    issuer: issuer.subjectName,
+    issuer: issuer.name,
     notBefore,
     notAfter: new Date(notBefore.getTime() + profile.lifetimeMs),
     signingAlgorithm: signingAlgorithm(signer.kind),
@@ -218,19 +218,51 @@ async function sign(
   return certificateToPem(certificate);
 }
 
-function leafExtensions(profile: LeafProfile, issuer: x509.X509Certificate): x509.Extension[] {
+/** The parts of a CA's certificate that each of its leaf certificates repeats. */
+interface Issuer {
+  readonly name: x509.Name;
+  readonly keyIdentifier: readonly x509.Extension[];
+  /** By the usages of a profile. */
+  readonly usages: Map<string, readonly x509.Extension[]>;
+}
+
+/** By PEM text. The workers of a cluster ask together, and ASN.1 costs more than the signature. */
+const ISSUERS = new Map<string, Issuer>();
+const MAX_ISSUERS = 32;
+
+function issuerOf(caCrt: string): Issuer {
+  const known = ISSUERS.get(caCrt);
+  if (known !== undefined) return known;
+  const certificate = parseCertificate(caCrt);
+  const key = certificate.getExtension<x509.SubjectKeyIdentifierExtension>(
+    OID_SUBJECT_KEY_IDENTIFIER,
+  );
+  const keyIdentifier = key === null ? [] : [new x509.AuthorityKeyIdentifierExtension(key.keyId)];
+  const issuer = { name: certificate.subjectName, keyIdentifier, usages: new Map() };
+  if (ISSUERS.size >= MAX_ISSUERS) ISSUERS.clear();
+  ISSUERS.set(caCrt, issuer);
+  return issuer;
+}
+
+function leafExtensions(profile: LeafProfile, issuer: Issuer): x509.Extension[] {
+  const key = [...profile.usages, ...profile.extendedUsages].join();
+  const usages = issuer.usages.get(key) ?? usageExtensions(profile);
+  issuer.usages.set(key, usages);
+  return [
+    ...usages,
+    ...issuer.keyIdentifier,
+    ...subjectAlternativeNames(profile.dnsNames ?? [], profile.ipAddresses ?? []),
+  ];
+}
+
+function usageExtensions(profile: LeafProfile): x509.Extension[] {
   const usages = profile.usages.reduce((flags, usage) => flags | x509.KeyUsageFlags[usage], 0);
   const extendedUsages = profile.extendedUsages.map((usage) =>
     usage === "serverAuth" ? "1.3.6.1.5.5.7.3.1" : "1.3.6.1.5.5.7.3.2"
   );
-  const issuerKey = issuer.getExtension<x509.SubjectKeyIdentifierExtension>(
-    OID_SUBJECT_KEY_IDENTIFIER,
-  );
   return [
     new x509.KeyUsagesExtension(usages, true),
     new x509.ExtendedKeyUsageExtension(extendedUsages),
-    ...(issuerKey === null ? [] : [new x509.AuthorityKeyIdentifierExtension(issuerKey.keyId)]),
-    ...subjectAlternativeNames(profile.dnsNames ?? [], profile.ipAddresses ?? []),
   ];
 }
 
