@@ -3,7 +3,7 @@
 /** The inputs of the generator, and those among them that only a user changes. @module */
 
 import { createHash } from "node:crypto";
-import { type FactsOf, one, parent, siblings } from "../../../lib/cosi/inputs.ts";
+import { type FactsOf, narrowed, one, parent, siblings } from "../../../lib/cosi/inputs.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { hasPodAdmin } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -47,7 +47,10 @@ export const CONFIG_INPUTS = {
   controlPlanes: CONTROL_PLANE_ADDRESSES,
   joinConfig: one(MachineJoinConfig),
   genOptions: one(MachineConfigGenOption),
-  installDisk: one(MachineInstallDiskStatus),
+  installDisk: narrowed(
+    MachineInstallDiskStatus,
+    (spec) => spec?.disk || spec && [spec.message, spec.disks.length > 0],
+  ),
   patches: EFFECTIVE_PATCHES,
   assignment: one(MachineAssignment),
   configSecrets: siblings(ConfigSecret, LABEL_CLUSTER),

@@ -11,10 +11,16 @@
 
 import { create } from "@bufbuild/protobuf";
 import { derived, type Found, group, one, quiet } from "../../../lib/cosi/inputs.ts";
+import type { SpecOf } from "../../../lib/cosi/resource.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { blockDevicesOf, COPY_INPUTS, schematicOf } from "./inventory.ts";
 
 const { disks, systemDisks, volumes, devices, extensions, versions } = COPY_INPUTS;
+
+type Spec = SpecOf<typeof MachineStatus>;
+
+/** Several controllers ask at each change of a machine. A result holds for the same specs. */
+const KNOWN = new WeakMap<Spec, { readonly sources: readonly object[]; readonly spec: Spec }>();
 
 /** The status of the machine with the primary's ID. */
 export const PRESENT_STATUS = derived({
@@ -23,6 +29,11 @@ export const PRESENT_STATUS = derived({
 }, ({ status, copies }): Found<typeof MachineStatus> => {
   const talosVersion = copies.versions[0]?.spec.version;
   if (status === undefined || talosVersion === undefined) return status;
+  const sources = Object.values(copies).flatMap((list) => list.map<object>(({ spec }) => spec));
+  const known = KNOWN.get(status.spec);
+  const isSame = known?.sources.length === sources.length &&
+    known.sources.every((source, at) => source === sources[at]);
+  if (isSame) return { metadata: status.metadata, spec: known.spec };
   const { hardware, schematic } = create(MachineStatus.schema, {
     hardware: { blockdevices: blockDevicesOf(copies) },
     ...schematicOf(copies),
@@ -34,5 +45,6 @@ export const PRESENT_STATUS = derived({
   if (schematic) {
     spec.schematic = { ...schematic, initialSchematic: spec.schematic?.initialSchematic ?? "" };
   }
+  KNOWN.set(status.spec, { sources, spec });
   return { metadata: status.metadata, spec };
 });
