@@ -16,7 +16,7 @@ import { addressKey } from "../addresses.ts";
 import type { PeerSet, TablePeer } from "../peer_table.ts";
 import type { UdpEndpoint } from "../udp/udp.ts";
 import type { LocalIdentity } from "../wireguard/handshake.ts";
-import { dh } from "../wireguard/primitives.ts";
+import { dh } from "../wireguard/x25519.ts";
 import type { KernelInterface } from "./interface.ts";
 import type { Relays } from "./relays.ts";
 import type { PeerReport } from "./wireguard_messages.ts";

@@ -11,9 +11,10 @@
  */
 
 import { CodedError } from "../../lib/base/errors.ts";
-import { openNativeAead } from "./cipher_native.ts";
+import { openLibsodium } from "./cipher_native.ts";
 import { loadWasmAead } from "./cipher_wasm.ts";
 import { type Aead, KEY_SIZE, MAX_MESSAGE_BYTES, TAG_SIZE } from "./primitives.ts";
+import { useCurve } from "./x25519.ts";
 
 /** The build of libsodium that a thread uses. */
 export type CipherBuild = "native" | "wasm";
@@ -25,9 +26,10 @@ let aead: Aead | undefined;
 
 /** Makes this thread use the host's libsodium, if it loads. Call it while FFI is permitted. */
 export function preferNativeCipher(): CipherBuild {
-  const native = openNativeAead();
+  const native = openLibsodium();
   if (native === undefined) return "wasm";
-  aead = native;
+  aead = native.aead;
+  useCurve(native.curve);
   loading = Promise.resolve();
   return "native";
 }

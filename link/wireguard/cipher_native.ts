@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** ChaCha20-Poly1305 from the host's libsodium, which the host's package manager updates. @module */
+/** ChaCha20-Poly1305 and X25519 from the libsodium that the host's package manager updates. @module */
 
-import { type Aead, MAX_MESSAGE_BYTES, TAG_SIZE, writeCounter } from "./primitives.ts";
+import { type Aead, KEY_SIZE, MAX_MESSAGE_BYTES, TAG_SIZE, writeCounter } from "./primitives.ts";
+import type { Curve } from "./x25519.ts";
 
 /** The file names of libsodium 1.0.19 and later, and of 1.0.15 to 1.0.18. */
 const LIBSODIUM_NAMES: readonly string[] = ["libsodium.so.26", "libsodium.so.23"];
@@ -10,6 +11,8 @@ const LIBSODIUM_NAMES: readonly string[] = ["libsodium.so.26", "libsodium.so.23"
 // deno-fmt-ignore
 const SYMBOLS = {
   sodium_init: { parameters: [], result: "i32" },
+  crypto_scalarmult: { parameters: ["buffer", "buffer", "buffer"], result: "i32" },
+  crypto_scalarmult_base: { parameters: ["buffer", "buffer"], result: "i32" },
   encrypt: {
     name: "crypto_aead_chacha20poly1305_ietf_encrypt",
     parameters: ["buffer", "pointer", "buffer", "u64", "buffer", "u64", "pointer", "buffer", "buffer"],
@@ -29,7 +32,9 @@ type Bytes = Uint8Array<ArrayBuffer>;
  * Opens the first of these libraries that loads. Returns `undefined` if none does, or if FFI is not
  * permitted. The library stays open until the thread ends.
  */
-export function openNativeAead(names: readonly string[] = LIBSODIUM_NAMES): Aead | undefined {
+export function openLibsodium(
+  names: readonly string[] = LIBSODIUM_NAMES,
+): { readonly aead: Aead; readonly curve: Curve } | undefined {
   // Other systems also search the working directory for a library.
   if (Deno.build.os !== "linux") return undefined;
   if (Deno.permissions.querySync({ name: "ffi" }).state !== "granted") return undefined;
@@ -40,9 +45,26 @@ export function openNativeAead(names: readonly string[] = LIBSODIUM_NAMES): Aead
     } catch {
       continue;
     }
-    if (library.symbols.sodium_init() >= 0) return aeadOf(library);
+    if (library.symbols.sodium_init() >= 0) {
+      return { aead: aeadOf(library), curve: curveOf(library) };
+    }
     library.close();
   }
+}
+
+function curveOf({ symbols }: Library): Curve {
+  return {
+    publicKeyOf(privateKey) {
+      const publicKey = new Uint8Array(KEY_SIZE);
+      symbols.crypto_scalarmult_base(publicKey, privateKey as Bytes);
+      return publicKey;
+    },
+    dh(privateKey, publicKey) {
+      const secret = new Uint8Array(KEY_SIZE);
+      const code = symbols.crypto_scalarmult(secret, privateKey as Bytes, publicKey as Bytes);
+      return code === 0 ? secret : undefined;
+    },
+  };
 }
 
 function aeadOf({ symbols: { encrypt, decrypt } }: Library): Aead {

@@ -6,7 +6,7 @@ import { createCipheriv } from "node:crypto";
 import { SEED } from "../../lib/base/testing_seed.ts";
 import { seededRandom } from "../../lib/base/testing_random.ts";
 import { loadCipher, open, sealInto } from "./cipher.ts";
-import { openNativeAead } from "./cipher_native.ts";
+import { openLibsodium } from "./cipher_native.ts";
 import { loadWasmAead } from "./cipher_wasm.ts";
 
 await loadCipher();
@@ -23,7 +23,10 @@ function sealedByRuntime(key: Uint8Array, counter: number, text: Uint8Array, mor
 }
 
 for (
-  const [build, aead] of [["wasm", await loadWasmAead()], ["native", openNativeAead()]] as const
+  const [build, aead] of [["wasm", await loadWasmAead()], [
+    "native",
+    openLibsodium()?.aead,
+  ]] as const
 ) {
   const options = { ignore: aead === undefined };
 
@@ -84,15 +87,15 @@ for (
   });
 }
 
-Deno.test("openNativeAead() passes over a missing library and one without the cipher", () => {
-  strictEqual(openNativeAead(["libmissing.so.1", "libc.so.6"]), undefined);
+Deno.test("openLibsodium() passes over a missing library and one without the cipher", () => {
+  strictEqual(openLibsodium(["libmissing.so.1", "libc.so.6"]), undefined);
 });
 
 Deno.test(
-  "openNativeAead() loads nothing without the FFI permission",
+  "openLibsodium() loads nothing without the FFI permission",
   { permissions: "none" },
   () => {
-    strictEqual(openNativeAead(), undefined);
+    strictEqual(openLibsodium(), undefined);
   },
 );
 

@@ -8,19 +8,9 @@
  * @module
  */
 
-import type { KeyObject } from "node:crypto";
 import type { RandomBytes } from "../addresses.ts";
 import { open, sealInto } from "./cipher.ts";
-import {
-  dh,
-  hash,
-  kdf1,
-  kdf2,
-  kdf3,
-  KEY_SIZE,
-  privateKeyFrom,
-  publicKeyOfPrivate,
-} from "./primitives.ts";
+import { hash, kdf1, kdf2, kdf3, KEY_SIZE } from "./primitives.ts";
 import {
   INITIATION,
   INITIATION_SIZE,
@@ -29,10 +19,11 @@ import {
   RESPONSE_SIZE,
   writeUint32,
 } from "./messages.ts";
+import { dh, publicKeyOfPrivate } from "./x25519.ts";
 
 /** Our own static keys, and the values precomputed from them. */
 export interface LocalIdentity {
-  readonly privateKey: KeyObject;
+  readonly privateKey: Uint8Array;
   readonly publicKey: Uint8Array;
   /** The handshake hash of an initiation to us before its first field. */
   readonly initialHash: Uint8Array;
@@ -48,7 +39,7 @@ export interface RemoteIdentity {
 /** What an initiator keeps until the response comes. */
 export interface InitiatorState {
   readonly localIndex: number;
-  readonly ephemeral: KeyObject;
+  readonly ephemeral: Uint8Array;
   readonly chainingKey: Uint8Array;
   readonly hash: Uint8Array;
 }
@@ -80,9 +71,8 @@ const ZERO_PSK = new Uint8Array(KEY_SIZE);
 
 /** Prepares our own keys. */
 export function localIdentity(privateKey: Uint8Array): LocalIdentity {
-  const key = privateKeyFrom(privateKey);
-  const publicKey = publicKeyOfPrivate(key);
-  return { privateKey: key, publicKey, initialHash: hash(PROTOCOL_HASH, publicKey) };
+  const publicKey = publicKeyOfPrivate(privateKey);
+  return { privateKey, publicKey, initialHash: hash(PROTOCOL_HASH, publicKey) };
 }
 
 /**
@@ -106,7 +96,7 @@ export function createInitiation(
   timestamp: Uint8Array,
   random: RandomBytes,
 ): { message: Uint8Array; state: InitiatorState } | undefined {
-  const ephemeral = privateKeyFrom(random(KEY_SIZE));
+  const ephemeral = random(KEY_SIZE);
   const ephemeralPublic = publicKeyOfPrivate(ephemeral);
   const shared = dh(ephemeral, remote.publicKey);
   if (shared === undefined) return undefined;
@@ -159,7 +149,7 @@ export function createResponse(
   localIndex: number,
   random: RandomBytes,
 ): { message: Uint8Array; keys: SessionKeys } | undefined {
-  const ephemeral = privateKeyFrom(random(KEY_SIZE));
+  const ephemeral = random(KEY_SIZE);
   const ephemeralPublic = publicKeyOfPrivate(ephemeral);
   const withEphemeral = dh(ephemeral, received.ephemeral);
   const withStatic = dh(ephemeral, remote.publicKey);

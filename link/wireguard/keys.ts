@@ -5,7 +5,7 @@
 import { Buffer } from "node:buffer";
 import { CodedError } from "../../lib/base/errors.ts";
 import { type RandomBytes, secureRandom } from "../addresses.ts";
-import { privateKeyFrom, publicKeyOfPrivate } from "./primitives.ts";
+import { publicKeyOfPrivate } from "./x25519.ts";
 
 /** A private key and its public key, both base64. */
 export interface KeyPair {
@@ -27,7 +27,7 @@ export function generateKey(random: RandomBytes = secureRandom): KeyPair {
  * @throws CodedError `invalidArgument` if the text is not a valid key.
  */
 export function publicKeyOf(privateKey: string): string {
-  const bytes = publicKeyOfPrivate(privateKeyFrom(keyBytes(privateKey, "private key")));
+  const bytes = publicKeyOfPrivate(keyBytes(privateKey, "private key"));
   return Buffer.from(bytes).toString("base64");
 }
 

@@ -3,19 +3,18 @@
 /**
  * The cryptographic functions of the WireGuard protocol.
  *
- * X25519 comes from the runtime; BLAKE2s, HKDF and XChaCha20 (for cookies) come from the noble
- * libraries. `cipher.ts` encrypts the transport messages, and `mac_verifier.ts` has a faster
- * BLAKE2s for received handshake messages.
+ * HKDF, keyed BLAKE2s and XChaCha20 (for cookies) come from the noble libraries. `cipher.ts`
+ * encrypts the transport messages, and `mac_verifier.ts` has a faster keyed BLAKE2s for received
+ * handshake messages.
  *
  * @module
  */
 
-import { Buffer } from "node:buffer";
-import { createPrivateKey, createPublicKey, diffieHellman, type KeyObject } from "node:crypto";
 import { xchacha20poly1305 } from "@noble/ciphers/chacha.js";
 import { equalBytes } from "@noble/ciphers/utils.js";
 import { blake2s } from "@noble/hashes/blake2.js";
 import { hkdf as deriveKey } from "@noble/hashes/hkdf.js";
+import { handshakeHash } from "./blake2s.ts";
 
 /** Size of keys and hashes. */
 export const KEY_SIZE = 32;
@@ -43,47 +42,9 @@ export interface Aead {
   ): Uint8Array | undefined;
 }
 
-// The DER prefixes of an X25519 private key (PKCS #8) and public key (SPKI). The runtime cannot
-// import raw keys in any other way.
-const PRIVATE_DER = Buffer.from("302e020100300506032b656e04220420", "hex");
-const PUBLIC_DER = Buffer.from("302a300506032b656e032100", "hex");
-
-/** Makes a key object of a raw X25519 private key. */
-export function privateKeyFrom(raw: Uint8Array): KeyObject {
-  return createPrivateKey({
-    key: Buffer.concat([PRIVATE_DER, raw]),
-    format: "der",
-    type: "pkcs8",
-  });
-}
-
-/** The raw public key of a private key. */
-export function publicKeyOfPrivate(privateKey: KeyObject): Uint8Array {
-  const der = createPublicKey(privateKey).export({ format: "der", type: "spki" });
-  return Uint8Array.from(der.subarray(PUBLIC_DER.length));
-}
-
-/** The X25519 shared secret, or `undefined` if the public key is a low-order point. */
-export function dh(privateKey: KeyObject, publicKey: Uint8Array): Uint8Array | undefined {
-  try {
-    const key = createPublicKey({
-      key: Buffer.concat([PUBLIC_DER, publicKey]),
-      format: "der",
-      type: "spki",
-    });
-    const secret = diffieHellman({ privateKey, publicKey: key });
-    let any = 0;
-    for (const byte of secret) any |= byte;
-    return any === 0 ? undefined : Uint8Array.from(secret);
-  } catch {
-    // Some versions of the runtime throw for a low-order point, and others return zeros.
-    return undefined;
-  }
-}
-
 /** BLAKE2s-256 of several pieces. */
 export function hash(...pieces: Uint8Array[]): Uint8Array {
-  const state = blake2s.create();
+  const state = handshakeHash().create();
   for (const piece of pieces) state.update(piece);
   return state.digest();
 }
@@ -100,7 +61,7 @@ export function isMac(key: Uint8Array, message: Uint8Array, expected: Uint8Array
 
 /** WireGuard's KDF is HKDF (RFC 5869) with the chaining key as salt and no context. */
 function hkdf(key: Uint8Array, input: Uint8Array, count: number): Uint8Array {
-  return deriveKey(blake2s, input, key, undefined, count * KEY_SIZE);
+  return deriveKey(handshakeHash(), input, key, undefined, count * KEY_SIZE);
 }
 
 /** HKDF with HMAC-BLAKE2s: one output. */
