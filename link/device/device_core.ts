@@ -137,7 +137,7 @@ export function startDeviceCore<I extends InnerNet>(
   const inner: I = createInner({ address, core, timers, random, receiveBufferBytes, nowMs, defer });
   const running = bind.run(
     (datagram, source) => core.receive(datagram, source),
-    () => core.isQuiet,
+    () => core.hasManyPeers ? core.quietMs : 0,
   );
   const failed = new Promise<never>((_, reject) => running.catch(reject));
   failed.catch(() => {});

@@ -11,6 +11,8 @@ import { ACK, FIN, PSH, seqAdd, seqDiff, SYN, type TcpOptions } from "./tcp_segm
 import type { SegmentRange, TcpSender } from "./tcp_sender.ts";
 
 const DELAYED_ACK_MS = 40;
+/** Delayed ACKs are due at multiples of this time, so that connections share a wake-up. */
+const ACK_TICK_MS = 20;
 /**
  * The number of initial segments that get no delayed ACK, so that the peer's slow start is faster.
  */
@@ -125,7 +127,9 @@ export class TcpOutput {
     const isNow = received !== "inOrder" || isUrgent;
     if (isNow || this.#segmentsToAck >= MAX_UNACKED) this.isAckDue = true;
     else if (isQuick || this.#segmentsToAck >= 2) this.#ackAfterTurn();
-    else if (deadlines.delayedAck === NEVER) deadlines.delayedAck = nowMs + DELAYED_ACK_MS;
+    else if (deadlines.delayedAck === NEVER) {
+      deadlines.delayedAck = nowMs + DELAYED_ACK_MS - nowMs % ACK_TICK_MS;
+    }
   }
 
   /**

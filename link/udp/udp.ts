@@ -28,10 +28,10 @@ export interface UdpBind {
   /**
    * Passes each received datagram to the handler until the socket is closed. Rejects if it fails.
    *
-   * @param mayGather Whether the next read may be delayed by about 100 ms, to batch datagrams. It
-   * is checked again whenever a datagram is sent during the delay.
+   * @param quietMs For how long no urgent datagram has passed. Reads may be delayed by a part of
+   * this time, to batch datagrams. It is asked again whenever a datagram is sent during a delay.
    */
-  run(handler: DatagramHandler, mayGather?: () => boolean): Promise<void>;
+  run(handler: DatagramHandler, quietMs?: () => number): Promise<void>;
   /** Sends a copy of a datagram, or drops it if the send queue is full. */
   send(datagram: Uint8Array, endpoint: UdpEndpoint): void;
   close(): void;

@@ -138,7 +138,7 @@ function bound(libc: Libc, fd: number, poller: Poller, gathering: ReadBatching):
   const receiveBufferBytes = optionOf(libc, fd, SO_RCVBUF);
   const throttle = new ReadThrottle(receiveBufferBytes);
   const receiver = createReceiver(libc, fd, throttle);
-  let mayGather = (): boolean => false;
+  let quietMs = (): number => 0;
   let isClosed = false;
   let isFlushDue = false;
   /**
@@ -163,19 +163,20 @@ function bound(libc: Libc, fd: number, poller: Poller, gathering: ReadBatching):
   /** Waits for more datagrams, after a read that emptied the socket's buffer. */
   const waitForMore = async (count: number): Promise<void> => {
     const delayMs = throttle.delayMs(performance.now());
+    const gatherMs = count > 0 ? gathering.delayMs(quietMs()) : 0;
     // The runtime's timers are too coarse for this delay.
     if (delayMs > 0) await symbols.usleep(Math.ceil(delayMs * 1000));
-    else if (count > 0 && gathering.isWorthwhile && mayGather()) await gathering.wait();
+    else if (gatherMs > 0) await gathering.wait(gatherMs);
     else await poller.readable();
     throttle.noteWakeUp(performance.now());
   };
   return {
     port: portOf(libc, fd),
     receiveBufferBytes,
-    async run(handler, mayGatherNow = () => false) {
+    async run(handler, quietMsNow = () => 0) {
       if (isClosed) return;
       users++;
-      mayGather = mayGatherNow;
+      quietMs = quietMsNow;
       try {
         while (!isClosed) {
           const count = receiver.receive(handler);
@@ -190,7 +191,7 @@ function bound(libc: Libc, fd: number, poller: Poller, gathering: ReadBatching):
       if (isClosed) return;
       queue.add(datagram, endpoint);
       throttle.noteSent(datagram.length);
-      if (gathering.isWaiting && !mayGather()) gathering.end();
+      if (gathering.isWaiting && gathering.delayMs(quietMs()) === 0) gathering.end();
       if (isFlushDue) return;
       isFlushDue = true;
       // Datagrams that are sent in the same synchronous run share one system call.

@@ -3,24 +3,21 @@
 /**
  * Delays reads from the UDP socket so that non-urgent datagrams are handled in batches.
  *
- * A wake-up with cold CPU caches costs about 0.1 ms, more than a keepalive. With thousands of idle
- * machines the socket is therefore read ten times a second; with a few it is read immediately.
+ * A wake-up with cold CPU caches costs about 0.2 ms, far more than a keepalive. The delay grows with
+ * the time since the last data, so that it is small beside any round trip that may be in progress.
  *
  * @module
  */
 
-/**
- * The delay between batched reads. After all machines were idle, the first data packet may wait
- * this long.
- */
-const BATCH_DELAY_MS = 100;
-/** The minimum datagram rate at which batching pays off: about 2,000 idle machines. */
-const MIN_PER_SECOND = 400;
-/**
- * The maximum rate for batching: twice that of 10,000 idle machines. A batch must also fit the
- * socket's buffer.
- */
-const MAX_PER_SECOND = 4000;
+/** The longest delay. After all machines were idle, the first data packet may wait this long. */
+const MAX_DELAY_MS = 50;
+/** The delay as a share of the time without data. */
+const QUIET_SHARE = 1 / 4;
+/** A shorter delay is not worth its timer, and neither is one that gathers fewer datagrams. */
+const MIN_DELAY_MS = 4;
+const MIN_BATCH = 2;
+/** The maximum rate for batching: twice that of 10,000 idle cluster members. */
+const MAX_PER_SECOND = 8000;
 /**
  * The buffer space that the kernel may charge for a short datagram: a whole receive buffer of the
  * network card.
@@ -32,21 +29,22 @@ const COUNT_MS = 1000;
 /** Decides whether the reads of one socket are batched, and provides the delay. */
 export class ReadBatching {
   readonly #nowMs: () => number;
-  readonly #gatherMs: number;
   #countedSinceMs: number;
   #count = 0;
-  #isSteady = false;
+  /** The range of useful delays at the datagram rate of the last interval. */
+  #leastMs = Infinity;
+  #mostMs = 0;
   #end: (() => void) | undefined;
 
-  constructor(nowMs: () => number, gatherMs = BATCH_DELAY_MS) {
+  constructor(nowMs: () => number) {
     this.#nowMs = nowMs;
-    this.#gatherMs = gatherMs;
     this.#countedSinceMs = nowMs();
   }
 
-  /** Whether the datagram rate of the last interval is in the range for batching. */
-  get isWorthwhile(): boolean {
-    return this.#isSteady;
+  /** The delay before the next read, after this time without data; 0 if there is to be none. */
+  delayMs(quietMs: number): number {
+    const ms = Math.min(QUIET_SHARE * quietMs, this.#mostMs);
+    return ms >= this.#leastMs ? ms : 0;
   }
 
   /** Records received datagrams. `bufferBytes` is the size of the socket's receive buffer. */
@@ -54,9 +52,11 @@ export class ReadBatching {
     this.#count += count;
     const elapsedMs = this.#nowMs() - this.#countedSinceMs;
     if (elapsedMs < COUNT_MS) return;
-    const perSecond = this.#count * 1000 / elapsedMs;
-    const fits = perSecond * BATCH_DELAY_MS / 1000 * DATAGRAM_BYTES <= bufferBytes;
-    this.#isSteady = fits && perSecond >= MIN_PER_SECOND && perSecond <= MAX_PER_SECOND;
+    const gapMs = elapsedMs / this.#count;
+    // Half of the buffer stays free for a burst.
+    const fitMs = gapMs * bufferBytes / DATAGRAM_BYTES / 2;
+    this.#leastMs = Math.max(MIN_DELAY_MS, MIN_BATCH * gapMs);
+    this.#mostMs = 1000 / gapMs > MAX_PER_SECOND ? 0 : Math.min(MAX_DELAY_MS, fitMs);
     this.#countedSinceMs += elapsedMs;
     this.#count = 0;
   }
@@ -66,10 +66,10 @@ export class ReadBatching {
     return this.#end !== undefined;
   }
 
-  /** Resolves after the batching delay, or when {@linkcode end} is called. */
-  wait(): Promise<void> {
+  /** Resolves after a delay, or when {@linkcode end} is called. */
+  wait(ms: number): Promise<void> {
     return new Promise((resolve) => {
-      const timer = setTimeout(() => this.#end?.(), this.#gatherMs);
+      const timer = setTimeout(() => this.#end?.(), ms);
       this.#end = () => {
         clearTimeout(timer);
         this.#end = undefined;

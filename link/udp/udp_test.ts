@@ -35,14 +35,14 @@ class Runner implements AsyncDisposable {
   constructor(
     readonly bind: UdpBind,
     answer?: (data: Uint8Array) => Uint8Array,
-    mayGather?: () => boolean,
+    quietMs?: () => number,
   ) {
     this.running = bind.run((datagram, source) => {
       const { hostname, port } = source;
       this.received.push({ data: datagram.slice(), source: { hostname, port } });
       if (answer !== undefined) bind.send(answer(datagram.slice()), source);
       this.#wake();
-    }, mayGather);
+    }, quietMs);
   }
 
   /** Waits until `count` datagrams have been received. */
@@ -189,11 +189,14 @@ Deno.test({
   fn: async () => {
     let nowMs = 0;
     let isQuiet = true;
-    const gathering = new ReadBatching(() => nowMs, 2 ** 30);
+    const gathering = new ReadBatching(() => nowMs);
+    // No delay ends by itself.
+    const wait = gathering.wait.bind(gathering);
+    gathering.wait = () => wait(2 ** 30);
     await using server = new Runner(
       bindUdpByLibrary("127.0.0.1", 0, gathering),
       undefined,
-      () => isQuiet,
+      () => isQuiet ? Infinity : 0,
     );
     await using client = new Runner(bindUdp("127.0.0.1", 0));
     const target = { hostname: "127.0.0.1", port: server.bind.port };

@@ -40,8 +40,8 @@ import { Peer, type PeerHost } from "./peer.ts";
 import { Session } from "./session.ts";
 import { WakeQueue } from "./wake_queue.ts";
 
-/** After this long without data, no request is assumed to be waiting for its next packet. */
-const QUIET_MS = 200;
+/** The keepalives of fewer peers are too rare to be worth a delay of other packets. */
+const MANY_PEERS = 250;
 
 interface Indexed {
   readonly peer: Peer;
@@ -171,9 +171,14 @@ export class WireguardCore implements PeerHost {
     }
   }
 
-  /** Whether the only recent traffic was handshakes and WireGuard or TCP keepalives. */
-  get isQuiet(): boolean {
-    return this.#wake.isIdle && this.nowMs() - this.#lastDataMs > QUIET_MS;
+  /** For how long the only traffic was handshakes and WireGuard or TCP keepalives, in ms. */
+  get quietMs(): number {
+    return this.#wake.isIdle ? this.nowMs() - this.#lastDataMs : 0;
+  }
+
+  /** Whether the device has enough peers to read their keepalives in batches. */
+  get hasManyPeers(): boolean {
+    return this.#byKey.size >= MANY_PEERS;
   }
 
   nowMs(): number {

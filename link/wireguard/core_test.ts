@@ -4,9 +4,15 @@ import assert from "node:assert/strict";
 import { PROTOCOL_TCP } from "../net/ipv6.ts";
 import { ACK, FIN, SYN } from "../net/tcp_segment.ts";
 import { secureRandom } from "../addresses.ts";
+import type { WireguardCore } from "./core.ts";
 import { localIdentity } from "./handshake.ts";
 import { INITIATION } from "./messages.ts";
 import { markers, packet, send, withLine } from "./testing.ts";
+
+/** Whether a device has had no data for longer than these tests wait after a packet. */
+function isQuiet({ core }: { readonly core: WireguardCore }): boolean {
+  return core.quietMs > 200;
+}
 
 Deno.test("WireguardCore queues packets until the handshake is done", () =>
   withLine(async ({ clock, a, b, log }) => {
@@ -22,16 +28,16 @@ Deno.test("WireguardCore queues packets until the handshake is done", () =>
 
 Deno.test("WireguardCore is quiet while nothing but handshakes and keepalives passes", () =>
   withLine(async ({ clock, a, b }) => {
-    assert.ok(a.core.isQuiet && b.core.isQuiet);
+    assert.ok(isQuiet(a) && isQuiet(b));
     a.core.sendInitiation(a.peer);
     await clock.pass(100);
     assert.ok(b.peer.lastHandshakeMs > 0);
-    assert.ok(a.core.isQuiet && b.core.isQuiet);
+    assert.ok(isQuiet(a) && isQuiet(b));
     send(a, b);
     await clock.pass(100);
-    assert.ok(!a.core.isQuiet && !b.core.isQuiet);
+    assert.ok(!isQuiet(a) && !isQuiet(b));
     await clock.pass(200);
-    assert.ok(a.core.isQuiet && b.core.isQuiet);
+    assert.ok(isQuiet(a) && isQuiet(b));
   }));
 
 Deno.test("WireguardCore stays quiet for a TCP keepalive, but not for data, a SYN or a FIN", () =>
@@ -43,7 +49,7 @@ Deno.test("WireguardCore stays quiet for a TCP keepalive, but not for data, a SY
       [bytes[6], bytes[52], bytes[53]] = [PROTOCOL_TCP, 0x50, flags];
       a.core.sendPacket(bytes, b.addressKey);
       await clock.pass(100);
-      return [a.core.isQuiet, b.core.isQuiet];
+      return [isQuiet(a), isQuiet(b)];
     };
     assert.deepEqual(await isQuietAfter(ACK), [true, true]);
     assert.equal(b.delivered.length, 1);
@@ -55,17 +61,17 @@ Deno.test("WireguardCore stays quiet for a TCP keepalive, but not for data, a SY
 Deno.test("WireguardCore is not quiet while data waits for a handshake", () =>
   withLine(({ a, b }) => {
     send(a, b);
-    assert.ok(!a.core.isQuiet);
+    assert.ok(!isQuiet(a));
     return Promise.resolve();
   }));
 
 Deno.test("WireguardCore is not quiet while it reconnects to peers after a restart", () =>
   withLine(async ({ clock, a, b }) => {
     a.core.wakePeer(a.peer);
-    assert.ok(!a.core.isQuiet);
+    assert.ok(!isQuiet(a));
     await clock.pass(100);
     assert.ok(b.peer.lastHandshakeMs > 0);
-    assert.ok(a.core.isQuiet);
+    assert.ok(isQuiet(a));
   }));
 
 Deno.test("WireguardCore drops packets with a foreign source or destination", () =>
