@@ -4,8 +4,11 @@
 
 import type { HttpConnection } from "../../lib/rpc/http1/client.ts";
 
-/** Idle connections are closed after this time. Health probes are more frequent. */
-const IDLE_MS = 60_000;
+/**
+ * Idle connections are closed after this time, just before an API server closes them. With up to
+ * 340 clusters, health probes are more frequent.
+ */
+const IDLE_MS = 85_000;
 
 /** Health gates, load balancer probes and controllers call one control plane at the same time. */
 const MAX_IDLE_PER_KEY = 4;
