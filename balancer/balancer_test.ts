@@ -215,13 +215,14 @@ Deno.test("many balancers share a probe rate limit, and report only changes", as
   let hanging = "";
   const balancers = createBalancers({
     net: { ...loopbackNet(), listen: () => new Promise(() => {}) },
-    clock: { ...systemClock, sleep },
+    clock: { nowMs: () => 7_300, sleep },
     log: silentLogger,
     check: (id) => Promise.resolve(id === hanging ? "it hangs" : ""),
   });
   for (let port = 0; port <= 400; port++) balancers.put(`c${port}`, { port, upstreams: ["a:1"] });
   await until(() => sleeps.length === 401);
-  deepStrictEqual(new Set(sleeps.map(({ ms }) => ms)), new Set([100_000]));
+  // All pauses end at the same whole second.
+  deepStrictEqual(new Set(sleeps.map(({ ms }) => ms)), new Set([99_700]));
 
   const changed: string[] = [];
   balancers.onChange((id) => changed.push(id), new AbortController().signal);
@@ -229,7 +230,7 @@ Deno.test("many balancers share a probe rate limit, and report only changes", as
   for (const { end } of sleeps.splice(0)) end();
   await until(() => sleeps.length === 401);
   deepStrictEqual(changed, ["c7"]);
-  deepStrictEqual(sleeps.map(({ ms }) => ms).filter((ms) => ms < 100_000), [1_000]);
+  deepStrictEqual(sleeps.map(({ ms }) => ms).filter((ms) => ms < 99_700), [1_000]);
   balancers.close();
 });
 

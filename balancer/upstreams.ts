@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Clock } from "../lib/base/clock.ts";
+import { alignedPauseMs, type Clock } from "../lib/base/clock.ts";
 import { formatError } from "../lib/base/errors.ts";
 import { readHostPort } from "../lib/lang/host_port.ts";
 import type { ByteStream } from "../lib/rpc/stream/stream.ts";
@@ -77,7 +77,7 @@ export function watchUpstreams(first: readonly string[], options: UpstreamsOptio
     const areAllHealthy = upstreams.every(isHealthy);
     const pauseMs = options.pauseMs(areAllHealthy);
     for (let waitedMs = pauseMs;; waitedMs += pauseMs) {
-      await options.clock.sleep(pauseMs, wake);
+      await options.clock.sleep(alignedPauseMs(options.clock.nowMs(), pauseMs), wake);
       if (wake.aborted || !areAllHealthy || waitedMs + pauseMs > REST_MS) return;
       if (!options.mayRest()) return;
     }

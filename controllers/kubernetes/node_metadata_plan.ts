@@ -9,6 +9,7 @@
  * @module
  */
 
+import { alignedPauseMs } from "../../lib/base/clock.ts";
 import type { Reason } from "../../lib/base/reason.ts";
 import type { Wait, Write } from "../../lib/cosi/plan.ts";
 import type { LabelsAndTaints } from "../../adapters/kubernetes/node_metadata.ts";
@@ -142,7 +143,9 @@ export function planNodeMetadata(
   const isStored = labels.keys.every((key) => owned.labels.includes(key)) &&
     taints.keys.every((key) => owned.taints.includes(key));
   if (!isStored) return { ...plan, retryAfterMs: 0 };
-  if (labels.changes.length === 0 && !taints.isChanged) return { ...plan, retryAfterMs: RESYNC_MS };
+  if (labels.changes.length === 0 && !taints.isChanged) {
+    return { ...plan, retryAfterMs: alignedPauseMs(facts.nowMs, RESYNC_MS) };
+  }
   if (facts.writeBlocker) return { ...plan, waiting: facts.writeBlocker, retryAfterMs: RESYNC_MS };
   const action = { ...node, labels: Object.fromEntries(labels.changes), taints: taints.list };
   return { ...plan, action, retryAfterMs: CONFIRM_MS };

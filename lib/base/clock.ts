@@ -55,6 +55,14 @@ export function validityOf(
   return { nowMs: bounds.earliestMs - leewayMs, lifetimeMs: lifetimeMs + uncertaintyMs };
 }
 
+/**
+ * Shortens the pause of a poll so that it ends at a whole second. Waking up costs more than most
+ * polls do, so they share their wake-ups. A pause of less than two seconds stays as it is.
+ */
+export function alignedPauseMs(nowMs: number, pauseMs: number): number {
+  return pauseMs < 2000 ? pauseMs : pauseMs - (nowMs + pauseMs) % 1000;
+}
+
 /** The host's wall clock. */
 export const systemClock: Clock = {
   nowMs: () => Date.now(),

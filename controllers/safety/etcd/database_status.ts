@@ -10,7 +10,7 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import type { Clock } from "../../../lib/base/clock.ts";
+import { alignedPauseMs, type Clock } from "../../../lib/base/clock.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import { lookup, many, narrowed, one, quiet, type ReaderOf } from "../../../lib/cosi/inputs.ts";
@@ -101,16 +101,16 @@ export function etcdDatabaseStatusController(
       };
       const targets = await listConnected(inputs.controlPlanes.filter(isEtcdRunning), reader);
       const turn = Math.floor(clock.nowMs() / DATABASE_POLL_MS) % (targets.length || 1);
-      return {
-        answers: await poll([...targets.slice(turn), ...targets.slice(0, turn)], known, ask),
-      };
+      const answers = await poll([...targets.slice(turn), ...targets.slice(0, turn)], known, ask);
+      return { answers, pollMs: alignedPauseMs(clock.nowMs(), DATABASE_POLL_MS) };
     },
-    plan: (_cluster, { bootstrap, controlPlanes, current, answers }) =>
+    plan: (_cluster, { bootstrap, controlPlanes, current, answers, pollMs }) =>
       bootstrap?.spec.bootstrapped === true
         ? planDatabaseStatus(
           controlPlanes.map(({ metadata }) => metadata.id),
           current?.spec,
           answers,
+          pollMs,
         )
         : { kind: "destroy", reason: "etcd is not bootstrapped" },
   });
@@ -158,6 +158,7 @@ export function planDatabaseStatus(
   machines: readonly string[],
   current: Databases | undefined,
   answers: readonly DatabaseAnswer[],
+  pollMs = DATABASE_POLL_MS,
 ): Plan<typeof EtcdDatabaseStatus> {
   const databases = machines.flatMap((machine) => {
     const known = current?.databases.find((each) => each.machine === machine);
@@ -180,7 +181,7 @@ export function planDatabaseStatus(
     kind: "write",
     spec: { databases, alarms },
     ...waiting && { waiting },
-    retryAfterMs: alarms.length > 0 ? ALARM_POLL_MS : DATABASE_POLL_MS,
+    retryAfterMs: alarms.length > 0 ? ALARM_POLL_MS : pollMs,
   };
 }
 

@@ -11,6 +11,7 @@
 
 import { BufferAccount, type BufferBudget } from "./buffer_account.ts";
 import { trimBuffers } from "../stream/buffers.ts";
+import { nextCheckMs } from "./check_schedule.ts";
 import { ClosedStreams } from "./closed_streams.ts";
 import { Flood } from "./flood_guard.ts";
 import { ConnectionFault, DEFAULT_WINDOW_BYTES, Http2Code, MAX_WINDOW_BYTES } from "./frames.ts";
@@ -40,7 +41,6 @@ export interface SessionOptions {
 }
 
 const NO_EVENTS: StreamEvents = { onHeaders: () => {}, onData: () => {}, onReset: () => {} };
-const REST_AFTER_MS = 25_000;
 const KEEPALIVE_PING = 0xba7;
 const DRAIN_PING = 0xd7a;
 
@@ -341,11 +341,10 @@ export class Session implements ReceivingSession {
     const period = Math.min(5000, Math.max(100, Math.min(...times.filter((ms) => ms > 0)) / 4));
     const check = (nowMs: number): void => {
       this.protect(() => this.#runChecks(performance.now()));
-      // Checks of thousands of idle connections would use a few percent of a core, so they run less
-      // often and at aligned times.
-      const isAtRest = performance.now() - this.lastReadMs > REST_AFTER_MS &&
-        this.#askedMs < this.lastReadMs;
-      if (!this.closed) this.#check?.set(nowMs + (isAtRest ? 8 * period - nowMs % period : period));
+      if (this.closed) return;
+      const readMs = performance.timeOrigin + this.lastReadMs;
+      const isAsking = this.#askedMs >= this.lastReadMs;
+      this.#check?.set(nextCheckMs(nowMs, { period, keepaliveMs, readMs, isAsking }));
     };
     if (!this.closed) this.#check = coarseTimers.after(period, check);
   }

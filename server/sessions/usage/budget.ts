@@ -9,12 +9,17 @@ export class CallBudget {
   readonly #clock: Clock;
   readonly #perMs: number;
   readonly #burst: number;
+  readonly #tickMs: number;
   /** Negative while requests wait. */
   #balance: number;
   #atMs: number;
 
-  /** @param burst The calls that are granted at once after a quiet period. */
-  constructor(clock: Clock, perSecond: number, burst: number) {
+  /**
+   * @param burst The calls that are granted at once after a quiet period.
+   * @param tickMs Waits end at multiples of this time, to share a wake-up with other polls.
+   */
+  constructor(clock: Clock, perSecond: number, burst: number, tickMs = 1) {
+    this.#tickMs = tickMs;
     this.#clock = clock;
     this.#perMs = perSecond / 1000;
     this.#balance = this.#burst = burst;
@@ -27,7 +32,10 @@ export class CallBudget {
     const earned = Math.max(0, nowMs - this.#atMs) * this.#perMs;
     this.#balance = Math.min(this.#burst, this.#balance + earned) - calls;
     this.#atMs = nowMs;
-    if (this.#balance < 0) await this.#clock.sleep(-this.#balance / this.#perMs, signal);
+    if (this.#balance < 0) {
+      const dueMs = Math.ceil((nowMs - this.#balance / this.#perMs) / this.#tickMs) * this.#tickMs;
+      await this.#clock.sleep(dueMs - nowMs, signal);
+    }
     // Otherwise subscriptions that end at once could delay all others without limit.
     if (signal.aborted) this.#balance += calls;
     return !signal.aborted;

@@ -101,7 +101,7 @@ export class UsageSampler {
   constructor(sources: UsageSources, archive: UsageArchive, clock: Clock, stop: AbortSignal) {
     [this.#sources, this.#archive, this.#clock, this.#stop] = [sources, archive, clock, stop];
     const [background, live] = [
-      new CallBudget(clock, BACKGROUND_CALLS, BACKGROUND_CALLS),
+      new CallBudget(clock, BACKGROUND_CALLS, BACKGROUND_CALLS, 1000),
       new CallBudget(clock, LIVE_CALLS, 3 * LIVE_CALLS),
     ];
     this.#paces = {
