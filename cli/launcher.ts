@@ -29,7 +29,8 @@ function openBundles(): Bundles {
   // `deno compile` embeds the archive as a file, and the packer appends it to the executable.
   const path = Deno.build.standalone ? new URL("bundles", import.meta.url) : findExecutable();
   // The file stays open: permissions are revoked later, and an upgrade may replace it at this path.
-  return { meta: { url: import.meta.url, main: true }, read: openArchive(Deno.openSync(path)) };
+  const { read } = openArchive(Deno.openSync(path));
+  return { meta: { url: import.meta.url, main: true }, read };
 }
 
 /** The same as `process.argv0`, which would load `node:process`. */

@@ -12,6 +12,7 @@ import { childEnvironment } from "../../lib/base/child_environment.ts";
 import { CodedError, detailOf, formatError } from "../../lib/base/errors.ts";
 import { VERSION } from "../../lib/base/version.ts";
 import type { HostSettings } from "../../soulstack/hosts/host_settings.ts";
+import { Ciphers } from "../../soulstack/ssh/ciphers.ts";
 import {
   type AgentConnection,
   type AgentProcess,
@@ -70,6 +71,7 @@ export class Connector {
   readonly #signal: AbortSignal;
   readonly #slots: Slots;
   readonly #cleanup: AsyncDisposableStack;
+  readonly #ciphers = new Ciphers((args) => spawn("ssh", args));
   #executable: Promise<AgentExecutable | string> | undefined;
 
   /** `cleanup` removes the executable, if the connector has to build one. */
@@ -106,6 +108,9 @@ export class Connector {
       ...keyFile === undefined ? [] : [`-oIdentityFile=${pathOption(keyFile)}`],
       ...acceptNewHostKeys ? ["-oStrictHostKeyChecking=accept-new"] : [],
     ];
+    if (!host.isLocal && typeof executable !== "string" && executable.isUploaded) {
+      flags.push(...await this.#ciphers.flagsFor(sshArguments(host, flags), signal));
+    }
     signal.throwIfAborted();
     const program = host.isLocal ? "sh" : "ssh";
     const args = host.isLocal ? ["-c", REMOTE_COMMAND] : sshArguments(host, flags);
@@ -137,10 +142,12 @@ export class Connector {
   async #findExecutable(): Promise<AgentExecutable> {
     const { agentExecutable } = this.#options;
     if (agentExecutable !== undefined) return new AgentExecutable(agentExecutable);
-    if (ownArguments().length === 0) return new AgentExecutable(Deno.execPath(), OWN_SYSTEM);
+    if (ownArguments().length === 0) {
+      return new AgentExecutable(Deno.execPath(), { system: OWN_SYSTEM });
+    }
     const folder = await Deno.makeTempDir({ prefix: "soulctl-" });
     this.#cleanup.defer(() => Deno.remove(folder, { recursive: true }));
     await packAgent(`${folder}/agent`);
-    return new AgentExecutable(`${folder}/agent`, OWN_SYSTEM);
+    return new AgentExecutable(`${folder}/agent`, { system: OWN_SYSTEM });
   }
 }

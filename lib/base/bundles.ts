@@ -44,8 +44,11 @@ export function archiveOf(bundles: Readonly<Record<string, string>>): Uint8Array
   return [...parts, index, encoder.encode(String(index.length).padStart(SIZE_DIGITS, "0"))];
 }
 
-/** Reads the archive at the end of an open file. The file must stay open. */
-export function openArchive(file: ArchiveFile): Bundles["read"] {
+/**
+ * Reads the archive at the end of an open file. The file must stay open. `start` is the offset at
+ * which the archive begins.
+ */
+export function openArchive(file: ArchiveFile): { start: number; read: Bundles["read"] } {
   // An embedded file inverts the sign of an offset from its end, so only 0 works in both kinds.
   const end = file.seekSync(0, Deno.SeekMode.End);
   const readAt = (fromEnd: number, size: number): Uint8Array<ArrayBuffer> => {
@@ -67,9 +70,12 @@ export function openArchive(file: ArchiveFile): Bundles["read"] {
   const places = new Map(
     index.toReversed().map(([name, size]) => [name, [fromEnd += size, size] as const]),
   );
-  return (name) => {
-    const place = places.get(name);
-    return place && readAt(...place);
+  return {
+    start: end - fromEnd,
+    read(name) {
+      const place = places.get(name);
+      return place && readAt(...place);
+    },
   };
 }
 

@@ -11,7 +11,8 @@ Deno.test("an archive is read from the end of a file, also after the file is rem
   Deno.writeFileSync(path, bytes);
   using file = Deno.openSync(path, { read: true, write: true });
   Deno.removeSync(path);
-  const read = openArchive(file);
+  const { start, read } = openArchive(file);
+  deepStrictEqual(start, "runtime".length);
   const texts = ["c", "a", "b", "d"].map(read).map((each) => each && Buffer.from(each).toString());
   deepStrictEqual(texts, ["end", "μs", "", undefined]);
   file.truncateSync(bytes.length - 1);
@@ -20,12 +21,12 @@ Deno.test("an archive is read from the end of a file, also after the file is rem
 
 Deno.test("an archive is read from a file that deno compile has embedded", () => {
   const bytes = Buffer.concat(archiveOf({ a: "first", b: "second" }));
-  const read = openArchive(openEmbeddedFile(bytes));
+  const { read } = openArchive(openEmbeddedFile(bytes));
   deepStrictEqual(["b", "a"].map((name) => new TextDecoder().decode(read(name))), [
     "second",
     "first",
   ]);
-  throws(() => openArchive(openEmbeddedFile(bytes.subarray(1)))("a"), /truncated/);
+  throws(() => openArchive(openEmbeddedFile(bytes.subarray(1))).read("a"), /truncated/);
 });
 
 Deno.test("runBundle() rejects if a bundle does not compile, or fails later", async () => {

@@ -54,8 +54,11 @@ const FUNCTIONS = [
   'temporary() { scratch "${TMPDIR:-/var/tmp}"; c=; export TMPDIR="$d" DENO_DIR="$d"; }',
   'start() { [ -n "$d" ] || exec "$@"; "$@"; exit; }',
   `present() { echo; echo ${MARK} present; start "$@"; }`,
+  // sshd reads up to 256 KiB for each 64 KiB that a pipe takes, and copies its whole backlog for each
+  // packet. Pipes of 1 MiB save a third of the host's CPU time. 1031 is F_SETPIPE_SZ.
+  'enlarge() { perl -e "fcntl STDIN,1031,1048576; fcntl STDOUT,1031,1048576" 2>/dev/null || :; }',
   // `head` copies 8 KiB at a time. The large blocks of GNU dd save a quarter of the time to unpack.
-  'receive() { case $(dd --version 2>/dev/null </dev/null) in *"Free Software"*) ' +
+  'receive() { enlarge; case $(dd --version 2>/dev/null </dev/null) in *"Free Software"*) ' +
   'dd bs=1M count="$1" iflag=count_bytes,fullblock 2>/dev/null;; *) head -c "$1";; esac; }',
   // The cache holds code, so it is used only if no other user can write to it or replace it.
   'private() { [ -O "$HOME" ] && { [ -d "$c" ] || (umask 077; mkdir -p "$c") 2>/dev/null; } && ' +

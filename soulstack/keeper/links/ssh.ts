@@ -9,6 +9,7 @@
 
 import { CodedError } from "../../../lib/base/errors.ts";
 import { VERSION } from "../../../lib/base/version.ts";
+import { Ciphers } from "../../ssh/ciphers.ts";
 import { type AgentConnection, startRemoteAgent } from "../../ssh/connection.ts";
 import { sshArguments } from "../../ssh/destination.ts";
 import { AgentExecutable, OWN_SYSTEM } from "../../ssh/executable.ts";
@@ -23,6 +24,7 @@ import { loginFlags } from "./ssh_credentials.ts";
 export class Ssh {
   readonly #backends: Backends;
   readonly #slots: Slots;
+  readonly #ciphers = new Ciphers((args) => this.#backends.programs.start("ssh", args));
   /** Holds the compressed executable (about 45 MB), so it lasts only while connections open. */
   #executable: AgentExecutable | undefined;
 
@@ -82,8 +84,11 @@ export class Ssh {
       jump: target.ssh_jump || undefined,
     };
     const flags = await loginFlags(this.#backends, identity, destination, folder);
-    const executable = this.#executable ??= findExecutable(push.executable);
+    const executable = this.#executable ??= findExecutable(push.executable, push.keep);
     const cacheId = push.cache && !push.keep ? await executable?.id() : undefined;
+    if (executable?.isUploaded) {
+      flags.push(...await this.#ciphers.flagsFor(sshArguments(destination, flags), signal));
+    }
     signal.throwIfAborted();
     return await startRemoteAgent(programs.start("ssh", sshArguments(destination, flags)), {
       soulPath,
@@ -106,9 +111,14 @@ export class Ssh {
   }
 }
 
-function findExecutable(configured: string | undefined): AgentExecutable | undefined {
-  if (configured !== undefined) return new AgentExecutable(configured);
+function findExecutable(
+  configured: string | undefined,
+  isWhole: boolean,
+): AgentExecutable | undefined {
+  if (configured !== undefined) return new AgentExecutable(configured, { isWhole });
   // `Deno.build.standalone` is false for a packed bundle, so the module's URL is checked too.
   const isOneFile = Deno.build.standalone || !import.meta.url.endsWith("/ssh.ts");
-  return isOneFile ? new AgentExecutable(Deno.execPath(), OWN_SYSTEM) : undefined;
+  return isOneFile
+    ? new AgentExecutable(Deno.execPath(), { system: OWN_SYSTEM, isWhole })
+    : undefined;
 }
