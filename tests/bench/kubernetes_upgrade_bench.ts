@@ -20,7 +20,6 @@ import {
   goal,
   NEXT,
   readSizes,
-  type Release,
   setVersion,
   startCluster,
 } from "./rollout_site.ts";
@@ -28,9 +27,9 @@ import {
 const UPGRADE_MS = 30 * 60_000;
 const SPEED = Number(Deno.env.get("BATUTA_BENCH_SPEED") || 50);
 
-async function measure(release: Release, workers: number): Promise<Figure[]> {
+async function measure(program: string, workers: number): Promise<Figure[]> {
   await using cleanup = new AsyncDisposableStack();
-  const server = await startCluster(cleanup, release, { controlPlanes: 3, workers, speed: SPEED });
+  const server = await startCluster(cleanup, program, { controlPlanes: 3, workers, speed: SPEED });
   await createResource(server.state, ClusterMaintenance, CLUSTER, {
     controlPlaneWatch: sized("", "1s"),
   });
@@ -45,4 +44,4 @@ async function measure(release: Release, workers: number): Promise<Figure[]> {
   return [[name, secondsSince(startMs), "s"]];
 }
 
-await compare(readSizes(sized(3, 1)).map((workers) => (release) => measure(release, workers)));
+await compare(readSizes(sized(3, 1)).map((workers) => (program) => measure(program, workers)));

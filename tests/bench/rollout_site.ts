@@ -43,12 +43,6 @@ const CREATION_MS = 15 * 60_000;
 /** One at a time, each would wait behind the work for the earlier machines. */
 const CREATED_AT_ONCE = 50;
 
-/** The executable of one run. */
-export interface Release {
-  readonly program: string;
-  readonly isBaseline: boolean;
-}
-
 /** The cluster to create. */
 export interface Layout {
   readonly controlPlanes: number;
@@ -59,13 +53,13 @@ export interface Layout {
   readonly maxParallelism?: number;
 }
 
-/** A measured value. A note says how it was computed, if it was not measured to the end. */
-export type Figure = readonly [name: string, value: number, unit: string, note?: string];
+/** A measured value. */
+export type Figure = readonly [name: string, value: number, unit: string];
 
 /** Starts a server and its machines, and returns when their cluster is ready. */
 export async function startCluster(
   cleanup: AsyncDisposableStack,
-  { program, isBaseline }: Release,
+  program: string,
   { controlPlanes, workers, speed, maxParallelism = 0 }: Layout,
 ): Promise<ServerProcess> {
   const offered = [KUBERNETES_VERSION, NEXT.kubernetesVersion];
@@ -73,7 +67,7 @@ export async function startCluster(
     await startServerProcess({
       program,
       versions: { [TALOS_VERSION]: offered, [NEXT.talosVersion]: offered },
-      settings: isBaseline ? {} : { risks: { rolloutWaves: true } },
+      settings: { risks: { rolloutWaves: true } },
     }),
   );
   logUnexpectedExit(server);
@@ -170,7 +164,7 @@ export async function setVersion(
 
 /** Runs each measurement with the current executable and then with the baseline, and reports both. */
 export async function compare(
-  measurements: readonly ((release: Release) => Promise<Figure[]>)[],
+  measurements: readonly ((program: string) => Promise<Figure[]>)[],
 ): Promise<void> {
   const directory = await Deno.makeTempDir();
   try {
@@ -178,17 +172,16 @@ export async function compare(
     const { path: program, select } = createLauncher(`${directory}/batuta`);
     for (const measure of measurements) {
       await select("current");
-      const figures = await measure({ program, isBaseline: false });
+      const figures = await measure(program);
       for (const [name, value, unit] of BASELINE ? figures : []) {
         console.error(`${name}: ${value.toFixed(0)} ${unit}`);
       }
       await select("baseline");
       // A release that cannot run a size leaves the current figures without a peer.
-      const peers = BASELINE && await measure({ program, isBaseline: true }).catch(console.error) ||
+      const peers = BASELINE && await measure(program).catch(console.error) ||
         [];
       for (const [at, [name, value, unit]] of figures.entries()) {
-        const [, peerValue, , note] = peers[at] ?? [];
-        const peer = note ? `baseline, ${note}` : "baseline";
+        const [peer, peerValue] = ["baseline", peers[at]?.[1]];
         show(name, value, unit, peerValue === undefined ? undefined : { peer, peerValue });
       }
     }

@@ -25,7 +25,6 @@ import {
   labelWorkers,
   NEXT,
   readSizes,
-  type Release,
   setVersion,
   startCluster,
 } from "./rollout_site.ts";
@@ -44,12 +43,12 @@ const OPERATIONS = [
 ] as const;
 
 async function measure(
-  release: Release,
+  program: string,
   workers: number,
   [name, start, { type, holds }]: typeof OPERATIONS[number],
 ): Promise<Figure[]> {
   await using cleanup = new AsyncDisposableStack();
-  const server = await startCluster(cleanup, release, {
+  const server = await startCluster(cleanup, program, {
     controlPlanes: 1,
     workers,
     speed: 50,
@@ -77,6 +76,6 @@ async function measure(
 
 await compare(
   readSizes(...sized([4, 100], [4])).flatMap((workers) =>
-    OPERATIONS.map((operation) => (release: Release) => measure(release, workers, operation))
+    OPERATIONS.map((operation) => (program: string) => measure(program, workers, operation))
   ),
 );
