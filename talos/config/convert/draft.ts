@@ -32,9 +32,14 @@ export function takeAt(draft: Draft, path: readonly string[], id: string): unkno
   let taken: unknown;
   const without = (parent: unknown, [step = "", ...rest]: readonly string[]): unknown => {
     if (typeof parent !== "object" || parent === null) return parent;
+    const keys: unknown[] = parent instanceof Map ? [...parent.keys()] : Object.keys(parent);
+    // Most paths are absent, and need no copy.
+    if (!keys.includes(step)) return keys.length === 0 ? undefined : parent;
+    const old: unknown = parent instanceof Map ? parent.get(step) : Reflect.get(parent, step);
+    if (rest.length === 0) taken = old ?? undefined;
+    const child = rest.length === 0 ? undefined : without(old, rest);
+    if (child !== undefined && child === old) return parent;
     const entries = new Map(parent instanceof Map ? parent : Object.entries(parent));
-    if (rest.length === 0) taken = entries.get(step) ?? undefined;
-    const child = rest.length === 0 ? undefined : without(entries.get(step), rest);
     if (child === undefined) entries.delete(step);
     else entries.set(step, child);
     if (entries.size === 0) return undefined;

@@ -71,8 +71,21 @@ function keyOf(id: string): string {
   return ALIASES.reduce((key, [pattern, field]) => key.replace(pattern, field), id);
 }
 
+/** A change compares the same few texts many times. The least recently used one is first. */
+const RECENT = new Map<string, Settings>();
+const MAX_RECENT = 16;
+
 /** Reads the settings of a configuration. An invalid one has none. */
 export function readSettings(config: string): Settings {
+  const settings = RECENT.get(config) ?? parseSettings(config);
+  RECENT.delete(config);
+  RECENT.set(config, settings);
+  const [oldest = ""] = RECENT.keys();
+  if (RECENT.size > MAX_RECENT) RECENT.delete(oldest);
+  return settings;
+}
+
+function parseSettings(config: string): Settings {
   try {
     return settingsOfDocuments(normalize(parseDocuments(config)));
   } catch (error) {
