@@ -61,7 +61,7 @@ import { checkEtcd, type EtcdPort } from "./etcd_check.ts";
 import { hasCanary, hasWaves, parallelismOf, upgradeLimitOf } from "./parallelism.ts";
 import { createHealthGate, HEALTH_SOURCES, type HealthPorts } from "../gate/gate.ts";
 import { findById, MEMBER_INPUTS, withHealth } from "./slot_health.ts";
-import { type EtcdCheck, planSlots } from "./slot_plan.ts";
+import { type EtcdCheck, planSlots, withWaveReleased } from "./slot_plan.ts";
 import { withYieldedRepair } from "./repair_slot.ts";
 import type { SlotFacts, SlotMember } from "./slot_queue.ts";
 import { markUnavailable, withEtcdMutex } from "../etcd/mutex.ts";
@@ -107,7 +107,7 @@ export function machineSetSlotsController(
       assigned.delete(set.metadata.id);
       const facts = await gatherSlotFacts(set, inputs, reader, clock);
       const yielded = await withYieldedRepair(facts, inputs.repairs, reader);
-      return await withHealth(yielded, inputs, { gate, reader, signal });
+      return await withHealth(withWaveReleased(yielded), inputs, { gate, reader, signal });
     },
     plan: (_set, facts) => planSlots(facts),
     act: ({ metadata: { id, labels } }, question, options) =>

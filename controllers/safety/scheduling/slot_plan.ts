@@ -39,6 +39,7 @@ import {
   type SlotFacts,
   type SlotMember,
 } from "./slot_queue.ts";
+import { isFinishingOnTime } from "./waves.ts";
 import { toleratedOf } from "../guards/slot_state.ts";
 
 /** The action that checks etcd before a slot is assigned or released. */
@@ -58,6 +59,8 @@ type SlotPlan = Write<typeof MachineSetSlots, EtcdCheck>;
 const ASK_AGAIN_MS = 1_000;
 /** The interval between two health checks while machines wait, in ms. */
 const RECHECK_MS = 5_000;
+/** The interval at which a wave is checked for its end, because events reach a large set late, in ms. */
+const WAVE_END_MS = 500;
 /** The interval at which an interrupted rollout is checked for its end, in ms. */
 const IDLE_MS = 30_000;
 
@@ -96,25 +99,43 @@ function trimBaselines(changed: readonly MachineSlot[]): MachineSlot[] {
   });
 }
 
-function releaseSlots(ended: readonly MachineSlot[], facts: SlotFacts): SlotPlan {
-  const { current: { slots, changed = [], reason }, etcd } = facts;
+/**
+ * Releases the ended slots of a wave that goes on. They end one after another, so a reconcile of its
+ * own for each would rewrite all slots each time, and keep the wave from filling.
+ */
+export function withWaveReleased(facts: SlotFacts): SlotFacts {
+  const ended = listEnded(facts);
+  const goesOn = facts.current.slots.some((slot) => slot.wave && !ended.includes(slot));
+  if (ended.length === 0 || facts.etcd !== undefined || !goesOn) return facts;
+  const { slots, changed } = release(ended, facts);
+  return { ...facts, current: { ...facts.current, slots, changed } };
+}
+
+function release(ended: readonly MachineSlot[], facts: SlotFacts) {
+  const { slots, changed = [] } = facts.current;
   // A machine that is disconnected now returned its slot unused.
-  const present = new Map(
+  const present = new Set(
     facts.members.filter(({ isConnected, isLeaving }) => isConnected && !isLeaving)
-      .map((member) => [member.id, member]),
+      .map(({ id }) => id),
   );
   const returned = ended.filter(({ machine }) => present.has(machine));
   const used = returned.filter(({ purpose }) => purpose !== "repair");
   const machines = new Set(used.map(({ machine }) => machine));
-  const plan = write(facts, {
+  return {
+    returned,
     slots: slots.filter((slot) => !ended.includes(slot)),
     changed: trimBaselines([...changed.filter(({ machine }) => !machines.has(machine)), ...used]),
-  });
-  const [slot] = returned;
+  };
+}
+
+function releaseSlots(ended: readonly MachineSlot[], facts: SlotFacts): SlotPlan {
+  const { current: { slots, reason }, members, etcd } = facts;
+  const { returned: [slot], ...released } = release(ended, facts);
+  const plan = write(facts, released);
   // The etcd member of a machine that was unhealthy before, or waits for a fix, need not be healthy.
   if (
     etcd === undefined || !slot?.wasWell ||
-    present.get(slot.machine)?.slotRequest === SlotRequest.UNHEALTHY
+    members.find(({ id }) => id === slot.machine)?.slotRequest === SlotRequest.UNHEALTHY
   ) {
     return { ...plan, retryAfterMs: 0 };
   }
@@ -205,12 +226,11 @@ function blocked(queue: readonly SlotMember[], facts: SlotFacts): SlotPlan {
     return waitFor(RolloutReason.RolloutStopped(describe(stop)), facts);
   }
   const unhealthy = stop ?? regressions[0];
-  return waitFor(
-    unhealthy === undefined
-      ? RolloutReason.WaitingForRolloutSlot(busyMachines(facts))
-      : RolloutReason.WaitingForHealthyMachine(describe(unhealthy)),
-    facts,
-  );
+  if (unhealthy !== undefined) {
+    return waitFor(RolloutReason.WaitingForHealthyMachine(describe(unhealthy)), facts);
+  }
+  const plan = waitFor(RolloutReason.WaitingForRolloutSlot(busyMachines(facts)), facts);
+  return isFinishingOnTime(facts) ? { ...plan, retryAfterMs: WAVE_END_MS } : plan;
 }
 
 function describe({ machine, change, findings }: Regression): string {

@@ -6,7 +6,7 @@ import { messageOf } from "../../../lib/base/reason.ts";
 import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { MachineSlotSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import { planSlots } from "./slot_plan.ts";
+import { planSlots, withWaveReleased } from "./slot_plan.ts";
 import type { SlotFacts, SlotMember } from "./slot_queue.ts";
 import type { Finding } from "../evidence/checks.ts";
 
@@ -323,3 +323,34 @@ for (const [name, [facts, expected]] of Object.entries(REBOOT_CASES)) {
     strictEqual(typeof plan.retryAfterMs, "number");
   });
 }
+
+Deno.test("a wave that goes on releases and assigns slots in one plan, and its end is polled", () => {
+  const slotOf = (machine: string, number: bigint, size: number, afterNumber: bigint) =>
+    create(MachineSlotSchema, {
+      ...{ machine, number, wasWell: true },
+      wave: { change: "label", configVersion: "2", size, afterNumber },
+    });
+  const changed = [slotOf("a", 1n, 1, 0n), slotOf("b", 2n, 2, 1n)];
+  const slots = [slotOf("c", 3n, 3, 2n), slotOf("d", 4n, 3, 2n)];
+  const done = { isUpToDate: true, configVersion: "2" };
+  const waits = { ...WANTS, findChange: () => ({ key: "label", isInert: true }) };
+  const plan = (d: Partial<SlotMember>, nowMs: number, lastWaits = waits) =>
+    planned(withWaveReleased({
+      ...FACTS,
+      members: [
+        ...["a", "b"].map((id) => member(id, done)),
+        member("c", { ...done, returned: 3n }),
+        member("d", d),
+        ...["e", "f"].map((id) => member(id, lastWaits)),
+      ],
+      current: { slots, changed, reason: "", lastNumber: 4n },
+      nowMs,
+    }));
+  deepStrictEqual(plan({}, 11_000).holders, ["d", "e"]);
+  const other = { ...WANTS, findChange: () => ({ key: "other", isInert: true }) };
+  const [ending, late] = [plan({}, 11_000, other), plan({}, 20_000)];
+  deepStrictEqual([ending.holders, ending.retryAfterMs], [["d"], 500]);
+  deepStrictEqual([late.holders, late.retryAfterMs], [["d"], 5_000]);
+  // The next wave starts only after the end of this one is stored.
+  deepStrictEqual(plan({ ...done, returned: 4n }, 11_000).holders, []);
+});

@@ -12,6 +12,7 @@
  */
 
 import { create } from "@bufbuild/protobuf";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import { type MachineSlot, SlotWaveSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
 
 /** A pending change that is not expected to reboot or drain its machine. */
@@ -50,10 +51,14 @@ interface WaveFacts {
   readonly regressions?: readonly { readonly machine: string }[];
   /** The disruption budget that the user has set. */
   readonly maxUnavailable?: number | undefined;
+  readonly nowMs: number;
 }
 
 /** The share of a set's workers that get a change at once, unless it is inert. */
 const WAVE_SHARE = 0.1;
+
+/** A worker that holds its slot for longer may be failing, in ms. It is twice its stabilization period. */
+const LATE_MS = 20_000;
 
 /** The most workers that get a change at once. The user's budget holds, because the change may fail. */
 export function waveLimit(workers: number, isInert: boolean, maxUnavailable = Infinity): number {
@@ -96,29 +101,44 @@ export function selectWave<M extends WaveMember>(
   // The change may be the reason why the rollout has to go on without a machine.
   const hasLost = own.some(({ machine }) => !isBusy.has(machine));
   const limit = waveLimit(countWorkers(facts), change.isInert, facts.maxUnavailable);
-  const size = hasLost ? 1 : Math.min(countPassed(change, facts) + 1, limit);
   const present = own.find(({ machine }) => isBusy.has(machine))?.wave;
   const { afterNumber = lastNumber } = present ?? {};
-  // A large wave takes several reconciles to fill. It closes when its first machine has finished.
+  const earlier = changed.filter(({ number }) => number <= afterNumber);
+  const finished = changed.filter(({ number }) => number > afterNumber);
+  const size = hasLost ? 1 : Math.min(countPassed(earlier, change, facts) + 1, limit);
+  // The first machines of a large wave may finish before it is full. They never enlarge it.
+  const isOpen = finished.length === 0 ||
+    isFinishingOnTime(facts) && countPassed(finished, change, facts) === finished.length;
   const isJoinable = present?.size === size && own.length === busy.length && !hasLost &&
-    !facts.regressions?.length && changed.every(({ number }) => number <= afterNumber);
+    !facts.regressions?.length && isOpen;
   if (busy.length > 0 && !isJoinable) return [];
   return queue.values().filter((member) => member.findChange?.()?.key === change.key)
-    .take(Math.max(0, size - busy.length)).map((member) => {
+    .take(Math.max(0, size - busy.length - finished.length)).map((member) => {
       const { configVersion = "" } = member;
       const wave = create(SlotWaveSchema, { change: change.key, configVersion, size, afterNumber });
       return { ...member, marks: { wave, ...size > 1 && { configVersion } } };
     }).toArray();
 }
 
+/** Whether a machine of the present wave has finished, and none of the others is late. */
+export function isFinishingOnTime({ current: { slots, changed = [] }, nowMs }: WaveFacts): boolean {
+  const wave = slots[0]?.wave;
+  return wave !== undefined && changed.some(({ number }) => number > wave.afterNumber) &&
+    slots.every(({ since }) => Math.abs(nowMs - instantMs(since)) < LATE_MS);
+}
+
 function countWorkers({ members }: WaveFacts): number {
   return members.filter(({ isLeaving }) => !isLeaving).length;
 }
 
-function countPassed({ key }: WaveChange, { members, current, regressions }: WaveFacts): number {
+function countPassed(
+  changed: readonly MachineSlot[],
+  { key }: WaveChange,
+  { members, regressions }: WaveFacts,
+): number {
   const byId = new Map(members.map((member) => [member.id, member]));
   const regressed = new Set(regressions?.map(({ machine }) => machine));
-  return (current.changed ?? []).filter(({ machine, wave, wasWell }) => {
+  return changed.filter(({ machine, wave, wasWell }) => {
     const { isUpToDate, isConnected, isLeaving, configVersion } = byId.get(machine) ?? {};
     return wave?.change === key && wave.configVersion === configVersion && wasWell &&
       isUpToDate && isConnected && !isLeaving && !regressed.has(machine);

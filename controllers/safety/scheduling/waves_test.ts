@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { create } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { deepStrictEqual, notStrictEqual, strictEqual } from "node:assert/strict";
 import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { type MachineSlot, MachineSlotSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
@@ -103,10 +104,20 @@ Deno.test("a wave grows only by healthy workers that run the same change", () =>
   );
 });
 
-Deno.test("a wave fills up until its first worker has finished", () => {
+Deno.test("a wave fills up to its size, which its own workers do not enlarge", () => {
   strictEqual(count(PASSED, [slotOf(4, 3, 3)], {}, false), 2);
-  strictEqual(count([...PASSED, slotOf(4, 3, 3)], [slotOf(5, 3, 3)], {}, false), 0);
+  strictEqual(count([...PASSED, slotOf(4, 4, 3)], [slotOf(5, 4, 3)]), 2);
+  strictEqual(count([...PASSED, ...[4, 5, 6].map((at) => slotOf(at, 4, 3))], [slotOf(7, 4, 3)]), 0);
   strictEqual(count(PASSED, [slotOf(4, 4, 3, { wave: undefined })]), 0);
+});
+
+Deno.test("a wave closes when one of its workers has not passed, or lags behind another", () => {
+  const [changed, holder] = [[...PASSED, slotOf(4, 4, 3)], slotOf(5, 4, 3)];
+  for (const w4 of [{ isConnected: false }, { isUpToDate: false }]) {
+    strictEqual(count(changed, [holder], { w4 }), 0);
+  }
+  strictEqual(count(changed, [holder], { w1: { isConnected: false } }), 0);
+  strictEqual(count(changed, [{ ...holder, since: timestampFromMs(-20_000) }]), 0);
 });
 
 Deno.test("the rollout goes on one worker at a time after it has lost one", () => {
