@@ -15,7 +15,7 @@ import { OF_SERVER } from "../permissions.ts";
 export const LABEL_ITEM_TYPE = "batuta.altlinux.org/item-type";
 /** On a ControllerWait: the ID of the resource that the controller waits on. */
 export const LABEL_ITEM_ID = "batuta.altlinux.org/item-id";
-/** On a wait whose state is not `declined`. On an idle server, nearly all waits are declined. */
+/** On every wait. Releases before 0.5 also listed waits in the state `declined`, without it. */
 export const LABEL_OPEN_WAIT = "batuta.altlinux.org/open";
 
 /** The reason why a controller waits on a resource; the ID is `<controller>/<resource ID>`. */

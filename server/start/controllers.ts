@@ -150,7 +150,7 @@ export function startControllers(
   kubernetes: KubernetesAccess,
   { gitSources, changes, book, apiUrl }: WritePath & { readonly apiUrl: string },
   clock: Clock = context.clock,
-): Pick<Runtime, "isIdle" | "progressOf" | "stop"> {
+): Pick<Runtime, "isIdle" | "progressOf" | "stop" | "waits"> {
   const { log, telemetry, cleanup, registry, fail } = context;
   const { check, isSteady } = kubernetes;
   const shared = { port: WORKER_API_PORT, idOf: (address: string) => clusterAt(state, address) };

@@ -160,7 +160,7 @@ export async function serveApi(
   state: StateCore,
   { logs, tunnel, sessions, answers, talos: machines }: MachineChannel,
   { planes, proxy: kubernetes, audit }: Gateway,
-  runtime: Pick<Runtime, "isIdle" | "progressOf">,
+  runtime: Pick<Runtime, "isIdle" | "progressOf" | "waits">,
   { service, history, book, factory, changeSets, gitSources, policy, yamlSpecOf }: WritePath,
 ): Promise<Pick<SignInApis, "adminLink">> {
   const { config, log, decompressor } = context;

@@ -4,11 +4,13 @@
  * Publishes each controller's inputs, outputs and waits as resources.
  *
  * These resources are the only way for a remote client to learn why a resource has not reached its
- * desired state. A wait is published after a short delay, so that brief waits never appear.
+ * desired state. A wait is published after a short delay, so that brief waits never appear. A
+ * declined item is not published: a healthy machine has a dozen, and none of them waits.
  *
  * @module
  */
 
+import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { redactParameters } from "../../base/redact.ts";
 import type {
@@ -32,7 +34,7 @@ export interface StatusTypes {
   readonly waits: ResourceType<typeof ControllerWaitSpecSchema>;
   readonly itemTypeLabel: string;
   readonly itemIdLabel: string;
-  /** The label for all waits whose state is not `declined`. */
+  /** A label of every wait. */
   readonly openLabel: string;
 }
 
@@ -106,15 +108,20 @@ export class StatusPublisher {
   #flush(): void {
     const keys = this.#dirty;
     this.#dirty = new Set();
-    const { waits, clock } = this.#shared;
+    const { clock } = this.#shared;
     const isBurst = keys.size > BURST.waits;
     for (const key of keys) {
-      const wait = waits.get(key);
+      const wait = this.#findOpen(key);
       if (wait === undefined && !this.#shown.has(key)) continue;
       const ageMs = clock.nowMs() - (wait?.sinceMs ?? -Infinity);
       if (isBurst && ageMs < BURST.settleMs) this.onWaitChanged(key);
       else this.#run.add([key]);
     }
+  }
+
+  #findOpen(key: string): ItemWait | undefined {
+    const wait = this.#shared.waits.get(key);
+    return wait?.state === "declined" ? undefined : wait;
   }
 
   #publish(key: string): Promise<void> {
@@ -130,7 +137,7 @@ export class StatusPublisher {
   }
 
   async #publishWait(key: string): Promise<void> {
-    const wait = this.#shared.waits.get(key);
+    const wait = this.#findOpen(key);
     if (wait !== undefined) this.#shown.add(key);
     const stored = await this.#waits.of(key);
     const desired = new Set(wait === undefined ? [] : [key]);
@@ -160,21 +167,26 @@ function waitResource(wait: ItemWait, types: StatusTypes): Desired<StatusTypes["
     labels: {
       [types.itemTypeLabel]: wait.type,
       [types.itemIdLabel]: wait.id,
-      ...wait.state !== "declined" && { [types.openLabel]: "" },
+      [types.openLabel]: "",
     },
-    spec: {
-      controller: wait.controller,
-      itemType: wait.type,
-      itemId: wait.id,
-      state: wait.state,
-      code: wait.code,
-      severity: wait.severity,
-      // Errors should contain no secrets. Redact them anyway, because every client can read this.
-      reason: redactParameters(wait.reason),
-      blockers: wait.blockers.map(({ namespace, type, id }) => ({ namespace, type, id })),
-      attempts: wait.attempts,
-      since: timestampFromMs(wait.sinceMs),
-    },
+    spec: specOfWait(wait),
+  };
+}
+
+/** A wait as clients see it. */
+export function specOfWait(wait: ItemWait): MessageInitShape<typeof ControllerWaitSpecSchema> {
+  return {
+    controller: wait.controller,
+    itemType: wait.type,
+    itemId: wait.id,
+    state: wait.state,
+    code: wait.code,
+    severity: wait.severity,
+    // Errors should contain no secrets. Redact them anyway, because every client can read this.
+    reason: redactParameters(wait.reason),
+    blockers: wait.blockers.map(({ namespace, type, id }) => ({ namespace, type, id })),
+    attempts: wait.attempts,
+    since: timestampFromMs(wait.sinceMs),
   };
 }
 

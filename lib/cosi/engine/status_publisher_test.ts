@@ -41,6 +41,7 @@ const CONTROLLER = defineController({
   output: Target,
   plan: (_source, { extra }): Plan<typeof Target> => {
     if (extra === undefined) return wait(testReason("extra is missing"));
+    if (extra.spec.lastEndpoint === "none") return { kind: "destroy", reason: "not needed" };
     if (extra.spec.lastEndpoint === "bad") throw new Error("cannot use jointoken=secret here");
     return { kind: "write", spec: {} };
   },
@@ -68,6 +69,15 @@ Deno.test("the engine publishes the wait of an item until the item is done", asy
   ok(stopped.spec.reason.includes("jointoken=REDACTED"), stopped.spec.reason);
   await harness.update(Extra, "a", { lastEndpoint: "good" });
   await harness.eventuallyGone(TYPES.waits, key);
+});
+
+Deno.test("the engine knows a declined item, but does not publish it", async () => {
+  await using harness = startHarness(CONTROLLER, { shows: TYPES });
+  await harness.create(Source, "a", {});
+  await harness.eventually(TYPES.waits, "test.CopyController/a");
+  await harness.create(Extra, "a", { lastEndpoint: "none" });
+  await harness.eventuallyGone(TYPES.waits, "test.CopyController/a");
+  strictEqual((await harness.eventuallyWaits(CONTROLLER.name, "a")).state, "declined");
 });
 
 Deno.test("the engine publishes a long-running call as a wait", async () => {

@@ -50,7 +50,7 @@ export type ControllerWaitSpec = Message<"batuta.ControllerWaitSpec"> & {
   /**
    * "waiting": a change of an input triggers the next reconcile. "acting": an external call is in
    * progress. "failing": recent attempts failed and are retried automatically. "stopped": retried
-   * only after an input changes. "declined": the controller decided to create no output.
+   * only after an input changes. "declined", before 0.5: the controller creates no output.
    *
    * @generated from field: string state = 4;
    */

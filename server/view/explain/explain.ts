@@ -41,6 +41,7 @@ import { findingOf } from "./findings.ts";
 import { incidentOf } from "./incident.ts";
 import { causesOf } from "./problems.ts";
 import { describeResource } from "./render.ts";
+import { declinedFinder, type DeclinedSource } from "./declined.ts";
 import { type ExplainReader, MAX_DEPENDENTS, Walk } from "./walk.ts";
 import { explainLasting, listAffected } from "./lasting.ts";
 
@@ -54,6 +55,7 @@ const MACHINE_TYPES = new Set<string>(
 export function createReader(
   state: StateView,
   visible: FilteredView,
+  runtime: DeclinedSource,
   nowMs: number,
 ): ExplainReader {
   const controllers = new Map(
@@ -61,7 +63,8 @@ export function createReader(
   );
   const findMachine = machineFinder(state, visible, nowMs);
   const findIncident = (machine: Row) => incidentOf(state, visible, machine);
-  return { ...visible, controllers, nowMs, findMachine, findIncident };
+  const findDeclined = declinedFinder(runtime, visible);
+  return { ...visible, controllers, nowMs, findMachine, findIncident, findDeclined };
 }
 
 /** Explains resources one after another, without repeating a resource. */

@@ -4,6 +4,7 @@ import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/s
 import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Reason } from "../../../lib/base/reason.ts";
+import { WaitRegistry } from "../../../lib/cosi/engine/waits.ts";
 import { EngineReason } from "../../../lib/cosi/reasons.ts";
 import { type Metadata, type Ref, refOf, type ResourceType } from "../../../lib/cosi/resource.ts";
 import { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
@@ -37,7 +38,7 @@ const NOW_MS = 1_000_000_000;
 
 /** Creates a fake state with the controllers for Link → Machine → MachineStatus. */
 function openWorld(): FakeState {
-  const state: FakeState = { resources: [] };
+  const state: FakeState = { resources: [], waits: new WaitRegistry() };
   declare(state, "machine.MachineController", Link, Machine);
   declare(state, "machine.MachineStatusController", Machine, MachineStatus);
   return state;
@@ -46,6 +47,7 @@ function openWorld(): FakeState {
 interface FakeState {
   readonly hiddenType?: string;
   readonly resources: RawResource[];
+  readonly waits: WaitRegistry;
 }
 
 function kindOf({ namespace, type }: ResourceType) {
@@ -110,9 +112,17 @@ function putWait(
   }, { labels: { [LABEL_ITEM_ID]: id } });
 }
 
-function explain({ resources, hiddenType }: FakeState, ref: Ref, nowMs: number) {
-  return new Explainer(createReader(viewOf(resources), viewOf(resources, hiddenType), nowMs))
-    .explain(ref);
+/** Lets the controller of Machines decline a Link. */
+function decline({ waits }: FakeState, id: string, reason: string): void {
+  const { code, severity } = EngineReason.NotApplicable(reason);
+  const item = { controller: "machine.MachineController", type: Link.type, id };
+  const rest = { blockers: [], attempts: 0, sinceMs: NOW_MS - 180_000 };
+  waits.set({ ...item, state: "declined", code, severity, reason, ...rest });
+}
+
+function explain({ resources, hiddenType, waits }: FakeState, ref: Ref, nowMs: number) {
+  const visible = viewOf(resources, hiddenType);
+  return new Explainer(createReader(viewOf(resources), visible, { waits }, nowMs)).explain(ref);
 }
 
 async function textOf(
@@ -241,11 +251,10 @@ Deno.test("explain() follows a missing resource to its source", async () => {
 Deno.test("explain() says why a controller creates no output, but only for that output", async () => {
   const state = openWorld();
   put(state, Link, "m", {});
-  putWait(state, Link, "m", EngineReason.NotApplicable("it is not accepted"), {
-    controller: "machine.MachineController",
-    state: "declined",
-  });
+  decline(state, "m", "it is not accepted");
   deepStrictEqual(await codesOf(state, Machine, "m"), ["NotApplicable"]);
+  const hiding = { ...state, hiddenType: ControllerWait.type };
+  doesNotMatch(await textOf(hiding, Machine, "m", true), /not accepted/);
   deepStrictEqual(await codesOf(state, Link, "m"), []);
 });
 
@@ -311,10 +320,7 @@ Deno.test("a summary that needs a person is not hidden by normal progress below 
   putWait(state, Cluster, "prod", ClusterReason.MachineSetConfigErrors(`${A}: rejected`), {
     blockers: [refOf(Machine, "other")],
   });
-  putWait(state, Link, "other", EngineReason.NotApplicable("nothing to create"), {
-    controller: "machine.MachineController",
-    state: "declined",
-  });
+  decline(state, "other", "nothing to create");
   deepStrictEqual(await codesOf(state, Cluster, "prod"), ["MachineSetConfigErrors"]);
 });
 
@@ -325,10 +331,7 @@ Deno.test("explain() does not blame an absent input for a call that is in progre
     inputs: [{ kind: kindOf(Machine), rule: "sameId" }],
   });
   put(state, Link, A, {});
-  putWait(state, Link, A, EngineReason.NotApplicable("nothing needs it"), {
-    controller: "machine.MachineController",
-    state: "declined",
-  });
+  decline(state, A, "nothing needs it");
   const acting = EngineReason.ActionInProgress();
   putWait(state, Link, A, acting, { controller: "test.Acting", state: "acting" });
   deepStrictEqual(await codesOf(state, Link, A), [acting.code]);

@@ -8,6 +8,7 @@ import { longLoops } from "../../../lib/cosi/state/slices.ts";
 import type { ExplainQuery } from "../../../proto/gen/batuta/view_pb.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { derivedFeed } from "../derived_feed.ts";
+import type { DeclinedSource } from "./declined.ts";
 import { createReader, Explainer } from "./explain.ts";
 import { type Cause, causesOf, problemsOf } from "./problems.ts";
 import { renderExplanation } from "./render.ts";
@@ -25,7 +26,11 @@ const EXPIRY_MS = 10_000;
 
 /** Validates and authorizes an explain query, and returns its feed. */
 export function explanationFeed(
-  { authorizer, state }: { readonly authorizer: Authorizer; readonly state: StateCore },
+  { authorizer, state, runtime }: {
+    readonly authorizer: Authorizer;
+    readonly state: StateCore;
+    readonly runtime: DeclinedSource;
+  },
   query: ExplainQuery,
   subscription: Subscription,
 ): Feed {
@@ -44,7 +49,8 @@ export function explanationFeed(
   if (refs.length === 1 && refs[0] && !isInternal) authorizer.allow(caller, "watch", refs[0]);
   return derivedFeed(state, subscription, async (state) => {
     const nowMs = clock.nowMs();
-    const reader = createReader(state, createFilteredView(authorizer, state, caller), nowMs);
+    const visible = createFilteredView(authorizer, state, caller);
+    const reader = createReader(state, visible, runtime, nowMs);
     const { trees, omitted } = await new Explainer(reader).explainAll(refs);
     const causes: Cause[][] = [];
     let text = "";

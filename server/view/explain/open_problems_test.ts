@@ -28,6 +28,7 @@ import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { BackendStatus } from "../../../resources/system/server.ts";
+import { WaitRegistry } from "../../../lib/cosi/engine/waits.ts";
 import {
   ControllerWait,
   LABEL_ITEM_ID,
@@ -99,7 +100,9 @@ async function openFleet(size: number) {
     const all = await listOpenProblems(counted, lease, clock.nowMs());
     const view = viewOf(CATALOGUE.flatMap((type) => state.snapshot(type)));
     for (const { ref, reason } of all) {
-      const explainer = new Explainer(createReader(view, view, clock.nowMs()));
+      const explainer = new Explainer(
+        createReader(view, view, { waits: new WaitRegistry() }, clock.nowMs()),
+      );
       const { trees } = await explainer.explainAll([ref]);
       ok(
         trees.flatMap(causesOf).some((one) => one.reason.message === reason.message),

@@ -33,6 +33,7 @@ import {
 import { KernelArgs } from "../../../resources/talos/kernel_args.ts";
 import type { FilteredView } from "../filtered_view.ts";
 import type { FindMachine, Row } from "../fleet/row.ts";
+import type { FindDeclined } from "./declined.ts";
 import type { Explanation } from "./explanation.ts";
 import { findingOf, findingOfWait } from "./findings.ts";
 import { describeOffendingPatches } from "./offending_patches.ts";
@@ -44,6 +45,7 @@ import { failingComponentOf } from "./incident.ts";
 export interface ExplainReader extends FilteredView {
   readonly findMachine: FindMachine;
   readonly findIncident: (machine: Row) => Incident | undefined;
+  readonly findDeclined: FindDeclined;
   readonly controllers: ReadonlyMap<string, ControllerSpec>;
   readonly nowMs: number;
 }
@@ -122,9 +124,7 @@ export class Walk {
         );
       } else if (primaryLabel === "") {
         const { namespace, type } = primary;
-        const declined = this.#waitsAt(type, ref.id).find(({ controller, state }) =>
-          controller === name && state === "declined"
-        );
+        const declined = this.#reader.findDeclined(name, ref.id);
         const origin = declined === undefined
           ? await this.resource({ namespace, type, id: ref.id }, depth)
           : this.#explainWait(declined);
@@ -152,7 +152,7 @@ export class Walk {
   /** The waits and finalizers of an existing resource. */
   async #whyHere(stored: RawResource, depth: number): Promise<Explanation[]> {
     const { type, id, labels, phase, finalizers } = stored.metadata;
-    const waits = this.#waitsAt(type, id).filter(({ state }) => state !== "declined");
+    const waits = this.#waitsAt(type, id);
     const reasons: Explanation[] = [];
     for (const wait of waits) {
       const blockers = wait.blockers.map(({ namespace, type, id }) => ({ namespace, type, id }));

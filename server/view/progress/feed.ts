@@ -30,6 +30,7 @@ import type { Authorizer } from "../../api/authorizer.ts";
 import { derivedFeed } from "../derived_feed.ts";
 import { createReader, Explainer } from "../explain/explain.ts";
 import { causesOf, problemsOf } from "../explain/problems.ts";
+import type { DeclinedSource } from "../explain/declined.ts";
 import type { ExplainReader } from "../explain/walk.ts";
 import { createFilteredView, readRef } from "../filtered_view.ts";
 import type { Feed, Subscription } from "../subscription.ts";
@@ -50,6 +51,7 @@ import { isControlPlaneChanging } from "../fleet/row.ts";
 export interface ProgressSource extends RolloutSources {
   readonly authorizer: Authorizer;
   readonly state: StateCore;
+  readonly runtime: RolloutSources["runtime"] & DeclinedSource;
 }
 
 /** Filters past changes by the permissions of the feed's caller. */
@@ -86,6 +88,7 @@ export function progressFeed(
     const reader = createReader(
       state,
       createFilteredView(authorizer, state, caller),
+      runtime,
       clock.nowMs(),
     );
     const progress = await describeCluster({ state, runtime }, reader, id, readable);
