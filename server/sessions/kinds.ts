@@ -84,6 +84,15 @@ const MINOR_LINKS: ReadonlySet<string> = new Set([
   "sit",
 ]);
 
+/** The address lists that the server reads. Each other list is a subset of one of them. */
+const ADDRESS_LISTS: ReadonlySet<string> = new Set([
+  "accumulative",
+  "current",
+  "default",
+  "routed",
+  "routed-no-k8s",
+]);
+
 function keep<T extends ResourceType>(of: T, isKept: (spec: SpecOf<T>, id: string) => boolean) {
   const filter = ({ protoSpec, id }: CachedResource): boolean =>
     isKept(fromBinary(of.schema, protoSpec) as SpecOf<T>, id);
@@ -102,6 +111,7 @@ const FILTERED: ReadonlyMap<string, CachedKind> = new Map([
   keep(network.TalosAddressSpec, (spec) => spec.configLayer === NetworkConfigLayer.CONFIG_OPERATOR),
   keep(network.TalosAddressStatus, ({ scope }) => scope === NethelpersScope.SCOPE_GLOBAL),
   keep(network.TalosLinkStatus, ({ kind }) => !MINOR_LINKS.has(kind)),
+  keep(network.TalosNodeAddress, (_, id) => ADDRESS_LISTS.has(id)),
   keep(network.TalosRouteStatus, ({ destination }) => !destination?.prefixLength),
 ]);
 
