@@ -72,6 +72,8 @@ const MAX_QUEUED_EVENTS = 1_000;
 /** The maximum number of resources of one type; it protects against a misbehaving machine. */
 const MAX_RESOURCES_PER_TYPE = 10_000;
 
+const LARGE_MESSAGE_BYTES = 16 * 1024;
+
 /**
  * Watches several resource types until the signal aborts. The first batch has a `snapshot` or
  * `absent` event for every type, so nothing is derived from partial data. It never settles while a
@@ -202,6 +204,7 @@ class KindWatch implements CallEvents {
     if (message.length === 0) return;
     try {
       for (const event of readWatchEvents(message)) this.#onEvent(event);
+      freeIfLarge(message);
     } catch (error) {
       this.#machineWatches.end.reject(error);
       this.call.cancel("cancelled", "The watch is broken");
@@ -235,6 +238,12 @@ class KindWatch implements CallEvents {
     if (change.kind === "put") resources.push(change.resource);
     if (resources.length > MAX_RESOURCES_PER_TYPE) throw tooManyResourcesError(of.type);
   }
+}
+
+/** A long list arrives slowly, so its buffer gets old, and only a full GC would free it. */
+function freeIfLarge({ buffer, length }: Uint8Array): void {
+  const isOwn = buffer instanceof ArrayBuffer && buffer.byteLength === length;
+  if (isOwn && length >= LARGE_MESSAGE_BYTES) buffer.transfer(0);
 }
 
 /** The encoded watch requests, which are the same for all machines. */
@@ -280,5 +289,7 @@ function reflectorEvent(of: CachedKind, event: WatchEvent): ReflectorEvent | und
   if (type !== EventType.CREATED && type !== EventType.UPDATED) return undefined;
   // Use the requested type and namespace, not those that the machine reports.
   const resource = { namespace: of.namespace, type: of.type, id, protoSpec, yamlSpec };
-  return of.filter?.(resource) === false ? { kind: "gone", of, id } : { kind: "put", resource };
+  if (of.filter?.(resource) === false) return { kind: "gone", of, id };
+  // The spec is a view of the message, which may be freed before the event is handled.
+  return { kind: "put", resource: { ...resource, protoSpec: new Uint8Array(protoSpec) } };
 }

@@ -74,6 +74,22 @@ Deno.test("reflectMachine() delivers one complete first batch, under the request
   await ended;
 });
 
+Deno.test("reflectMachine() frees a long list, and keeps its specs", async () => {
+  const { watches, taken, writing, stop, ended, tell } = await follow("Known");
+  writing.resolve();
+  const spec = { protoSpec: Uint8Array.of(1, 2, 3), yamlSpec: "a".repeat(20_000) };
+  const event = [{ resource: { metadata: { id: "a" }, spec } }];
+  const message = toBinary(WatchResponseSchema, create(WatchResponseSchema, { event })).slice();
+  watches[0]?.events.onMessage(message);
+  strictEqual(message.length, 0);
+  tell(0, EventType.BOOTSTRAPPED);
+  await nextTick();
+  const [list] = taken.flat();
+  deepStrictEqual(list?.kind === "snapshot" && list.resources[0]?.protoSpec, spec.protoSpec);
+  stop.abort();
+  await ended;
+});
+
 Deno.test("reflectMachine() goes on without an optional type that is forbidden", async () => {
   const { taken, writing, stop, ended, refuse } = await follow("Optional");
   writing.resolve();
