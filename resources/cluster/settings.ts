@@ -382,7 +382,6 @@ export type Settings = { readonly [N in keyof typeof SETTINGS]: ValueOf<(typeof 
 
 const ENTRIES = Object.entries<Setting>(SETTINGS);
 const BY_KEY = new Map<string, [string, Setting]>(ENTRIES.map((entry) => [entry[1].key, entry]));
-
 /** Most settings are absent, and controllers read all of them in each reconcile. */
 const DEFAULTS = Object.fromEntries(ENTRIES.map(([name, { read }]) => [name, read?.(undefined)]));
 
