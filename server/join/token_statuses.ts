@@ -90,11 +90,13 @@ export function tokenStatusReconciler(options: TokenStatusesOptions): Reconciler
     reconcile: async (key, _signal, enqueue) => {
       if (key === MACHINES) {
         isIndexQueued = changed.size > 0;
+        const concerned = new Set<string>();
         for (const [step, id] of [...changed].entries()) {
           changed.delete(id);
-          for (const token of dependents.update(id)) enqueue(keyOf(token));
+          for (const token of dependents.update(id)) concerned.add(token);
           await longLoops.step(step);
         }
+        for (const token of concerned) enqueue(keyOf(token));
         return isIndexQueued ? MACHINES_MS : undefined;
       }
       const id = tokens.get(key);
