@@ -2,15 +2,12 @@
 
 /** ChaCha20-Poly1305 and X25519 from the libsodium that the host's package manager updates. @module */
 
+import { bindLibsodium } from "../../lib/base/libsodium.ts";
 import { type Aead, KEY_SIZE, MAX_MESSAGE_BYTES, TAG_SIZE, writeCounter } from "./primitives.ts";
 import type { Curve } from "./x25519.ts";
 
-/** The file names of libsodium 1.0.19 and later, and of 1.0.15 to 1.0.18. */
-const LIBSODIUM_NAMES: readonly string[] = ["libsodium.so.26", "libsodium.so.23"];
-
 // deno-fmt-ignore
 const SYMBOLS = {
-  sodium_init: { parameters: [], result: "i32" },
   crypto_scalarmult: { parameters: ["buffer", "buffer", "buffer"], result: "i32" },
   crypto_scalarmult_base: { parameters: ["buffer", "buffer"], result: "i32" },
   encrypt: {
@@ -28,28 +25,12 @@ const SYMBOLS = {
 type Library = Deno.DynamicLibrary<typeof SYMBOLS>;
 type Bytes = Uint8Array<ArrayBuffer>;
 
-/**
- * Opens the first of these libraries that loads. Returns `undefined` if none does, or if FFI is not
- * permitted. The library stays open until the thread ends.
- */
+/** Returns `undefined` if none of these libraries loads, or if FFI is not permitted. */
 export function openLibsodium(
-  names: readonly string[] = LIBSODIUM_NAMES,
+  names?: readonly string[],
 ): { readonly aead: Aead; readonly curve: Curve } | undefined {
-  // Other systems also search the working directory for a library.
-  if (Deno.build.os !== "linux") return undefined;
-  if (Deno.permissions.querySync({ name: "ffi" }).state !== "granted") return undefined;
-  for (const name of names) {
-    let library: Library;
-    try {
-      library = Deno.dlopen(name, SYMBOLS);
-    } catch {
-      continue;
-    }
-    if (library.symbols.sodium_init() >= 0) {
-      return { aead: aeadOf(library), curve: curveOf(library) };
-    }
-    library.close();
-  }
+  const library = bindLibsodium(SYMBOLS, names);
+  return library && { aead: aeadOf(library), curve: curveOf(library) };
 }
 
 function curveOf({ symbols }: Library): Curve {

@@ -10,16 +10,15 @@
  * @module
  */
 
-import { createCipheriv, createDecipheriv, randomFillSync } from "node:crypto";
+import { randomFillSync } from "node:crypto";
 import { zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { CodedError } from "../../base/errors.ts";
+import { type Gcm, NONCE_SIZE, RUNTIME_GCM, TAG_SIZE } from "./gcm.ts";
 
 const COMPRESSED = 0x00;
 const ENCRYPTED = 0x01;
 const ZSTD = 0x7a; // The letter "z".
 
-const NONCE_SIZE = 12;
-const TAG_SIZE = 16;
 const HEAD_SIZE = 1 + NONCE_SIZE;
 
 /**
@@ -57,29 +56,12 @@ export interface Codec {
   open(record: Uint8Array): Uint8Array;
 }
 
-function encrypt(key: Uint8Array, plain: Uint8Array): Uint8Array {
+function encrypt(gcm: Gcm, key: Uint8Array, plain: Uint8Array): Uint8Array {
   const record = new Uint8Array(HEAD_SIZE + plain.length + TAG_SIZE);
   record[0] = ENCRYPTED;
   const nonce = randomFillSync(record.subarray(1, HEAD_SIZE));
-  const cipher = createCipheriv("aes-256-gcm", key, nonce);
-  record.set(cipher.update(plain), HEAD_SIZE);
-  cipher.final();
-  record.set(cipher.getAuthTag(), HEAD_SIZE + plain.length);
+  gcm.encrypt(key, nonce, plain, record.subarray(HEAD_SIZE));
   return record;
-}
-
-/** Decrypts a record. Returns `undefined` if the key is wrong or the record is damaged. */
-function decrypt(key: Uint8Array, record: Uint8Array): Uint8Array | undefined {
-  const tagAt = record.length - TAG_SIZE;
-  const decipher = createDecipheriv("aes-256-gcm", key, record.subarray(1, HEAD_SIZE));
-  decipher.setAuthTag(record.subarray(tagAt));
-  const plain = decipher.update(record.subarray(HEAD_SIZE, tagAt));
-  try {
-    decipher.final();
-  } catch {
-    return undefined;
-  }
-  return new Uint8Array(plain.buffer, plain.byteOffset, plain.byteLength);
 }
 
 function decompress(record: Uint8Array): Uint8Array {
@@ -105,7 +87,7 @@ function decompress(record: Uint8Array): Uint8Array {
   }
 }
 
-function decryptWith(keys: StateKeys | undefined, record: Uint8Array): Uint8Array {
+function decrypt(gcm: Gcm, keys: StateKeys | undefined, record: Uint8Array): Uint8Array {
   if (record[0] !== ENCRYPTED) {
     if (keys === undefined || keys.acceptPlain) return record;
     throw new CodedError(
@@ -127,7 +109,7 @@ function decryptWith(keys: StateKeys | undefined, record: Uint8Array): Uint8Arra
     );
   }
   for (const key of [keys.current, ...keys.previous ?? []]) {
-    const plain = decrypt(key, record);
+    const plain = gcm.decrypt(key, record.subarray(1, HEAD_SIZE), record.subarray(HEAD_SIZE));
     if (plain !== undefined) return plain;
   }
   const tried = keys.previous?.length
@@ -140,7 +122,7 @@ function decryptWith(keys: StateKeys | undefined, record: Uint8Array): Uint8Arra
 }
 
 /** Creates a codec; without keys nothing is encrypted, and encrypted records are refused. */
-export function createCodec(keys: StateKeys | undefined): Codec {
+export function createCodec(keys: StateKeys | undefined, gcm = RUNTIME_GCM): Codec {
   return {
     seal(wire) {
       let record = wire;
@@ -153,10 +135,10 @@ export function createCodec(keys: StateKeys | undefined): Codec {
           record.set(packed, 2);
         }
       }
-      return keys === undefined ? record : encrypt(keys.current, record);
+      return keys === undefined ? record : encrypt(gcm, keys.current, record);
     },
     open(record) {
-      const plain = decryptWith(keys, record);
+      const plain = decrypt(gcm, keys, record);
       return plain[0] === COMPRESSED ? decompress(plain) : plain;
     },
   };

@@ -52,6 +52,15 @@ export interface FileBatch {
   readonly keyRotated: boolean;
 }
 
+/**
+ * Reads the next rows as one value, because the runtime takes several times as long to create an
+ * object and a buffer for each row.
+ */
+const NEXT_ROWS = `
+  SELECT json_group_array(json_array(row, octet_length(value))) AS sizes,
+    CAST(group_concat(value, '') AS BLOB) AS records
+  FROM (SELECT rowid AS row, value FROM resources WHERE rowid > ? ORDER BY rowid LIMIT 128)`;
+
 /** An open state file. */
 export class SqliteFile {
   readonly path: string;
@@ -69,7 +78,8 @@ export class SqliteFile {
   readonly #remove: StatementSync;
   readonly #touch: StatementSync;
   readonly #setMeta: StatementSync;
-  #rows: Iterator<Record<string, unknown>> | undefined;
+  /** The rows up to this one have been read. */
+  #lastRow = -Infinity;
 
   constructor(name: string, codec: Codec) {
     const path = this.path = realPathOf(name);
@@ -147,14 +157,20 @@ export class SqliteFile {
 
   /** Reads the next encoded resources, about `bytes` in total. Returns an empty list at the end. */
   nextResources(bytes: number): Uint8Array[] {
-    this.#rows ??= this.#database.prepare("SELECT rowid, value FROM resources").iterate();
+    const query = this.#database.prepare(NEXT_ROWS);
     const found: Uint8Array[] = [];
-    for (let size = 0; size < bytes;) {
-      const { done, value: row } = this.#rows.next();
-      if (done) break;
-      const wire = this.#open(row);
-      size += wire.length;
-      found.push(wire);
+    for (let total = 0; total < bytes;) {
+      const { sizes, records } = query.get(this.#lastRow) ?? {};
+      const rows: [row: number, size: number][] = JSON.parse(String(sizes));
+      if (rows.length === 0) break;
+      const joined = records instanceof Uint8Array ? records : new Uint8Array(0);
+      let at = 0;
+      for (const [row, size] of rows) {
+        const wire = this.#open(row, joined.subarray(at, at += size));
+        this.#lastRow = Math.max(this.#lastRow, row);
+        total += wire.length;
+        found.push(wire);
+      }
     }
     return found;
   }
@@ -164,16 +180,17 @@ export class SqliteFile {
     const query = this.#database.prepare(
       "SELECT rowid, value FROM resources WHERE kind IN (SELECT kind FROM kinds WHERE type = ?)",
     );
-    return types.flatMap((type) => query.all(type).map((row) => this.#open(row)));
+    return types.flatMap((type) => query.all(type))
+      .map(({ rowid, value }) => this.#open(Number(rowid), value as Uint8Array));
   }
 
-  #open(row: Record<string, unknown>): Uint8Array {
+  #open(row: number, record: Uint8Array): Uint8Array {
     try {
-      return this.#codec.open(row.value as Uint8Array);
+      return this.#codec.open(record);
     } catch (cause) {
       // Queried only on error: each extra column in the main query adds 10% to the startup time.
       const names = this.#database.prepare("SELECT kind, id FROM resources WHERE rowid = ?")
-        .get(Number(row.rowid));
+        .get(row);
       const [kind] = [...this.#kinds].find(([, number]) => number === names?.kind) ?? ["unknown"];
       const id = (names?.id as Uint8Array).slice(0, 8);
       throw new CodedError(

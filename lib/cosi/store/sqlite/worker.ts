@@ -11,6 +11,7 @@ import { CodedError, type ErrorCode, formatError } from "../../../base/errors.ts
 import { WORKER_READY } from "../../../base/worker.ts";
 import { fieldSize, writeBytesField } from "../../state/proto_bytes.ts";
 import { createCodec, type StateKeys } from "../codec.ts";
+import { openNativeGcm } from "../gcm.ts";
 import { type KindRow, SqliteFile } from "./file.ts";
 import { readBatch, serveMailbox } from "./mailbox.ts";
 
@@ -77,7 +78,10 @@ function opened(): SqliteFile {
 function handle(request: SqliteRequest): FileHead | PackedResources | undefined {
   switch (request.op) {
     case "open":
-      file = new SqliteFile(request.path, createCodec(request.keys));
+      file = new SqliteFile(
+        request.path,
+        createCodec(request.keys, request.keys && openNativeGcm()),
+      );
       memory = request.memory;
       file.checkCounts();
       return file.head();
