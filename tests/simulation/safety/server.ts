@@ -69,7 +69,7 @@ import { CLUSTER, type World } from "./world.ts";
 export const LOST = new CodedError("unavailable", "The message is lost");
 
 /** More writes and reconciles at one instant are a busy loop. */
-const WORK_PER_MACHINE = 2_000;
+const WORK_PER_MACHINE = 500;
 
 /** A server that runs until it crashes. */
 export class Server {
