@@ -13,6 +13,7 @@ import { type Logger, silentLogger } from "../../base/log.ts";
 import { type Epoch, EPOCHS_KEPT, newCookie } from "./bookmark.ts";
 import type { RawResource } from "./raw_resource.ts";
 import { sharingMetadata } from "./shared_metadata.ts";
+import { longLoops } from "./slices.ts";
 import { extendStore, type Store, type StoreImage } from "./store.ts";
 
 /** A reader that starts before the bulk of the state is loaded, if the store can do that. */
@@ -64,11 +65,9 @@ export async function loadState<S>(
       await early.start(state);
     }
     let count = 0;
-    for await (const resources of sharingMetadata(image.resources)) {
-      for (const resource of resources) {
-        if (!done?.has(resource.metadata.type)) state.restore(resource);
-      }
+    for (const [type, resources] of await readByType(image.resources)) {
       count += resources.length;
+      if (!done?.has(type)) await restoreInOrder(state, resources);
     }
     state.limitTo(undefined);
     if (!store.immediate) {
@@ -83,5 +82,27 @@ export async function loadState<S>(
     loaded.reject(error);
     await store.close();
     throw error;
+  }
+}
+
+async function readByType(pieces: StoreImage["resources"]): Promise<Map<string, RawResource[]>> {
+  const byType = new Map<string, RawResource[]>();
+  for await (const resources of sharingMetadata(pieces)) {
+    for (const resource of resources) {
+      const { type } = resource.metadata;
+      if (byType.get(type)?.push(resource) === undefined) byType.set(type, [resource]);
+    }
+  }
+  return byType;
+}
+
+/** In the store's order, each insertion would search another table, and miss the CPU's cache. */
+async function restoreInOrder(state: Loadable, resources: RawResource[]): Promise<void> {
+  resources.sort((a, b) => a.metadata.id < b.metadata.id ? -1 : 1);
+  let steps = 0;
+  for (const resource of resources) {
+    state.restore(resource);
+    const pause = longLoops.step(steps++);
+    if (pause !== undefined) await pause;
   }
 }
