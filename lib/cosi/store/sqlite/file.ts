@@ -80,6 +80,7 @@ export class SqliteFile {
   readonly #setMeta: StatementSync;
   /** The rows up to this one have been read. */
   #lastRow = -Infinity;
+  #readCount = 0;
 
   constructor(name: string, codec: Codec) {
     const path = this.path = realPathOf(name);
@@ -172,7 +173,20 @@ export class SqliteFile {
         found.push(wire);
       }
     }
+    this.#readCount += found.length;
+    if (found.length === 0) this.#checkAllRead();
     return found;
+  }
+
+  /** Each query continues after the highest row number, so a damaged number skips rows. */
+  #checkAllRead(): void {
+    const { count } = this.#database.prepare("SELECT count(*) AS count FROM resources").get() ?? {};
+    if (this.#readCount >= Number(count)) return;
+    throw new CodedError(
+      "dataLoss",
+      `Cannot read state file "${this.path}": only ${this.#readCount} of ${count} resources ` +
+        "could be read; restore it from a backup, nothing was changed",
+    );
   }
 
   /** Reads all encoded resources of some types. */

@@ -131,6 +131,21 @@ Deno.test("openSqliteStore() refuses a state with a damaged or missing record", 
     await refused(path, KEYS, /its format is 99/);
   }));
 
+Deno.test("openSqliteStore() refuses a state in which a damaged row number hides records", () =>
+  withFile(async (path) => {
+    const state = await open(path, KEYS);
+    await Promise.all(Array.from({ length: 400 }, (_, at) => state.create(draft(`r${at}`, "x"))));
+    await state.close();
+    const bytes = await Deno.readFile(path);
+    // Row 130: its number, the size of its header, and the types of its kind and its ID.
+    const at = bytes.findIndex((_, at) =>
+      bytes[at] === 0x81 && /^81020[45]0934$/.test(bytes.subarray(at, at + 5).toHex())
+    );
+    ok(at > 0);
+    await Deno.writeFile(path, bytes.with(at, 0x83));
+    await refused(path, KEYS, /of 400 resources could be read; restore it from a backup/);
+  }));
+
 Deno.test("a bookmark from before a restart resumes exactly or is refused", () =>
   withFile(async (path) => {
     const before = await open(path, KEYS);
