@@ -301,9 +301,9 @@ Deno.test("the connections of concurrent calls are reused until they fail or exp
   deepStrictEqual([await dialsOf(6), await dialsOf(6)], [3, 2], "at most four are kept");
   for (const stream of dialled) stream.close();
   deepStrictEqual([await dialsOf(1), await dialsOf(2)], [1, 1]);
-  nowMs += 40_000;
+  nowMs += 50_000;
   strictEqual(await dialsOf(1), 0);
-  nowMs += 40_000;
+  nowMs += 50_000;
   strictEqual(await dialsOf(2), 1, "the unused connection has expired");
 });
 
