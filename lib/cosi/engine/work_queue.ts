@@ -34,6 +34,8 @@ export class WorkQueue {
   /** Keys that were added again while they were being processed. */
   readonly #dirty = new Set<string>();
   readonly #delayed = new Map<string, Timer>();
+  /** The delayed keys whose delay is 0: their work is not finished. */
+  readonly #continued = new Set<string>();
   /** The keys of the current debounce period, and the keys that wait for its end. */
   #recent: Set<string> | undefined;
   readonly #gathered = new Set<string>();
@@ -82,10 +84,10 @@ export class WorkQueue {
     return this.#active.has(key);
   }
 
-  /** Whether the key is queued or being processed. A delayed key does not count. */
+  /** Whether the key is queued or being processed. A key with a delay above 0 does not count. */
   has(key: string): boolean {
     return this.#active.has(key) || this.#pending.has(key) || this.#pendingLater.has(key) ||
-      this.#gathered.has(key) || this.#postponed.has(key);
+      this.#gathered.has(key) || this.#postponed.has(key) || this.#continued.has(key);
   }
 
   /** Adds a key and cancels its delay, if any. `later` gives the key low priority. */
@@ -160,6 +162,7 @@ export class WorkQueue {
     this.#dirty.clear();
     this.#gathered.clear();
     this.#postponed.clear();
+    this.#continued.clear();
     for (const timers of [this.#delayed, this.#throttled]) {
       for (const timer of timers.values()) timer.clear();
       timers.clear();
@@ -213,10 +216,12 @@ export class WorkQueue {
     this.#undelay(key);
     const timer = this.#options.timers.after(ms, () => {
       this.#delayed.delete(key);
+      this.#continued.delete(key);
       this.#unthrottle(key);
       this.add(key);
     });
     this.#delayed.set(key, timer);
+    if (ms === 0) this.#continued.add(key);
   }
 
   #undelay(key: string): void {
@@ -224,6 +229,7 @@ export class WorkQueue {
     if (timer === undefined) return;
     timer.clear();
     this.#delayed.delete(key);
+    this.#continued.delete(key);
   }
 }
 

@@ -213,3 +213,26 @@ for (
     await timers.close();
   });
 }
+
+Deno.test("a key that asks to run again at once stays queued, unlike one with a delay", async () => {
+  for (const [delayMs, expected] of [[0, true], [1_000, false]] as const) {
+    const clock = virtualClock();
+    const timers = new TimerQueue(clock);
+    let runs = 0;
+    const queue = new WorkQueue({
+      concurrency: 1,
+      timers,
+      slicer: new Slicer({ sliceMs: Infinity }),
+      onFault: () => {},
+      run: () => Promise.resolve(++runs === 1 ? delayMs : undefined),
+    });
+    queue.start();
+    queue.add("a");
+    while (runs === 0 || queue.isActive("a")) await Promise.resolve();
+    deepStrictEqual([runs, queue.has("a")], [1, expected]);
+    await clock.pass(2_000);
+    deepStrictEqual([runs, queue.has("a")], [2, false]);
+    await queue.close();
+    await timers.close();
+  }
+});
