@@ -97,7 +97,7 @@ function describeRemovals(state: StateCore, cluster: string): string[] {
     );
 }
 
-/** The machines of a scale-down are not stored yet in a backup of an older release. */
+/** A backup lacks the machines of a scale-down if they were not chosen yet, or by an older release. */
 function describeSurpluses(state: StateCore, cluster: string): string[] {
   return listResources(state, MachineSet, { [LABEL_CLUSTER]: cluster }).filter((set) => {
     const nodes = listResources(state, MachineSetNode, { [LABEL_MACHINE_SET]: set.metadata.id });

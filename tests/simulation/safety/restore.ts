@@ -6,7 +6,7 @@ import { peekResource } from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { ANNOTATION_REPLACE } from "../../../resources/labels.ts";
-import { idsIn } from "./machine.ts";
+import { idsIn, type Machine } from "./machine.ts";
 import type { Site } from "./site.ts";
 import { CLUSTER } from "./world.ts";
 
@@ -21,9 +21,18 @@ export function backUp({ world }: Site): number {
   return world.nowMs;
 }
 
+async function keepIfWanted({ user, ledger, membership }: Site, machine: Machine): Promise<void> {
+  if (!ledger.findObjection(machine.id)) return;
+  while (await membership.keep(machine) === "interrupted");
+  // A user who cannot cancel, and resumes despite the warning, has named the machine again.
+  if (!user.isStaying(machine)) {
+    await ledger.name([machine.id], "scale-down", () => Promise.resolve("done"));
+  }
+}
+
 /** Restores the backup, if there is one. A cancellation since then still counts. */
 export async function restore(site: Site, backupMs: number): Promise<void> {
-  const { world, user, ledger, membership } = site;
+  const { world, user, ledger } = site;
   if (world.backup === undefined || !await site.restoreBackup()) return;
   for (const machine of world.machines) {
     const { phase, annotations = {} } = user.nodeOf(machine) ?? {};
@@ -42,14 +51,13 @@ export async function restore(site: Site, backupMs: number): Promise<void> {
       // A simulated machine installs the version of its media, which may be newer than the cluster's.
       user.version = /Talos version is now ([\d.]+)/.exec(text)?.[1] ?? user.version;
       const machine = world.machines.find(({ id }) => id === idsIn(text)[0]);
-      if (machine === undefined) continue;
-      if (!text.includes("--cancel") || !ledger.findObjection(machine.id)) continue;
-      while (await membership.keep(machine) === "interrupted");
-      // A user who cannot cancel, and resumes despite the warning, has named the machine again.
-      if (!user.isStaying(machine)) {
-        await ledger.name([machine.id], "scale-down", () => Promise.resolve("done"));
-      }
+      if (machine !== undefined && text.includes("--cancel")) await keepIfWanted(site, machine);
     }
+  }
+  // This warning names no machine, and refers to `explain`, which shows those that are leaving.
+  if ([...handled].some((text) => text.includes("was scaling down"))) {
+    const leaving = world.machines.filter((each) => user.nodeOf(each)?.phase === "tearingDown");
+    for (const machine of leaving) await keepIfWanted(site, machine);
   }
   // The restored server takes a cordon from after its backup for the user's own.
   for (const node of world.nodes.values()) {

@@ -70,6 +70,7 @@ export class Site implements AsyncDisposable {
     }
     if (world.chance.happens(world.renameRate)) rebootNewMachine(world);
     world.advance();
+    user.observeRemovals();
     this.#oracle.observe(world.nowMs - (this.server?.startedMs ?? Infinity));
     await this.server?.adapters.report();
     await world.clock.tick(ms);

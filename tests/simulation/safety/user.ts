@@ -58,7 +58,8 @@ export class User {
   readonly released = new Set<Machine>();
   /** Since when the cluster is paused, and the cluster or a machine is locked. */
   readonly holds = new Map<"pause" | "lock" | Machine, number>();
-  readonly #unlockedMs = new Map<Machine, number>();
+  /** When each machine was last locked or being removed. */
+  readonly #givenUpMs = new Map<Machine, number>();
   /** The overrides of each machine's last request, and when the request was last seen. */
   readonly #overrides = new Map<Machine, { pause: boolean; lock: boolean; seenMs: number }>();
   readonly #world: World;
@@ -137,10 +138,18 @@ export class User {
       : this.membersOf(isControlPlane).filter((each) => this.isStaying(each)).length;
   }
 
-  /** Whether the machine is removed, or has been locked since this time. */
+  /** Notes the machines that are being removed, because a cancellation may keep them. */
+  observeRemovals(): void {
+    const { machines, nowMs } = this.#world;
+    for (const machine of machines) {
+      if (this.nodeOf(machine)?.phase === "tearingDown") this.#givenUpMs.set(machine, nowMs);
+    }
+  }
+
+  /** Whether the machine has been removed or locked since this time. */
   isGivenUp(machine: Machine, sinceMs: number): boolean {
     return !this.isStaying(machine) || this.holds.has(machine) ||
-      (this.#unlockedMs.get(machine) ?? 0) >= sinceMs;
+      (this.#givenUpMs.get(machine) ?? 0) >= sinceMs;
   }
 
   /** The lock or pause from before this time that forbids an action, unless it is overridden. */
@@ -268,7 +277,7 @@ export class User {
       : await this.#client.insist(({ machines }) =>
         machines[isSet ? "lock" : "unlock"]({ machine })
       );
-    if (typeof key !== "string" && isAccepted) this.#unlockedMs.set(key, this.#world.nowMs);
+    if (typeof key !== "string" && isAccepted) this.#givenUpMs.set(key, this.#world.nowMs);
     if (isSet === isAccepted) this.holds.set(key, this.#world.nowMs);
     else this.holds.delete(key);
   }
