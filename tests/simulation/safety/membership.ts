@@ -90,7 +90,9 @@ export class Membership {
     for (const [id, { serial, path, content }] of planned) {
       world.note(`the plan overwrites ${serial} at ${path}, with "${content?.summary}"`);
       disks.planned.set(id, serial);
-      if (isSelected || content?.summary !== "Ceph") {
+      // An interrupted command may have stored the user's selection, and not added the machine.
+      const hasPatch = world.state.peek(refOf(ConfigPatch, `disk-${id}`)) !== undefined;
+      if (isSelected || hasPatch || content?.summary !== "Ceph") {
         disks.accepted.set(serial, content?.summary ?? "");
       }
     }
