@@ -10,6 +10,7 @@
  * @module
  */
 
+import { join } from "node:path";
 import { ROOT } from "./tree.ts";
 
 /** One check: the arguments of a `deno` command. */
@@ -19,7 +20,9 @@ export interface Step {
   /** How to fix a failure, if the output does not make that obvious. */
   readonly hint?: string;
   readonly env?: Readonly<Record<string, string>>;
-  /** The runtime can hang. After this time in ms, the step is killed and runs once more. */
+  /** Of Deno's cache, the step uses only the downloaded packages. */
+  readonly hasEmptyCache?: boolean;
+  /** After this time in ms, the step is killed and fails. */
   readonly timeoutMs?: number;
 }
 
@@ -35,7 +38,8 @@ export interface StepResult {
 const CHECK_TIMEOUT_MS = 600_000;
 
 const CHECKS: readonly Step[] = [
-  { name: "check", args: ["check", "--quiet", "."] },
+  // After a large change, TypeScript's incremental check takes over an hour.
+  { name: "check", args: ["check", "--quiet", "."], hasEmptyCache: true },
   { name: "generate", args: script("generate.ts", "--check") },
   // The linter can crash in a background thread of V8, and is about as fast without those threads.
   { name: "lint", args: ["lint", "--quiet"], env: { DENO_V8_FLAGS: "--single-threaded" } },
@@ -98,15 +102,24 @@ async function runCommand(
   return { code: ended.code, output: parts.filter(Boolean).join("\n") };
 }
 
+/** Creates a temporary `DENO_DIR` that shares only the npm packages with the usual one. */
+async function createEmptyCache(cleanup: AsyncDisposableStack): Promise<string> {
+  const { stdout } = await new Deno.Command(Deno.execPath(), { args: ["info", "--json"] }).output();
+  const { npmCache } = JSON.parse(new TextDecoder().decode(stdout)) as { npmCache: string };
+  const directory = await Deno.makeTempDir({ prefix: "batuta-cache-" });
+  cleanup.defer(() => Deno.remove(directory, { recursive: true }));
+  await Deno.mkdir(npmCache, { recursive: true });
+  await Deno.symlink(npmCache, join(directory, "npm"));
+  return directory;
+}
+
 /** Runs one step to completion. */
 export async function runStep(step: Step, cwd: string = ROOT): Promise<StepResult> {
   const start = performance.now();
-  let result = await runCommand(step, cwd);
-  if (result === undefined) {
-    console.log(`${step.name} did not end within ${step.timeoutMs} ms, and runs once more`);
-    result = await runCommand(step, cwd) ??
-      { code: 124, output: `It did not end within ${step.timeoutMs} ms, twice` };
-  }
+  await using cleanup = new AsyncDisposableStack();
+  const cache = step.hasEmptyCache && { DENO_DIR: await createEmptyCache(cleanup) };
+  const result = await runCommand({ ...step, env: { ...step.env, ...cache } }, cwd) ??
+    { code: 124, output: `The step did not end within ${step.timeoutMs} ms` };
   return { step, ...result, seconds: (performance.now() - start) / 1000 };
 }
 

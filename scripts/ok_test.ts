@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { renderResult, runStep, runSteps, type Step, type StepResult } from "./ok.ts";
 
 function evaluate(name: string, code: string): Step {
@@ -18,10 +18,20 @@ Deno.test("runSteps() runs every step and reports each, also after a failure", a
   strictEqual(results.length, 3);
 });
 
-Deno.test("runStep() kills a step that hangs, and fails it after a second try", async () => {
+Deno.test("runStep() kills a step that hangs, and fails it", async () => {
   const step = { ...evaluate("hangs", "while (true);"), timeoutMs: 50 };
   const { code, output } = await runStep(step);
-  deepStrictEqual([code, output], [124, "It did not end within 50 ms, twice"]);
+  deepStrictEqual([code, output], [124, "The step did not end within 50 ms"]);
+});
+
+Deno.test("a step with an empty cache finds the packages, and no earlier results", async () => {
+  const code = `const cache = Deno.env.get("DENO_DIR");
+    const has = (path) => Deno.stat(cache + path).then(() => true, () => false);
+    console.log(cache, await has("/npm"), await has("/check_cache_v2"))`;
+  const { output } = await runStep({ ...evaluate("cache", code), hasEmptyCache: true });
+  const [cache = "", ...found] = output.split(" ");
+  deepStrictEqual(found, ["true", "false"]);
+  await rejects(Deno.stat(cache), Deno.errors.NotFound);
 });
 
 function failed(output: string): StepResult {

@@ -56,6 +56,8 @@ Deno.test("a background process outlives its task and can still write its output
   ]);
   strictEqual(event?.registerData?.stdout, "early\n");
   strictEqual(await host.sh("echo >go; timeout 120 cat done"), "0");
+  // The readers of its output end with it.
+  await host.sh(`timeout 120 sh -c 'while pgrep -x -P ${Deno.pid} cat; do sleep 0.1; done'`);
 });
 
 Deno.test("the true end of a long output is reported", async () => {
