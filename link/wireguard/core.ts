@@ -36,8 +36,9 @@ import {
   tai64n,
   TRANSPORT,
 } from "./messages.ts";
-import { Peer, type PeerHost } from "./peer.ts";
+import { Peer, type PeerHost, RETRY_LIMIT } from "./peer.ts";
 import { Session } from "./session.ts";
+import { TokenBucket } from "./token_bucket.ts";
 import { WakeQueue } from "./wake_queue.ts";
 
 /** The keepalives of fewer peers are too rare to be worth a delay of other packets. */
@@ -61,6 +62,7 @@ export class WireguardCore implements PeerHost {
     refusedPackets: 0,
   };
   readonly timers: TimerQueue;
+  readonly retries = new TokenBucket(RETRY_LIMIT);
   readonly #options: CoreOptions;
   readonly #identity: LocalIdentity;
   readonly #ownAddressKey: string;

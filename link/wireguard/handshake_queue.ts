@@ -16,6 +16,7 @@
 
 import { Slab } from "../../lib/base/slab.ts";
 import type { Source } from "./cookies.ts";
+import { TokenBucket } from "./token_bucket.ts";
 
 /**
  * The capacity of each queue (with and without a cookie). It is enough for 5,000 machines that
@@ -164,29 +165,6 @@ export class HandshakeQueue {
 
 function keyOf({ hostname, port }: Source): string {
   return `${hostname} ${port}`;
-}
-
-/** A token-bucket rate limiter. */
-class TokenBucket {
-  readonly #perMs: number;
-  readonly #burst: number;
-  #tokens: number;
-  #filledMs = 0;
-
-  constructor(limit: { readonly perSecond: number; readonly burst: number }) {
-    this.#perMs = limit.perSecond / 1000;
-    this.#burst = limit.burst;
-    this.#tokens = limit.burst;
-  }
-
-  take(nowMs: number): boolean {
-    const gained = (nowMs - this.#filledMs) * this.#perMs;
-    this.#tokens = Math.min(this.#burst, this.#tokens + gained);
-    this.#filledMs = nowMs;
-    if (this.#tokens < 1) return false;
-    this.#tokens--;
-    return true;
-  }
 }
 
 /** A queue whose `shift` does not move the rest each time. */

@@ -22,10 +22,19 @@ import {
   ZERO_KEYS_AFTER_MS,
 } from "./messages.ts";
 import type { Session } from "./session.ts";
+import type { TokenBucket } from "./token_bucket.ts";
+
+/**
+ * The rate limit of retried initiations, for all peers together. Each takes up to a millisecond, and
+ * invalidates a late response. Thousands of silent peers would otherwise keep the thread from
+ * reading its socket, until all responses are late and all peers seem silent.
+ */
+export const RETRY_LIMIT = { perSecond: 100, burst: 100 } as const;
 
 /** What a peer needs from its device. */
 export interface PeerHost {
   readonly timers: TimerQueue;
+  readonly retries: TokenBucket;
   /** A number in [0, 1), for jitter. */
   random(): number;
   nowMs(): number;
@@ -261,10 +270,14 @@ export class Peer {
 
   #sendInitiation(nowMs: number): void {
     this.lastInitiationSentMs = nowMs;
-    this.#jitterMs = this.#host.random() * REKEY_JITTER_MS;
-    this.#retryAtMs = nowMs + REKEY_TIMEOUT_MS + this.#jitterMs;
+    this.#scheduleRetry(nowMs);
     this.#host.sendInitiation(this);
     this.#refreshPersistent(nowMs);
+  }
+
+  #scheduleRetry(nowMs: number): void {
+    this.#jitterMs = this.#host.random() * REKEY_JITTER_MS;
+    this.#retryAtMs = nowMs + REKEY_TIMEOUT_MS + this.#jitterMs;
   }
 
   /**
@@ -303,7 +316,8 @@ export class Peer {
     this.#retryAtMs = NEVER;
     if (this.#attempts < MAX_ATTEMPTS) {
       this.#attempts++;
-      this.#sendInitiation(nowMs);
+      if (this.#host.retries.take(nowMs)) this.#sendInitiation(nowMs);
+      else this.#scheduleRetry(nowMs);
       return;
     }
     // Give up and drop the queued packets, which are stale by now. The next packet starts a new

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
+import { ipv6Bytes, secureRandom } from "../addresses.ts";
+import { localIdentity } from "./handshake.ts";
 import { COOKIE_REPLY, messageType, RESPONSE } from "./messages.ts";
 import { type Line, markers, send, withLine } from "./testing.ts";
 
@@ -106,6 +108,25 @@ Deno.test("WireguardCore retries early only once after a restart, then at the no
     assert.equal(line.log.length, 2);
     await line.clock.pass(1000);
     assert.equal(line.log.length, 3);
+  }));
+
+Deno.test("WireguardCore limits the rate of its retries to many silent peers", () =>
+  withLine(async (line) => {
+    const { clock, a, log } = line;
+    line.filter = () => false;
+    for (let i = 1; i <= 400; i++) {
+      const { publicKey } = localIdentity(secureRandom(32));
+      const peer = a.core.addPeer(publicKey, ipv6Bytes(`fdae::1:${i}`)) ?? assert.fail();
+      peer.endpoint = { hostname: "silent", port: i };
+      peer.startHandshake(clock.nowMs());
+    }
+    await clock.pass(4000);
+    // All retries are due within a third of a second. The others wait for the next interval.
+    for (const _ of [1, 2]) {
+      line.forget();
+      await clock.pass(5000);
+      assert.ok(log.length >= 100 && log.length <= 170, `${log.length} retries`);
+    }
   }));
 
 Deno.test("WireguardCore answers only the newest of a sender's queued initiations", () =>
