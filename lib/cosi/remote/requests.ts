@@ -6,7 +6,7 @@ import { CodedError } from "../../base/errors.ts";
 import type { Phase, Ref } from "../resource.ts";
 import type { LabelOp, LabelQuery, LabelTerm } from "../state/label_query.ts";
 import { BYTES, joinPieces, ProtoReader, VARINT } from "../state/proto_bytes.ts";
-import { parsePhase, readResource } from "../state/resource_reader.ts";
+import { parsePhase, readResource, readYamlSpec } from "../state/resource_reader.ts";
 import type { ResourceDraft } from "../state/state.ts";
 
 /** A request that names one resource: Get, Teardown, Destroy and TeardownAndDestroy. */
@@ -105,7 +105,8 @@ export function readWriteRequest(
 }
 
 function readDraft(resource: Uint8Array): ResourceDraft {
-  const { metadata, specStart, specEnd, yamlSpec } = readResource(new ProtoReader(resource));
+  const { metadata, specStart, specEnd, hasText } = readResource(new ProtoReader(resource));
+  const yamlSpec = hasText ? readYamlSpec(new ProtoReader(resource)) : "";
   return { metadata, protoSpec: resource.subarray(specStart, specEnd), yamlSpec };
 }
 

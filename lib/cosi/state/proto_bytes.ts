@@ -171,6 +171,11 @@ export class ProtoReader {
   /** Reads a varint as a number. Values over 2^53 lose precision, but this API has none. */
   varint(): number {
     const { buffer, end } = this;
+    const first = buffer[this.at] ?? 0x80;
+    if (first < 0x80 && this.at < end) {
+      this.at++;
+      return first;
+    }
     let value = 0;
     let scale = 1;
     for (let count = 0; count < 10; count++) {
@@ -201,6 +206,10 @@ export class ProtoReader {
 
   /** A varint as a signed 32-bit number. */
   int32(): number {
+    const start = this.at;
+    const small = this.varint();
+    if (small <= Number.MAX_SAFE_INTEGER) return small | 0;
+    this.at = start;
     return Number(BigInt.asIntN(32, this.varint64()));
   }
 
@@ -290,11 +299,9 @@ const words = new Array<string | undefined>(4096).fill(undefined);
 /** Interns an ASCII string on a best-effort basis. Returns `undefined` for other bytes. */
 function wordAt(buffer: Uint8Array, start: number, end: number): string | undefined {
   let hash = end - start;
-  for (let i = start; i < end; i++) {
-    const byte = buffer[i] ?? 0;
-    if (byte >= 0x80) return undefined;
-    hash = (Math.imul(hash, 31) + byte) | 0;
-  }
+  // Every fourth byte tells long words apart.
+  const step = end - start > 16 ? 4 : 1;
+  for (let i = end - 1; i >= start; i -= step) hash = (Math.imul(hash, 31) + (buffer[i] ?? 0)) | 0;
   const index = hash & (words.length - 1);
   const word = words[index];
   if (word !== undefined && word.length === end - start) {
@@ -302,7 +309,7 @@ function wordAt(buffer: Uint8Array, start: number, end: number): string | undefi
     while (i < word.length && word.charCodeAt(i) === buffer[start + i]) i++;
     if (i === word.length) return word;
   }
-  return words[index] = latin1Slice.call(buffer, start, end);
+  return words[index] = asciiAt(buffer, start, end);
 }
 
 /** The failure result of {@linkcode writeShortField}: a position past the end of any buffer. */

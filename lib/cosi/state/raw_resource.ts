@@ -50,10 +50,16 @@ export class RawResource {
   #decoded: WeakRef<object> | object | undefined;
 
   /** Encodes the resource, which copies the spec, unless `encoded` already has its encoding. */
-  constructor(metadata: Metadata, protoSpec: Uint8Array, yamlSpec = "", encoded?: ResourceWire) {
+  constructor(
+    metadata: Metadata,
+    protoSpec: Uint8Array,
+    yamlSpec = "",
+    encoded?: ResourceWire,
+    hasText = yamlSpec !== "",
+  ) {
     const wire = encoded ?? encodeResource(metadata, protoSpec, yamlSpec);
     this.metadata = metadata;
-    this.#hasText = yamlSpec !== "";
+    this.#hasText = hasText;
     this.#memory = wire.memory;
     this.#messageStart = wire.messageStart;
     this.#messageEnd = wire.messageEnd;
@@ -62,7 +68,10 @@ export class RawResource {
     this.#specEnd = wire.specEnd;
   }
 
-  /** Takes ownership of a buffer range with a message whose only field (1) is a resource. */
+  /**
+   * Takes ownership of a buffer range with a message whose only field (1) is a resource. The YAML
+   * spec is checked only when it is read.
+   */
   static fromMessage(
     memory: Uint8Array,
     messageStart = 0,
@@ -72,14 +81,17 @@ export class RawResource {
     reader.tag();
     reader.enter();
     const start = reader.at;
-    const { metadata, yamlSpec, specStart, specEnd } = readResource(reader);
+    const { metadata, hasText, specStart, specEnd } = readResource(reader);
     const encoded = { memory, messageStart, messageEnd, start, specStart, specEnd };
-    return new RawResource(metadata, NOTHING, yamlSpec, encoded);
+    return new RawResource(metadata, NOTHING, "", encoded, hasText);
   }
 
   /** Decodes a protobuf-encoded resource. Throws `invalidArgument` if the bytes are invalid. */
   static fromWire(wire: Uint8Array): RawResource {
-    return RawResource.fromMessage(messageOf(wire));
+    const resource = RawResource.fromMessage(messageOf(wire));
+    // Reading the YAML spec checks its encoding.
+    void resource.yamlSpec;
+    return resource;
   }
 
   /** A placeholder for a resource that does not exist, as used in some events. */

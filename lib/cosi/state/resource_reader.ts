@@ -12,7 +12,7 @@ export interface ParsedResource {
   readonly metadata: Metadata;
   readonly specStart: number;
   readonly specEnd: number;
-  readonly yamlSpec: string;
+  readonly hasText: boolean;
 }
 
 /** Parses a version: a decimal number, or the text `undefined`, which gives 0. */
@@ -174,25 +174,29 @@ interface MetadataBytes {
  * phase.
  */
 export function readResource(reader: ProtoReader): ParsedResource {
-  const { found: { start, end, joined }, specStart, specEnd, yamlSpec } = readParts(reader);
+  const { found: { start, end, joined }, specStart, specEnd, textAt } = readParts(reader);
   const metadata = readMetadata(
     joined === undefined ? new ProtoReader(reader.buffer, start, end) : new ProtoReader(joined),
   );
-  return { metadata, specStart, specEnd, yamlSpec };
+  return { metadata, specStart, specEnd, hasText: textAt >= 0 };
 }
 
-/** Reads the YAML spec of the resource at the reader's position. */
+/** Reads the YAML spec of the resource at the reader's position. Rejects invalid UTF-8. */
 export function readYamlSpec(reader: ProtoReader): string {
-  return readParts(reader).yamlSpec;
+  const { textAt } = readParts(reader);
+  if (textAt < 0) return "";
+  reader.at = textAt;
+  return reader.string();
 }
 
+/** `textAt` is the position of the YAML spec, or -1 if that is empty. */
 function readParts(
   reader: ProtoReader,
-): Omit<ParsedResource, "metadata"> & { found: MetadataBytes } {
+): { found: MetadataBytes; specStart: number; specEnd: number; textAt: number } {
   const found: MetadataBytes = { start: -1, end: -1, joined: undefined };
   let specStart = 0;
   let specEnd = 0;
-  let yamlSpec = "";
+  let textAt = -1;
   let hasSpec = false;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === (1 << 3 | BYTES)) findMetadata(reader, found);
@@ -204,15 +208,19 @@ function readParts(
           specEnd = reader.fieldEnd();
           specStart = reader.at;
           reader.at = specEnd;
-        } else if (inner === (2 << 3 | BYTES)) yamlSpec = reader.string();
-        else reader.skip(inner);
+        } else if (inner === (2 << 3 | BYTES)) {
+          const { at } = reader;
+          const end = reader.fieldEnd();
+          textAt = end > reader.at ? at : -1;
+          reader.at = end;
+        } else reader.skip(inner);
       }
       reader.leave(outer);
     } else reader.skip(tag);
   }
   if (found.start < 0) throw new CodedError("invalidArgument", "Resource has no metadata");
   if (!hasSpec) throw new CodedError("invalidArgument", "Resource has no spec");
-  return { found, specStart, specEnd, yamlSpec };
+  return { found, specStart, specEnd, textAt };
 }
 
 function findMetadata(reader: ProtoReader, found: MetadataBytes): void {
