@@ -21,6 +21,8 @@ export const HEAP_FLAGS = [
     "--max-semi-space-size=16",
     // Starts a full GC when the heap has grown by half, instead of two- to fourfold.
     "--heap-growing-percent=50",
+    // After a burst, a third of a large heap is gaps. By default, V8 then moves only 12 MiB per GC.
+    "--compaction-max-evacuated-bytes-mb-for-reduce-memory=128",
     // Above 12 fields, a protobuf message would be a hash table: larger, and slower to build.
     "--fast-properties-soft-limit=64",
   ].join(),
