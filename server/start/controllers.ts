@@ -78,8 +78,11 @@ const DESTROYED_TYPES = [
 /** From this number of machines, sessions start before the initial resync. */
 const LARGE_FLEET = 100;
 
-/** Unreachable machines keep sessions waiting, and must not postpone the resync for long. */
-const RESYNC_DELAY = { leastMs: 60_000, perMachineMs: 30 };
+/**
+ * Twice the time that reconnecting takes on one core. Unreachable machines keep sessions waiting,
+ * and must not postpone the resync for longer.
+ */
+const RESYNC_DELAY = { leastMs: 60_000, perMachineMs: 50 };
 
 function startupOf(machines: number, isBusy: () => boolean): StartupOptions | undefined {
   const maxMs = Math.max(RESYNC_DELAY.leastMs, machines * RESYNC_DELAY.perMachineMs);

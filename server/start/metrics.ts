@@ -42,11 +42,18 @@ export function engineMetrics(registry: Registry): EngineMetrics {
     "Internal errors in controllers: violated invariants and failed streams",
   );
   const wakeups = counter("wakeups", "Reconciles started");
-  const triggers = new Counter({
+  const causes = new Map<string, Map<string, number>>();
+  new Counter({
     registers,
     name: "batuta_controller_triggers_total",
     help: "Reconciles started, by cause: a changed resource type, retry, resync or external",
     labelNames: ["controller", "cause"],
+    collect() {
+      for (const [controller, counts] of causes) {
+        for (const [cause, count] of counts) this.inc({ controller, cause }, count);
+      }
+      causes.clear();
+    },
   });
   const reads = counter("reads", "Reads of the state");
   const writes = counter("writes", "Writes to the state");
@@ -67,7 +74,10 @@ export function engineMetrics(registry: Registry): EngineMetrics {
   return {
     countCrash: crashes,
     countWakeup: wakeups,
-    countCause: (controller, cause) => triggers.inc({ controller, cause }),
+    countCause: (controller, cause) => {
+      const counts = causes.get(controller) ?? new Map<string, number>();
+      causes.set(controller, counts.set(cause, (counts.get(cause) ?? 0) + 1));
+    },
     countRead: reads,
     countWrite: writes,
     observeQueueDepth: (controller, count) => depth.observe({ controller }, count),

@@ -66,8 +66,8 @@ const HANDSHAKE_TIMEOUT_MS = 10_000;
 // store in its handshake, which makes the message too large for some clients.
 const EMPTY_CA: string[] = [];
 
-/** Enough for the clusters whose machines connect at the same time. */
-const MAX_CLIENT_CONTEXTS = 64;
+/** Enough for the Talos and Kubernetes credentials of 500 clusters. */
+const MAX_CLIENT_CONTEXTS = 1_000;
 
 /** The most recently used last. Creating a context parses the key, and a cluster has one key. */
 const clientContexts = new Map<string, tls.SecureContext>();
