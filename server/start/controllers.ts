@@ -79,8 +79,8 @@ const DESTROYED_TYPES = [
 const LARGE_FLEET = 100;
 
 /**
- * Twice the time that reconnecting takes on one core. Unreachable machines keep sessions waiting,
- * and must not postpone the resync for longer.
+ * Reconnecting takes about 30 ms per machine. Unreachable machines keep sessions waiting, and must
+ * not postpone the resync for much longer.
  */
 const RESYNC_DELAY = { leastMs: 60_000, perMachineMs: 50 };
 
