@@ -22,6 +22,7 @@ import { StagedUpgradeConfig } from "../../resources/staged_upgrades/staged_upgr
 import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { Code } from "../../lib/rpc/grpc/status.ts";
 import { CLUSTER, CONTROL_PLANE, CP_NODE, MACHINE, SET, WORKER } from "../api/testing_rules.ts";
+import { eventOfChange } from "./events/change_text.ts";
 import { put, remove } from "./testing.ts";
 import { cluster, FIRST, node, outcomesOf, patch, set, start, VERSIONS } from "./testing_site.ts";
 
@@ -341,4 +342,8 @@ Deno.test("an update cancels the removal of a machine, also one that is only que
   deepStrictEqual(stored()?.finalizers, ["test"]);
   const texts = reply.plan?.preview?.actions.map(({ text }) => text).join() ?? "";
   match(texts, /Cancels the removal of 1 machine from a-one/);
+  deepStrictEqual(site.book.list().slice(0, 2).map((each) => eventOfChange(each, () => "w").text), [
+    "ci@example.org canceled the removal of w",
+    "ci@example.org removed w from machine set a-one",
+  ]);
 });

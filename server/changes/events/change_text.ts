@@ -7,7 +7,7 @@
  * @module
  */
 
-import { create, fromBinary } from "@bufbuild/protobuf";
+import { create, equals, fromBinary } from "@bufbuild/protobuf";
 import { plainLine } from "../../../controllers/fleet/notifications/findings.ts";
 import { listedNames, wordsOf } from "../../../lib/base/words.ts";
 import type { ResourceType, SpecOf } from "../../../lib/cosi/resource.ts";
@@ -16,6 +16,7 @@ import {
   type HistoryEvent,
   HistoryEventSchema,
   type PastChange,
+  PastChange_ContentSchema,
 } from "../../../proto/gen/batuta/history_pb.ts";
 import { nameOf } from "../../../resources/auth/names.ts";
 import { EtcdManualBackup } from "../../../resources/backup/etcd_backups.ts";
@@ -76,6 +77,8 @@ const PHRASES: ReadonlyMap<string, Phrase> = new Map([
     const set = (after ?? before)?.labels[LABEL_MACHINE_SET];
     if (!before) return after && `added ${id} to machine set ${set}`;
     if (!after) return `removed ${id} from machine set ${set}`;
+    // No other update without a difference is recorded.
+    if (equals(PastChange_ContentSchema, before, after)) return `canceled the removal of ${id}`;
     const [was, is] = [before, after].map((each) => ANNOTATION_MACHINE_LOCKED in each.annotations);
     return was !== is && `${is ? "locked" : "unlocked"} ${id}`;
   }),

@@ -15,6 +15,7 @@ import { hasContent, type StateView } from "../../../lib/cosi/typed.ts";
 import { PastChangeSchema } from "../../../proto/gen/batuta/history_pb.ts";
 import { AccessPolicy as Policy } from "../../../resources/auth/access_policy.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
+import { cancelsRemoval } from "../../../resources/cluster/node_removal.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
 import { permissionsOf } from "../../../resources/permissions.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
@@ -71,13 +72,17 @@ export function withRecording(
       const audit = policy.record?.(verb, ref, caller, draft);
       const type = KEPT_TYPES.get(ref.type);
       if (type?.namespace !== ref.namespace) return audit;
-      const stored = state.peek(ref);
+      const current = state.peek(ref);
+      // A canceled removal is recorded as an update without a difference, so its revert wipes nothing.
+      const isCancellation = draft !== undefined &&
+        cancelsRemoval(current?.metadata, draft.metadata);
+      const stored = isCancellation ? draft : current;
       if (stored === undefined ? draft === undefined : stored.metadata.phase !== "running") {
         return audit;
       }
       // Older clients tear down by an update.
       const next = draft?.metadata.phase === "running" ? draft : undefined;
-      if (stored && next && hasContent(type, stored, next)) return audit;
+      if (current && next && !isCancellation && hasContent(type, current, next)) return audit;
       const [from, to] = [stored ?? next, next ?? stored].map((each) =>
         each && authorizer.clusterOf(each.metadata)
       );
