@@ -12,7 +12,7 @@ export interface Job {
   readonly files: readonly string[];
   /** Its entry in the list of durations: the file's path, or the package of unit tests. */
   readonly key: string;
-  /** Jobs that name the same lock do not run at the same time, unless both add ` shared`. */
+  /** One job holds the lock `NAME` at a time, two hold `NAME 2`, and any number `NAME shared`. */
   readonly locks: readonly string[];
 }
 
@@ -68,12 +68,27 @@ export function planJobs(
   return jobs.sort((a, b) => urgency(b) - urgency(a)).map(({ job }) => job);
 }
 
+/** Whether one of two jobs may have to wait for the other. */
 function isInConflict(a: Job, b: Job): boolean {
-  const excludes = (one: Job, other: Job): boolean =>
-    one.locks.some((lock) =>
-      !lock.endsWith(" shared") && other.locks.some((it) => it.split(" ")[0] === lock)
-    );
-  return excludes(a, b) || excludes(b, a);
+  return a.locks.map(parseLock).some((one) =>
+    b.locks.map(parseLock).some((other) =>
+      one.name === other.name && Math.min(one.limit, other.limit) < Infinity
+    )
+  );
+}
+
+/** Whether the job has to wait while all the others run. */
+function mustWait(job: Job, others: readonly Job[]): boolean {
+  const held = others.flatMap(({ locks }) => locks).map(parseLock);
+  return job.locks.map(parseLock).some((lock) => {
+    const holders = [lock, ...held.filter(({ name }) => name === lock.name)];
+    return holders.some(({ limit }) => holders.length > limit);
+  });
+}
+
+function parseLock(lock: string): { name: string; limit: number } {
+  const [name = "", limit = "1"] = lock.split(" ");
+  return { name, limit: limit === "shared" ? Infinity : Number(limit) };
 }
 
 /** Runs the jobs in their order, at most `workers` at once. A job whose lock is held lets others pass. */
@@ -86,7 +101,7 @@ export async function runJobs<Result>(
   const running = new Map<Job, Promise<void>>();
   const results: Result[] = [];
   while (waiting.size > 0 || running.size > 0) {
-    const next = [...waiting].find((job) => !running.keys().some((it) => isInConflict(job, it)));
+    const next = [...waiting].find((job) => !mustWait(job, [...running.keys()]));
     if (next === undefined || running.size >= workers) {
       await Promise.race(running.values());
       continue;

@@ -42,3 +42,18 @@ Deno.test("runJobs() keeps its limit, and runs two holders of a lock at once onl
   deepStrictEqual(seen, ["a", "ac", "b", "bd"]);
   deepStrictEqual(results, ["a", "c", "b", "d"]);
 });
+
+Deno.test("runJobs() runs no more holders of a lock than its limit, and lets other jobs pass", async () => {
+  const job = (name: string, ...locks: string[]): Job => ({ name, files: [], key: name, locks });
+  const started: string[] = [];
+  const gate = Promise.withResolvers<void>();
+  const jobs = [job("a", "x 2"), job("b", "x 2"), job("c", "x 2"), job("d")];
+  const done = runJobs(jobs, 4, ({ name }) => {
+    started.push(name);
+    return gate.promise;
+  });
+  deepStrictEqual(started, ["a", "b", "d"]);
+  gate.resolve();
+  await done;
+  deepStrictEqual(started, ["a", "b", "d", "c"]);
+});

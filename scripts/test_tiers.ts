@@ -2,8 +2,8 @@
 
 /**
  * Decides when a test file runs. A file says so itself, in lines below its license: `// @tier NAME`,
- * `// @lock NAME` for a part of the host that it changes, and `// @lock NAME shared` for one that must
- * not change while it runs.
+ * `// @lock NAME` for a part of the host that it changes, `// @lock NAME shared` for one that must
+ * not change while it runs, and `// @lock NAME 2` if at most two such files may run at once.
  *
  * @module
  */

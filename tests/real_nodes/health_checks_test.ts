@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // @tier full
+// @lock real-nodes 2
 
 import { findResource } from "../../lib/cosi/typed.ts";
 import { Probe_Result as Result } from "../../proto/gen/batuta/verification_pb.ts";

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // @tier full
+// @lock real-nodes 2
 
 // Settings that have broken nodes in public reports on GitHub, written as Talos patches.
 

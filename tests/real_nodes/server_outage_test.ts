@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // @tier full
+// @lock real-nodes 2
 
 // A cluster without any option boots without the server: the step `server-outage` of the acceptance
 // suite, on real nodes. With `BATUTA_DEFAULTS=none`, the server has the defaults of 0.4.0, and the
