@@ -27,6 +27,7 @@ import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import {
   ANNOTATION_MACHINE_LOCKED,
+  ANNOTATION_REPLACE,
   LABEL_CLUSTER_MACHINE,
   LABEL_MACHINE,
   LABEL_MACHINE_SET,
@@ -79,6 +80,13 @@ const PHRASES: ReadonlyMap<string, Phrase> = new Map([
     if (!after) return `removed ${id} from machine set ${set}`;
     // No other update without a difference is recorded.
     if (equals(PastChange_ContentSchema, before, after)) return `canceled the removal of ${id}`;
+    const [formerly, successor] = [before, after].map((it) => it.annotations[ANNOTATION_REPLACE]);
+    if (successor === undefined && formerly !== undefined) {
+      return `canceled the replacement of ${id}`;
+    }
+    if (successor !== formerly) {
+      return `requested the replacement of ${id} by ${successor || "a machine of its class"}`;
+    }
     const [was, is] = [before, after].map((each) => ANNOTATION_MACHINE_LOCKED in each.annotations);
     return was !== is && `${is ? "locked" : "unlocked"} ${id}`;
   }),

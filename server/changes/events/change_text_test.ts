@@ -4,6 +4,8 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { deepStrictEqual } from "node:assert/strict";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { PastChangeSchema } from "../../../proto/gen/batuta/history_pb.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { ANNOTATION_REPLACE } from "../../../resources/labels.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { eventOfChange } from "./change_text.ts";
 
@@ -20,5 +22,21 @@ Deno.test("a drain request reads as what the user asked for", () => {
     "ann requested a drain of worker-1",
     "ann took worker-1 out of service: new disk",
     "ann returned worker-1 to service",
+  ]);
+});
+
+Deno.test("a replacement names the machine and its successor", () => {
+  const [id, spare] = [crypto.randomUUID(), crypto.randomUUID()];
+  const textOf = (...values: (string | undefined)[]): string => {
+    const [before, after] = values.map((value) => ({
+      annotations: value === undefined ? {} : { [ANNOTATION_REPLACE]: value },
+    }));
+    const fields = { type: MachineSetNode.type, id, actor: "ann", verb: "updated", before, after };
+    return eventOfChange(create(PastChangeSchema, fields), (it) => it === id ? "old" : "new").text;
+  };
+  deepStrictEqual([textOf(undefined, spare), textOf(undefined, ""), textOf(spare, undefined)], [
+    "ann requested the replacement of old by new",
+    "ann requested the replacement of old by a machine of its class",
+    "ann canceled the replacement of old",
   ]);
 });
