@@ -68,11 +68,11 @@ async function underLoad(lb: Container, work: () => Promise<void>): Promise<void
 }
 
 async function checkSoulctl(lb: Container, folder: string): Promise<void> {
-  const apply = async (words: string, source = `${folder}/service`) => {
+  const apply = async (words: string, source = `${folder}/service`, stateHome = folder) => {
     const { stdout, stderr } = await runProgram([
       ...[...BATUTA, "soulctl", "apply", source, ...words.split(" "), "-I", `${folder}/hosts`],
       ...["--ssh-config", `${folder}/config`, "--agent-executable", "/bin/true"],
-    ], { env: { ...Deno.env.toObject(), XDG_STATE_HOME: folder } });
+    ], { env: { ...Deno.env.toObject(), XDG_STATE_HOME: stateHome } });
     return stdout + stderr;
   };
   const tasksOf = (...names: string[]) =>
@@ -94,9 +94,15 @@ async function checkSoulctl(lb: Container, folder: string): Promise<void> {
     strictEqual(await inspect(lb), "UP UP 2 2");
     match(await apply("converge -i release=bad"), /^failed +web1.test +Check the release/m);
     strictEqual(await inspect(lb), "MAINT UP bad 2");
-    match(await apply("converge -i release=v1 --limit web2.test"), /is the last back end/);
+    const second = "converge -i release=v1 --limit web2.test";
+    match(await apply(second), /journal_open: No other host was taken out of service/);
+    // Another user does not have this journal, so the example's own check refuses.
+    const asOtherUser = () => apply(second, undefined, `${folder}/other-user`);
+    match(await asOtherUser(), /is the last back end/);
+    strictEqual(await inspect(lb), "MAINT UP bad 2");
     match(await apply("converge -i release=v1 --limit lb"), /^Hosts: 1 ok$/m);
     await apply("converge -i release=v1");
+    await asOtherUser();
     strictEqual(await inspect(lb), "UP UP 1 1");
   });
 }

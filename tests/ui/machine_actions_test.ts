@@ -4,10 +4,12 @@
 
 /** Runs each machine action in the browser and checks its effect on emulated machines. @module */
 
+import { fromBinary } from "@bufbuild/protobuf";
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import type { Page } from "playwright-core";
 import { peekResource, putResource } from "../../lib/cosi/typed.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
+import { OperationRequestSchema } from "../../proto/gen/batuta/operations_pb.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ANNOTATION_MACHINE_LOCKED } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
@@ -15,6 +17,9 @@ import { MachineLabel } from "../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { untilInventoried } from "../support/emulated_cluster.ts";
 import { runCluster, type Ui, uiTest } from "./harness.ts";
+
+/** The flags and the length before a gRPC message. */
+const FRAME_HEADER_BYTES = 5;
 
 function button(page: Page, name: string) {
   return page.getByRole("dialog").last().getByRole("button", { name, exact: true });
@@ -82,11 +87,11 @@ uiTest("machines join, are managed, and are removed", {}, async (ui, t) => {
   await t.step("lock, with a refusal before and one after the preview; unlock", async () => {
     await choose(page, "Lock", [plane, worker, third], "ready");
     await page.getByText("it is a control plane").waitFor();
-    await page.route(
-      "**/Lock",
-      (route) =>
-        route.request().postData()?.endsWith(third.uuid) ? route.abort() : route.continue(),
-    );
+    await page.route("**/Lock", (route) => {
+      const message = route.request().postDataBuffer()?.subarray(FRAME_HEADER_BYTES);
+      const { machine, dryRun } = fromBinary(OperationRequestSchema, message ?? new Uint8Array());
+      return machine === third.uuid && !dryRun ? route.abort() : route.continue();
+    });
     await button(page, "Lock").click();
     await page.getByText("1 of 2 applied").waitFor();
     await page.getByRole("region", { name: "No response" }).waitFor();

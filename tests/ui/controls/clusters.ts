@@ -111,7 +111,7 @@ export async function drainSteps({ ui, page, cluster, t }: Fixture): Promise<voi
       await button(page, "Reboot").click();
       await confirmPreview(page, "Reboot");
       await go(page, "/machines");
-      await page.getByRole("gridcell", { name: /budget/ }).waitFor();
+      await page.getByRole("gridcell", { name: /^the cluster.s disruption budget/ }).waitFor();
       await inspect(page, "machines");
       await go(page, `/machines/${other.uuid}`);
       await choose(page, "Cancel reboot");

@@ -14,7 +14,7 @@ export const OVERVIEW_STEPS: Steps = {
     await page.goto("/ui/clusters/one");
     await see(page, "1 of 1 machines healthy");
     await see(page.getByRole("link", { name: /^Healthy machines/ }), "1 of 1");
-    await page.getByRole("link", { name: `etcd database 20 KiB Leader: ${name}` }).waitFor();
+    await page.getByRole("link", { name: `etcd database 3 MiB Leader: ${name}` }).waitFor();
     await see(page.getByRole("link", { name: /^Last backup/ }), "Never");
     await see(region("CPU"), /^[\d.]+ of \d+ cores$/);
     await see(region("Memory"), /iB of \d+ GiB$/);
