@@ -68,6 +68,8 @@ export interface Balancers {
    * aborts.
    */
   onChange(listener: (id: string) => void, signal: AbortSignal): void;
+  /** Stops the probes, and closes all connections, also later ones. The ports stay open. */
+  disconnect(): void;
   close(): void;
 }
 
@@ -106,6 +108,7 @@ interface RunningEntry {
   setUpstreams(upstreams: readonly string[]): void;
   serve(client: ByteStream): void;
   health(): BalancerHealth;
+  disconnect(): void;
   close(): void;
 }
 
@@ -176,6 +179,7 @@ export function createBalancers(options: BalancersOptions): Balancers {
       listeners.add(listener);
       signal.addEventListener("abort", () => listeners.delete(listener), { once: true });
     },
+    disconnect: () => running.forEach((entry) => entry.disconnect()),
     close: () => {
       stop.abort();
       [...running.keys()].forEach(remove);
@@ -190,7 +194,7 @@ function startEntry(
   share: ProbeHooks,
   listening: Listening | undefined,
 ): RunningEntry {
-  const stop = new AbortController();
+  const [stop, stopListening] = [new AbortController(), new AbortController()];
   const { signal } = stop;
   const usage = trackUsage(clock);
   let count = entry.upstreams.length;
@@ -204,14 +208,14 @@ function startEntry(
   });
   const serve = (client: ByteStream): void =>
     void usage.during(client, async (tracked) => {
-      const server = await upstreams.connect();
+      const server = signal.aborted ? undefined : await upstreams.connect();
       return server === undefined ? client.close() : await pipeBoth(tracked, server, signal);
     });
   const own = listening ?? keepListening(entry.port, { net, clock, log }, {
     id,
     accept: ({ stream }) => serve(stream),
     onChange: share.onChange,
-    signal,
+    signal: stopListening.signal,
   });
   return {
     port: entry.port,
@@ -225,6 +229,10 @@ function startEntry(
       healthy: upstreams.isAnyHealthy(),
       reason: upstreams.reasons().join("; "),
     }),
-    close: () => stop.abort(),
+    disconnect: () => stop.abort(),
+    close: () => {
+      stop.abort();
+      stopListening.abort();
+    },
   };
 }

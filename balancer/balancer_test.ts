@@ -372,3 +372,19 @@ Deno.test("an older cluster whose own port is the shared one gets no other clust
     young.listener.close();
   }
 });
+
+Deno.test("disconnect() closes open and new connections, and refuses none", async () => {
+  const net = loopbackNet();
+  const balancers = startBalancers(net);
+  const { listener } = startUpstream("a");
+  balancers.put("c", { port: 10_000, upstreams: [`[::1]:${listener.port}`] });
+  const port = await net.ports;
+  const open = await dialTcp({ hostname: "127.0.0.1", port });
+  strictEqual(await open.read(new Uint8Array(100)), 1);
+  balancers.disconnect();
+  strictEqual(await open.read(new Uint8Array(100)), null);
+  strictEqual(await ask(port), "");
+  open.close();
+  balancers.close();
+  listener.close();
+});

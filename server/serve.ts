@@ -196,7 +196,7 @@ async function startParts(
   warnOfOmittedCa(state, log);
   startAccess(context, apiPort.authorizer, state);
   await startMachineTokens(context, state);
-  const machines = await startMachineChannel(context, state, gateway.tunnel);
+  const machines = await startMachineChannel(context, state, gateway);
   await startKms(context, state, machines, audit);
   await checkRestoredState(context, state, { ...machines, kubernetes: kubernetes.api }, isRestored);
   await startBackupRetention(context, state);

@@ -3,10 +3,8 @@
 /** Creates the external dependencies of the controllers, and starts the controllers. @module */
 
 import process from "node:process";
-import { createBalancers } from "../../balancer/balancer.ts";
 import { type Clock, systemClock } from "../../lib/base/clock.ts";
-import { WORKER_API_PORT } from "../../lib/base/tunnel.ts";
-import { clusterAt } from "../join/machine_at.ts";
+import { startBalancers } from "./balancers.ts";
 import { assignmentReconciler } from "../../controllers/config/generate/assignments.ts";
 import type { Reconciler } from "../../lib/cosi/engine/reconciler.ts";
 import { rolloutTaintReconciler } from "../../controllers/kubernetes/rollout_taint.ts";
@@ -149,16 +147,13 @@ function reconcilersOf(
 export function startControllers(
   context: Context,
   { state, backend }: WatchedState,
-  { tunnel, talos, talosCache, logs, sessions, discovery }: MachineChannel,
+  { tunnel, afterTunnel, talos, talosCache, logs, sessions, discovery }: MachineChannel,
   kubernetes: KubernetesAccess,
   { gitSources, changes, book, apiUrl }: WritePath & { readonly apiUrl: string },
   clock: Clock = context.clock,
 ): Pick<Runtime, "isIdle" | "progressOf" | "stop" | "waits"> {
   const { log, telemetry, cleanup, registry, fail } = context;
-  const { check, isSteady } = kubernetes;
-  const shared = { port: WORKER_API_PORT, idOf: (address: string) => clusterAt(state, address) };
-  const balancers = createBalancers({ net: tunnel.net, clock, log, check, isSteady, shared });
-  cleanup.defer(() => balancers.close());
+  const balancers = startBalancers(context, state, { tunnel, afterTunnel }, kubernetes, clock);
   const controllers = controllerCatalogue({
     clock,
     backend,

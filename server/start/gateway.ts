@@ -60,6 +60,8 @@ const FIRST_REQUESTS_MS = 400;
 export interface Gateway {
   readonly audit: AuditLog | undefined;
   readonly tunnel: PacketTunnel;
+  /** The cleanup that runs once the tunnel has closed. */
+  readonly afterTunnel: AsyncDisposableStack;
   readonly planes: KubernetesAccess;
   readonly proxy: KubernetesApis;
 }
@@ -78,11 +80,12 @@ export async function startGateway(
     installStoredAcme(context, state);
     const audit = openAuditLog(context, apiPort.authorizer);
     inBackground(context, apiPort.authorizer.run(state, stop.signal));
+    const afterTunnel = server.cleanup.use(new AsyncDisposableStack());
     const tunnel = await openTunnel(context, privateKey);
     await addControlPlanes(state, tunnel.peers);
     const planes = openKubernetesAccess(context, state, tunnel.net);
     const proxy = await startKubernetesProxy(context, apiPort, state, planes, { tunnel, audit });
-    return { audit, tunnel, planes, proxy };
+    return { audit, tunnel, afterTunnel, planes, proxy };
   } finally {
     server.cleanup.defer(() => stop.abort());
   }

@@ -50,6 +50,8 @@ import { deferring } from "../../lib/cosi/state/write_outage.ts";
 /** How the server reaches machines. */
 export interface MachineChannel {
   readonly tunnel: PacketTunnel;
+  /** The cleanup that runs once the tunnel has closed. */
+  readonly afterTunnel: AsyncDisposableStack;
   readonly monitor: LinkMonitor;
   readonly quarantine: Quarantine;
   /** Probes whether a machine's Talos API port accepts a connection. */
@@ -87,7 +89,7 @@ export async function openTunnel(
 export async function startMachineChannel(
   context: Context,
   state: StateCore,
-  tunnel: PacketTunnel,
+  { tunnel, afterTunnel }: Pick<MachineChannel, "tunnel" | "afterTunnel">,
 ): Promise<MachineChannel> {
   const { config, log, observer, telemetry, cleanup, signal } = context;
   const clock = systemClock;
@@ -133,7 +135,8 @@ export async function startMachineChannel(
     cleanup.defer(() => listener.close());
   }
   const discovery = await startDiscovery(context, state, tunnel.net);
-  return { tunnel, monitor, quarantine, answers, talos, discovery, sessions, talosCache, logs };
+  const clients = { talos, discovery, sessions, talosCache };
+  return { tunnel, afterTunnel, monitor, quarantine, answers, logs, ...clients };
 }
 
 /**

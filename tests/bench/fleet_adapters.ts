@@ -55,6 +55,7 @@ export function simulateMachines(state: StateView): MachineChannel {
     close: unsupported,
   };
   const channel: Some<MachineChannel> = {
+    afterTunnel: new AsyncDisposableStack(),
     tunnel: {
       peers: { put: () => Promise.resolve() },
       net: { listen: () => Promise.resolve(nobody as never) },
