@@ -32,8 +32,12 @@ interface Comparison {
   readonly before: ReadonlyMap<string, PlacementNode>;
   readonly after: ReadonlyMap<string, PlacementNode>;
   readonly changed: readonly PlacementNode[];
-  readonly podsOn: (node: string) => readonly PlacementPod[];
+  readonly podsOn: PodsOn;
+  /** The same, once the pods that the changed nodes no longer hold have moved. */
+  readonly podsLaterOn: PodsOn;
 }
+
+type PodsOn = (node: string) => readonly PlacementPod[];
 
 /**
  * @param changed The new form of some of the placement's nodes.
@@ -46,12 +50,10 @@ export function findMisfits(
 ): Misfit[] {
   const byName = (all: readonly PlacementNode[]) => new Map(all.map((node) => [node.name, node]));
   const byNode = Map.groupBy(pods, ({ node }) => node);
-  const comparison = {
-    before: byName(nodes),
-    after: byName([...nodes, ...changed]),
-    changed,
-    podsOn: (node: string) => byNode.get(node) ?? [],
-  };
+  const after = byName([...nodes, ...changed]);
+  const podsOn: PodsOn = (node) => byNode.get(node) ?? [];
+  const podsLaterOn = moveRejectedPods([...after.values()], changed, podsOn);
+  const comparison = { before: byName(nodes), after, changed, podsOn, podsLaterOn };
   const lasting = judged.filter(({ isStatic, owners }) => !isStatic && !owners.includes("Job"));
   return [...Map.groupBy(lasting, ({ workload }) => workload)].flatMap(([workload, own]) => {
     const loss = own.some(isDaemon)
@@ -61,6 +63,44 @@ export function findMisfits(
       {};
     return message && nodes ? { workload, message: `${workload} ${message}`, nodes } : [];
   });
+}
+
+function isOverfull({ allocatable }: PlacementNode, pods: readonly PlacementPod[]): boolean {
+  return Object.entries(allocatable).some(([name, amount]) =>
+    pods.reduce((sum, { requests }) => sum + (requests[name] ?? 0), 0) > amount
+  );
+}
+
+/** A restarted kubelet rejects the pods that exceed its node, and their replacements go elsewhere. */
+function moveRejectedPods(
+  nodes: readonly PlacementNode[],
+  changed: readonly PlacementNode[],
+  podsOn: PodsOn,
+): PodsOn {
+  const moved = new Map<string, readonly PlacementPod[]>();
+  const podsLaterOn: PodsOn = (node) => moved.get(node) ?? podsOn(node);
+  const rejected = changed.filter((node) => isOverfull(node, podsOn(node.name))).flatMap((node) => {
+    const kept = podsOn(node.name).filter(isOnEveryNode);
+    moved.set(node.name, kept);
+    return podsOn(node.name).filter((pod) => {
+      if (isOnEveryNode(pod)) return false;
+      const isRejected = blockerOf(pod, node, kept)?.kind === "resources";
+      if (!isRejected) kept.push(pod);
+      return isRejected;
+    });
+  });
+  for (const replicas of Map.groupBy(rejected, ({ revision }) => revision).values()) {
+    for (const node of nodes) {
+      while (replicas[0] && !blockerOf(replicas[0], node, podsLaterOn(node.name))) {
+        moved.set(node.name, [...podsLaterOn(node.name), ...replicas.splice(0, 1)]);
+      }
+    }
+  }
+  return podsLaterOn;
+}
+
+function isOnEveryNode(pod: PlacementPod): boolean {
+  return pod.isStatic || isDaemon(pod);
 }
 
 function firstOf(pods: readonly PlacementPod[], find: (pod: PlacementPod) => Loss | undefined) {
@@ -98,11 +138,11 @@ function without(pod: PlacementPod, pods: readonly PlacementPod[]): PlacementPod
 
 /** A pod's replacement needs a node, and a rolling update needs one while the pod still runs. */
 function findLostPlace(pod: PlacementPod, comparison: Comparison): Loss | undefined {
-  const { after, changed, podsOn } = comparison;
-  const compare = (othersOn: (node: string) => readonly PlacementPod[]) =>
+  const { after, changed, podsOn, podsLaterOn } = comparison;
+  const compare = (othersOn: PodsOn, othersLaterOn = othersOn) =>
     // Most nodes of a large cluster are ruled out without their pods.
     after.values().some((node) =>
-        !blockerOf(pod, node, []) && !blockerOf(pod, node, othersOn(node.name))
+        !blockerOf(pod, node, []) && !blockerOf(pod, node, othersLaterOn(node.name))
       )
       ? []
       : changed.flatMap(({ name }) => {
@@ -115,7 +155,7 @@ function findLostPlace(pod: PlacementPod, comparison: Comparison): Loss | undefi
     lossOf(
       "has no room for the additional pod of a rolling update",
       pod.owners.includes("ReplicaSet")
-        ? compare(podsOn).filter(({ kind }) => kind === "resources")
+        ? compare(podsOn, podsLaterOn).filter(({ kind }) => kind === "resources")
         : [],
     );
 }
@@ -139,8 +179,7 @@ function findLostDaemonSet(
 
 /** A node that is too small for a pod, with only the pods that every node has, was not meant to be. */
 function findOutgrownNode(pod: PlacementPod, comparison: Comparison): Loss | undefined {
-  const fixed = without(pod, comparison.podsOn(pod.node))
-    .filter((each) => each.isStatic || isDaemon(each));
+  const fixed = without(pod, comparison.podsOn(pod.node)).filter(isOnEveryNode);
   const blocker = newBlockerOf(pod, pod.node, fixed, comparison);
   return blocker?.kind === "resources"
     ? { message: `no longer fits on its node (${blocker.message})`, nodes: [pod.node] }
