@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Starts the clusters' load balancers. Their ports are open for as long as workers can reach them:
- * after a few refused connections, Talos's KubePrism avoids a port for up to a minute, which makes
- * a worker without another route NotReady. A connection that only waits does not count.
+ * Starts the clusters' load balancers. Their ports open before the workers' tunnels, and close
+ * after them: after a few refused connections, Talos's KubePrism avoids a port for up to a minute,
+ * which makes a worker without another route NotReady. An unanswered connection counts after 15 s.
  *
  * @module
  */
