@@ -5,7 +5,7 @@
  *
  * The probe lists nodes, which needs both an API server and etcd. It starts a read at a fixed
  * interval, also while earlier reads hang. Like client-go, it retries a failed read once, because a
- * restarting API server drops its connections.
+ * restarting API server drops its connections, or answers 503 and names a delay in `Retry-After`.
  *
  * @module
  */
@@ -30,6 +30,16 @@ export interface ApiAccess {
   readonly token: string;
 }
 
+/** A response with an error status. */
+class HttpError extends Error {
+  readonly retryAfterMs: number;
+
+  constructor({ status, headers }: Response, body: string) {
+    super(`HTTP ${status}: ${body.slice(0, 200)}`);
+    this.retryAfterMs = 1000 * Number(headers.get("retry-after")) || 0;
+  }
+}
+
 /** Starts a probe. More than `maxGapMs` without a successful read counts as an outage. */
 export function startApiProbe({ server, caPem, token }: ApiAccess, maxGapMs: number): ApiProbe {
   const client = Deno.createHttpClient({ caCerts: caPem === undefined ? [] : [caPem] });
@@ -42,10 +52,15 @@ export function startApiProbe({ server, caPem, token }: ApiAccess, maxGapMs: num
       signal: AbortSignal.any([stop.signal, AbortSignal.timeout(REQUEST_TIMEOUT_MS)]),
     });
     const body = await response.text();
-    if (!response.ok) throw new Error(`HTTP ${response.status}: ${body.slice(0, 200)}`);
+    if (!response.ok) throw new HttpError(response, body);
+  };
+  const retry = async (error: unknown): Promise<true> => {
+    if (error instanceof HttpError) await systemClock.sleep(error.retryAfterMs, stop.signal);
+    await read();
+    return true;
   };
   const probe = (): Promise<void> =>
-    read().then(() => false, () => read().then(() => true)).then(
+    read().then(() => false, retry).then(
       (wasRetried) => log.succeeded(Date.now(), wasRetried),
       (error) => log.failed(Date.now(), formatError(error)),
     );
