@@ -12,7 +12,7 @@ import { ownArguments } from "../own_arguments.ts";
 
 /** Environment variables needed to find programs, proxies, CAs and the runtime's libraries. */
 const INHERITED =
-  /^(?:PATH|HOME|TMPDIR|SSH_AUTH_SOCK|SOUL_PLUGIN_CACHE|XDG_CACHE_HOME|SSL_CERT_(?:FILE|DIR)|DENO_(?:DIR|CERT|TLS_CA_STORE)|NPM_CONFIG_REGISTRY|(?:https?|no|all)_proxy)$/i;
+  /^(?:PATH|HOME|TMPDIR|SSH_AUTH_SOCK|SOUL_PLUGIN_CACHE|XDG_CACHE_HOME|SSL_CERT_(?:FILE|DIR)|DENO_(?:DIR|CERT|TLS_CA_STORE)|NODE_EXTRA_CA_CERTS|NPM_CONFIG_REGISTRY|(?:https?|no|all)_proxy)$/i;
 
 /** Returns the environment that a child process of this program needs. */
 export function ownEnvironment(): Record<string, string> {

@@ -18,8 +18,9 @@ import { CodedError, formatError } from "../../lib/base/errors.ts";
 import { filesIn, findOwnFiles, sourceOf, type UiFiles, type UiSource } from "./files.ts";
 import { UI_SOURCES } from "./sources.ts";
 
-/** Variables that locate caches and registries. The others may contain the state key. */
-const INHERITED_VARIABLES = /^(?:PATH|HOME|TMPDIR|(?:XDG|DENO|NPM_CONFIG|SSL_CERT)_.*|\w+_PROXY)$/i;
+/** Variables that locate caches, registries and CAs. The others may contain the state key. */
+const INHERITED_VARIABLES =
+  /^(?:PATH|HOME|TMPDIR|NODE_EXTRA_CA_CERTS|(?:XDG|DENO|NPM_CONFIG|SSL_CERT)_.*|\w+_PROXY)$/i;
 
 const MAX_ERROR_CHARACTERS = 2000;
 

@@ -108,6 +108,23 @@ Deno.test("the build gets no secrets and runs again only after a source has chan
   strictEqual(Deno.readTextFileSync(runs), "run\nrun\n");
 });
 
+Deno.test("the build trusts the private CA with which npm downloads packages", async () => {
+  using cleanup = new DisposableStack();
+  const own = Deno.env.get("NODE_EXTRA_CA_CERTS");
+  cleanup.defer(() => {
+    if (own === undefined) Deno.env.delete("NODE_EXTRA_CA_CERTS");
+    else Deno.env.set("NODE_EXTRA_CA_CERTS", own);
+  });
+  Deno.env.set("NODE_EXTRA_CA_CERTS", "/etc/private-ca.pem");
+  const script = `test "$NODE_EXTRA_CA_CERTS" = /etc/private-ca.pem && echo '{"a.gz":"b2s="}'`;
+  const files = startBuild({
+    command: ["/bin/sh", "-c", script],
+    sources: [],
+    cacheFile: `${makeFolder(cleanup)}/cache`,
+  });
+  strictEqual(String((await get(files, "/ui/files/a.gz")).body), "ok");
+});
+
 Deno.test("a failed build is reported to every request and is not cached", async () => {
   using cleanup = new DisposableStack();
   const folder = makeFolder(cleanup);
