@@ -108,7 +108,7 @@ Deno.test("the build gets no secrets and runs again only after a source has chan
   strictEqual(Deno.readTextFileSync(runs), "run\nrun\n");
 });
 
-Deno.test("the build trusts the private CA with which npm downloads packages", async () => {
+Deno.test("the build inherits NODE_EXTRA_CA_CERTS, which names the CA of an npm registry", async () => {
   using cleanup = new DisposableStack();
   const own = Deno.env.get("NODE_EXTRA_CA_CERTS");
   cleanup.defer(() => {

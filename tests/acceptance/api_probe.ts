@@ -4,8 +4,8 @@
  * Probes a cluster's Kubernetes API through the server's proxy.
  *
  * The probe lists nodes, which needs both an API server and etcd. It starts a read at a fixed
- * interval, also while earlier reads hang. Like client-go, it retries a failed read once, because a
- * restarting API server drops its connections, or answers 503 and names a delay in `Retry-After`.
+ * interval, also while earlier reads hang. It retries a failed read once, because a restarting API
+ * server drops its connections or answers 503. Like client-go, it first waits for `Retry-After`.
  *
  * @module
  */
