@@ -29,6 +29,7 @@ import { ClusterMove } from "../../resources/cluster/handover.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { MachineStatus } from "../../resources/machine/machine.ts";
 import { listOwnAddresses, OWN_ADDRESS_SOURCES } from "./own_addresses.ts";
+import { staysInCluster } from "../../resources/cluster/member_state.ts";
 
 const CONTROL_PLANE = { [LABEL_CONTROL_PLANE_ROLE]: "" };
 
@@ -71,7 +72,7 @@ export function planClusterEndpoint(
   _cluster: Resource<typeof Cluster>,
   { controlPlanes, defragmentation, ownAddresses }: FactsOf<typeof INPUTS>,
 ): Plan<typeof ClusterEndpoint> {
-  const staying = controlPlanes.filter(({ spec }) => !spec.isRemoved);
+  const staying = controlPlanes.filter(staysInCluster);
   const serving = staying.some(({ spec }) => spec.ready) ? staying : controlPlanes;
   const others = serving.filter(({ metadata }) =>
     metadata.id !== defragmentation?.spec.run?.machine

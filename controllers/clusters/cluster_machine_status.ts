@@ -63,6 +63,8 @@ import { isObserved } from "../shared/observed.ts";
 import { ConfigRollback } from "../../resources/config/config_rollback.ts";
 import { isBeingRemoved } from "../../resources/cluster/node_removal.ts";
 import { decideCondition, isServing } from "../safety/evidence/condition.ts";
+import { DisruptionRequest } from "../../resources/maintenance/disruption.ts";
+import { isRequestFor } from "../safety/guards/pending_operations.ts";
 
 const INPUTS = {
   machine: one(Machine),
@@ -82,6 +84,7 @@ const INPUTS = {
   live: LIVE_STATUS,
   node: one(MachineSetNode),
   link: one(Link),
+  request: one(DisruptionRequest),
   ...KUBERNETES_TARGET_INPUTS,
 };
 
@@ -91,7 +94,8 @@ const API_POLL_MS = 1_000;
 /** The inputs of the status, besides the ClusterMachine. */
 export type ClusterMachineStatusFacts =
   & Partial<ReturnType<typeof failureTimesOf>>
-  & Omit<FactsOf<typeof INPUTS>, "kubernetes">
+  & Omit<FactsOf<typeof INPUTS>, "kubernetes" | "request">
+  & Partial<Pick<FactsOf<typeof INPUTS>, "request">>
   & ReturnType<typeof silenceOf>
   & Pick<HealthFacts, "apiFailure">;
 
@@ -198,6 +202,8 @@ export function planClusterMachineStatus(
         : ConfigApplyStatus.PENDING,
       isRemoved: isLeaving,
       removalStep: isLeaving && removalStep || RemovalStep.NONE,
+      ...isLeaving && clusterMachine.metadata.phase === "running" && { isRemovalCancelable: true },
+      ...outOfServiceStatusOf(clusterMachine, facts, health),
       hostname: config?.spec.hostname,
       silentSince: silentSinceMs === undefined ? undefined : timestampFromMs(silentSinceMs),
       unreadySince: facts.unreadySince,
@@ -218,6 +224,18 @@ export function planClusterMachineStatus(
       ? { retryAfterMs: SILENCE_MS - silentMs }
       : {}),
   };
+}
+
+function outOfServiceStatusOf(
+  clusterMachine: Resource<typeof ClusterMachine>,
+  { request, current }: ClusterMachineStatusFacts,
+  { isReady }: MachineHealth,
+): { outOfService?: { hadFailed: boolean } } {
+  const mark = request && isRequestFor(clusterMachine, request) && request.spec.outOfService;
+  if (!mark) return {};
+  const { outOfService, unreadySince, stage } = current?.spec ?? {};
+  const reportedFailure = stage === Stage.RUNNING && unreadySince !== undefined;
+  return { outOfService: { hadFailed: !isReady && (outOfService?.hadFailed ?? reportedFailure) } };
 }
 
 function provisionOf({ link }: ClusterMachineStatusFacts) {

@@ -40,6 +40,7 @@ import { clusterLockOf, machineLockOf } from "../safety/guards/slot_state.ts";
 import { allocationOf, countedNodes, sizeOf } from "../../resources/cluster/set_allocation.ts";
 import { listed } from "../shared/listed.ts";
 import type { TeardownPort } from "../shared/teardown_port.ts";
+import { staysInCluster } from "../../resources/cluster/member_state.ts";
 
 const INPUTS = {
   nodes: many(MachineSetNode, LABEL_MACHINE_SET),
@@ -191,7 +192,7 @@ function phaseOf(
   lockedUpdates: ReadonlySet<string>,
   { isUpgrading, isGated }: Record<"isUpgrading" | "isGated", boolean | undefined>,
 ): MachineSetPhase {
-  const present = machines.filter(({ spec }) => !spec.isRemoved);
+  const present = machines.filter(staysInCluster);
   if (present.length < requested) return MachineSetPhase.ScalingUp;
   if (present.length < machines.length || present.length > requested) {
     return MachineSetPhase.ScalingDown;
@@ -214,7 +215,7 @@ function phaseOf(
 
 /** The configuration errors of the machines, grouped by message. */
 function configErrors(machines: readonly Resource<typeof ClusterMachineStatus>[]): string[] {
-  const refused = machines.filter(({ spec }) => !spec.isRemoved && spec.lastConfigError !== "");
+  const refused = machines.filter(staysInCluster).filter(({ spec }) => spec.lastConfigError !== "");
   return [...Map.groupBy(refused, ({ spec }) => spec.lastConfigError)]
     .map(([error, some]) => `${listed(some)}: ${error}`);
 }
@@ -224,7 +225,7 @@ function sameNames(
   machines: readonly Resource<typeof ClusterMachineStatus>[],
   clusterMachines: readonly Resource<typeof ClusterMachineStatus>[],
 ): string[] {
-  const present = clusterMachines.filter(({ spec }) => !spec.isRemoved);
+  const present = clusterMachines.filter(staysInCluster);
   const ours = new Set(machines.map(({ metadata }) => metadata.id));
   return [...Map.groupBy(present, nameOf)]
     .filter(([name, some]) =>

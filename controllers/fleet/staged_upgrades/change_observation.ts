@@ -54,6 +54,7 @@ import { isApplied } from "../../safety/config_risk/machine_facts.ts";
 import { awaitingGate } from "../../safety/guards/awaiting_gate.ts";
 import { findUntested } from "../../safety/probes/results.ts";
 import { type ChangeObservation, type Observation, type Rollout, viewOf } from "./observation.ts";
+import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 
 /** The types that {@linkcode withChange} and {@linkcode isGenerated} read. */
 export const CHANGE_TYPES = [
@@ -132,7 +133,7 @@ export function findFailure(state: StateView, cluster: string, sinceMs = 0): str
 function rolloutOf(state: StateView, cluster: string, sinceMs: number): Rollout {
   const labels = { [LABEL_CLUSTER]: cluster };
   const members = listResources(state, ClusterMachineStatus, labels)
-    .filter(({ spec }) => !spec.isRemoved);
+    .filter(staysInCluster);
   const statuses = members.flatMap(({ metadata: { id } }) =>
     peekResource(state, ClusterMachineConfigStatus, id) ?? []
   );

@@ -129,9 +129,9 @@ Deno.test("a repair skips a machine that is out of service", async () => {
     const ready = id.startsWith("c");
     const labels = { [LABEL_CLUSTER]: "c", ...ready && { [LABEL_CONTROL_PLANE_ROLE]: "" } };
     await harness.create(MachineSetNode, id, {}, { labels });
-    await harness.create(ClusterMachineStatus, id, { ready }, { labels, annotations });
+    const spec = { ready, ...id === "out" && { outOfService: {} } };
+    await harness.create(ClusterMachineStatus, id, spec, { labels, annotations });
   }
-  await harness.create(DisruptionRequest, "out", { outOfService: { reason: "new fan" } });
   await harness.create(DisruptionRequest, "drained", {});
   await harness.create(Cluster, "c", {});
   await harness.create(ClusterMaintenance, "c", { repair: { after: "5m" } });

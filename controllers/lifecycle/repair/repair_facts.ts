@@ -42,10 +42,8 @@ import {
 } from "../../../resources/maintenance/cluster_repair_status.ts";
 import {
   ClusterDisruptions,
-  DisruptionRequest,
   MachineDisruption,
 } from "../../../resources/maintenance/disruption.ts";
-import { outOfServiceOf } from "../../../resources/maintenance/out_of_service.ts";
 import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { repairIdOf } from "../../safety/guards/operation_ids.ts";
 import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
@@ -65,6 +63,7 @@ import {
 } from "../../safety/disruption/final_check.ts";
 import { decideCondition, readConditionEvidence } from "../../safety/evidence/condition.ts";
 import { isRemovalCancelable } from "../../../resources/cluster/node_removal.ts";
+import { memberStateOf, staysInCluster } from "../../../resources/cluster/member_state.ts";
 
 /** The inputs that are read only for clusters with a repair rule. */
 export const REPAIR_INPUTS = {
@@ -75,7 +74,6 @@ export const REPAIR_INPUTS = {
   restore: one(RestoreCheck),
   etcd: one(EtcdDatabaseStatus),
   stored: one(ClusterRepairStatus),
-  requests: lookup(DisruptionRequest),
   slots: lookup(MachineSetSlots, MachineDisruption, Link),
   budget: unread(one(ClusterDisruptions)),
   settings: unread(quiet(MACHINE_SETTINGS)),
@@ -169,11 +167,10 @@ export async function gatherRepairFacts(
       ? await gate.check(id, { change: REPAIR_PURPOSE }, reader, signal)
       : undefined;
     const slot = slots.get(id);
-    const isOut = !status.spec.ready && outOfServiceOf(await reader.find(DisruptionRequest, id));
     const doubt = status.spec.ready ? undefined : findIdentityDoubt(await reader.find(Link, id));
     members.push({
       id,
-      ...status.spec.isRemoved && { isRemovalStalled: await isStalled(id, reader) },
+      ...!staysInCluster(status) && { isRemovalStalled: await isStalled(id, reader) },
       ...slot?.purpose === REPAIR_PURPOSE && step !== "rebooted" &&
         await checkReboot(status, slot, { ports, reader, signal }),
       isUnknown: evidence && !evidence.live &&
@@ -181,7 +178,7 @@ export async function gatherRepairFacts(
       ...(verdict?.isPassed === false ? { healthGateReason: verdict.reason } : {}),
       isControlPlane: LABEL_CONTROL_PLANE_ROLE in labels,
       notReadyReason: status.spec.ready ? undefined : reason.slice(0, MAX_REASON_LENGTH),
-      skipReason: isOut
+      skipReason: memberStateOf(status) === "outOfService"
         ? "it is out of service"
         : doubt?.message ?? findSkipReason(status, node, slot?.purpose) ??
           (changed.has(id) && LABEL_CONNECTED in labels ? CHANGED : undefined),

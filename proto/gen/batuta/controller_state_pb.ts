@@ -18,7 +18,10 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/controller_state.proto.
  */
 export const file_batuta_controller_state: GenFile = /*@__PURE__*/
-  fileDesc("Ch1iYXR1dGEvY29udHJvbGxlcl9zdGF0ZS5wcm90bxIGYmF0dXRhIn0KC0NvbmZpZ1RyaWFsEh8KBHN0ZXAYASABKA4yES5iYXR1dGEuVHJpYWxTdGVwEikKBXNpbmNlGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIRCglsZW5ndGhfbXMYAyABKA0SDwoHYXR0ZW1wdBgEIAEoDSJaChBMYXN0Q29uZmlnQ2hhbmdlEg4KBnNoYTI1NhgBIAEoCRIoCgR0aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIMCgRkaWZmGAMgASgJIlMKC0ltcG9ydENoZWNrEg8KB3ZlcnNpb24YASABKA0SEwoLZGlmZmVyZW5jZXMYAiADKAkSDwoHcmVib290cxgDIAEoCBINCgVlcnJvchgEIAEoCSJsCgtDb25maWdEcmlmdBIOCgZzaGEyNTYYASABKAkSEAoIc2V0dGluZ3MYAiADKAkSEgoKaXNfcGFydGlhbBgDIAEoCBIWCg5hcHBsaWVkX3NoYTI1NhgEIAEoCRIPCgdhcHBsaWVkGAUgASgJIiAKDkNvbmZpZ0hhc2hTcGVjEg4KBnNoYTI1NhgBIAEoCSLjAQoOTWFjaGluZVJlbW92YWwSIQoEc3RlcBgBIAEoDjITLmJhdHV0YS5SZW1vdmFsU3RlcBIpCgVzaW5jZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASGgoNcmVzZXRfaW5fYm9vdBgEIAEoCUgAiAEBEiwKCHJlc2V0X2F0GAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBITCgtyZXNldF9ib290cxgGIAEoDRISCgppc19jbGVhcmVkGAcgASgIQhAKDl9yZXNldF9pbl9ib290IkwKD1N0YXJ0ZWRSb3RhdGlvbhIPCgdyZXF1ZXN0GAEgASgJEigKBHRpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIo4BChFDb21wb25lbnRWZXJzaW9ucxI5Cgh2ZXJzaW9ucxgBIAMoCzInLmJhdHV0YS5Db21wb25lbnRWZXJzaW9ucy5WZXJzaW9uc0VudHJ5Eg0KBWtub3duGAIgAygJGi8KDVZlcnNpb25zRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASI1ChBFYXJsaWVyU2NoZW1hdGljEhUKDXNldHRpbmdzX2hhc2gYASABKAkSCgoCaWQYAiABKAkicwoOUGxhdGZvcm1MYWJlbHMSMgoGbGFiZWxzGAEgAygLMiIuYmF0dXRhLlBsYXRmb3JtTGFiZWxzLkxhYmVsc0VudHJ5Gi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEizQEKDENvbmZpZ09yaWdpbhIVCg1pbnB1dHNfc2hhMjU2GAEgASgJEhYKDnJlZnVzZWRfc2hhMjU2GAIgASgJEhMKC2lzX291dGRhdGVkGAMgASgIEhAKCHJlcGxhY2VkGAQgASgMEh4KFnJlcGxhY2VkX2lucHV0c19zaGEyNTYYBSABKAkSGgoSa25vd25fZHJpZnRfc2hhMjU2GAYgASgJEhUKDWlzX2ZpcnN0X3N0ZXAYFCABKAgSFAoMaGVsZF9wYXRjaGVzGAcgAygJInkKDE93bkFkZHJlc3NlcxI3CgpieV9tYWNoaW5lGAEgAygLMiMuYmF0dXRhLk93bkFkZHJlc3Nlcy5CeU1hY2hpbmVFbnRyeRowCg5CeU1hY2hpbmVFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIk4KCENsYWltYW50EgwKBHV1aWQYASABKAkSEgoKcHVibGljX2tleRgCIAEoCRIPCgdhZGRyZXNzGAMgASgJEg8KB2lzX2NvcHkYBCABKAgqWgoLU2xvdFJlcXVlc3QSFQoRU0xPVF9SRVFVRVNUX05PTkUQABIYChRTTE9UX1JFUVVFU1RfSEVBTFRIWRABEhoKFlNMT1RfUkVRVUVTVF9VTkhFQUxUSFkQAiplCglHYXRlU3RhdGUSEwoPR0FURV9TVEFURV9OT05FEAASFgoSR0FURV9TVEFURV9QRU5ESU5HEAESFgoSR0FURV9TVEFURV9TS0lQUEVEEAISEwoPR0FURV9TVEFURV9MT1NUEAMqfQoJVHJpYWxTdGVwEhIKDlRSSUFMX1NURVBfRFVFEAASEwoPVFJJQUxfU1RFUF9TRU5UEAESFQoRVFJJQUxfU1RFUF9TSUxFTlQQAhIZChVUUklBTF9TVEVQX1VOUkVTT0xWRUQQAxIVChFUUklBTF9TVEVQX1VORE9ORRAEKrEBCgtSZW1vdmFsU3RlcBIVChFSRU1PVkFMX1NURVBfTk9ORRAAEhcKE1JFTU9WQUxfU1RFUF9DT1JET04QARIWChJSRU1PVkFMX1NURVBfRFJBSU4QAhIVChFSRU1PVkFMX1NURVBfRVRDRBADEhYKElJFTU9WQUxfU1RFUF9SRVNFVBAEEhUKEVJFTU9WQUxfU1RFUF9OT0RFEAUSFAoQUkVNT1ZBTF9TVEVQX0VORBAGKvUBCgxSb3RhdGlvblN0ZXASFgoSUk9UQVRJT05fU1RFUF9OT05FEAASHgoaUk9UQVRJT05fU1RFUF9BQ0NFUFRfRklSU1QQARIYChRST1RBVElPTl9TVEVQX0FDQ0VQVBACEh0KGVJPVEFUSU9OX1NURVBfSVNTVUVfRklSU1QQAxIXChNST1RBVElPTl9TVEVQX0lTU1VFEAQSHAoYUk9UQVRJT05fU1RFUF9EUk9QX0ZJUlNUEAUSJQohUk9UQVRJT05fU1RFUF9EUk9QX0NPTlRST0xfUExBTkVTEAYSFgoSUk9UQVRJT05fU1RFUF9EUk9QEAdiBnByb3RvMw", [file_google_protobuf_timestamp]);
+  fileDesc(
+    "Ch1iYXR1dGEvY29udHJvbGxlcl9zdGF0ZS5wcm90bxIGYmF0dXRhIn0KC0NvbmZpZ1RyaWFsEh8KBHN0ZXAYASABKA4yES5iYXR1dGEuVHJpYWxTdGVwEikKBXNpbmNlGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIRCglsZW5ndGhfbXMYAyABKA0SDwoHYXR0ZW1wdBgEIAEoDSJaChBMYXN0Q29uZmlnQ2hhbmdlEg4KBnNoYTI1NhgBIAEoCRIoCgR0aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIMCgRkaWZmGAMgASgJIlMKC0ltcG9ydENoZWNrEg8KB3ZlcnNpb24YASABKA0SEwoLZGlmZmVyZW5jZXMYAiADKAkSDwoHcmVib290cxgDIAEoCBINCgVlcnJvchgEIAEoCSJsCgtDb25maWdEcmlmdBIOCgZzaGEyNTYYASABKAkSEAoIc2V0dGluZ3MYAiADKAkSEgoKaXNfcGFydGlhbBgDIAEoCBIWCg5hcHBsaWVkX3NoYTI1NhgEIAEoCRIPCgdhcHBsaWVkGAUgASgJIiAKDkNvbmZpZ0hhc2hTcGVjEg4KBnNoYTI1NhgBIAEoCSLjAQoOTWFjaGluZVJlbW92YWwSIQoEc3RlcBgBIAEoDjITLmJhdHV0YS5SZW1vdmFsU3RlcBIpCgVzaW5jZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASGgoNcmVzZXRfaW5fYm9vdBgEIAEoCUgAiAEBEiwKCHJlc2V0X2F0GAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBITCgtyZXNldF9ib290cxgGIAEoDRISCgppc19jbGVhcmVkGAcgASgIQhAKDl9yZXNldF9pbl9ib290IigKEk91dE9mU2VydmljZVN0YXR1cxISCgpoYWRfZmFpbGVkGAEgASgIIkwKD1N0YXJ0ZWRSb3RhdGlvbhIPCgdyZXF1ZXN0GAEgASgJEigKBHRpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIo4BChFDb21wb25lbnRWZXJzaW9ucxI5Cgh2ZXJzaW9ucxgBIAMoCzInLmJhdHV0YS5Db21wb25lbnRWZXJzaW9ucy5WZXJzaW9uc0VudHJ5Eg0KBWtub3duGAIgAygJGi8KDVZlcnNpb25zRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASI1ChBFYXJsaWVyU2NoZW1hdGljEhUKDXNldHRpbmdzX2hhc2gYASABKAkSCgoCaWQYAiABKAkicwoOUGxhdGZvcm1MYWJlbHMSMgoGbGFiZWxzGAEgAygLMiIuYmF0dXRhLlBsYXRmb3JtTGFiZWxzLkxhYmVsc0VudHJ5Gi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEizQEKDENvbmZpZ09yaWdpbhIVCg1pbnB1dHNfc2hhMjU2GAEgASgJEhYKDnJlZnVzZWRfc2hhMjU2GAIgASgJEhMKC2lzX291dGRhdGVkGAMgASgIEhAKCHJlcGxhY2VkGAQgASgMEh4KFnJlcGxhY2VkX2lucHV0c19zaGEyNTYYBSABKAkSGgoSa25vd25fZHJpZnRfc2hhMjU2GAYgASgJEhUKDWlzX2ZpcnN0X3N0ZXAYFCABKAgSFAoMaGVsZF9wYXRjaGVzGAcgAygJInkKDE93bkFkZHJlc3NlcxI3CgpieV9tYWNoaW5lGAEgAygLMiMuYmF0dXRhLk93bkFkZHJlc3Nlcy5CeU1hY2hpbmVFbnRyeRowCg5CeU1hY2hpbmVFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIk4KCENsYWltYW50EgwKBHV1aWQYASABKAkSEgoKcHVibGljX2tleRgCIAEoCRIPCgdhZGRyZXNzGAMgASgJEg8KB2lzX2NvcHkYBCABKAgqWgoLU2xvdFJlcXVlc3QSFQoRU0xPVF9SRVFVRVNUX05PTkUQABIYChRTTE9UX1JFUVVFU1RfSEVBTFRIWRABEhoKFlNMT1RfUkVRVUVTVF9VTkhFQUxUSFkQAiplCglHYXRlU3RhdGUSEwoPR0FURV9TVEFURV9OT05FEAASFgoSR0FURV9TVEFURV9QRU5ESU5HEAESFgoSR0FURV9TVEFURV9TS0lQUEVEEAISEwoPR0FURV9TVEFURV9MT1NUEAMqfQoJVHJpYWxTdGVwEhIKDlRSSUFMX1NURVBfRFVFEAASEwoPVFJJQUxfU1RFUF9TRU5UEAESFQoRVFJJQUxfU1RFUF9TSUxFTlQQAhIZChVUUklBTF9TVEVQX1VOUkVTT0xWRUQQAxIVChFUUklBTF9TVEVQX1VORE9ORRAEKrEBCgtSZW1vdmFsU3RlcBIVChFSRU1PVkFMX1NURVBfTk9ORRAAEhcKE1JFTU9WQUxfU1RFUF9DT1JET04QARIWChJSRU1PVkFMX1NURVBfRFJBSU4QAhIVChFSRU1PVkFMX1NURVBfRVRDRBADEhYKElJFTU9WQUxfU1RFUF9SRVNFVBAEEhUKEVJFTU9WQUxfU1RFUF9OT0RFEAUSFAoQUkVNT1ZBTF9TVEVQX0VORBAGKvUBCgxSb3RhdGlvblN0ZXASFgoSUk9UQVRJT05fU1RFUF9OT05FEAASHgoaUk9UQVRJT05fU1RFUF9BQ0NFUFRfRklSU1QQARIYChRST1RBVElPTl9TVEVQX0FDQ0VQVBACEh0KGVJPVEFUSU9OX1NURVBfSVNTVUVfRklSU1QQAxIXChNST1RBVElPTl9TVEVQX0lTU1VFEAQSHAoYUk9UQVRJT05fU1RFUF9EUk9QX0ZJUlNUEAUSJQohUk9UQVRJT05fU1RFUF9EUk9QX0NPTlRST0xfUExBTkVTEAYSFgoSUk9UQVRJT05fU1RFUF9EUk9QEAdiBnByb3RvMw",
+    [file_google_protobuf_timestamp],
+  );
 
 /**
  * A configuration in Talos's try mode.
@@ -236,6 +239,27 @@ export const MachineRemovalSchema: GenMessage<MachineRemoval> = /*@__PURE__*/
   messageDesc(file_batuta_controller_state, 5);
 
 /**
+ * A member that is out of service. Its DisruptionRequest has the user's decision and the reason.
+ *
+ * @generated from message batuta.OutOfServiceStatus
+ */
+export type OutOfServiceStatus = Message<"batuta.OutOfServiceStatus"> & {
+  /**
+   * The machine reported a failure when it was taken out of service, and has not recovered since.
+   *
+   * @generated from field: bool had_failed = 1;
+   */
+  hadFailed: boolean;
+};
+
+/**
+ * Describes the message batuta.OutOfServiceStatus.
+ * Use `create(OutOfServiceStatusSchema)` to create a new message.
+ */
+export const OutOfServiceStatusSchema: GenMessage<OutOfServiceStatus> = /*@__PURE__*/
+  messageDesc(file_batuta_controller_state, 6);
+
+/**
  * @generated from message batuta.StartedRotation
  */
 export type StartedRotation = Message<"batuta.StartedRotation"> & {
@@ -255,7 +279,7 @@ export type StartedRotation = Message<"batuta.StartedRotation"> & {
  * Use `create(StartedRotationSchema)` to create a new message.
  */
 export const StartedRotationSchema: GenMessage<StartedRotation> = /*@__PURE__*/
-  messageDesc(file_batuta_controller_state, 6);
+  messageDesc(file_batuta_controller_state, 7);
 
 /**
  * @generated from message batuta.ComponentVersions
@@ -281,7 +305,7 @@ export type ComponentVersions = Message<"batuta.ComponentVersions"> & {
  * Use `create(ComponentVersionsSchema)` to create a new message.
  */
 export const ComponentVersionsSchema: GenMessage<ComponentVersions> = /*@__PURE__*/
-  messageDesc(file_batuta_controller_state, 7);
+  messageDesc(file_batuta_controller_state, 8);
 
 /**
  * @generated from message batuta.EarlierSchematic
@@ -303,7 +327,7 @@ export type EarlierSchematic = Message<"batuta.EarlierSchematic"> & {
  * Use `create(EarlierSchematicSchema)` to create a new message.
  */
 export const EarlierSchematicSchema: GenMessage<EarlierSchematic> = /*@__PURE__*/
-  messageDesc(file_batuta_controller_state, 8);
+  messageDesc(file_batuta_controller_state, 9);
 
 /**
  * @generated from message batuta.PlatformLabels
@@ -320,7 +344,7 @@ export type PlatformLabels = Message<"batuta.PlatformLabels"> & {
  * Use `create(PlatformLabelsSchema)` to create a new message.
  */
 export const PlatformLabelsSchema: GenMessage<PlatformLabels> = /*@__PURE__*/
-  messageDesc(file_batuta_controller_state, 9);
+  messageDesc(file_batuta_controller_state, 10);
 
 /**
  * The user inputs that a stored machine configuration belongs to.
@@ -386,7 +410,7 @@ export type ConfigOrigin = Message<"batuta.ConfigOrigin"> & {
  * Use `create(ConfigOriginSchema)` to create a new message.
  */
 export const ConfigOriginSchema: GenMessage<ConfigOrigin> = /*@__PURE__*/
-  messageDesc(file_batuta_controller_state, 10);
+  messageDesc(file_batuta_controller_state, 11);
 
 /**
  * The addresses at which workers reach their control planes without the server.
@@ -405,7 +429,7 @@ export type OwnAddresses = Message<"batuta.OwnAddresses"> & {
  * Use `create(OwnAddressesSchema)` to create a new message.
  */
 export const OwnAddressesSchema: GenMessage<OwnAddresses> = /*@__PURE__*/
-  messageDesc(file_batuta_controller_state, 11);
+  messageDesc(file_batuta_controller_state, 12);
 
 /**
  * One boot of a refused machine that has presented the node token of a cluster member.
@@ -445,7 +469,7 @@ export type Claimant = Message<"batuta.Claimant"> & {
  * Use `create(ClaimantSchema)` to create a new message.
  */
 export const ClaimantSchema: GenMessage<Claimant> = /*@__PURE__*/
-  messageDesc(file_batuta_controller_state, 12);
+  messageDesc(file_batuta_controller_state, 13);
 
 /**
  * Whether a machine asks for a rollout slot, and its health. Unhealthy machines go first.
@@ -654,4 +678,3 @@ export enum RotationStep {
  */
 export const RotationStepSchema: GenEnum<RotationStep> = /*@__PURE__*/
   enumDesc(file_batuta_controller_state, 4);
-
