@@ -160,7 +160,8 @@ async function runJob(
     ...options.forDeno,
     moduleOf(job, run.env.TMPDIR),
   ];
-  const deadlineMs = DEADLINE_MS[options.tiers?.includes("full") ?? true ? "full" : "required"];
+  const isRequired = options.tiers?.every((tier) => tier === "quick" || tier === "ci");
+  const deadlineMs = DEADLINE_MS[isRequired ? "required" : "full"];
   const deadline = AbortSignal.timeout(deadlineMs);
   // The output goes to a file, because a leftover process would keep a pipe open.
   const { code } = await new Deno.Command("sh", {

@@ -8,8 +8,8 @@
  * @module
  */
 
-/** `deno task test` runs `quick`; `.ci/run` adds `ci`; `.ci/run --full` adds `full`. */
-const TIERS = ["quick", "ci", "full"] as const;
+/** `deno task test` runs `quick`; `.ci/run` adds `ci`; its options add `full` and `release`. */
+const TIERS = ["quick", "ci", "full", "release"] as const;
 
 export type Tier = typeof TIERS[number];
 

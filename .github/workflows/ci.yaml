@@ -58,7 +58,7 @@ jobs:
           file=$(ls /opt/artifact/release/batuta-*-linux-amd64)
           chmod +x "$file"
           echo "BATUTA_TEST_PROGRAM=$file" >> "$GITHUB_ENV"
-      - run: .ci/run ${{ inputs.full && '--full' || '' }}
+      - run: .ci/run ${{ inputs.full && '--release' || '' }}
       - name: Keep the logs of a failure
         if: failure() || cancelled()
         uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0

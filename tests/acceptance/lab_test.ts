@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier full
+// @tier release
 
 // Runs the acceptance suite as a user would, against a lab that has one more cluster.
 

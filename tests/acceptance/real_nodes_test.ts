@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier full
+// @tier release
 // @lock real-nodes 2
 
 // Runs the acceptance suite on real nodes, and prints its report with the failed requests.

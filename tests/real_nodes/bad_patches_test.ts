@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier full
+// @tier release
 // @lock real-nodes 2
 
 // Each of these patches harms a real Talos cluster, or is silently ignored there.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier full
+// @tier release
 // @lock real-nodes 2
 
 import { findResource } from "../../lib/cosi/typed.ts";

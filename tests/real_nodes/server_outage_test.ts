@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier full
+// @tier release
 // @lock real-nodes 2
 
 // A cluster without any option boots without the server: the step `server-outage` of the acceptance

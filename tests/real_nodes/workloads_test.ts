@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier full
+// @tier release
 // @lock real-nodes 2
 
 // These patches leave every node healthy, and harm only the cluster's own workloads.
