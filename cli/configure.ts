@@ -13,7 +13,7 @@ import { usageError } from "./usage.ts";
 export function configureCommand(): Command {
   return new Command("configure")
     .description("set keys in the server's configuration file, and keep its comments")
-    .argument("<pair...>", "key=value, such as defaults=0.5; a list is [a,b]")
+    .argument("<pair...>", "key=value, such as defaults=0.6; a list is [a,b]")
     .requiredOption("--config <file>", "server configuration file")
     .option("--dry-run", "show which recommended settings would change, and write nothing")
     .action(configure);

@@ -45,10 +45,10 @@ export function diskContentsOf(
       const partitions = probed.get(disk.devPath) ?? [];
       const count = Math.max(partitions.length, unnamed.get(disk.devPath)?.length ?? 0);
       const kind = kindOf(disk, partitions, count);
-      return [
-        disk.devPath,
-        create(DiskContentSchema, { kind, summary: summaryOf(disk, partitions, count) }),
-      ];
+      const summary = summaryOf(disk, partitions, count);
+      const names = new Set([disk, ...partitions].filter(hasSignature).map(({ name }) => name));
+      const formats = [...names].sort();
+      return [disk.devPath, create(DiskContentSchema, { kind, summary, formats })];
     }),
   );
 }

@@ -32,33 +32,45 @@ export function pathOfName(name: string): string {
  * number, and USB enclosures repeat theirs.
  */
 export function identifyDisks(devices: readonly ReportedDisk[]): InstallDisk[] {
+  return devices.map(createDiskIdentifier(devices));
+}
+
+/** Creates a function that identifies one of these disks, as {@linkcode identifyDisks} does. */
+export function createDiskIdentifier(
+  devices: readonly ReportedDisk[],
+): (device: ReportedDisk) => InstallDisk {
   const keysOf = ({ size, wwid, serial, busPath }: ReportedDisk): string[] => [
     ...wwid || serial ? [`${size}:${wwid || serial}`] : [],
     ...busPath ? [`${size}:${wwid || serial}:${busPath}`] : [],
   ];
   const uses = Map.groupBy(devices.flatMap(keysOf), (key) => key);
-  return devices.map((device) => {
+  return (device) => {
     const { model, size, serial, wwid, content } = device;
     const path = pathOfDevice(device);
     const id = keysOf(device).find((key) => uses.get(key)?.length === 1) ??
       `${size}:${wwid || serial}:${path}`;
     return create(InstallDiskSchema, { id, path, model, size, serial: serial || wwid, content });
-  });
+  };
 }
 
-/** Whether a disk is known to be empty. */
-export function isEmptyDisk({ content }: Pick<InstallDisk, "content">): boolean {
+/** Whether Talos has read a disk and recognized nothing. It is blank, or has a format such as NTFS. */
+export function hasNoKnownFormat({ content }: Pick<InstallDisk, "content">): boolean {
   return content?.kind === Kind.EMPTY;
 }
 
-/** Such as "empty" or "Ceph bluestore". */
+/** Whether a disk has a layout from which the firmware may boot. */
+export function hasOperatingSystem({ content }: Pick<InstallDisk, "content">): boolean {
+  return content?.kind === Kind.OPERATING_SYSTEM;
+}
+
+/** Such as "no known format" or "Ceph bluestore". */
 export function describeContent(content: DiskContent | undefined): string {
   if (content === undefined) return "unknown content";
-  if (content.kind === Kind.EMPTY) return "empty";
+  if (content.kind === Kind.EMPTY) return "no known format";
   return content.kind === Kind.DATA ? content.summary : `an operating system on ${content.summary}`;
 }
 
-/** Such as "/dev/sda (Samsung PM893, 960 GB, empty)". */
+/** Such as "/dev/sda (Samsung PM893, 960 GB, no known format)". */
 export function describeDisk(
   { path, model, size, content }: Pick<InstallDisk, "path" | "model" | "size" | "content">,
 ): string {

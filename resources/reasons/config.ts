@@ -46,7 +46,8 @@ export const ConfigReason = defineReasons({
   NoInstallDisk: {
     severity: "actionRequired",
     message: (detail: string) => detail,
-    description: "The machine has no empty, usable disk, or the chosen install disk is missing.",
+    description:
+      "The server can choose none of the machine's disks, or the chosen install disk is missing.",
     nextStep: "Choose another install disk, or add a suitable disk to the machine.",
   },
   ConfigInTryMode: {

@@ -22,7 +22,7 @@ export const RiskReason = defineReasons({
     "Undo the change. To replace a key, add the new key in another slot and reboot first.",
   ),
   InstallDiskHasData: risk(
-    "The installation would overwrite a disk that is not empty, or whose content is unknown.",
+    "The installation would overwrite a disk that holds data, or may hold data.",
     "Select another install disk, or acknowledge the risk if nobody needs the data.",
   ),
   FirewallBlocksCluster: risk(

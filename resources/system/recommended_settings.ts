@@ -8,10 +8,10 @@
  */
 
 /** The release whose defaults a new installation gets. */
-export const LATEST_DEFAULTS = "0.5";
+export const LATEST_DEFAULTS = "0.6";
 
 /** The sets of defaults, oldest first. Each includes the earlier ones; a released set never changes. */
-export const DEFAULTS_RELEASES = ["none", LATEST_DEFAULTS] as const;
+export const DEFAULTS_RELEASES = ["none", "0.5", LATEST_DEFAULTS] as const;
 
 export type DefaultsRelease = typeof DEFAULTS_RELEASES[number];
 
@@ -72,6 +72,11 @@ export const RECOMMENDED_SETTINGS: readonly RecommendedSetting[] = [{
   value: true,
   since: "0.5",
   effect: "An installation over an old operating system waits for an acknowledgement.",
+}, {
+  key: "risks.confirmUnrecognizedDisks",
+  value: true,
+  since: "0.6",
+  effect: "If a machine has disks with data, its install disk must be selected or acknowledged.",
 }, {
   key: "risks.confirmUntestedChanges",
   value: true,

@@ -4,7 +4,7 @@
 
 import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
-import { checkDisks, physicalDisksOf } from "../../controllers/config/install/install_disk.ts";
+import { checkDisks, physicalDisksOf } from "../../controllers/config/install/usable_disks.ts";
 import { parseMachineId } from "../../lib/base/ids.ts";
 import { refOf } from "../../lib/cosi/resource.ts";
 import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
@@ -18,7 +18,7 @@ import { managerOf } from "../../resources/git_sources/managed.ts";
 import type { Trial } from "../view/preview/trial.ts";
 import { findLiteralReferences } from "./literal_references.ts";
 import { findUnusedPatches } from "./unused_patches.ts";
-import { describeContent, isEmptyDisk } from "../../resources/machine/disks.ts";
+import { describeContent, hasNoKnownFormat } from "../../resources/machine/disks.ts";
 
 /** Builds the plan, without the diffs of its resources. */
 export function planOf(trial: Trial, preview: PreviewReply): ChangePlan {
@@ -84,7 +84,7 @@ function fingerprintOf(
   }
   const named = new Set(steps.map(({ ref }) => ref.id));
   const installs = Object.entries(installDisks).map(([machine, disk]) =>
-    named.has(machine) || !isEmptyDisk(disk)
+    named.has(machine) || !hasNoKnownFormat(disk)
       ? JSON.stringify([machine, disk.id, describeContent(disk.content)])
       : describeChoiceOfDisks(context.before, machine)
   );
@@ -101,6 +101,6 @@ function fingerprintOf(
 function describeChoiceOfDisks(state: StateView, machine: string): string {
   const devices = peekResource(state, MachineStatus, machine)?.spec.hardware?.blockdevices ?? [];
   const disks = physicalDisksOf(checkDisks(devices))
-    .map(({ device }) => `${device.size} ${isEmptyDisk(device)}`);
+    .map(({ device }) => `${device.size} ${hasNoKnownFormat(device)}`);
   return disks.length > 1 ? JSON.stringify(disks.sort()) : "";
 }

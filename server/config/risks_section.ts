@@ -61,6 +61,11 @@ export const RISKS = section({
     "An installation over an old operating system waits for an acknowledgement, and " +
       "`machine install` refuses a disk with other data.",
   ),
+  confirmUnrecognizedDisks: flag(
+    false,
+    "If the server chooses an install disk of no known format beside disks with data, the " +
+      "installation waits for an acknowledgement. Otherwise the plan only warns.",
+  ),
   confirmUntestedChanges: flag(
     false,
     "A change that no probe pod could test stops after its first machine until someone " +

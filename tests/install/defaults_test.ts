@@ -108,7 +108,7 @@ Deno.test("an existing server keeps its defaults with the new Compose file, and 
     }
   }
   const before = await Deno.readTextFile(file);
-  const raise = ["configure", "--config", file, "defaults=0.5"];
+  const raise = ["configure", "--config", file, "defaults=0.6"];
   match((await batuta(...raise, "--dry-run").ended).out, /^serverBackup.interval: off -> 1h$/m);
   strictEqual(await Deno.readTextFile(file), before);
   await batuta(...raise).ended;

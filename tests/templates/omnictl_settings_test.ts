@@ -73,7 +73,7 @@ Deno.test(
       const observe = () => machines.map(({ bootId, config }) => [bootId, config]);
       const before = observe();
       const raise =
-        /batuta (configure .* defaults=0.5)$/m.exec((await ctl(server, "doctor"))[1])?.[1] ?? "";
+        /batuta (configure .* defaults=0.6)$/m.exec((await ctl(server, "doctor"))[1])?.[1] ?? "";
       strictEqual((await batutaIn(cleanup, home)(...raise.split(" ")).ended).code, 0);
       await server.end("SIGTERM");
       await server.start();

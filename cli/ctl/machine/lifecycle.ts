@@ -23,8 +23,8 @@ import { confirmDisruption } from "../plan/ask.ts";
 import { withMachine } from "./operations.ts";
 import {
   describeDisk,
+  hasNoKnownFormat,
   identifyDisks,
-  isEmptyDisk,
   pathOfName,
 } from "../../../resources/machine/disks.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
@@ -64,7 +64,7 @@ export async function runMachineLifecycle(word: string, options: LifecycleOption
     const steps = createClient(ManagementService, channel)
       .maintenanceLifecycle({ machineId, operation, version, disk: found?.id ?? disk ?? "" });
     const say = (message: string) => writeOutput(`machine ${word}: ${message}\n`);
-    if (found && !isEmptyDisk(found)) say(`the install disk is ${shown}`);
+    if (found && !hasNoKnownFormat(found)) say(`the install disk is ${shown}`);
     try {
       for await (const { message } of steps) say(message);
     } catch (error) {

@@ -4,25 +4,16 @@
  * Selects the install disk of a machine. An installation overwrites the disk, so an ambiguous
  * selection is an error.
  *
- * Users select by path, by symlink, or by a CEL expression, whose first match by path is used. The
- * default is the smallest empty disk that is large enough, or a machine's only disk unless it holds
- * data other than an operating system. USB disks count only if there is no other, because they are
- * often the boot media.
+ * Users select by path, by symlink, or by a CEL expression, whose first match by path is used.
+ * `default_disk.ts` has the rule for a machine without a selection.
  *
  * @module
  */
 
-import type { MachineStatusSpec_HardwareStatus_BlockDevice as BlockDevice } from "../../../proto/gen/omni/specs_pb.ts";
-import { isVirtualDisk } from "../../machines/inventory/inventory.ts";
+import { describeDisk } from "../../../resources/machine/disks.ts";
+import { type DiskKnowledge, listCandidates, NO_KNOWLEDGE } from "./default_disk.ts";
 import { compileDiskSelector } from "./disk_selector.ts";
-import {
-  describeDisk,
-  isEmptyDisk,
-  pathOfDevice,
-  pathOfName,
-} from "../../../resources/machine/disks.ts";
-import { DiskContent_Kind as Kind } from "../../../proto/gen/batuta/disk_pb.ts";
-import { type DiskUse, findReservedDisks } from "./configured_disks.ts";
+import type { CheckedDisk } from "./usable_disks.ts";
 
 /** The user's selection: a path or an expression. The other field is empty. */
 export interface WantedDisk {
@@ -38,56 +29,16 @@ export interface SelectedDisk {
   readonly message: string;
 }
 
-/** A disk and whether Talos can be installed on it. */
-export interface CheckedDisk {
-  readonly device: BlockDevice;
-  readonly devPath: string;
-  /** Why Talos cannot be installed on the disk. Empty for a usable disk. */
-  readonly skipReason: string;
-  /** The paths of the underlying disks, for example the members of a RAID. */
-  readonly members: readonly string[];
-}
-
-/** The minimum size of an install disk. */
-const MINIMUM_BYTES = 5_000_000_000n;
-
-/** Checks which disks of a machine are usable. The result is sorted by path. */
-export function checkDisks(devices: readonly BlockDevice[]): readonly CheckedDisk[] {
-  const users = new Map<string, string>();
-  const paths = new Set(devices.map(pathOfDevice));
-  const system = devices.filter(({ systemDisk }) => systemDisk).map(pathOfDevice);
-  const volumes = new Set<BlockDevice>();
-  for (const device of devices) {
-    for (const member of device.secondaryDisks.map(pathOfName)) {
-      // A member that is not a disk is a partition, such as sda2 or nvme0n1p2.
-      const disk = paths.has(member) ? member : member.replace(/(?:(?<=\d)p)?\d{1,3}$/, "");
-      if (system.includes(disk)) volumes.add(device);
-      else users.set(disk, pathOfDevice(device));
-    }
-  }
-  return devices.map((device) => {
-    const devPath = pathOfDevice(device);
-    return {
-      device,
-      devPath,
-      skipReason: volumes.has(device)
-        ? "it is a volume on the system disk"
-        : skipReasonOf(device, devPath, users.get(devPath)),
-      members: device.secondaryDisks.map(pathOfName),
-    };
-  }).sort((a, b) => a.devPath < b.devPath ? -1 : a.devPath > b.devPath ? 1 : 0);
-}
-
 /** Selects the install disk among the checked disks. */
 export function chooseInstallDisk(
   disks: readonly CheckedDisk[],
   wanted: WantedDisk | undefined,
-  uses: readonly DiskUse[] = [],
+  known: DiskKnowledge = NO_KNOWLEDGE,
 ): SelectedDisk {
   if (disks.length === 0) return none("the machine has not reported any disk yet");
   const system = disks.find(({ device, devPath }) => device.systemDisk && devPath !== "");
   const choice = wanted === undefined
-    ? system === undefined ? automatic(disks, uses) : { disk: system.devPath, message: "" }
+    ? system === undefined ? automatic(disks, known) : { disk: system.devPath, message: "" }
     : wanted.diskSelector === ""
     ? byName(wanted.disk, disks)
     : bySelector(wanted.diskSelector, disks);
@@ -104,56 +55,15 @@ function none(message: string): SelectedDisk {
   return { disk: "", message };
 }
 
-function skipReasonOf(device: BlockDevice, devPath: string, user: string | undefined): string {
-  if (devPath === "") return "it has no name";
-  if (device.cdrom) return "it is a CD drive";
-  if (isVirtualDisk(devPath)) return "it is a virtual disk";
-  if (device.readonly) return "it is read-only";
-  if (user !== undefined) return `it is a part of "${user}"`;
-  return device.size < MINIMUM_BYTES ? "it is smaller than 5 GB" : "";
-}
-
-/** The physical disks that are large enough, also those that a RAID or LVM uses. */
-export function physicalDisksOf(disks: readonly CheckedDisk[]): readonly CheckedDisk[] {
-  // Most devices that are built on other disks are not bootable, and may contain data.
-  const plain = disks.filter(({ device, devPath, members }) =>
-    members.length === 0 && skipReasonOf(device, devPath, undefined) === ""
-  );
-  const fixed = plain.filter(({ device }) => device.transport !== "usb");
-  return fixed.length > 0 ? fixed : plain;
-}
-
-/** Whether a machine has no other disk on which Talos could be installed. */
-export function isOnlyDisk(disks: readonly CheckedDisk[], path: string): boolean {
-  const physical = physicalDisksOf(disks);
-  return physical.length === 1 && physical[0]?.devPath === path;
-}
-
-/** Whether its content allows the server to choose a disk. */
-export function allowsAutomaticChoice(
-  disk: Pick<BlockDevice, "content">,
-  isOnly: boolean,
-): boolean {
-  return isEmptyDisk(disk) || isOnly && disk.content?.kind !== Kind.DATA;
-}
-
-function automatic(disks: readonly CheckedDisk[], uses: readonly DiskUse[]): SelectedDisk {
-  const physical = physicalDisksOf(disks);
-  const candidates = physical.filter(({ skipReason }) => skipReason === "")
-    .map(({ device, devPath }) => ({ ...device, devPath }));
-  const reserved = findReservedDisks(uses, candidates);
-  const [first] = candidates
-    .filter((disk) =>
-      !reserved.has(disk.devPath) && allowsAutomaticChoice(disk, physical.length === 1)
-    )
-    .sort((a, b) => Number(a.size - b.size));
-  if (first !== undefined) return { disk: first.devPath, message: "" };
+function automatic(disks: readonly CheckedDisk[], known: DiskKnowledge): SelectedDisk {
+  const candidates = listCandidates(disks, known);
+  const first = candidates.find(({ objection }) => objection === undefined);
+  if (first !== undefined) return { disk: first.disk.path, message: "" };
   if (candidates.length > 0) {
-    const listed = candidates.map(({ devPath: path, ...disk }) =>
-      describeDisk({ ...disk, path }) +
-      (reserved.has(path) ? `, used by ${reserved.get(path)}` : "")
+    const listed = candidates.map(({ disk, objection }) => `${describeDisk(disk)} ${objection}`);
+    return none(
+      `no disk can be chosen automatically: ${listed.join("; ")}; select the install disk`,
     );
-    return none(`no disk is empty and unused: ${listed.join("; ")}; select the install disk`);
   }
   const [built] = disks.filter(({ skipReason }) => skipReason === "");
   return none(

@@ -21,17 +21,18 @@ import {
 } from "../../../proto/gen/batuta/disk_pb.ts";
 import type { MachineStatusSpec_HardwareStatus_BlockDevice as BlockDevice } from "../../../proto/gen/omni/specs_pb.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
-import { describeContent, describeDisk, identifyDisks } from "../../../resources/machine/disks.ts";
+import {
+  describeContent,
+  describeDisk,
+  hasNoKnownFormat,
+  hasOperatingSystem,
+  identifyDisks,
+} from "../../../resources/machine/disks.ts";
 import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
 import { listDiskUses } from "./configured_disks.ts";
-import {
-  allowsAutomaticChoice,
-  checkDisks,
-  chooseInstallDisk,
-  isOnlyDisk,
-  physicalDisksOf,
-  type SelectedDisk,
-} from "./install_disk.ts";
+import { type DiskKnowledge, findObjection, listUsedDisks, proposalOf } from "./default_disk.ts";
+import { chooseInstallDisk, type SelectedDisk } from "./install_disk.ts";
+import { checkDisks, type CheckedDisk, isOnlyDisk, physicalDisksOf } from "./usable_disks.ts";
 import { chosenBy, DISK_SELECTION_INPUTS } from "./install_disk_selection.ts";
 
 /** The inputs of the choice, in addition to the disks. */
@@ -46,61 +47,68 @@ export interface ResolvedDisk extends SelectedDisk {
   readonly choice?: InstallDiskChoice | undefined;
 }
 
+interface ChoiceContext extends DiskKnowledge {
+  /** No user has selected a disk. */
+  readonly isAutomatic: boolean;
+}
+
 /** Finds the install disk among a machine's present disks. */
 export function resolveInstallDisk(
   reported: readonly BlockDevice[],
   facts: FactsOf<typeof DISK_CHOICE_INPUTS>,
 ): ResolvedDisk {
   const { patches, node, current } = facts;
-  const dataDiskIds = current?.spec.dataDiskIds ?? [];
-  const devices = withDataDisks(reported, dataDiskIds);
+  const { dataDiskIds = [], systemDiskId = "", disksWhenFree = [] } = current?.spec ?? {};
+  const check = (devices: readonly BlockDevice[]): readonly CheckedDisk[] =>
+    checkDisks(withDataDisks(devices, dataDiskIds));
+  const disks = check(reported);
   const stored = patches && current?.spec.choice;
   const selection = chosenBy(facts);
   if ("conflict" in selection) return { disk: "", message: selection.conflict, choice: stored };
   const { wanted } = selection;
-  if (patches === undefined || devices.some(({ systemDisk }) => systemDisk)) {
-    return { ...chooseInstallDisk(checkDisks(devices), wanted), choice: stored };
+  if (patches === undefined || reported.some(({ systemDisk }) => systemDisk)) {
+    const selected = chooseInstallDisk(disks, wanted, { uses: [], dataDiskIds, systemDiskId });
+    return { ...selected, choice: stored };
   }
-  const uses = wanted === undefined ? listDiskUses(patches.spec.patches) : [];
+  const isAutomatic = wanted === undefined;
+  const uses = isAutomatic ? listDiskUses(patches.spec.patches) : [];
+  const context: ChoiceContext = { isAutomatic, uses, dataDiskIds, systemDiskId };
   const inputsSha256 = createHash("sha256")
     .update(JSON.stringify([node && instantMs(node.metadata.created), wanted, uses])).digest("hex");
-  const select = (among: readonly BlockDevice[]) =>
-    chooseInstallDisk(checkDisks(among), wanted, uses);
-  const choose = (among: readonly BlockDevice[]): InstallDiskChoice | undefined => {
-    const path = select(among).disk;
+  const choose = (among: readonly CheckedDisk[]): InstallDiskChoice | undefined => {
+    const path = chooseInstallDisk(among, wanted, context).disk;
     if (path === "") return undefined;
-    const disk = identifyDisks(among).find((each) => each.path === path);
-    return create(InstallDiskChoiceSchema, {
-      disk,
-      inputsSha256,
-      isOnlyDisk: isOnlyDisk(checkDisks(among), path),
-    });
+    const disk = among.find(({ devPath }) => devPath === path)?.disk;
+    return locate(create(InstallDiskChoiceSchema, { disk, inputsSha256 }), among, context).choice;
   };
   const earlier = stored?.inputsSha256 === inputsSha256 ? stored : undefined;
-  const whenFree = withDataDisks(current?.spec.disksWhenFree ?? [], dataDiskIds);
+  const whenFree = check(disksWhenFree);
   const planned = earlier?.disk ? earlier : choose(whenFree);
-  if (planned !== undefined) return locate(planned, devices, wanted === undefined);
+  if (planned !== undefined) return locate(planned, disks, context);
   // No plan has named any of several disks with data, so none is taken once the others are missing.
-  const hasChanged = earlier !== undefined || wanted === undefined &&
-      [whenFree, devices].some((among) => physicalDisksOf(checkDisks(among)).length > 1);
-  const choice = choose(devices);
+  const hadSeveral = [whenFree, disks].some((among) => physicalDisksOf(among).length > 1);
+  const hasChanged = earlier !== undefined || isAutomatic && hadSeveral;
+  const choice = choose(disks);
   if (choice !== undefined) {
-    return locate(
-      { ...choice, hasChanged: hasChanged && choice.isOnlyDisk },
-      devices,
-      wanted === undefined,
-    );
+    return locate({ ...choice, hasChanged: hasChanged && choice.isOnlyDisk }, disks, context);
   }
   return {
-    ...select(devices),
+    ...chooseInstallDisk(disks, wanted, context),
     ...hasChanged && { choice: create(InstallDiskChoiceSchema, { inputsSha256 }) },
   };
 }
 
-/** The disks beside a system disk that could pass for an old operating system once that disk has failed. */
-export function listDataDiskIds(devices: readonly BlockDevice[]): string[] {
-  return identifyDisks(devices).filter(({ content }) => content?.kind === Kind.OPERATING_SYSTEM)
-    .map(({ id }) => id);
+/**
+ * The IDs of the system disk, and of the disks that could pass for blank or for an old operating
+ * system once that disk has failed; `undefined` without a system disk.
+ */
+export function findDiskRoles(
+  disks: readonly CheckedDisk[],
+): { systemDiskId: string; dataDiskIds: string[] } | undefined {
+  const system = disks.find(({ device }) => device.systemDisk);
+  const others = disks.filter((each) => each !== system).map(({ disk }) => disk)
+    .filter((disk) => hasOperatingSystem(disk) || hasNoKnownFormat(disk));
+  return system && { systemDiskId: system.disk.id, dataDiskIds: others.map(({ id }) => id) };
 }
 
 function withDataDisks(
@@ -118,8 +126,8 @@ function withDataDisks(
 
 function locate(
   choice: InstallDiskChoice,
-  devices: readonly BlockDevice[],
-  isAutomatic: boolean,
+  disks: readonly CheckedDisk[],
+  context: ChoiceContext,
 ): ResolvedDisk {
   const before = choice.disk;
   const none = (problem: string): ResolvedDisk => ({
@@ -128,20 +136,22 @@ function locate(
       "another install disk, or remove the machine from its set and add it again",
     choice,
   });
-  const disk = identifyDisks(devices).find(({ id }) => id === before?.id);
-  if (disk === undefined) return none("is missing");
-  const checked = checkDisks(devices);
-  const skipReason = checked.find(({ devPath }) => devPath === disk.path)?.skipReason;
+  const found = disks.find(({ disk }) => disk.id === before?.id);
+  if (found === undefined) return none("is missing");
+  const { disk, skipReason } = found;
   if (skipReason) return none(`cannot be used: ${skipReason}`);
   if (before?.content && !disk.content) return none("cannot be read");
-  const isOnly = isOnlyDisk(checked, disk.path);
   const content = describeContent(disk.content);
-  if (isAutomatic && !allowsAutomaticChoice(disk, isOnly)) return none(`now has ${content}`);
-  const hasChanged = choice.hasChanged ||
-    before?.content !== undefined && describeContent(before.content) !== content;
-  return {
-    disk: disk.path,
-    message: "",
-    choice: { ...choice, disk, isOnlyDisk: isOnly, hasChanged },
+  const hasOtherContent = describeContent(before?.content) !== content;
+  const objection = context.isAutomatic && findObjection(found, disks);
+  if (objection) return none(hasOtherContent ? `now has ${content}` : objection);
+  const present: InstallDiskChoice = {
+    ...choice,
+    disk,
+    isOnlyDisk: isOnlyDisk(disks, disk.path),
+    hasChanged: choice.hasChanged || before?.content !== undefined && hasOtherContent,
+    usedDisks: listUsedDisks(disk, disks, choice.usedDisks),
   };
+  if (context.isAutomatic) present.proposal = proposalOf(disk, present, disks, context);
+  return { disk: disk.path, message: "", choice: present };
 }

@@ -16,8 +16,8 @@ import {
   MachineInstallDiskStatus,
 } from "../../../resources/machine/installation.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
-import { checkDisks } from "./install_disk.ts";
-import { DISK_CHOICE_INPUTS, listDataDiskIds, resolveInstallDisk } from "./install_disk_choice.ts";
+import { checkDisks } from "./usable_disks.ts";
+import { DISK_CHOICE_INPUTS, findDiskRoles, resolveInstallDisk } from "./install_disk_choice.ts";
 import { chosenBy } from "./install_disk_selection.ts";
 import { wasConfigured } from "./installation_plan.ts";
 import { type FactsOf, one, quiet } from "../../../lib/cosi/inputs.ts";
@@ -47,7 +47,9 @@ export function planMachineInstallDiskStatus(
 ): Plan<typeof MachineInstallDiskStatus> {
   const { node, patches, current, installation, applied } = facts;
   const devices = machine.spec.hardware?.blockdevices ?? [];
-  const disks = checkDisks(devices).map(({ devPath, skipReason, members }) => ({
+  const checked = checkDisks(devices);
+  const { dataDiskIds = [], systemDiskId = "" } = findDiskRoles(checked) ?? current?.spec ?? {};
+  const disks = checked.map(({ devPath, skipReason, members }) => ({
     devPath,
     selectable: skipReason === "",
     skipReason,
@@ -69,7 +71,8 @@ export function planMachineInstallDiskStatus(
       disk,
       message,
       choice,
-      dataDiskIds: hasSystem ? listDataDiskIds(devices) : current?.spec.dataDiskIds ?? [],
+      dataDiskIds,
+      systemDiskId,
       disksWhenFree: hasSystem || patches ? [] : node ? current?.spec.disksWhenFree ?? [] : devices,
       disks,
       selectionHash: createHash("sha256").update(selection).digest("hex"),

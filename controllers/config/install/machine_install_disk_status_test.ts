@@ -287,7 +287,7 @@ Deno.test("planMachineInstallDiskStatus() takes no disk with data or unknown con
   const ceph = { kind: Kind.DATA, summary: "Ceph bluestore" };
   const system = { kind: Kind.OPERATING_SYSTEM, summary: "2 partitions" };
   const usb = { devPath: "/dev/sdu", size: 30n * GB, transport: "usb" };
-  for (const content of [ceph, system, undefined]) {
+  for (const content of [ceph, undefined]) {
     strictEqual(choose([{ ...HDD, content }, NVME]).disk, "/dev/nvme0n1");
     strictEqual(choose([{ ...HDD, content }, { ...NVME, content }, usb]).disk, "");
   }

@@ -12,8 +12,8 @@ import {
 import {
   describeContent,
   describeDisk,
+  hasNoKnownFormat,
   identifyDisks,
-  isEmptyDisk,
 } from "../../../resources/machine/disks.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
@@ -40,7 +40,7 @@ export function requireSameDisk(wanted: InstallDisk, devices: readonly BlockDevi
   );
   if (
     found &&
-    (isEmptyDisk(found) || describeContent(found.content) === describeContent(wanted.content))
+    (hasNoKnownFormat(found) || describeContent(found.content) === describeContent(wanted.content))
   ) return;
   const change = found ? `now has ${describeContent(found.content)}` : "is no longer at that path";
   throw new CodedError("notFound", `Cannot install on ${describeDisk(wanted)}: the disk ${change}`);

@@ -2,30 +2,9 @@
 
 import { deepStrictEqual, match, ok, rejects, strictEqual, throws } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
-import { readInputs } from "../../../lib/cosi/inputs.ts";
-import type { Reader } from "../../../lib/cosi/reader.ts";
-import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
-import { fakeResource } from "../../../lib/cosi/testing.ts";
-import type { Content } from "../../../lib/cosi/typed.ts";
-import {
-  type DiskContent,
-  DiskContent_Kind as Kind,
-  DiskContentSchema,
-} from "../../../proto/gen/batuta/disk_pb.ts";
-import { DiskSpecSchema } from "../../../proto/gen/talos/resource/block_pb.ts";
-import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
-import {
-  ClusterMachineConfigPatch,
-  ClusterMachineConfigStatus,
-} from "../../../resources/config/machine_config.ts";
-import {
-  ANNOTATION_OVERWRITE_OS,
-  LABEL_CLUSTER,
-  LABEL_INFRA_PROVIDER_ID,
-  LABEL_MACHINE_SET,
-} from "../../../resources/labels.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import { ANNOTATION_OVERWRITE_OS } from "../../../resources/labels.ts";
 import { identifyDisks } from "../../../resources/machine/disks.ts";
 import {
   MachineInstallation,
@@ -35,88 +14,18 @@ import {
 import { MachineClass, MachineStatus } from "../../../resources/machine/machine.ts";
 import { InfraProvider } from "../../../resources/provider/infra_provider.ts";
 import { RiskAcknowledgement, RiskPolicy } from "../../../resources/risk/risk.ts";
-import { machineInstallDiskStatusController } from "../../config/install/machine_install_disk_status.ts";
 import { requireSameDisk } from "../../config/install/present_disks.ts";
-import { PENDING_DISK_RISKS } from "../../safety/risk/install_disk.ts";
-import { createDiskCheck, findDiskHold } from "./install_disk_check.ts";
-
-const ID = "1d4f0c6e-0000-4000-8000-000000000001";
-const TARGET = { machineId: ID, address: "fdae::2", boot: "a" };
-const LABELS = { [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "s", [LABEL_INFRA_PROVIDER_ID]: "p" };
-const EMPTY = create(DiskContentSchema, { kind: Kind.EMPTY });
-const CEPH = create(DiskContentSchema, { kind: Kind.DATA, summary: "Ceph bluestore" });
-const SYSTEM = create(DiskContentSchema, { kind: Kind.OPERATING_SYSTEM, summary: "2 partitions" });
-
-interface Disk {
-  readonly serial?: string;
-  readonly busPath?: string;
-  readonly systemDisk?: boolean;
-  readonly readonly?: boolean;
-  readonly content: DiskContent | undefined;
-}
-
-const [A, B] = [{ serial: "A", content: EMPTY }, { serial: "B", content: EMPTY }];
-
-/** Disks of one size, which get their paths in this order. */
-function devicesOf(disks: readonly Disk[]) {
-  return disks.map((disk, at) => ({
-    ...disk,
-    devPath: `/dev/sd${"abc"[at]}`,
-    size: 9_000_000_000n,
-  }));
-}
-
-/** One machine, with one resource of each type. */
-function createMachine() {
-  const stored = new Map<ResourceType, Resource<ResourceType>>();
-  const reader = {
-    find: (type: ResourceType, id: string) =>
-      Promise.resolve(stored.get(type)?.metadata.id === id ? stored.get(type) : undefined),
-    list: (type: ResourceType) => Promise.resolve([stored.get(type) ?? []].flat()),
-  } as unknown as Reader<ResourceType>;
-  const put = <T extends ResourceType>(type: T, spec: Content<T>["spec"], id = ID, more = {}) => {
-    const made = fakeResource(type, id, spec);
-    const resource = { ...made, metadata: { ...made.metadata, labels: LABELS, ...more } };
-    stored.set(type, resource);
-    return resource;
-  };
-  const member = put(ClusterMachine, {});
-  const controller = machineInstallDiskStatusController();
-  ok(controller.shape === "transform");
-  return {
-    put,
-    join(patches: string[] = []) {
-      put(MachineSetNode, {});
-      put(ClusterMachineConfigPatch, { patches });
-    },
-    /** Reports disks, and returns the path of the install disk. */
-    async report(...disks: Disk[]): Promise<string | undefined> {
-      const status = put(MachineStatus, {
-        maintenance: true,
-        hardware: { blockdevices: devicesOf(disks) },
-      });
-      const plan = controller.plan(status, await readInputs(controller.inputs, status, reader));
-      ok(plan.kind === "write" && "spec" in plan);
-      put(controller.output.type, plan.spec, ID, { labels: plan.labels });
-      return (await reader.find(MachineInstallDiskStatus, ID))?.spec.disk;
-    },
-    hold: () => findDiskHold(member, { stage: Stage.MACHINE_STAGE_MAINTENANCE }, reader),
-    pending: () => PENDING_DISK_RISKS.read({ metadata: { id: "c", labels: {} } }, reader),
-    check(path: string, ...disks: Disk[]): Promise<void> {
-      const readDisks = () =>
-        Promise.resolve(
-          devicesOf(disks).map(({ content, systemDisk = false, ...spec }) => (
-            { name: "", spec: create(DiskSpecSchema, spec), isSystemDisk: systemDisk, content }
-          )),
-        );
-      return createDiskCheck({ readDisks }, member, reader)(
-        TARGET,
-        path,
-        new AbortController().signal,
-      );
-    },
-  };
-}
+import {
+  A,
+  B,
+  CEPH,
+  createMachine,
+  devicesOf,
+  type Disk,
+  EMPTY,
+  ID,
+  SYSTEM,
+} from "./testing_disks.ts";
 
 Deno.test("the disk that a plan saw stays the install disk when the paths change", async () => {
   const twins = (serial: string) =>
@@ -151,7 +60,7 @@ Deno.test("only a new selection or membership replaces a missing install disk", 
   strictEqual(await machine.report(A), "/dev/sda");
 });
 
-Deno.test("the last check refuses a disk that is no longer known to be empty", async () => {
+Deno.test("the last check refuses a disk that has changed since its choice", async () => {
   const machine = createMachine();
   machine.join();
   await machine.report(A);
@@ -235,7 +144,7 @@ Deno.test("a data disk does not pass for an old operating system after the boot 
   await machine.report(data);
   machine.join();
   strictEqual(await machine.report(data), "");
-  await rejects(machine.check("/dev/sda", data), /no disk is empty/);
+  await rejects(machine.check("/dev/sda", data), /holds data; select the install disk/);
 });
 
 Deno.test("one of two disks with data is not overwritten because the other goes missing", async () => {
@@ -244,11 +153,13 @@ Deno.test("one of two disks with data is not overwritten because the other goes 
     const machine = createMachine();
     await machine.report(first, second);
     machine.join();
-    if (hasWaited) strictEqual(await machine.report(first, second), "");
+    if (hasWaited) strictEqual(await machine.report(first, second), "/dev/sda");
     await machine.report();
     await machine.report(second);
-    await rejects(machine.check("/dev/sda", second), /risk acknowledge/);
-    await machine.report(B);
+    await rejects(machine.check("/dev/sda", second), /is missing/);
+    await machine.report(first);
+    await rejects(machine.check("/dev/sda", first), /risk acknowledge/);
+    await machine.report(A);
     strictEqual(await machine.hold(), undefined);
   }
 });

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The risk of an installation on a disk that is not known to be empty. @module */
+/** The risk of an installation on a disk that may hold data. @module */
 
 import {
   derived,
@@ -17,7 +17,9 @@ import {
 } from "../../../lib/cosi/inputs.ts";
 import {
   DiskContent_Kind as Kind,
+  type InstallDisk,
   type InstallDiskChoice,
+  InstallDiskChoice_Proposal as Proposal,
 } from "../../../proto/gen/batuta/disk_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
@@ -28,7 +30,12 @@ import {
   LABEL_INFRA_PROVIDER_ID,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
-import { describeContent, describeDisk, isEmptyDisk } from "../../../resources/machine/disks.ts";
+import {
+  describeContent,
+  describeDisk,
+  hasNoKnownFormat,
+  hasOperatingSystem,
+} from "../../../resources/machine/disks.ts";
 import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
 import { MachineClass, MachineStatus } from "../../../resources/machine/machine.ts";
 import { InfraProvider } from "../../../resources/provider/infra_provider.ts";
@@ -36,12 +43,14 @@ import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import type { LocatedRisk, Risk } from "../risk_decision.ts";
 
-/** The settings that allow an installation over an old operating system. */
+/** The settings that decide which installations wait. */
 export interface OverwritePolicy {
   /** The machine's class or provider has consented. */
   readonly hasConsent: boolean;
   /** The server's `risks.confirmDiskOverwrite`. */
   readonly confirms: boolean;
+  /** The server's `risks.confirmUnrecognizedDisks`. */
+  readonly confirmsUnrecognized: boolean;
 }
 
 /** The policy for a ClusterMachine. Its changes cause no reconcile. */
@@ -62,28 +71,68 @@ export const OVERWRITE_POLICY = quiet(derived({
     each?.metadata.annotations[ANNOTATION_OVERWRITE_OS]?.trim().toLowerCase() === "true"
   ),
   confirms: policy?.spec.confirmDiskOverwrite ?? false,
+  confirmsUnrecognized: policy?.spec.confirmUnrecognizedDisks ?? false,
 })));
 
 /** An acknowledgement covers one content of one disk, under any path. */
 export function installDiskRisks(
   machine: string,
   choice: InstallDiskChoice | undefined,
-  { hasConsent, confirms }: OverwritePolicy,
+  policy: OverwritePolicy,
 ): Risk[] {
-  if (choice?.disk === undefined || isEmptyDisk(choice.disk)) return [];
-  const { disk, isOnlyDisk, hasChanged } = choice;
-  const kind = disk.content?.kind;
-  const isProtected = hasChanged || kind === Kind.DATA;
+  if (choice?.disk === undefined) return [];
+  const { disk } = choice;
+  const loss = hasNoKnownFormat(disk)
+    ? findUnrecognizedLoss(disk, choice, policy)
+    : contentLossOf(disk, choice, policy);
+  const change = JSON.stringify([machine, disk.id, describeContent(disk.content)]);
+  return loss === undefined ? [] : [{ ...loss, isCertain: false, change }];
+}
+
+type Loss = Omit<Risk, "isCertain" | "change">;
+
+function describeErasure(disk: InstallDisk): string {
   const serial = disk.serial && `, serial number ${disk.serial}`;
-  return [{
-    reason: RiskReason.InstallDiskHasData(`the installation erases ${describeDisk(disk)}${serial}`),
-    advice: isOnlyDisk ? "save the data that you need" : "select an empty install disk",
-    isCertain: false,
+  return `the installation erases ${describeDisk(disk)}${serial}`;
+}
+
+function contentLossOf(
+  disk: InstallDisk,
+  { isOnlyDisk, hasChanged, proposal }: InstallDiskChoice,
+  { hasConsent, confirms }: OverwritePolicy,
+): Loss {
+  const kind = disk.content?.kind;
+  const isProtected = hasChanged || kind === Kind.DATA || proposal !== Proposal.NONE;
+  const isPermitted = !confirms || hasConsent && kind === Kind.OPERATING_SYSTEM;
+  return {
+    reason: RiskReason.InstallDiskHasData(describeErasure(disk)),
+    advice: isOnlyDisk ? "save the data that you need" : "select another install disk",
     isStrict: isProtected || confirms || kind === undefined,
-    isAccepted: !isProtected && isOnlyDisk &&
-      (!confirms || hasConsent && kind === Kind.OPERATING_SYSTEM),
-    change: JSON.stringify([machine, disk.id, describeContent(disk.content)]),
-  }];
+    isAccepted: !isProtected && isOnlyDisk && isPermitted,
+  };
+}
+
+function findUnrecognizedLoss(
+  disk: InstallDisk,
+  { proposal, usedDisks }: InstallDiskChoice,
+  { confirmsUnrecognized }: OverwritePolicy,
+): Loss | undefined {
+  if (proposal === Proposal.NONE) return undefined;
+  const wasDataDisk = proposal === Proposal.FORMER_DATA_DISK;
+  const [used] = usedDisks;
+  const evidence = wasDataDisk || used === undefined
+    ? "Talos ran from another disk of this machine"
+    : `the machine also has ${describeDisk(used)}`;
+  const hadOtherSystemDisk = wasDataDisk || usedDisks.some(hasOperatingSystem);
+  const isStrict = confirmsUnrecognized || hadOtherSystemDisk;
+  return {
+    reason: RiskReason.InstallDiskHasData(
+      `${describeErasure(disk)}, which may hold data that Talos does not recognize: ${evidence}`,
+    ),
+    advice: "select the install disk",
+    isStrict,
+    isAccepted: !isStrict,
+  };
 }
 
 const PENDING = {
@@ -98,7 +147,7 @@ export const PENDING_DISK_RISKS: Input<TypesOf<typeof PENDING>, LocatedRisk[]> =
   async read(cluster, reader) {
     const found: LocatedRisk[] = [];
     for (const { metadata: { id }, spec } of await PENDING.statuses.read(cluster, reader)) {
-      if (spec.choice?.disk === undefined || isEmptyDisk(spec.choice.disk)) continue;
+      if (spec.choice?.disk === undefined) continue;
       const member = await reader.find(ClusterMachine, id);
       if (member === undefined) continue;
       const risks = installDiskRisks(id, spec.choice, await OVERWRITE_POLICY.read(member, reader));

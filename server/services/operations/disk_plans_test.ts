@@ -75,7 +75,7 @@ Deno.test("an Operator of one cluster finds a free machine, and sees its name an
   for (const value of [{ workers: 1 }, { add: ["Spare"] }, { add: [MACHINE] }]) {
     const { plan } = await site.run({ ...scale(value), dryRun: true }, "other");
     const [action] = plan?.preview?.actions ?? [];
-    match(action?.text ?? "", /overwrites \/dev\/sdb \(PM893, 20 GB, empty\)/);
+    match(action?.text ?? "", /overwrites \/dev\/sdb \(PM893, 20 GB, no known format\)/);
     deepStrictEqual([action?.machines, plan?.hostnames[MACHINE]], [[MACHINE], "spare"]);
   }
   await rejects(site.run(scale({ add: ["spar"] }), "other"), /did you mean "spare"/);
@@ -139,14 +139,14 @@ Deno.test("the plan of a removal names the data disks that a provider or a reque
   await site.run(scale({ add: [MACHINE] }));
   const member = { id: MACHINE, labels: { ...LABELS, [LABEL_MACHINE_SET]: "other-workers" } };
   await putResource(site.state, ClusterMachine, { ...member, spec: {} });
-  const namesDisk = async () => {
+  const namesDisk = async (more = "") => {
     const { plan } = await site.run({ ...scale({ remove: [MACHINE] }), dryRun: true });
     return plan?.preview?.actions.some(({ text }) =>
-      text === "The wipe also erases /dev/sda (9 GB, Ceph bluestore)."
+      text === `The wipe also erases /dev/sda (9 GB, Ceph bluestore)${more}.`
     );
   };
   await site.report("first", { [LABEL_STATIC_MACHINE]: "" });
-  ok(await namesDisk());
+  ok(await namesDisk("; /dev/sdb (PM893, 20 GB, no known format)"));
   await site.report("first");
   strictEqual(await namesDisk(), false);
   const dataDisks = [{ path: "/dev/sda", size: 9_000_000_000n }];

@@ -71,7 +71,7 @@ async function start() {
 Deno.test("a wipe erases only the planned disks of a free machine, whatever their names", async () => {
   await using site = await start();
   const one = await site.plan(4, (operation) => wipeDisks(operation, ["sda"], false));
-  match(one.text, /sda \(9 GB, empty\)/);
+  match(one.text, /sda \(9 GB, no known format\)/);
   await site.swap();
   await rejects(one.confirm(), CHANGED);
   await (await site.plan(4, (operation) => wipeDisks(operation, ["sda,sdb"], true))).confirm();
@@ -95,7 +95,7 @@ Deno.test("a replacement names its successor's disk, also from a class, and take
     await using site = await start();
     const plan = () => site.plan(1, (operation) => replace(operation, named));
     const { text, confirm } = await plan();
-    match(text, /4 overwrites \/dev\/sda \(9 GB, empty\)/);
+    match(text, /4 overwrites \/dev\/sda \(9 GB, no known format\)/);
     await site.swap();
     await rejects(confirm(), CHANGED);
     strictEqual(await site.reconcile(), "3: 1 2 3");

@@ -12,7 +12,8 @@ import { systemClock } from "../../../lib/base/clock.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { retryOnConflict } from "../../../lib/base/retry.ts";
 import { sh } from "../../../lib/base/shell.ts";
-import { checkDisks, chooseInstallDisk } from "../../../controllers/config/install/install_disk.ts";
+import { checkDisks } from "../../../controllers/config/install/usable_disks.ts";
+import { chooseInstallDisk } from "../../../controllers/config/install/install_disk.ts";
 import {
   FIRST_WITH_INSTALL_CALL,
   systemDiskOf,

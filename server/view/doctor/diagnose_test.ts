@@ -45,8 +45,8 @@ Deno.test("diagnose() reports each recommended setting, but only to those who ma
   deepStrictEqual(
     (await find("RecommendedSettingOff")).flatMap(({ commands }) => commands),
     [
-      "batuta configure --config '/a b/batuta.yaml' defaults=0.5 --dry-run",
-      "batuta configure --config '/a b/batuta.yaml' defaults=0.5",
+      "batuta configure --config '/a b/batuta.yaml' defaults=0.6 --dry-run",
+      "batuta configure --config '/a b/batuta.yaml' defaults=0.6",
     ],
   );
   const expiries = () =>
@@ -80,9 +80,9 @@ Deno.test("diagnose() names the protections that a file omits or turns off", asy
   };
   match(await messagesWith({}), /risks.automaticRollback, .*machineStore.encrypt/);
   ok(!(await messagesWith({ state: { kind: "memory" } })).includes("machineStore.encrypt"));
-  strictEqual(await messagesWith({ defaults: "0.5" }), "");
+  strictEqual(await messagesWith({ defaults: "0.6" }), "");
   strictEqual(
-    await messagesWith({ defaults: "0.5", serverBackup: { interval: "0s" } }),
+    await messagesWith({ defaults: "0.6", serverBackup: { interval: "0s" } }),
     "serverBackup.interval is off",
   );
 });

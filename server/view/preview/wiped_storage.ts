@@ -15,17 +15,17 @@ import {
   LABEL_MACHINE_REQUEST_SET,
   LABEL_STATIC_MACHINE,
 } from "../../../resources/labels.ts";
-import { describeDisk, identifyDisks, isEmptyDisk } from "../../../resources/machine/disks.ts";
+import { describeDisk, identifyDisks } from "../../../resources/machine/disks.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { changesToTypes, type Effect, type PreviewContext, readerOf } from "./context.ts";
 
-/** Describes the disks with data, besides the system disk, that a static provider wipes. */
+/** Describes the disks, besides the system disk, that a static provider wipes. */
 export function describeProviderDisks(state: StateView, id: string): string[] {
   const status = peekResource(state, MachineStatus, id);
   if (status === undefined || !(LABEL_STATIC_MACHINE in status.metadata.labels)) return [];
   const devices = (status.spec.hardware?.blockdevices ?? [])
-    .filter((disk) => !disk.systemDisk && !disk.readonly && !disk.cdrom && !isEmptyDisk(disk));
+    .filter((disk) => !disk.systemDisk && !disk.readonly && !disk.cdrom);
   return identifyDisks(devices).map(describeDisk);
 }
 

@@ -4,7 +4,7 @@ import { deepStrictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
 import { MachineStatusSpec_HardwareStatus_BlockDeviceSchema as BlockDevice } from "../../../proto/gen/omni/specs_pb.ts";
 import { isPhysicalDisk } from "../../../resources/machine/machine.ts";
-import { checkDisks } from "./install_disk.ts";
+import { checkDisks } from "./usable_disks.ts";
 
 Deno.test("an encrypted volume and a CD drive are neither install disks nor storage", () => {
   const devices = [
