@@ -2697,6 +2697,7 @@ export interface Schemas {
   "batuta.DeletedClusterSpec.Backup": { snapshot: string; createdAt?: string; size: string };
   "batuta.DetachReport": { blockers: string[]; notes: string[] };
   "batuta.DetachedMachineSpec": { cluster: string };
+<<<<<<< HEAD
   "batuta.DiskContent": { kind: "DATA" | "EMPTY" | "OPERATING_SYSTEM"; summary: string };
   "batuta.DisruptionGrant": {
     machine: string;
@@ -2737,6 +2738,12 @@ export interface Schemas {
     reasonCode: string;
     mustYield: boolean;
   };
+=======
+  "batuta.DiskContent": { kind: "DATA" | "EMPTY" | "OPERATING_SYSTEM"; summary: string; formats: string[] };
+  "batuta.DisruptionGrant": { machine: string; disruption: string; purpose: "DISRUPTION_PURPOSE_UNSPECIFIED" | "DISRUPTION_PURPOSE_REMOVAL" | "DISRUPTION_PURPOSE_REPAIR" | "DISRUPTION_PURPOSE_UPGRADE" | "DISRUPTION_PURPOSE_CONFIG" | "DISRUPTION_PURPOSE_REBOOT" | "DISRUPTION_PURPOSE_DRAIN" | "DISRUPTION_PURPOSE_CANARY"; since?: string; wasBroken: boolean };
+  "batuta.DisruptionRequestSpec": { purpose: "DISRUPTION_PURPOSE_UNSPECIFIED" | "DISRUPTION_PURPOSE_REMOVAL" | "DISRUPTION_PURPOSE_REPAIR" | "DISRUPTION_PURPOSE_UPGRADE" | "DISRUPTION_PURPOSE_CONFIG" | "DISRUPTION_PURPOSE_REBOOT" | "DISRUPTION_PURPOSE_DRAIN" | "DISRUPTION_PURPOSE_CANARY"; ticket: string; boot: string; powerCycle: boolean; now: boolean; dataDisks: Schemas["batuta.DataDisk"][]; overridesLock: boolean; outOfService?: Schemas["batuta.OutOfService"] };
+  "batuta.DisruptionWait": { machine: string; reason: string; reasonCode: string; mustYield: boolean };
+>>>>>>> 2a4e97e0 (proto: regenerate for the install disk proposal)
   "batuta.DrainRequest": { machine: string; dryRun: boolean; now: boolean };
   "batuta.EarlierSchematic": { settingsHash: string; id: string };
   "batuta.EndSilenceRequest": { id: string };
@@ -2993,6 +3000,7 @@ export interface Schemas {
     actor: string;
   };
   "batuta.ImportCheck": { version: number; differences: string[]; reboots: boolean; error: string };
+<<<<<<< HEAD
   "batuta.InstallDisk": {
     id: string;
     path: string;
@@ -3007,6 +3015,10 @@ export interface Schemas {
     isOnlyDisk: boolean;
     hasChanged: boolean;
   };
+=======
+  "batuta.InstallDisk": { id: string; path: string; model: string; size: string; serial: string; content?: Schemas["batuta.DiskContent"] };
+  "batuta.InstallDiskChoice": { disk?: Schemas["batuta.InstallDisk"]; inputsSha256: string; isOnlyDisk: boolean; hasChanged: boolean; proposal: "NONE" | "OLD_SYSTEM" | "USED_MACHINE" | "FORMER_DATA_DISK"; usedDisks: Schemas["batuta.InstallDisk"][] };
+>>>>>>> 2a4e97e0 (proto: regenerate for the install disk proposal)
   "batuta.IssuedToken": { token: string; info?: Schemas["batuta.TokenInfo"] };
   "batuta.JoinRefusalSpec": {
     reason: string;
@@ -3838,6 +3850,7 @@ export interface Schemas {
     isExisting: boolean;
   };
   "batuta.RiskAcknowledgementSpec": { comment: string };
+<<<<<<< HEAD
   "batuta.RiskPolicySpec": {
     requireAcknowledgement: boolean;
     deletionProtection: boolean;
@@ -3914,6 +3927,16 @@ export interface Schemas {
     report?: Schemas["batuta.MoveReport"];
     cluster?: Schemas["batuta.MovedCluster"];
   };
+=======
+  "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; canaryDrains: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; automaticDefragmentation: boolean; confirmDisruptions: boolean; rolloutWaves: boolean; confirmDiskOverwrite: boolean; confirmUnrecognizedDisks: boolean; defaults: string; missingSettings: string[]; strictSettings: boolean; bootWithoutServer: boolean; confirmUntestedChanges: boolean };
+  "batuta.RolloutBlocker": { kind: "RECONCILE" | "CONFIG" | "UPGRADE" | "HEALTH_GATE" | "MANIFESTS" | "CA_ROTATION" | "READINESS" | "REMOVAL"; id: string; message: string; isFailure: boolean };
+  "batuta.RolloutWatchSpec": { machines: Schemas["batuta.WatchedMachine"][]; failure?: Schemas["batuta.LateFailure"] };
+  "batuta.RunRequest": { scale?: Schemas["batuta.ScaleOperation"]; upgrade?: Schemas["batuta.UpgradeOperation"]; revert?: Schemas["batuta.RevertOperation"]; dryRun: boolean; fingerprint: string; acceptRisks: string[] };
+  "batuta.ScaleOperation": { cluster: string; set: string; controlPlanes?: number; workers?: number; selector: string; add: string[]; remove: string[]; move: string[]; createSet: boolean; machineClass: string; takeAll: boolean; autoscaleBy?: number };
+  "batuta.SchedulingBaseline": { taints: string[]; selectedLabels: string[]; labels: Record<string, string>; allocatable: Record<string, number>; takenMs: number };
+  "batuta.SecretInfo": { cluster: string; name: string; version: number; updatedMs: number; usedBy: string[] };
+  "batuta.SendClusterReply": { report?: Schemas["batuta.MoveReport"]; cluster?: Schemas["batuta.MovedCluster"] };
+>>>>>>> 2a4e97e0 (proto: regenerate for the install disk proposal)
   "batuta.SendClusterRequest": { cluster: string; target: string; dryRun: boolean };
   "batuta.SentShutdown": { ticket: string; time?: string };
   "batuta.ServerBackupRequestSpec": { request: string };
@@ -5268,6 +5291,7 @@ export interface Schemas {
     phase: "Installed" | "Installing" | "Removing";
   };
   "specs.MachineInstallDiskConfigSpec": { diskSelector: string; disk: string };
+<<<<<<< HEAD
   "specs.MachineInstallDiskStatusSpec": {
     disk: string;
     disks: Schemas["specs.MachineInstallDiskStatusSpec.Disk"][];
@@ -5283,6 +5307,10 @@ export interface Schemas {
     skipReason: string;
     members: string[];
   };
+=======
+  "specs.MachineInstallDiskStatusSpec": { disk: string; disks: Schemas["specs.MachineInstallDiskStatusSpec.Disk"][]; message: string; selectionHash: string; choice?: Schemas["batuta.InstallDiskChoice"]; disksWhenFree: Schemas["specs.MachineStatusSpec.HardwareStatus.BlockDevice"][]; dataDiskIds: string[]; systemDiskId: string };
+  "specs.MachineInstallDiskStatusSpec.Disk": { devPath: string; selectable: boolean; skipReason: string; members: string[] };
+>>>>>>> 2a4e97e0 (proto: regenerate for the install disk proposal)
   "specs.MachineLabelsSpec": Record<string, never>;
   "specs.MachinePendingUpdatesSpec": {
     upgrade?: Schemas["specs.MachinePendingUpdatesSpec.Upgrade"];

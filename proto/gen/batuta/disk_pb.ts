@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/disk.proto.
  */
 export const file_batuta_disk: GenFile = /*@__PURE__*/
-  fileDesc("ChFiYXR1dGEvZGlzay5wcm90bxIGYmF0dXRhInkKC0Rpc2tDb250ZW50EiYKBGtpbmQYASABKA4yGC5iYXR1dGEuRGlza0NvbnRlbnQuS2luZBIPCgdzdW1tYXJ5GAIgASgJIjEKBEtpbmQSCAoEREFUQRAAEgkKBUVNUFRZEAESFAoQT1BFUkFUSU5HX1NZU1RFTRACInoKC0luc3RhbGxEaXNrEgoKAmlkGAEgASgJEgwKBHBhdGgYAiABKAkSDQoFbW9kZWwYAyABKAkSDAoEc2l6ZRgEIAEoBBIOCgZzZXJpYWwYBSABKAkSJAoHY29udGVudBgGIAEoCzITLmJhdHV0YS5EaXNrQ29udGVudCJ4ChFJbnN0YWxsRGlza0Nob2ljZRIhCgRkaXNrGAEgASgLMhMuYmF0dXRhLkluc3RhbGxEaXNrEhUKDWlucHV0c19zaGEyNTYYAiABKAkSFAoMaXNfb25seV9kaXNrGAMgASgIEhMKC2hhc19jaGFuZ2VkGAQgASgIIjkKDFBpbm5lZFZvbHVtZRIMCgRuYW1lGAEgASgJEg0KBWNsYWltGAIgASgJEgwKBG5vZGUYAyABKAkiUgoXQ2x1c3RlclZvbHVtZVN0YXR1c1NwZWMSJQoHdm9sdW1lcxgBIAMoCzIULmJhdHV0YS5QaW5uZWRWb2x1bWUSEAoIaXNfa25vd24YAiABKAhiBnByb3RvMw");
+  fileDesc("ChFiYXR1dGEvZGlzay5wcm90bxIGYmF0dXRhIooBCgtEaXNrQ29udGVudBImCgRraW5kGAEgASgOMhguYmF0dXRhLkRpc2tDb250ZW50LktpbmQSDwoHc3VtbWFyeRgCIAEoCRIPCgdmb3JtYXRzGAMgAygJIjEKBEtpbmQSCAoEREFUQRAAEgkKBUVNUFRZEAESFAoQT1BFUkFUSU5HX1NZU1RFTRACInoKC0luc3RhbGxEaXNrEgoKAmlkGAEgASgJEgwKBHBhdGgYAiABKAkSDQoFbW9kZWwYAyABKAkSDAoEc2l6ZRgEIAEoBBIOCgZzZXJpYWwYBSABKAkSJAoHY29udGVudBgGIAEoCzITLmJhdHV0YS5EaXNrQ29udGVudCKlAgoRSW5zdGFsbERpc2tDaG9pY2USIQoEZGlzaxgBIAEoCzITLmJhdHV0YS5JbnN0YWxsRGlzaxIVCg1pbnB1dHNfc2hhMjU2GAIgASgJEhQKDGlzX29ubHlfZGlzaxgDIAEoCBITCgtoYXNfY2hhbmdlZBgEIAEoCBI0Cghwcm9wb3NhbBgFIAEoDjIiLmJhdHV0YS5JbnN0YWxsRGlza0Nob2ljZS5Qcm9wb3NhbBInCgp1c2VkX2Rpc2tzGAYgAygLMhMuYmF0dXRhLkluc3RhbGxEaXNrIkwKCFByb3Bvc2FsEggKBE5PTkUQABIOCgpPTERfU1lTVEVNEAESEAoMVVNFRF9NQUNISU5FEAISFAoQRk9STUVSX0RBVEFfRElTSxADIjkKDFBpbm5lZFZvbHVtZRIMCgRuYW1lGAEgASgJEg0KBWNsYWltGAIgASgJEgwKBG5vZGUYAyABKAkiUgoXQ2x1c3RlclZvbHVtZVN0YXR1c1NwZWMSJQoHdm9sdW1lcxgBIAMoCzIULmJhdHV0YS5QaW5uZWRWb2x1bWUSEAoIaXNfa25vd24YAiABKAhiBnByb3RvMw");
 
 /**
  * The signatures and partitions that Talos has found on a disk.
@@ -30,11 +30,18 @@ export type DiskContent = Message<"batuta.DiskContent"> & {
   kind: DiskContent_Kind;
 
   /**
-   * Such as "Ceph bluestore", or "2 partitions: vfat, extfs". Empty for an empty disk.
+   * Such as "Ceph bluestore", or "2 partitions: vfat, ext4". Empty for the kind EMPTY.
    *
    * @generated from field: string summary = 2;
    */
   summary: string;
+
+  /**
+   * The distinct formats of the disk or its partitions, such as "iso9660" or "xfs".
+   *
+   * @generated from field: repeated string formats = 3;
+   */
+  formats: string[];
 };
 
 /**
@@ -56,7 +63,7 @@ export enum DiskContent_Kind {
   DATA = 0,
 
   /**
-   * No file system and no partition.
+   * No partition, and no format that Talos knows. The disk may still hold data.
    *
    * @generated from enum value: EMPTY = 1;
    */
@@ -158,6 +165,18 @@ export type InstallDiskChoice = Message<"batuta.InstallDiskChoice"> & {
    * @generated from field: bool has_changed = 4;
    */
   hasChanged: boolean;
+
+  /**
+   * @generated from field: batuta.InstallDiskChoice.Proposal proposal = 5;
+   */
+  proposal: InstallDiskChoice_Proposal;
+
+  /**
+   * The other disks that show earlier use, as they were last seen. A missing disk stays listed.
+   *
+   * @generated from field: repeated batuta.InstallDisk used_disks = 6;
+   */
+  usedDisks: InstallDisk[];
 };
 
 /**
@@ -166,6 +185,47 @@ export type InstallDiskChoice = Message<"batuta.InstallDiskChoice"> & {
  */
 export const InstallDiskChoiceSchema: GenMessage<InstallDiskChoice> = /*@__PURE__*/
   messageDesc(file_batuta_disk, 2);
+
+/**
+ * Why the server only proposes a disk that no user has selected.
+ *
+ * @generated from enum batuta.InstallDiskChoice.Proposal
+ */
+export enum InstallDiskChoice_Proposal {
+  /**
+   * A user has selected the disk, or nothing speaks against it.
+   *
+   * @generated from enum value: NONE = 0;
+   */
+  NONE = 0,
+
+  /**
+   * It has an operating system, and is one of several disks.
+   *
+   * @generated from enum value: OLD_SYSTEM = 1;
+   */
+  OLD_SYSTEM = 1,
+
+  /**
+   * It has no known format, and other disks show that the machine was in use.
+   *
+   * @generated from enum value: USED_MACHINE = 2;
+   */
+  USED_MACHINE = 2,
+
+  /**
+   * It has no known format, and was present while Talos ran from another disk.
+   *
+   * @generated from enum value: FORMER_DATA_DISK = 3;
+   */
+  FORMER_DATA_DISK = 3,
+}
+
+/**
+ * Describes the enum batuta.InstallDiskChoice.Proposal.
+ */
+export const InstallDiskChoice_ProposalSchema: GenEnum<InstallDiskChoice_Proposal> = /*@__PURE__*/
+  enumDesc(file_batuta_disk, 2, 0);
 
 /**
  * A PersistentVolume whose node affinity allows only one node.
