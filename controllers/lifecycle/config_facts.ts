@@ -39,6 +39,7 @@ export type ConfigAction =
   /** A dry run that determines whether the configuration would reboot the machine. */
   | { readonly kind: "try"; readonly target: TalosTarget; readonly config: Uint8Array }
   | TrialAction
+  | AddressAction
   | RemovalAction;
 
 /** A configuration to apply. */
@@ -54,6 +55,14 @@ export interface ApplyAction {
   readonly isConfirmation?: true;
   /** The machine does not run in its cluster yet, and may install Talos with this configuration. */
   readonly isFirst?: true;
+}
+
+/** Control plane addresses to put into the configuration that a worker runs. */
+export interface AddressAction {
+  readonly kind: "addresses";
+  readonly target: TalosTarget;
+  readonly addresses: readonly string[];
+  readonly status: Resource<typeof ClusterMachineConfigStatus>["spec"];
 }
 
 /** A configuration to apply in try mode. */

@@ -31,7 +31,7 @@ export const IndependenceReason = defineReasons({
     description:
       "A worker has not received the current addresses of its control planes. That usually takes seconds.",
     nextStep:
-      "End what holds the machines back, which `explain` names: a pause, a lock, drift or another change that waits.",
+      "End what holds the machines back, which `explain` names: a pause, a lock, drift or a lost connection.",
   },
   BootWaitsForTime: {
     severity: "actionRequired",

@@ -15,7 +15,9 @@ import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintena
 import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
 import type { Machine } from "./power_cycle/machine.ts";
 import { CLUSTER, STEP_MS, World } from "./power_cycle/world.ts";
-import { Writers } from "./power_cycle/writers.ts";
+import { PATCHES, Writers } from "./power_cycle/writers.ts";
+import { ClusterEndpoint, LoadBalancerConfig } from "../../resources/cluster/cluster_endpoint.ts";
+import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
 
 const MARK = "4711";
 const SYSCTL = `{apiVersion: v1alpha1, kind: SysctlConfig, params: {fs.aio-max-nr: "${MARK}"}}`;
@@ -163,4 +165,64 @@ Deno.test("without automatic rollback, no machine is changed", async () => {
   await site.rollOut();
   site.live.isUnhealthy = hasPatch;
   await site.stays(2, "w4,w5");
+});
+
+/** Gives the workers host entries, and returns a function that changes their one address. */
+async function useHostEntries({ world, until, isSettled }: Awaited<ReturnType<typeof start>>) {
+  const workersHave = (text: string): boolean =>
+    world.nodes.machines.slice(3).every(({ active }) => active.text.includes(text));
+  const moveTo = async (c1: string): Promise<void> => {
+    await world.put(ClusterEndpoint, CLUSTER, {
+      spec: { ownAddresses: { byMachine: { c1 } } },
+    });
+    await until(`the address ${c1}`, () => workersHave(`ip: ${c1}`));
+  };
+  // Only a worker whose endpoint is the server's load balancer gets the entries.
+  for (const { spec } of world.list(LoadBalancerConfig)) {
+    const siderolinkEndpoint = "https://10.0.0.100:6443";
+    await world.put(LoadBalancerConfig, CLUSTER, { spec: { ...spec, siderolinkEndpoint } });
+  }
+  for (const { spec } of world.list(ClusterConfigVersion)) {
+    await world.put(ClusterConfigVersion, CLUSTER, { spec: { ...spec, bootsWithoutServer: true } });
+  }
+  await moveTo("10.0.0.1");
+  await until("the endpoint", () => workersHave("batuta.internal:6443") && isSettled(), 30);
+  return moveTo;
+}
+
+Deno.test("new control plane addresses do not end the watch of a patch", async () => {
+  await using site = await start();
+  const moveTo = await useHostEntries(site);
+  await site.rollOut();
+  await moveTo("10.0.0.2");
+  await site.stays(1, "w4,w5");
+  site.live.isUnhealthy = hasPatch;
+  await site.until("both rollbacks", () => site.changed() === "");
+  await moveTo("10.0.0.3");
+  await site.stays(1, "");
+});
+
+Deno.test("a rolled back, risky or invalid patch holds no control plane address back", async () => {
+  await using site = await start();
+  const { world, until } = site;
+  const moveTo = await useHostEntries(site);
+  await site.maintain({ pause: { except: ["w4"] } });
+  await site.patch();
+  await until("the canary", () => site.changed() === "w4" && site.slots().length === 0);
+  await site.maintain({ pause: {} });
+  site.live.isUnhealthy = hasPatch;
+  await site.stays(2, "w4");
+  await site.maintain({});
+  await until("the hold", () => site.changed() === "" && world.waitCodes().includes("PatchHeld"));
+  const texts = () =>
+    world.nodes.machines.map(({ active }) => active.text.replace(/ip: 10\S+/, ""));
+  const before = texts();
+  for (const [at, data] of [SYSCTL, PATCHES.encryption(true, 0), "machine: {a: b}"].entries()) {
+    await site.patch(data);
+    await site.stays(0.5, "");
+    world.crashAfter(at + 1);
+    await moveTo(`10.0.0.${at + 2}`);
+    await site.stays(0.5, "");
+    deepStrictEqual(texts(), before);
+  }
 });

@@ -8,7 +8,6 @@
  * @module
  */
 
-import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import {
   type ConfigOrigin,
@@ -16,6 +15,7 @@ import {
   GateState,
 } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { type ConfigFacts, hashUserInputs } from "./config_inputs.ts";
+import { hashConfig } from "../config_hash.ts";
 
 function isRunning({ status }: ConfigFacts): boolean {
   return Boolean(status?.spec.clusterMachineConfigSha256 || status?.spec.applyingSha256);
@@ -50,6 +50,6 @@ export function nextOrigin(facts: ConfigFacts, isOutdated: boolean): ConfigOrigi
   const { replaced, replacedInputsSha256 } = origin;
   const { gate, clusterMachineConfigSha256: applied } = facts.status?.spec ?? {};
   const isDone = replaced.length === 0 ||
-    gate === GateState.NONE && applied === createHash("sha256").update(data).digest("hex");
+    gate === GateState.NONE && applied === hashConfig(data, facts.status?.spec);
   return isDone ? next : { ...next, replaced, replacedInputsSha256 };
 }

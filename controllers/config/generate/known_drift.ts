@@ -7,13 +7,13 @@
  * @module
  */
 
-import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { isSameBytes } from "../../../lib/base/bytes.ts";
 import type { SpecOf } from "../../../lib/cosi/resource.ts";
 import type { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
 import { releaseDelayOf } from "../../../resources/release/channel.ts";
 import { type ConfigFacts, hashUserInputs } from "./config_inputs.ts";
+import { wasAppliedLast } from "../config_hash.ts";
 
 type Spec = SpecOf<typeof ClusterMachineConfig>;
 type Next = Pick<Spec, "data" | "rotationStep" | "components">;
@@ -35,7 +35,7 @@ export function knownDriftOf(facts: ConfigFacts, next: Next): string {
   const known = stored?.origin?.knownDriftSha256 ?? "";
   if (stored === undefined || isSameBytes(stored.data, next.data)) return known;
   const wasApplied = ({ data }: Next) =>
-    createHash("sha256").update(data).digest("hex") === drift?.appliedSha256;
+    facts.status !== undefined && wasAppliedLast(data, facts.status.spec);
   // The plan of a withdrawn change shows no effect.
   if (drift === undefined || wasApplied(next)) return "";
   if (isRequested(facts, stored, next)) return drift.sha256;

@@ -57,6 +57,7 @@ export function decideRoute({ addresses, current, status, inputsSha256 }: RouteF
   if (!status?.spec.clusterMachineConfigSha256) return { addresses, usesName: true };
   const stored = current && routeInText(new TextDecoder().decode(current.spec.data));
   // With other addresses, a configuration that has cut the machine off would be tried again.
+  // The worker gets them all the same, by `lifecycle/apply/address_update.ts`.
   const isSameChange = current?.spec.origin?.inputsSha256 === inputsSha256;
   if (stored && isSameChange && isRefused(status, current)) return stored;
   const running = routeInText(status.spec.redactedCurrentMachineConfig);

@@ -16,7 +16,6 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { createHash } from "node:crypto";
 import { type Plan, wait, type Write } from "../../../lib/cosi/plan.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import {
@@ -49,7 +48,6 @@ import { isRefused } from "../../config/last_change.ts";
 import { changesNetwork } from "../../../talos/config/effects/settings.ts";
 import { planReturn, wasSkippedByRollout } from "../../safety/gate/return_plan.ts";
 import { planTrial, trialFailure } from "./trial_plan.ts";
-import { isAddressUpdate } from "./address_update.ts";
 import { prepareCanary } from "./canary_drain_plan.ts";
 import { expecting } from "./drift.ts";
 import { lostConfig } from "./etcd_loss.ts";
@@ -62,6 +60,8 @@ import {
   type PendingApply,
 } from "./apply_steps.ts";
 import { LOST_MS } from "../../safety/timers.ts";
+import { hashText } from "../../config/config_hash.ts";
+import { isApplied } from "../../safety/config_risk/machine_facts.ts";
 
 type Status = Resource<typeof ClusterMachineConfigStatus>;
 
@@ -79,7 +79,7 @@ export function planApply(
         : ClusterReason.WaitingForDependency("the machine's configuration"),
     );
   }
-  const sha256 = createHash("sha256").update(config.spec.data).digest("hex");
+  const sha256 = hashText(config.spec.data);
   const { applyingSha256: applying = "", trial } = current?.spec ?? {};
   const { restoreHold } = facts.slotState;
   if (current !== undefined && trial !== undefined) {
@@ -88,13 +88,13 @@ export function planApply(
     return plan(machine, facts, { config, sha256, current, trial });
   }
   const lost = lostConfig(facts);
-  if (applying === "" && current?.spec.clusterMachineConfigSha256 === sha256) {
+  if (applying === "" && current !== undefined && isApplied(config.spec.data, current)) {
     // A write could undo the correction of this status by the restore check.
     if (restoreHold?.code === RolloutReason.WaitingForRestoreCheck.code) return wait(restoreHold);
     // Only the machine's Talos version and the resource version of an equal configuration can
     // differ.
     const { changes, ...back } = planReturn(current, facts);
-    const applied = appliedSpec(config, sha256, facts, current.spec.redactedCurrentMachineConfig);
+    const applied = appliedSpec(config, facts, current.spec.redactedCurrentMachineConfig);
     return { ...kept(machine, current, { ...applied, ...changes }), ...back, ...lost };
   }
   if (current !== undefined && isRefused(current, config)) {
@@ -112,22 +112,7 @@ export function planApply(
   if (facts.riskHold !== undefined) {
     return { retryAfterMs: 10_000, ...pause(machine, facts, facts.riskHold) };
   }
-  const pending = { config, sha256, target, isRunning };
-  return isAddressUpdate(facts)
-    ? planAddressUpdate(machine, facts, pending)
-    : planWithSlot(machine, facts, pending);
-}
-
-/** A pause holds the update, and a closed maintenance window does not. */
-function planAddressUpdate(
-  machine: Resource<typeof ClusterMachine>,
-  facts: ApplyFacts,
-  pending: PendingApply,
-): Plan<typeof ClusterMachineConfigStatus, ConfigAction> {
-  const hold = findMachineHold(facts.maintenance?.spec, machine.metadata.id, facts.nowMs);
-  return hold?.kind === "pause"
-    ? { ...pause(machine, facts, hold.blocker), retryAfterMs: hold.retryAfterMs }
-    : planApplyCall(machine, facts, { ...pending, skipsGate: true });
+  return planWithSlot(machine, facts, { config, sha256, target, isRunning });
 }
 
 function planWithSlot(
@@ -243,7 +228,7 @@ function planApplyCall(
       ? prepareReboot(machine, current, facts)
       : prepareCanary(machine, current, pending, facts));
   if (preparation) return preparation;
-  const spec = { ...appliedSpec(config, sha256, facts), preRebootBootId };
+  const spec = { ...appliedSpec(config, facts), preRebootBootId };
   const lengthMs = trialMsOf(facts.maintenance?.spec);
   if (
     isRunning && lengthMs > 0 &&
@@ -330,7 +315,7 @@ function followTrial(
       const pending = { config, sha256, target, isRunning: true };
       const preRebootBootId = current.spec.preRebootBootId && facts.boot;
       return applyPermanently(machine, facts, pending, {
-        ...appliedSpec(config, sha256, facts),
+        ...appliedSpec(config, facts),
         preRebootBootId,
       });
     }

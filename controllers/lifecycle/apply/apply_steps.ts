@@ -28,6 +28,7 @@ import type { TrialAnswer } from "./trial_plan.ts";
 import type { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import type { EtcdLoss } from "./etcd_loss.ts";
 import type { FinalCheck } from "../../safety/disruption/final_check.ts";
+import { appliedTextSha256, hashConfig, nextAddressUpdate } from "../../config/config_hash.ts";
 
 /** The additional inputs of a configuration change. */
 export interface ApplyFacts extends ConfigStatusFacts, ReturnFacts {
@@ -55,19 +56,18 @@ export interface ApplyFacts extends ConfigStatusFacts, ReturnFacts {
 /** A configuration that may be applied now. */
 export interface PendingApply {
   readonly config: Resource<typeof ClusterMachineConfig>;
+  /** The hash of its exact text. */
   readonly sha256: string;
   readonly target: TalosTarget;
   /** The machine runs in its cluster. */
   readonly isRunning: boolean;
-  /** By `address_update.ts`. Otherwise, a running machine holds a slot. */
-  readonly skipsGate?: true;
 }
 
 /** The fields that start a change, and clear those of the previous one. */
-export function newChange({ current, boot }: ApplyFacts, { isRunning, skipsGate }: PendingApply) {
+export function newChange({ current, boot }: ApplyFacts, { isRunning }: PendingApply) {
   return {
     appliedInBoot: boot,
-    gate: isRunning && !skipsGate ? GateState.PENDING : GateState.NONE,
+    gate: isRunning ? GateState.PENDING : GateState.NONE,
     returnedSlot: current?.spec.returnedSlot,
     slotRequest: SlotRequest.NONE,
     // The risk check runs again before the call, and excuses only a revert of this change.
@@ -83,13 +83,15 @@ export function applyPermanently(
   pending: PendingApply,
   spec: ReturnType<typeof appliedSpec> & { readonly preRebootBootId: string },
 ): Write<typeof ClusterMachineConfigStatus, ConfigAction> {
-  const { config, target, isRunning } = pending;
+  const { config, sha256: textSha256, target, isRunning } = pending;
   const { current, nowMs } = facts;
-  const { drift, expectedSha256s = [] } = current?.spec ?? {};
+  const { drift, addressUpdate, expectedSha256s = [] } = current?.spec ?? {};
+  const configSha256 = spec.clusterMachineConfigSha256;
   const previous = {
     clusterMachineConfigSha256: current?.spec.clusterMachineConfigSha256 ?? "",
     redactedCurrentMachineConfig: current?.spec.redactedCurrentMachineConfig ?? "",
     ...drift && { drift },
+    ...addressUpdate && { addressUpdate },
     ...expectedSha256s.length > 0 && { expectedSha256s },
   };
   const isConfirmation = current?.spec.trial !== undefined;
@@ -102,11 +104,13 @@ export function applyPermanently(
       lastChange: changeOf(previous, spec, nowMs),
       plannedTaints: plannedTaintsOf(current, config),
       setsNodeLabels: true,
+      ...current && textSha256 !== configSha256 &&
+        { addressUpdate: nextAddressUpdate(current.spec, { configSha256, textSha256 }) },
       // Up to Talos 1.13, the previous configuration stays active until the reboot.
       ...spec.preRebootBootId !== "" && {
         expectedSha256s: expecting(
           current?.spec,
-          drift?.sha256 ?? previous.clusterMachineConfigSha256,
+          drift?.sha256 ?? (current && appliedTextSha256(current.spec)),
         ),
       },
     },
@@ -139,11 +143,11 @@ function plannedTaintsOf(
 
 export function appliedSpec(
   { metadata: { version }, spec: { data } }: Resource<typeof ClusterMachineConfig>,
-  sha256: string,
-  { status }: ApplyFacts,
+  { status, current }: ApplyFacts,
   /** The redacted configuration, if it was already computed. */
   shown = "",
 ) {
+  const sha256 = hashConfig(data, current?.spec);
   return {
     redactedCurrentMachineConfig: shown || redactedText(data),
     ...shown === "" && { secretHashes: secretHashesOf(data), secretHashesSha256: sha256 },

@@ -113,6 +113,8 @@ import {
   INSTALL_DISK_SOURCES,
 } from "../install/install_disk_check.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
+import { type AddressFacts, updateAddresses, withAddressUpdate } from "./address_update.ts";
+import { CONTROL_PLANE_ADDRESSES } from "../../config/generate/worker_route.ts";
 
 /** The Talos calls of this controller. */
 export type ConfigPort =
@@ -134,6 +136,7 @@ export interface ConfigStatusPorts extends ImagePorts {
 const INPUTS = {
   config: one(ClusterMachineConfig),
   current: one(ClusterMachineConfigStatus),
+  controlPlanes: CONTROL_PLANE_ADDRESSES,
   status: PRESENT_STATUS,
   cluster: derived({ found: parent(Cluster, LABEL_CLUSTER) }, ({ found }) => found?.metadata),
   installation: one(MachineInstallation),
@@ -233,6 +236,8 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
           return await tryConfig(ports.talos, action, facts, signal);
         case "trial":
           return await applyInTryMode(ports.talos, action, signal);
+        case "addresses":
+          return await updateAddresses(ports.talos, action, facts, signal);
         case "apply":
           if (facts.stage === Stage.MACHINE_STAGE_MAINTENANCE && facts.config?.spec.installDisk) {
             await facts.checkDisk(action.target, facts.config.spec.installDisk, signal);
@@ -252,7 +257,7 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
 /** Decides the next call to the machine. */
 export function planClusterMachineConfigStatus(
   machine: Resource<typeof ClusterMachine>,
-  facts: ApplyFacts & GateFacts & ImportFacts & DriftFacts & RunningConfigFacts,
+  facts: AddressFacts & GateFacts & ImportFacts & DriftFacts & RunningConfigFacts,
 ): Plan<typeof ClusterMachineConfigStatus, ConfigAction> {
   if (facts.removal !== undefined) return planRemoval(machine, facts, facts.removal);
   if (facts.current?.spec.removal !== undefined) {
@@ -264,9 +269,10 @@ export function planClusterMachineConfigStatus(
   // The node goes back into service when the change is complete, or is given up.
   const isOver = plan.kind === "write" && plan.spec.gate !== GateState.PENDING &&
     (plan.spec.disruptionTicket || plan.spec.undrainedReason);
-  return isOver
+  const next = isOver
     ? { ...plan, spec: { ...plan.spec, disruptionTicket: "", undrainedReason: "" } }
     : withdrawCanaryDrain(machine, facts, plan) ?? plan;
+  return withAddressUpdate(machine, facts, next);
 }
 
 /**

@@ -10,7 +10,6 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { createHash } from "node:crypto";
 import type { Found } from "../../../lib/cosi/inputs.ts";
 import type { SpecOf } from "../../../lib/cosi/resource.ts";
 import { mapStrings } from "../../../lib/lang/secret_references.ts";
@@ -30,6 +29,12 @@ import {
   redactedText,
   secretHashesOf,
 } from "../../config/config_text.ts";
+import {
+  appliedTextSha256,
+  findAddressUpdate,
+  hashText,
+  wasAppliedLast,
+} from "../../config/config_hash.ts";
 
 type Status = SpecOf<typeof ClusterMachineConfigStatus>;
 
@@ -41,8 +46,12 @@ const JOIN_DOCUMENTS = /^(?:SideroLink|EventSink|KmsgLog)Config\b/;
 
 /** Whether a running configuration with this hash tells nothing new. */
 export function isExpected(status: Status, sha256: string): boolean {
-  return sha256 === (status.drift?.sha256 ?? status.clusterMachineConfigSha256) ||
-    sha256 === status.applyingSha256 || status.expectedSha256s.includes(sha256);
+  return [
+    status.drift?.sha256 ?? appliedTextSha256(status),
+    status.applyingSha256,
+    findAddressUpdate(status)?.sendingSha256,
+    ...status.expectedSha256s,
+  ].includes(sha256);
 }
 
 /** The expected hashes of a status, with one more. */
@@ -57,7 +66,7 @@ export function compareRunning(
   config: Found<typeof ClusterMachineConfig>,
   running: string,
 ): Partial<Status> | undefined {
-  const sha256 = createHash("sha256").update(running).digest("hex");
+  const sha256 = hashText(running);
   const applied = status.drift?.applied ?? status.redactedCurrentMachineConfig;
   const appliedSha256 = status.drift?.appliedSha256 ?? status.clusterMachineConfigSha256;
   if (!config?.spec.data.length || applied === "" || isExpected(status, sha256)) return undefined;
@@ -66,7 +75,7 @@ export function compareRunning(
   const visible = redacted === ""
     ? ["a document that this server cannot read"]
     : differences(loadConfig(applied), loadConfig(redacted));
-  const isDesired = createHash("sha256").update(data).digest("hex") === appliedSha256;
+  const isDesired = wasAppliedLast(data, status);
   // An adoption and older servers record no hashes.
   const recorded = status.secretHashesSha256 === appliedSha256 ? status.secretHashes : {};
   const hidden = listChangedSecrets(isDesired ? secretHashesOf(data) : recorded, running, redacted);

@@ -28,6 +28,7 @@ import { type ImportFacts, isBeingImported } from "./adoption_plan.ts";
 import type { ApplyFacts } from "./apply_steps.ts";
 import { compareRunning, isExpected } from "./drift.ts";
 import { isSilence, TRIAL_CALL_MS } from "./try_mode_calls.ts";
+import { appliedTextSha256 } from "../../config/config_hash.ts";
 
 /** The inputs of this module. */
 export const DRIFT_INPUTS = {
@@ -94,7 +95,7 @@ export function planDrift(
   });
   const found = unexpectedConfig && compareRunning(current.spec, config, unexpectedConfig);
   if (found) return write(found);
-  const { drift, gate, applyingSha256, expectedSha256s, clusterMachineConfigSha256 } = current.spec;
+  const { drift, gate, applyingSha256, expectedSha256s } = current.spec;
   if (drift !== undefined && isApplied(config.spec.data, current)) {
     // The applied configuration becomes a pending change, which the risk check holds like any other.
     const isDue = applyingSha256 !== "" || !driftHold && isComparable(facts);
@@ -103,7 +104,7 @@ export function planDrift(
   }
   if (applyingSha256 !== "" || !isComparable(facts)) return undefined;
   // From now on, a return to an earlier configuration is drift.
-  const isSettled = gate === GateState.NONE && activeSha256 === clusterMachineConfigSha256;
+  const isSettled = gate === GateState.NONE && activeSha256 === appliedTextSha256(current.spec);
   return isSettled && expectedSha256s.length > 0 ? write({ expectedSha256s: [] }) : undefined;
 }
 

@@ -67,12 +67,13 @@ export async function findWorkersBehind(
     const route = routeInText(spec.redactedCurrentMachineConfig);
     if (route === undefined) continue;
     if (route.addresses.every((address) => others.includes(address))) {
-      progressMs = Math.max(progressMs, spec.lastChange ? instantMs(spec.lastChange.time) : 0);
+      const time = spec.addressUpdate?.time;
+      progressMs = Math.max(progressMs, time ? instantMs(time) : 0);
       continue;
     }
     const status = await reader.find(ClusterMachineStatus, id);
     const canChange = status !== undefined && LABEL_CONNECTED in status.metadata.labels &&
-      !status.spec.isRemoved && status.spec.lastConfigError === "" && spec.drift === undefined &&
+      !status.spec.isRemoved && spec.drift === undefined &&
       findMachineHold(maintenance, id, nowMs)?.kind !== "pause" &&
       machineLockOf((await reader.find(MachineSetNode, id))?.metadata) === undefined;
     if (canChange) machines.push(id);

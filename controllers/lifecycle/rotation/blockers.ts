@@ -9,7 +9,6 @@
  * @module
  */
 
-import { createHash } from "node:crypto";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { formatError } from "../../../lib/base/errors.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
@@ -54,6 +53,7 @@ import type { TalosTarget } from "../../../talos/target.ts";
 import type { OpenDedicatedSession } from "../../../talos/dedicated_session.ts";
 import { TARGET } from "../../shared/talos_target.ts";
 import { CLOCK_LEEWAY_MS, type Rotation, stepOf } from "../../shared/rotation_steps.ts";
+import { hashConfig } from "../../config/config_hash.ts";
 
 /** The dependencies that verify the new CA. */
 export interface VerificationPorts {
@@ -170,7 +170,7 @@ function whyBehind(
   if (applied?.spec.applyingSha256 || applied?.spec.gate) {
     return pending("is applying its configuration");
   }
-  const sha256 = createHash("sha256").update(config.spec.data).digest("hex");
+  const sha256 = hashConfig(config.spec.data, applied?.spec);
   if (applied?.spec.clusterMachineConfigSha256 !== sha256) {
     if (applied?.spec.lastConfigError) return blocked("refuses its configuration");
     const isLocked = ANNOTATION_MACHINE_LOCKED in (node?.metadata.annotations ?? {});

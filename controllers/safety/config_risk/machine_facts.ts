@@ -2,7 +2,6 @@
 
 /** Reads the facts for the risk check of a machine's configuration from the state. @module */
 
-import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { applyPatch, parsePatch, reversePatch } from "diff";
 import { isSameBytes } from "../../../lib/base/bytes.ts";
@@ -62,6 +61,7 @@ import { riskOfValue } from "./values.ts";
 import { LINK_SOURCES, readVirtualIpRisks } from "./virtual_ips.ts";
 import { assumedVolumesOf, hasOwnVolumes, isAssumptionUnsafe } from "./volume_record.ts";
 import { findVolumeRisks, isSameVolume } from "./volumes.ts";
+import { hashConfig } from "../../config/config_hash.ts";
 
 type Status = Resource<typeof ClusterMachineConfigStatus>;
 
@@ -104,13 +104,9 @@ export function appliedOf({ spec }: Status): ConfigSummary {
   return summary;
 }
 
-const HASHES = new WeakMap<Uint8Array, string>();
-
 /** Whether a machine has received a configuration. */
 export function isApplied(config: Uint8Array, status: Status | undefined): boolean {
-  const sha256 = HASHES.get(config) ?? createHash("sha256").update(config).digest("hex");
-  HASHES.set(config, sha256);
-  return sha256 === status?.spec.clusterMachineConfigSha256;
+  return hashConfig(config, status?.spec) === status?.spec.clusterMachineConfigSha256;
 }
 
 function configBeforeLastChange(status: Status): string | undefined {

@@ -2,7 +2,6 @@
 
 /** Where a machine is in a configuration change. @module */
 
-import { createHash } from "node:crypto";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import type {
   ClusterMachineConfig,
@@ -11,6 +10,7 @@ import type {
 import type { ConfigVerification } from "../../../resources/config/config_verification.ts";
 import type { SettingChange, Settings } from "../../../talos/config/effects/settings.ts";
 import { desiredSettings, findDeferred, runningSettings } from "../probes/deferred.ts";
+import { hashConfig } from "../../config/config_hash.ts";
 
 /** The stored inputs of a verification. */
 export interface VerificationInputs {
@@ -31,19 +31,11 @@ export interface Progress {
   readonly isNeeded: boolean;
 }
 
-const SHA256 = new WeakMap<Uint8Array, string>();
-
-function sha256Of(data: Uint8Array): string {
-  const hash = SHA256.get(data) ?? createHash("sha256").update(data).digest("hex");
-  SHA256.set(data, hash);
-  return hash;
-}
-
 export function progressOf({ config, applied, current }: VerificationInputs): Progress {
   const running = applied?.spec.clusterMachineConfigSha256 ?? "";
   const data = config?.spec.data ?? new Uint8Array();
   // Without a valid configuration, the machine keeps the one that it has.
-  const sha256 = data.length === 0 || running === "" ? running : sha256Of(data);
+  const sha256 = data.length === 0 || running === "" ? running : hashConfig(data, applied?.spec);
   const deferred = applied === undefined || sha256 === running ? [] : findDeferred(data, applied);
   return {
     sha256,

@@ -34,6 +34,7 @@ import {
   type VerificationPlan,
   write,
 } from "./verification_facts.ts";
+import { hashText } from "../../config/config_hash.ts";
 
 /** Plans the ConfigVerification of a machine. Probe pods never outlive the need for them. */
 export function planVerification(machine: Member, facts: VerificationFacts): VerificationPlan {
@@ -101,7 +102,8 @@ function hasFailedWith({ sha256, isApplied }: Progress, facts: VerificationFacts
   const { trial, applyingSha256 } = facts.applied?.spec ?? {};
   return isApplied
     ? facts.failedSha256 === sha256 || facts.slotState.machineLock !== undefined
-    : trial?.step === TrialStep.UNDONE && applyingSha256 === sha256;
+    : trial?.step === TrialStep.UNDONE &&
+      applyingSha256 === hashText(facts.config?.spec.data ?? "");
 }
 
 /** The changes since the last configuration that passed. A reverted one keeps its old value for the next. */

@@ -25,6 +25,7 @@ import {
 } from "../../../talos/config/effects/settings.ts";
 import { isEtcdMember } from "../etcd/etcd_health.ts";
 import { documentsOf, redactedText, secretHashesOf } from "../../config/config_text.ts";
+import { CONTROL_PLANE_ENTRIES_EFFECT } from "../../../talos/config/effects/table.ts";
 
 type Applied = Resource<typeof ClusterMachineConfigStatus>;
 
@@ -53,7 +54,7 @@ function compare(config: Uint8Array, status: Applied): Comparison {
   if (known?.applied === applied) return known;
   const running = runningSettings(status, secretHashesOf(config));
   const changes = onTalos(
-    changesBetween(running, desiredSettings(config)),
+    changesBetween(running, desiredSettings(config)).filter((change) => !isAddressUpdate(change)),
     status.spec.talosVersion,
   );
   const deferred = changes
@@ -64,6 +65,11 @@ function compare(config: Uint8Array, status: Applied): Comparison {
   const comparison = { applied, changes, deferred };
   KNOWN.set(config, comparison);
   return comparison;
+}
+
+/** A worker gets new control plane addresses outside any rollout. */
+function isAddressUpdate({ effect, before, after }: SettingChange): boolean {
+  return effect === CONTROL_PLANE_ENTRIES_EFFECT && before !== "" && after !== "";
 }
 
 /** A secret that may have changed is enough for probes, but not for a reboot. */

@@ -18,7 +18,10 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/controller_state.proto.
  */
 export const file_batuta_controller_state: GenFile = /*@__PURE__*/
-  fileDesc("Ch1iYXR1dGEvY29udHJvbGxlcl9zdGF0ZS5wcm90bxIGYmF0dXRhIn0KC0NvbmZpZ1RyaWFsEh8KBHN0ZXAYASABKA4yES5iYXR1dGEuVHJpYWxTdGVwEikKBXNpbmNlGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIRCglsZW5ndGhfbXMYAyABKA0SDwoHYXR0ZW1wdBgEIAEoDSJaChBMYXN0Q29uZmlnQ2hhbmdlEg4KBnNoYTI1NhgBIAEoCRIoCgR0aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIMCgRkaWZmGAMgASgJIlMKC0ltcG9ydENoZWNrEg8KB3ZlcnNpb24YASABKA0SEwoLZGlmZmVyZW5jZXMYAiADKAkSDwoHcmVib290cxgDIAEoCBINCgVlcnJvchgEIAEoCSJsCgtDb25maWdEcmlmdBIOCgZzaGEyNTYYASABKAkSEAoIc2V0dGluZ3MYAiADKAkSEgoKaXNfcGFydGlhbBgDIAEoCBIWCg5hcHBsaWVkX3NoYTI1NhgEIAEoCRIPCgdhcHBsaWVkGAUgASgJIiAKDkNvbmZpZ0hhc2hTcGVjEg4KBnNoYTI1NhgBIAEoCSLjAQoOTWFjaGluZVJlbW92YWwSIQoEc3RlcBgBIAEoDjITLmJhdHV0YS5SZW1vdmFsU3RlcBIpCgVzaW5jZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASGgoNcmVzZXRfaW5fYm9vdBgEIAEoCUgAiAEBEiwKCHJlc2V0X2F0GAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBITCgtyZXNldF9ib290cxgGIAEoDRISCgppc19jbGVhcmVkGAcgASgIQhAKDl9yZXNldF9pbl9ib290IigKEk91dE9mU2VydmljZVN0YXR1cxISCgpoYWRfZmFpbGVkGAEgASgIIkwKD1N0YXJ0ZWRSb3RhdGlvbhIPCgdyZXF1ZXN0GAEgASgJEigKBHRpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIo4BChFDb21wb25lbnRWZXJzaW9ucxI5Cgh2ZXJzaW9ucxgBIAMoCzInLmJhdHV0YS5Db21wb25lbnRWZXJzaW9ucy5WZXJzaW9uc0VudHJ5Eg0KBWtub3duGAIgAygJGi8KDVZlcnNpb25zRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASI1ChBFYXJsaWVyU2NoZW1hdGljEhUKDXNldHRpbmdzX2hhc2gYASABKAkSCgoCaWQYAiABKAkicwoOUGxhdGZvcm1MYWJlbHMSMgoGbGFiZWxzGAEgAygLMiIuYmF0dXRhLlBsYXRmb3JtTGFiZWxzLkxhYmVsc0VudHJ5Gi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEizQEKDENvbmZpZ09yaWdpbhIVCg1pbnB1dHNfc2hhMjU2GAEgASgJEhYKDnJlZnVzZWRfc2hhMjU2GAIgASgJEhMKC2lzX291dGRhdGVkGAMgASgIEhAKCHJlcGxhY2VkGAQgASgMEh4KFnJlcGxhY2VkX2lucHV0c19zaGEyNTYYBSABKAkSGgoSa25vd25fZHJpZnRfc2hhMjU2GAYgASgJEhUKDWlzX2ZpcnN0X3N0ZXAYFCABKAgSFAoMaGVsZF9wYXRjaGVzGAcgAygJInkKDE93bkFkZHJlc3NlcxI3CgpieV9tYWNoaW5lGAEgAygLMiMuYmF0dXRhLk93bkFkZHJlc3Nlcy5CeU1hY2hpbmVFbnRyeRowCg5CeU1hY2hpbmVFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIk4KCENsYWltYW50EgwKBHV1aWQYASABKAkSEgoKcHVibGljX2tleRgCIAEoCRIPCgdhZGRyZXNzGAMgASgJEg8KB2lzX2NvcHkYBCABKAgqWgoLU2xvdFJlcXVlc3QSFQoRU0xPVF9SRVFVRVNUX05PTkUQABIYChRTTE9UX1JFUVVFU1RfSEVBTFRIWRABEhoKFlNMT1RfUkVRVUVTVF9VTkhFQUxUSFkQAiplCglHYXRlU3RhdGUSEwoPR0FURV9TVEFURV9OT05FEAASFgoSR0FURV9TVEFURV9QRU5ESU5HEAESFgoSR0FURV9TVEFURV9TS0lQUEVEEAISEwoPR0FURV9TVEFURV9MT1NUEAMqfQoJVHJpYWxTdGVwEhIKDlRSSUFMX1NURVBfRFVFEAASEwoPVFJJQUxfU1RFUF9TRU5UEAESFQoRVFJJQUxfU1RFUF9TSUxFTlQQAhIZChVUUklBTF9TVEVQX1VOUkVTT0xWRUQQAxIVChFUUklBTF9TVEVQX1VORE9ORRAEKrEBCgtSZW1vdmFsU3RlcBIVChFSRU1PVkFMX1NURVBfTk9ORRAAEhcKE1JFTU9WQUxfU1RFUF9DT1JET04QARIWChJSRU1PVkFMX1NURVBfRFJBSU4QAhIVChFSRU1PVkFMX1NURVBfRVRDRBADEhYKElJFTU9WQUxfU1RFUF9SRVNFVBAEEhUKEVJFTU9WQUxfU1RFUF9OT0RFEAUSFAoQUkVNT1ZBTF9TVEVQX0VORBAGKvUBCgxSb3RhdGlvblN0ZXASFgoSUk9UQVRJT05fU1RFUF9OT05FEAASHgoaUk9UQVRJT05fU1RFUF9BQ0NFUFRfRklSU1QQARIYChRST1RBVElPTl9TVEVQX0FDQ0VQVBACEh0KGVJPVEFUSU9OX1NURVBfSVNTVUVfRklSU1QQAxIXChNST1RBVElPTl9TVEVQX0lTU1VFEAQSHAoYUk9UQVRJT05fU1RFUF9EUk9QX0ZJUlNUEAUSJQohUk9UQVRJT05fU1RFUF9EUk9QX0NPTlRST0xfUExBTkVTEAYSFgoSUk9UQVRJT05fU1RFUF9EUk9QEAdiBnByb3RvMw", [file_google_protobuf_timestamp]);
+  fileDesc(
+    "Ch1iYXR1dGEvY29udHJvbGxlcl9zdGF0ZS5wcm90bxIGYmF0dXRhIn0KC0NvbmZpZ1RyaWFsEh8KBHN0ZXAYASABKA4yES5iYXR1dGEuVHJpYWxTdGVwEikKBXNpbmNlGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIRCglsZW5ndGhfbXMYAyABKA0SDwoHYXR0ZW1wdBgEIAEoDSJaChBMYXN0Q29uZmlnQ2hhbmdlEg4KBnNoYTI1NhgBIAEoCRIoCgR0aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIMCgRkaWZmGAMgASgJIlMKC0ltcG9ydENoZWNrEg8KB3ZlcnNpb24YASABKA0SEwoLZGlmZmVyZW5jZXMYAiADKAkSDwoHcmVib290cxgDIAEoCBINCgVlcnJvchgEIAEoCSJsCgtDb25maWdEcmlmdBIOCgZzaGEyNTYYASABKAkSEAoIc2V0dGluZ3MYAiADKAkSEgoKaXNfcGFydGlhbBgDIAEoCBIWCg5hcHBsaWVkX3NoYTI1NhgEIAEoCRIPCgdhcHBsaWVkGAUgASgJIpcBCg1BZGRyZXNzVXBkYXRlEhUKDWNvbmZpZ19zaGEyNTYYASABKAkSGAoQaGFzaGVkX2FkZHJlc3NlcxgCIAMoCRITCgt0ZXh0X3NoYTI1NhgDIAEoCRIWCg5zZW5kaW5nX3NoYTI1NhgEIAEoCRIoCgR0aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIgCg5Db25maWdIYXNoU3BlYxIOCgZzaGEyNTYYASABKAki4wEKDk1hY2hpbmVSZW1vdmFsEiEKBHN0ZXAYASABKA4yEy5iYXR1dGEuUmVtb3ZhbFN0ZXASKQoFc2luY2UYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhoKDXJlc2V0X2luX2Jvb3QYBCABKAlIAIgBARIsCghyZXNldF9hdBgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEwoLcmVzZXRfYm9vdHMYBiABKA0SEgoKaXNfY2xlYXJlZBgHIAEoCEIQCg5fcmVzZXRfaW5fYm9vdCIoChJPdXRPZlNlcnZpY2VTdGF0dXMSEgoKaGFkX2ZhaWxlZBgBIAEoCCJMCg9TdGFydGVkUm90YXRpb24SDwoHcmVxdWVzdBgBIAEoCRIoCgR0aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCKOAQoRQ29tcG9uZW50VmVyc2lvbnMSOQoIdmVyc2lvbnMYASADKAsyJy5iYXR1dGEuQ29tcG9uZW50VmVyc2lvbnMuVmVyc2lvbnNFbnRyeRINCgVrbm93bhgCIAMoCRovCg1WZXJzaW9uc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiNQoQRWFybGllclNjaGVtYXRpYxIVCg1zZXR0aW5nc19oYXNoGAEgASgJEgoKAmlkGAIgASgJInMKDlBsYXRmb3JtTGFiZWxzEjIKBmxhYmVscxgBIAMoCzIiLmJhdHV0YS5QbGF0Zm9ybUxhYmVscy5MYWJlbHNFbnRyeRotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIs0BCgxDb25maWdPcmlnaW4SFQoNaW5wdXRzX3NoYTI1NhgBIAEoCRIWCg5yZWZ1c2VkX3NoYTI1NhgCIAEoCRITCgtpc19vdXRkYXRlZBgDIAEoCBIQCghyZXBsYWNlZBgEIAEoDBIeChZyZXBsYWNlZF9pbnB1dHNfc2hhMjU2GAUgASgJEhoKEmtub3duX2RyaWZ0X3NoYTI1NhgGIAEoCRIVCg1pc19maXJzdF9zdGVwGBQgASgIEhQKDGhlbGRfcGF0Y2hlcxgHIAMoCSJ5CgxPd25BZGRyZXNzZXMSNwoKYnlfbWFjaGluZRgBIAMoCzIjLmJhdHV0YS5Pd25BZGRyZXNzZXMuQnlNYWNoaW5lRW50cnkaMAoOQnlNYWNoaW5lRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJOCghDbGFpbWFudBIMCgR1dWlkGAEgASgJEhIKCnB1YmxpY19rZXkYAiABKAkSDwoHYWRkcmVzcxgDIAEoCRIPCgdpc19jb3B5GAQgASgIKloKC1Nsb3RSZXF1ZXN0EhUKEVNMT1RfUkVRVUVTVF9OT05FEAASGAoUU0xPVF9SRVFVRVNUX0hFQUxUSFkQARIaChZTTE9UX1JFUVVFU1RfVU5IRUFMVEhZEAIqZQoJR2F0ZVN0YXRlEhMKD0dBVEVfU1RBVEVfTk9ORRAAEhYKEkdBVEVfU1RBVEVfUEVORElORxABEhYKEkdBVEVfU1RBVEVfU0tJUFBFRBACEhMKD0dBVEVfU1RBVEVfTE9TVBADKn0KCVRyaWFsU3RlcBISCg5UUklBTF9TVEVQX0RVRRAAEhMKD1RSSUFMX1NURVBfU0VOVBABEhUKEVRSSUFMX1NURVBfU0lMRU5UEAISGQoVVFJJQUxfU1RFUF9VTlJFU09MVkVEEAMSFQoRVFJJQUxfU1RFUF9VTkRPTkUQBCqxAQoLUmVtb3ZhbFN0ZXASFQoRUkVNT1ZBTF9TVEVQX05PTkUQABIXChNSRU1PVkFMX1NURVBfQ09SRE9OEAESFgoSUkVNT1ZBTF9TVEVQX0RSQUlOEAISFQoRUkVNT1ZBTF9TVEVQX0VUQ0QQAxIWChJSRU1PVkFMX1NURVBfUkVTRVQQBBIVChFSRU1PVkFMX1NURVBfTk9ERRAFEhQKEFJFTU9WQUxfU1RFUF9FTkQQBir1AQoMUm90YXRpb25TdGVwEhYKElJPVEFUSU9OX1NURVBfTk9ORRAAEh4KGlJPVEFUSU9OX1NURVBfQUNDRVBUX0ZJUlNUEAESGAoUUk9UQVRJT05fU1RFUF9BQ0NFUFQQAhIdChlST1RBVElPTl9TVEVQX0lTU1VFX0ZJUlNUEAMSFwoTUk9UQVRJT05fU1RFUF9JU1NVRRAEEhwKGFJPVEFUSU9OX1NURVBfRFJPUF9GSVJTVBAFEiUKIVJPVEFUSU9OX1NURVBfRFJPUF9DT05UUk9MX1BMQU5FUxAGEhYKElJPVEFUSU9OX1NURVBfRFJPUBAHYgZwcm90bzM",
+    [file_google_protobuf_timestamp],
+  );
 
 /**
  * A configuration in Talos's try mode.
@@ -171,6 +174,56 @@ export const ConfigDriftSchema: GenMessage<ConfigDrift> = /*@__PURE__*/
   messageDesc(file_batuta_controller_state, 3);
 
 /**
+ * The state of a worker whose control plane addresses have changed. They do not change the hash of
+ * its configuration.
+ *
+ * @generated from message batuta.AddressUpdate
+ */
+export type AddressUpdate = Message<"batuta.AddressUpdate"> & {
+  /**
+   * The applied configuration that the other fields belong to.
+   *
+   * @generated from field: string config_sha256 = 1;
+   */
+  configSha256: string;
+
+  /**
+   * The addresses with which the worker's configurations are hashed.
+   *
+   * @generated from field: repeated string hashed_addresses = 2;
+   */
+  hashedAddresses: string[];
+
+  /**
+   * The hash of the exact text that the worker runs.
+   *
+   * @generated from field: string text_sha256 = 3;
+   */
+  textSha256: string;
+
+  /**
+   * The hash of a text with other addresses that may have been sent, and is not confirmed.
+   *
+   * @generated from field: string sending_sha256 = 4;
+   */
+  sendingSha256: string;
+
+  /**
+   * When the worker last got other addresses.
+   *
+   * @generated from field: google.protobuf.Timestamp time = 5;
+   */
+  time?: Timestamp | undefined;
+};
+
+/**
+ * Describes the message batuta.AddressUpdate.
+ * Use `create(AddressUpdateSchema)` to create a new message.
+ */
+export const AddressUpdateSchema: GenMessage<AddressUpdate> = /*@__PURE__*/
+  messageDesc(file_batuta_controller_state, 4);
+
+/**
  * Stands for the active configuration of a machine, which has secrets.
  *
  * @generated from message batuta.ConfigHashSpec
@@ -187,7 +240,7 @@ export type ConfigHashSpec = Message<"batuta.ConfigHashSpec"> & {
  * Use `create(ConfigHashSpecSchema)` to create a new message.
  */
 export const ConfigHashSpecSchema: GenMessage<ConfigHashSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_controller_state, 4);
+  messageDesc(file_batuta_controller_state, 5);
 
 /**
  * @generated from message batuta.MachineRemoval
@@ -233,7 +286,7 @@ export type MachineRemoval = Message<"batuta.MachineRemoval"> & {
  * Use `create(MachineRemovalSchema)` to create a new message.
  */
 export const MachineRemovalSchema: GenMessage<MachineRemoval> = /*@__PURE__*/
-  messageDesc(file_batuta_controller_state, 5);
+  messageDesc(file_batuta_controller_state, 6);
 
 /**
  * A member that is out of service. Its DisruptionRequest has the user's decision and the reason.
@@ -254,7 +307,7 @@ export type OutOfServiceStatus = Message<"batuta.OutOfServiceStatus"> & {
  * Use `create(OutOfServiceStatusSchema)` to create a new message.
  */
 export const OutOfServiceStatusSchema: GenMessage<OutOfServiceStatus> = /*@__PURE__*/
-  messageDesc(file_batuta_controller_state, 6);
+  messageDesc(file_batuta_controller_state, 7);
 
 /**
  * @generated from message batuta.StartedRotation
@@ -276,7 +329,7 @@ export type StartedRotation = Message<"batuta.StartedRotation"> & {
  * Use `create(StartedRotationSchema)` to create a new message.
  */
 export const StartedRotationSchema: GenMessage<StartedRotation> = /*@__PURE__*/
-  messageDesc(file_batuta_controller_state, 7);
+  messageDesc(file_batuta_controller_state, 8);
 
 /**
  * @generated from message batuta.ComponentVersions
@@ -302,7 +355,7 @@ export type ComponentVersions = Message<"batuta.ComponentVersions"> & {
  * Use `create(ComponentVersionsSchema)` to create a new message.
  */
 export const ComponentVersionsSchema: GenMessage<ComponentVersions> = /*@__PURE__*/
-  messageDesc(file_batuta_controller_state, 8);
+  messageDesc(file_batuta_controller_state, 9);
 
 /**
  * @generated from message batuta.EarlierSchematic
@@ -324,7 +377,7 @@ export type EarlierSchematic = Message<"batuta.EarlierSchematic"> & {
  * Use `create(EarlierSchematicSchema)` to create a new message.
  */
 export const EarlierSchematicSchema: GenMessage<EarlierSchematic> = /*@__PURE__*/
-  messageDesc(file_batuta_controller_state, 9);
+  messageDesc(file_batuta_controller_state, 10);
 
 /**
  * @generated from message batuta.PlatformLabels
@@ -341,7 +394,7 @@ export type PlatformLabels = Message<"batuta.PlatformLabels"> & {
  * Use `create(PlatformLabelsSchema)` to create a new message.
  */
 export const PlatformLabelsSchema: GenMessage<PlatformLabels> = /*@__PURE__*/
-  messageDesc(file_batuta_controller_state, 10);
+  messageDesc(file_batuta_controller_state, 11);
 
 /**
  * The user inputs that a stored machine configuration belongs to.
@@ -407,7 +460,7 @@ export type ConfigOrigin = Message<"batuta.ConfigOrigin"> & {
  * Use `create(ConfigOriginSchema)` to create a new message.
  */
 export const ConfigOriginSchema: GenMessage<ConfigOrigin> = /*@__PURE__*/
-  messageDesc(file_batuta_controller_state, 11);
+  messageDesc(file_batuta_controller_state, 12);
 
 /**
  * The addresses at which workers reach their control planes without the server.
@@ -426,7 +479,7 @@ export type OwnAddresses = Message<"batuta.OwnAddresses"> & {
  * Use `create(OwnAddressesSchema)` to create a new message.
  */
 export const OwnAddressesSchema: GenMessage<OwnAddresses> = /*@__PURE__*/
-  messageDesc(file_batuta_controller_state, 12);
+  messageDesc(file_batuta_controller_state, 13);
 
 /**
  * One boot of a refused machine that has presented the node token of a cluster member.
@@ -466,7 +519,7 @@ export type Claimant = Message<"batuta.Claimant"> & {
  * Use `create(ClaimantSchema)` to create a new message.
  */
 export const ClaimantSchema: GenMessage<Claimant> = /*@__PURE__*/
-  messageDesc(file_batuta_controller_state, 13);
+  messageDesc(file_batuta_controller_state, 14);
 
 /**
  * Whether a machine asks for a rollout slot, and its health. Unhealthy machines go first.
@@ -675,4 +728,3 @@ export enum RotationStep {
  */
 export const RotationStepSchema: GenEnum<RotationStep> = /*@__PURE__*/
   enumDesc(file_batuta_controller_state, 4);
-

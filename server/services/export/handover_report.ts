@@ -2,7 +2,6 @@
 
 /** The checks that a detach and a move share: nothing else may be acting on the cluster. @module */
 
-import { createHash } from "node:crypto";
 import { sh } from "../../../lib/base/shell.ts";
 import { Slicer } from "../../../lib/base/slicer.ts";
 import { listedNames } from "../../../lib/base/words.ts";
@@ -24,6 +23,7 @@ import {
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { configOfMachine, nameOfMachine } from "./machines.ts";
+import { hashConfig } from "../../../controllers/config/config_hash.ts";
 
 /** Sentences for the user. */
 export interface Report {
@@ -74,7 +74,7 @@ function hasPendingChange(state: StateView, { metadata }: Resource<typeof Cluste
   if (metadata.phase !== "running" || !config || !applied || config.generationError) return true;
   return Boolean(applied.spec.applyingSha256 || applied.spec.gate) ||
     applied.spec.clusterMachineConfigSha256 !==
-      createHash("sha256").update(config.data).digest("hex");
+      hashConfig(config.data, applied.spec);
 }
 
 function* findInMachine(

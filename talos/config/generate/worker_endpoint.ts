@@ -15,6 +15,7 @@ import { SERVER_TUNNEL_ADDRESS, WORKER_API_PORT } from "../../../lib/base/tunnel
 import { type Draft, put, read, take } from "../convert/draft.ts";
 import { MAIN_KIND } from "../schema/schema.ts";
 import { pickList } from "../validate/checks.ts";
+import { writeYaml } from "../../../lib/lang/yaml/write.ts";
 
 /** The name. Each worker defines it for itself, so it is the same in all clusters. */
 export const CONTROL_PLANE_HOST = "control-plane.batuta.internal";
@@ -80,4 +81,27 @@ export function routeInText(config: string): WorkerRoute | undefined {
   if (all.length === 0) return undefined;
   const addresses = all.filter((address) => address !== SERVER_TUNNEL_ADDRESS);
   return { addresses, usesName: config.includes(WORKER_ENDPOINT) };
+}
+
+const ALIAS = `\\n +aliases:\\n +- ${RegExp.escape(CONTROL_PLANE_HOST)}\\n`;
+
+/** Captures the control planes' entries, and the text around the address of the server's entry. */
+const ENTRIES = new RegExp(
+  `^((?: *- ip: \\S+${ALIAS})*)( *- ip: )(?=${SERVER_TUNNEL_ADDRESS}(${ALIAS}))`,
+  "m",
+);
+
+/** The control planes that {@linkcode withAddresses} would replace; absent if it finds no entries. */
+export function addressesInText(config: string): readonly string[] | undefined {
+  const entries = config.includes(CONTROL_PLANE_HOST) ? ENTRIES.exec(config)?.[1] : undefined;
+  return entries === undefined ? undefined : routeInText(entries)?.addresses ?? [];
+}
+
+/** Replaces the control planes in a printed configuration, and keeps every other byte. */
+export function withAddresses(config: string, controlPlanes: readonly string[]): string {
+  return config.replace(
+    ENTRIES,
+    (_match, _entries, prefix: string, alias: string) =>
+      controlPlanes.map((ip) => prefix + writeYaml(ip).trimEnd() + alias).join("") + prefix,
+  );
 }
