@@ -5,9 +5,11 @@
 import type { JsonObject } from "@bufbuild/protobuf";
 import { systemClock } from "../../lib/base/clock.ts";
 import { CodedError, formatError } from "../../lib/base/errors.ts";
-import type { ApplyRequest, TaskEvent } from "../../proto/gen/soul/keeper_pb.ts";
+import type { ApplyRequest, PluginRequest, TaskEvent } from "../../proto/gen/soul/keeper_pb.ts";
+import { FILE_DOWNLOAD } from "../../soulstack/destiny/modules/file_streams.ts";
 import { resumeWithinMs } from "../../soulstack/destiny/modules/restart_states.ts";
 import { factsToJson } from "../../soulstack/destiny/modules/wire.ts";
+import type { Chunk } from "../../soulstack/keeper/sources/streamed_files.ts";
 import { type AgentConnection, connectToAgent } from "../../soulstack/ssh/connection.ts";
 import { processOf } from "./child_process.ts";
 import { answerPluginRequest } from "./plugin_executables.ts";
@@ -15,7 +17,10 @@ import { answerPluginRequest } from "./plugin_executables.ts";
 /** Opens another connection to the same host. `signal` aborts when the time for it is over. */
 export type Reconnect = (signal: AbortSignal) => Promise<AgentConnection>;
 
-type Request = Pick<ApplyRequest, "passage" | "dryRun" | "tasks">;
+interface Request extends Pick<ApplyRequest, "passage" | "dryRun" | "tasks"> {
+  /** Reads a part of a large file that one of the tasks copies. */
+  readonly readFilePart?: (part: PluginRequest) => Promise<Chunk>;
+}
 
 const RECONNECT_PAUSE_MS = 2000;
 
@@ -92,7 +97,7 @@ export class Agent implements AsyncDisposable {
   }
 
   async #send(
-    request: Request,
+    { readFilePart, ...request }: Request,
     signal: AbortSignal,
     onEvent: (event: TaskEvent) => void,
   ): Promise<string | undefined> {
@@ -111,12 +116,10 @@ export class Agent implements AsyncDisposable {
         if (payload.case === "runResult") return undefined;
         if (payload.case === "taskEvent") onEvent(payload.value);
         if (payload.case === "pluginRequest") {
-          send({
-            payload: {
-              case: "pluginChunk",
-              value: await answerPluginRequest(payload.value, request.tasks),
-            },
-          });
+          const value = readFilePart && payload.value.sha256.startsWith(FILE_DOWNLOAD)
+            ? await readFilePart(payload.value)
+            : await answerPluginRequest(payload.value, request.tasks);
+          send({ payload: { case: "pluginChunk", value } });
         }
       }
     } finally {

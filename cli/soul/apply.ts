@@ -7,10 +7,11 @@
  * @module
  */
 
-import { findingsOf } from "../../soulstack/destiny/finding.ts";
+import { type Finding, findingsOf } from "../../soulstack/destiny/finding.ts";
 import type { Plan, RunSpec } from "../../soulstack/destiny/plan/plan.ts";
 import { Run, type RunAction, validateRunSpec } from "../../soulstack/destiny/plan/run.ts";
 import { parseTags } from "../../soulstack/destiny/plan/tags.ts";
+import type { Files } from "../../soulstack/destiny/source/sources.ts";
 import { fromJson, mapOf } from "../../soulstack/destiny/value.ts";
 import { usageError } from "../usage.ts";
 import { Agent } from "./agent.ts";
@@ -31,6 +32,10 @@ const HINTS: Readonly<Record<string, string>> = {
   destiny_missing: ": put the destiny in or next to the service folder, or pass it with --destiny",
   secret_missing: "; secrets come from --secrets FILE",
 };
+
+function withHint(finding: Finding): Finding {
+  return { ...finding, message: finding.message + (HINTS[finding.code] ?? "") };
+}
 
 /**
  * Applies the service or destiny in a folder, and returns the exit code. `child` is the agent of
@@ -54,9 +59,12 @@ export async function apply(
   if (options.listHosts) return listHosts(targets, progress);
   using _lock = options.state === undefined || isDry ? undefined : lockState(options.state);
   let [run, hosts, signal, journal]: [Run?, Connected?, AbortSignal?, JournalFile?] = [];
+  let sources: Files;
   try {
+    const { files, ...spec } = readRunSpec(path, scenario, options, progress);
+    sources = files;
     const order = {
-      ...readRunSpec(path, scenario, options, progress),
+      ...spec,
       secrets: readSecrets(options.secrets),
       tags: parseTags(options.tags, options.skipTags),
       nowMs: Date.now(),
@@ -89,12 +97,7 @@ export async function apply(
     );
     checkLocal(run.plan);
   } catch (error) {
-    progress.findings(
-      findingsOf(error).map((each) => ({
-        ...each,
-        message: each.message + (HINTS[each.code] ?? ""),
-      })),
-    );
+    progress.findings(findingsOf(error).map(withHint));
     return EXIT.refused;
   }
   progress.note(titleOf(run.plan));
@@ -102,7 +105,7 @@ export async function apply(
     journal,
     options,
     progress,
-    drive(run, hosts.reach, journal, progress, signal),
+    drive(run, { reach: hosts.reach, sources }, journal, progress, signal),
   );
   if (end.kind === "commit") saveState(run.plan, end, hosts, options, progress);
   return conclude(end, options, progress);

@@ -4,10 +4,16 @@
 
 import { systemClock } from "../../lib/base/clock.ts";
 import { nextTick } from "../../lib/base/tick.ts";
-import type { TaskEvent } from "../../proto/gen/soul/keeper_pb.ts";
+import type { PluginRequest, TaskEvent } from "../../proto/gen/soul/keeper_pb.ts";
 import type { HostRequest } from "../../soulstack/destiny/plan/host_progress.ts";
 import { KEEPER } from "../../soulstack/destiny/plan/results.ts";
 import type { Run, RunAction } from "../../soulstack/destiny/plan/run.ts";
+import type { Files } from "../../soulstack/destiny/source/sources.ts";
+import {
+  fileFinder,
+  type FindFile,
+  StreamedFiles,
+} from "../../soulstack/keeper/sources/streamed_files.ts";
 import type { Agent } from "./agent.ts";
 import type { JournalFile } from "./journal_file.ts";
 import type { Progress } from "./progress.ts";
@@ -33,14 +39,22 @@ export function watchInterrupts(): AbortSignal {
   return stop.signal;
 }
 
+interface Delivery {
+  /** Returns the agent of a host, or the reason why there is none. */
+  readonly reach: (sid: string) => Promise<Agent | string>;
+  /** The sources of the run, from which large files are streamed. */
+  readonly sources: Files;
+}
+
 /** Sends the run's requests to the hosts concurrently. Returns the action that ends the run. */
 export async function drive(
   run: Run,
-  reach: (sid: string) => Promise<Agent | string>,
+  { reach, sources }: Delivery,
   journal: JournalFile,
   progress: Progress,
   signal: AbortSignal,
 ): Promise<RunAction> {
+  const files = new StreamedFiles();
   const send = async ({ sid, passage, delayMs, tasks }: HostRequest) => {
     progress.working(delayMs > 0 ? "retrying" : "running", tasks[0]?.name);
     if (delayMs > 0) await systemClock.sleep(delayMs, signal);
@@ -54,11 +68,14 @@ export async function drive(
       await runKeeperTasks(request, run.plan.secrets, signal, onEvent);
       return run.finish(sid, passage);
     }
+    let find: FindFile | undefined;
+    const readFilePart = (part: PluginRequest) =>
+      files.answer(part, find ??= fileFinder([sources], tasks));
     const agent = signal.aborted ? "the run was interrupted" : await reach(sid);
     if (typeof agent === "string") run.finish(sid, passage, agent, false);
-    else run.finish(sid, passage, await agent.apply(request, signal, onEvent));
+    else run.finish(sid, passage, await agent.apply({ ...request, readFilePart }, signal, onEvent));
   };
-  return await sendAll(run, journal, send);
+  return await sendAll(run, journal, send).finally(() => files[Symbol.dispose]());
 }
 
 /** Stores new work before its requests leave, with one write for all hosts that are ready. */

@@ -15,6 +15,7 @@ import type { Member, Operation, Plan, RunSpec } from "../../soulstack/destiny/p
 import type { ServiceDefinition } from "../../soulstack/destiny/source/definition.ts";
 import type { Scenario } from "../../soulstack/destiny/source/scenario.ts";
 import { COVEN } from "../../soulstack/destiny/source/shapes.ts";
+import type { Files } from "../../soulstack/destiny/source/sources.ts";
 import { mapOf } from "../../soulstack/destiny/value.ts";
 import { usageError } from "../usage.ts";
 import { findEntry, findRoot, readFolders, tidyPath } from "./folders.ts";
@@ -53,13 +54,14 @@ export function readRunSpec(
   scenarioName: string | undefined,
   options: ApplyOptions,
   progress: Progress,
-): Pick<RunSpec, "what" | "input"> {
+): Pick<RunSpec, "what" | "input"> & { readonly files: Files } {
   const root = (findEntry(path) && findRoot(tidyPath(path))) ?? refuseFolder(path);
   const [, inPath] = /^(?:|(?:service|destiny)\.yml|scenario\/([^/]+)(?:\/main\.yml)?)$/.exec(
     relative(root, path),
   ) ?? refuseFolder(path);
   const preferred = options.destiny?.map(tidyPath) ?? [];
-  const { findings, services, destinies } = lint(readFolders([root], preferred), preferred);
+  const files = readFolders([root], preferred);
+  const { findings, services, destinies } = lint(files, preferred);
   if (findings.some(({ severity }) => severity === "error")) throw new SourceError(findings);
   progress.findings(findings);
   const service = services.get(root);
@@ -67,7 +69,7 @@ export function readRunSpec(
   if (service !== undefined) {
     const scenario = chooseScenario(service, scenarioName ?? inPath);
     const input = readInput(scenario.input, ...given);
-    return { input, what: operationOf(service, scenario, input, options) };
+    return { files, input, what: operationOf(service, scenario, input, options) };
   }
   const what = destinies.get(root) ?? refuseFolder(path);
   if (scenarioName ?? options.state ?? options.essence ?? options.name ?? options.upgrade) {
@@ -75,7 +77,7 @@ export function readRunSpec(
       `"${path}" is a destiny (task list): a scenario, --state, --upgrade, --essence and --name apply only to services`,
     );
   }
-  return { what, input: readInput(what.input, ...given) };
+  return { files, what, input: readInput(what.input, ...given) };
 }
 
 function refuseFolder(path: string): never {

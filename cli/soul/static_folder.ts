@@ -4,7 +4,10 @@
 
 import { join, relative } from "node:path";
 import { formatError } from "../../lib/base/errors.ts";
+import { MAX_INLINE_MIB } from "../../soulstack/destiny/modules/file_streams.ts";
 import {
+  createSha256,
+  findSizeFault,
   listStaticFiles,
   type Repository,
   StaticFile,
@@ -18,10 +21,24 @@ function findInfo(path: string): Deno.FileInfo | undefined {
   }
 }
 
+function hashFile(path: string): string {
+  using file = Deno.openSync(path);
+  const [hash, buffer] = [createSha256(), new Uint8Array(1 << 20)];
+  for (let count = file.readSync(buffer); count !== null; count = file.readSync(buffer)) {
+    hash.update(buffer.subarray(0, count));
+  }
+  return hash.digest("hex");
+}
+
 function fileAt(path: string): StaticFile | Error {
   const info = findInfo(path);
   if (!info?.isFile) return new Error("It must be a regular file, or a link to an existing one");
-  return new StaticFile(info.size, ((info.mode ?? 0) & 0o100) !== 0, () => Deno.readFileSync(path));
+  const isExecutable = ((info.mode ?? 0) & 0o100) !== 0;
+  const onDisk = info.size > MAX_INLINE_MIB << 20
+    ? { sha256: () => hashFile(path), open: () => Deno.open(path), offset: 0 }
+    : undefined;
+  return findSizeFault(info.size) ??
+    new StaticFile(info.size, isExecutable, () => Deno.readFileSync(path), onDisk);
 }
 
 /** Returns the files below `folder` by path. Symbolic links must stay inside `root`. */

@@ -20,7 +20,7 @@ import {
 import { MODULE_STATES } from "../destiny/modules/catalogue.ts";
 import { applyRequest } from "./apply_request.ts";
 import { discard } from "./host/disk.ts";
-import { RunMemory } from "./host/host.ts";
+import { type Host, RunMemory } from "./host/host.ts";
 import { runProgram } from "./host/programs.ts";
 
 /** A host or folder that tests apply tasks to. */
@@ -69,6 +69,7 @@ function describeTree(path: string): string {
 /** Creates a temporary folder, with an in-process agent that applies tasks to it. */
 export function openFolder(
   pkgMgr = "",
+  download?: Host["download"],
 ): Target & Disposable & { readonly at: (name: string) => string } {
   const folder = Deno.realPathSync(Deno.makeTempDirSync());
   return {
@@ -79,6 +80,7 @@ export function openFolder(
         os: create(OsFactsSchema, { pkgMgr }),
         isDryRun,
         request: "",
+        ...download && { download },
         memory: new RunMemory(),
         signal: new AbortController().signal,
       };

@@ -54,6 +54,23 @@ async function checkAgent(t: Deno.TestContext, version: string, source: string):
     assert.match(await soulctl(`exec --host ${sid} -- expr 4700 + 11`), /\b4711\b/);
   });
 
+  await t.step("it receives a small file, and a large one needs an upgrade", async () => {
+    const tasks = ["small", "large"].map((name) => ({
+      module: "core.file.copied",
+      params: { source: `files/${name}`, path: `${folder}/copy-${name}` },
+    }));
+    const files = { "files/small": "small", "files/large": "x".repeat(6 << 20) };
+    await stack.register("copy", { ...serviceFiles({ copy: { tasks } }), ...files });
+    await soulctl("incarnation create copy --service copy --coven old");
+    Deno.writeTextFileSync(`${folder}/copy-large`, "old");
+    assert.match(
+      await soulctl("incarnation run copy copy --wait", 1),
+      /too old for copies of more than 5 MiB: upgrade/,
+    );
+    assert.equal(Deno.readTextFileSync(`${folder}/copy-small`), "small");
+    assert.equal(Deno.readTextFileSync(`${folder}/copy-large`), "old");
+  });
+
   if (version !== "0.2.0") return;
   await t.step("a task that needs a newer agent says so", async () => {
     await stack.register(

@@ -4,6 +4,7 @@
 /** Reads sources from real folders and Git repositories, and runs their test cases. */
 
 import { deepStrictEqual, match, ok, strictEqual, throws } from "node:assert";
+import { createHash } from "node:crypto";
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { readFolders, tidyPath } from "../../cli/soul/folders.ts";
@@ -20,6 +21,8 @@ import { hasProgram } from "../support/run_program.ts";
 import { writeFiles } from "../support/write_files.ts";
 
 const BYTES = Uint8Array.from({ length: 256 }, (_, index) => index);
+
+const LARGE = "x".repeat((5 << 20) + 1);
 
 const LINKS = {
   "files/site/linked": "../../shared",
@@ -45,7 +48,7 @@ function writeRepository(root: string): void {
 - {module: core.file.copied, when: has(input.file), params: {path: /a, source: "\${ input.file }"}}
 - {module: core.directory.copied, when: has(input.tree), params: {path: /b, source: "\${ input.tree }"}}`,
     "files/text.yml": "\ufeff${ not: {{ evaluated\r\n",
-    "files/large": "x".repeat((5 << 20) + 1),
+    "files/large": LARGE,
     "files/site/.htaccess": "a",
     "files/site/tests/destiny.yml": "b",
     "files/site/run": "c",
@@ -86,6 +89,8 @@ function checkCopies(files: Files, root: string): void {
     ["core.file.present", { path: "/a", content_base64: BYTES.toBase64() }],
     ["core.directory.present", { path: "/b", files: tree, executables: ["run"] }],
   ]);
+  const stream = `${createHash("sha256").update(LARGE).digest("hex")}:5242881`;
+  deepStrictEqual(send({ file: "files/large" }), [["core.file.present", { path: "/a", stream }]]);
   const refusals = {
     "files/absolute": /out of the repository/,
     "files/outside": /out of the repository/,
@@ -93,7 +98,6 @@ function checkCopies(files: Files, root: string): void {
     "files/git": /".git" folder/,
     "files/dangling": /exist/,
     "files/loop": /form a loop/,
-    "files/large": /5 MiB/,
     "files/site": /use core.directory.copied/,
     "files/nothing": /it is missing/,
     "files/../shared/d": /below files\//,
@@ -192,4 +196,19 @@ assert: { state_changes: { root: /srv } }`,
 
 Deno.test("the test case of the example service passes", () => {
   match(outputOf(join(ROOT, "docs/examples/hello"), { strict: true }), /passed: 1, failed: 0/);
+});
+
+Deno.test("the linter refuses to copy a file of more than 1 GiB", () => {
+  using folder = makeFolder();
+  writeFiles(folder.path, {
+    "destiny.yml": "name: image",
+    "tasks/main.yml": "[{module: core.file.copied, params: {path: /a, source: files/image}}]",
+    "files/image": "",
+  });
+  const findingsAt = (size: number) => {
+    Deno.truncateSync(join(folder.path, "files/image"), size);
+    return lint(readFolders([folder.path], [])).findings.map(formatFinding).join();
+  };
+  strictEqual(findingsAt(2 ** 30), "");
+  match(findingsAt(2 ** 30 + 1), /files\/image": It has 1073741825 bytes, and the limit is 1 GiB/);
 });

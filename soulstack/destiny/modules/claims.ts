@@ -53,9 +53,9 @@ function sshKeys(user: unknown, lines: unknown, isExclusive: boolean): Claim[] {
   return [{ kind: "keys", subject: `the SSH keys of "${user}"`, keys: new Set(keys), isExclusive }];
 }
 
-function directory({ path: place, purge, files, links }: Params): Claim[] {
+function directory({ path: place, purge, files, streams, links }: Params): Claim[] {
   if (purge !== true || typeof files !== "object") return [path(place, false)];
-  const names = [...Object.keys(files ?? {}), ...Object.keys(links ?? {})];
+  const names = [files, streams, links].flatMap((each) => Object.keys(each ?? {}));
   return [path(place, false), { kind: "purge", subject: pathOf(place), names }];
 }
 
@@ -64,7 +64,7 @@ function removal({ path }: Params): Claim[] {
 }
 
 const CLAIMS = new Map(Object.entries<(params: Params) => Claim[]>({
-  "core.file.present": (p) => file(p.path, p.content ?? p.content_base64 ?? p.src),
+  "core.file.present": (p) => file(p.path, p.content ?? p.content_base64 ?? p.stream ?? p.src),
   "core.file.symlink": (p) => file(p.path, p.target),
   "core.file.absent": removal,
   "core.url.fetched": (p) => file(p.path, p.checksum ?? p.url),

@@ -27,12 +27,12 @@ function copying(
 export const COPY_STATES = {
   "core.file.copied": copying(
     FILE_STATES["core.file.present"],
-    ["content", "content_base64", "src"],
+    ["content", "content_base64", "src", "stream"],
     "A text or binary file from the sources. The host receives it as `core.file.present`.",
   ),
   "core.directory.copied": copying(
     FILE_STATES["core.directory.present"],
-    ["files", "executables", "links"],
+    ["files", "streams", "executables", "links"],
     "A directory tree from the sources. The host receives it as `core.directory.present`.",
   ),
 };

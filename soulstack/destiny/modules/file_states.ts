@@ -7,6 +7,7 @@
  */
 
 import { parseSize } from "../../../lib/lang/size.ts";
+import { FILE_STREAM } from "./file_streams.ts";
 import { LINE, matching, MODE, OPERAND, PATH, pathMatching } from "./forms.ts";
 import { type Form, type ModuleState, optional, preset, required } from "./module_state.ts";
 
@@ -72,10 +73,20 @@ export const FILE_STATES = {
         form: BASE64,
         secret: true,
       }),
+      stream: optional("string", "Set by `core.file.copied` for a large file.", {
+        form: FILE_STREAM,
+      }),
       validate,
       ...ATTRIBUTES,
     },
-    exclusive: [["content", "src"], ["content", "content_base64"], ["src", "content_base64"]],
+    exclusive: [
+      ["content", "src"],
+      ["content", "content_base64"],
+      ["src", "content_base64"],
+      ["content", "stream"],
+      ["content_base64", "stream"],
+      ["src", "stream"],
+    ],
     result: ["path", "sha256", "mode"],
   },
   "core.file.rendered": {
@@ -121,6 +132,10 @@ export const FILE_STATES = {
         form: BASE64,
         keyForm: RELATIVE_PATH,
         secret: true,
+      }),
+      streams: optional("map", "Set by `core.directory.copied` for a large tree.", {
+        form: FILE_STREAM,
+        keyForm: RELATIVE_PATH,
       }),
       executables: optional("strings", "Those of `files` that are executable.", {
         form: RELATIVE_PATH,

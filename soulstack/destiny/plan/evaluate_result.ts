@@ -21,6 +21,7 @@ import { checkInput } from "../input/check.ts";
 import type { Contract } from "../input/field.ts";
 import { ANSIBLE, outputLinesOf } from "../modules/ansible_states.ts";
 import { MODULE_STATES } from "../modules/catalogue.ts";
+import { MAX_INLINE_MIB, streamsOf } from "../modules/file_streams.ts";
 import { lastLines, OUTPUT_FIELDS } from "../modules/output_streams.ts";
 import { PRINT } from "../source/module_task.ts";
 import type { ModuleAction } from "../source/task.ts";
@@ -111,14 +112,16 @@ export function evaluateResult(
 }
 
 /** Names the real cause if an agent refuses a module or a parameter that this version has. */
-function explainError(module: string, code: string, message: string): string {
+function explainError(task: RenderedTask, code: string, message: string): string {
+  const { module } = task;
   const state = MODULE_STATES.get(module);
   if (state === undefined) return message;
   // Released agents have no error code for an unknown parameter.
   const param = code.endsWith(".invalid_params") &&
     Object.keys(state.params).find((name) => message.includes(`Parameter "${name}" is unknown`));
   if (!param && !code.endsWith(".unknown_module")) return message;
-  const feature = param ? `the parameter "${param}" of ${module}` : module;
+  const named = param ? `the parameter "${param}" of ${module}` : module;
+  const feature = streamsOf(task).length > 0 ? `copies of more than ${MAX_INLINE_MIB} MiB` : named;
   return `The agent of this host is too old for ${feature}: upgrade and restart the agent`;
 }
 
@@ -144,7 +147,7 @@ function resultOf(event: TaskEvent, { action, task, place, scope }: SentTask): R
     ],
     diff: task.noDiff ? "" : event.diff,
     faults: hasFailed({ status })
-      ? sourceError(place, code, explainError(action.module, code, message)).findings
+      ? sourceError(place, code, explainError(task, code, message)).findings
       : [],
   };
 }

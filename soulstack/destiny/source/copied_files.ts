@@ -2,7 +2,7 @@
 
 /**
  * Replaces the `source` of `core.file.copied` and `core.directory.copied` with the bytes of the
- * files, in the form that an agent receives.
+ * files, or with their checksums if they are too large for a request.
  *
  * @module
  */
@@ -11,8 +11,9 @@ import { join, normalize } from "node:path/posix";
 import { formatError } from "../../../lib/base/errors.ts";
 import type { ValueMap } from "../../../lib/lang/template/values.ts";
 import { sourceError, type SourcePosition } from "../finding.ts";
+import { formatStream, MAX_INLINE_MIB } from "../modules/file_streams.ts";
 import { decodeText, type Sources } from "./sources.ts";
-import { MAX_COPIED_MIB, StaticFile } from "./static_files.ts";
+import { StaticFile } from "./static_files.ts";
 
 /** A source that was found and is within the limits. Returns the parameters that replace it. */
 export type CopiedSource = () => ValueMap;
@@ -83,25 +84,24 @@ export function findCopiedSource(
     refuse(place, root, `it is a ${kind}, so use core.${kind}.copied`);
   }
   const size = files.reduce((sum, { file }) => sum + file.size, 0);
-  if (size > MAX_COPIED_MIB << 20) {
-    throw sourceError(
-      place,
-      "limit_exceeded",
-      `A task can copy at most ${MAX_COPIED_MIB} MiB, but "${root}" has ${size} bytes: split it, or download it with core.url.fetched`,
-    );
-  }
-  const read = ({ path, file }: (typeof files)[number]) => {
-    try {
-      return file.read();
-    } catch (error) {
-      return refuse(place, path, formatError(error));
-    }
+  const isStreamed = size > MAX_INLINE_MIB << 20 || files.some(({ file }) => file.onDisk);
+  const readEach = <T>(read: (file: StaticFile) => T): [name: string, value: T][] =>
+    files.map(({ path, name, file }) => {
+      try {
+        return [name, read(file)];
+      } catch (error) {
+        return refuse(place, path, formatError(error));
+      }
+    });
+  const encodeFile = (file: StaticFile): ValueMap =>
+    isStreamed ? { stream: formatStream(file) } : contentOf(file.read());
+  const encode = (): ValueMap => {
+    if (isFile) return readEach(encodeFile)[0]?.[1] ?? {};
+    const executables = files.filter(({ file }) => file.isExecutable).map(({ name }) => name);
+    return isStreamed
+      ? { files: {}, streams: Object.fromEntries(readEach(formatStream)), executables }
+      : { files: Object.fromEntries(readEach((file) => base64Of(file.read()))), executables };
   };
-  const encode = (): ValueMap =>
-    isFile && files[0] ? contentOf(read(files[0])) : {
-      files: Object.fromEntries(files.map((each) => [each.name, base64Of(read(each))])),
-      executables: files.filter(({ file }) => file.isExecutable).map(({ name }) => name),
-    };
   // Every host gets the same bytes, even if a file changes on disk during the run.
   let params: ValueMap | undefined;
   return () => params ??= encode();

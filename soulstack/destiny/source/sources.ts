@@ -134,6 +134,9 @@ export class Sources {
 
   #text(file: string): string {
     const text = this.files.get(file) ?? "";
+    if (text instanceof StaticFile && text.onDisk) {
+      throw sourceError(startOf(file), "io_error", "The file is too large to be read as a source");
+    }
     const decoded = text instanceof StaticFile ? decodeText(text.read()) : text;
     if (decoded instanceof Error) throw sourceError(startOf(file), "io_error", decoded.message);
     return decoded;

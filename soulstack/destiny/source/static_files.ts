@@ -7,24 +7,55 @@
  * @module
  */
 
+import type { Hash } from "node:crypto";
 import { basename, dirname, join } from "node:path/posix";
+import process from "node:process";
 
 /** The files that make a folder a service or a destiny. */
 export const MANIFESTS = ["service.yml", "destiny.yml"];
 
-/** The most that one task can copy: in base64, this fits into a request. */
-export const MAX_COPIED_MIB = 5;
-
+const MAX_FILE_GIB = 1;
 const MAX_ENTRIES = 20_000;
 const MAX_LINKS = 40;
 
+/** Content that is never loaded whole. */
+export interface ContentOnDisk {
+  readonly sha256: () => string;
+  /** Opens the file that has the content. Several contents can share this function and its file. */
+  readonly open: () => Promise<Deno.FsFile>;
+  /** The position of the content in that file. */
+  readonly offset: number;
+}
+
 /** A file below a `files/` folder. */
 export class StaticFile {
+  #sha256: string | undefined;
+
   constructor(
     readonly size: number,
     readonly isExecutable: boolean,
     readonly read: () => Uint8Array,
+    readonly onDisk?: ContentOnDisk,
   ) {}
+
+  /** Computed once, so that all hosts get the same content even if the file changes during a run. */
+  get sha256(): string {
+    return this.#sha256 ??= this.onDisk?.sha256() ??
+      createSha256().update(this.read()).digest("hex");
+  }
+}
+
+/** Loads `node:crypto` on first use, which would otherwise delay the start of every run. */
+export function createSha256(): Hash {
+  return process.getBuiltinModule("node:crypto").createHash("sha256");
+}
+
+/** Returns the reason if a file of this size cannot be copied. */
+export function findSizeFault(size: number): Error | undefined {
+  if (size <= MAX_FILE_GIB * 2 ** 30) return undefined;
+  return new Error(
+    `It has ${size} bytes, and the limit is ${MAX_FILE_GIB} GiB: split it, or download it with core.url.fetched`,
+  );
 }
 
 /** A repository. Paths are relative to its root, and only their last name can be a link. */

@@ -14,14 +14,17 @@ import {
   type FromSoul,
   type PluginRequest,
 } from "../../../proto/gen/soul/keeper_pb.ts";
+import { FILE_DOWNLOAD } from "../../destiny/modules/file_streams.ts";
 import type { Backends } from "../backends.ts";
 import { Notifier, repeat } from "../cluster/notifier.ts";
 import { CHANNELS } from "../cluster/channels.ts";
 import { nameOf } from "../ledger/ledger.ts";
 import { PluginExecutables } from "../sources/plugin_executables.ts";
+import { StreamedFiles } from "../sources/streamed_files.ts";
 import { runLedger } from "../store/run_ledger.ts";
 import type { Seal } from "../ledger/seal.ts";
 import { type Link, Sender } from "../ledger/sender.ts";
+import { FileOffers } from "./file_offers.ts";
 
 export class Exchange {
   readonly sender: Sender;
@@ -29,12 +32,15 @@ export class Exchange {
   readonly #bell = new Notifier();
   readonly #seal: Seal;
   readonly #plugins: PluginExecutables;
-  /** The agents that wait for a part of a plug-in. Each gets one part at a time. */
+  readonly #files = new StreamedFiles();
+  readonly #offers: FileOffers;
+  /** The agents that wait for a part of a plug-in or file. Each gets one part at a time. */
   readonly #downloading = new WeakSet<Link>();
 
   constructor(backends: Backends, seal: Seal) {
     [this.#backends, this.#seal] = [backends, seal];
     this.#plugins = new PluginExecutables(backends.catalogue.git);
+    this.#offers = new FileOffers(backends, seal);
     this.sender = new Sender(
       runLedger(backends.sql),
       seal,
@@ -62,6 +68,11 @@ export class Exchange {
     if (!link.known.has(name) || this.#downloading.has(link)) return;
     this.#downloading.add(link);
     try {
+      if (request.sha256.startsWith(FILE_DOWNLOAD)) {
+        const find = await this.#offers.finderFor(link, { run, sid, passage });
+        const value = await this.#files.answer(request, find);
+        return link.send({ payload: { case: "pluginChunk", value } });
+      }
       const [row] = await sql`
         select sealed_body from run_requests
         where (run, sid, passage) = (${run}, ${sid}, ${passage}) and status = 'dispatched'`;
@@ -72,7 +83,7 @@ export class Exchange {
         payload: { case: "pluginChunk", value: await this.#plugins.answer(request, tasks) },
       });
     } catch (error) {
-      log.warn("failed to send a plug-in", { host: sid, run, error });
+      log.warn("failed to send a plug-in or file", { host: sid, run, error });
     } finally {
       this.#downloading.delete(link);
     }
@@ -90,6 +101,7 @@ export class Exchange {
 
   async work(signal: AbortSignal): Promise<void> {
     using _ = this.#plugins;
+    using _files = this.#files;
     const [{ log, signals, config: { timings } }, bell] = [this.#backends, this.#bell];
     let reviewMs = 0;
     const subscriptions = [

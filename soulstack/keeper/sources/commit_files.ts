@@ -3,12 +3,15 @@
 /** Selects and reads the sources and the `files/` folders of one Git commit. @module */
 
 import { basename, dirname } from "node:path/posix";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { MAX_INLINE_MIB } from "../../destiny/modules/file_streams.ts";
 import { decodeText, type Files } from "../../destiny/source/sources.ts";
 import {
+  type ContentOnDisk,
+  findSizeFault,
   isStaticFolder,
   isTestWrapper,
   listStaticFiles,
-  MAX_COPIED_MIB,
   StaticFile,
 } from "../../destiny/source/static_files.ts";
 
@@ -22,8 +25,12 @@ export interface Blob {
 /** Returns the content of each blob by its ID. */
 type ReadBlobs = (blobs: readonly Blob[]) => Promise<ReadonlyMap<string, Uint8Array>>;
 
+/** Returns the checksum of each blob by its ID, and the means to read the blob later. */
+type IndexBlobs = (blobs: readonly Blob[]) => Promise<ReadonlyMap<string, ContentOnDisk>>;
+
 const LINK = "120000";
 const MAX_FILE_MIB = 4;
+/** The most that stays in memory of the `files/` folders of one commit. */
 const MAX_STATIC_MIB = 48;
 const MAX_TARGET_LENGTH = 4096;
 
@@ -61,21 +68,34 @@ function selectPaths(
   return found;
 }
 
-/** Returns a function that admits files until the limit for one commit is reached. */
-function createBudget(): (blob: Blob | undefined) => Blob | Error {
+function admit(blob: Blob | undefined): Blob | Error {
+  if (blob === undefined) return new Error("The target of the symbolic link does not exist");
+  return findSizeFault(blob.size) ?? blob;
+}
+
+/** Selects the blobs that are not kept in memory. */
+function selectLarge(blobs: readonly Blob[]): Blob[] {
   let left = MAX_STATIC_MIB << 20;
-  return (blob) => {
-    if (blob === undefined) return new Error("The target of the symbolic link does not exist");
-    if (blob.size > MAX_COPIED_MIB << 20) {
-      return new Error(`It has more than ${MAX_COPIED_MIB} MiB: download it with core.url.fetched`);
-    }
-    if ((left -= blob.size) >= 0) return blob;
-    return new Error(`The files/ folders of a repository may have at most ${MAX_STATIC_MIB} MiB`);
-  };
+  return blobs.filter(({ size }) => size > MAX_INLINE_MIB << 20 || (left -= size) < 0);
+}
+
+function refuseToLoad(): never {
+  throw new CodedError(
+    "resourceExhausted",
+    `A Keeper loads files of at most ${MAX_INLINE_MIB} MiB, and ${MAX_STATIC_MIB} MiB of one repository: copy larger ones with core.file.copied`,
+  );
+}
+
+function blobsOf(files: readonly (readonly [string, Blob | Error])[]): Blob[] {
+  return files.flatMap(([, blob]) => blob instanceof Error ? [] : blob);
 }
 
 /** Reads a commit. A file that cannot be used is an error only for the tasks that need it. */
-export async function readCommitFiles(listing: string, read: ReadBlobs): Promise<Files> {
+export async function readCommitFiles(
+  listing: string,
+  read: ReadBlobs,
+  index: IndexBlobs,
+): Promise<Files> {
   const [blobs, folders] = parseListing(listing);
   const { sources, statics } = selectPaths(blobs, folders);
   const isLink = ({ mode, size }: Blob) => mode === LINK && size <= MAX_TARGET_LENGTH;
@@ -87,7 +107,6 @@ export async function readCommitFiles(listing: string, read: ReadBlobs): Promise
       return blob?.mode === LINK ? new TextDecoder().decode(targets.get(blob.id)) : undefined;
     },
   };
-  const admit = createBudget();
   const copied = statics.flatMap((folder) => [...listStaticFiles(repository, folder)])
     .map(([path, real]) => [path, real instanceof Error ? real : admit(blobs.get(real))] as const);
   const texts = sources.map((path) => {
@@ -97,16 +116,23 @@ export async function readCommitFiles(listing: string, read: ReadBlobs): Promise
     return [path, new Error(fault)] as const;
   });
   const files = new Map<string, string | StaticFile | Error>();
-  for (const group of [texts, copied]) {
-    const contents = await read(group.flatMap(([, blob]) => blob instanceof Error ? [] : blob));
-    for (const [path, blob] of group) {
-      if (blob instanceof Error) files.set(path, blob);
-      else {
-        const bytes = contents.get(blob.id) ?? new Uint8Array();
-        const file = new StaticFile(blob.size, blob.mode === "100755", () => bytes);
-        files.set(path, group === texts ? decodeText(bytes) : file);
-      }
-    }
+  const textContents = await read(blobsOf(texts));
+  for (const [path, blob] of texts) {
+    files.set(
+      path,
+      blob instanceof Error ? blob : decodeText(textContents.get(blob.id) ?? new Uint8Array()),
+    );
   }
+  const distinct = [...new Map(blobsOf(copied).map((blob) => [blob.id, blob])).values()];
+  const onDisk = await index(selectLarge(distinct));
+  const contents = await read(distinct.filter(({ id }) => !onDisk.has(id)));
+  const fileOf = ({ id, size, mode }: Blob): StaticFile =>
+    new StaticFile(
+      size,
+      mode === "100755",
+      () => contents.get(id) ?? refuseToLoad(),
+      onDisk.get(id),
+    );
+  for (const [path, blob] of copied) files.set(path, blob instanceof Error ? blob : fileOf(blob));
   return files;
 }

@@ -14,6 +14,7 @@ import type { KeeperConfig } from "../config/config.ts";
 import { problem } from "../problem.ts";
 import type { Programs } from "../programs/programs.ts";
 import { type Blob, readCommitFiles } from "./commit_files.ts";
+import { indexBatch, spool } from "./large_blobs.ts";
 
 export interface Ref {
   readonly name: string;
@@ -23,7 +24,19 @@ export interface Ref {
 
 type RunGit = (args: readonly string[], input?: string) => Promise<Buffer>;
 
+/** Returns the output of `cat-file --batch`. */
+type StreamBlobs = (blobs: readonly Blob[]) => AsyncIterable<Uint8Array>;
+
 const MAX_TOTAL_MIB = 64;
+
+/** Without the last four, Git loads or maps a large file whole. */
+const SETTINGS = [
+  "maintenance.auto=false",
+  "fetch.unpackLimit=1",
+  "core.bigFileThreshold=8m",
+  "core.packedGitWindowSize=8m",
+  "core.packedGitLimit=32m",
+].flatMap((setting) => ["-c", setting]);
 
 export class Git {
   constructor(readonly programs: Pick<Programs, "start">, readonly config: KeeperConfig["git"]) {}
@@ -54,6 +67,22 @@ export class Git {
   }
 
   async #run(url: string, args: readonly string[], input = ""): Promise<Buffer> {
+    const parts: Uint8Array[] = [];
+    let size = 0;
+    for await (const part of this.#stream(url, args, input)) {
+      parts.push(part);
+      if ((size += part.length) > MAX_TOTAL_MIB << 20) {
+        throw problem(
+          "validation-failed",
+          `Repository "${url}" has more than ${MAX_TOTAL_MIB} MiB of sources`,
+        );
+      }
+    }
+    return Buffer.concat(parts);
+  }
+
+  /** Yields the output of a command. Each part restarts the timeout. */
+  async *#stream(url: string, args: readonly string[], input: string): AsyncGenerator<Uint8Array> {
     const { allow_local, timeout } = this.config;
     const git = this.programs.start("git", args, {
       GIT_ALLOW_PROTOCOL: allow_local ? "https:ssh:file" : "https:ssh",
@@ -61,25 +90,18 @@ export class Git {
     });
     let reason: string | undefined;
     const timer = setTimeout(() => {
-      reason = `no answer within ${timeout} ms`;
+      reason = `no answer within ${timeout} ms (git.timeout)`;
       git.kill();
     }, timeout);
     try {
       // Ignore write errors: the exit status explains why git stopped reading.
       ReadableStream.from(input ? [Buffer.from(input)] : []).pipeTo(git.stdin).catch(() => {});
-      const parts: Uint8Array[] = [];
-      let size = 0;
       for await (const part of git.stdout) {
-        parts.push(part);
-        if ((size += part.length) > MAX_TOTAL_MIB << 20) {
-          throw problem(
-            "validation-failed",
-            `Repository "${url}" has more than ${MAX_TOTAL_MIB} MiB of sources`,
-          );
-        }
+        timer.refresh();
+        yield part;
       }
       const { code, stderr } = await git.exit;
-      if (code === 0 && reason === undefined) return Buffer.concat(parts);
+      if (code === 0 && reason === undefined) return;
       throw problem(
         "git-unreachable",
         `Cannot read repository "${url}": ${reason ?? stderr.trim().split(/\s*\n/, 2).join(" ")}`,
@@ -143,15 +165,21 @@ export class Git {
   }
 
   /** Fetches a commit into a temporary repository, in which `read` can run Git. */
-  async #withCommit<T>(url: string, commit: string, read: (git: RunGit) => Promise<T>): Promise<T> {
+  async #withCommit<T>(
+    url: string,
+    commit: string,
+    read: (git: RunGit, stream: StreamBlobs) => Promise<T>,
+  ): Promise<T> {
     this.checkAddress(url);
     const folder = await Deno.makeTempDir({ prefix: "keeper-git-" });
-    const git: RunGit = (args, input) =>
-      this.#run(url, ["--git-dir", folder, "-c", "maintenance.auto=false", ...args], input);
+    const options = ["--git-dir", folder, ...SETTINGS];
+    const git: RunGit = (args, input) => this.#run(url, [...options, ...args], input);
+    const stream: StreamBlobs = (blobs) =>
+      this.#stream(url, [...options, "cat-file", "--batch"], idLines(blobs));
     try {
       await git(["init", "--quiet", "--bare", "--template="]);
       await this.#fetch(git, url, commit);
-      return await read(git);
+      return await read(git, stream);
     } finally {
       await Deno.remove(folder, { recursive: true });
     }
@@ -159,11 +187,16 @@ export class Git {
 
   /** Reads the YAML files, templates and `files/` folders of a commit. */
   readFiles(url: string, commit: string): Promise<Files> {
-    return this.#withCommit(url, commit, async (git) => {
+    return this.#withCommit(url, commit, async (git, stream) => {
       const listing = String(await git(["ls-tree", "-r", "-l", "-z", commit]));
       return await readCommitFiles(listing, async (blobs) => {
-        const ids = blobs.map(({ id }) => `${id}\n`).join("");
-        return ids === "" ? new Map() : splitBatch(await git(["cat-file", "--batch"], ids), blobs);
+        if (blobs.length === 0) return new Map();
+        return splitBatch(await git(["cat-file", "--batch"], idLines(blobs)), blobs);
+      }, async (blobs) => {
+        if (blobs.length === 0) return new Map();
+        // The content is fetched again only if a host lacks it.
+        const open = () => this.#withCommit(url, commit, (_, again) => spool(again(blobs)));
+        return await indexBatch(stream(blobs), blobs, open);
       });
     });
   }
@@ -177,6 +210,10 @@ export class Git {
       (git) => git(["cat-file", "blob", `${commit}:${file}`]),
     );
   }
+}
+
+function idLines(blobs: readonly Blob[]): string {
+  return blobs.map(({ id }) => `${id}\n`).join("");
 }
 
 /** The cached commits share the content of the files that did not change between them. */

@@ -185,6 +185,13 @@ export function replaceWithLink(path: string, target: string, { uid, gid }: Attr
   }
 }
 
+export interface ReplaceOptions {
+  readonly isSynced?: boolean;
+  readonly check?: (file: string) => unknown;
+  /** The path of the new file until it is complete. */
+  readonly temporary?: string;
+}
+
 /**
  * Replaces a file atomically: readers see the old or the new content, never a partial file. If
  * `check` rejects the complete new file, the old file stays.
@@ -193,9 +200,8 @@ export async function replaceFile(
   path: string,
   chunks: Chunks,
   attributes: Attributes,
-  { isSynced = true, check }: { isSynced?: boolean; check?: (file: string) => unknown } = {},
+  { isSynced = true, check, temporary = temporarySiblingPath(path) }: ReplaceOptions = {},
 ): Promise<void> {
-  const temporary = temporarySiblingPath(path);
   try {
     await writeNewFile(temporary, chunks, attributes, isSynced);
     await check?.(temporary);

@@ -8,6 +8,7 @@
  */
 
 import { dirname } from "node:path";
+import type { FileStream } from "../../destiny/modules/file_streams.ts";
 import { getAccountId } from "./accounts.ts";
 import {
   type Attributes,
@@ -24,6 +25,7 @@ import {
 } from "./disk.ts";
 import { failure } from "./failure.ts";
 import { describeDifference, withholdDifference } from "./file_diff.ts";
+import { receiveFile } from "./file_transfer.ts";
 import { realPathOf, resolveParentPath } from "./files.ts";
 import { describeExit, type Host, runUnchecked } from "./host.ts";
 import type { Step } from "./plan.ts";
@@ -82,6 +84,13 @@ async function simulateEntry(
   const { uid = Deno.uid() ?? 0, gid = parent.mode & 0o2000 ? parent.gid : Deno.gid() ?? 0 } =
     entry;
   host.files.foresee(path, { ...entry, uid, gid });
+}
+
+/** A dry run transfers nothing, so later tasks cannot know the content. */
+async function simulateTransfer(host: Host, path: string): Promise<void> {
+  host.files.get(dirname(path), "directory");
+  await checkWritable(host, path);
+  host.files.foresee(path, "unknown");
 }
 
 function listDifferences(
@@ -157,22 +166,27 @@ async function validateFile(
   );
 }
 
+/** Returns the SHA-256 digest of content on this host or on the sender. */
+export async function digestOf(content: Content | FileStream): Promise<string> {
+  return "sha256" in content ? content.sha256 : await hashOf(content);
+}
+
+async function hasContent(file: Entry, content: Content | FileStream): Promise<boolean> {
+  const size = "sha256" in content ? content.size : sizeOf(content);
+  return sizeOf(file.content) === size && await hashOf(file.content) === await digestOf(content);
+}
+
 /** Returns the steps that give a file this content and these attributes. */
 export async function fileSteps(
   host: Host,
   path: string,
-  given: Content | string,
+  given: Content | FileStream | string,
   wanted: Attributes = {},
   { validate, isFromTask = typeof given === "string" }: WriteOptions = {},
 ): Promise<Step[]> {
   const content = typeof given === "string" ? new TextEncoder().encode(given) : given;
   const now = findFile(host, path);
-  if (
-    now && sizeOf(now.content) === sizeOf(content) &&
-    await hashOf(now.content) === await hashOf(content)
-  ) {
-    return attributeSteps(host, path, now, wanted);
-  }
+  if (now && await hasContent(now, content)) return attributeSteps(host, path, now, wanted);
   const { uid = now?.uid, gid = now?.gid } = wanted;
   // Like chown, clear setuid and setgid when the owner or group changes, unless a mode is given.
   const mode = wanted.mode ??
@@ -186,18 +200,24 @@ export async function fileSteps(
       ? `create ${path}`
       : `replace the symbolic link ${path} (to ${link}) with a file`,
     needsRoot: isOtherUser(uid),
-    diff: async () =>
-      link === undefined
-        ? await describeDifference(path, now, { content, mode }, isFromTask)
-        : withholdDifference(path, "the file replaces a symbolic link"),
+    async diff() {
+      if (link !== undefined) return withholdDifference(path, "the file replaces a symbolic link");
+      if ("sha256" in content) return withholdDifference(path, "the file is streamed");
+      return await describeDifference(path, now, { content, mode }, isFromTask);
+    },
     act() {
       host.files.get(dirname(path), "directory");
       const place = resolveParentPath(path);
-      return replaceFile(place, chunksOf(content), { mode, uid, gid, extendedFrom: now && place }, {
-        check: (file) => validate && validateFile(host, path, validate, file),
-      });
+      const attributes = { mode, uid, gid, extendedFrom: now && place };
+      const check = (file: string) => validate && validateFile(host, path, validate, file);
+      return "sha256" in content
+        ? receiveFile(host, place, content, attributes, { check })
+        : replaceFile(place, chunksOf(content), attributes, { check });
     },
-    foresee: () => simulateEntry(host, path, { kind: "file", content, mode, uid, gid }),
+    foresee: () =>
+      "sha256" in content
+        ? simulateTransfer(host, path)
+        : simulateEntry(host, path, { kind: "file", content, mode, uid, gid }),
   }];
 }
 

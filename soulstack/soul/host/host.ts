@@ -40,7 +40,7 @@ export interface Host {
   readonly pluginFolder?: string | undefined;
   /** Names the request. It is the same when the request is sent again. */
   readonly request: string;
-  /** Reads the executable of a plug-in from the sender of the request. */
+  /** Reads a plug-in or a large file from the sender of the request. */
   readonly download?: (sha256: string, signal: AbortSignal) => AsyncIterable<Uint8Array>;
   readonly memory: RunMemory;
   readonly files: Files;

@@ -3,6 +3,7 @@
 /** Plans the steps that fill a directory with the files and links that a task carries. @module */
 
 import { dirname, join } from "node:path";
+import { parseStream } from "../../destiny/modules/file_streams.ts";
 import type { Attributes } from "./disk.ts";
 import { failure } from "./failure.ts";
 import {
@@ -30,9 +31,9 @@ function listParents(names: readonly string[]): Set<string> {
 /** Lists the paths in a directory that the tree lacks. A directory stands for its content. */
 export function listStrays(
   host: Host,
-  { path, files = {}, links = {} }: Tree,
+  { path, files, streams, links }: Tree,
 ): string[] {
-  const names = [...Object.keys(files), ...Object.keys(links)];
+  const names = Object.keys({ ...files, ...streams, ...links });
   const parents = listParents(names);
   const known = new Set([...names, ...parents]);
   return [".", ...parents]
@@ -50,7 +51,8 @@ function modeOf(base: number, isExecutable: boolean): number {
 
 /** Returns the steps for the content of the directory. `wanted.mode` is that of directories. */
 export async function treeSteps(host: Host, tree: Tree, wanted: Attributes): Promise<Step[]> {
-  const { path, files = {}, links = {}, file_mode } = tree;
+  const { path, streams = {}, links = {}, file_mode } = tree;
+  const files = { ...tree.files, ...streams };
   const names = [...Object.keys(files), ...Object.keys(links)];
   const parents = listParents(names);
   const twice = names.find((name) =>
@@ -69,7 +71,8 @@ export async function treeSteps(host: Host, tree: Tree, wanted: Attributes): Pro
   for (const name of Object.keys(files).sort()) {
     host.signal.throwIfAborted();
     const attributes = { ...wanted, mode: modeOf(base, executables.has(name)) };
-    const content = Uint8Array.fromBase64(files[name] ?? "");
+    const text = files[name] ?? "";
+    const content = Object.hasOwn(streams, name) ? parseStream(text) : Uint8Array.fromBase64(text);
     steps.push(
       ...await fileSteps(host, join(path, name), content, attributes, { isFromTask: true }),
     );

@@ -72,7 +72,7 @@ export const directoryModule: Module<"directory"> = {
       mode: formatMode(wanted.mode ?? now?.mode ?? DIRECTORY_MODE),
       created: !now,
     };
-    if ((params.files ?? params.links) !== undefined) refuseUnsafeLinks(path);
+    if ((params.files ?? params.streams ?? params.links) !== undefined) refuseUnsafeLinks(path);
     const inside = [...await treeSteps(host, params, wanted), ...await purgeSteps(host, params)];
     if (now) return { steps: [...attributeSteps(host, path, now, wanted), ...inside], result };
     const place = resolveParentPath(path);

@@ -3,9 +3,10 @@
 /** Implements `core.file`, which manages whole files and symbolic links. @module */
 
 import { dirname, resolve } from "node:path";
-import { hashOf } from "../host/disk.ts";
+import { type FileStream, parseStream } from "../../destiny/modules/file_streams.ts";
 import { failure } from "../host/failure.ts";
 import {
+  digestOf,
   FILE_MODE,
   fileRemovalSteps,
   fileSteps,
@@ -15,18 +16,23 @@ import {
   modeForNewFile,
   resolveAttributes,
 } from "../host/file_steps.ts";
-import type { Module } from "../host/plan.ts";
+import type { Module, Params } from "../host/plan.ts";
+
+function givenContent(
+  { content, content_base64, stream }: Params<"core.file.present">,
+): Uint8Array | FileStream | undefined {
+  if (content !== undefined) return new TextEncoder().encode(content);
+  if (content_base64 !== undefined) return Uint8Array.fromBase64(content_base64);
+  return stream === undefined ? undefined : parseStream(stream);
+}
 
 export const fileModule: Module<"file"> = {
   async "core.file.present"(params, host) {
     const { path, src, validate } = params;
     const wanted = await resolveAttributes(host, params);
     const source = src === undefined ? undefined : host.files.get(src, "file");
-    const content = params.content !== undefined
-      ? new TextEncoder().encode(params.content)
-      : params.content_base64 !== undefined
-      ? Uint8Array.fromBase64(params.content_base64)
-      : (source ?? host.files.findKind(path, "file"))?.content ?? new Uint8Array();
+    const content = givenContent(params) ??
+      (source ?? host.files.findKind(path, "file"))?.content ?? new Uint8Array();
     const now = findFile(host, path);
     // A new copy inherits the source's mode, so that a copy of a private key stays private.
     const newMode = modeForNewFile(host, path, (source?.mode ?? FILE_MODE) & 0o755);
@@ -36,7 +42,7 @@ export const fileModule: Module<"file"> = {
         validate,
         isFromTask: source === undefined,
       }),
-      result: { path, sha256: await hashOf(content), mode: formatMode(mode) },
+      result: { path, sha256: await digestOf(content), mode: formatMode(mode) },
     };
   },
 
