@@ -9,7 +9,7 @@ import type { ApplyRequest, PluginRequest, TaskEvent } from "../../proto/gen/sou
 import { FILE_DOWNLOAD } from "../../soulstack/destiny/modules/file_streams.ts";
 import { resumeWithinMs } from "../../soulstack/destiny/modules/restart_states.ts";
 import { factsToJson } from "../../soulstack/destiny/modules/wire.ts";
-import type { Chunk } from "../../soulstack/keeper/sources/streamed_files.ts";
+import type { Chunk } from "../../soulstack/ssh/streamed_files.ts";
 import { type AgentConnection, connectToAgent } from "../../soulstack/ssh/connection.ts";
 import { processOf } from "./child_process.ts";
 import { answerPluginRequest } from "./plugin_executables.ts";

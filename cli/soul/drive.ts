@@ -9,11 +9,7 @@ import type { HostRequest } from "../../soulstack/destiny/plan/host_progress.ts"
 import { KEEPER } from "../../soulstack/destiny/plan/results.ts";
 import type { Run, RunAction } from "../../soulstack/destiny/plan/run.ts";
 import type { Files } from "../../soulstack/destiny/source/sources.ts";
-import {
-  fileFinder,
-  type FindFile,
-  StreamedFiles,
-} from "../../soulstack/keeper/sources/streamed_files.ts";
+import { fileFinder, type FindFile, StreamedFiles } from "../../soulstack/ssh/streamed_files.ts";
 import type { Agent } from "./agent.ts";
 import type { JournalFile } from "./journal_file.ts";
 import type { Progress } from "./progress.ts";

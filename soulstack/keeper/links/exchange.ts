@@ -20,7 +20,7 @@ import { Notifier, repeat } from "../cluster/notifier.ts";
 import { CHANNELS } from "../cluster/channels.ts";
 import { nameOf } from "../ledger/ledger.ts";
 import { PluginExecutables } from "../sources/plugin_executables.ts";
-import { StreamedFiles } from "../sources/streamed_files.ts";
+import { StreamedFiles } from "../../ssh/streamed_files.ts";
 import { runLedger } from "../store/run_ledger.ts";
 import type { Seal } from "../ledger/seal.ts";
 import { type Link, Sender } from "../ledger/sender.ts";

@@ -8,8 +8,14 @@ import type { Backends } from "../backends.ts";
 import { nameOf, type RequestKey } from "../ledger/ledger.ts";
 import type { Seal } from "../ledger/seal.ts";
 import type { Link } from "../ledger/sender.ts";
-import type { StoredRunSpec } from "../runs/run_spec.ts";
-import { fileFinder, type FindFile } from "../sources/streamed_files.ts";
+import type { Pin } from "../sources/catalogue.ts";
+import { fileFinder, type FindFile } from "../../ssh/streamed_files.ts";
+
+/** The part of a stored run that names its sources. An errand has none. */
+interface RunSources {
+  readonly pin: Pin;
+  readonly errand?: unknown;
+}
 
 export class FileOffers {
   /** The last request of each agent, so that a transfer reads the database once. */
@@ -27,7 +33,7 @@ export class FileOffers {
       where (run, sid, passage) = (${run}, ${sid}, ${passage}) and run_requests.status = 'dispatched'`;
     if (!row?.sealed_order) return () => undefined;
     const { tasks } = fromBinary(ApplyRequestSchema, this.seal.open(name, row.sealed_body));
-    const { pin, errand } = this.seal.openJson<StoredRunSpec>(`${run} order`, row.sealed_order);
+    const { pin, errand } = this.seal.openJson<RunSources>(`${run} order`, row.sealed_order);
     const pins = errand ? [] : [pin, ...pin.destinies];
     return async (sha256) => {
       const find = fileFinder(await Promise.all(pins.map((each) => catalogue.files(each))), tasks);

@@ -8,7 +8,7 @@ import { RenderedTaskSchema } from "../../../proto/gen/soul/keeper_pb.ts";
 import { StaticFile } from "../../destiny/source/static_files.ts";
 import { readCommitFiles } from "./commit_files.ts";
 import { indexBatch } from "./large_blobs.ts";
-import { fileFinder, StreamedFiles } from "./streamed_files.ts";
+import { fileFinder, StreamedFiles } from "../../ssh/streamed_files.ts";
 
 function digestOf(text: string): string {
   return createHash("sha256").update(text).digest("hex");

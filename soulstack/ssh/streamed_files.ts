@@ -3,15 +3,15 @@
 /** Answers the requests of agents for the parts of large files. @module */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { formatError } from "../../../lib/base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import type {
   PluginChunkSchema,
   PluginRequest,
   RenderedTask,
-} from "../../../proto/gen/soul/keeper_pb.ts";
-import { FILE_DOWNLOAD, streamsOf } from "../../destiny/modules/file_streams.ts";
-import type { Files } from "../../destiny/source/sources.ts";
-import { type ContentOnDisk, StaticFile } from "../../destiny/source/static_files.ts";
+} from "../../proto/gen/soul/keeper_pb.ts";
+import { FILE_DOWNLOAD, streamsOf } from "../destiny/modules/file_streams.ts";
+import type { Files } from "../destiny/source/sources.ts";
+import { type ContentOnDisk, StaticFile } from "../destiny/source/static_files.ts";
 
 /** A sender holds one part for each host that is receiving a file. */
 const CHUNK_BYTES = 512 << 10;
