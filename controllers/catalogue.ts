@@ -203,6 +203,7 @@ export interface Adapters
   readonly notifications: NotificationPorts;
   readonly teardown: TeardownPort;
   readonly shutDown: ProcedurePorts["shutDown"];
+  readonly requests: ProcedurePorts["requests"];
   readonly nodes: NodePort;
   readonly gitSources: GitSourcePorts;
   readonly annotateCluster: ImportPorts["annotateCluster"];

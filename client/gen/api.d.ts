@@ -3248,6 +3248,7 @@ export interface Schemas {
     skipReason: string;
     isCordonedAsBroken: boolean;
     shutdown?: Schemas["batuta.SentShutdown"];
+    hasSeenCordon?: boolean;
   };
   "batuta.MachineEventsReply": { events: Schemas["batuta.MachineEventsReply.Event"][] };
   "batuta.MachineEventsReply.Event": {

@@ -31,6 +31,7 @@ import {
   type ClusterMachineStatusFacts,
   planClusterMachineStatus,
 } from "./cluster_machine_status.ts";
+import { DisruptionRequest } from "../../resources/maintenance/disruption.ts";
 
 const READY = { ready: true, unmetConditions: [] };
 const UNMET = {
@@ -252,5 +253,26 @@ Deno.test("the time in which an unready machine still serves does not count towa
       (await engine.find(ClusterMachineStatus, "m"))?.spec ?? {};
     deepStrictEqual([ready, degradedSince !== undefined, unreadySince !== undefined], expected);
     await engine.destroy(TalosMachineStatus, "m/machine");
+  }
+});
+
+Deno.test("a failure from before a machine went out of service is remembered until it is ready", () => {
+  const request = fakeResource(DisruptionRequest, "m", { outOfService: { reason: "fan" } });
+  const failing = { stage: Stage.RUNNING, unreadySince: {} };
+  const cases = [
+    [{ ready: true }, UNMET, false],
+    [failing, UNMET, true],
+    [{ ...failing, outOfService: {} }, UNMET, false],
+    [{ outOfService: { hadFailed: true } }, UNMET, true],
+    [{ outOfService: { hadFailed: true } }, READY, false],
+  ] as const;
+  for (const [before, reported, hadFailed] of cases) {
+    const plan = planClusterMachineStatus(fakeResource(ClusterMachine, "m", {}), {
+      ...RUNNING,
+      request,
+      current: fakeResource(ClusterMachineStatus, "m", before),
+      live: liveOf(EventStage.RUNNING, reported),
+    });
+    deepStrictEqual(plan.kind === "write" && plan.spec.outOfService, { hadFailed });
   }
 });

@@ -9,7 +9,9 @@
 
 import type { Resource } from "../../lib/cosi/resource.ts";
 import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
+import { ClusterStatusSpec_Phase as Phase } from "../../proto/gen/omni/specs_pb.ts";
 import type { ClusterMachineStatus } from "./cluster_machine.ts";
+import type { ClusterStatus } from "./cluster_statuses.ts";
 
 /** The state of a member. If several apply, the last one counts. */
 export type MemberState =
@@ -40,4 +42,31 @@ export function memberStateOf({ spec }: Member): MemberState {
 export function staysInCluster(member: Member): boolean {
   const state = memberStateOf(member);
   return state !== "leaving" && state !== "departed";
+}
+
+/** Whether the member is out of service and not ready, which is no fault. */
+export function isPlannedAbsence(member: Member): boolean {
+  return memberStateOf(member) === "outOfService" && !member.spec.ready;
+}
+
+/**
+ * Whether the member's failed checks say nothing about a change, because it is down on purpose. A
+ * failure that it reported before it was taken out of service still counts.
+ */
+export function isExemptFromChecks(member: Member | undefined): boolean {
+  if (member === undefined || memberStateOf(member) !== "outOfService") return false;
+  const { ready, silentSince, outOfService } = member.spec;
+  // A status stays ready through the first seconds of a silence.
+  const isDown = !ready || silentSince !== undefined;
+  return isDown && !outOfService?.hadFailed;
+}
+
+/** Whether a cluster serves, and the machines that it lacks are exactly those out of service. */
+export function lacksOnlyPlannedAbsences(
+  { spec }: Resource<typeof ClusterStatus>,
+  members: readonly Member[],
+): boolean {
+  if (spec.phase !== Phase.RUNNING || !spec.kubernetesAPIReady) return false;
+  const { total = 0, healthy = 0 } = spec.machines ?? {};
+  return healthy < total && members.filter(isPlannedAbsence).length === total - healthy;
 }

@@ -6,7 +6,8 @@ import { DisruptionPurpose as Purpose } from "../../proto/gen/batuta/disruption_
 import { ClusterMachine } from "../cluster/cluster_machine.ts";
 import { defineRules, onWrite, requireMachineId } from "../rules.ts";
 import { DisruptionRequest } from "./disruption.ts";
-import { reasonProblem } from "./out_of_service.ts";
+import { outOfServiceOf, reasonProblem } from "./out_of_service.ts";
+import { ctl } from "../../lib/base/shell.ts";
 
 /** Rules of a DisruptionRequest. */
 export const disruptionRequestRules = defineRules({
@@ -20,8 +21,11 @@ export const disruptionRequestRules = defineRules({
       if (!/^[\w-]{1,64}$/.test(ticket)) {
         refuse("spec.ticket", "must be 1 to 64 letters, digits or hyphens", ticket.slice(0, 80));
       }
-      if (dataDisks.length > 0 && purpose !== Purpose.REMOVAL) {
-        refuse("spec.dataDisks", "is allowed only with the purpose REMOVAL");
+      if (dataDisks.length > 0 && purpose !== Purpose.REMOVAL && outOfService === undefined) {
+        refuse(
+          "spec.dataDisks",
+          "is allowed only with the purpose REMOVAL, or beside spec.outOfService",
+        );
       }
       if (outOfService === undefined) return;
       if (purpose !== Purpose.DRAIN) {
@@ -35,6 +39,17 @@ export const disruptionRequestRules = defineRules({
     onWrite(({ metadata: { id } }, refuse, context) => {
       if (context.find(ClusterMachine, id) !== undefined) return;
       refuse("metadata.id", "must be the UUID of a machine in a cluster", id);
+    }),
+    onWrite(({ metadata: { id }, spec, stored }, refuse) => {
+      if (outOfServiceOf(stored) === undefined || spec.outOfService !== undefined) return;
+      const isEditOfSameRequest = spec.purpose === Purpose.DRAIN &&
+        spec.ticket === stored?.spec.ticket;
+      if (isEditOfSameRequest) return;
+      const command = ctl("machine", "return-to-service", id);
+      refuse(
+        "the machine",
+        `is out of service, which this request would end; run "${command}" first`,
+      );
     }),
   ],
 });

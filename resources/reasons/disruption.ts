@@ -35,7 +35,7 @@ export const DisruptionReason = defineReasons({
     description: "A change waits for a machine that stays drained until a user uncordons it. " +
       "`ctl explain` and the web interface report this code.",
     nextStep:
-      "Uncordon the machine when its maintenance is over. To continue without it, lock it " +
+      "Uncordon the machine or return it to service when its maintenance is over. To continue without it, lock it " +
       "if it is a worker, or raise the budget.",
     command: "batuta ctl machine uncordon <drained>",
   },

@@ -81,7 +81,7 @@ export const OperationReason = defineReasons({
     severity: "blocked",
     message: (detail: string) => detail,
     description:
-      "A CA rotation needs every machine, and one is disconnected, locked or misconfigured.",
+      "A CA rotation needs every machine, and one is disconnected, out of service, locked or misconfigured.",
     nextStep:
       "Reconnect, unlock or fix the machine, or remove it from the cluster, so that the CA rotation can continue.",
     command: "batuta ctl cluster status <cluster>",

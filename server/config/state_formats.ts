@@ -68,6 +68,10 @@ const CHANGES: Readonly<Record<number, readonly string[]>> = {
     "An older server would choose machines itself.",
     "A NodeForceDestroyRequest for a machine that is not being removed is deleted.",
   ],
+  8: [
+    "A machine stays out of service during a removal that can still be canceled. An older server " +
+    "would end that state, and auto-repair could then wipe the machine.",
+  ],
 };
 
 /** Returns the notes for upgrading a state from `format`; none for the current format. */

@@ -21,7 +21,6 @@ import {
   LABEL_CONTROL_PLANE_ROLE,
 } from "../../resources/labels.ts";
 import { DisruptionRequest } from "../../resources/maintenance/disruption.ts";
-import { outOfServiceOf } from "../../resources/maintenance/out_of_service.ts";
 import { CLUSTER_STATES, clusterStateOf } from "../../resources/cluster/cluster_state.ts";
 import { ClusterStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { KubernetesUpgradeStatus } from "../../resources/kubernetes/upgrade.ts";
@@ -30,14 +29,16 @@ import { ClusterReleaseStatus } from "../../resources/release/cluster_release_st
 import { StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import { TalosUpgradeStatus } from "../../resources/talos/talos_version.ts";
 import { type AddSeries, oncePerScrape, scrapedGauge } from "./scraped_gauge.ts";
+import { isPlannedAbsence } from "../../resources/cluster/member_state.ts";
 
 type Member = Resource<typeof ClusterMachineStatus>;
 
 /** By cluster, the machines that are out of service and not ready. */
 function listOutOfService(state: StateView): Map<string | undefined, Member[]> {
-  const members = listResources(state, DisruptionRequest).filter(outOfServiceOf)
+  // Each has a request, so a scrape need not decode every member.
+  const members = listResources(state, DisruptionRequest)
     .flatMap(({ metadata }) => peekResource(state, ClusterMachineStatus, metadata.id) ?? [])
-    .filter(({ spec }) => !spec.ready);
+    .filter(isPlannedAbsence);
   return Map.groupBy(members, ({ metadata }) => metadata.labels[LABEL_CLUSTER]);
 }
 

@@ -21,6 +21,7 @@ import { notifications } from "./notifications.ts";
 import { rebootSlots } from "./reboot_slots.ts";
 import { stagedUpgrades } from "./staged_upgrades.ts";
 import { namedRemovals } from "./named_removals.ts";
+import { outOfServiceStatuses } from "./out_of_service.ts";
 
 /** The steps, in the order in which they run. */
 const MIGRATIONS: readonly Migration[] = [
@@ -32,6 +33,7 @@ const MIGRATIONS: readonly Migration[] = [
   configOrigins,
   rebootSlots,
   namedRemovals,
+  outOfServiceStatuses,
 ];
 
 /** Runs all steps, and returns the number of converted resources. */

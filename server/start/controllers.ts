@@ -59,6 +59,7 @@ import { createTeardownPort } from "./teardown_port.ts";
 import { backupAdapters } from "./backups.ts";
 import { notificationPorts } from "./notifications.ts";
 import { deferring } from "../../lib/cosi/state/write_outage.ts";
+import { createRequestPort } from "../../controllers/safety/disruption/request_port.ts";
 
 /**
  * The engine finishes deletions, so a client need not wait for them. Join tokens are excluded: the
@@ -173,6 +174,7 @@ export function startControllers(
     history: book ?? { list: () => [] },
     notifications: notificationPorts(context, state, apiUrl),
     teardown: createTeardownPort(state),
+    requests: createRequestPort(state),
     shutDown: async (target, signal) => {
       await shutDownMachine(sessions, target, signal);
       await retryOnConflict(() => keepOff(state, target.machineId));

@@ -8,7 +8,6 @@ import { ClusterStatusSpec_Phase as Phase } from "../../../proto/gen/omni/specs_
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { findOnlyOutOfService } from "./out_of_service.ts";
 
 Deno.test("a machine that is out of service excuses no other machine, and no API outage", async () => {
@@ -28,8 +27,8 @@ Deno.test("a machine that is out of service excuses no other machine, and no API
     const spec = { phase: Phase.RUNNING, kubernetesAPIReady, machines: { total: 3, healthy } };
     await putResource(state, ClusterStatus, { id, spec });
     const labels = { [LABEL_CLUSTER]: id };
-    await putResource(state, ClusterMachineStatus, { id, spec: { ready }, labels });
-    await putResource(state, DisruptionRequest, { id, spec: isOut ? { outOfService: {} } : {} });
+    const member = { ready, ...isOut && { outOfService: {} } };
+    await putResource(state, ClusterMachineStatus, { id, spec: member, labels });
   }
   const statuses = listResources(state, ClusterStatus);
   deepStrictEqual(await findOnlyOutOfService(state, statuses), ["planned"]);

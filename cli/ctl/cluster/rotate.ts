@@ -5,7 +5,7 @@
 import { CodedError, codeOf } from "../../../lib/base/errors.ts";
 import { listedNames, oneLine } from "../../../lib/base/words.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
-import { findResource, putResource } from "../../../lib/cosi/typed.ts";
+import { findResource, findResources, putResource, selectionOf } from "../../../lib/cosi/typed.ts";
 import { SecretRotationSpec_Component as Component } from "../../../proto/gen/omni/specs_pb.ts";
 import {
   ClusterSecretsRotationStatus,
@@ -23,6 +23,9 @@ import { readTimeout } from "../usage.ts";
 import type { WaitOptions } from "../wait_options.ts";
 import type { Server } from "../answers.ts";
 import { checkEnding, followRollout } from "../rollout/follow.ts";
+import { describeAbsentMember } from "../../../resources/rotation/absent_members.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 
 const READ_INTERVAL_MS = 500;
 
@@ -64,6 +67,15 @@ export async function runClusterRotate(
     const id = await getCluster(state, word);
     const before = await findResource(state, ClusterSecretsRotationStatus, id);
     if (before?.spec.component !== ca.component) {
+      const members = await findResources(
+        state,
+        ClusterMachineStatus,
+        selectionOf({ [LABEL_CLUSTER]: id }),
+      );
+      const absence = describeAbsentMember(members);
+      if (absence !== undefined) {
+        console.error(`Warning: the rotation will not begin while ${absence}`);
+      }
       confirm({
         question: `Rotate the ${ca.name} CA of cluster "${id}"?`,
         effects: [...ca.during ?? [], `afterwards, ${ca.after}`],

@@ -11,6 +11,7 @@ import {
   type ResourceType,
   writtenMs,
 } from "../../../lib/cosi/resource.ts";
+import type { Identified } from "../../../lib/cosi/inputs.ts";
 import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import {
   EtcdBackupStatusSpec_Status as BackupStatus,
@@ -59,11 +60,17 @@ import type { Versions } from "../../../resources/talos/upgrade_path.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import type { CheckRun } from "./check_runs.ts";
 import { listedNames } from "../../../lib/base/words.ts";
+import {
+  isPlannedAbsence,
+  lacksOnlyPlannedAbsences,
+  memberStateOf,
+} from "../../../resources/cluster/member_state.ts";
+import { EtcdDatabaseStatus, refusesWrites } from "../../../resources/cluster/etcd_database.ts";
 
 /** The types that {@linkcode observeCluster} reads. */
 export const OBSERVED_TYPES = [
   ...[Cluster, ClusterStatus, ClusterMachineStatus, MachineSetNode],
-  ...[ClusterMaintenance, ClusterSecretsRotationStatus],
+  ...[EtcdDatabaseStatus, ClusterMaintenance, ClusterSecretsRotationStatus],
   ...[EtcdBackupStatus, EtcdBackupStoreStatus, EtcdManualBackup, EtcdRecoveryStatus],
   ...[GitSource, GitSourceStatus],
   ...[KubernetesHealthCheck, KubernetesHealthCheckStatus],
@@ -116,9 +123,9 @@ export interface Observation {
   /** The git source or other tool that keeps the versions from this staged upgrade. */
   readonly manager: string | undefined;
   readonly isFromTemplate: boolean;
-  /** Why the cluster is not ready, if it is not. */
+  /** Why the cluster is not ready, apart from machines that are out of service. */
   readonly notReady: string | undefined;
-  /** Why no step may start: a lock, a pause, a closed window or another operation. */
+  /** Why no step may start: a lock, a pause, a closed window, a planned absence or another operation. */
   hold(): string | undefined;
   /** Whether only a user can end that hold. */
   isHeldByUser(): boolean;
@@ -158,19 +165,24 @@ export function observeCluster(
     versions: cluster.spec,
     manager: owner && owner.kind !== "staged upgrade" ? describeOwner(owner) : undefined,
     isFromTemplate: ANNOTATION_FROM_TEMPLATE in cluster.metadata.annotations,
-    notReady: whyNotReady(find(ClusterStatus)),
+    notReady: whyNotReady(state, name),
     hold: () =>
       (clusterLockOf(cluster.metadata) ?? recoveryLockOf(find(EtcdRecoveryStatus)) ??
         findHold(find(ClusterMaintenance)?.spec, nowMs)?.blocker)?.message ??
         (find(ClusterSecretsRotationStatus)?.spec.phase ? "a CA rotation is running" : undefined) ??
-        describeLockedMachines(state, name),
+        describeLockedMachines(state, name) ?? describeOutOfService(state, name, isPlannedAbsence),
     isHeldByUser() {
       const hold = findHold(find(ClusterMaintenance)?.spec, nowMs);
       return hold !== undefined && hold.untilMs === undefined ||
         (clusterLockOf(cluster.metadata) ?? describeLockedMachines(state, name)) !== undefined;
     },
     sourceHold: () => describeStoppedSource(state, source),
-    upgrade: () => talosProgress(state, cluster) ?? kubernetesProgress(state, cluster),
+    upgrade: () =>
+      withOutOfService(
+        state,
+        name,
+        talosProgress(state, cluster) ?? kubernetesProgress(state, cluster),
+      ),
     pendingManifests: () =>
       manifestStepOf(find(KubernetesUpgradeStatus)) === "pending"
         ? find(KubernetesUpgradeManifestStatus)?.metadata.annotations[ANNOTATION_OUT_OF_SYNC]
@@ -181,8 +193,9 @@ export function observeCluster(
         ...round === undefined ? [] : [jobsProgress(state, listChecks(), round)],
         ...healthChecks === undefined ? [] : [runProgress(lastRun, sinceMs)],
       ];
-      return parts.find(({ kind }) => kind === "checkFailed") ??
+      const progress: Progress = parts.find(({ kind }) => kind === "checkFailed") ??
         parts.findLast(({ kind }) => kind !== "done") ?? { kind: "done" };
+      return withOutOfService(state, name, progress);
     },
     needs: () => ({
       backup: listResources(state, EtcdBackupStoreStatus)
@@ -215,15 +228,49 @@ export function viewOf(state: StateView, cluster: string): LiveView {
 function describeLockedMachines(state: StateView, cluster: string): string | undefined {
   const locked = listResources(state, MachineSetNode, { [LABEL_CLUSTER]: cluster })
     .filter(({ metadata }) => machineLockOf(metadata) !== undefined);
-  if (locked.length === 0) return undefined;
-  const view = viewOf(state, cluster);
-  const names = locked.map(({ metadata: { id } }, at) => at < 3 ? nameOf(view, id) : id);
-  return `${listedNames(names)} ${locked.length === 1 ? "is" : "are"} locked`;
+  return describeMachines(viewOf(state, cluster), locked, "locked");
 }
 
-function whyNotReady(status: Resource<typeof ClusterStatus> | undefined): string | undefined {
+function describeOutOfService(
+  state: StateView,
+  cluster: string,
+  counts: typeof isPlannedAbsence,
+): string | undefined {
+  const members = listResources(state, ClusterMachineStatus, { [LABEL_CLUSTER]: cluster });
+  return describeMachines(viewOf(state, cluster), members.filter(counts), "out of service");
+}
+
+function describeMachines(
+  view: LiveView,
+  machines: readonly Identified[],
+  condition: string,
+): string | undefined {
+  if (machines.length === 0) return undefined;
+  const names = machines.map(({ metadata: { id } }, at) => at < 3 ? nameOf(view, id) : id);
+  return `${listedNames(names)} ${machines.length === 1 ? "is" : "are"} ${condition}`;
+}
+
+/** Names the machines out of service in a wait. Their drain may fail a health check, which then only waits. */
+function withOutOfService(state: StateView, cluster: string, progress: Progress): Progress {
+  if (progress.kind !== "blocked" && progress.kind !== "checkFailed") return progress;
+  const cause = describeOutOfService(
+    state,
+    cluster,
+    (member) => memberStateOf(member) === "outOfService",
+  );
+  return cause === undefined ? progress : { kind: "blocked", text: `${cause}; ${progress.text}` };
+}
+
+function whyNotReady(state: StateView, cluster: string): string | undefined {
+  const status = peekResource(state, ClusterStatus, cluster);
   if (status?.spec.ready) return undefined;
   if (!status?.spec.hasConnectedControlPlanes) return "no control plane is connected";
+  const members = listResources(state, ClusterMachineStatus, { [LABEL_CLUSTER]: cluster });
+  if (lacksOnlyPlannedAbsences(status, members)) {
+    return refusesWrites(peekResource(state, EtcdDatabaseStatus, cluster))
+      ? "etcd refuses writes"
+      : undefined;
+  }
   const { healthy = 0, total = 0 } = status.spec.machines ?? {};
   return healthy < total
     ? `only ${healthy} of ${total} machines are ready`

@@ -54,6 +54,7 @@ import type { OpenDedicatedSession } from "../../../talos/dedicated_session.ts";
 import { TARGET } from "../../shared/talos_target.ts";
 import { CLOCK_LEEWAY_MS, type Rotation, stepOf } from "../../shared/rotation_steps.ts";
 import { hashConfig } from "../../config/config_hash.ts";
+import { describeAbsentMember } from "../../../resources/rotation/absent_members.ts";
 
 /** The dependencies that verify the new CA. */
 export interface VerificationPorts {
@@ -156,6 +157,8 @@ function whyBehind(
     message: `machine ${metadata.id} waits for a rollout slot`,
   };
   if (machine?.spec.connected !== true) {
+    const absence = status && describeAbsentMember([status]);
+    if (absence !== undefined) return OperationReason.CARotationBlocked(absence);
     return blocked("is disconnected: bring it back, or remove it from the cluster and release it");
   }
   // A leaving machine gets no new configuration, and its reset needs credentials that it trusts.

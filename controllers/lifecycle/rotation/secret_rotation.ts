@@ -59,6 +59,9 @@ import { findHold } from "../../../resources/maintenance/hold.ts";
 import { isTalosUpgrading, TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { EtcdRecoveryStatus, recoveryLockOf } from "../../../resources/backup/etcd_recovery.ts";
 import { validityOf } from "../../../lib/base/clock.ts";
+import { describeAbsentMember } from "../../../resources/rotation/absent_members.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 
 const INPUTS = {
   os: one(RotateTalosCA),
@@ -78,6 +81,8 @@ const INPUTS = {
 
 interface RotationFacts extends FactsOf<typeof INPUTS> {
   readonly blockers: readonly Reason[];
+  /** Read only while a rotation waits to begin. */
+  readonly absence: string | undefined;
   readonly nowMs: number;
 }
 
@@ -109,7 +114,11 @@ export function secretRotationController(
       const blockers = rotation === undefined
         ? []
         : await findBlockers(cluster, rotation, reader, { ...ports, signal: options.signal });
-      return { blockers, nowMs: clock.nowMs() };
+      const isRequested = rotation === undefined &&
+        AUTHORITIES.some(({ name }) => findNewRequest(name, options.inputs));
+      const labels = { [LABEL_CLUSTER]: cluster.metadata.id };
+      const members = isRequested ? await reader.list(ClusterMachineStatus, { labels }) : [];
+      return { blockers, absence: describeAbsentMember(members), nowMs: clock.nowMs() };
     },
     plan: planSecretRotation,
     act: async ({ metadata: { id } }, action, { signal }) => {
@@ -176,12 +185,12 @@ function findPodWait({ name }: Step, { current, pods }: RotationFacts): Reason |
 }
 
 function planBeginning(cluster: Resource<typeof Cluster>, facts: RotationFacts): RotationPlan {
-  const { current, secrets, shown, taint, nowMs } = facts;
+  const { current, secrets, taint, nowMs } = facts;
   const started = current?.spec.started ?? {};
   const idle = { kind: "write", spec: { started } } as const;
   for (const { name, component } of AUTHORITIES) {
-    const request = nameOfRequest(facts[name]?.metadata, shown?.metadata);
-    if (request === undefined || started[name]?.request === request) continue;
+    const request = findNewRequest(name, facts);
+    if (request === undefined) continue;
     const waiting = whyNotYet(cluster, facts);
     if (waiting !== undefined || secrets === undefined) {
       const reason = waiting ?? ClusterReason.WaitingForDependency("the cluster's secrets");
@@ -210,6 +219,12 @@ function planBeginning(cluster: Resource<typeof Cluster>, facts: RotationFacts):
   return taint?.metadata.phase === "running" && isClean ? { ...idle, action: "untaint" } : idle;
 }
 
+/** The request for a CA whose rotation has not begun. */
+function findNewRequest(name: RotatableCa, facts: FactsOf<typeof INPUTS>): string | undefined {
+  const request = nameOfRequest(facts[name]?.metadata, facts.shown?.metadata);
+  return request === facts.current?.spec.started[name]?.request ? undefined : request;
+}
+
 /**
  * Identifies a rotation request. A request that is older than the status is ignored: it was for an
  * earlier cluster with this name, or for a release without CA rotation.
@@ -234,6 +249,7 @@ function whyNotYet(
   if (isKubernetesUpgrading(facts.rollout?.spec)) {
     return queued("waiting for the Kubernetes upgrade to finish");
   }
+  if (facts.absence !== undefined) return OperationReason.CARotationBlocked(facts.absence);
   return recoveryLockOf(facts.recovery) ?? whyHeld(cluster, facts);
 }
 

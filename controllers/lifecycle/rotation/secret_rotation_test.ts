@@ -4,7 +4,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { match, ok, strictEqual } from "node:assert/strict";
 import { systemClock } from "../../../lib/base/clock.ts";
 import { type Harness, startHarness } from "../../../lib/cosi/testing.ts";
-import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import { RemovalStep, RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { PodRestartStatusSpec_Phase as Phase } from "../../../proto/gen/batuta/rotation_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
@@ -12,7 +12,7 @@ import {
   ClusterTaint,
 } from "../../../resources/cluster/cluster_statuses.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
-import { ANNOTATION_CLUSTER_LOCKED } from "../../../resources/labels.ts";
+import { ANNOTATION_CLUSTER_LOCKED, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import {
   ClusterSecretsRotationStatus,
   PodRestartStatus,
@@ -26,6 +26,7 @@ import { talosConfigController } from "../../clusters/talos_config.ts";
 import { clusterSecretsRotationStatusController } from "./cluster_secrets_rotation_status.ts";
 import { secretRotationController } from "./secret_rotation.ts";
 import { withoutPods } from "./testing.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 
 /** A cluster without machines, so that nothing blocks a step. */
 function start(others = [withoutPods()]): Harness {
@@ -119,4 +120,30 @@ Deno.test("the Kubernetes CA is switched after a baseline, and dropped after the
     });
   }
   await harness.eventually(SecretRotation, "c", ({ spec }) => strictEqual(spec.phase, 0));
+});
+
+Deno.test("a rotation begins only when an absent member is back, so it blocks no upgrade", async () => {
+  const cases = [
+    [{ outOfService: {} }, /w is out of service: .*return-to-service w/],
+    [{ isRemoved: true, removalStep: RemovalStep.RESET }, /awaits its reset: .*release w/],
+  ] as const;
+  for (const [member, advice] of cases) {
+    await using harness = start();
+    await createCluster(harness);
+    await harness.create(ClusterMachineStatus, "w", member, { labels: { [LABEL_CLUSTER]: "c" } });
+    await harness.create(RotateTalosCA, "c", {});
+    const { spec } = await harness.eventually(
+      ClusterSecretsRotationStatus,
+      "c",
+      ({ spec }) => match(spec.step, advice),
+    );
+    strictEqual(spec.phase, 0);
+    await harness.update(ClusterMachineStatus, "w", {
+      ready: true,
+      isRemoved: false,
+      outOfService: {},
+    });
+    await harness.restart();
+    await harness.eventually(SecretRotation, "c", ({ spec }) => ok(spec.started.os));
+  }
 });

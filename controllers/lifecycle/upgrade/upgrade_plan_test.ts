@@ -231,6 +231,11 @@ const CASES: Readonly<Record<string, readonly [Changes, Partial<UpgradeFacts>, R
     { ...OFF, ...LATE },
     /RETURN readLog: .*unreachable since.*\[TalosUpgradeStalled/,
   ],
+  "waits for it without an error while it is out of service": [
+    { step: Step.RETURN },
+    { ...OFF, ...LATE, slotState: { ...TURN, isExemptFromChecks: true } },
+    /RETURN: .*is out of service/,
+  ],
   "goes on without it once it is locked": [
     { step: Step.RETURN },
     { ...OFF, ...LATE, ...LOCKED },

@@ -216,6 +216,11 @@ function planUnreachable(record: MachineUpgradeSpec, facts: UpgradeFacts): Upgra
   if (awayMs <= LOST_MS) {
     return record.step === Step.RETURN ? UNREACHABLE : { changes: {}, retryAfterMs: REQUEUE_MS };
   }
+  const isUndecided = record.error === "" && isSameImage(record.target, facts.wanted);
+  if (facts.slotState.isExemptFromChecks && isUndecided) {
+    const blocker = "the machine is out of service; its upgrade continues when it runs again";
+    return { changes: { obstacle: blocker }, retryAfterMs: REQUEUE_MS };
+  }
   const error =
     `the machine has been unreachable since ${new Date(facts.nowMs - awayMs).toISOString()}: ` +
     `bring it back, or ${

@@ -78,7 +78,15 @@ function start() {
   };
   const talos = { ...world.ports.talos, reboot: () => Promise.resolve() };
   const teardown = { tearDown: () => Promise.resolve() };
-  const ports = { clock: world.ports.clock, talos, kubernetes, teardown, shutDown: talos.reboot };
+  const requests = { update: () => Promise.resolve() };
+  const ports = {
+    clock: world.ports.clock,
+    talos,
+    kubernetes,
+    teardown,
+    requests,
+    shutDown: talos.reboot,
+  };
   /** Runs both controllers for some seconds. Each call is like a new server process. */
   const run = async (seconds = 5) => {
     const procedure = machineDisruptionController(ports);

@@ -27,7 +27,7 @@ import {
   readInputs,
   unread,
 } from "../../../lib/cosi/inputs.ts";
-import type { Resource } from "../../../lib/cosi/resource.ts";
+import { type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
 import {
   DisruptionPurpose as Purpose,
   MachineDisruptionSpec_Step as Step,
@@ -69,6 +69,7 @@ import { type DrainPort, drainRound, setCordoned } from "./drain.ts";
 import { drainCanary, hasStartingPods, inspectCanary } from "./canary_drain.ts";
 import { awaitsOnlyWorkloads, GATE_INPUTS, hasStrandedPods, isBack } from "./early_uncordon.ts";
 import { planDisruption, WITHOUT_NODE } from "./procedure_plan.ts";
+import type { RequestPort } from "./request_port.ts";
 import { AWAY_MS } from "../timers.ts";
 import {
   CONDITION_INPUTS,
@@ -92,6 +93,7 @@ export interface ProcedurePorts extends HealthPorts {
   readonly talos: HealthPorts["talos"] & EtcdPort & Pick<TalosApi, "reboot">;
   readonly kubernetes: HealthPorts["kubernetes"] & DrainPort;
   readonly teardown: TeardownPort;
+  readonly requests: RequestPort;
   /** Powers a machine off, and tells its provider to leave it off. */
   readonly shutDown: (target: ClearedTarget, signal: AbortSignal) => Promise<void>;
   readonly clock: Pick<Clock, "nowMs">;
@@ -112,6 +114,7 @@ const DETAILS = {
   settings: quiet(MACHINE_SETTINGS),
   policy: quiet(first(every(RiskPolicy))),
   target: quiet(TARGET),
+  recovery: HOLD_INPUTS.recovery,
 };
 
 const INPUTS = {
@@ -167,7 +170,7 @@ export function machineDisruptionController(ports: ProcedurePorts): Controller {
         return found && await makeCall({ ...ports, reboots }, machine, action, found, signal);
       } catch (error) {
         if (codeOf(error) === undefined || signal.aborted) throw error;
-        if (action.call === "deleteRequest") throw error;
+        if (action.call === "deleteRequest" || action.call === "updateRequest") throw error;
         if (error instanceof BlockedError) return blockerOf(error.reason);
         return blockerOf(DisruptionReason.DisruptionCallFailed(formatError(error)));
       }
@@ -213,6 +216,10 @@ async function gatherFacts(
     hasStartingPods: ended ? await hasStartingPods(ended) : false,
     evidence: isObserved ? evidence : undefined,
     cordon: await readCordon(ports.kubernetes, node, findNeededDrain(operations, inputs), signal),
+    ...inputs.request?.spec.purpose === Purpose.DRAIN && {
+      requestedCordon: await readCordon(ports.kubernetes, node, current?.spec ?? {}, signal),
+      ...details.recovery?.spec.phase && { etcdRestoredMs: writtenMs(details.recovery.metadata) },
+    },
     cordonUse: node && hasWorkingKubelet(live) && isBack(id, operations, inputs)
       ? await judgeCordon({ ...ports, gate }, machine, { ...inputs, node }, reader, signal)
       : undefined,
@@ -269,7 +276,7 @@ function blockerOf(reason: Reason | undefined): Changes {
 async function makeCall(
   ports: ProcedurePorts & { readonly reboots: Reboots },
   machine: Member,
-  { call, record, drain }: ProcedureAction,
+  { call, record, drain, request }: ProcedureAction,
   facts: Facts,
   signal: AbortSignal,
 ): Promise<Changes> {
@@ -277,6 +284,10 @@ async function makeCall(
   const { node, settings } = facts;
   if (call === "deleteRequest") {
     await teardown.tearDown(DisruptionRequest, [machine.metadata.id], { signal });
+    return {};
+  }
+  if (call === "updateRequest") {
+    if (facts.request && request) await ports.requests.update(facts.request, request);
     return {};
   }
   if (call === "reboot") {

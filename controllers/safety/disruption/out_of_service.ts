@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Plans the shutdown of a machine that is out of service, and the end of its request. @module */
+/** Plans the shutdown of a machine that is out of service, its cordon, and the end of its request. @module */
 
-import { instantMs, writtenMs } from "../../../lib/cosi/resource.ts";
-import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { instantMs, type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
+import {
+  DisruptionPurpose as Purpose,
+  type MachineDisruptionSpec,
+} from "../../../proto/gen/batuta/disruption_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
+import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { BOOT_TIMEOUT_MS } from "../../../resources/machine/machine_state.ts";
 import { outOfServiceOf } from "../../../resources/maintenance/out_of_service.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
@@ -12,10 +16,12 @@ import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { AWAY_MS } from "../timers.ts";
 import {
   CALL_RETRY_MS,
+  type Changes,
   type Move,
   type ProcedureFacts,
   type Situation,
 } from "./procedure_facts.ts";
+import { findRequest, isDataWipeDue } from "../guards/pending_operations.ts";
 
 /**
  * Shuts the machine down after its drain. Only the boot of the request is shut down, so a machine
@@ -44,8 +50,51 @@ export function planShutdown({ id, record, request, boot, slots, evidence }: Sit
   };
 }
 
+/** Remembers the cordon of a requested drain. One that was lost under an earlier release stays lost. */
+export function observeCordon(stored: MachineDisruptionSpec, facts: ProcedureFacts): Changes {
+  if (facts.requestedCordon === undefined) {
+    return stored.hasSeenCordon ? { hasSeenCordon: false } : {};
+  }
+  const isSeen = facts.requestedCordon === "kept" && facts.hasNode && stored.isDrained;
+  return isSeen ? { hasSeenCordon: true } : {};
+}
+
+/** Whether a requested drain must be repeated. After a plain drain, a user may lift the cordon. */
+export function hasLostCordon(
+  { record, request, requestedCordon, etcdRestoredMs = -Infinity }: Situation,
+): boolean {
+  if (record.purpose !== Purpose.DRAIN || !record.hasSeenCordon) return false;
+  if (requestedCordon !== "lifted") return false;
+  const mark = outOfServiceOf(request);
+  return mark === undefined ? etcdRestoredMs > instantMs(record.since) : !mark.isReturning;
+}
+
+/** Whether a drained machine is off. Pods that an etcd restore has brought back cannot terminate. */
+export function isOffAfterDrain({ record, request, isConnected }: Situation): boolean {
+  const wasDrained = record.purpose === Purpose.DRAIN && record.hasSeenCordon === true;
+  return wasDrained && !isConnected && outOfServiceOf(request) !== undefined;
+}
+
+/** Ends an obsolete request. The state out of service and a wipe of data disks end separately. */
+export function planRequestEnd(
+  machine: Resource<typeof ClusterMachine>,
+  facts: ProcedureFacts,
+): Move | undefined {
+  if (facts.request?.metadata.phase !== "running") return undefined;
+  const spec = findRequest(machine, facts)?.spec;
+  if (spec === undefined) return { call: "deleteRequest" };
+  if (spec.outOfService === undefined) return undefined;
+  const namesDisks = spec.dataDisks.length > 0;
+  if (namesDisks && !isDataWipeDue(facts)) {
+    return { call: "updateRequest", request: { ...spec, dataDisks: [] } };
+  }
+  if (!hasReturned(facts)) return undefined;
+  const request = { ...spec, purpose: Purpose.REMOVAL, outOfService: undefined };
+  return namesDisks ? { call: "updateRequest", request } : { call: "deleteRequest" };
+}
+
 /** Whether a machine that a user has returned to service is ready, or has had its time to boot. */
-export function hasReturned({ request, current, boot, evidence, nowMs }: ProcedureFacts): boolean {
+function hasReturned({ request, current, boot, evidence, nowMs }: ProcedureFacts): boolean {
   if (request === undefined || !outOfServiceOf(request)?.isReturning) return false;
   if (nowMs - writtenMs(request.metadata) >= BOOT_TIMEOUT_MS) return true;
   const { shutdown } = current?.spec ?? {};

@@ -6,6 +6,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Reason } from "../../../lib/base/reason.ts";
 import {
   type ClusterDisruptionsSpec,
+  type DisruptionRequestSpec,
   type MachineDisruptionSpec,
   MachineDisruptionSpec_Step as Step,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
@@ -28,6 +29,10 @@ export interface ProcedureFacts extends OperationFacts {
   readonly evidence: ConditionEvidence | undefined;
   readonly holds: Partial<Holds>;
   readonly cordon: Cordon;
+  /** The cordon of a requested drain, on which no call relies. Absent without such a request. */
+  readonly requestedCordon?: Cordon;
+  /** With such a request: when a restore of the cluster's etcd last made progress. */
+  readonly etcdRestoredMs?: number;
   readonly hasChecks: boolean;
   /** Set while a machine is back and serves, and the server still keeps its node cordoned. */
   readonly cordonUse?: "useful" | "harmful" | undefined;
@@ -51,9 +56,18 @@ export interface DrainRules {
 
 /** A call to Kubernetes or Talos, whose result updates the record. */
 export interface ProcedureAction {
-  readonly call: "inspect" | "drain" | "uncordon" | "reboot" | "shutdown" | "deleteRequest";
+  readonly call:
+    | "inspect"
+    | "drain"
+    | "uncordon"
+    | "reboot"
+    | "shutdown"
+    | "deleteRequest"
+    | "updateRequest";
   readonly record: MachineDisruptionSpec;
   readonly drain?: DrainRules;
+  /** For `updateRequest`. */
+  readonly request?: DisruptionRequestSpec;
 }
 
 /** The interval at which a failed call is repeated, in ms. */
@@ -76,6 +90,7 @@ export interface Move {
   readonly changes?: Changes;
   readonly call?: ProcedureAction["call"];
   readonly drain?: DrainRules;
+  readonly request?: DisruptionRequestSpec;
   readonly waiting?: Reason;
   readonly retryAfterMs?: number;
 }

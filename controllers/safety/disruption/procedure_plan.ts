@@ -29,13 +29,15 @@ import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import { decideRebootSlot, planReboot } from "./requested_reboot.ts";
-import {
-  findRequest,
-  listPendingOperations,
-  type PendingOperation,
-} from "../guards/pending_operations.ts";
+import { listPendingOperations, type PendingOperation } from "../guards/pending_operations.ts";
 import { observeCanary, planCanaryDrain } from "./canary_drain.ts";
-import { hasReturned, planShutdown } from "./out_of_service.ts";
+import {
+  hasLostCordon,
+  isOffAfterDrain,
+  observeCordon,
+  planRequestEnd,
+  planShutdown,
+} from "./out_of_service.ts";
 import { withEarlyUncordon } from "./early_uncordon.ts";
 import { CORRECTION_DRAIN_MS, NO_API_MS } from "../timers.ts";
 import { applies, asGuarded, findRefusal } from "../guards/guards.ts";
@@ -70,12 +72,10 @@ export function planDisruption(
   machine: Member,
   facts: ProcedureFacts,
 ): Plan<typeof MachineDisruption, ProcedureAction> {
-  const { current, request } = facts;
+  const { current } = facts;
   const stored = current?.spec ?? create(MachineDisruptionSpecSchema, { step: Step.UNCORDON });
-  const isObsolete = findRequest(machine, facts) === undefined || hasReturned(facts);
-  if (request?.metadata.phase === "running" && isObsolete) {
-    return write(machine, stored, { call: "deleteRequest", retryAfterMs: 0 });
-  }
+  const requestEnd = planRequestEnd(machine, facts);
+  if (requestEnd !== undefined) return write(machine, stored, { ...requestEnd, retryAfterMs: 0 });
   const operations = listPendingOperations(machine, facts);
   const [first] = operations;
   if (first === undefined) return planRelease(machine, stored, facts);
@@ -145,8 +145,9 @@ function enqueue(operationId: string, nowMs: number): Changes {
 function observe(
   stored: MachineDisruptionSpec,
   operations: readonly PendingOperation[],
-  { evidence, nowMs }: ProcedureFacts,
+  facts: ProcedureFacts,
 ): Changes {
+  const { evidence, nowMs } = facts;
   const isNew = stored.step === Step.UNCORDON;
   const condition = evidence && decideCondition(evidence, isNew ? {} : stored, nowMs);
   return {
@@ -157,6 +158,7 @@ function observe(
       hasStarted && (isSent || isNew || stored.hasStarted)
     ),
     ...condition?.times,
+    ...observeCordon(stored, facts),
     isBroken: condition?.kind === "broken",
     mustYield: false,
   };
@@ -183,7 +185,7 @@ const STEPS: Readonly<Record<Step, (situation: Situation) => Move>> = {
   [Step.DRAIN]: drain,
   [Step.READY]: (situation) => {
     const { record, operations, current, cordon, nowMs } = situation;
-    if (cordon === "lifted") {
+    if (cordon === "lifted" || hasLostCordon(situation)) {
       return {
         changes: { ...enter(Step.INSPECT, nowMs), hasStarted: false },
         waiting: CORDONING,
@@ -298,9 +300,10 @@ function continueDrain(situation: Situation): Move {
 }
 
 /** The pods of a broken machine may never terminate, but a refused eviction still holds its wipe. */
-function drainRulesOf({ record, drainMode, hasChecks }: Situation): DrainRules {
+function drainRulesOf(situation: Situation): DrainRules {
+  const { record, drainMode, hasChecks } = situation;
   const isRemoval = record.purpose === Purpose.REMOVAL;
-  const onlyEvicts = isRemoval && record.isBroken;
+  const onlyEvicts = isRemoval ? record.isBroken : isOffAfterDrain(situation);
   return { onlyEvicts, isStrict: (drainMode !== "basic" || isRemoval && hasChecks) && !onlyEvicts };
 }
 
@@ -376,7 +379,7 @@ function planRelease(
 function write(
   { metadata: { labels } }: Member,
   before: MachineDisruptionSpec,
-  { changes, call, drain, waiting, retryAfterMs = REQUEUE_MS }: Move,
+  { changes, call, drain, request, waiting, retryAfterMs = REQUEUE_MS }: Move,
 ): Write<typeof MachineDisruption, ProcedureAction> {
   const { message: reason = "", code: reasonCode = "" } = waiting ?? {};
   const record = { ...before, ...changes, reason, reasonCode };
@@ -387,6 +390,7 @@ function write(
     spec: record,
     retryAfterMs,
     ...waiting !== undefined && isReported && { waiting },
-    ...call !== undefined && { action: { call, record, ...drain && { drain } } },
+    ...call !== undefined &&
+      { action: { call, record, ...drain && { drain }, ...request && { request } } },
   };
 }

@@ -24,16 +24,17 @@ export const NOTHING_TO_DRAIN: DrainPort = {
 export function disruptionControllers(
   { kubernetes, teardown = { tearDown: () => Promise.resolve() }, ...others }:
     & Pick<ProcedurePorts, "talos" | "clock">
-    & Partial<Pick<ProcedurePorts, "teardown">>
+    & Partial<Pick<ProcedurePorts, "teardown" | "requests" | "shutDown">>
     & {
       readonly kubernetes: Omit<ProcedurePorts["kubernetes"], keyof DrainPort> & Partial<DrainPort>;
     },
 ): Controller[] {
   const shutDown = () => Promise.reject(new TypeError("No shutdown was requested"));
   const ports = {
+    shutDown,
+    requests: { update: () => Promise.reject(new TypeError("No machine is out of service")) },
     ...others,
     teardown,
-    shutDown,
     kubernetes: { ...NOTHING_TO_DRAIN, ...kubernetes },
   };
   return [clusterDisruptionsController(ports), machineDisruptionController(ports)];

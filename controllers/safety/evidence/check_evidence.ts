@@ -26,6 +26,9 @@ import { type AnsweredCheck, baselineOfChecks, changeMsOf, judgeChecks } from ".
 import { type HealthCheck, keyOfCheck, listHealthChecks } from "./check_syntax.ts";
 import type { Evidence, Observation } from "./checks.ts";
 import { askCheck, type CheckPorts } from "./shared_checks.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { isExemptFromChecks } from "../../../resources/cluster/member_state.ts";
+import { listDrained } from "../../../resources/maintenance/drains.ts";
 
 /** The inputs of {@linkcode withHealthChecks}. */
 export const HEALTH_CHECK_INPUTS = {
@@ -33,6 +36,7 @@ export const HEALTH_CHECK_INPUTS = {
     Cluster,
     ClusterDisruptions,
     ClusterMachineConfigStatus,
+    ClusterMachineStatus,
     MachineSet,
     MachineSetSlots,
   ),
@@ -107,9 +111,16 @@ export async function withHealthChecks<T extends Observed>(
   const answers = await ask(judged, changeMsOf(after));
   // A machine may have gone down while the checks ran.
   const later = (await reader.find(ClusterDisruptions, cluster))?.spec;
+  const downSinceMs = new Map<string, number>();
+  for (const drained of listDrained(later)) {
+    const member = await reader.find(ClusterMachineStatus, drained);
+    if (isExemptFromChecks(member)) {
+      downSinceMs.set(drained, instantMs(member?.spec.silentSince) || after.nowMs);
+    }
+  }
   const { findings, ...rest } = judgeChecks(
     answers,
-    later?.grants.length ? { ...after, disruptions: later } : after,
+    later?.grants.length ? { ...after, disruptions: later, downSinceMs } : after,
   );
   return {
     ...observed,

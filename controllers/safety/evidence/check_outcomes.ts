@@ -61,6 +61,8 @@ export interface AfterChange {
   /** When the machine got its last configuration; 0 if that is not known. */
   readonly configuredMs: number;
   readonly disruptions: ClusterDisruptionsSpec | undefined;
+  /** Since when each machine that is out of service has been down. */
+  readonly downSinceMs?: ReadonlyMap<string, number>;
   readonly boot: string;
   readonly nowMs: number;
 }
@@ -152,8 +154,11 @@ function describeDisruption(check: HealthCheck, after: AfterChange): string | un
   // The check has passed in spite of a drain that a user requested earlier.
   // A canary's drain leaves every workload a ready pod, so it explains no failed HTTP request.
   const isHttp = !isObjectCheck(check) && check.query === undefined;
-  const down = disruptions?.grants.find(({ purpose, since }) =>
-    (purpose !== DisruptionPurpose.DRAIN || instantMs(since) >= baselineMs) &&
+  // A machine that is out of service may go down long after its drain, and a check notices that late.
+  const wentDown = (id: string): boolean =>
+    (after.downSinceMs?.get(id) ?? -Infinity) >= baselineMs - RECOVERY_MS;
+  const down = disruptions?.grants.find(({ machine: id, purpose, since }) =>
+    (purpose !== DisruptionPurpose.DRAIN || instantMs(since) >= baselineMs || wentDown(id)) &&
     !(isHttp && purpose === DisruptionPurpose.CANARY)
   );
   const nameOf = (id: string): string => id === machine ? "the machine" : id;

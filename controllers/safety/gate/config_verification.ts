@@ -75,6 +75,7 @@ import {
 } from "../probes/subject.ts";
 import type { VerificationAction, VerificationFacts } from "./verification_facts.ts";
 import { planVerification } from "./verification_plan.ts";
+import { isExemptFromChecks } from "../../../resources/cluster/member_state.ts";
 
 /** The external dependencies of this controller. */
 export type VerificationPorts = HealthPorts & ProbePorts & { readonly clock: Clock };
@@ -184,6 +185,7 @@ export async function checkHealth(
     (probes.some(hasFailed) || live !== undefined && inputs.failedSha256 === running);
   if (live === undefined) return { hasFailedChange };
   if (isApplied && phase === Phase.PASSED && inputs.canaries?.spec.watched.includes(id)) {
+    if (inputs.slotState.isExemptFromChecks) return {};
     const change = { ...current?.spec.slot, change: `${sha256} passed` };
     const { findings, isSettled } = await gate.recheck(id, change, reader, signal);
     const text = describeFindings(findings.filter(({ isInconclusive }) => !isInconclusive));
@@ -249,7 +251,9 @@ async function findChangedPeers(
   const statuses = await Promise.all(
     changedPeersOf(id, set?.spec).map((peer) => reader.find(ClusterMachineStatus, peer)),
   );
-  return statuses.flatMap((status) => status?.metadata.labels[LABEL_NODE_NAME] || []);
+  return statuses.filter((status) => !isExemptFromChecks(status)).flatMap((status) =>
+    status?.metadata.labels[LABEL_NODE_NAME] || []
+  );
 }
 
 async function mayRebootForTest(

@@ -75,6 +75,8 @@ export interface FailureFacts {
   readonly tolerated: readonly string[];
   /** Absent while the machine does not run its new configuration yet. */
   readonly watch: Watch | undefined;
+  /** The machine is out of service and does not run, which neither proves nor ends a failure. */
+  readonly isSuspended?: boolean;
   readonly nowMs: number;
 }
 
@@ -210,6 +212,7 @@ function findFailure(
   facts: FailureFacts,
 ): Failure | undefined {
   const { watch, tolerated, nowMs } = facts;
+  if (facts.isSuspended) return stored;
   const counters = watch?.counters ?? new Map();
   const hasLasted = (sinceMs: number | undefined, ms: number) => nowMs - (sinceMs ?? nowMs) >= ms;
   const component = findCrashLoop(counters, tolerated);

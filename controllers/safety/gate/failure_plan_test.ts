@@ -25,6 +25,7 @@ interface Moment extends Circumstances {
   readonly pods?: Readonly<Record<string, { restarts: number; isDown: boolean }>>;
   readonly instances?: { readonly kubelet: string };
   readonly readySince?: string;
+  readonly isSuspended?: boolean;
   readonly isProbeFailed?: boolean;
   readonly status?: SpecInit<typeof ClusterMachineConfigStatus>;
   readonly isServerRestarted?: boolean;
@@ -62,7 +63,12 @@ function reports(at: (second: number) => Moment, tolerated: string[] = [], secon
         status: { restarts, isReady: !isDown, reason: isDown ? "CrashLoopBackOff" : "" },
       })),
     }, { ...facts, current });
-    const plan = planFailure(status, { ...facts, watch, current });
+    const plan = planFailure(status, {
+      ...facts,
+      watch,
+      current,
+      isSuspended: moment.isSuspended === true,
+    });
     current = plan.kind === "write" ? fakeResource(HealthGateFailure, "a", plan.spec) : undefined;
     const summary = current?.spec.configSha256 ? current.spec.summary : "";
     if (summary === (seen.at(-1)?.summary ?? "")) continue;
@@ -328,4 +334,13 @@ Deno.test("a failure says whether a health check of the whole cluster has found 
     return plan.kind === "write" ? plan.spec.isOfCluster : plan.kind;
   });
   deepStrictEqual(results, [true, false]);
+});
+
+Deno.test("a machine that is off for maintenance gets no new failure, and keeps an earlier one", () => {
+  const off: Moment = { isSuspended: true, status: { gate: GateState.LOST } };
+  deepStrictEqual(reports(() => off), []);
+  const summaries = reports((second) => second < 60 ? kubeletLoop(second) : off).map((
+    { summary },
+  ) => summary);
+  deepStrictEqual(summaries, ["kubelet keeps exiting"]);
 });

@@ -18,6 +18,7 @@ import { findLastingFault, trackFaults } from "../evidence/lasting_faults.ts";
 import { fakeComponents, liveStatus } from "../evidence/testing.ts";
 import { SUSPECT_MS } from "../timers.ts";
 import { createHealthGate, type HealthPorts, observe } from "./gate.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 
 const CONDITION = "[{name: app, apiVersion: v1, resource: pods, condition: object.isUp}]";
 const QUERY =
@@ -213,4 +214,16 @@ Deno.test("a cluster without checks makes no call and stores nothing", async () 
     undefined,
     0,
   ]);
+});
+
+Deno.test("a check that fails when a drained machine is switched off blames no change", async () => {
+  const { world, change, judge, drain } = start(CONDITION);
+  const switchOffAt = (ms: number) =>
+    world.put(ClusterMachineStatus, "x", { outOfService: {}, silentSince: timestampFromMs(ms) });
+  drain("x", DisruptionPurpose.DRAIN);
+  const baseline = await change("down");
+  switchOffAt(world.nowMs);
+  match(await judge(600, baseline), /^awaited: .* while x is drained or down/);
+  switchOffAt(world.nowMs - 86_400_000);
+  match(await judge(1, baseline), /^failed: /);
 });

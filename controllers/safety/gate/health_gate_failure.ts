@@ -31,6 +31,7 @@ import { BOOT, TARGET } from "../../shared/talos_target.ts";
 import { advanceWatch, type Diagnosis, isInGate, planFailure, type Watch } from "./failure_plan.ts";
 import { type LogPorts, orNothing, readExcerpt } from "../evidence/component_log.ts";
 import { findSuspects } from "./suspects.ts";
+import { isGateSuspended } from "./return_plan.ts";
 
 /** The external dependencies of this controller. */
 export interface FailurePorts extends HealthPorts, LogPorts {
@@ -74,9 +75,10 @@ export function healthGateFailureController(ports: FailurePorts): Controller {
       const isPending = status?.spec.applyingSha256
         ? inputs.current === undefined
         : status?.spec.preRebootBootId === boot;
-      if (!isInGate(status) || isPending || target === undefined) {
+      const isSuspended = isGateSuspended(inputs);
+      if (!isInGate(status) || isPending || isSuspended || target === undefined) {
         watches.delete(id);
-        return { tolerated, watch: undefined, nowMs: ports.clock.nowMs() };
+        return { tolerated, isSuspended, watch: undefined, nowMs: ports.clock.nowMs() };
       }
       const [{ evidence: { components }, observation }, exits] = await Promise.all([
         observe(ports, id, reader, signal, slotState.slot?.baseline, WATCHED_MS),
@@ -101,7 +103,7 @@ export function healthGateFailureController(ports: FailurePorts): Controller {
       };
       const next = advanceWatch(before, status, sample, { ...inputs, tolerated, nowMs });
       watches.set(id, { ...next, key, node });
-      return { tolerated, watch: watches.get(id), nowMs };
+      return { tolerated, isSuspended, watch: watches.get(id), nowMs };
     },
     plan: (_machine, facts) => planFailure(facts.status, facts),
     act: async (_machine, diagnosis: Diagnosis, { facts, signal }) => ({

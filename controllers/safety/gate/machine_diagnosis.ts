@@ -38,6 +38,7 @@ import { flannelPortOf } from "../config_risk/fields.ts";
 import { TARGET } from "../../shared/talos_target.ts";
 import { type LogPorts, readExcerpt } from "../evidence/component_log.ts";
 import { componentOfCheck } from "../evidence/crash_loops.ts";
+import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 
 /** A normal boot or restart ends sooner, and then costs no call. */
 const DELAYS_MS: Partial<Record<Stage, number>> = {
@@ -49,13 +50,13 @@ const POLL_MS = { least: 10_000, most: 60_000 };
 
 /** The time until a machine is diagnosed: 0 if it is due, and `undefined` if it needs no diagnosis. */
 export function dueInMs(
-  { ready, isRemoved, stage, degradedSince, unreadySince = degradedSince }: SpecOf<
-    typeof ClusterMachineStatus
-  >,
+  spec: SpecOf<typeof ClusterMachineStatus>,
   nowMs: number,
 ): number | undefined {
+  const { ready, stage, degradedSince, unreadySince = degradedSince } = spec;
+  if (ready || !staysInCluster({ spec })) return undefined;
   const delayMs = DELAYS_MS[stage];
-  if (ready || isRemoved || unreadySince === undefined || delayMs === undefined) return undefined;
+  if (unreadySince === undefined || delayMs === undefined) return undefined;
   return Math.min(delayMs, Math.max(0, instantMs(unreadySince) + delayMs - nowMs));
 }
 

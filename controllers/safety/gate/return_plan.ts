@@ -24,6 +24,7 @@ import { isLocked, type SlotState } from "../guards/slot_state.ts";
 import type { LiveStatus } from "../../shared/live_status.ts";
 import { describeLastChange } from "../../config/last_change.ts";
 import { ANNOUNCED_REBOOT_MS, FAILED_MS, LOST_MS, SKIPPED_MS } from "../timers.ts";
+import { MachineReason } from "../../../resources/reasons/machine.ts";
 
 type Status = Resource<typeof ClusterMachineConfigStatus>;
 
@@ -62,6 +63,13 @@ const SLOW_POLL_MS = 10_000;
 /** Whether Talos reports the machine as running and ready. This alone does not prove health. */
 export function isTalosReady(live: LiveStatus | undefined): boolean {
   return live?.stage === Stage.MACHINE_STAGE_RUNNING && live.status?.ready === true;
+}
+
+/** Whether the health gate waits for a machine that is out of service, and is off or booting. */
+export function isGateSuspended(
+  { live, slotState }: Pick<ReturnFacts, "live" | "slotState">,
+): boolean {
+  return slotState.isExemptFromChecks === true && live?.stage !== Stage.MACHINE_STAGE_RUNNING;
 }
 
 /** Whether a machine that the rollout skipped is ready again. Its old slot is no longer valid. */
@@ -139,6 +147,9 @@ function reasonOf(status: Status, finding: string, isOverdue: boolean, facts: Re
   const { HealthGateFailed, HealthGatePending } = RolloutReason;
   const failure = facts.failure?.spec;
   if (failure?.configSha256 !== status.spec.clusterMachineConfigSha256) {
+    if (isGateSuspended(facts)) {
+      return MachineReason.MachineOutOfService("its health gate continues when it runs again");
+    }
     return (isOverdue ? HealthGateFailed : HealthGatePending)(describeLastChange(status), finding);
   }
   const sinceMs = instantMs(failure.since);
@@ -155,6 +166,8 @@ function absenceOf(before: GateState, elapsedMs: number, facts: ReturnFacts): Ga
   // Writing the value restarts the elapsed time, so a value that is set stays set.
   const isSet = before !== GateState.PENDING;
   if (isLocked(slotState) && (isSet || elapsedMs > SKIPPED_MS)) return GateState.SKIPPED;
+  // The time to pass starts again when a lost machine boots.
+  if (isGateSuspended(facts) && elapsedMs > FAILED_MS) return GateState.LOST;
   return isSet || Math.min(elapsedMs, nowMs - silentSinceMs) > LOST_MS
     ? GateState.LOST
     : GateState.PENDING;

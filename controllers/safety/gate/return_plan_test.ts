@@ -194,3 +194,19 @@ Deno.test("a machine that awaits a health check is uncordoned, and keeps its slo
   match(waiting?.message ?? "", /health check "ceph" fails/);
   strictEqual(planWith(false).changes.disruptionTicket, undefined);
 });
+
+Deno.test("a machine that is out of service keeps its slot, and fails the gate only while it runs", () => {
+  const options = { slotState: { ...TURN, isExemptFromChecks: true }, preRebootBootId: "" };
+  for (const minutes of [6, 1000]) {
+    const { waiting, changes } = returned(undefined, { ...options, afterMs: minutes * MINUTE_MS });
+    deepStrictEqual([waiting?.code, changes.gate, changes.returnedSlot], [
+      "MachineOutOfService",
+      GateState.LOST,
+      undefined,
+    ]);
+  }
+  strictEqual(
+    returned(UNREADY, { ...options, afterMs: 6 * MINUTE_MS }).waiting?.code,
+    "HealthGateFailed",
+  );
+});

@@ -63,6 +63,7 @@ import {
   updateSample,
 } from "./watch_sample.ts";
 import { advanceSymptoms, hasLeftNode, type Symptoms } from "./watch_symptoms.ts";
+import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 
 /** The external dependencies of this controller. */
 export interface WatchPorts extends HealthPorts {
@@ -174,7 +175,8 @@ async function readMembers(
       isReady: summary?.ready === true,
       silentSinceMs: summary?.silentSince && instantMs(summary.silentSince),
       isInGate: isPending || Boolean(status?.gate),
-      isDisrupted: disruptions.has(id) || summary?.isRemoved === true,
+      isDisrupted: disruptions.has(id) ||
+        summary !== undefined && !staysInCluster({ spec: summary }),
       isRolledBack: restored.has(id),
       changes: isPending ? versionsOfChange(lastPatchChange({ ...spec, earlier: undefined })) : [],
       slot: slots?.find(({ machine, purpose }) => machine === id && purpose === ""),

@@ -80,6 +80,7 @@ export function verify(
 export function watch(machine: Member, spec: Spec, facts: VerificationFacts): VerificationPlan {
   const { live, slotState, regression: found, maintenance, boot } = facts;
   if (live === undefined || slotState.machineLock !== undefined) return write(machine, spec);
+  if (slotState.isExemptFromChecks) return { ...write(machine, spec), retryAfterMs: SLOW_POLL_MS };
   const probes = withoutSkipped(spec.probes, maintenance?.spec.skippedProbes);
   const failure = describeFailure(probes);
   const regression = failure || (found?.text ?? "");

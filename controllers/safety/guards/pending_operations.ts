@@ -8,7 +8,7 @@
  */
 
 import { derived, type FactsOf, one, parent, quiet } from "../../../lib/cosi/inputs.ts";
-import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
+import { instantMs, type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
 import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import {
   DisruptionPurpose as Purpose,
@@ -154,16 +154,23 @@ export function isRequestFor(
 
 /** The user's request, unless it has become obsolete and is to be deleted. */
 export function findRequest(machine: Member, facts: OperationFacts): OperationFacts["request"] {
-  const { request, current, config, setNode, boot, nowMs } = facts;
+  const { request, current, config, setNode, boot } = facts;
   if (request === undefined || !isRequestFor(machine, request)) return undefined;
-  const { metadata, spec } = request;
-  if (spec.purpose === Purpose.REMOVAL) {
-    const isDue = setNode?.metadata.phase !== "running" ||
-      nowMs - instantMs(metadata.updated ?? metadata.created) < WIPE_REQUEST_MS;
-    return isDue && config !== undefined ? request : undefined;
+  const { spec } = request;
+  if (spec.outOfService !== undefined) {
+    const hasLeft = machine.metadata.phase !== "running" && config === undefined;
+    return hasLeft ? undefined : request;
   }
+  if (spec.purpose === Purpose.REMOVAL) return isDataWipeDue(facts) ? request : undefined;
   // Another operation may have rebooted the machine while the request waited.
   const hasRebooted = spec.purpose === Purpose.REBOOT && !spec.powerCycle && spec.boot !== "" &&
     boot !== "" && boot !== spec.boot && current?.spec.reboot?.ticket !== spec.ticket;
   return isBeingRemoved(machine.metadata, setNode?.metadata) || hasRebooted ? undefined : request;
+}
+
+/** Whether the removal for which the request names data disks exists, or may still be written. */
+export function isDataWipeDue({ request, setNode, config, nowMs }: OperationFacts): boolean {
+  if (request === undefined || config === undefined) return false;
+  return setNode?.metadata.phase !== "running" ||
+    nowMs - writtenMs(request.metadata) < WIPE_REQUEST_MS;
 }

@@ -43,6 +43,8 @@ import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { TOLERABLE_CHECKS } from "../evidence/checks.ts";
 import { hasRemovalStarted } from "../../../resources/cluster/node_removal.ts";
 import { EngineReason } from "../../../lib/cosi/reasons.ts";
+import { isExemptFromChecks } from "../../../resources/cluster/member_state.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 
 /** The operation that uses a slot; empty for a configuration change. Stored. */
 export type SlotPurpose = "" | "upgrade" | "repair";
@@ -66,6 +68,8 @@ export interface SlotState {
   /** Set if the machine is locked, or is being removed. Rollouts continue without it. */
   readonly machineLock: Reason | undefined;
   readonly isLeaving?: boolean;
+  /** It is out of service and down, so its failed checks blame no change. */
+  readonly isExemptFromChecks?: boolean;
   /** Set after a state restore, while even a machine that holds a slot must not be changed. */
   readonly restoreHold?: Reason | undefined;
 }
@@ -114,6 +118,7 @@ export function slotStateOf<T extends SlotUser>(statusType: T, purpose: SlotPurp
     cluster: parent(Cluster, LABEL_CLUSTER),
     ofSet: SET_SLOTS,
     node: one(MachineSetNode),
+    member: quiet(one(ClusterMachineStatus)),
     status: one(statusType) as Input<T, Found<SlotUser>>,
     bootstrap: quiet(parent(ClusterBootstrapStatus, LABEL_CLUSTER)),
     restore: parent(RestoreCheck, LABEL_CLUSTER),
@@ -140,6 +145,7 @@ export function slotStateOf<T extends SlotUser>(statusType: T, purpose: SlotPurp
       clusterLock: clusterLockOf(cluster?.metadata),
       machineLock: isLeaving ? LEAVING : machineLockOf(node?.metadata),
       ...isLeaving && { isLeaving },
+      ...isExemptFromChecks(facts.member) && { isExemptFromChecks: true },
       restoreHold: findRestoreHold(restore?.spec, maintenance?.spec, id),
     };
   });

@@ -70,6 +70,7 @@ import { listRebootFreeRequests } from "./reboot_free.ts";
 import { parallelismOf } from "./parallelism.ts";
 import { HOLD_INPUTS, readHolds } from "../guards/holds.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
+import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 
 /** The external dependencies of the budget. */
 export interface BudgetPorts {
@@ -151,8 +152,8 @@ export async function gatherBudgetFacts(
   }
   // A machine that dies during its removal keeps its slot and its cordon, in case it comes back.
   excused.push(
-    ...statuses.filter(({ metadata: { id, labels }, spec }) =>
-      spec.isRemoved && !(LABEL_CONNECTED in labels) &&
+    ...statuses.filter((status) => !staysInCluster(status)).filter(({ metadata: { id, labels } }) =>
+      !(LABEL_CONNECTED in labels) &&
       facts.candidates.some((candidate) =>
         candidate.machine === id && candidate.isBroken && !candidate.hasStarted
       )
@@ -160,7 +161,7 @@ export async function gatherBudgetFacts(
   );
   // A machine that has joined with a bad configuration needs its fix too.
   const unready = statuses.filter((status) =>
-    down.includes(status) || !status.spec.ready && !isDown(status) && !status.spec.isRemoved
+    down.includes(status) || !status.spec.ready && !isDown(status) && staysInCluster(status)
   );
   const wanted = await findSlotRequests(id, inputs, unready, reader);
   return {
@@ -179,11 +180,12 @@ export async function gatherBudgetFacts(
 }
 
 /** A new machine holds no data yet, and one that is being removed counts through its slot. */
-function isDown({ metadata: { annotations }, spec }: Status): boolean {
+function isDown(status: Status): boolean {
+  const { metadata: { annotations }, spec } = status;
   // A status stays ready through the first seconds of a silence, again after each server start.
   const isAway = ANNOTATION_NOT_READY_REASON in annotations && spec.degradedSince === undefined ||
     spec.silentSince !== undefined;
-  return isAway && !spec.isRemoved && ANNOTATION_WAS_READY in annotations;
+  return isAway && staysInCluster(status) && ANNOTATION_WAS_READY in annotations;
 }
 
 async function listCandidates(

@@ -27,6 +27,7 @@ import { describeFindings } from "../evidence/checks.ts";
 import { HEALTH_SOURCES, type HealthGate } from "../gate/gate.ts";
 import { machineLockOf, toleratedOf } from "../guards/slot_state.ts";
 import { SKIPPED_MS } from "../timers.ts";
+import { isExemptFromChecks } from "../../../resources/cluster/member_state.ts";
 
 const INPUTS = {
   nodes: many(MachineSetNode, LABEL_CLUSTER),
@@ -129,6 +130,7 @@ function select(
   );
   const statuses = new Map(summaries.map((each) => [each.metadata.id, each]));
   const isOff = (machine: string): boolean => {
+    if (isExemptFromChecks(statuses.get(machine))) return true;
     const silentSince = statuses.get(machine)?.spec.silentSince;
     return silentSince !== undefined && nowMs - instantMs(silentSince) >= SKIPPED_MS;
   };

@@ -44,6 +44,7 @@ interface Scenario {
   /** The annotations of the MachineSetNode of "a". */
   readonly annotations?: Record<string, string>;
   readonly silentSince?: Timestamp;
+  readonly isOutOfService?: boolean;
   readonly isReverting?: boolean;
   /** "b" was upgraded too, and is due for another image of the same version. */
   readonly isFix?: boolean;
@@ -64,7 +65,7 @@ function createPorts({ isHealthy = false }: Scenario) {
 
 async function start(
   controller: Controller,
-  { annotations = {}, silentSince }: Scenario,
+  { annotations = {}, silentSince, isOutOfService }: Scenario,
 ): Promise<Harness> {
   const harness = startHarness(controller);
   await harness.create(ClusterBootstrapStatus, "c", { bootstrapped: true });
@@ -79,6 +80,7 @@ async function start(
       silentSince: id === "a" ? silentSince : undefined,
       ready: true,
       configUpToDate: true,
+      ...id === "a" && isOutOfService && { ready: false, outOfService: {} },
     }, metadata);
   }
   return harness;
@@ -203,4 +205,8 @@ Deno.test("a set keeps its upgraded machines until the Talos upgrade of the clus
     await harness.update(MachineSetSlots, "one", { changed: [UPGRADED] });
     strictEqual(await changedAfterRestart(), 0, UpgradeState[spec.standing]);
   }
+});
+
+Deno.test("an upgraded machine that is out of service stops no other set", async () => {
+  strictEqual((await upgradeTalos({ isOutOfService: true })).admitted.length, 1);
 });

@@ -37,6 +37,7 @@ import { listEnded } from "./slot_plan.ts";
 import { candidatesOf, queueOf, RECENT, type Regression, type SlotFacts } from "./slot_queue.ts";
 import { machineLockOf, toleratedOf } from "../guards/slot_state.ts";
 import { ETCD_DOWN_MS, LOST_MS } from "../timers.ts";
+import { isExemptFromChecks, staysInCluster } from "../../../resources/cluster/member_state.ts";
 
 /** The state of the machines of a set. */
 export const MEMBER_INPUTS = {
@@ -121,6 +122,9 @@ async function findRegressions(
   };
   // While no slot is free, a recheck can only stop the rollout.
   const maxAgeMs = candidatesOf(facts).length === 0 ? WATCHED_MS : 0;
+  const exempt = new Set(
+    members.summaries.filter(isExemptFromChecks).map(({ metadata }) => metadata.id),
+  );
   const rechecks = selectChanged(facts, members).map(async (slot) => {
     const change = {
       change: String(slot.number),
@@ -138,7 +142,7 @@ async function findRegressions(
   });
   const holders = facts.current.slots.filter(({ since, purpose }) =>
     purpose !== "repair" && facts.nowMs - instantMs(since) >= EXPLAIN_AFTER_MS
-  ).slice(0, RECENT).map(async (slot) => {
+  ).filter(({ machine }) => !exempt.has(machine)).slice(0, RECENT).map(async (slot) => {
     const findings = await gate.inspect(slot.machine, reader, signal, WATCHED_MS);
     return report(slot, regressions(findings, toleratedOf(slot)));
   });
@@ -172,7 +176,7 @@ function selectChanged({ current, members }: SlotFacts, inputs: Members): Machin
   const changed = (current.changed ?? []).filter(({ machine, purpose }) =>
     staying.has(machine) && !locked.has(machine) && !holders.has(machine) &&
     !(purpose === "upgrade" && (isSuperseded(machine) || isFinished(machine)))
-  );
+  ).filter(({ machine }) => !isExemptFromChecks(summaries.get(machine)));
   const suspects = changed.filter(({ machine, wasWell }) => {
     const spec = summaries.get(machine)?.spec;
     return wasWell ? spec?.ready !== true : spec?.silentSince !== undefined;
@@ -193,8 +197,8 @@ function isOngoing({ current: { changed = [] }, nowMs }: SlotFacts, members: Mem
   if (isKubernetesUpgrading(rollout)) return true;
   if (members.upgrades.some(({ spec }) => spec.standing === UpgradeState.DUE)) return true;
   const settled = new Set([...lockedIn(members), ...changed.map(({ machine }) => machine)]);
-  return members.summaries.some(({ metadata: { id }, spec }) =>
-    !settled.has(id) && !spec.configUpToDate && !spec.isRemoved && spec.lastConfigError === "" &&
+  return members.summaries.filter(staysInCluster).some(({ metadata: { id }, spec }) =>
+    !settled.has(id) && !spec.configUpToDate && spec.lastConfigError === "" &&
     (!spec.silentSince || nowMs - instantMs(spec.silentSince) < LOST_MS)
   );
 }

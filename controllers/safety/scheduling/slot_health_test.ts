@@ -176,3 +176,16 @@ Deno.test("a control plane that has just booted gets no slot that tolerates its 
     notStrictEqual(spec.reasonCode, "WaitingForHealthBaseline");
   });
 });
+
+Deno.test("a changed machine that is out of service stops the rollout only if it had failed before", async () => {
+  for (const hadFailed of [false, true]) {
+    const { world, harness } = await startFixture();
+    await using _ = harness;
+    world.crashed = "a";
+    const summary = { ready: false, configUpToDate: true, outOfService: { hadFailed } };
+    await harness.update(ClusterMachineStatus, "a", summary, { labels: LABELS });
+    await report(harness, "a", { returnedSlot: 1n });
+    if (hadFailed) await untilSlots(harness, "", "WaitingForHealthyMachine", /a is unhealthy/);
+    else await untilSlots(harness, "b", "", /^$/);
+  }
+});

@@ -93,6 +93,12 @@ const PHRASES: ReadonlyMap<string, Phrase> = new Map([
   phrase(DisruptionRequest, (before, after, { id }) => {
     const { purpose } = after ?? before ?? {};
     const [was, is] = [before?.outOfService, after?.outOfService];
+    const [namedBefore, named] = [before, after].map((each) =>
+      each?.dataDisks.map(({ path }) => path).join()
+    );
+    if (was && is && named !== namedBefore) {
+      return `${named ? "requested" : "canceled"} a wipe of the data disks of ${id}`;
+    }
     if (is && !is.isReturning) {
       return `took ${id} out of service${is.powerOff ? ", with a shutdown" : ""}: ${is.reason}`;
     }

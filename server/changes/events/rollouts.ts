@@ -30,6 +30,7 @@ import { listBlockers, type RolloutSources } from "../../view/progress/blockers.
 import type { EventPages } from "../history/event_pages.ts";
 import { aboutPatches, type Draft, spanOf } from "./draft.ts";
 import type { Transition } from "./rule.ts";
+import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 
 /** The key of a cluster's open rollout. */
 export const ROLLOUT_KEY = "rollout";
@@ -135,7 +136,7 @@ export function finishRollouts(
       continue;
     }
     const members = listResources(state, ClusterMachineStatus, { [LABEL_CLUSTER]: cluster });
-    if (members.some(({ spec }) => !spec.configUpToDate && !spec.isRemoved)) continue;
+    if (members.filter(staysInCluster).some(({ spec }) => !spec.configUpToDate)) continue;
     const pending = listBlockers(sources, resource).filter(({ kind }) => PENDING.includes(kind));
     if (pending.length > 0) {
       result.isDue ||= !pending.some(({ isFailure }) => isFailure);

@@ -30,8 +30,7 @@ import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { type Operation, refusal, writeFor } from "./operation.ts";
-import { requestDataWipe, withdrawRequest } from "./requests.ts";
-import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { findRequest, requestDataWipe, withdrawDataWipe } from "./requests.ts";
 import {
   isRemovalCancelable,
   scaledDown,
@@ -202,7 +201,11 @@ export async function keep(operation: Operation, reviewed?: string): Promise<str
   const effects = ["it stays in its machine set"];
   if (node.metadata.phase !== "running") {
     checkGitSource(operation, node);
-    effects.push("its node is uncordoned, if the removal has cordoned it");
+    effects.push(
+      findRequest(operation)?.spec.outOfService
+        ? "it stays out of service"
+        : "its node is uncordoned, if the removal has cordoned it",
+    );
   }
   if (spare !== undefined) {
     effects.push(
@@ -215,7 +218,7 @@ export async function keep(operation: Operation, reviewed?: string): Promise<str
     if (dryRun) return effects;
   }
   await writeFor(operation, "update", draftOf(MachineSetNode, kept, node));
-  await withdrawRequest(operation, DisruptionPurpose.REMOVAL);
+  await withdrawDataWipe(operation);
   return effects;
 }
 
@@ -249,7 +252,7 @@ export async function wipeMember(
   const draft = draftOf(MachineSetNode, node.metadata, node);
   // No request to wipe disks may be stored for a removal that is refused, or be left from an earlier one.
   await writeFor({ ...operation, dryRun: true }, "teardown", draft);
-  if (dataDisks.length === 0) await withdrawRequest(operation, DisruptionPurpose.REMOVAL);
+  if (dataDisks.length === 0) await withdrawDataWipe(operation);
   const ofDisks = dataDisks.length === 0 ? [] : await requestDataWipe(operation, dataDisks);
   await writeFor(operation, "teardown", draft);
   return [

@@ -20,6 +20,9 @@ import { InfraMachineConfig } from "../../../resources/provider/infra_machine.ts
 import { type Operation, refusal, writeFor } from "./operation.ts";
 import { checkLaterShutdown, powerOn } from "./power.ts";
 import { checkDrain, findRequest, putRequest } from "./requests.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { ANNOTATION_REPLACE } from "../../../resources/labels.ts";
+import { ClusterSecretsRotationStatus } from "../../../resources/rotation/rotation.ts";
 
 /** Requests a drain that carries a reason, and optionally a shutdown after it. */
 export async function takeOutOfService(
@@ -43,7 +46,24 @@ export async function takeOutOfService(
     ...powerOff ? [`it is powered off after the drain, and ${switchedOn}`, ...ofEtcd] : [],
     "until it returns to service, it uses the disruption budget, and is neither reported as a " +
     "fault nor repaired",
+    ...describeRunningOperations(operation),
   ];
+}
+
+/** The operations that have begun, and that the state out of service does not end. */
+function describeRunningOperations({ state, id, cluster = "" }: Operation): string[] {
+  const { phase, annotations = {} } = peekResource(state, MachineSetNode, id)?.metadata ?? {};
+  const effects: string[] = [];
+  if (phase === "tearingDown" || ANNOTATION_REPLACE in annotations) {
+    const command = sh`batuta ctl machine wipe ${id} --cancel`;
+    effects.push(
+      `its pending removal or replacement can still wipe it, unless you run "${command}"`,
+    );
+  }
+  if (peekResource(state, ClusterSecretsRotationStatus, cluster)?.spec.phase) {
+    effects.push("while it is off, the running CA rotation waits, and upgrades are refused");
+  }
+  return effects;
 }
 
 /** Marks the request as returning, so that the machine's boot is no fault either. */

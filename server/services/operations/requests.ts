@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { MessageInitShape } from "@bufbuild/protobuf";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { sh } from "../../../lib/base/shell.ts";
 import { findKubernetesTarget } from "../../../controllers/shared/kubernetes_target.ts";
 import type { NodeReference } from "../../../controllers/safety/disruption/drain.ts";
@@ -19,6 +19,7 @@ import { targetOf } from "../../../controllers/shared/talos_target.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { draftOf, newMetadata, peekResource } from "../../../lib/cosi/typed.ts";
 import {
+  DataDiskSchema,
   DisruptionPurpose as Purpose,
   MachineDisruptionSpec_Step as Step,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
@@ -71,7 +72,8 @@ export async function putRequest(
   requireMember(operation);
   const stored = findRequest(operation);
   const isSame = stored?.spec.purpose === purpose;
-  if (stored?.spec.outOfService && !fields.outOfService && purpose !== Purpose.REMOVAL) {
+  if (stored?.spec.outOfService && !fields.outOfService) {
+    if (purpose === Purpose.REMOVAL) return await setDataDisks(operation, stored, fields.dataDisks);
     const command = sh`batuta ctl machine return-to-service ${id}`;
     throw refusal(operation, `it is out of service; run "${command}" first`);
   }
@@ -91,15 +93,38 @@ export async function putRequest(
     clusterLockOf(peekResource(state, Cluster, cluster)?.metadata) ??
       machineLockOf(peekResource(state, MachineSetNode, id)?.metadata),
   );
-  const spec = { overridesLock, ...fields, purpose, ticket, boot };
+  const isRemovalQueued = peekResource(state, MachineSetNode, id)?.metadata.phase === "tearingDown";
+  const dataDisks = isRemovalQueued && fields.outOfService ? stored?.spec.dataDisks ?? [] : [];
+  const spec = { overridesLock, dataDisks, ...fields, purpose, ticket, boot };
   const metadata = stored?.metadata ?? newMetadata(DisruptionRequest, id);
   const draft = draftOf(DisruptionRequest, metadata, { spec });
   const completed = operation.policy.complete?.(draft, operation.call) ?? draft;
   await writeFor(operation, stored ? "update" : "create", completed);
 }
 
+/** Changes the disks that a removal wipes, and keeps the machine out of service. */
+async function setDataDisks(
+  operation: Operation,
+  { metadata, spec }: Resource<typeof DisruptionRequest>,
+  disks: RequestFields["dataDisks"] = [],
+): Promise<void> {
+  const dataDisks = disks.map((disk) => create(DataDiskSchema, disk));
+  await writeFor(
+    operation,
+    "update",
+    draftOf(DisruptionRequest, metadata, { spec: { ...spec, dataDisks } }),
+  );
+}
+
+/** Withdraws the request to wipe data disks in the machine's removal. */
+export async function withdrawDataWipe(operation: Operation): Promise<void> {
+  const stored = findRequest(operation);
+  if (stored?.spec.outOfService === undefined) await withdrawRequest(operation, Purpose.REMOVAL);
+  else if (stored.spec.dataDisks.length > 0) await setDataDisks(operation, stored, []);
+}
+
 /** Deletes the machine's request if it has this purpose. Returns whether there was one. */
-export async function withdrawRequest(operation: Operation, purpose: Purpose): Promise<boolean> {
+async function withdrawRequest(operation: Operation, purpose: Purpose): Promise<boolean> {
   const stored = findRequest(operation);
   if (stored?.spec.purpose !== purpose) return false;
   await writeFor(operation, "teardown", draftOf(DisruptionRequest, stored.metadata, stored));
@@ -158,7 +183,16 @@ export async function cordon(operation: Operation): Promise<string[]> {
 /** Ends a requested drain, and makes the node schedulable. */
 export async function uncordon(operation: Operation): Promise<string[]> {
   requireUndisturbed(operation);
-  const wasOut = findRequest(operation)?.spec.outOfService !== undefined;
+  requireMember(operation);
+  const { outOfService, dataDisks = [] } = findRequest(operation)?.spec ?? {};
+  const wasOut = outOfService !== undefined;
+  if (wasOut && dataDisks.length > 0) {
+    const command = sh`batuta ctl machine return-to-service ${operation.id}`;
+    throw refusal(
+      operation,
+      `it is out of service, and its wipe is queued; run "${command}" instead`,
+    );
+  }
   // The request goes first, because a drain cordons the node again in each round.
   const wasDrained = await withdrawRequest(operation, Purpose.DRAIN);
   return [

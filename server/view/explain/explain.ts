@@ -44,6 +44,7 @@ import { describeResource } from "./render.ts";
 import { declinedFinder, type DeclinedSource } from "./declined.ts";
 import { type ExplainReader, MAX_DEPENDENTS, Walk } from "./walk.ts";
 import { explainLasting, listAffected } from "./lasting.ts";
+import { MachineReason } from "../../../resources/reasons/machine.ts";
 
 /** The resources of one machine; all have its UUID as their ID. */
 const MACHINE_PARTS = [ClusterMachine, MachineSetNode, MachineStatus, Machine, Link];
@@ -125,7 +126,7 @@ export class Explainer {
     const drained = listDrained(peekResource(this.#reader, ClusterDisruptions, ref.id)?.spec)
       .filter((id) => this.#reader.findMachine(id)?.stage === "drained")
       .map((id) => ({
-        ...this.#leaf(id, DisruptionReason.MachineDrained()),
+        ...this.#leaf(id, reasonOfDrain(this.#reader.findMachine(id)?.cause)),
         ref: refOf(MachineStatus, id),
       }));
     return { ...tree, because: [...tree.because, ...drained] };
@@ -226,4 +227,10 @@ export class Explainer {
     const finding = findingOf(this.#reader.findMachine, id, reason);
     return { text: finding.reason.message, because: [], finding: { ...finding, sinceMs } };
   }
+}
+
+function reasonOfDrain(cause: Reason | undefined): Reason {
+  return cause?.code === MachineReason.MachineOutOfService.code
+    ? cause
+    : DisruptionReason.MachineDrained();
 }

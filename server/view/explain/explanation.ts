@@ -30,8 +30,8 @@ export interface Finding {
   readonly sinceMs?: number | undefined;
   readonly wait?: ControllerWaitSpec | undefined;
   readonly incident?: Incident | undefined;
-  /** The UUID of a drained machine that the reason waits for. */
-  readonly drained?: string | undefined;
+  /** Replaces the command of the reason's code. */
+  readonly command?: string;
   /** The finding is generic, and is omitted if a wait above it in the tree has a reason. */
   readonly isVague?: boolean;
 }

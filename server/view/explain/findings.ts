@@ -30,8 +30,9 @@ import {
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
-import { listDrained } from "../../../resources/maintenance/drains.ts";
+import { listDrained, subcommandToEndDrain } from "../../../resources/maintenance/drains.ts";
 import { API_WAITS } from "../fleet/suspects.ts";
+import { ctl } from "../../../lib/base/shell.ts";
 
 /** What the finding of a wait depends on. */
 export interface FindingReader extends StateView {
@@ -86,9 +87,14 @@ export function findingOfWait(
   if (code === DisruptionReason.DisruptionBudgetExhausted.code) {
     const budget = peekResource(reader, ClusterDisruptions, machine?.cluster ?? itemId)?.spec;
     const drained = listDrained(budget).filter((id) => id !== itemId);
-    if (drained.length > 0) {
+    const [first] = drained;
+    if (first !== undefined) {
       const reason = DisruptionReason.DrainUsesBudget(drained);
-      finding = { ...findingOf(findMachine, itemId, reason), drained: drained[0] };
+      const subcommand = subcommandToEndDrain(peekResource(reader, ClusterMachineStatus, first));
+      finding = {
+        ...findingOf(findMachine, itemId, reason),
+        command: ctl("machine", subcommand, first),
+      };
     }
   }
   if (

@@ -144,7 +144,8 @@ Deno.test("a machine that is down is no problem while it is out of service", asy
   for (const index of [1, 2]) {
     const spec = { outOfService: { reason: "new fan" } };
     await putResource(fleet.state, DisruptionRequest, { id: idOf(index), spec });
-    await fleet.putMachine(index, { ...READY, ready: false }, index === 1);
+    const member = { ...READY, ready: false, outOfService: {} };
+    await fleet.putMachine(index, member, index === 1);
   }
   deepStrictEqual(await fleet.list(3_600_000), []);
   await removeResource(fleet.state, DisruptionRequest, idOf(2));

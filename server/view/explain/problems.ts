@@ -109,7 +109,7 @@ export function problemsOf(all: readonly Cause[], nowMs: number): Obstacle[] {
       isFault: isFault(reason, nowMs - sinceMs),
       nextStep: nextStep + offerCancellation(first),
       // The kernel log would lead away from the component's log.
-      command: first.incident?.log.length ? "" : fillIn(command, first),
+      command: first.incident?.log.length ? "" : first.command ?? fillIn(command, first),
       ...first.incident && { incident: first.incident },
       machine: first.machine?.id ?? "",
       machineNames: listed.flatMap(({ machine }) => machine ? machine.name || machine.id : []),
@@ -152,10 +152,9 @@ function blockers({ wait }: Cause): number {
  * Fills in a command's placeholders. A machine is named by UUID, because it chooses its own
  * hostname.
  */
-function fillIn(command: string, { machine, cluster, wait, ref, drained }: Cause): string {
+function fillIn(command: string, { machine, cluster, wait, ref }: Cause): string {
   const values: Readonly<Record<string, string | undefined>> = {
     "<machine>": machine?.id,
-    "<drained>": drained,
     "<resource>": ref.id,
     "<cluster>": cluster,
     "<configpatch>": wait?.blockers.find(({ type }) => type === ConfigPatch.type)?.id,

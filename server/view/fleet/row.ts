@@ -67,6 +67,7 @@ import { isRemovalCancelable } from "../../../resources/cluster/node_removal.ts"
 import { MachineDiagnosis } from "../../../resources/machine/machine_diagnosis.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { MachineProblems } from "../../../resources/machine/machine_problems.ts";
+import { memberStateOf } from "../../../resources/cluster/member_state.ts";
 
 /** A machine's table row. It contains only data that a Reader of the machine's cluster may see. */
 export interface Row extends MachineCondition {
@@ -145,6 +146,8 @@ const readMember = partOf(ClusterMachineStatus, {
   stage: true,
   configUpToDate: true,
   lastConfigError: true,
+  isRemoved: true,
+  outOfService: { hadFailed: true },
 });
 const readUpgrade = partOf(MachineUpgrade, {
   standing: true,
@@ -225,7 +228,9 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
     ? here(peekResource(state, MachineDiagnosis, id))?.spec
     : undefined;
   const activity = spec.cluster === "" ? undefined : readActivity(state, id);
-  const mark = member && outOfServiceOf(peekResource(state, DisruptionRequest, id));
+  const mark = member && memberStateOf(member) === "outOfService"
+    ? outOfServiceOf(peekResource(state, DisruptionRequest, id))
+    : undefined;
   const upgrade = member && here(readUpgrade(state, id));
   const { state: condition, stage, cause, sinceMs, untilMs = Infinity, ...marks } = conditionOf({
     diagnosis: found && storedReason(found.code, found.message),

@@ -10,7 +10,7 @@
 import { IMAGE_SETTINGS, settingsKey } from "../../../controllers/config/image/image_settings.ts";
 import { upgradeLimitOf } from "../../../controllers/safety/scheduling/parallelism.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
-import { peekResource } from "../../../lib/cosi/typed.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { isLowerVersion } from "../../../lib/lang/version.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { EtcdRecovery } from "../../../resources/backup/etcd_recovery.ts";
@@ -37,6 +37,9 @@ import {
 import { predictExtensionChanges } from "./extension_changes.ts";
 import { predictRollout, whyHeld } from "./rollout.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { describeAbsentMember } from "../../../resources/rotation/absent_members.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 
 /** Predicts the effects of upgrades, etcd restores, CA rotations and unlocks. */
 export async function predictMaintenanceEffects(context: PreviewContext): Promise<Effect[]> {
@@ -63,6 +66,14 @@ export async function predictMaintenanceEffects(context: PreviewContext): Promis
         weight: Weight.RESTART,
       }),
     );
+    const absence = describeAbsentMember(
+      listResources(context.after, ClusterMachineStatus, { [LABEL_CLUSTER]: ref.id }),
+    );
+    if (absence === undefined) continue;
+    predicted.push({
+      ref: refOf(Cluster, ref.id),
+      text: `The rotation will not begin while ${absence}.`,
+    });
   }
   return predicted;
 }

@@ -14,7 +14,7 @@ import { withHostNames } from "../../../resources/machine/host_names.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { isReady } from "../../../resources/machine/machine_state.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
-import { listDrained } from "../../../resources/maintenance/drains.ts";
+import { listDrained, subcommandToEndDrain } from "../../../resources/maintenance/drains.ts";
 import type { Effect } from "./context.ts";
 
 /** The warning for the effects that take machines of one cluster down; absent if they can begin. */
@@ -45,7 +45,8 @@ export function warnOfUsedBudget(
     ids.length === 0 ? [] : [`${withHostNames(listedNames(ids), nameOf)} (${condition})`];
   const causes = [...describe(drained, "drained on request"), ...describe(down, "not ready")];
   const [first] = drained;
+  const subcommand = subcommandToEndDrain(peekResource(state, ClusterMachineStatus, first ?? ""));
   return `The rollout will wait, because the disruption budget of ${cluster} is used up by ${
     causes.join(" and ")
-  }${first === undefined ? "" : `; "${ctl("machine", "uncordon", first)}" ends the drain`}.`;
+  }${first === undefined ? "" : `; "${ctl("machine", subcommand, first)}" ends the drain`}.`;
 }

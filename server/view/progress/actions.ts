@@ -19,8 +19,9 @@ import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
-import { listDrained } from "../../../resources/maintenance/drains.ts";
+import { listDrained, subcommandToEndDrain } from "../../../resources/maintenance/drains.ts";
 import type { ProgressFacts } from "./operation.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 
 type Draft = MessageInitShape<typeof ActionSchema> & { readonly kind: string };
 
@@ -46,12 +47,12 @@ function ofBlocker({ view, rows, cluster }: ProgressFacts, code: string): Draft[
       return [{ kind: "open-window", label: "Open a window now", command }];
     }
     case DisruptionReason.DrainUsesBudget.code:
-      return listDrained(view(ClusterDisruptions).get(id)?.spec).map((machine) => ({
-        kind: "uncordon",
-        label: `Uncordon ${rows.get(machine)?.name || machine}`,
-        targets: [machine],
-        command: ctl("machine", "uncordon", machine),
-      }));
+      return listDrained(view(ClusterDisruptions).get(id)?.spec).map((machine) => {
+        const kind = subcommandToEndDrain(view(ClusterMachineStatus).get(machine));
+        const name = rows.get(machine)?.name || machine;
+        const label = kind === "uncordon" ? `Uncordon ${name}` : `Return ${name} to service`;
+        return { kind, label, targets: [machine], command: ctl("machine", kind, machine) };
+      });
   }
   const risks = view(ClusterRiskStatus).get(id)?.spec.risks ?? [];
   return risks.filter((risk) => risk.code === code && risk.verdict === RiskVerdict.UNACKNOWLEDGED)

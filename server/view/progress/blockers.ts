@@ -60,6 +60,7 @@ import { MachineExtensions, SchematicConfiguration } from "../../../resources/ta
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { progressOf } from "./upgrades.ts";
 import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
+import { isPlannedAbsence, staysInCluster } from "../../../resources/cluster/member_state.ts";
 
 /** The stored state, and the work that the controllers have not stored yet. */
 export interface RolloutSources {
@@ -169,7 +170,7 @@ function ofControllers({ runtime, view, cluster }: Facts): RolloutBlocker[] {
 
 function ofConfigs(facts: Facts): RolloutBlocker[] {
   return [...facts.view(ClusterMachineStatus)].flatMap(([id, { spec }]) => {
-    if (spec.isRemoved) return [];
+    if (!staysInCluster({ spec })) return [];
     if (spec.lastConfigError !== "") {
       return blocker(Kind.CONFIG, id, `${id}: ${spec.lastConfigError}`, true);
     }
@@ -241,7 +242,8 @@ function ofReadiness({ state, view, cluster: { metadata } }: Facts): RolloutBloc
       return blocker(Kind.REMOVAL, id, `${id} is leaving`);
     }
     const member = view(ClusterMachineStatus).get(id);
-    return member && isReady(member) ? [] : blocker(Kind.READINESS, id, `${id} is not ready`);
+    const condition = member && isPlannedAbsence(member) ? "out of service" : "not ready";
+    return member && isReady(member) ? [] : blocker(Kind.READINESS, id, `${id} is ${condition}`);
   });
   if (metadata.phase !== "running") {
     return [blocker(Kind.READINESS, "", "the cluster is being deleted")];

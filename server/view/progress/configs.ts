@@ -67,6 +67,7 @@ import {
   stepsOf,
   summarize,
 } from "./operation.ts";
+import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 
 /** A member that has got its first configuration. */
 interface Member {
@@ -112,7 +113,7 @@ export function readConfigState(facts: ProgressFacts): ConfigState {
   );
   for (const [id, member] of view(ClusterMachineStatus)) {
     const applied = peekResource(state, ClusterMachineConfigStatus, id);
-    if (member.spec.isRemoved || !applied?.spec.clusterMachineConfigSha256) continue;
+    if (!staysInCluster(member) || !applied?.spec.clusterMachineConfigSha256) continue;
     const appliedMs = instantMs(applied.spec.lastChange?.time ?? applied.metadata.created);
     const one = { id, member, applied, appliedMs };
     const position = unconfigured.has(id) ? positionOf(facts, one, holders.has(id)) : undefined;

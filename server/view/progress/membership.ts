@@ -25,6 +25,7 @@ import {
   taskStartMs,
 } from "./operation.ts";
 import { counted } from "../preview/context.ts";
+import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 
 type Member = Resource<typeof ClusterMachineStatus>;
 type Node = Resource<typeof MachineSetNode>;
@@ -148,7 +149,7 @@ export function leaveOperation(facts: ProgressFacts): OperationDraft | undefined
   const isDeletion = metadata.phase === "tearingDown";
   const machines = [...view(ClusterMachineStatus)].flatMap(([id, member]) => {
     const node = view(MachineSetNode).get(id)?.metadata;
-    if (!isDeletion && !member.spec.isRemoved && node?.phase !== "tearingDown") return [];
+    if (!isDeletion && staysInCluster(member) && node?.phase !== "tearingDown") return [];
     return machineAt(facts, member, {
       ...leavePosition(member, isDeletion),
       sinceMs: node?.phase === "tearingDown" ? writtenMs(node) : 0,

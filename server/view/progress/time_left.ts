@@ -41,6 +41,7 @@ import { disruptionOf } from "../preview/disruptions.ts";
 import { assumeTurnMs, SHORTEST_ESTIMATE_MS, totalMsOf, type Work } from "../preview/duration.ts";
 import { isControlPlane } from "./operation.ts";
 import { listOpenReboots } from "./reboots.ts";
+import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 
 /** The state from which the time left is derived. */
 export interface TimeFacts {
@@ -65,7 +66,7 @@ export function estimateSecondsLeft(facts: TimeFacts): number {
   const maintenance = peekResource(state, ClusterMaintenance, metadata.id)?.spec;
   if (clusterLockOf(metadata) ?? findHold(maintenance, nowMs)) return 0;
   const present = view(ClusterMachineStatus).values().filter(({ metadata: { id, labels }, spec }) =>
-    LABEL_CONNECTED in labels && !spec.isRemoved &&
+    LABEL_CONNECTED in labels && staysInCluster({ spec }) &&
     machineLockOf(view(MachineSetNode).get(id)?.metadata) === undefined
   );
   const bySet = Map.groupBy(present, (member) => member.metadata.labels[LABEL_MACHINE_SET]);

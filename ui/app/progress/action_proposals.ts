@@ -70,6 +70,12 @@ function findProposal(
         verb: "Uncordon",
         plan: (api) => planCalls(api, "Uncordon", rows, {}),
       };
+    case "return-to-service":
+      return {
+        title: label,
+        verb: "Return to service",
+        plan: (api) => planCalls(api, "Return to service", rows, {}),
+      };
     case "cancel-reboot":
       return rebootCancellation(cluster, rows);
   }
