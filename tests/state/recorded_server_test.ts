@@ -1,24 +1,28 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-// What released servers stored beside their resources: the audit log, the change history,
+// What released servers stored beside their resources: the audit log, the change history, events,
 // credentials and the server's own backup. `recorded_states_test.ts` compares the resources.
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parse } from "yaml";
 import { TestBrowser } from "../../access/sign_in/testing.ts";
-import { type Recording, recordingTest } from "../../lib/base/testing_recordings.ts";
+import { findRecording, type Recording, recordingTest } from "../../lib/base/testing_recordings.ts";
 import { openState } from "../../lib/cosi/state/core.ts";
 import { openSqliteStore } from "../../lib/cosi/store/sqlite/store.ts";
 import { resourcesOf } from "../../server/migrations/testing.ts";
 import { freeUdpPort } from "../support/ports.ts";
 import { type Secured, startSecured } from "../support/secured_server.ts";
 import { batutaIn, makeHome } from "../support/sign_in_server.ts";
+import { RELEASES } from "./release.ts";
 
 const KEY = new TextEncoder().encode("batuta-state-of-a-released-main!");
 
 /** The first of the recorded keys and tokens expires on this day. */
 const CREDENTIALS_END_MS = Date.parse("2027-12-25");
+
+const DAY_MS = 86_400_000;
 
 type Ctl = (env: Record<string, string>, ...args: string[]) => Promise<string>;
 
@@ -61,12 +65,21 @@ function ctlOf(cleanup: AsyncDisposableStack, home: string, { endpoint }: Secure
 async function checkRecords(recording: Recording, ctl: (...args: string[]) => Promise<string>) {
   const eventsOf = (text: string) => text.trim().split("\n").map((line) => JSON.parse(line));
   const events = eventsOf(recording.read("extra/audit.jsonl"));
-  const shown = eventsOf(await ctl("audit", "2026-01-01", "2026-12-31", "-o", "json"));
+  // The server reads these days in its own time zone.
+  const days = [events[0].event_ts - DAY_MS, events.at(-1).event_ts + DAY_MS].map((ms) =>
+    new Date(ms).toISOString().slice(0, 10)
+  );
+  const shown = eventsOf(await ctl("audit", ...days, "-o", "json"));
   deepStrictEqual(shown.slice(0, events.length), events);
   if (!recording.has("extra/history.yaml")) return;
   const changes = parse(recording.read("extra/history.yaml"));
   const history = parse(await ctl("history", "--limit", "0", "-o", "yaml"));
   deepStrictEqual(history.slice(-changes.length), changes);
+  if (!recording.has("extra/events.json")) return;
+  const recorded = JSON.parse(recording.read("extra/events.json"));
+  const listed = JSON.parse(await ctl("events", "--limit", "0", "-o", "json"));
+  ok(recorded.length > 0, "the recording has events");
+  deepStrictEqual(listed.slice(0, recorded.length), recorded);
 }
 
 async function checkCredentials(recording: Recording, server: Secured, ctl: Ctl): Promise<void> {
@@ -100,9 +113,18 @@ async function checkCredentials(recording: Recording, server: Secured, ctl: Ctl)
   deepStrictEqual(visible, { root: all, reader: all, shopop: ["shop"], scoped: ["shop"] });
 }
 
-for (const release of ["77459a4", "23b901b7", "2f9d4277", "e11197b1"]) {
+/** Every recorded release, and every known one, whose missing recording is reported as skipped. */
+function listReleases(): Set<string> {
+  const folder = findRecording("data/released");
+  const recorded = (folder === undefined ? [] : readdirSync(folder)).filter((name) =>
+    findRecording(`data/released/${name}/sqlite`)
+  );
+  return new Set([...Object.values(RELEASES), ...recorded]);
+}
+
+for (const release of listReleases()) {
   recordingTest(
-    `the audit log and the credentials of ${release} are kept`,
+    `the audit log, the events and the credentials of ${release} are kept`,
     `data/released/${release}/sqlite`,
     async (recording, t) => {
       await using cleanup = new AsyncDisposableStack();

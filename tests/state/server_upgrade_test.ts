@@ -24,7 +24,7 @@ import { type ServerProcess, TALOS_VERSION, within } from "../support/server_pro
 import { type Site, startSite } from "../support/site.ts";
 import { countReady, createLabeledCluster } from "../support/staged_fleet.ts";
 import { PACE } from "../support/talos_site.ts";
-import { LATEST_RELEASE, releaseTest, run } from "./release.ts";
+import { LATEST_RELEASE, RELEASES, releaseTest, run } from "./release.ts";
 
 const NEXT = "1.12.12";
 /** The indexes of each cluster's machines. The first is the control plane. */
@@ -207,7 +207,9 @@ await releaseTest("23b901b7", async (source, t) => {
   });
 });
 
-for (const commit of ["2f9d4277", LATEST_RELEASE]) await releaseTest(commit, checkBlockedDrains);
+for (const commit of [RELEASES["0.3.0"], RELEASES["0.4.0"], LATEST_RELEASE]) {
+  await releaseTest(commit, checkBlockedDrains);
+}
 
 async function checkBlockedDrains(source: string, t: Deno.TestContext): Promise<void> {
   await using cleanup = new AsyncDisposableStack();
