@@ -33,6 +33,8 @@ import { type UpgradeCalls, upgradeCalls } from "./upgrade.ts";
 import { clusterVolumes, readDisks, readVolumes } from "./volumes.ts";
 import type { MachineDisk, ReportedVolume } from "./volumes.ts";
 import { type TalosCallOptions, withTimeout } from "./call_options.ts";
+import type { TunnelDialer } from "./dial.ts";
+import { type EtcdCompactionCalls, etcdCompactionCalls } from "./etcd_compaction.ts";
 import { type EtcdMembershipCalls, etcdMembershipCalls } from "./etcd_membership.ts";
 import { type EtcdUpkeepCalls, etcdUpkeepCalls } from "./etcd_upkeep.ts";
 
@@ -76,7 +78,13 @@ export interface LinksReply {
 
 /** Calls on machines. */
 export interface TalosApi
-  extends EtcdMembershipCalls, EtcdUpkeepCalls, UpgradeCalls, ProbeCalls, LogCalls {
+  extends
+    EtcdCompactionCalls,
+    EtcdMembershipCalls,
+    EtcdUpkeepCalls,
+    UpgradeCalls,
+    ProbeCalls,
+    LogCalls {
   version(target: TalosTarget, options?: TalosCallOptions): Promise<TalosVersionReply>;
   /** The network links of a machine, physical or not. */
   links(target: TalosTarget, options?: TalosCallOptions): Promise<LinksReply>;
@@ -166,8 +174,17 @@ export async function readTalosVersion(
   };
 }
 
-/** Creates the Talos API client. */
-export function createTalosApi(sessions: TalosSessions): TalosApi {
+const NO_TUNNEL: TunnelDialer = {
+  dial: () =>
+    Promise.reject(new CodedError("unimplemented", "This client reaches only the Talos API")),
+};
+
+/**
+ * Creates the Talos API client.
+ *
+ * @param net Reaches etcd's own port, which only a compaction needs.
+ */
+export function createTalosApi(sessions: TalosSessions, net: TunnelDialer = NO_TUNNEL): TalosApi {
   const machine = (target: TalosTarget) => sessions.open(target).machine;
   return {
     version: async (target, options) => await readTalosVersion(sessions.open(target), options),
@@ -248,6 +265,7 @@ export function createTalosApi(sessions: TalosSessions): TalosApi {
     },
     readComponents: (target, isControlPlane, options = {}) =>
       readMachineEvidence(sessions.open(target), isControlPlane, withTimeout(options), options),
+    ...etcdCompactionCalls(net),
     ...etcdMembershipCalls(sessions),
     ...etcdUpkeepCalls(sessions),
     ...upgradeCalls(sessions),

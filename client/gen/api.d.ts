@@ -2779,6 +2779,11 @@ export interface Schemas {
     machine: string;
     since?: string;
     reason: string;
+    compaction:
+      | "ETCD_COMPACTION_NOT_TRIED"
+      | "ETCD_COMPACTION_DONE"
+      | "ETCD_COMPACTION_UNCHANGED"
+      | "ETCD_COMPACTION_FAILED";
   };
   "batuta.EtcdDefragmentationSpec": { request: string; now: boolean; cancel: boolean };
   "batuta.EtcdDefragmentationStatusSpec": {
@@ -2788,6 +2793,7 @@ export interface Schemas {
     finished?: string;
     error: string;
     hasDisarmed: boolean;
+    compactionError: string;
   };
   "batuta.EtcdRecoveryAnswer": {
     request: string;

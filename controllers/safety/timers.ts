@@ -85,6 +85,10 @@ export const DEFRAGMENT_PAUSE_MS = 15_000;
 export const DEFRAGMENT_REST_MS = 60 * MINUTE;
 /** The same while etcd is full. */
 export const NOSPACE_REST_MS = MINUTE;
+/** The server waits this long for each member to compact a full etcd. */
+export const COMPACTION_CALL_MS = 2 * MINUTE;
+/** A failed compaction of a full etcd is tried again after this time. */
+export const COMPACTION_RETRY_MS = 5 * MINUTE;
 
 /** The next critical pod of an owner waits at most this long for a new one to be ready. */
 export const REPLACEMENT_MS = MINUTE;

@@ -24,6 +24,7 @@ import {
 import { failsToBoot } from "./boot_entries.ts";
 import { readEarlyConfig } from "./early_config.ts";
 import { prepareState, prepareVolumes, unlockState } from "./encryption.ts";
+import { serveEtcdClients } from "../etcd/client_port.ts";
 import { runEtcd } from "../etcd/member.ts";
 import { stableHostname } from "../hardware.ts";
 import { failsAt, pullInstaller } from "../images/installer_image.ts";
@@ -200,6 +201,7 @@ async function startServices(boot: Boot, spawn: Spawn): Promise<void> {
     const startTrustd = () => setService(boot, "trustd", "Running", "Health check successful");
     spawn("trustd", () => afterTimeSync(boot, "trustd", startTrustd));
     spawn("etcd", () => afterTimeSync(boot, "etcd", () => runEtcd(boot, cluster)));
+    spawn("etcd clients", () => serveEtcdClients(boot));
     spawn("static pod manifests", () => pollManifests(boot));
     for (const name of CONTROL_PLANE_PODS) spawn(name, () => runStaticPod(boot, name));
     spawn("static pod statuses", () => pollPodStatuses(boot));

@@ -47,11 +47,13 @@ export const EtcdReason = defineReasons({
     severity: "actionRequired",
     message: (members: string, sizes: string, canRecover: boolean) =>
       `etcd refuses all writes: it has the alarm NOSPACE on ${members}${sizes}; ` +
-      (canRecover ? "a defragmentation ends the alarm" : "only a larger quota ends the alarm"),
+      (canRecover
+        ? "a defragmentation ends the alarm, unless the current data fills the quota"
+        : "only a larger quota ends the alarm"),
     description: "An etcd database has reached its quota, so Kubernetes can only be read.",
     nextStep:
-      "Defragment etcd, which also disarms the alarm. If the data itself fills the quota, " +
-      "first raise `cluster.etcd.extraArgs.quota-backend-bytes` and reboot the control planes " +
+      "Defragment etcd, which also compacts it and disarms the alarm. If that frees no space, " +
+      "raise `cluster.etcd.extraArgs.quota-backend-bytes` and reboot the control planes " +
       'without a drain, as "etcd is full" in the troubleshooting guide describes.',
     command: "batuta ctl cluster defragment <cluster>",
   },
@@ -101,7 +103,7 @@ export const EtcdReason = defineReasons({
     severity: "blocked",
     message: (error: string) => `the last defragmentation of etcd has ended early: ${error}`,
     description: "etcd still needs a defragmentation.",
-    nextStep: "Batuta tries again after an hour, or after a minute if etcd is full.",
+    nextStep: "Batuta tries again after an hour, or sooner if etcd is full and space can be freed.",
     command: "batuta ctl cluster defragment <cluster>",
   },
   EtcdMembersUnknown: {

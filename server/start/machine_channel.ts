@@ -98,7 +98,7 @@ export async function startMachineChannel(
   const sessions = createTalosSessions({ net: tunnel.net, log, telemetry });
   cleanup.defer(() => sessions.closeAll());
   const talos = withPartialEdits(
-    withTryModeOrdering(withoutSecretsInErrors(createTalosApi(sessions))),
+    withTryModeOrdering(withoutSecretsInErrors(createTalosApi(sessions, tunnel.net))),
   );
   const quarantine = createQuarantine({
     peers: tunnel.peers,

@@ -10,7 +10,6 @@ import { findResource } from "../../lib/cosi/typed.ts";
 import { findKubernetesPrograms } from "../../lab/kubernetes/real/programs.ts";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { LoadBalancerConfig } from "../../resources/cluster/cluster_endpoint.ts";
-import { EtcdDatabaseStatus } from "../../resources/cluster/etcd_database.ts";
 import { CLUSTER, isReady } from "../support/emulated_cluster.ts";
 import { type RealMember, startRealEtcd } from "../support/real_etcd.ts";
 import { MIB, QUOTA_BYTES, startFullEtcdSite } from "./full_etcd_site.ts";
@@ -119,7 +118,10 @@ async function startRealSite(cleanup: AsyncDisposableStack) {
   ok(member && machine);
   const balancer = await findResource(site.state, LoadBalancerConfig, CLUSTER);
   const endpoint = new URL(balancer?.spec.siderolinkEndpoint ?? "").host;
-  const statuses = () => Promise.all(members.map((each) => each.call("maintenance/status")));
+  const isListed = ({ labId }: RealMember) =>
+    site.cluster.etcd.members().some(({ id }) => id === labId);
+  const statuses = () =>
+    Promise.all(members.filter(isListed).map((each) => each.call("maintenance/status")));
   const untilRun = async (what: string, hasDisarmed: boolean): Promise<void> => {
     await site.until(what, async () => {
       const status = await site.status();
@@ -168,7 +170,6 @@ Deno.test(
     await using requests = startRequests();
     ok(!await put(member, 800, () => "history"));
     const fullMs = Date.now();
-    await compact(member);
     await untilRun("NOSPACE", true);
     console.log(`NOSPACE: disarmed after ${Math.round((Date.now() - fullMs) / 1000)} s`);
     await requests.end();
@@ -181,19 +182,33 @@ Deno.test(
   },
 );
 
+Deno.test(
+  "one rewritten key fills etcd, which recovers beside a former member (needs Kubernetes and etcd)",
+  REAL,
+  async () => {
+    await using cleanup = new AsyncDisposableStack();
+    const { site, members, member, untilRun } = await startRealSite(cleanup);
+    const dead = site.machines.find(({ uuid }) => uuid === members[2]?.machineId);
+    ok(dead);
+    await dead.powerOff();
+    await members[2]?.stop?.();
+    await site.run(0, "cluster", "scale", CLUSTER, "--remove", dead.uuid, "--yes", "--no-wait");
+    await site.until("the member has left", () => site.cluster.etcd.members().length === 2);
+    ok(!await put(member, 1_000, () => "history"));
+    await untilRun("former member", true);
+    ok(await put(member, 1, () => "history"));
+  },
+);
+
 Deno.test("the guide's commands raise the quota (needs Kubernetes and etcd)", REAL, async () => {
   await using cleanup = new AsyncDisposableStack();
   const { site, members, member } = await startRealSite(cleanup);
   // At first an eighth of the file is free pages, so the server ends the alarm by itself.
   await site.until("the data fills the quota", async () => {
     await put(member, 800, () => crypto.randomUUID());
-    const { alarms = [], databases = [] } =
-      (await findResource(site.state, EtcdDatabaseStatus, CLUSTER))?.spec ?? {};
-    return alarms.length > 0 &&
-      databases.every(({ inUseBytes }) => inUseBytes >= 0.9 * QUOTA_BYTES);
+    return /only a larger quota/.test((await site.status())?.error ?? "");
   });
-  await site.untilReported("EtcdNoSpace");
-  match(await site.run(0, "explain"), /only a larger quota/);
+  await site.untilReported("EtcdNoSpace", /only a larger quota/);
   await site.raiseQuota();
   deepStrictEqual(members.map(({ quotaBytes }) => quotaBytes), Array(3).fill(4096 * MIB));
   ok(await put(member, 8, (index) => `after-${index}`));

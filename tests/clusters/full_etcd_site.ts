@@ -77,10 +77,11 @@ export async function startFullEtcdSite(cleanup: AsyncDisposableStack, world: Wo
     until,
     run,
     status: async () => (await findResource(state, EtcdDefragmentationStatus, CLUSTER))?.spec,
-    untilReported: (code: string) =>
+    untilReported: (code: string, text = /./) =>
       until(
         `${code} is reported`,
-        async () => (await listWaits()).some((each) => each.code === code),
+        async () =>
+          (await listWaits()).some((each) => each.code === code && text.test(each.reason)),
       ),
     /** Runs the commands with which the troubleshooting guide raises the quota. */
     raiseQuota: async (): Promise<void> => {

@@ -33,7 +33,7 @@ Deno.test("a full etcd is a problem everywhere, until the guide's commands have 
   const site = await startFullEtcdSite(cleanup, createWorld());
   const { server, state, cluster: { databases }, run } = site;
   databases.write(QUOTA_BYTES);
-  await site.untilReported("EtcdNoSpace");
+  await site.untilReported("EtcdNoSpace", /only a larger quota/);
   await site.until("the cluster is not ready", async () => !await isReady(state));
   match(await run(0, "explain"), /alarm NOSPACE .* only a larger quota/);
   match(await run(1, "cluster", "status", CLUSTER, "--timeout=0"), /not ready.* alarm NOSPACE/);
@@ -42,6 +42,16 @@ Deno.test("a full etcd is a problem everywhere, until the guide's commands have 
   match(metrics, /^batuta_problems\{cluster="one",code="EtcdNoSpace".* 1$/m);
   await site.raiseQuota();
   strictEqual(databases.refusesSinceMs, undefined);
+});
+
+Deno.test("an etcd that old revisions fill is compacted through the tunnel", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const site = await startFullEtcdSite(cleanup, createWorld());
+  const { cluster: { databases, etcd }, run } = site;
+  databases.rewrite(QUOTA_BYTES);
+  match(await run(0, "cluster", "defragment", CLUSTER), /the alarm NOSPACE is disarmed/);
+  strictEqual(databases.refusesSinceMs, undefined);
+  deepStrictEqual(etcd.members().map(({ id }) => databases.status(id).sizeBytes / MIB), [3, 3, 3]);
 });
 
 Deno.test("a corrupt member stays alarmed, and can be removed", async () => {

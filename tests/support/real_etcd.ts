@@ -156,6 +156,9 @@ function backendOf(
         leader: status.leader === undefined ? 0n : labIdOf(status.leader) || id,
       };
     },
+    dial: (id) => dialTcp({ hostname: "127.0.0.1", port: Number(new URL(own(id).endpoint).port) }),
+    remove: async (id, removed) =>
+      void await own(id).call("cluster/member/remove", { ID: own(removed).realId }),
     defragment: async (id) => void await own(id).call("maintenance/defragment"),
     disarm: async (id) => {
       const { alarms = [] } = await own(id).call("maintenance/alarm", { action: "GET" });

@@ -3,7 +3,10 @@
 /** Decides from the sizes of an etcd database whether it needs a warning or a defragmentation. @module */
 
 import type { Resource } from "../../../lib/cosi/resource.ts";
-import type { EtcdDatabase } from "../../../proto/gen/batuta/etcd_database_pb.ts";
+import type {
+  EtcdDatabase,
+  EtcdDefragmentationResult,
+} from "../../../proto/gen/batuta/etcd_database_pb.ts";
 import type { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { MAIN_KIND } from "../../../talos/config/schema/schema.ts";
 import { pick } from "../../../talos/config/validate/checks.ts";
@@ -28,9 +31,25 @@ export function hasRoom({ sizeBytes, quotaBytes }: Sizes): boolean {
   return sizeBytes < 0.95 * quotaBytes;
 }
 
-/** Whether the file has room, or will have after a defragmentation. */
-export function canGetRoom(sizes: Sizes): boolean {
-  return hasRoom(sizes) || sizes.inUseBytes < 0.9 * sizes.quotaBytes;
+/** Whether a member's last defragmentation freed nothing, and its sizes have hardly changed since. */
+export function wasUseless(
+  results: readonly EtcdDefragmentationResult[],
+  { machine, sizeBytes, inUseBytes }: EtcdDatabase,
+): boolean {
+  const last = results.find((each) => each.machine === machine);
+  if (last === undefined) return false;
+  const freedNothing = last.afterBytes > 0.95 * last.beforeBytes;
+  const hasSameData = Math.abs(inUseBytes - last.inUseBytes) < 0.1 * last.inUseBytes;
+  const hasGrown = sizeBytes > 1.01 * last.afterBytes;
+  return freedNothing && hasSameData && !hasGrown;
+}
+
+/** Whether a file has no room although it has been defragmented. */
+export function staysFull(
+  results: readonly EtcdDefragmentationResult[],
+  databases: readonly EtcdDatabase[],
+): boolean {
+  return databases.some((each) => !hasRoom(each) && wasUseless(results, each));
 }
 
 /** Whether a defragmentation frees 45% of a large file, or a tenth of a quota that is 80% used. */

@@ -13,7 +13,15 @@ import { create } from "@bufbuild/protobuf";
 import { alignedPauseMs, type Clock } from "../../../lib/base/clock.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
-import { lookup, many, narrowed, one, quiet, type ReaderOf } from "../../../lib/cosi/inputs.ts";
+import {
+  derived,
+  lookup,
+  many,
+  narrowed,
+  one,
+  quiet,
+  type ReaderOf,
+} from "../../../lib/cosi/inputs.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
 import { formatSize } from "../../../lib/lang/size.ts";
 import {
@@ -21,6 +29,7 @@ import {
   type EtcdDatabase,
   EtcdDatabaseSchema,
   type EtcdDatabaseStatusSpec,
+  type EtcdDefragmentationStatusSpec,
 } from "../../../proto/gen/batuta/etcd_database_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
@@ -30,6 +39,7 @@ import {
   EtcdDefragmentationStatus,
   NOSPACE,
 } from "../../../resources/cluster/etcd_database.ts";
+import { memberStateOf } from "../../../resources/cluster/member_state.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
@@ -37,15 +47,23 @@ import type { TalosApi } from "../../../talos/api.ts";
 import type { EtcdAlarm, EtcdMemberStatus } from "../../../talos/etcd_member.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { OTHER_TARGETS } from "../../shared/talos_target.ts";
-import { canGetRoom, gainsEnough, isNearQuota, runningQuotaOf } from "./database_size.ts";
+import {
+  gainsEnough,
+  hasRoom,
+  isNearQuota,
+  runningQuotaOf,
+  staysFull,
+  wasUseless,
+} from "./database_size.ts";
 import { isEtcdRunning } from "./etcd_health.ts";
 import { listConnected, memberHex } from "./survey.ts";
 
-/** The control planes of a cluster, and the sources of {@linkcode databaseOf}. */
+/** The control planes that have not left a cluster, and the sources of {@linkcode databaseOf}. */
 export const DATABASE_INPUTS = {
-  controlPlanes: quiet(
-    many(ClusterMachineStatus, LABEL_CLUSTER, { [LABEL_CONTROL_PLANE_ROLE]: "" }),
-  ),
+  controlPlanes: quiet(derived(
+    { all: many(ClusterMachineStatus, LABEL_CLUSTER, { [LABEL_CONTROL_PLANE_ROLE]: "" }) },
+    ({ all }) => all.filter((member) => memberStateOf(member) !== "departed"),
+  )),
   configs: lookup(ClusterMachineConfigStatus),
   targets: OTHER_TARGETS,
 };
@@ -69,6 +87,9 @@ const CALL_MS = 5_000;
 
 /** The status of a cluster's etcd, without the resource around it. */
 export type Databases = Pick<EtcdDatabaseStatusSpec, "databases" | "alarms">;
+
+/** The outcome of the last attempts to free space. */
+type Attempts = Pick<EtcdDefragmentationStatusSpec, "results" | "compactionError">;
 
 /** The answer of one member. */
 export interface DatabaseAnswer {
@@ -104,13 +125,14 @@ export function etcdDatabaseStatusController(
       const answers = await poll([...targets.slice(turn), ...targets.slice(0, turn)], known, ask);
       return { answers, pollMs: alignedPauseMs(clock.nowMs(), DATABASE_POLL_MS) };
     },
-    plan: (_cluster, { bootstrap, controlPlanes, current, answers, pollMs }) =>
+    plan: (_cluster, { bootstrap, controlPlanes, current, answers, pollMs, defragmentation }) =>
       bootstrap?.spec.bootstrapped === true
         ? planDatabaseStatus(
           controlPlanes.map(({ metadata }) => metadata.id),
           current?.spec,
           answers,
           pollMs,
+          defragmentation?.spec,
         )
         : { kind: "destroy", reason: "etcd is not bootstrapped" },
   });
@@ -159,11 +181,13 @@ export function planDatabaseStatus(
   current: Databases | undefined,
   answers: readonly DatabaseAnswer[],
   pollMs = DATABASE_POLL_MS,
+  attempts?: Attempts,
 ): Plan<typeof EtcdDatabaseStatus> {
   const databases = machines.flatMap((machine) => {
     const known = current?.databases.find((each) => each.machine === machine);
     const fresh = answers.find(({ database }) => database.machine === machine)?.database;
-    return (fresh && (!known || differs(known, fresh)) ? fresh : known) ?? [];
+    if (!fresh || !known) return fresh ?? known ?? [];
+    return differs(known, fresh, attempts) ? fresh : known;
   });
   const lists = answers.flatMap(({ alarms }) => alarms ? [alarms] : []);
   const byKey = new Map(
@@ -176,7 +200,7 @@ export function planDatabaseStatus(
   const alarms = lists.length === 0
     ? current?.alarms ?? []
     : [...byKey.keys()].sort().flatMap((key) => byKey.get(key) ?? []);
-  const waiting = findDatabaseProblem({ databases, alarms });
+  const waiting = findDatabaseProblem({ databases, alarms }, attempts);
   return {
     kind: "write",
     spec: { databases, alarms },
@@ -186,17 +210,21 @@ export function planDatabaseStatus(
 }
 
 /** An idle database changes all the time, so only a change that matters is written to the state. */
-function differs(known: EtcdDatabase, fresh: EtcdDatabase): boolean {
+function differs(known: EtcdDatabase, fresh: EtcdDatabase, attempts?: Attempts): boolean {
+  const isSettled = (database: EtcdDatabase) => wasUseless(attempts?.results ?? [], database);
   const step = Math.min(0.02 * known.quotaBytes, 64 << 20);
   return Math.abs(known.sizeBytes - fresh.sizeBytes) >= step ||
     Math.abs(known.inUseBytes - fresh.inUseBytes) >= step ||
     known.member !== fresh.member || known.boot !== fresh.boot ||
     known.quotaBytes !== fresh.quotaBytes ||
-    [isNearQuota, gainsEnough, canGetRoom].some((test) => test(known) !== test(fresh));
+    [isNearQuota, gainsEnough, hasRoom, isSettled].some((test) => test(known) !== test(fresh));
 }
 
 /** The most urgent problem of these databases. */
-export function findDatabaseProblem({ databases, alarms }: Databases): Reason | undefined {
+export function findDatabaseProblem(
+  { databases, alarms }: Databases,
+  attempts?: Attempts,
+): Reason | undefined {
   const who = (some: Databases["alarms"]): string =>
     some.map(({ machine, member }) => machine || `member ${member}`).join(", ");
   const other = alarms.filter(({ type }) => type !== NOSPACE);
@@ -206,7 +234,13 @@ export function findDatabaseProblem({ databases, alarms }: Databases): Reason | 
   );
   if (alarms.length > 0) {
     const sizes = fullest === undefined ? "" : `; ${describeSizes(fullest)}`;
-    return EtcdReason.EtcdNoSpace(who(alarms), sizes, databases.every(canGetRoom));
+    // The size in use includes old revisions, so only an attempt shows whether space can be freed.
+    const { results = [], compactionError = "" } = attempts ?? {};
+    const canRecover = !staysFull(results, databases);
+    const cause = !canRecover && compactionError !== ""
+      ? `; the server cannot compact etcd (${compactionError})`
+      : "";
+    return EtcdReason.EtcdNoSpace(who(alarms), `${sizes}${cause}`, canRecover);
   }
   return fullest && isNearQuota(fullest)
     ? EtcdReason.EtcdNearQuota(describeSizes(fullest), gainsEnough(fullest))

@@ -6,7 +6,7 @@ import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { formatError } from "../../../lib/base/errors.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
-import { every, first, type Identified, lookup, one, quiet } from "../../../lib/cosi/inputs.ts";
+import { every, first, type Labelled, lookup, one, quiet } from "../../../lib/cosi/inputs.ts";
 import { EtcdDefragmentationResultSchema } from "../../../proto/gen/batuta/etcd_database_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
@@ -22,6 +22,7 @@ import { Machine } from "../../../resources/machine/machine.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import { DEFRAGMENT_CALL_MS } from "../timers.ts";
+import { compact } from "./compaction.ts";
 import { CHECK_SOURCES, type CheckContext, checkDefragmentation } from "./defragmentation_check.ts";
 import {
   ended,
@@ -46,7 +47,9 @@ const INPUTS = {
 
 /** The controller's dependencies. */
 export interface DefragmentationPorts extends Pick<CheckContext, "clock"> {
-  readonly talos: CheckContext["talos"] & Pick<TalosApi, "etcdDefragment" | "etcdDisarm">;
+  readonly talos:
+    & CheckContext["talos"]
+    & Pick<TalosApi, "etcdCompact" | "etcdDefragment" | "etcdDisarm">;
 }
 
 type Context = CheckContext & DefragmentationPorts;
@@ -98,14 +101,19 @@ export function etcdDefragmentationController({ talos, clock }: DefragmentationP
     },
     act: (cluster, call, { facts: { status, reader }, signal }) => {
       const context = { talos, clock, reader, signal };
-      const result = call.kind === "disarm"
-        ? disarm(cluster, status, context)
-        : defragment(cluster, call.machine, status, context);
-      return result.catch((error) => {
+      const failedTo = (step: string) => (error: unknown): Status => {
         signal.throwIfAborted();
-        const where = call.kind === "disarm" ? "disarm the alarm" : `defragment ${call.machine}`;
-        return ended(status, clock.nowMs(), `cannot ${where}: ${formatError(error)}`);
-      });
+        return ended(status, clock.nowMs(), `cannot ${step}: ${formatError(error)}`);
+      };
+      switch (call.kind) {
+        case "compact":
+          return compact(cluster, status, context).catch(failedTo("compact etcd"));
+        case "defragment":
+          return defragment(cluster, call.machine, status, context)
+            .catch(failedTo(`defragment ${call.machine}`));
+        case "disarm":
+          return disarm(cluster, status, context).catch(failedTo("disarm the alarm"));
+      }
     },
     finalize: ({ metadata }) => Promise.resolve(block(metadata.id)),
   });
@@ -116,7 +124,7 @@ export function etcdDefragmentationController({ talos, clock }: DefragmentationP
  * outside: the machine counts as unavailable, and a forced reboot must not wait.
  */
 async function defragment(
-  cluster: Identified,
+  cluster: Labelled,
   machine: string,
   status: Status,
   context: Context,
@@ -160,7 +168,7 @@ async function defragment(
 }
 
 /** Talos clears every alarm, so all members list theirs again immediately before the call. */
-function disarm(cluster: Identified, status: Status, context: Context): Promise<Status> {
+function disarm(cluster: Labelled, status: Status, context: Context): Promise<Status> {
   const { talos, clock, signal } = context;
   return withEtcdMutex(talos, cluster.metadata.id, async () => {
     const { members, refusal, clear } = await checkDefragmentation(cluster, status, context);

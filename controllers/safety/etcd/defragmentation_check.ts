@@ -8,7 +8,7 @@ import { formatError } from "../../../lib/base/errors.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import {
   group,
-  type Identified,
+  type Labelled,
   lookup,
   quiet,
   type ReaderOf,
@@ -19,9 +19,11 @@ import type { Resource } from "../../../lib/cosi/resource.ts";
 import { formatSize } from "../../../lib/lang/size.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { EtcdAlarmSchema, type EtcdDatabase } from "../../../proto/gen/batuta/etcd_database_pb.ts";
+import { ClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
 import type { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { EtcdDatabaseStatus } from "../../../resources/cluster/etcd_database.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
+import { memberStateOf } from "../../../resources/cluster/member_state.ts";
 import { ClusterSecretsRotationStatus } from "../../../resources/rotation/rotation.ts";
 import { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
@@ -33,7 +35,7 @@ import { clear, findRefusal, type GuardOf, type Refusals } from "../guards/guard
 import { HOLD_INPUTS, type Holds, readHolds } from "../guards/holds.ts";
 import { DATABASE_INPUTS, databaseOf } from "./database_status.ts";
 import { type Evidence, findNext, type Members, type Status } from "./defragmentation_plan.ts";
-import { etcdFaultOf } from "./etcd_health.ts";
+import { etcdFaultOf, isEtcdRunning } from "./etcd_health.ts";
 import { listAbsences } from "./mutex.ts";
 import { listConnected, memberHex, memberName, type SurveyPort, trySurveyEtcd } from "./survey.ts";
 
@@ -41,7 +43,13 @@ import { listConnected, memberHex, memberName, type SurveyPort, trySurveyEtcd } 
 export const CHECK_SOURCES = unread(quiet(group({
   ...DATABASE_INPUTS,
   holds: group(HOLD_INPUTS),
-  others: lookup(EtcdDatabaseStatus, MachineSetSlots, RolloutWatch, ClusterSecretsRotationStatus),
+  others: lookup(
+    ClusterSecret,
+    EtcdDatabaseStatus,
+    MachineSetSlots,
+    RolloutWatch,
+    ClusterSecretsRotationStatus,
+  ),
 })));
 
 /** What the check reads with. */
@@ -67,7 +75,7 @@ const FREE_SPACE_FACTOR = 2;
 
 /** Checks the next step of a run. The guards that users set are read again after the slow calls. */
 export async function checkDefragmentation(
-  cluster: Identified,
+  cluster: Labelled,
   status: Status,
   context: CheckContext,
 ): Promise<Check> {
@@ -82,16 +90,20 @@ export async function checkDefragmentation(
   const polled = (await reader.find(EtcdDatabaseStatus, cluster.metadata.id))?.spec;
   const held = findRefusal(rowOf(polled?.alarms), {
     ...await readState(),
-    quorum: findUnhealthy(controlPlanes, polled?.alarms ?? [], context),
+    quorum: polled?.alarms.length ? undefined : findUnhealthy(controlPlanes, [], context),
   });
   if (held !== undefined) return { refusal: held };
   const read = await readMembers(controlPlanes, polled, context);
   if (typeof read === "string") return { refusal: EtcdReason.EtcdMemberUnhealthy(read) };
   const { members, targetOf } = read;
   const next = findNext(status, members);
+  const runsMember = ({ metadata }: ControlPlane): boolean =>
+    members.databases.some(({ machine }) => machine === metadata.id);
+  // A machine that is joining or leaving cannot finish while etcd is full.
+  const required = members.alarms.length > 0 ? controlPlanes.filter(runsMember) : controlPlanes;
   const refusals: Refusals<GuardOf<"defragment">> = {
     space: next && await checkSpace(targetOf(next.machine), next, context),
-    quorum: findUnhealthy(controlPlanes, members.alarms, context),
+    quorum: findUnhealthy(required, members.alarms, context),
     ...await readState(),
   };
   const row = rowOf(members.alarms);
@@ -126,7 +138,7 @@ async function readAllHolds(
 
 /** A blocked member would fail the checks of another change, which could then be rolled back. */
 async function findOtherChange(
-  { metadata: { id } }: Identified,
+  { metadata: { id } }: Labelled,
   controlPlanes: readonly ControlPlane[],
   { reader }: CheckContext,
 ): Promise<Reason | undefined> {
@@ -135,8 +147,8 @@ async function findOtherChange(
     ...(await reader.find(MachineSetSlots, set))?.spec.slots ?? [],
     ...(await reader.find(RolloutWatch, id))?.spec.machines.map(({ slot }) => slot) ?? [],
   ].map((slot) => slot?.machine);
-  const changing = controlPlanes.find(({ metadata, spec }) =>
-    spec.isRemoved || busy.includes(metadata.id)
+  const changing = controlPlanes.find((member) =>
+    memberStateOf(member) === "leaving" || busy.includes(member.metadata.id)
   );
   if (changing !== undefined) {
     const { id } = changing.metadata;
@@ -153,7 +165,7 @@ async function readMembers(
   polled: Parameters<typeof databaseOf>[2],
   { talos, reader, signal }: CheckContext,
 ): Promise<{ members: Members; targetOf: (machine: string) => TalosTarget } | string> {
-  const targets = await listConnected(controlPlanes, reader);
+  const targets = await listConnected(controlPlanes.filter(isEtcdRunning), reader);
   const survey = await trySurveyEtcd(talos, targets, signal);
   if (survey === undefined) return "no etcd member is reachable that has a quorum";
   const databases: EtcdDatabase[] = [];
@@ -195,7 +207,9 @@ function findUnhealthy(
     const { id } = machine.metadata;
     const fault = etcdFaultOf(machine) || (away.includes(id) ? "it is about to reboot" : "") ||
       (alarms.length === 0 && !machine.spec.ready ? "it is not ready" : "");
-    if (fault !== "") return EtcdReason.EtcdMemberUnhealthy(`${id}: ${fault}`);
+    if (fault === "") continue;
+    const name = memberStateOf(machine) === "outOfService" ? `${id}, which is out of service` : id;
+    return EtcdReason.EtcdMemberUnhealthy(`${name}: ${fault}`);
   }
   return undefined;
 }

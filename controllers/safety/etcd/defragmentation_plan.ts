@@ -3,6 +3,9 @@
 /**
  * Plans the defragmentation of a cluster's etcd: one member at a time, and the leader last.
  *
+ * A full etcd is compacted first, because it refuses the write with which Kubernetes starts a
+ * compaction. Its members report the freed space late, so each full file is then defragmented.
+ *
  * The next member is stored first, which takes its API server out of the load balancer. The call
  * follows only if the guards still pass. After a crash the same member gets the call again, and
  * etcd answers it when the first has ended, so two members are never blocked at once.
@@ -16,6 +19,7 @@ import { type Reason, withContext } from "../../../lib/base/reason.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import {
+  EtcdCompaction,
   type EtcdDatabase,
   type EtcdDefragmentationRun as Run,
   EtcdDefragmentationRunSchema,
@@ -28,12 +32,13 @@ import {
 } from "../../../resources/cluster/etcd_database.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import {
+  COMPACTION_RETRY_MS,
   DEFRAGMENT_DRAIN_MS,
   DEFRAGMENT_PAUSE_MS,
   DEFRAGMENT_REST_MS,
   NOSPACE_REST_MS,
 } from "../timers.ts";
-import { canGetRoom, gainsEnough, hasRoom } from "./database_size.ts";
+import { gainsEnough, hasRoom, isNearQuota, staysFull, wasUseless } from "./database_size.ts";
 import { type Databases, findDatabaseProblem } from "./database_status.ts";
 import { faultTolerance } from "./quorum.ts";
 
@@ -72,13 +77,20 @@ export interface DefragmentationFacts extends RunFacts {
 }
 
 /** A call to a machine. */
-export type Call = { readonly kind: "defragment"; readonly machine: string } | {
-  readonly kind: "disarm";
-};
+export type Call =
+  | { readonly kind: "compact" }
+  | { readonly kind: "defragment"; readonly machine: string }
+  | { readonly kind: "disarm" };
 
 type DefragmentationPlan = Plan<typeof EtcdDefragmentationStatus, Call>;
 
-const NEVER: Status = { request: "", results: [], error: "", hasDisarmed: false };
+const NEVER: Status = {
+  request: "",
+  results: [],
+  error: "",
+  hasDisarmed: false,
+  compactionError: "",
+};
 const RECHECK_MS = 10_000;
 
 /** The status after a new request, or after an automatic run has become due or was turned off. */
@@ -107,16 +119,30 @@ export function ended(status: Status, nowMs: number, error = ""): Status {
   return { ...status, run: undefined, finished: timestampFromMs(nowMs), error };
 }
 
-function isNeeded({ isAutomatic, polled, current = NEVER }: RunFacts): boolean {
-  if (!isAutomatic || polled === undefined) return false;
-  const { alarms, databases } = polled;
-  if (alarms.some(({ type }) => type !== NOSPACE)) return false;
-  const next = findNext({ ...current, run: undefined }, { ...polled, leader: "" });
-  return next !== undefined || alarms.length > 0 && databases.every(hasRoom);
+/** Whether etcd has the alarm `NOSPACE`, and no other. */
+export function isOnlyFull({ alarms }: Databases): boolean {
+  return alarms.length > 0 && alarms.every(({ type }) => type === NOSPACE);
 }
 
-function restMsOf({ current, polled, nowMs }: RunFacts): number {
-  const restMs = polled?.alarms.length ? NOSPACE_REST_MS : DEFRAGMENT_REST_MS;
+function isNeeded({ isAutomatic, polled, current = NEVER }: RunFacts): boolean {
+  if (!isAutomatic || polled === undefined) return false;
+  return polled.alarms.length > 0 ? isOnlyFull(polled) : hasDueMember(current, polled);
+}
+
+function hasDueMember(status: Status, polled: Databases): boolean {
+  return findNext({ ...status, run: undefined }, { ...polled, leader: "" }) !== undefined;
+}
+
+/** An etcd that has stayed full is compacted again later, because Events expire meanwhile. */
+function intervalMsOf({ current = NEVER, polled }: RunFacts): number {
+  if (!polled?.alarms.length) return DEFRAGMENT_REST_MS;
+  if (mayDisarm(polled) || hasDueMember(current, polled)) return NOSPACE_REST_MS;
+  return current.compactionError === "" ? DEFRAGMENT_REST_MS : COMPACTION_RETRY_MS;
+}
+
+function restMsOf(facts: RunFacts): number {
+  const { current, nowMs } = facts;
+  const restMs = intervalMsOf(facts);
   return current?.finished
     ? Math.max(0, restMs - Math.abs(nowMs - instantMs(current.finished)))
     : 0;
@@ -125,34 +151,26 @@ function restMsOf({ current, polled, nowMs }: RunFacts): number {
 /** The member to defragment next; absent if none is left. */
 export function findNext(status: Status, members: Members): EtcdDatabase | undefined {
   const { databases, alarms, leader } = members;
-  const { isRequested = false, done = [], machine = "" } = status.run ?? {};
+  const { isRequested = false, done = [], machine = "", compaction } = status.run ?? {};
   // All members have the same data, but one may have finished a compaction before the others.
   const inUseBytes = Math.min(...databases.map((each) => each.inUseBytes));
   const gains = (database: EtcdDatabase): boolean => gainsEnough({ ...database, inUseBytes });
   const isDue = (database: EtcdDatabase): boolean => {
     if (isRequested) return true;
-    if (wasUseless(status, database)) return false;
+    if (compaction !== EtcdCompaction.DONE && wasUseless(status.results, database)) return false;
     // Without a spare member, a defragmentation interrupts the Kubernetes API.
     return alarms.length === 0
       ? faultTolerance(databases.length) > 0 && gains(database)
-      : databases.every(canGetRoom) && (gains(database) || !hasRoom(database));
+      : gains(database) || isNearQuota(database);
   };
   const left = databases.filter((each) => !done.includes(each.machine) && isDue(each));
   return left.find((each) => each.machine === machine) ??
     left.find((each) => each.machine !== leader) ?? left[0];
 }
 
-/** Whether the last defragmentation freed nothing, and the data has hardly changed since. */
-function wasUseless({ results }: Status, { machine, inUseBytes }: EtcdDatabase): boolean {
-  const last = results.find((each) => each.machine === machine);
-  return last !== undefined && last.afterBytes > 0.95 * last.beforeBytes &&
-    Math.abs(inUseBytes - last.inUseBytes) < 0.1 * last.inUseBytes;
-}
-
 /** Whether Talos's call, which clears every alarm, would clear only `NOSPACE`, and for good. */
-export function mayDisarm({ alarms, databases }: Databases): boolean {
-  return alarms.length > 0 && alarms.every(({ type }) => type === NOSPACE) &&
-    databases.every(hasRoom);
+export function mayDisarm(etcd: Databases): boolean {
+  return isOnlyFull(etcd) && etcd.databases.every(hasRoom);
 }
 
 /** Plans the next step. */
@@ -180,6 +198,9 @@ export function planDefragmentation(facts: DefragmentationFacts): Defragmentatio
       retryAfterMs: RECHECK_MS,
     };
   }
+  if (isOnlyFull(members) && run.compaction === EtcdCompaction.NOT_TRIED) {
+    return step(status, run, "compacting etcd", 0, { kind: "compact" });
+  }
   const next = findNext(status, members);
   if (next !== undefined) return planMember(status, run, next.machine, members, facts);
   if (mayDisarm(members)) {
@@ -187,7 +208,7 @@ export function planDefragmentation(facts: DefragmentationFacts): Defragmentatio
       kind: "disarm",
     });
   }
-  return end(members.alarms.length > 0 ? findDatabaseProblem(members)?.message : "");
+  return end(members.alarms.length > 0 ? findDatabaseProblem(members, status)?.message : "");
 }
 
 function planMember(
@@ -239,10 +260,13 @@ function planIdle(status: Status, facts: RunFacts): DefragmentationPlan {
   if (status === NEVER) return { kind: "destroy", reason: "etcd was never defragmented" };
   const rested = { ...facts, current: status };
   if (!isNeeded(rested)) return { kind: "write", spec: status };
+  // The alarm's own problem reports an etcd in which no space can be freed.
+  const isReported = staysFull(status.results, facts.polled?.databases ?? []);
   return {
     kind: "write",
     spec: status,
-    ...status.error !== "" && { waiting: EtcdReason.EtcdDefragmentationFailed(status.error) },
+    ...status.error !== "" && !isReported &&
+      { waiting: EtcdReason.EtcdDefragmentationFailed(status.error) },
     retryAfterMs: restMsOf(rested),
   };
 }

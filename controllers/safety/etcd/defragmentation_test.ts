@@ -1,80 +1,20 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
-import {
-  EtcdDefragmentation,
-  EtcdDefragmentationStatus,
-} from "../../../resources/cluster/etcd_database.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
 import { ANNOTATION_CLUSTER_LOCKED, ANNOTATION_ETCD_HEALTH } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
-import { reconcile } from "../disruption/testing_world.ts";
-import { etcdDefragmentationController } from "./defragmentation.ts";
 import { listUnavailable, markUnavailable } from "./mutex.ts";
-import { createDatabases, GIB } from "./testing_databases.ts";
+import { GIB } from "./testing_databases.ts";
+import { createSite, type Site } from "./testing_defragmentation.ts";
 
 const CLOSED = { windows: [{ cron: "0 0 29 2 *", duration: "1m" }] };
-
-/** A cluster whose files of 1 GiB are 70% free. The member on `a` leads. */
-function createSite(planes = "abc") {
-  const site = createDatabases(planes);
-  const { world, etcd } = site;
-  world.put(RiskPolicy, "policy", { automaticDefragmentation: true });
-  const calls: string[] = [];
-  const hooks = { freeBytes: 10 * GIB, helps: true, onDefragment() {}, onDisarm() {} };
-  const status = async () => (await world.reader.find(EtcdDefragmentationStatus, "c"))?.spec;
-  const talos = {
-    ...site.talos,
-    etcdFreeBytes: () =>
-      hooks.freeBytes < 0
-        ? Promise.reject(new Error("no mounts"))
-        : Promise.resolve(hooks.freeBytes),
-    etcdDefragment: async ({ machineId }: { machineId: string }) => {
-      const { endpoints = [] } = (await world.reader.find(LoadBalancerConfig, "c"))?.spec ?? {};
-      calls.push(endpoints.includes(`[${machineId}]:6443`) ? `${machineId} listed` : machineId);
-      strictEqual((await status())?.run?.machine, machineId, "the intent is stored first");
-      ok(listUnavailable(talos).includes(machineId));
-      hooks.onDefragment();
-      if (hooks.helps) etcd.sizes[machineId] = etcd.inUse;
-    },
-    etcdDisarm: () => {
-      calls.push("disarm");
-      hooks.onDisarm();
-      return Promise.resolve(etcd.alarms.splice(0));
-    },
-  };
-  const start = () => etcdDefragmentationController({ talos, clock: world.ports.clock });
-  let controller = start();
-  /** Reconciles every five seconds. The load balancer follows the status, unless it `lags`. */
-  const pass = async (seconds: number, lags = false): Promise<string> => {
-    for (let left = seconds; left > 0; left -= 5, world.nowMs += 5_000) {
-      await site.poll();
-      await reconcile(world, controller, EtcdDefragmentationStatus, "c");
-      const out = lags ? "" : (await status())?.run?.machine;
-      const endpoints = [...planes].filter((id) => id !== out).map((id) => `[${id}]:6443`);
-      world.put(LoadBalancerConfig, "c", { endpoints });
-    }
-    return calls.join(" ");
-  };
-  const request = (spec = {}) =>
-    world.put(EtcdDefragmentation, "c", { request: crypto.randomUUID(), ...spec });
-  const fill = (inUse: number): void => {
-    for (const id of planes) etcd.sizes[id] = 2 * GIB;
-    etcd.inUse = inUse;
-    etcd.alarms.push({ memberId: 1n, type: "NOSPACE" });
-  };
-  const restart = () => controller = start();
-  return { ...site, talos, hooks, status, pass, request, fill, restart };
-}
-
-type Site = ReturnType<typeof createSite>;
 
 Deno.test("the members are defragmented in turn, out of the load balancer, the leader last", async () => {
   const site = createSite();
@@ -86,6 +26,7 @@ Deno.test("the members are defragmented in turn, out of the load balancer, the l
     GIB,
     0.3 * GIB,
   ]);
+  strictEqual(site.history.calls, 0, "Kubernetes compacts an etcd that is not full");
 });
 
 Deno.test("the leader is last also if it has finished a compaction first", async () => {
@@ -155,6 +96,7 @@ Deno.test("each guard stops a run that has begun, and returns the API server", a
     match(found, reason);
     site.fill(0.3 * GIB);
     strictEqual(await site.pass(90), holdsRecovery ? "" : "b c a disarm", `${reason}`);
+    strictEqual(site.history.calls, holdsRecovery ? 0 : 3, `${reason}`);
   }
 });
 
@@ -178,11 +120,10 @@ Deno.test("a full etcd is recovered, also on a single control plane", async () =
 Deno.test("an etcd that its data fills is disarmed only when all members run with a larger quota", async () => {
   const site = createSite();
   site.fill(1.99 * GIB);
-  strictEqual(await site.pass(100), "");
+  strictEqual(await site.pass(300), "b c a");
   site.setQuota(4 * GIB);
   site.reboot("a");
   site.reboot("b");
-  site.request();
   strictEqual(await site.pass(200), "b c a");
   match((await site.status())?.error ?? "", /only a larger quota/);
   site.reboot("c");

@@ -25,6 +25,8 @@ export function createDatabases(planes: string) {
     inUse: 0.3 * GIB,
     alarms: [] as EtcdAlarm[],
     leader: 1n,
+    /** The machines that etcd does not list. */
+    former: "",
     /** The machines that do not answer. */
     silent: "",
     /** The machines whose members do not vote yet. */
@@ -49,7 +51,10 @@ export function createDatabases(planes: string) {
   const talos: SurveyPort = {
     etcdMembers: () =>
       Promise.resolve(
-        [...planes].map((id) => ({ ...fakeMember(id), isLearner: etcd.learners.includes(id) })),
+        [...planes].filter((id) => !etcd.former.includes(id)).map((id) => ({
+          ...fakeMember(id),
+          isLearner: etcd.learners.includes(id),
+        })),
       ),
     etcdStatus: ({ machineId }) => {
       etcd.onStatus(machineId);

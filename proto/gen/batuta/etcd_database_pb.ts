@@ -8,8 +8,8 @@
 // @generated from file batuta/etcd_database.proto (package batuta, syntax proto3)
 /* eslint-disable */
 
-import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
-import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
+import type { GenEnum, GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
+import { enumDesc, fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
 import type { Message } from "@bufbuild/protobuf";
@@ -18,7 +18,10 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/etcd_database.proto.
  */
 export const file_batuta_etcd_database: GenFile = /*@__PURE__*/
-  fileDesc("ChpiYXR1dGEvZXRjZF9kYXRhYmFzZS5wcm90bxIGYmF0dXRhImQKFkV0Y2REYXRhYmFzZVN0YXR1c1NwZWMSJwoJZGF0YWJhc2VzGAEgAygLMhQuYmF0dXRhLkV0Y2REYXRhYmFzZRIhCgZhbGFybXMYAiADKAsyES5iYXR1dGEuRXRjZEFsYXJtInwKDEV0Y2REYXRhYmFzZRIPCgdtYWNoaW5lGAEgASgJEg4KBm1lbWJlchgCIAEoCRISCgpzaXplX2J5dGVzGAMgASgBEhQKDGluX3VzZV9ieXRlcxgEIAEoARITCgtxdW90YV9ieXRlcxgFIAEoARIMCgRib290GAYgASgJIjoKCUV0Y2RBbGFybRIMCgR0eXBlGAEgASgJEg4KBm1lbWJlchgCIAEoCRIPCgdtYWNoaW5lGAMgASgJIkcKF0V0Y2REZWZyYWdtZW50YXRpb25TcGVjEg8KB3JlcXVlc3QYASABKAkSCwoDbm93GAIgASgIEg4KBmNhbmNlbBgDIAEoCCLkAQodRXRjZERlZnJhZ21lbnRhdGlvblN0YXR1c1NwZWMSDwoHcmVxdWVzdBgBIAEoCRIrCgNydW4YAiABKAsyHi5iYXR1dGEuRXRjZERlZnJhZ21lbnRhdGlvblJ1bhIyCgdyZXN1bHRzGAMgAygLMiEuYmF0dXRhLkV0Y2REZWZyYWdtZW50YXRpb25SZXN1bHQSLAoIZmluaXNoZWQYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBWVycm9yGAUgASgJEhQKDGhhc19kaXNhcm1lZBgGIAEoCCKVAQoWRXRjZERlZnJhZ21lbnRhdGlvblJ1bhIUCgxpc19yZXF1ZXN0ZWQYASABKAgSCwoDbm93GAIgASgIEgwKBGRvbmUYAyADKAkSDwoHbWFjaGluZRgEIAEoCRIpCgVzaW5jZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGcmVhc29uGAYgASgJIpMBChlFdGNkRGVmcmFnbWVudGF0aW9uUmVzdWx0Eg8KB21hY2hpbmUYASABKAkSFAoMYmVmb3JlX2J5dGVzGAIgASgBEhMKC2FmdGVyX2J5dGVzGAMgASgBEhQKDGluX3VzZV9ieXRlcxgEIAEoARITCgtkdXJhdGlvbl9tcxgFIAEoDRIPCgdyZXF1ZXN0GAYgASgJYgZwcm90bzM", [file_google_protobuf_timestamp]);
+  fileDesc(
+    "ChpiYXR1dGEvZXRjZF9kYXRhYmFzZS5wcm90bxIGYmF0dXRhImQKFkV0Y2REYXRhYmFzZVN0YXR1c1NwZWMSJwoJZGF0YWJhc2VzGAEgAygLMhQuYmF0dXRhLkV0Y2REYXRhYmFzZRIhCgZhbGFybXMYAiADKAsyES5iYXR1dGEuRXRjZEFsYXJtInwKDEV0Y2REYXRhYmFzZRIPCgdtYWNoaW5lGAEgASgJEg4KBm1lbWJlchgCIAEoCRISCgpzaXplX2J5dGVzGAMgASgBEhQKDGluX3VzZV9ieXRlcxgEIAEoARITCgtxdW90YV9ieXRlcxgFIAEoARIMCgRib290GAYgASgJIjoKCUV0Y2RBbGFybRIMCgR0eXBlGAEgASgJEg4KBm1lbWJlchgCIAEoCRIPCgdtYWNoaW5lGAMgASgJIkcKF0V0Y2REZWZyYWdtZW50YXRpb25TcGVjEg8KB3JlcXVlc3QYASABKAkSCwoDbm93GAIgASgIEg4KBmNhbmNlbBgDIAEoCCL+AQodRXRjZERlZnJhZ21lbnRhdGlvblN0YXR1c1NwZWMSDwoHcmVxdWVzdBgBIAEoCRIrCgNydW4YAiABKAsyHi5iYXR1dGEuRXRjZERlZnJhZ21lbnRhdGlvblJ1bhIyCgdyZXN1bHRzGAMgAygLMiEuYmF0dXRhLkV0Y2REZWZyYWdtZW50YXRpb25SZXN1bHQSLAoIZmluaXNoZWQYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBWVycm9yGAUgASgJEhQKDGhhc19kaXNhcm1lZBgGIAEoCBIYChBjb21wYWN0aW9uX2Vycm9yGAcgASgJIsEBChZFdGNkRGVmcmFnbWVudGF0aW9uUnVuEhQKDGlzX3JlcXVlc3RlZBgBIAEoCBILCgNub3cYAiABKAgSDAoEZG9uZRgDIAMoCRIPCgdtYWNoaW5lGAQgASgJEikKBXNpbmNlGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZyZWFzb24YBiABKAkSKgoKY29tcGFjdGlvbhgHIAEoDjIWLmJhdHV0YS5FdGNkQ29tcGFjdGlvbiKTAQoZRXRjZERlZnJhZ21lbnRhdGlvblJlc3VsdBIPCgdtYWNoaW5lGAEgASgJEhQKDGJlZm9yZV9ieXRlcxgCIAEoARITCgthZnRlcl9ieXRlcxgDIAEoARIUCgxpbl91c2VfYnl0ZXMYBCABKAESEwoLZHVyYXRpb25fbXMYBSABKA0SDwoHcmVxdWVzdBgGIAEoCSqEAQoORXRjZENvbXBhY3Rpb24SHQoZRVRDRF9DT01QQUNUSU9OX05PVF9UUklFRBAAEhgKFEVUQ0RfQ09NUEFDVElPTl9ET05FEAESHQoZRVRDRF9DT01QQUNUSU9OX1VOQ0hBTkdFRBACEhoKFkVUQ0RfQ09NUEFDVElPTl9GQUlMRUQQA2IGcHJvdG8z",
+    [file_google_protobuf_timestamp],
+  );
 
 /**
  * The alarms and database sizes of a cluster's etcd, as its members last reported them.
@@ -215,13 +218,22 @@ export type EtcdDefragmentationStatusSpec = Message<"batuta.EtcdDefragmentationS
    * @generated from field: bool has_disarmed = 6;
    */
   hasDisarmed: boolean;
+
+  /**
+   * Why the last compaction failed on every member; empty if it did not.
+   *
+   * @generated from field: string compaction_error = 7;
+   */
+  compactionError: string;
 };
 
 /**
  * Describes the message batuta.EtcdDefragmentationStatusSpec.
  * Use `create(EtcdDefragmentationStatusSpecSchema)` to create a new message.
  */
-export const EtcdDefragmentationStatusSpecSchema: GenMessage<EtcdDefragmentationStatusSpec> = /*@__PURE__*/
+export const EtcdDefragmentationStatusSpecSchema: GenMessage<
+  EtcdDefragmentationStatusSpec
+> = /*@__PURE__*/
   messageDesc(file_batuta_etcd_database, 4);
 
 /**
@@ -269,6 +281,11 @@ export type EtcdDefragmentationRun = Message<"batuta.EtcdDefragmentationRun"> & 
    * @generated from field: string reason = 6;
    */
   reason: string;
+
+  /**
+   * @generated from field: batuta.EtcdCompaction compaction = 7;
+   */
+  compaction: EtcdCompaction;
 };
 
 /**
@@ -324,3 +341,39 @@ export type EtcdDefragmentationResult = Message<"batuta.EtcdDefragmentationResul
 export const EtcdDefragmentationResultSchema: GenMessage<EtcdDefragmentationResult> = /*@__PURE__*/
   messageDesc(file_batuta_etcd_database, 6);
 
+/**
+ * The outcome of the compaction with which a run begins while etcd is full.
+ *
+ * @generated from enum batuta.EtcdCompaction
+ */
+export enum EtcdCompaction {
+  /**
+   * @generated from enum value: ETCD_COMPACTION_NOT_TRIED = 0;
+   */
+  NOT_TRIED = 0,
+
+  /**
+   * It has discarded old revisions.
+   *
+   * @generated from enum value: ETCD_COMPACTION_DONE = 1;
+   */
+  DONE = 1,
+
+  /**
+   * No key has changed since an earlier compaction.
+   *
+   * @generated from enum value: ETCD_COMPACTION_UNCHANGED = 2;
+   */
+  UNCHANGED = 2,
+
+  /**
+   * @generated from enum value: ETCD_COMPACTION_FAILED = 3;
+   */
+  FAILED = 3,
+}
+
+/**
+ * Describes the enum batuta.EtcdCompaction.
+ */
+export const EtcdCompactionSchema: GenEnum<EtcdCompaction> = /*@__PURE__*/
+  enumDesc(file_batuta_etcd_database, 0);
