@@ -108,7 +108,9 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     ["plan/", "lint/"],
     ["cases/"],
   ],
-  "soulstack/soul/": [["host/"], ["archive/", "backends/"], ["modules/"], [LOOSE], ["daemon/"]],
+  "soulstack/soul/": [["host/"], ["archive/", "backends/", "roles/"], ["modules/"], [LOOSE], [
+    "daemon/",
+  ]],
   "access/": [["signature/"], ["accounts/"], ["permissions/"], ["audit/"], ["sign_in/"], [
     "issuer/",
     "tokens/",

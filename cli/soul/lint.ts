@@ -9,6 +9,7 @@
 
 import { basename, dirname, join, relative } from "node:path";
 import { Argument, Command, Option } from "commander";
+import { NEEDS_ACTION } from "../../soulstack/destiny/source/ansible_calls.ts";
 import type { Finding } from "../../soulstack/destiny/finding.ts";
 import { lint } from "../../soulstack/destiny/lint/lint.ts";
 import { OUTPUTS } from "../../soulstack/destiny/lint/output.ts";
@@ -107,7 +108,9 @@ function check(
       throw nothingIn(folder);
     }
   }
-  const findings = lint(files, destinies).findings.filter(concerns);
+  const findings = lint(files, destinies).findings.filter(concerns).map((finding): Finding =>
+    finding.code === NEEDS_ACTION ? { ...finding, severity: "error" } : finding
+  );
   const errors = findings.filter(({ severity }) => severity === "error").length;
   Deno.exitCode = errors > 0 || options.strict && findings.length > 0 ? 1 : 0;
   writeOutput(OUTPUTS[options.output](findings), () => Deno.exit());

@@ -29,13 +29,15 @@ export async function installPeer(name: "ansible" | "salt"): Promise<string> {
   return `${home}/bin`;
 }
 
-/** Prepares an Ansible run with pipelining, one connection per host, ten forks and no facts. */
+/** Prepares an Ansible run with pipelining, one connection per host and ten forks. */
 export async function prepareAnsible(
   { folder }: Stack,
   sshd: Awaited<ReturnType<typeof startSshd>>,
   sshConfig: string,
   sids: readonly string[],
-): Promise<{ play: () => Promise<unknown>; disconnect: () => Promise<unknown> }> {
+  /** The keys of the play. By default, it writes `FILES` and gathers no facts. */
+  content?: object,
+): Promise<{ play: () => Promise<string>; disconnect: () => Promise<unknown> }> {
   const bin = await installPeer("ansible");
   const tasks = FILES.map((name) => ({
     lineinfile: {
@@ -46,7 +48,7 @@ export async function prepareAnsible(
   }));
   await Deno.writeTextFile(
     `${folder}/play.yml`,
-    JSON.stringify([{ hosts: "all", gather_facts: false, tasks }]),
+    JSON.stringify([{ hosts: "all", ...content ?? { gather_facts: false, tasks } }]),
   );
   const sockets = `${folder}/cp`;
   await Deno.mkdir(sockets);

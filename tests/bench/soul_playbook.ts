@@ -46,7 +46,7 @@ export async function medianOf(measure: () => Promise<number>): Promise<number> 
   return median(values);
 }
 
-function contentOf(folder: string): unknown[] {
+export function contentOf(folder: string): unknown[] {
   return readdirSync(folder, { recursive: true, encoding: "utf8" }).sort().map((name) => {
     const { mode, isFile } = Deno.statSync(join(folder, name));
     return [name, mode, isFile && Deno.readTextFileSync(join(folder, name))];

@@ -14,11 +14,11 @@ import { jsonb } from "../../soulstack/keeper/store/records.ts";
 import { runProgram } from "../support/run_program.ts";
 import { until } from "../keeper/agents.ts";
 import { startStack } from "../keeper/harness.ts";
-import { startSshd } from "../keeper/sshd.ts";
 import { writeFiles } from "../support/write_files.ts";
 import { cpuMs, report, sized } from "./figures.ts";
 import { prepareAnsible } from "./keeper_peers.ts";
 import { fileTasks, namesOf, startBenchKeeper, timeFiles } from "./keeper_setup.ts";
+import { startSshHosts } from "./ssh_hosts.ts";
 
 interface Cost {
   readonly wall: number;
@@ -28,26 +28,10 @@ interface Cost {
 await using stack = await startStack();
 const { folder, sql } = stack;
 const sids = namesOf("ssh", Number(Deno.args[0] ?? sized(50, 2)));
-const sshd = await startSshd(stack, { hasHomePerKey: true });
-const sshConfig = `${sshd.folder}/config`;
-const keys = [];
-for (const sid of sids) {
-  const key = `${sshd.folder}/${sid}`;
-  await runProgram("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", key]);
-  await Deno.mkdir(`${sshd.home}/${sid}`, { mode: 0o700 });
-  keys.push(`environment="HOME=${sshd.home}/${sid}" ${await Deno.readTextFile(`${key}.pub`)}`);
-}
+const { sshd, sshConfig } = await startSshHosts(stack, sids);
 writeFiles(folder, {
-  "ssh/user.pub": keys.join(""),
-  "ssh/known": `@cert-authority * ${await Deno.readTextFile(`${sshd.folder}/ca.pub`)}`,
-  "ssh/config": [
-    `HostName 127.0.0.1\nPort ${sshd.target.ssh_port}\nKexAlgorithms curve25519-sha256`,
-    `UserKnownHostsFile ${sshd.folder}/known\nIdentityFile ${sshd.folder}/%n\nIdentitiesOnly yes\n`,
-  ].join("\n"),
   "files/destiny.yml": "name: files",
   "files/tasks/main.yml": JSON.stringify(fileTasks(stack)),
-  // The path keeps an agent that is installed on this machine out of the measurement.
-  "hosts": `${sids.join("\n")}\n[all:vars]\nsoul_path=${folder}/none`,
 });
 const keeper = await startBenchKeeper(stack, {
   push: { identities: { default: { ssh_config: true } }, ssh_config_file: sshConfig, cache: true },

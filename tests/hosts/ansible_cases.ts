@@ -8,6 +8,7 @@ import { dumpRows, FAST_TIMINGS, serviceFiles, succeeds, until } from "../keeper
 import { startStack } from "../keeper/harness.ts";
 import { byRest } from "../keeper/operator.ts";
 import type { Cases } from "./container.ts";
+import { ROLE_CASES } from "./role_cases.ts";
 import { enrolContainer, prepareSsh } from "./transports.ts";
 
 const [N, KEY] = ["${ input.n }", `ssh-ed25519 AAAA${"a".repeat(64)}`];
@@ -69,6 +70,7 @@ const TASKS = [
 ];
 
 export const ANSIBLE_CASES: Cases = {
+  ...ROLE_CASES,
   async "Ansible's modules converge and find drift, over SSH and by agent"(host) {
     using folder = openFolder();
     await using stack = await startStack();

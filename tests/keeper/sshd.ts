@@ -46,7 +46,9 @@ export async function startSshd(stack: Stack, { hasHomePerKey = false } = {}) {
     `HostCertificate=${folder}/host-cert.pub`,
     `AuthorizedKeysFile=${folder}/user.pub`,
     `TrustedUserCAKeys=${folder}/ca.pub`,
-    hasHomePerKey ? "PermitUserEnvironment=HOME" : `SetEnv=HOME=${home} TMPDIR=${home}`,
+    hasHomePerKey
+      ? "PermitUserEnvironment=HOME,SOUL_PLUGIN_CACHE"
+      : `SetEnv=HOME=${home} TMPDIR=${home}`,
     "AuthenticationMethods=publickey",
     "StrictModes=no",
     "PidFile=none",

@@ -1,12 +1,17 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Declares the adapter for Ansible's modules, and the files that an agent downloads for it. @module */
+/** Declares the adapter for Ansible, and the files that an agent downloads for a module. @module */
 
 import { matching } from "./forms.ts";
 import { type ModuleState, optional, preset, required } from "./module_state.ts";
 import { STREAMS } from "./output_streams.ts";
 
 export const ANSIBLE = "core.ansible.run";
+export const ROLE = "core.ansible.role";
+
+export const ROLE_NAME = matching(/^\w[\w.-]*$/, 'a name such as "nginx" or "my.tools.nginx"');
+
+const PYTHON = preset("string", "python3", "The interpreter on the host.");
 
 export const ANSIBLE_STATES = {
   [ANSIBLE]: {
@@ -17,10 +22,30 @@ export const ANSIBLE_STATES = {
         form: matching(/^\w+\.\w+\.\w+$/, 'a name such as "ansible.builtin.stat"'),
       }),
       args: optional("object", "The module's parameters.", { secret: true }),
-      python: preset("string", "python3", "The interpreter on the host."),
+      python: PYTHON,
     },
     result: [],
     hasAnyResult: true,
+  },
+  [ROLE]: {
+    description:
+      "Applies [an Ansible role](../soul-stack/ansible-roles.md) with ansible-core on the host.",
+    params: {
+      name: required("string", "A folder in `roles/`, or the full name of a collection's role.", {
+        form: ROLE_NAME,
+      }),
+      vars: optional("object", "The role's variables. Jinja in them is not evaluated.", {
+        secret: true,
+      }),
+      tasks_from: optional("string", "The file in the role's `tasks/` to run instead of `main`.", {
+        form: matching(/^\w[\w.-]*(?:\/\w[\w.-]*)*$/, 'a file name such as "install.yml"'),
+      }),
+      python: PYTHON,
+      bundle: optional("object", "The role's files. The run sets this parameter.", {
+        secret: true,
+      }),
+    },
+    result: ["tasks"],
   },
 } as const satisfies Record<string, ModuleState>;
 

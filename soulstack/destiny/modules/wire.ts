@@ -67,7 +67,8 @@ function parseLine<Schema extends DescMessage>(
   }
 }
 
-async function* readLines(input: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
+/** Splits a stream into lines. The last one is empty if the stream ends with a line end. */
+export async function* readLines(input: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
   const decoder = new TextDecoder();
   let line = "";
   for await (const chunk of input) {

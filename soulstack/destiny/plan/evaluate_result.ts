@@ -19,7 +19,8 @@ import { extend, type Scope, valueIn } from "../expression/scope.ts";
 import { findingsOf, sourceError, type SourcePosition } from "../finding.ts";
 import { checkInput } from "../input/check.ts";
 import type { Contract } from "../input/field.ts";
-import { ANSIBLE, outputLinesOf } from "../modules/ansible_states.ts";
+import { describeRoleTasks } from "../modules/ansible_role.ts";
+import { ANSIBLE, outputLinesOf, ROLE } from "../modules/ansible_states.ts";
 import { MODULE_STATES } from "../modules/catalogue.ts";
 import { MAX_INLINE_MIB, streamsOf } from "../modules/file_streams.ts";
 import { lastLines, OUTPUT_FIELDS } from "../modules/output_streams.ts";
@@ -141,7 +142,7 @@ function resultOf(event: TaskEvent, { action, task, place, scope }: SentTask): R
     status,
     ...(status !== "skipped" || "reason" in fields) && { fields },
     notes: [
-      ...event.changes,
+      ...task.module === ROLE ? describeRoleTasks(fields["tasks"], task.noDiff) : event.changes,
       ...action.module === PRINT && status === "ok" ? printedBy(task) : [],
       ...event.warnings.map((warning) => `warning: ${warning}`),
     ],

@@ -10,8 +10,11 @@
 import type { ValueMap } from "../../../lib/lang/template/values.ts";
 import type { Node } from "../document/node.ts";
 import { extend, type Scope } from "../expression/scope.ts";
-import { Findings, findingsOf, SourceError } from "../finding.ts";
+import { Findings, findingsOf, SourceError, sourceError } from "../finding.ts";
+import { findModuleRefusal } from "../modules/ansible_actions.ts";
+import { ANSIBLE } from "../modules/ansible_states.ts";
 import { claimsOf } from "../modules/claims.ts";
+import { NEEDS_ACTION } from "../source/ansible_calls.ts";
 import { SENT_AS } from "../source/module_task.ts";
 import { fieldsOf } from "../source/state_changes.ts";
 import { changeState } from "../state/change.ts";
@@ -64,10 +67,24 @@ function* iterationsOf(entry: Entry, view: View): Generator<Iteration & { sid: s
   }
 }
 
+/** A task that may not run, or whose failure may be tolerated, is left to the agent. */
+function refuseActionPlugin(
+  entry: Entry,
+  plan: Plan,
+  { module, args }: Readonly<Record<string, unknown>>,
+): void {
+  const { task: { node }, onchanges, onfail } = entry;
+  const mayNotRun = plan.deselected.has(entry) || onchanges.length + onfail.length > 0;
+  if (mayNotRun || node.get("failed_when")) return;
+  const refusal = findModuleRefusal(String(module), Object(args));
+  if (refusal) throw sourceError(node.place, NEEDS_ACTION, refusal);
+}
+
 function preflightTask(entry: Entry, view: View, owners: Owners): void {
   for (const { sid, scope, delegate } of iterationsOf(entry, view)) {
     const { module = "", params = {} } =
       renderTask(entry.task, scope, delegate ? view.plan.scopeOf(delegate) : scope) ?? {};
+    if (module === ANSIBLE) refuseActionPlugin(entry, view.plan, params);
     for (const claim of claimsOf(module, params)) owners.add(claim, entry, sid, delegate ?? sid);
   }
 }

@@ -26,6 +26,7 @@ import { storable } from "../state/paths.ts";
 import { fieldOf, mapOf, textsOf, toJson } from "../value.ts";
 import { needsServerEvaluation } from "./outline.ts";
 import { renderParams } from "./rendered_params.ts";
+import { withBundle } from "./role_params.ts";
 import { overHosts } from "./view.ts";
 
 /** The maximum size of a request. A single task must also fit into it. */
@@ -73,6 +74,8 @@ export function renderTask(
     ? withSource(given, action)
     : action.module === "core.pkg.absent"
     ? withConsent(given, action)
+    : action.findRole
+    ? withBundle(given, action.findRole(String(given["name"])), ofHost, node.place)
     : given;
   const task = create(RenderedTaskSchema, {
     name,

@@ -14,7 +14,7 @@ import { renderCells } from "../expression/cell.ts";
 import { EmptyValues } from "../expression/empty_values.ts";
 import { type Scope, valueIn } from "../expression/scope.ts";
 import type { Findings } from "../finding.ts";
-import { ANSIBLE } from "../modules/ansible_states.ts";
+import { ANSIBLE, ROLE } from "../modules/ansible_states.ts";
 import { MODULE_STATES } from "../modules/catalogue.ts";
 import { describeNumericMode, mayBeOctalMode, MODE_KEY } from "../modules/numeric_mode.ts";
 import type { ModuleAction } from "../source/task.ts";
@@ -91,10 +91,10 @@ export function renderParams(
   const allowsPrefix = !mayRemoveTree(module, given);
   for (const [param, cell] of params) {
     // The variables of a template are no paths, and can hold the facts of every host.
-    if (param === "vars") continue;
+    if (param === "vars" && module !== ROLE) continue;
     for (const scalar of scalarsOf(param, given[param] ?? null, cell.node)) {
       const { key, value, node } = scalar;
-      const wrong = module === ANSIBLE && findWrongMode(scalar, scope, octalLiterals);
+      const wrong = [ANSIBLE, ROLE].includes(module) && findWrongMode(scalar, scope, octalLiterals);
       if (wrong) findings.error(wrong.place, "mode_not_a_string", describeNumericMode(key));
       if (typeof value !== "string" || node.value === value) continue;
       const shown = emptyValues.showEmptySegment(value, allowsPrefix);

@@ -13,11 +13,12 @@ import { type ExpressionContext, IMPURE, readExpression } from "../expression/ex
 import { findPattern } from "../expression/pattern.ts";
 import { type Findings, sourceError, suggest } from "../finding.ts";
 import { memoize } from "../memoize.ts";
-import { ANSIBLE } from "../modules/ansible_states.ts";
+import { ANSIBLE, ROLE } from "../modules/ansible_states.ts";
 import { MODULE_STATES } from "../modules/catalogue.ts";
 import { parseDurationMs } from "../modules/forms.ts";
 import type { ModuleState } from "../modules/module_state.ts";
 import { checkParams } from "../modules/params.ts";
+import { checkModuleCall, readRoleCall } from "./ansible_calls.ts";
 import { findCopiedSource } from "./copied_files.ts";
 import { resultWith } from "./registers.ts";
 import type { ModuleAction, TaskListContext } from "./task.ts";
@@ -91,6 +92,7 @@ export function readModuleAction(
     reportParams(state, writtenOf(params), node, findings);
     checkWritten(state, params, findings);
   }
+  if (module === ANSIBLE) checkModuleCall(params, findings);
   const findTemplate = templateFinder(unit);
   const named = module === RENDERED ? params.get("template") : undefined;
   const found = named?.kind === "constant"
@@ -120,6 +122,7 @@ export function readModuleAction(
     params,
     findTemplate,
     findSource: readSource(module, params.get("source"), node, unit),
+    findRole: module === ROLE ? readRoleCall(params, node, unit) : undefined,
     changedWhen: verdict("changed_when"),
     failedWhen: verdict("failed_when"),
     failsOnExitCode: unit.manifest?.get("fail_on_exit_code")?.value === true &&

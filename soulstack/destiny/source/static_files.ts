@@ -10,6 +10,7 @@
 import type { Hash } from "node:crypto";
 import { basename, dirname, join } from "node:path/posix";
 import process from "node:process";
+import { isAnsibleContent } from "./role_folders.ts";
 
 /** The files that make a folder a service or a destiny. */
 export const MANIFESTS = ["service.yml", "destiny.yml"];
@@ -68,9 +69,10 @@ export interface Repository {
 
 type HasFile = (path: string) => boolean;
 
-/** Whether a path is the `files/` folder of a service, a scenario or a destiny. */
+/** Whether a path is the `files/` folder of a service, scenario or destiny, or a part of a role. */
 export function isStaticFolder(path: string, hasFile: HasFile): boolean {
   const hasManifest = (folder: string) => MANIFESTS.some((name) => hasFile(join(folder, name)));
+  if (isAnsibleContent(path, hasFile, hasManifest)) return true;
   const [parent, above] = [dirname(path), dirname(dirname(path))];
   return basename(path) === "files" && !hasManifest(path) &&
     (hasManifest(parent) || basename(above) === "scenario" && hasManifest(dirname(above)));

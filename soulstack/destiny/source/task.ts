@@ -11,6 +11,7 @@ import type { SourcePosition } from "../finding.ts";
 import type { Contract } from "../input/field.ts";
 import type { ModuleState } from "../modules/module_state.ts";
 import type { OctalLiteral } from "../document/octal_literals.ts";
+import type { PackedRole } from "./role_bundle.ts";
 import type { CopiedSource } from "./copied_files.ts";
 import type { Registers } from "./registers.ts";
 import type { Sources } from "./sources.ts";
@@ -30,6 +31,8 @@ export interface ModuleAction {
     from: SourcePosition,
   ) => { file: string; template: Template | undefined };
   readonly findSource: (name: string) => CopiedSource;
+  /** Only for an Ansible role. */
+  readonly findRole: ((name: string) => PackedRole) | undefined;
   readonly changedWhen: Expression | boolean | undefined;
   readonly failedWhen: Expression | boolean | undefined;
   /** Whether a non-zero exit code fails the task, as the manifest asks. */

@@ -26,7 +26,7 @@ export interface Errand {
 /** Whether a module runs on a host and needs no file from a repository. */
 export function isErrandModule(name: string): boolean {
   const state = MODULE_STATES.get(name);
-  return state !== undefined && !state.onKeeper && !/\.(?:rendered|copied)$/.test(name);
+  return state !== undefined && !state.onKeeper && !/\.(?:rendered|copied|role)$/.test(name);
 }
 
 /** Validates the module and its parameters. */

@@ -16,24 +16,25 @@ function foldersIn(variable: string): string[] {
   return Deno.env.get(variable)?.split(delimiter).filter(Boolean) ?? [];
 }
 
-/** Lists `PYTHONPATH`, and the package folders that belong to Ansible's programs on the `PATH`. */
-function listPackageFolders(): string[] {
+/** Lists `PYTHONPATH`, and the package folders that belong to these programs on the `PATH`. */
+export function listPackageFolders(
+  programs: readonly string[] = ["ansible", "ansible-community"],
+): string[] {
   const prefixes = foldersIn("PATH")
-    .flatMap((folder) => [join(folder, "ansible"), join(folder, "ansible-community")])
+    .flatMap((folder) => programs.map((name) => join(folder, name)))
     .filter((path) => existsSync(path)).map((path) => dirname(dirname(realpathSync(path))));
   return [
     ...foldersIn("PYTHONPATH"),
     ...[...new Set(prefixes)].flatMap((cwd) =>
-      globSync("lib/python3*/*-packages", { cwd }).map((path) => join(cwd, path))
+      globSync(["lib/python3*/*-packages", "lib64/python3*/*-packages"], { cwd }).map((path) =>
+        join(cwd, path)
+      )
     ),
   ];
 }
 
-/** Returns a collection's import root, and the folder below it that has `modules`, if installed. */
-export function findCollection(name: string): { root: string; folder: string } | undefined {
-  const folder = name === BUILTIN
-    ? "ansible"
-    : `ansible_collections/${name.replace(".", "/")}/plugins`;
+/** Returns the import roots of a collection that have the path `mark`, in the order of the search. */
+export function listCollectionRoots(name: string, mark = "ansible/module_utils"): string[] {
   const roots = name === BUILTIN ? [] : [
     ...foldersIn("ANSIBLE_COLLECTIONS_PATH").map((path) =>
       path.replace(/ansible_collections\/?$/, "")
@@ -41,12 +42,19 @@ export function findCollection(name: string): { root: string; folder: string } |
     ...foldersIn("HOME").map((home) => join(home, ".ansible/collections")),
     "/usr/share/ansible/collections",
   ];
-  const mark = name === BUILTIN ? "ansible/module_utils" : folder;
-  const root = [...roots, ...listPackageFolders()].find((each) => existsSync(join(each, mark)));
+  return [...roots, ...listPackageFolders()].filter((each) => existsSync(join(each, mark)));
+}
+
+/** Returns a collection's import root, and the folder below it that has `modules`, if installed. */
+export function findCollection(name: string): { root: string; folder: string } | undefined {
+  const folder = name === BUILTIN
+    ? "ansible"
+    : `ansible_collections/${name.replace(".", "/")}/plugins`;
+  const [root] = name === BUILTIN ? listCollectionRoots(name) : listCollectionRoots(name, folder);
   return root === undefined ? undefined : { root, folder };
 }
 
-function notInstalled(collection: string): CodedError {
+export function notInstalled(collection: string): CodedError {
   const advice = collection === BUILTIN
     ? "install ansible-core, and put its programs on PATH or its packages on PYTHONPATH"
     : `run "ansible-galaxy collection install ${collection}", or set ANSIBLE_COLLECTIONS_PATH`;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Answers the requests of agents for plug-ins from Git, and for Ansible's modules. @module */
+/** Answers the requests of agents for plug-ins from Git, and for Ansible's code. @module */
 
 import { createHash } from "node:crypto";
 import { gzipSync } from "node:zlib";
@@ -12,13 +12,25 @@ import type {
   PluginSource,
   RenderedTask,
 } from "../../../proto/gen/soul/keeper_pb.ts";
-import { ANSIBLE, ANSIBLE_DOWNLOAD } from "../../destiny/modules/ansible_states.ts";
+import {
+  DIGEST_DOWNLOAD,
+  listPackages,
+  PACKAGE_DOWNLOAD,
+  type RoleBundle,
+} from "../../destiny/modules/ansible_role.ts";
+import { ANSIBLE, ANSIBLE_DOWNLOAD, ROLE } from "../../destiny/modules/ansible_states.ts";
 import { readAnsibleFiles } from "./ansible.ts";
+import { readPackageArchive, readPackageDigest } from "./ansible_packages.ts";
 import type { Git } from "./git.ts";
 
 const CHUNK_BYTES = 1 << 20;
 /** An executable stays in memory for this long after the last request for it. */
 const KEEP_MS = 60_000;
+
+function packagesOf({ module, params }: RenderedTask): string[] {
+  const bundle: RoleBundle = Object(params?.bundle);
+  return module === ROLE && bundle.collections ? listPackages(bundle) : [];
+}
 
 export class PluginExecutables implements Disposable {
   readonly #git: Git;
@@ -47,6 +59,14 @@ export class PluginExecutables implements Disposable {
   }
 
   #find(sha256: string, tasks: readonly RenderedTask[]): Promise<Uint8Array> | undefined {
+    for (const name of tasks.flatMap(packagesOf)) {
+      if (sha256 === DIGEST_DOWNLOAD + name) {
+        return this.#get(sha256, () => readPackageDigest(name));
+      }
+      if (sha256 === PACKAGE_DOWNLOAD + name) {
+        return this.#get(sha256, () => readPackageArchive(name));
+      }
+    }
     if (sha256.startsWith(ANSIBLE_DOWNLOAD)) {
       const name = sha256.slice(ANSIBLE_DOWNLOAD.length);
       const isUsed = tasks.some(({ module, params }) =>

@@ -53,6 +53,12 @@ export interface Host {
   readonly warnings: Set<string>;
 }
 
+/** Returns the folder in which the agent keeps plug-ins and Ansible. */
+export function pluginFolderOf({ pluginFolder }: Host): string {
+  const home = Deno.uid() === 0 ? "/var/lib" : `${Deno.env.get("HOME")}/.cache`;
+  return pluginFolder ?? Deno.env.get("SOUL_PLUGIN_CACHE") ?? `${home}/soul-stack/plugins`;
+}
+
 /** Throws if a read-only task may fail in a dry run only because an earlier change was not made. */
 export function checkFailureIsReal({ isDryRun, memory }: Host, fault: string): void {
   const earlier = memory.changingTask ?? memory.unforeseenTask;

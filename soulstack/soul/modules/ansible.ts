@@ -3,6 +3,7 @@
 /** Implements `core.ansible.run`. Ansible's check mode serves as the dry run. @module */
 
 import type { JsonObject, JsonValue } from "@bufbuild/protobuf";
+import { findModuleRefusal, isPackageManager } from "../../destiny/modules/ansible_actions.ts";
 import { lastLines } from "../../destiny/modules/output_streams.ts";
 import { AnsibleRunner, type ModuleExit } from "../backends/ansible.ts";
 import { findOnDisk } from "../host/disk.ts";
@@ -16,17 +17,6 @@ type Args = Readonly<Record<string, unknown>>;
 /** Fields that repeat the parameters or whole files, or that are the status of every task. */
 const DROPPED =
   /^(?:invocation|diff|exception|warnings|changed|failed|skipped|timed_out|_ansible_.*)$/;
-
-/** Package managers, which a timeout or a cancellation must not stop halfway. */
-const MUST_FINISH = /\.(?:apt|apt_rpm|dnf5?|yum|apk|zypper|pacman)$/;
-
-/** Without its action plug-in a module can do harm: `copy` would move `src` on the host. */
-function worksWithoutAction(module: string, { remote_src, src }: Args): boolean {
-  const name = module.replace(/^ansible\.builtin\./, "");
-  if (["command", "service", "dnf", "yum"].includes(name)) return true;
-  if (name === "uri" && src === undefined) return true;
-  return ["copy", "assemble", "uri"].includes(name) && /^(?:true|yes)$/i.test(String(remote_src));
-}
 
 /** Older versions of `command` leave it to Ansible's parser to rename `cmd`. */
 function argsOf(module: string, args: Args): Args {
@@ -89,12 +79,8 @@ async function runModule(
 ): Promise<Plan> {
   const runner = AnsibleRunner.open(host, python);
   const { main = "", hasAction } = await runner.load(module, host) ?? {};
-  if (hasAction && !worksWithoutAction(module, args)) {
-    throw failure(
-      "needs_action",
-      `Module "${module}" needs an action plug-in, which only Ansible itself can run: use a core module`,
-    );
-  }
+  const refusal = findModuleRefusal(module, args, hasAction === true);
+  if (refusal) throw failure("needs_action", refusal);
   const path = args.path ?? args.dest;
   const oldMode = modeOf(path);
   const run = () =>
@@ -108,7 +94,7 @@ async function runModule(
       _ansible_keep_remote_files: false,
       _ansible_selinux_special_fs: ["fuse", "nfs", "vboxsf", "ramfs", "9p", "vfat"],
     }, host.signal);
-  const exit = await (MUST_FINISH.test(module) ? host.mustFinish(run) : run());
+  const exit = await (isPackageManager(module) ? host.mustFinish(run) : run());
   const told = parseResult(module, exit);
   const message = messageOf(told.msg);
   if (host.isDryRun && told.skipped) {
@@ -121,7 +107,7 @@ async function runModule(
     const fault = `Module "${module}" failed: ${message}\n${output}`.trim();
     checkFailureIsReal(host, fault);
     const summary = `${told.changed ? "" : "may be partly done: "}run ${module}`;
-    const steps = told.changed || MUST_FINISH.test(module) ? [{ summary, act() {} }] : [];
+    const steps = told.changed || isPackageManager(module) ? [{ summary, act() {} }] : [];
     return { steps, result, failure: failure("failed", fault) };
   }
   const step = {
@@ -133,4 +119,8 @@ async function runModule(
   return { steps: told.changed ? [step] : [], result };
 }
 
-export const ansibleModule: Module<"ansible"> = { "core.ansible.run": runModule };
+export const ansibleModule: Module<"ansible"> = {
+  "core.ansible.run": runModule,
+  "core.ansible.role": async (params, host) =>
+    (await import("./ansible_role.ts")).runRole(params, host),
+};

@@ -9,7 +9,7 @@ import { type ModuleEvent, SoulModule } from "../../../proto/gen/soul/plugin_pb.
 import { createClient } from "../../../lib/rpc/client.ts";
 import { replaceFile } from "../host/disk.ts";
 import { failure, unpredictable } from "../host/failure.ts";
-import type { Host } from "../host/host.ts";
+import { type Host, pluginFolderOf } from "../host/host.ts";
 import type { Plan } from "../host/plan.ts";
 import { callPlugin, type PluginProcess, verifyPlugin } from "../host/plugin.ts";
 import { networkEnvironment, signalGroup, startProgram } from "../host/programs.ts";
@@ -47,13 +47,12 @@ function start(path: string, env: Readonly<Record<string, string>>): PluginProce
 }
 
 /** Returns the stored executable with a digest. It is the agent's own file, so a dry run gets it too. */
-async function obtain(sha256: string, { download, pluginFolder, signal }: Host): Promise<string> {
+async function obtain(sha256: string, host: Host): Promise<string> {
+  const { download, signal } = host;
   if (!/^[\da-f]{64}$/.test(sha256) || download === undefined) {
     throw failure("plugin_missing", `Cannot download a plug-in with the digest "${sha256}"`);
   }
-  const home = Deno.uid() === 0 ? "/var/lib" : `${Deno.env.get("HOME")}/.cache`;
-  const folder = pluginFolder ?? Deno.env.get("SOUL_PLUGIN_CACHE") ?? `${home}/soul-stack/plugins`;
-  const path = `${folder}/${sha256}`;
+  const path = `${pluginFolderOf(host)}/${sha256}`;
   if (await verifyPlugin({ path, sha256 }).then(() => true, () => false)) return path;
   Deno.mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
   await replaceFile(path, download(sha256, signal), { mode: 0o700 }, {

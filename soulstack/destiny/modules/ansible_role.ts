@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Declares the data that the sender and the agent exchange for an Ansible role. @module */
+
+/** The parameter `bundle`, which the sender adds to the task. */
+export type RoleBundle = {
+  /** The roles and collections from the repository, packed and in base64. */
+  readonly archive: string;
+  /** The pinned version of each collection that the sender has installed. */
+  readonly collections: Readonly<Record<string, string>>;
+  readonly sid: string;
+  readonly covens: readonly string[];
+};
+
+/** The name of the package with ansible-core and its libraries. Other packages are collections. */
+export const CORE_PACKAGE = "ansible.builtin";
+
+/** With these prefixes and the name of a package, an agent downloads its digest or its archive. */
+export const DIGEST_DOWNLOAD = "ansible-digest:";
+export const PACKAGE_DOWNLOAD = "ansible-package:";
+
+/** Returns the names of the packages that a role needs, beginning with ansible-core. */
+export function listPackages({ collections }: RoleBundle): string[] {
+  return [CORE_PACKAGE, ...Object.entries(collections).map((pin) => pin.join(":"))];
+}
+
+/** An item of the result's field `tasks`. */
+export type RoleTask = {
+  readonly name: string;
+  readonly status: "ok" | "changed" | "skipped" | "failed" | "ignored" | "unchecked" | "stopped";
+  /** The text of a `debug` task. */
+  readonly output?: string;
+};
+
+/** Returns one line for each task of a role. A role can print a secret in any form. */
+export function describeRoleTasks(tasks: unknown, hasSecret: boolean): string[] {
+  return (Array.isArray(tasks) ? tasks : []).map((task) => {
+    const { name, status, output }: RoleTask = Object(task);
+    if (output === undefined) return `${status}: ${name}`;
+    return `${status}: ${name}: ${
+      hasSecret ? "not shown, because the role received a secret" : output
+    }`;
+  });
+}

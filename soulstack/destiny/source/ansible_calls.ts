@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Checks the tasks that call a module or a role of Ansible. @module */
+
+import type { Node } from "../document/node.ts";
+import type { Cells } from "../expression/cell.ts";
+import { Findings } from "../finding.ts";
+import { memoize } from "../memoize.ts";
+import { findModuleRefusal } from "../modules/ansible_actions.ts";
+import { ROLE_NAME } from "../modules/ansible_states.ts";
+import { mapOf } from "../value.ts";
+import type { TaskListContext } from "./task.ts";
+import { type PackedRole, packRole } from "./role_bundle.ts";
+
+/**
+ * The code for an action plug-in that is used as a module. It is an error for `soul-lint` and for
+ * a run that selects the task. For other runs it is a warning, so that they keep working.
+ */
+export const NEEDS_ACTION = "ansible_action_plugin";
+
+const MAX_CACHED_ROLES = 100;
+
+export function checkModuleCall(params: Cells, findings: Findings): void {
+  const [module, args] = [params.get("module"), params.get("args")];
+  if (module?.kind !== "constant") return;
+  const given = mapOf(args?.node.value);
+  const mayBeRemote = args?.node.text !== undefined || String(given["remote_src"]).includes("${");
+  const refusal = findModuleRefusal(
+    module.node.written,
+    mayBeRemote ? { remote_src: true } : given,
+  );
+  if (refusal) findings.warn(module.node.place, NEEDS_ACTION, refusal);
+}
+
+/** Refuses the values that Ansible's YAML 1.1 reads differently, since people copy them from there. */
+function checkVariables(node: Node, findings: Findings): void {
+  for (const each of [...node.items, ...node.entries.values()]) checkVariables(each, findings);
+  const { value, written, place } = node;
+  const refuse = (message: string) => findings.error(place, "module_param_invalid", message);
+  if (typeof value === "bigint" && /^0\d/.test(written)) {
+    refuse(`${written} would become a decimal number: put it in quotes`);
+  }
+  if (!/^(?:yes|no|on|off)$/i.test(written)) return;
+  const isQuoted = node.placeAt(0).column !== place.column;
+  if (!isQuoted) {
+    refuse(
+      `${written} is a string here, but a boolean in Ansible: write true or false, or put it in quotes`,
+    );
+  }
+}
+
+/** Checks a call of a role, and returns a function that packs the role with the rendered name. */
+export function readRoleCall(
+  params: Cells,
+  task: Node,
+  { sources, templateFolders }: TaskListContext,
+): (name: string) => PackedRole {
+  const [name, vars, bundle] = ["name", "vars", "bundle"].map((key) => params.get(key));
+  if (vars) checkVariables(vars.node, sources.findings);
+  if (bundle) {
+    sources.findings.error(
+      bundle.node.keyPlace,
+      "module_param_invalid",
+      'Parameter "bundle" is set by the run: remove it',
+    );
+  }
+  const call = { place: (name?.node ?? task).place, runsMain: !params.has("tasks_from") };
+  const pack = (role: string, findings: Findings) =>
+    packRole(sources, templateFolders.at(-1) ?? ".", { ...call, name: role }, findings);
+  const written = name?.kind === "constant" ? name.node.written : "";
+  const packed = ROLE_NAME.fits(written) &&
+    sources.findings.attempt(() => pack(written, sources.findings));
+  if (packed) return () => packed;
+  return memoize(MAX_CACHED_ROLES, (role) => {
+    const findings = new Findings();
+    const result = pack(role, findings);
+    findings.throwErrors();
+    return result;
+  });
+}

@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Recognizes the Ansible roles and collections in the repository of a service or destiny. @module */
+
+import { dirname, join } from "node:path/posix";
+
+export const ROLES = "roles";
+export const COLLECTIONS = "collections/ansible_collections";
+
+const ROLE_FILES = ["tasks", "meta", "defaults", "handlers"]
+  .flatMap((folder) => [`${folder}/main.yml`, `${folder}/main.yaml`]);
+
+type PathTest = (path: string) => boolean;
+
+export function isRoleFolder(folder: string, hasFile: PathTest): boolean {
+  return ROLE_FILES.some((name) => hasFile(join(folder, name)));
+}
+
+/** Whether a path is directly inside a role or collection. A destiny below `roles/` is no role. */
+export function isAnsibleContent(path: string, hasFile: PathTest, hasManifest: PathTest): boolean {
+  const folder = dirname(path);
+  if (`/${dirname(dirname(folder))}`.endsWith(`/${COLLECTIONS}`)) {
+    return hasManifest(join(folder, "../../../.."));
+  }
+  if (!`/${dirname(folder)}`.endsWith(`/${ROLES}`) || hasManifest(folder)) return false;
+  return hasManifest(join(folder, "../..")) && isRoleFolder(folder, hasFile);
+}

@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Follows the tasks of a role to check them, and to find the other roles that it uses. @module */
+
+import { dirname, join } from "node:path/posix";
+import { formatError } from "../../../lib/base/errors.ts";
+import { type Node, parseDocument } from "../document/node.ts";
+import { Findings, sourceError, type SourcePosition, startOf, suggest } from "../finding.ts";
+import { shortNameOf } from "../modules/ansible_actions.ts";
+import type { Sources } from "./sources.ts";
+import { StaticFile } from "./static_files.ts";
+import { COLLECTIONS, isRoleFolder, ROLES } from "./role_folders.ts";
+import { isInRepository, readPinnedCollections } from "./role_requirements.ts";
+import { checkRoleTask, checkRoleText, hasJinja, reportUnsupported } from "./role_checks.ts";
+
+const MAX_CHECKED_BYTES = 1 << 20;
+const CONDITION_KEY = /^(?:when|loop|with_\w+)$/;
+
+/** The role whose tasks are read, and whether no condition can skip them. */
+interface Context {
+  readonly folder: string;
+  readonly isCertain: boolean;
+}
+
+/** @throws SourceError */
+export function readRoleFile(path: string, file: StaticFile): Uint8Array {
+  try {
+    return file.read();
+  } catch (error) {
+    throw sourceError(startOf(path), "io_error", formatError(error));
+  }
+}
+
+function collectionOf(name: string): string | undefined {
+  return /^(\w+\.\w+)\.\w+$/.exec(shortNameOf(name))?.[1];
+}
+
+/** Blanks out Ansible's own YAML tags, and keeps all positions. */
+function withoutTags(text: string): string {
+  return text.replace(/!(?:unsafe|vault)\b/g, (tag) => " ".repeat(tag.length));
+}
+
+function isConditional(task: Node): boolean {
+  const hasNeverTag = [task.get("tags")?.value].flat().includes("never");
+  return hasNeverTag || task.entries.keys().some((key) => CONDITION_KEY.test(key));
+}
+
+export class RoleReader {
+  /** The folders of the roles that were read. */
+  readonly folders = new Set<string>();
+  readonly collections: Readonly<Record<string, string>>;
+  /** Set if the name of a used role is known only on the host. */
+  mayUseAnyRole = false;
+  /** Set after a task that can end the role early. */
+  #mayHaveEnded = false;
+  readonly #sources: Sources;
+  readonly #root: string;
+  readonly #findings: Findings;
+  /** Whether each file was read as one that certainly runs. */
+  readonly #seen = new Map<string, boolean>();
+
+  constructor(sources: Sources, root: string, findings: Findings) {
+    [this.#sources, this.#root, this.#findings] = [sources, root, findings];
+    this.collections = readPinnedCollections(sources, root, findings);
+  }
+
+  /** Reads a role. `runsMain` is false if the task starts at another file. */
+  read(name: string, place: SourcePosition, runsMain: boolean): void {
+    const folder = this.#locate(name, place, {
+      folder: join(this.#root, ROLES, name),
+      isCertain: true,
+    });
+    if (folder !== undefined) this.#readRole({ folder, isCertain: runsMain });
+    for (const each of this.folders) this.#readRemainingFiles(each);
+  }
+
+  /** Returns no folder for a missing role, and for a role of an installed collection. */
+  #locate(name: string, place: SourcePosition, from: Context): string | undefined {
+    const [roles, collection] = [join(this.#root, ROLES), collectionOf(name)];
+    const candidates = [join(dirname(from.folder), name), join(roles, name)];
+    if (collection !== undefined) {
+      if (Object.hasOwn(this.collections, collection)) return undefined;
+      candidates.unshift(
+        join(this.#root, COLLECTIONS, name.replace(".", "/").replace(".", "/roles/")),
+      );
+    }
+    const hasFile = (path: string) => this.#sources.files.get(path) instanceof StaticFile;
+    const folder = candidates.find((each) => isRoleFolder(each, hasFile));
+    if (folder !== undefined) return folder;
+    const others = this.#sources.namesIn(roles).filter((each) => each !== name);
+    const advice = collection
+      ? `pin "${collection}" in requirements.yml, or commit it to ${COLLECTIONS}/`
+      : `commit its files to ${ROLES}/${name}/, not as a link or submodule${
+        others.length > 0 ? `, or ${suggest(name, others)}` : ""
+      }`;
+    this.#findings[from.isCertain ? "error" : "warn"](
+      place,
+      "ansible_role_missing",
+      `There is no role "${name}": ${advice}`,
+    );
+    return undefined;
+  }
+
+  #readRole(context: Context): void {
+    const { folder, isCertain } = context;
+    this.folders.add(folder);
+    for (const main of ["main.yml", "main.yaml"]) {
+      const meta = this.#parseOnce(join(folder, "meta", main), isCertain);
+      // With this key, a short name can also mean a role of an installed collection.
+      const hasSearchPath = meta?.get("collections") !== undefined;
+      for (const each of meta?.get("dependencies")?.items ?? []) {
+        this.#readReference(each, {
+          folder,
+          isCertain: isCertain && !hasSearchPath && !isConditional(each),
+        });
+      }
+      this.#readTaskFile(join(folder, "tasks", main), context);
+    }
+  }
+
+  #readReference(node: Node, from: Context): void {
+    const { written: name, place } = node.get("role") ?? node.get("name") ?? node;
+    if (!/^\w[\w.-]*$/.test(name)) {
+      this.mayUseAnyRole = true;
+      return;
+    }
+    const folder = this.#locate(name, place, from);
+    if (folder !== undefined) {
+      this.#readRole({ folder, isCertain: from.isCertain && !node.get("tasks_from") });
+    }
+  }
+
+  #readRemainingFiles(folder: string): void {
+    const filesIn = (...parts: string[]) =>
+      parts.flatMap((part) => this.#sources.filesBelow(join(folder, part)));
+    for (const file of filesIn("tasks", "handlers")) {
+      if (/\.ya?ml$/.test(file)) this.#readTaskFile(file, { folder, isCertain: false });
+    }
+    for (const file of filesIn("tasks", "handlers", "defaults", "vars", "templates")) {
+      checkRoleText(file, this.#textOf(file), this.#findings);
+    }
+  }
+
+  #readTaskFile(file: string, context: Context): void {
+    for (const task of this.#parseOnce(file, context.isCertain)?.items ?? []) {
+      this.#readTask(task, context);
+    }
+  }
+
+  #readTask(task: Node, outer: Context): void {
+    const context = {
+      ...outer,
+      isCertain: outer.isCertain && !this.#mayHaveEnded && !isConditional(task),
+    };
+    checkRoleTask(task, context.isCertain, this.#findings);
+    for (const [key, node] of task.entries) {
+      const action = shortNameOf(key);
+      this.#mayHaveEnded ||= action === "meta" && node.written.startsWith("end_");
+      if (["block", "always", "rescue"].includes(action)) {
+        const isCertain = context.isCertain && action !== "rescue";
+        for (const each of node.items) this.#readTask(each, { ...context, isCertain });
+      } else if (["import_role", "include_role"].includes(action)) {
+        this.#readReference(node, context);
+      } else if (["import_tasks", "include_tasks", "include"].includes(action)) {
+        const name = (node.get("file") ?? node).written;
+        if (!hasJinja(name)) this.#readTaskFile(join(dirname(task.place.file), name), context);
+      } else this.#checkCollection(collectionOf(key), node, context);
+    }
+  }
+
+  #checkCollection(name: string | undefined, node: Node, { isCertain }: Context): void {
+    if (name === undefined || Object.hasOwn(this.collections, name)) return;
+    if (isInRepository(this.#sources, this.#root, name)) return;
+    const message =
+      `Collection "${name}" is not pinned: add it with its version to requirements.yml`;
+    reportUnsupported(this.#findings, node.keyPlace, message, isCertain);
+  }
+
+  /** Ansible accepts YAML that this parser refuses, such as repeated keys, so a fault is no finding. */
+  #parseOnce(file: string, isCertain: boolean): Node | undefined {
+    const wasCertain = this.#seen.get(file);
+    if (wasCertain === true || wasCertain === isCertain) return undefined;
+    this.#seen.set(file, isCertain);
+    const faults = new Findings();
+    const node = faults.attempt(() => parseDocument(file, withoutTags(this.#textOf(file))));
+    this.mayUseAnyRole ||= faults.list().length > 0;
+    return node;
+  }
+
+  #textOf(path: string): string {
+    const file = this.#sources.files.get(path);
+    const isReadable = file instanceof StaticFile && file.size <= MAX_CHECKED_BYTES;
+    return isReadable ? new TextDecoder().decode(readRoleFile(path, file)) : "";
+  }
+}

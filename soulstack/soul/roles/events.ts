@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Declares the messages between the agent and `runner.py`. @module */
+
+export interface RoleRequest {
+  readonly role: string;
+  readonly tasksFrom: string | undefined;
+  readonly vars: Readonly<Record<string, unknown>>;
+  readonly sid: string;
+  readonly covens: readonly string[];
+  readonly isDryRun: boolean;
+  readonly hasPendingHandlers: boolean;
+  /** The folders of ansible-core, of the installed collections, and of the repository's files. */
+  readonly core: string;
+  readonly collections: readonly string[];
+  readonly project: string;
+}
+
+/** A task or loop item has passed its conditions, and waits for an `Answer` before it acts. */
+export interface StartEvent {
+  readonly kind: "start";
+  readonly name: string;
+  readonly action: string;
+  readonly params: readonly string[];
+  readonly delegate: string | null;
+  readonly notify: readonly string[];
+  readonly isHandler: boolean;
+  /** Newer versions of Ansible give each task its own process group. */
+  readonly group: number;
+}
+
+export interface FileChange {
+  readonly path: string;
+  readonly before: string;
+  readonly after: string;
+  /** The permissions that both versions have. */
+  readonly mode: number;
+}
+
+export interface ResultEvent {
+  readonly kind: "result";
+  readonly name: string;
+  readonly place: string;
+  readonly status: "ok" | "skipped" | "failed" | "ignored";
+  readonly isChanged: boolean;
+  readonly isHandler: boolean;
+  /** Whether the task has `changed_when: false`. */
+  readonly isReadOnly: boolean;
+  readonly output?: string;
+  readonly error?: { readonly message: string; readonly stdout: string; readonly stderr: string };
+  readonly warnings: readonly string[];
+}
+
+export type RoleEvent =
+  | StartEvent
+  | ResultEvent
+  | { readonly kind: "diff" } & FileChange
+  /** Ansible begins the handler that these notifications trigger. */
+  | { readonly kind: "handler"; readonly names: readonly string[] }
+  /** The role's tasks have ended, and the runner waits for the pending notifications. */
+  | { readonly kind: "pending" }
+  /** The play has ended, with or without success. */
+  | { readonly kind: "end" };
+
+export interface Answer {
+  readonly refusal?: string | undefined;
+  readonly notify?: readonly string[];
+}

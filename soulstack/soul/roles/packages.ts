@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Keeps ansible-core and collections on the host by their digest, with Python's bytecode. @module */
+
+import { Buffer } from "node:buffer";
+import { dirname, join } from "node:path";
+import { type ArchivedFile, digestOf, unpack } from "../../destiny/modules/ansible_archive.ts";
+import { DIGEST_DOWNLOAD, PACKAGE_DOWNLOAD } from "../../destiny/modules/ansible_role.ts";
+import { discard, findOnDisk, unlessAbsent } from "../host/disk.ts";
+import { failure } from "../host/failure.ts";
+import type { Host } from "../host/host.ts";
+
+const KEEP_UNUSED_MS = 30 * 86_400_000;
+
+/** Writes files to a private folder in `cache`, which is removed when the task ends. */
+export function writeTemporaryTree(
+  cache: string,
+  files: readonly ArchivedFile[],
+  { cleanup }: Host,
+): string {
+  const folder = cleanup.adopt(Deno.makeTempDirSync({ dir: cache, prefix: "run-" }), discard);
+  for (const { path, bytes, isExecutable } of files) {
+    const file = join(folder, join("/", path));
+    Deno.mkdirSync(dirname(file), { recursive: true });
+    Deno.writeFileSync(file, bytes, { mode: isExecutable ? 0o755 : 0o644 });
+  }
+  return folder;
+}
+
+function removeUnused(cache: string): void {
+  for (const { name } of Deno.readDirSync(cache)) {
+    const usedAt = unlessAbsent(() => Deno.statSync(join(cache, name)))?.mtime;
+    if (usedAt && Date.now() - usedAt.getTime() > KEEP_UNUSED_MS) discard(join(cache, name));
+  }
+}
+
+/** Returns the folder of a package, which is named `ansible.builtin` or `COLLECTION:VERSION`. */
+export async function obtainPackage(cache: string, name: string, host: Host): Promise<string> {
+  const download = async (prefix: string) =>
+    Buffer.concat(await Array.fromAsync(host.download?.(prefix + name, host.signal) ?? []));
+  const cached = join(cache, (await download(DIGEST_DOWNLOAD)).toString());
+  if (dirname(cached) !== cache) {
+    throw failure("plugin_missing", `Cannot download "${name}": the sender gave no digest`);
+  }
+  if (findOnDisk(cached)) {
+    Deno.utimeSync(cached, new Date(), new Date());
+    return cached;
+  }
+  removeUnused(cache);
+  const files = unpack(await download(PACKAGE_DOWNLOAD));
+  // The sender's installation may have changed between the two downloads.
+  const folder = join(cache, digestOf(files));
+  try {
+    Deno.renameSync(writeTemporaryTree(cache, files, host), folder);
+  } catch (error) {
+    // Another agent process on this host may have stored it first.
+    if (!findOnDisk(folder)) throw error;
+  }
+  return folder;
+}

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Collects the events of a role, and turns them into the result of its task. @module */
+
+import type { RoleTask } from "../../destiny/modules/ansible_role.ts";
+import { lastLines } from "../../destiny/modules/output_streams.ts";
+import { failure, unpredictable } from "../host/failure.ts";
+import { describeDifference } from "../host/file_diff.ts";
+import { checkFailureIsReal, type Host, withoutCredentials } from "../host/host.ts";
+import type { Plan, Step } from "../host/plan.ts";
+import type { FileChange, ResultEvent, RoleEvent } from "./events.ts";
+import type { RoleExit } from "./process.ts";
+
+const SHOWN_LINES = 12;
+/** The limit for each of the diffs and the `debug` texts, so that the result fits into a message. */
+const MAX_TEXT_LENGTH = 1 << 19;
+
+export class RoleReport {
+  readonly #role: string;
+  readonly #host: Host;
+  readonly #tasks: RoleTask[] = [];
+  readonly #failures: ResultEvent[] = [];
+  #running: string | undefined;
+  #diff = "";
+  #outputLength = 0;
+  #hasChanged = false;
+  #hasEnded = false;
+
+  constructor(role: string, host: Host) {
+    [this.#role, this.#host] = [role, host];
+  }
+
+  async record(event: RoleEvent): Promise<void> {
+    if (event.kind === "start") this.#running = event.name;
+    if (event.kind === "diff") await this.#addDiff(event);
+    if (event.kind === "result") this.#addResult(event);
+    if (event.kind === "end") this.#hasEnded = true;
+  }
+
+  toPlan(exit: RoleExit): Plan {
+    if (this.#running !== undefined) this.#tasks.push({ name: this.#running, status: "stopped" });
+    const step: Step = {
+      summary: `apply the role ${this.#role}`,
+      hasSideEffects: true,
+      diff: () => Promise.resolve(this.#diff),
+      act() {},
+    };
+    const mayHaveChanged = this.#hasChanged || this.#running !== undefined;
+    const plan = { steps: mayHaveChanged ? [step] : [], result: { tasks: this.#tasks } };
+    if (!exit.isSuccess || !this.#hasEnded) return this.#withFailure(plan, exit);
+    if (!this.#hasChanged) this.#requireAllChecked();
+    return plan;
+  }
+
+  #requireAllChecked(): void {
+    const names = this.#tasks.filter(({ status }) => status === "unchecked").map(({ name }) =>
+      `"${name}"`
+    );
+    if (names.length === 0) return;
+    throw unpredictable(
+      `Role "${this.#role}" found no change, but check mode skips ${names.join(", ")}`,
+    );
+  }
+
+  #withFailure(plan: Plan, exit: RoleExit): Plan {
+    const host = this.#host;
+    // Earlier failures were rescued, and handlers also run after the task that ends the role.
+    const last = this.#failures.findLast(({ isHandler }) => !isHandler) ?? this.#failures[0];
+    const failed = this.#hasEnded ? last : undefined;
+    const { message = exit.stderr.trim(), stdout = "", stderr = "" } = failed?.error ?? {};
+    const where = failed ? ` at "${failed.name}" (${failed.place})` : "";
+    const fault = withoutCredentials(
+      [
+        `Role "${this.#role}" failed${where}: ${message || "Ansible has exited"}`,
+        ...lastLines({ stdout, stderr }, SHOWN_LINES),
+      ].join("\n"),
+    );
+    const result = { ...plan.result, stdout, stderr };
+    if (host.isDryRun && failed) {
+      if (this.#hasChanged) {
+        host.warnings.add(
+          `Later tasks are unchecked, because check mode does not make the earlier changes. ${fault}`,
+        );
+        return { ...plan, result };
+      }
+      checkFailureIsReal(host, `Role "${this.#role}" fails${where}`);
+    }
+    return { ...plan, result, failure: failure("failed", fault) };
+  }
+
+  #statusOf({ status, isChanged, isReadOnly }: ResultEvent): RoleTask["status"] {
+    if (status === "ok" && isChanged) return "changed";
+    const lacksCheckMode = status === "skipped" && this.#host.isDryRun &&
+      this.#running !== undefined;
+    return lacksCheckMode && !isReadOnly ? "unchecked" : status;
+  }
+
+  #addResult(event: ResultEvent): void {
+    const { name, output, warnings } = event;
+    this.#outputLength += output?.length ?? 0;
+    const shown = this.#outputLength > MAX_TEXT_LENGTH
+      ? "not shown, because the role prints too much"
+      : output;
+    this.#tasks.push({
+      name,
+      status: this.#statusOf(event),
+      ...output && shown && { output: withoutCredentials(shown) },
+    });
+    this.#running = undefined;
+    this.#hasChanged ||= event.isChanged;
+    if (event.status === "failed") this.#failures.push(event);
+    for (const warning of warnings) this.#host.warnings.add(withoutCredentials(warning));
+  }
+
+  async #addDiff({ path, before, after, mode }: FileChange): Promise<void> {
+    if (this.#diff.length > MAX_TEXT_LENGTH) {
+      this.#host.warnings.add("The role changes too much to show every diff");
+      return;
+    }
+    const version = (text: string) => ({ content: new TextEncoder().encode(text), mode });
+    this.#diff += await describeDifference(path, version(before), version(after));
+  }
+}

@@ -1,0 +1,348 @@
+# SPDX-License-Identifier: AGPL-3.0-or-later
+"""Runs one role with ansible-playbook on this host. events.ts declares the JSON lines in and out.
+
+The variables and Ansible's rendered templates are in a private folder in shared memory. The first
+process only waits for the play, and removes that folder however the play ends.
+"""
+
+import gc
+import getpass
+import json
+import os
+import shutil
+import signal
+import sys
+import tempfile
+import warnings
+
+SHARED_MEMORY = "/dev/shm"
+NOTIFY_PENDING = "Notify the pending handlers of an earlier run"
+HIDDEN = 'Hidden by "no_log"'
+MAX_TEXT_LENGTH = 1 << 16
+MAX_DIFF_LENGTH = 1 << 20
+
+CALLBACK_PLUGIN = """
+from __main__ import Reporter
+from ansible.plugins.callback import CallbackBase
+
+class CallbackModule(Reporter, CallbackBase):
+    CALLBACK_VERSION = 2.0
+    CALLBACK_TYPE = "stdout"
+    CALLBACK_NAME = "soul"
+"""
+
+
+class Agent:
+    """Takes over standard input and output, so that neither Ansible nor a program can use them."""
+
+    def __init__(self):
+        self.input = os.fdopen(os.dup(0), "rb")
+        self.output = os.fdopen(os.dup(1), "wb")
+        self.group = os.getpgrp()
+        null = os.open(os.devnull, os.O_RDWR)
+        os.dup2(null, 0)
+        os.dup2(null, 1)
+
+    def send(self, kind, **fields):
+        try:
+            self.output.write(json.dumps(dict(fields, kind=kind), default=str).encode() + b"\n")
+            self.output.flush()
+        except BrokenPipeError:
+            self.stop_play()
+
+    def receive(self):
+        line = self.input.readline()
+        if not line:
+            self.stop_play()
+        return json.loads(line)
+
+    def stop_play(self):
+        """The agent has ended, so nobody would learn of further changes."""
+        os.killpg(self.group, signal.SIGTERM)
+        os._exit(1)
+
+
+def list_of(value):
+    if isinstance(value, (list, tuple)):
+        return list(value)
+    return [value] if value else []
+
+
+def text_of(value):
+    """Shortens a text only at a line end, because a part of a secret would not be masked."""
+    text = value if isinstance(value, str) else json.dumps(value, default=str, ensure_ascii=False)
+    if len(text) > MAX_TEXT_LENGTH:
+        text = "[...]\n" + text[-MAX_TEXT_LENGTH:].partition("\n")[2]
+    return text.encode("utf-8", "replace").decode()
+
+
+def is_handler(task):
+    from ansible.playbook.handler import Handler
+
+    return task is not None and (isinstance(task, Handler) or is_handler(task._parent))
+
+
+def name_of(task):
+    name = text_of(task.name or task.action)
+    return "handler " + name if is_handler(task) else name
+
+
+def error_of(fields):
+    if "censored" in fields:
+        fields = {"msg": HIDDEN}
+    return {
+        "message": text_of(fields.get("msg") or fields.get("reason") or "The task failed"),
+        "stdout": text_of(fields.get("stdout") or ""),
+        "stderr": text_of(fields.get("stderr") or fields.get("module_stderr") or ""),
+    }
+
+
+def output_of(task, fields):
+    if "censored" in fields:
+        return HIDDEN
+    return text_of(fields.get("msg", fields.get(task.args.get("var"), "")))
+
+
+class Reporter:
+    """The methods of the callback plug-in. Ansible has already censored the results of no_log."""
+
+    def report(self, result, status):
+        is_public = hasattr(result, "result")
+        task, fields = (result.task, result.result) if is_public else (result._task, result._result)
+        items = [each for each in list_of(fields.get("results")) if isinstance(each, dict)]
+        details = {}
+        if status == "failed":
+            details["error"] = error_of(next((each for each in items if each.get("failed")), fields))
+        if status == "ok" and task.action.split(".")[-1] == "debug":
+            details["output"] = "\n".join(output_of(task, each) for each in items or [fields])
+        warnings = [] if "censored" in fields else list_of(fields.get("warnings"))
+        agent.send(
+            "result",
+            name=name_of(task),
+            place=task.get_path().replace(request["project"] + "/", ""),
+            status=status,
+            isChanged=bool(fields.get("changed")),
+            isHandler=is_handler(task),
+            isReadOnly=[str(each).lower() for each in list_of(task.changed_when)] == ["false"]
+            or task.changed_when is False,
+            warnings=[text_of(each) for each in warnings],
+            **details,
+        )
+
+    def v2_runner_on_ok(self, result):
+        self.report(result, "ok")
+
+    def v2_runner_on_skipped(self, result):
+        self.report(result, "skipped")
+
+    def v2_runner_on_failed(self, result, ignore_errors=False):
+        self.report(result, "ignored" if ignore_errors else "failed")
+
+    def v2_runner_on_unreachable(self, result):
+        self.report(result, "failed")
+
+    def v2_playbook_on_handler_task_start(self, task):
+        names = [task.name, task.get_name(), task.get_name(include_role_fqcn=False)]
+        agent.send("handler", names=names + list_of(getattr(task, "listen", None)))
+
+    def v2_playbook_on_stats(self, stats):
+        agent.send("end")
+
+
+def mode_of(path):
+    try:
+        return os.stat(path).st_mode
+    except FileNotFoundError:
+        return 0o777
+    except (OSError, ValueError):
+        return 0
+
+
+def wanted_mode_of(task):
+    """A symbolic mode counts as private."""
+    mode = task.args.get("mode")
+    try:
+        return mode if isinstance(mode, int) else int(mode or "777", 8)
+    except (TypeError, ValueError):
+        return 0
+
+
+def with_diffs(task, run):
+    """Reports the changes of a file with its permissions, by which the agent withholds them."""
+    path = task.args.get("dest") or task.args.get("path")
+    if task.no_log or task.diff is False or not isinstance(path, str):
+        return run
+    path = os.path.expanduser(path)
+
+    def run_and_report(*args, **kwargs):
+        is_known_file = os.path.isabs(path) and not os.path.isdir(path)
+        mode = mode_of(path) & wanted_mode_of(task) if is_known_file else 0
+        result = run(*args, **kwargs)
+        for diff in list_of(result.get("diff")) if result.get("changed") else []:
+            texts = [diff.get("before"), diff.get("after")] if isinstance(diff, dict) else [None]
+            texts = [each.decode("utf-8", "replace") if isinstance(each, bytes) else each for each in texts]
+            are_texts = all(isinstance(each, str) and len(each) <= MAX_DIFF_LENGTH for each in texts)
+            if are_texts and texts[0] != texts[1]:
+                agent.send("diff", path=path, before=texts[0], after=texts[1], mode=mode & mode_of(path))
+        return result
+
+    return run_and_report
+
+
+def with_bytecode_cache(execute):
+    """Puts bytecode_cache.py in front of a module that Ansible pipes into Python."""
+
+    def execute_cached(*args, **kwargs):
+        module = kwargs.get("in_data")
+        if isinstance(module, bytes) and b"_ansiballz_main" in module:
+            names = {"FOLDER": os.path.join(request["core"], "__pycache__"), "OWNER": os.getuid()}
+            os.makedirs(names["FOLDER"], exist_ok=True)
+            with open(os.path.join(request["project"], "bytecode_cache.py"), "rb") as file:
+                kwargs["in_data"] = b"exec(%a, %a)\nexec(%a)\n" % (file.read(), names, module)
+        return execute(*args, **kwargs)
+
+    return execute_cached
+
+
+def ask_agent(task):
+    from ansible.errors import AnsibleError
+
+    if task.name == NOTIFY_PENDING:
+        agent.send("pending")
+        task.notify = agent.receive()["notify"]
+        return
+    agent.send(
+        "start",
+        name=name_of(task),
+        action=task.action,
+        params=list(task.args),
+        delegate=task.delegate_to,
+        notify=list_of(task.notify),
+        isHandler=is_handler(task),
+        group=os.getpgrp(),
+    )
+    refusal = agent.receive().get("refusal")
+    if refusal:
+        raise AnsibleError(refusal)
+
+
+def watch_actions():
+    """A callback cannot refuse a task, and is called before its conditions and templates."""
+    from ansible.plugins.action import ActionBase
+
+    initialize, home = ActionBase.__init__, os.path.expanduser("~")
+
+    def initialize_and_ask(action, *args, **kwargs):
+        initialize(action, *args, **kwargs)
+        # As over SSH, commands start in the home folder, and not beside the playbook.
+        if os.path.isdir(home):
+            type(action._connection).cwd = property(lambda _: home, lambda *_: None)
+        ask_agent(action._task)
+        # This action passes its work on to a second one, copy.
+        if not type(action).__module__.endswith(".template"):
+            action.run = with_diffs(action._task, action.run)
+
+    ActionBase.__init__ = initialize_and_ask
+    ActionBase._low_level_execute_command = with_bytecode_cache(ActionBase._low_level_execute_command)
+
+
+def as_text(value):
+    """Marks every string as one that Ansible must never evaluate."""
+    if isinstance(value, dict):
+        return {key: as_text(each) for key, each in value.items()}
+    if isinstance(value, list):
+        return [as_text(each) for each in value]
+    return {"__ansible_unsafe": value} if isinstance(value, str) else value
+
+
+def build_play():
+    variables = as_text(request["vars"])
+    role = {"name": request["role"]}
+    if "tasksFrom" in request:
+        role["tasks_from"] = request["tasksFrom"]
+    task = {"import_role": role, "vars": variables}
+    if request["hasPendingHandlers"]:
+        # The role comes first, because it may repair the cause of a handler's failure.
+        notify = {"name": NOTIFY_PENDING, "assert": {"that": True}, "changed_when": True}
+        task = {"block": [task], "always": [notify]}
+    return {"hosts": "all", "force_handlers": True, "vars": variables, "tasks": [task]}
+
+
+def build_configuration(folder):
+    project = request["project"]
+    lines = [
+        "[defaults]",
+        "home = " + folder,
+        "local_tmp = " + folder,
+        "roles_path = " + project + "/roles",
+        "collections_path = " + ":".join([project + "/collections"] + request["collections"]),
+        # The collections that the host has itself are not pinned.
+        "collections_scan_sys_path = false",
+        "callback_plugins = " + folder,
+        "stdout_callback = soul",
+        "no_target_syslog = true",
+        "deprecation_warnings = false",
+        # The role may have lost a pending handler.
+        "error_on_missing_handler = " + str(not request["hasPendingHandlers"]),
+        "[inventory]",
+        "enable_plugins = yaml",
+        "unparsed_is_failed = true",
+    ]
+    if os.getuid() == 0 and not shutil.which("sudo"):
+        lines += ["[privilege_escalation]", "become_method = su", "become_flags = -s /bin/sh"]
+    return "\n".join(lines)
+
+
+def run_play(folder):
+    def write(name, content):
+        path = os.path.join(folder, name)
+        with open(path, "w", encoding="utf-8") as file:
+            file.write(content if isinstance(content, str) else json.dumps(content))
+        return path
+
+    user = getpass.getuser()
+    os.environ.update(USER=user, LOGNAME=user, ANSIBLE_CONFIG=write("ansible.cfg", build_configuration(folder)))
+    write("soul.py", CALLBACK_PLUGIN)
+    defaults = {"ansible_python_interpreter": sys.executable, "ansible_user": user, "ansible_pipelining": True}
+    overrides = {"ansible_connection": "local", "group_names": as_text(request["covens"])}
+    arguments = [
+        "ansible-playbook",
+        "--diff",
+        "--inventory=" + write("hosts.json", {"all": {"hosts": {request["sid"]: {}}, "vars": defaults}}),
+        "--extra-vars=@" + write("overrides.json", overrides),
+        write("play.json", [build_play()]),
+    ]
+    sys.path[0] = request["core"]
+    # The warnings of libraries would hide the cause of a failure.
+    warnings.simplefilter("ignore")
+    gc.disable()
+    try:
+        from ansible.cli.playbook import main
+    except (ImportError, SyntaxError) as error:
+        sys.exit("This version of Ansible cannot run with Python %s: %s" % (sys.version.split()[0], error))
+    # Only Ansible needs these. A package, such as PostgreSQL, would adopt the locale.
+    del os.environ["LC_ALL"], os.environ["ANSIBLE_CONFIG"]
+    watch_actions()
+    # Each task is a fork, whose garbage collector would otherwise copy the imported modules.
+    gc.freeze()
+    gc.enable()
+    main(arguments + ["--check"] if request["isDryRun"] else arguments)
+
+
+def supervise():
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)
+    parent = SHARED_MEMORY if os.access(SHARED_MEMORY, os.W_OK) else request["project"]
+    folder = tempfile.mkdtemp(prefix="soul-role-", dir=parent)
+    pid = os.fork()
+    if pid == 0:
+        signal.signal(signal.SIGTERM, signal.SIG_DFL)
+        return run_play(folder)
+    status = os.waitpid(pid, 0)[1]
+    for each in folder, request["project"]:
+        shutil.rmtree(each, ignore_errors=True)
+    sys.exit(0 if status == 0 else 1)
+
+
+agent = Agent()
+request = agent.receive()
+supervise()

@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
+
+import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { runProgram } from "../../soulstack/soul/host/programs.ts";
+import { until } from "../keeper/agents.ts";
+import { writeFiles } from "../support/write_files.ts";
+import { NEEDS_ANSIBLE, openRoleSite } from "./role_site.ts";
+
+const TASKS = "roles/web/tasks/main.yml";
+
+/** Changes a file, and then runs the variable `script`. Its handler fails while `broken` exists. */
+const SCRIPTED = {
+  [TASKS]: `
+- {name: configure, lineinfile: {path: "{{ web_root }}/conf", line: a, create: true}, notify: changes}
+- {name: script, shell: "cd {{ web_root }}; {{ script | default('true') }}", changed_when: false}
+`,
+  "roles/web/handlers/main.yml": `
+- {name: restart, listen: changes, shell: "cd {{ web_root }}; [ ! -e broken ] && echo x >>restarts"}
+`,
+};
+
+async function hasEnded(pid: string): Promise<boolean> {
+  return /^(?:Z|$)/.test((await runProgram(["ps", "-o", "stat=", "-p", pid.trim()])).stdout.trim());
+}
+
+Deno.test("a failed role runs its handlers once (needs ansible-core)", NEEDS_ANSIBLE, async () => {
+  using site = openRoleSite(SCRIPTED);
+  match(
+    await site.apply(1, { script: "echo broken >&2; exit 3" }),
+    /Role "web" failed at "script" \(roles\/web\/tasks\/main.yml:3\): .*non-zero.*\n +broken/,
+  );
+  strictEqual(site.read("restarts"), "x\n");
+  match(await site.apply(0, {}), /^0 changed/m);
+  strictEqual(site.read("restarts"), "x\n");
+});
+
+Deno.test(
+  "a cancellation ends a role, whose handler is pending until it succeeds (needs ansible-core)",
+  NEEDS_ANSIBLE,
+  async () => {
+    using site = openRoleSite(SCRIPTED);
+    const child = site.start({ script: "trap '' TERM; echo $$ >pid; exec sleep 600" });
+    await until("the script runs", () => site.read("pid") !== "");
+    child.kill("SIGINT");
+    match(
+      new TextDecoder().decode((await child.output()).stdout),
+      /changed: configure\n +stopped: script\n.*"changes" is pending/,
+    );
+    await until("the script has ended", () => hasEnded(site.read("pid")));
+    match(await site.apply(3, {}, "--check"), /changed: Notify the pending handlers/);
+    Deno.writeTextFileSync(site.at("broken"), "");
+    match(await site.apply(1, {}), /failed at "handler restart"/);
+    Deno.removeSync(site.at("broken"));
+    await site.apply(0, {});
+    strictEqual(site.read("restarts"), "x\n");
+    await site.apply(0, {}, "--check");
+  },
+);
+
+Deno.test(
+  "a cancellation lets a role's package manager finish (needs ansible-core)",
+  NEEDS_ANSIBLE,
+  async () => {
+    using site = openRoleSite({
+      [TASKS]: `[{apk: {root: "{{ web_root }}"}}, {command: "touch {{ web_root }}/later"}]`,
+      "roles/web/library/apk.py": `from ansible.module_utils.basic import AnsibleModule
+module = AnsibleModule({"root": {}})
+module.run_command(["sh", "-c", "echo x >begun; sleep 5; echo x >done"], cwd=module.params["root"])
+module.exit_json(changed=True)`,
+    });
+    const child = site.start({});
+    await until("the module runs", () => site.read("begun") !== "");
+    child.kill("SIGINT");
+    ok(!(await child.output()).success);
+    deepStrictEqual([site.read("done"), existsSync(site.at("later"))], ["x\n", false]);
+  },
+);
+
+Deno.test(
+  "a role hides secrets and the results of no_log (needs ansible-core)",
+  NEEDS_ANSIBLE,
+  async () => {
+    using site = openRoleSite({
+      [TASKS]: `
+- copy: {content: "{{ password }}", dest: "{{ web_root }}/out", mode: "0644"}
+  no_log: true
+- debug: {msg: "{{ password | upper }}"}
+  no_log: "{{ hides }}"
+- shell: cd {{ web_root }}; printf {{ playbook_dir }} >play; grep -rls 'marke[d]-{' cache /proc/$PPID/cmdline /proc/$PPID/environ >leaks; true
+- command: ls {{ item | upper | quote }}
+  loop: ["{{ password }}"]
+  no_log: "{{ hides }}"
+`,
+    });
+    const unlogged = await site.apply(1, { password: "marked", hides: true });
+    match(unlogged, /failed at "command".*Hidden by "no_log"/);
+    const secret = await site.apply(1, { password: "vault:a/b#c", hides: false });
+    match(secret, /failed at "command"/);
+    doesNotMatch(unlogged + secret, /marked/i);
+    deepStrictEqual(["out", "leaks"].map(site.read), ["marked-{{ 6 * 7 }}", ""]);
+    ok(!existsSync(site.read("play")), "the folder with the variables is removed");
+  },
+);
+
+Deno.test(
+  "a role never runs a task of another host, and reports unchecked tasks (needs ansible-core)",
+  NEEDS_ANSIBLE,
+  async () => {
+    using site = openRoleSite({
+      [TASKS]: `
+- {command: "false", delegate_to: db.invalid, when: false}
+- {name: mark, shell: "echo x >>{{ web_root }}/out", delegate_to: "{{ target }}"}
+`,
+    });
+    match(await site.apply(4, { target: "localhost" }, "--check"), /check mode skips "mark"/);
+    match(
+      await site.apply(1, { target: "db.invalid" }),
+      /failed at "mark".*cannot delegate a task to "db.invalid"/,
+    );
+    strictEqual(site.read("out"), "");
+  },
+);
+
+Deno.test(
+  "a role gets committed collections, and installed ones in the pinned version (needs ansible-core)",
+  NEEDS_ANSIBLE,
+  async () => {
+    using site = openRoleSite({
+      "requirements.yml": "collections: [{name: my.installed, version: 1.2.0}]",
+      "roles/web/meta/main.yml": "dependencies: [my.committed.one, my.installed.two]",
+      "collections/ansible_collections/my/committed/roles/one/tasks/main.yml": "- debug: msg=one",
+    });
+    const install = (version: string) =>
+      writeFiles(site.at("ansible_collections/my/installed"), {
+        "MANIFEST.json": JSON.stringify({ collection_info: { version } }),
+        "roles/two/tasks/main.yml": "- debug: msg=two",
+      });
+    install("1.2.0");
+    match(await site.apply(0, {}), /ok: debug: one\n +ok: debug: two\n/);
+    install("1.3.0");
+    match(await site.apply(1, {}), /pinned to 1.2.0, but the Keeper or soulctl has 1.3.0/);
+  },
+);

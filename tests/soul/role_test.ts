@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
+import { globSync } from "node:fs";
+import { NEEDS_ANSIBLE, openRoleSite } from "./role_site.ts";
+import { WEB_ROLE } from "./web_role.ts";
+
+Deno.test(
+  "a role applies, finds drift and keeps values as text (needs ansible-core)",
+  NEEDS_ANSIBLE,
+  async () => {
+    using site = openRoleSite(WEB_ROLE);
+    const vars = { web_port: 81, web_title: "{{ 6 * 7 }}", web_sites: ["{{ 1 + 1 }}", "007"] };
+    const first = await site.apply(0, vars);
+    strictEqual(site.read("web.conf"), "port 81\nworkers <4>\ntitle {{ 6 * 7 }}\n");
+    deepStrictEqual(["sites", "index.html", "restarts"].map(site.read), [
+      "{{ 1 + 1 }}\n007\n",
+      "Grüße\n",
+      "restarted\n",
+    ]);
+    match(
+      first,
+      /changed: Write the configuration\n[^]*skipped: Configure Windows\n +changed: handler restart web\n/,
+    );
+    doesNotMatch(first, /\+007/, "the diff of a private file is withheld");
+
+    Deno.writeTextFileSync(site.at("web.conf"), site.read("web.conf").replace("81", "82"));
+    const check = await site.apply(3, vars, "--check");
+    match(check, /ok: Copy the start page[^]*-port 82\n +\+port 81\n/);
+    strictEqual(check.match(/-port 82/g)?.length, 1, check);
+    match(site.read("web.conf"), /^port 82/);
+    strictEqual(site.read("restarts"), "restarted\n");
+    deepStrictEqual(
+      globSync(["ansible/run-*", "ansible-handlers/*"], { cwd: site.at("cache") }),
+      [],
+    );
+  },
+);
