@@ -5,8 +5,6 @@
 // All commands are those of that release, before and after.
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { shellWord } from "../../lib/base/shell.ts";
-import { writeProgram } from "../../lib/base/write_program.ts";
 import { findResource, findResources } from "../../lib/cosi/typed.ts";
 import { createRepository, serveHttps } from "../../adapters/git/testing.ts";
 import { APPLY_DRY_RUN } from "../../lab/api/apply.ts";
@@ -19,19 +17,15 @@ import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import { endChild } from "../support/child_process.ts";
 import { DEADLINE_MS } from "../support/emulated_cluster.ts";
-import { BATUTA_IN_SHELL, batutaCommand } from "../support/program.ts";
-import { type ServerProcess, TALOS_VERSION, within } from "../support/server_process.ts";
-import { type Site, startSite } from "../support/site.ts";
+import { batutaCommand } from "../support/program.ts";
+import { type ServerProcess, within } from "../support/server_process.ts";
+import { type Site } from "../support/site.ts";
 import { countReady, createLabeledCluster } from "../support/staged_fleet.ts";
-import { PACE } from "../support/talos_site.ts";
-import { LATEST_RELEASE, RELEASES, releaseTest, run } from "./release.ts";
+import { LATEST_RELEASE, RELEASES, releaseTest } from "./release.ts";
+import { NEXT, type OldCtl, startRelease } from "./released_server.ts";
 
-const NEXT = "1.12.12";
 /** The indexes of each cluster's machines. The first is the control plane. */
 const CLUSTERS = { idle: [0], upgrading: [1, 2], shrinking: [3, 4], canary: [5, 6], later: [7] };
-
-/** Runs a command of the old release, and returns its output. */
-type OldCtl = (command: string) => Promise<string>;
 
 /** Commands and their expected output. Later ones depend on earlier ones. */
 const COMMANDS: readonly (readonly [string, RegExp])[] = [
@@ -135,26 +129,6 @@ async function runCommands(source: string, ctl: OldCtl, t: Deno.TestContext): Pr
       .replace("REPOSITORY", git.remote.url);
     await t.step(command, async () => match(await ctl(line), expected));
   }
-}
-
-/** Starts the server of the release in `source`. After `install`, this release starts instead. */
-async function startRelease(cleanup: AsyncDisposableStack, source: string) {
-  const [old, program] = [`${source}/old`, `${source}/installed`];
-  const script = `#!/bin/sh\ncd ${shellWord(source)}\nexec ${
-    shellWord(Deno.execPath())
-  } run -A --no-check main.ts "$@"\n`;
-  for (const path of [old, program]) writeProgram(path, script);
-  const site = await startSite(cleanup, 8, {
-    program,
-    versions: { [TALOS_VERSION]: ["1.34.1"], [NEXT]: ["1.34.1"] },
-    settings: { etcdBackup: { folder: `${source}/etcd-backups` } },
-    machine: { pace: PACE },
-  });
-  const endpoint = `http://127.0.0.1:${site.server.apiPort}`;
-  const ctl: OldCtl = (command) =>
-    run(source, old, "ctl", ...command.split(" "), "--endpoint", endpoint);
-  const install = () => writeProgram(program, `#!/bin/sh\nexec ${BATUTA_IN_SHELL} "$@"\n`);
-  return { site, ctl, install };
 }
 
 function untilConnected({ state, machines }: Site): Promise<unknown> {

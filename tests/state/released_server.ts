@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Runs the server and the client of an earlier release with emulated machines. @module */
+
+import { shellWord } from "../../lib/base/shell.ts";
+import { writeProgram } from "../../lib/base/write_program.ts";
+import { BATUTA_IN_SHELL } from "../support/program.ts";
+import { TALOS_VERSION } from "../support/server_process.ts";
+import { startSite } from "../support/site.ts";
+import { PACE } from "../support/talos_site.ts";
+import { run } from "./release.ts";
+
+/** The Talos version to which clusters can be upgraded. */
+export const NEXT = "1.12.12";
+
+/** Runs a command of the old release, and returns its output. */
+export type OldCtl = (command: string) => Promise<string>;
+
+/** Starts the server of the release in `source`. After `install`, this release starts instead. */
+export async function startRelease(cleanup: AsyncDisposableStack, source: string, count = 8) {
+  const [old, program] = [`${source}/old`, `${source}/installed`];
+  const script = `#!/bin/sh\ncd ${shellWord(source)}\nexec ${
+    shellWord(Deno.execPath())
+  } run -A --no-check main.ts "$@"\n`;
+  for (const path of [old, program]) writeProgram(path, script);
+  const site = await startSite(cleanup, count, {
+    program,
+    versions: { [TALOS_VERSION]: ["1.34.1"], [NEXT]: ["1.34.1"] },
+    settings: { etcdBackup: { folder: `${source}/etcd-backups` } },
+    machine: { pace: PACE },
+  });
+  const endpoint = `http://127.0.0.1:${site.server.apiPort}`;
+  const ctl: OldCtl = (command) =>
+    run(source, old, "ctl", ...command.split(" "), "--endpoint", endpoint);
+  const install = () => writeProgram(program, `#!/bin/sh\nexec ${BATUTA_IN_SHELL} "$@"\n`);
+  return { site, ctl, install };
+}
