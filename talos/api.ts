@@ -37,6 +37,7 @@ import type { TunnelDialer } from "./dial.ts";
 import { type EtcdCompactionCalls, etcdCompactionCalls } from "./etcd_compaction.ts";
 import { type EtcdMembershipCalls, etcdMembershipCalls } from "./etcd_membership.ts";
 import { type EtcdUpkeepCalls, etcdUpkeepCalls } from "./etcd_upkeep.ts";
+import { type ClusterMembership, proveRole } from "./membership.ts";
 
 export type { TalosCallOptions };
 
@@ -96,6 +97,14 @@ export interface TalosApi
     target: TalosTarget,
     options?: TalosCallOptions & { readonly onNewConnection?: boolean },
   ): Promise<string | undefined>;
+  /**
+   * Tries the target's credentials on a new connection; `undefined` in maintenance mode. A member of
+   * another cluster throws `unauthenticated`.
+   */
+  readMembership(
+    target: TalosTarget,
+    options?: TalosCallOptions,
+  ): Promise<ClusterMembership | undefined>;
   /** Applies a complete configuration as a dry run, to learn whether it needs a reboot. */
   tryConfiguration(
     target: TalosTarget,
@@ -214,6 +223,25 @@ export function createTalosApi(sessions: TalosSessions, net: TunnelDialer = NO_T
         if (codeOf(error) !== "notFound") throw error;
       } finally {
         dedicated?.channel.close();
+      }
+    },
+    readMembership: async (target, options) => {
+      const session = sessions.openDedicated(target);
+      try {
+        const calls = createTalosApi({ ...sessions, open: () => session });
+        const config = await calls.readConfiguration(target, options) ?? "";
+        const role = proveRole(
+          config,
+          session.isAuthenticated() ? target.credentials?.ca : undefined,
+        );
+        if (role === undefined) return undefined;
+        const isControlPlane = role === "controlplane";
+        const etcd = isControlPlane
+          ? await calls.etcdStatus(target, options).catch(() => undefined)
+          : undefined;
+        return { isControlPlane, etcdMemberId: etcd?.memberId ?? 0n };
+      } finally {
+        session.channel.close();
       }
     },
     tryConfiguration: async (target, data, options) => {

@@ -107,7 +107,7 @@ const WITHOUT_ACCOUNTS =
 
 /** Operations that only write the state, which such a port also serves. */
 const STATE_OPERATIONS =
-  /^\/batuta\.MachineOperationService\/(?:Lock|Unlock|Replace|CancelReplacement|Wipe|Release)$/;
+  /^\/batuta\.MachineOperationService\/(?:Lock|Unlock|Replace|CancelReplacement|Wipe|Release|Readopt)$/;
 
 function own<T>(table: Readonly<Record<string, T>>, key: string): T | undefined {
   return Object.hasOwn(table, key) ? table[key] : undefined;

@@ -12,7 +12,7 @@ const LEAVES = listLeaves();
 
 /** The names of the commands that change something. Any other command counts as one that reads. */
 const ACTIONS =
-  `abort accept acknowledge adopt apply approve bucket cordon create defragment delete drain edit
+  `abort accept acknowledge adopt readopt apply approve bucket cordon create defragment delete drain edit
   install patch
   key link lock login logout make-default offer pause power-cycle power-on readmit reboot
   recover reject release rename renew replace reset-token restart-service restore resume revert

@@ -21,6 +21,7 @@
 import { type Controller, defineController } from "../../lib/cosi/controller.ts";
 import {
   type ActOptions,
+  derived,
   type FactsOf,
   type GatherOptions,
   many,
@@ -63,6 +64,7 @@ import {
   restartKubelets,
 } from "./backup/survey.ts";
 import { OPERATOR_TIMEOUT_MS } from "../safety/etcd/overdue.ts";
+import { MachineRestoreCheck } from "../../resources/backup/restore_check.ts";
 
 const INPUTS = {
   controlPlanes: many(ClusterMachineStatus, LABEL_CLUSTER, { [LABEL_CONTROL_PLANE_ROLE]: "" }),
@@ -75,6 +77,11 @@ const INPUTS = {
   backupTarget: BACKUP_TARGET,
 };
 
+const ANSWERED_AFTER_RESTORE = derived(
+  { checks: many(MachineRestoreCheck, LABEL_CLUSTER) },
+  ({ checks }) => checks.some(({ spec }) => spec.etcdMemberId !== 0n),
+);
+
 /** The inputs of the decision, besides the cluster. */
 export interface BootstrapFacts extends FactsOf<typeof INPUTS> {
   /** The control planes that could start etcd now. */
@@ -83,6 +90,8 @@ export interface BootstrapFacts extends FactsOf<typeof INPUTS> {
   readonly workers: readonly ListedMachine[];
   /** The chosen machine is leaving, and has no etcd data. */
   readonly isCalledOff: boolean;
+  /** A machine has shown a restored server that etcd runs. */
+  readonly hasAnsweredAfterRestore?: boolean;
   readonly nowMs: number;
 }
 
@@ -109,7 +118,7 @@ export function clusterBootstrapStatusController(
   return defineController({
     name: "cluster.ClusterBootstrapStatusController",
     primary: Cluster,
-    inputs: INPUTS,
+    inputs: { ...INPUTS, hasAnsweredAfterRestore: ANSWERED_AFTER_RESTORE },
     output: ClusterBootstrapStatus,
     plansTeardown: true,
     actTimeoutMs: TRANSFER_MS,
@@ -230,8 +239,17 @@ function whyNoControlPlane(sets: BootstrapFacts["sets"]): Reason {
 /** Decides whether etcd must be started, and where. */
 export function planClusterBootstrapStatus(
   cluster: Resource<typeof Cluster>,
-  { current, machines, ready, backup, controlPlanes: statuses, sets, isCalledOff, nowMs }:
-    BootstrapFacts,
+  {
+    current,
+    machines,
+    ready,
+    backup,
+    controlPlanes: statuses,
+    sets,
+    isCalledOff,
+    hasAnsweredAfterRestore,
+    nowMs,
+  }: BootstrapFacts,
 ): Plan<typeof ClusterBootstrapStatus, Bootstrap> {
   const release = planRelease(cluster, machines.length);
   if (release !== undefined) return release;
@@ -239,6 +257,7 @@ export function planClusterBootstrapStatus(
     .filter(({ labels }) => LABEL_CONTROL_PLANE_ROLE in labels).map(({ id }) => id);
   const before = current?.spec.etcdMachines ?? [];
   const holders = before.filter((id) => controlPlanes.includes(id));
+  if (hasAnsweredAfterRestore) return writtenFor(controlPlanes, { bootstrapped: true });
   // The etcd of an imported cluster already runs.
   if (isImporting(cluster.metadata) && controlPlanes.length > 0) {
     return writtenFor(controlPlanes, { bootstrapped: true });

@@ -46,6 +46,7 @@ import type { TeardownPort } from "../shared/teardown_port.ts";
 import { whyNotStarted } from "../machines/inventory/static_machine.ts";
 import { InfraMachine } from "../../resources/provider/infra_machine.ts";
 import type { Clock } from "../../lib/base/clock.ts";
+import { MachineRestoreCheck } from "../../resources/backup/restore_check.ts";
 
 const INPUTS = {
   cluster: parent(Cluster, LABEL_CLUSTER),
@@ -64,6 +65,7 @@ const INPUTS = {
 
 /** The inputs of the decision, besides the MachineSetNode. */
 export type ClusterMachineFacts = FactsOf<typeof INPUTS> & {
+  readonly restoreCheck?: Resource<typeof MachineRestoreCheck> | undefined;
   readonly credentials?: Resource<typeof TalosConfig> | undefined;
 };
 
@@ -80,7 +82,11 @@ export function clusterMachineController(
   return defineController({
     name: "cluster.ClusterMachineController",
     primary: MachineSetNode,
-    inputs: { ...INPUTS, credentials: parent(TalosConfig, LABEL_CLUSTER) },
+    inputs: {
+      ...INPUTS,
+      restoreCheck: one(MachineRestoreCheck),
+      credentials: parent(TalosConfig, LABEL_CLUSTER),
+    },
     output: ClusterMachine,
     plansTeardown: true,
     gather: () => Promise.resolve({ nowMs: clock.nowMs() }),
@@ -161,7 +167,8 @@ export function planClusterMachine(
     if (isTaskActive(facts.task, facts.taskStatus)) {
       return wait(UpgradeReason.InstallingTalos("a user's installation or upgrade finishes first"));
     }
-    const lag = LABEL_STATIC_MACHINE in machine.metadata.labels &&
+    const isRunning = facts.restoreCheck?.spec.cluster === cluster.metadata.id;
+    const lag = !isRunning && LABEL_STATIC_MACHINE in machine.metadata.labels &&
       whyNotStarted(node.metadata, lent, status);
     if (lag) return wait(lag, { retryAfterMs: REQUEUE_MS });
   }

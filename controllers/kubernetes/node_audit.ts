@@ -30,6 +30,7 @@ import { KubernetesReason } from "../../resources/reasons/kubernetes.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../shared/kubernetes_target.ts";
 import { MACHINES_LEFT } from "../shared/release.ts";
 import { findWriteBlocker } from "./write_blocker.ts";
+import { isUnknownSinceRestore, RestoreCheck } from "../../resources/backup/restore_check.ts";
 
 const INPUTS = {
   ...KUBERNETES_TARGET_INPUTS,
@@ -41,7 +42,8 @@ const INPUTS = {
 };
 
 interface AuditFacts extends FactsOf<typeof INPUTS> {
-  readonly seen: ObservedCluster | string;
+  readonly restore?: Resource<typeof RestoreCheck> | undefined;
+  readonly seen: Pick<ObservedCluster, "nodes"> | string;
   readonly target: KubernetesTarget | undefined;
   readonly nowMs: number;
 }
@@ -65,6 +67,7 @@ export function nodeAuditController({ clock, watches, kubernetes }: {
     primary: ClusterKubernetesNodes,
     inputs: {
       ...INPUTS,
+      restore: one(RestoreCheck),
       seen: outside((id) => watches.look(id)),
       nowMs: outside(() => clock.nowMs()),
     },
@@ -94,7 +97,8 @@ export function planNodeAudit(
   const maySkip = cluster?.spec.features?.enableNodeAuditSkip === true;
   const orphans = (status?.spec.nodes ?? [])
     .filter(({ nodename, skipAudit }) => !own.has(nodename) && !(maySkip && skipAudit))
-    .map(({ nodename }) => nodename);
+    .map(({ nodename }) => nodename)
+    .filter((name) => !isUnknownSinceRestore(facts.restore?.spec.nodes, name));
   // A joining or leaving machine has no recorded node name, so any Node could belong to it.
   if (orphans.length === 0 || machines !== spec.nodes.length) return kept;
   if (typeof seen === "string") return wait(ClusterReason.KubernetesAPINotReady(seen), REQUEUE);

@@ -19,6 +19,7 @@ import type {
   MaintenanceWindow,
 } from "../../proto/gen/batuta/maintenance_pb.ts";
 import { RolloutReason } from "../reasons/rollout.ts";
+import { BackupReason } from "../reasons/backup.ts";
 
 /** A pause or a closed maintenance window. */
 export interface Hold {
@@ -100,7 +101,14 @@ export function findRestoreHold(
 ): Reason | undefined {
   if (check === undefined) return undefined;
   if (check.pending.includes(machine)) return RolloutReason.WaitingForRestoreCheck();
-  if (check.isResumed) return undefined;
+  // The quorum and the workers' routes cannot be judged without that control plane.
+  if (check.hasUnlistedEtcdMember) {
+    return BackupReason.MembersNotReadopted(check.cluster, check.unlisted);
+  }
+  if (check.isResumed) {
+    const isEtcdMissing = check.etcdMembers?.isListed === false;
+    return isEtcdMissing ? BackupReason.EtcdNotFoundAfterRestore(check.cluster) : undefined;
+  }
   const { pause } = maintenance ?? {};
   if (pause === undefined || pause.until !== undefined || pause.except.includes(machine)) {
     return undefined;

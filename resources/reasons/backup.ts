@@ -3,6 +3,8 @@
 /** Why an etcd backup or restore has not finished. @module */
 
 import { defineReasons } from "../../lib/base/reason.ts";
+import { sh } from "../../lib/base/shell.ts";
+import { listedNames } from "../../lib/base/words.ts";
 
 /** Reasons of etcd backups and restores. */
 export const BackupReason = defineReasons({
@@ -25,6 +27,34 @@ export const BackupReason = defineReasons({
     nextStep:
       "Fix the cause that the error names. Batuta retries a scheduled backup automatically.",
     command: "batuta ctl backup create --server",
+  },
+  MembersNotReadopted: {
+    severity: "actionRequired",
+    message: (cluster: string, machines: readonly string[]) =>
+      `${
+        listedNames(machines)
+      } joined cluster "${cluster}" after the server's backup: run "${sh`batuta ctl cluster readopt ${cluster}`}"`,
+    description:
+      "Machines run in the cluster, but the restored server state does not list them in their role.",
+    nextStep: "Take the machines back. They are neither wiped nor rebooted.",
+    command: "batuta ctl cluster readopt <cluster>",
+  },
+  InstallationNotConfirmed: {
+    severity: "actionRequired",
+    message: (cluster: string, machine: string) =>
+      `the installation of machine ${machine} was pending in the server's backup: confirm it with "${sh`batuta ctl cluster readopt ${cluster} --install`}", or remove the machine from its set`,
+    description: "A restored server installs no machine until a new plan has named it.",
+    nextStep: "Confirm the installation, or remove the machine from its machine set.",
+    command: "batuta ctl cluster readopt <cluster> --install",
+  },
+  EtcdNotFoundAfterRestore: {
+    severity: "actionRequired",
+    message: (cluster: string) =>
+      `no control plane of the server's backup answers for etcd, but one that joined later may run it: connect the control planes and run "${sh`batuta ctl cluster readopt ${cluster}`}"; if none has joined, run "${sh`batuta ctl cluster readopt ${cluster} --forget-missing`}"`,
+    description: "A restored server has not found the control planes that run etcd.",
+    nextStep: "Connect the control planes that joined after the backup, and take them back. " +
+      "If there are none, add `--forget-missing`.",
+    command: "batuta ctl cluster readopt <cluster>",
   },
   BackupLocationUnavailable: {
     severity: "actionRequired",

@@ -61,6 +61,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     RemovalBlocked RepairBlocked RolloutStopped UpgradeCheckFailed UpgradeWaitsForMachine
     UpgradeWaitsForOtherOperation WaitingForRestoreCheck`,
   actionRequired: `
+    MembersNotReadopted InstallationNotConfirmed EtcdNotFoundAfterRestore
     NodePressure TalosDiagnostic VolumeFailed BootWaitsForService VarFillingUp
     EtcdPeerAddressChanged TalosVersionDiffers ControlPlaneOnDHCP InstallImagePinned
     PatchRolledBack RollbackProposed RollbackDidNotHeal MachineSetOversized

@@ -12,12 +12,17 @@
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { sh } from "../../lib/base/shell.ts";
-import { documentsOf, redactedText } from "../../controllers/config/config_text.ts";
+import {
+  documentsOf,
+  redactedRunningText,
+  redactedText,
+} from "../../controllers/config/config_text.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
-import { listResources, peekResource, replaceResource } from "../../lib/cosi/typed.ts";
-import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
-import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { peekResource, replaceResource } from "../../lib/cosi/typed.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
 import { caCertificatesOf } from "../../talos/config/documents.ts";
 import {
   type Difference,
@@ -27,17 +32,23 @@ import {
 } from "./newer_versions.ts";
 import { findOtherSchematic } from "./other_image.ts";
 import type { ReadBack } from "./read_back.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { isImporting } from "../../resources/cluster/adoption.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
+import { differences } from "../../talos/config/adoption/compare.ts";
+import { loadConfig } from "../../talos/config/config_load.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 
 /** The differences of one machine, in the order in which they must be recorded. */
 export function findDifferences(state: StateCore, cluster: string, read: ReadBack): Difference[] {
   const status = peekResource(state, ClusterMachineConfigStatus, read.machine);
-  if (!status?.spec.clusterMachineConfigSha256) return [];
+  if (!status?.spec.clusterMachineConfigSha256) return compareNewMember(state, cluster, read);
   const { machine, config } = read;
   if (config === undefined) {
     return [{ text: `machine ${machine} was reset after the backup: remove it from the cluster` }];
   }
   const found = [
-    ...findUnknownMembers(state, cluster, read),
     ...findOtherSchematic(state, cluster, read),
     ...findNewerTalos(state, cluster, read),
     ...findOlderTalos(state, cluster, read),
@@ -54,9 +65,7 @@ export function findDifferences(state: StateCore, cluster: string, read: ReadBac
     return [...found, { text }];
   }
   return [...found, ...findNewerKubernetes(state, cluster, machine, { recorded, running }), {
-    text:
-      `machine ${machine} runs another configuration than the restored state records, and resuming the cluster overwrites it: see "${sh`batuta ctl machine diff ${machine}`}", ` +
-      "and apply the changes that you want to keep again",
+    text: describeOtherConfig(machine),
     record: () => {
       const present = peekResource(state, ClusterMachineConfigStatus, machine) ?? status;
       return replaceResource(state, ClusterMachineConfigStatus, present, {
@@ -77,11 +86,39 @@ function isSame(left: string, right: string): boolean {
   return isDeepStrictEqual(valuesOf(left), valuesOf(right));
 }
 
-function findUnknownMembers(state: StateCore, cluster: string, read: ReadBack): Difference[] {
-  const known = listResources(state, ClusterMachineIdentity, { [LABEL_CLUSTER]: cluster })
-    .map(({ spec }) => spec.etcdMemberId);
-  return read.etcdMembers.filter(({ id }) => !known.includes(id)).map(({ id, hostname }) => ({
-    text: `etcd member ${id.toString(16)} ${JSON.stringify(hostname)} belongs to no machine of ` +
-      "the restored state: after a resume the etcd audit removes it, if the quorum allows that",
-  }));
+function describeOtherConfig(machine: string): string {
+  return `machine ${machine} runs another configuration than the restored state records, and resuming the cluster overwrites it: see "${sh`batuta ctl machine diff ${machine}`}", ` +
+    "and apply the changes that you want to keep again";
+}
+
+/**
+ * Compares a machine that got its first configuration after the backup with the generated one, as an
+ * adoption does. The configuration controller then records the running one.
+ */
+function compareNewMember(state: StateCore, cluster: string, read: ReadBack): Difference[] {
+  const { machine, config = "" } = read;
+  if (isImporting(peekResource(state, Cluster, cluster)?.metadata)) return [];
+  const generated = peekResource(state, ClusterMachineConfig, machine)?.spec;
+  // Until then, the configuration is generated from the inventory in the backup.
+  const hasReported = peekResource(state, TalosSessionStatus, machine)?.spec.connected === true &&
+    !peekResource(state, MachineStatus, machine)?.spec.maintenance;
+  if (!generated?.data.length || !hasReported) {
+    const cause = generated?.generationError || "its configuration is not generated yet";
+    throw new CodedError(
+      "unavailable",
+      `Cannot compare the machine with the restored state: ${cause}`,
+    );
+  }
+  const texts = {
+    recorded: redactedText(generated.data),
+    running: redactedRunningText(config, generated.data),
+  };
+  const isEqual = differences(loadConfig(texts.recorded), loadConfig(texts.running)).length === 0;
+  return [
+    ...findOtherSchematic(state, cluster, read),
+    ...findNewerTalos(state, cluster, read),
+    ...findOlderTalos(state, cluster, read),
+    ...findNewerKubernetes(state, cluster, machine, texts),
+    ...isEqual ? [] : [{ text: describeOtherConfig(machine) }],
+  ];
 }

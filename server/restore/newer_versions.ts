@@ -84,7 +84,7 @@ export function findOlderTalos(
   { machine, talosVersion: running }: ReadBack,
 ): Difference[] {
   const { installed, target, adopted } = peekResource(state, MachineUpgrade, machine)?.spec ?? {};
-  const recorded = [installed, target].map((image) => image?.talos ?? "");
+  const recorded = [installed ?? target, target].map((image) => image?.talos ?? "");
   if (adopted || recorded.some((version) => compare(running, version) >= 0)) return [];
   const text = `machine ${machine} was rolled back to Talos ${running} after the backup: ` +
     `to stay at that version, run "${sh`batuta ctl cluster upgrade ${cluster} --talos ${running}`}"`;

@@ -43,11 +43,12 @@ export function findOtherSchematic(
     settings,
   );
   // An adopted machine already ran a different image before the backup.
-  if (!installed || desired === undefined || adopted || !namesSchematic(source.template)) return [];
-  if ([installed.schematic, desired].some((id) => isSameSchematic(id, running))) return [];
+  if (desired === undefined || adopted || !namesSchematic(source.template)) return [];
+  const recorded = installed?.schematic ?? desired;
+  if ([recorded, desired].some((id) => isSameSchematic(id, running))) return [];
   return [{
     text: `machine ${machine} got another image after the backup (schematic ${shortId(running)}, ` +
-      `not ${shortId(installed.schematic)}) and keeps it: apply its extensions and kernel ` +
+      `not ${shortId(recorded)}) and keeps it: apply its extensions and kernel ` +
       "arguments again, or the next change to them starts from the restored ones",
     record: async () => {
       const stored = peekResource(state, SchematicConfiguration, machine);

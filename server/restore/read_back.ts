@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Reads the running configuration, Talos version, schematic and etcd members from a machine,
+ * Reads the running configuration, Talos version and schematic from a machine,
  * without relying on the restored state.
  *
  * @module
@@ -10,22 +10,32 @@
 import { CodedError } from "../../lib/base/errors.ts";
 import { targetOf } from "../../controllers/shared/talos_target.ts";
 import { peekResource, type StateView } from "../../lib/cosi/typed.ts";
-import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
-import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { TalosConfig } from "../../resources/talos/talos_session.ts";
 import type { TalosApi } from "../../talos/api.ts";
-import type { EtcdMember } from "../../talos/etcd_member.ts";
+import type { KubernetesApi } from "../../adapters/kubernetes/api.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import type { Logger } from "../../lib/base/log.ts";
+import type { StateCore } from "../../lib/cosi/state/core.ts";
+import type { TalosTarget } from "../../talos/target.ts";
 
-/** The Talos API calls that `readBack` needs. */
+/** The Talos API calls of the restore checks. */
 export interface ReadBackPorts {
   readonly talos: Pick<
     TalosApi,
-    "readConfiguration" | "etcdMembers" | "readSchematicId" | "version"
+    "readConfiguration" | "readMembership" | "etcdMembers" | "readSchematicId" | "version"
   >;
+}
+
+/** The dependencies of the restore checks. */
+export interface RestoreCheckOptions extends ReadBackPorts {
+  readonly kubernetes: Pick<KubernetesApi, "listNodes">;
+  readonly state: StateCore;
+  readonly clock: Clock;
+  readonly log: Logger;
 }
 
 /** The actual state of a machine. */
@@ -37,21 +47,29 @@ export interface ReadBack {
   readonly talosVersion: string;
   /** Empty if the image is not from an image factory. */
   readonly schematic: string;
-  /** Empty for a worker, and after the cluster was resumed. */
-  readonly etcdMembers: readonly EtcdMember[];
 }
 
-/** `undefined` for a machine that has left its cluster. Throws if the machine cannot be read. */
+/** Throws if the machine cannot be read. */
 export async function readBack(
   state: StateView,
   { talos }: ReadBackPorts,
   id: string,
   signal: AbortSignal,
-): Promise<ReadBack | undefined> {
+): Promise<ReadBack> {
+  const target = getMemberTarget(state, id);
+  const config = await talos.readConfiguration(target, { signal });
+  return {
+    machine: id,
+    config,
+    talosVersion: (await talos.version(target, { signal })).tag.replace(/^v/, ""),
+    schematic: await talos.readSchematicId(target, { signal }),
+  };
+}
+
+/** The target of a cluster member. Throws unless it is connected. */
+export function getMemberTarget(state: StateView, id: string): TalosTarget {
   const clusterMachine = peekResource(state, ClusterMachine, id);
-  if (clusterMachine === undefined) return undefined;
-  const { labels } = clusterMachine.metadata;
-  const cluster = labels[LABEL_CLUSTER] ?? "";
+  const cluster = clusterMachine?.metadata.labels[LABEL_CLUSTER] ?? "";
   const machine = peekResource(state, Machine, id);
   if (!machine?.spec.connected) {
     throw new CodedError(
@@ -59,22 +77,9 @@ export async function readBack(
       "The machine is not connected, so it cannot be compared with the restored state",
     );
   }
-  const target = targetOf(machine, {
+  return targetOf(machine, {
     clusterMachine,
     link: peekResource(state, Link, id),
     talosConfig: peekResource(state, TalosConfig, cluster),
   });
-  const config = await talos.readConfiguration(target, { signal });
-  const hasEtcd = config !== undefined && LABEL_CONTROL_PLANE_ROLE in labels &&
-    peekResource(state, ClusterBootstrapStatus, cluster)?.spec.bootstrapped === true;
-  // The member list is needed only to decide whether the pause stays. After a resume, a broken etcd
-  // must not fail this read, because a machine that was not read receives no configuration fix.
-  const isPaused = peekResource(state, ClusterMaintenance, cluster)?.spec.pause !== undefined;
-  return {
-    machine: id,
-    config,
-    talosVersion: (await talos.version(target, { signal })).tag.replace(/^v/, ""),
-    schematic: await talos.readSchematicId(target, { signal }),
-    etcdMembers: hasEtcd && isPaused ? await talos.etcdMembers(target, { signal }) : [],
-  };
 }

@@ -4,72 +4,40 @@
  * After the state is restored from a backup, compares it with the real clusters before controllers
  * act on it.
  *
- * Every cluster is paused first. A pause blocks rollouts, upgrades, repairs, manifests, and the
- * audits of etcd members and Kubernetes nodes. The pause ends automatically only if no machine
+ * Every cluster is paused, and every pending erasure is canceled. Each machine is then asked where
+ * it runs, and each member is compared with the state. The pause ends automatically only if nothing
  * differs.
  *
  * @module
  */
 
-import { clone } from "@bufbuild/protobuf";
-import type { Clock } from "../../lib/base/clock.ts";
-import { formatError } from "../../lib/base/errors.ts";
-import type { Logger } from "../../lib/base/log.ts";
-import { sh } from "../../lib/base/shell.ts";
 import type { Reconciler } from "../../lib/cosi/engine/reconciler.ts";
-import type { Resource } from "../../lib/cosi/resource.ts";
+import type { Metadata } from "../../lib/cosi/resource.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
-import {
-  createResource,
-  listResources,
-  peekResource,
-  putResource,
-  removeResource,
-  replaceResource,
-} from "../../lib/cosi/typed.ts";
-import type { RestoreCheckSpec } from "../../proto/gen/batuta/durability_pb.ts";
-import type { MaintenancePause } from "../../proto/gen/batuta/maintenance_pb.ts";
+import { listResources, peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { StagedUpgradeCommandSpec_Verb as Verb } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
-import { RestoreCheck } from "../../resources/backup/restore_check.ts";
+import { MachineRestoreCheck, RestoreCheck } from "../../resources/backup/restore_check.ts";
+import { isDetaching } from "../../resources/cluster/adoption.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { ANNOTATION_REPLACE, LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { Link } from "../../resources/link/link.ts";
+import { Machine } from "../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { findHold } from "../../resources/maintenance/hold.ts";
+import { hasEnded, StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
 import {
   StagedUpgradeCommand,
   StagedUpgradeConfig,
 } from "../../resources/staged_upgrades/staged_upgrade_config.ts";
-import { hasEnded, StagedUpgrade } from "../../resources/staged_upgrades/staged_upgrade.ts";
-import { findDifferences } from "./differences.ts";
-import { readBack, type ReadBackPorts } from "./read_back.ts";
-import { findOtherCordons } from "./cordons.ts";
-import type { Difference } from "./newer_versions.ts";
-import type { KubernetesApi } from "../../adapters/kubernetes/api.ts";
-import { findKubernetesTarget } from "../../controllers/shared/kubernetes_target.ts";
-import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
-import { isRemovalCancelable } from "../../resources/cluster/node_removal.ts";
-import { surplusOf } from "../../resources/cluster/set_allocation.ts";
+import { editCheck, pauseForCheck, recordDifferences } from "./check_store.ts";
+import { continueClusterCheck } from "./cluster_checks.ts";
+import { findErasures, withdrawPermissions } from "./erasures.ts";
+import { beginMachineChecks, createMachineCheck, needsCheck } from "./machine_checks.ts";
+import type { RestoreCheckOptions } from "./read_back.ts";
 
-/** The dependencies of the restore checks. */
-export interface RestoreCheckOptions extends ReadBackPorts {
-  readonly kubernetes: Pick<KubernetesApi, "listNodes">;
-  readonly state: StateCore;
-  readonly clock: Clock;
-  readonly log: Logger;
-}
-
-const ROUND_MS = 2_000;
-const READS_AT_ONCE = 8;
-
-type Pause = Pick<MaintenancePause, "reason" | "isAutomatic">;
-
-function ownPause(cluster: string, hasDifferences: boolean): Pause {
-  const finding = hasDifferences ? "machines differ from it" : "its machines are being read";
-  const command = sh`batuta ctl get restorechecks ${cluster} -o yaml`;
-  const reason = `the server state was restored from a backup and ${finding}; see "${command}"`;
-  return { reason, isAutomatic: true };
-}
+/** The key of a machine starts with this. Any other key is a cluster's name. */
+const MACHINE_KEY = "machine/";
 
 /** The user may have aborted a staged upgrade after the backup, so only the user can resume it. */
 async function pauseStagedUpgrades(state: StateCore): Promise<void> {
@@ -82,177 +50,45 @@ async function pauseStagedUpgrades(state: StateCore): Promise<void> {
   }
 }
 
-/** The user may have canceled a removal or replacement after the backup, which leaves no trace. */
-function describeRemovals(state: StateCore, cluster: string): string[] {
-  return listResources(state, MachineSetNode, { [LABEL_CLUSTER]: cluster })
-    .filter(({ metadata }) =>
-      isRemovalCancelable(metadata) ||
-      metadata.phase === "running" && ANNOTATION_REPLACE in metadata.annotations
-    )
-    .map(({ metadata: { id, phase } }) =>
-      `machine ${id} was being ${
-        phase === "running" ? "replaced" : "removed"
-      } at the time of the backup, and resuming the cluster wipes ` +
-      `it: "${sh`batuta ctl machine wipe ${id} --cancel`}" keeps it`
-    );
-}
-
-/** A backup lacks the machines of a scale-down if they were not chosen yet, or by an older release. */
-function describeSurpluses(state: StateCore, cluster: string): string[] {
-  return listResources(state, MachineSet, { [LABEL_CLUSTER]: cluster }).filter((set) => {
-    const nodes = listResources(state, MachineSetNode, { [LABEL_MACHINE_SET]: set.metadata.id });
-    return surplusOf(set, nodes.map(({ metadata }) => metadata)) > 0;
-  }).map(({ metadata: { id } }) =>
-    `machine set ${id} was scaling down at the time of the backup, and resuming the cluster may ` +
-    `wipe machines: see "${sh`batuta ctl explain cluster ${cluster}`}"`
-  );
-}
-
-/**
- * Pauses the staged upgrades and every cluster that has machines, and starts the clusters' checks.
- * Runs before the controllers start.
- */
+/** Starts the checks of all machines, and of every cluster that has some. Runs before the controllers start. */
 export async function beginRestoreChecks(state: StateCore, nowMs: number): Promise<void> {
   await pauseStagedUpgrades(state);
-  for (const { metadata: { id, phase } } of listResources(state, Cluster)) {
+  await beginMachineChecks(state);
+  for (const { metadata } of listResources(state, Cluster)) {
+    const { id, phase } = metadata;
     const machines = listResources(state, ClusterMachine, { [LABEL_CLUSTER]: id });
-    if (phase !== "running" || machines.length === 0) continue;
-    const maintenance = peekResource(state, ClusterMaintenance, id)?.spec;
-    const isPaused = findHold(maintenance, nowMs)?.kind === "pause";
-    const earlier = isPaused ? maintenance?.pause : undefined;
-    const ownsPause = earlier?.isAutomatic ?? true;
-    const pending = machines.map(({ metadata }) => metadata.id);
-    const differences = [...describeRemovals(state, id), ...describeSurpluses(state, id)];
-    await putResource(state, RestoreCheck, { id, spec: { pending, ownsPause, differences } });
-    // A user's pause keeps its reason, but loses its end time and its exceptions.
-    const userPause = { reason: earlier?.reason ?? "", isAutomatic: false };
-    await setPause(state, id, ownsPause ? ownPause(id, differences.length > 0) : userPause);
+    const isDetached = phase !== "running" && isDetaching(metadata);
+    if (isDetached || machines.length === 0) continue;
+    await pauseForCheck(state, id, machines.map(({ metadata }) => metadata.id), nowMs);
+    // The backup may have been taken during the check after an earlier restore.
+    await editCheck(state, id, ({ etcdMembers, nodes }) => {
+      for (const names of [etcdMembers, nodes]) if (names) names.isListed = false;
+    });
+    await recordDifferences(state, id, findErasures(state, metadata));
   }
-}
-
-/** Pauses the cluster, or resumes it if `pause` is absent. */
-async function setPause(state: StateCore, id: string, pause: Pause | undefined): Promise<void> {
-  const stored = peekResource(state, ClusterMaintenance, id);
-  const { pause: _, $typeName: __, ...others } = stored?.spec ?? {};
-  const spec = pause === undefined ? others : { ...others, pause };
-  if (stored === undefined) await createResource(state, ClusterMaintenance, id, { spec });
-  else await replaceResource(state, ClusterMaintenance, stored, { spec });
+  await withdrawPermissions(state);
 }
 
 /** Continues each stored check until it ends. */
 export function restoreCheckReconciler(options: RestoreCheckOptions): Reconciler {
   const { state } = options;
+  const checkMachine = createMachineCheck(options);
+  const keysOfMachine = ({ id }: Metadata) => needsCheck(state, id) ? [MACHINE_KEY + id] : [];
   return {
     name: "restore.Checks",
     // A cluster with unreachable machines must not keep the others paused.
     concurrency: Infinity,
-    keys: () => state.snapshot(RestoreCheck).map(({ metadata }) => metadata.id),
-    reconcile: async (id, signal) => {
-      const check = peekResource(state, RestoreCheck, id);
-      if (check === undefined) return;
-      await continueCheck(check, options, signal);
-      return ROUND_MS;
-    },
+    watches: [
+      [RestoreCheck, ({ id }) => [id]],
+      [MachineRestoreCheck, keysOfMachine],
+      [Machine, keysOfMachine],
+      [Link, keysOfMachine],
+      [MachineSetNode, keysOfMachine],
+      [ClusterMaintenance, ({ id }) => peekResource(state, RestoreCheck, id) ? [id] : []],
+    ],
+    reconcile: (key, signal) =>
+      key.startsWith(MACHINE_KEY)
+        ? checkMachine(key.slice(MACHINE_KEY.length), signal)
+        : continueClusterCheck(key, options, signal),
   };
-}
-
-async function continueCheck(
-  { metadata: { id }, spec: stored }: Resource<typeof RestoreCheck>,
-  options: RestoreCheckOptions,
-  signal: AbortSignal,
-): Promise<void> {
-  const { state } = options;
-  if (peekResource(state, Cluster, id)?.metadata.phase !== "running") {
-    return await removeResource(state, RestoreCheck, id);
-  }
-  const spec = clone(RestoreCheck.schema, stored);
-  const hold = findHold(peekResource(state, ClusterMaintenance, id)?.spec, options.clock.nowMs());
-  if (hold?.kind !== "pause" && !spec.isResumed) {
-    // The check lasts as long as a machine is unreachable, and so may outlive its pause.
-    spec.isResumed = true;
-    await putResource(state, RestoreCheck, { id, spec });
-  }
-  for (let at = 0; at < stored.pending.length && !signal.aborted; at += READS_AT_ONCE) {
-    await checkMachines(id, stored.pending.slice(at, at + READS_AT_ONCE), spec, options, signal);
-  }
-  if (spec.pending.length < stored.pending.length) await checkCordons(id, spec, options, signal);
-  const pause = peekResource(state, ClusterMaintenance, id)?.spec.pause;
-  const ownsPause = spec.ownsPause && pause?.isAutomatic === true;
-  const hasDifferences = spec.differences.length > 0;
-  const wanted = ownPause(id, hasDifferences);
-  if (ownsPause && pause.reason !== wanted.reason) await setPause(state, id, wanted);
-  if (spec.pending.length > 0 || hasDifferences && pause !== undefined) return;
-  if (ownsPause) await setPause(state, id, undefined);
-  await removeResource(state, RestoreCheck, id);
-}
-
-/** Reads machines concurrently, and records their differences sequentially. */
-async function checkMachines(
-  id: string,
-  machines: readonly string[],
-  spec: RestoreCheckSpec,
-  options: RestoreCheckOptions,
-  signal: AbortSignal,
-): Promise<void> {
-  const { state } = options;
-  const reads = await Promise.allSettled(
-    machines.map((machine) => readBack(state, options, machine, signal)),
-  );
-  signal.throwIfAborted();
-  for (const [index, machine] of machines.entries()) {
-    const read = reads[index];
-    if (read?.status !== "fulfilled") {
-      spec.errors[machine] = formatError(read?.reason);
-      continue;
-    }
-    const differences = read.value ? findDifferences(state, id, read.value) : [];
-    await recordDifferences(id, differences, spec, options);
-    delete spec.errors[machine];
-    spec.pending = spec.pending.filter((other) => other !== machine);
-  }
-  await putResource(state, RestoreCheck, { id, spec });
-}
-
-/** A cluster without its API is not kept paused: every reboot and wipe reads the cordon again. */
-async function checkCordons(
-  id: string,
-  spec: RestoreCheckSpec,
-  options: RestoreCheckOptions,
-  signal: AbortSignal,
-): Promise<void> {
-  const { state, kubernetes, log } = options;
-  const target = await findKubernetesTarget(id, {
-    find: (type, id) => Promise.resolve(peekResource(state, type, id)),
-  });
-  // After a resume, this server's own drains change the cordons.
-  if (target === undefined || spec.isResumed) return;
-  const nodes = await kubernetes.listNodes(target, { signal }).catch((error) => {
-    signal.throwIfAborted();
-    log.warn("cordons are not compared with the restored state", {
-      id,
-      reason: formatError(error),
-    });
-    return [];
-  });
-  await recordDifferences(id, findOtherCordons(state, id, nodes), spec, options);
-}
-
-async function recordDifferences(
-  id: string,
-  differences: readonly Difference[],
-  spec: RestoreCheckSpec,
-  { state, log }: RestoreCheckOptions,
-): Promise<void> {
-  for (const { text, record } of differences) {
-    if (!spec.differences.includes(text)) {
-      log.warn(
-        "cluster differs from the restored state (the server's database, restored from a backup)",
-        { id, reason: text },
-      );
-      spec.differences.push(text);
-      // Save the message first: after `record` corrects the state, the difference is undetectable.
-      await putResource(state, RestoreCheck, { id, spec });
-    }
-    await record?.();
-  }
 }

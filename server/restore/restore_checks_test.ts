@@ -8,18 +8,13 @@ import { refOf, type ResourceType } from "../../lib/cosi/resource.ts";
 import { createState } from "../../lib/cosi/state/core.ts";
 import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
 import { type Content, peekResource, putResource } from "../../lib/cosi/typed.ts";
-import { RestoreCheck } from "../../resources/backup/restore_check.ts";
+import { MachineRestoreCheck, RestoreCheck } from "../../resources/backup/restore_check.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachine, ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { desiredVersion, KubernetesRollout } from "../../resources/kubernetes/upgrade.ts";
-import {
-  ANNOTATION_REPLACE,
-  LABEL_CLUSTER,
-  LABEL_CONTROL_PLANE_ROLE,
-  LABEL_MACHINE_SET,
-} from "../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
@@ -28,7 +23,16 @@ import { SchematicConfiguration } from "../../resources/talos/extensions.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import type { TalosVersionReply } from "../../talos/api.ts";
 import { beginRestoreChecks, restoreCheckReconciler } from "./restore_checks.ts";
-import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { readNode } from "../../adapters/kubernetes/objects.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { LoadBalancerConfig } from "../../resources/cluster/cluster_endpoint.ts";
+import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
+import { KubernetesStatus } from "../../resources/kubernetes/nodes.ts";
+import { TalosConfig } from "../../resources/talos/talos_session.ts";
+import { parseContract } from "../../talos/config/contract.ts";
+import { bundleToJson, generateBundle } from "../../talos/config/secrets/bundle.ts";
+import { editCheck } from "./check_store.ts";
 
 function configOf(kubernetes: string, ca = "old"): string {
   return `version: v1alpha1
@@ -45,6 +49,8 @@ cluster:
 `;
 }
 
+const BUNDLE = await generateBundle({ contract: parseContract("v1.6"), nowMs: Date.now() });
+
 /** What the one machine runs; by default the same as in the backup. */
 interface Running {
   readonly config?: string;
@@ -56,6 +62,9 @@ interface Running {
   /** The backup was made during the check after an earlier restore. */
   readonly isAutomatic?: boolean;
   readonly wasBeingRemoved?: boolean;
+  readonly nodes?: readonly string[];
+  /** The cluster whose credentials it accepts; empty in maintenance mode. */
+  readonly cluster?: string;
 }
 
 /** Restores a state with one cluster, and runs one round of its check. */
@@ -66,6 +75,12 @@ async function restore(running: Running) {
   const put = <T extends ResourceType>(type: T, id: string, spec: Content<T>["spec"]) =>
     putResource(state, type, { id, spec, labels });
   await put(Cluster, "one", { talosVersion: "1.12.11", kubernetesVersion: "1.34.1" });
+  for (const id of ["one", "two"]) await put(TalosConfig, id, { ca: btoa(id) });
+  await put(Cluster, "two", {});
+  await put(ClusterSecret, "one", { data: new TextEncoder().encode(bundleToJson(BUNDLE)) });
+  await put(LoadBalancerConfig, "one", { endpoints: ["[fd00::1]:6443"] });
+  await put(KubernetesStatus, "one", { nodes: [{ nodename: "joined-by-hand" }] });
+  await put(Machine, "switched-off", {});
   await put(KubernetesRollout, "one", { version: "1.34.1", target: "1.34.1" });
   await put(ClusterBootstrapStatus, "one", { bootstrapped: true });
   await put(OfferedTalosVersion, "1.13.9", { version: "1.13.9" });
@@ -89,12 +104,22 @@ async function restore(running: Running) {
   await beginRestoreChecks(state, Date.now());
   match(pause() ?? "", new RegExp(!isAutomatic && pausedFor || "restored from a backup"));
   const runRound = async () => {
-    await restoreCheckReconciler({
+    const reconciler = restoreCheckReconciler({
       state,
       log,
       clock: systemClock,
-      kubernetes: { listNodes: () => Promise.resolve([]) },
+      kubernetes: {
+        listNodes: () =>
+          Promise.resolve((running.nodes ?? []).map((name) => readNode({ metadata: { name } }))),
+      },
       talos: {
+        readMembership: ({ credentials }) => {
+          const { cluster = "one" } = running;
+          if (cluster === "") return Promise.resolve(undefined);
+          return credentials?.ca === cluster
+            ? Promise.resolve({ isControlPlane: true, etcdMemberId: 1n })
+            : Promise.reject(new CodedError("unauthenticated", "The certificate is refused"));
+        },
         readConfiguration: () => Promise.resolve(config),
         version: () => Promise.resolve({ tag: `v${talos}` } as TalosVersionReply),
         readSchematicId: () => Promise.resolve(running.schematic ?? image.schematic),
@@ -103,7 +128,10 @@ async function restore(running: Running) {
             members.map((id) => ({ id, hostname: "h", isLearner: false, peerUrls: [] })),
           ),
       },
-    }).reconcile("one", new AbortController().signal, () => {});
+    });
+    for (const key of ["machine/m", "machine/switched-off", "one", "two"]) {
+      await reconciler.reconcile(key, new AbortController().signal, () => {});
+    }
   };
   await runRound();
   return {
@@ -138,7 +166,7 @@ Deno.test("a cluster stays paused while a machine cannot be read", async () => {
 Deno.test("an etcd member that joined after the backup keeps the cluster paused", async () => {
   const { pause, check } = await restore({ members: [1n, 0xabn] });
   match(pause ?? "", /machines differ/);
-  match(check?.differences.join() ?? "", /^etcd member ab "h" belongs to no machine/);
+  match(check?.differences.join() ?? "", /^etcd member 0+ab belongs to no machine/);
 });
 
 Deno.test("upgrades after the backup raise the desired versions", async () => {
@@ -182,6 +210,10 @@ Deno.test("a pause that follows a resume is an ordinary pause, although a machin
     };
     const paused = { pause: { reason: "audit" } };
     deepStrictEqual(await holdsAfter(paused), ["WaitingForRestoreCheck", "ClusterPaused"]);
+    deepStrictEqual(await holdsAfter({}), ["WaitingForRestoreCheck", "EtcdNotFoundAfterRestore"]);
+    await editCheck(state, "one", ({ etcdMembers }) => {
+      if (etcdMembers) etcdMembers.isListed = true;
+    });
     deepStrictEqual(await holdsAfter({}), ["WaitingForRestoreCheck", undefined]);
     deepStrictEqual(await holdsAfter(paused), ["WaitingForRestoreCheck", undefined]);
   }
@@ -190,22 +222,41 @@ Deno.test("a pause that follows a resume is an ordinary pause, although a machin
 Deno.test("a removal that may have been canceled after the backup keeps the cluster paused", async () => {
   const { pause, check } = await restore({ wasBeingRemoved: true });
   match(pause ?? "", /machines differ/);
-  match(check?.differences.join() ?? "", /resuming the cluster wipes it.*wipe m --cancel/);
+  match(check?.differences.join() ?? "", /removal of machine m is canceled.*scale one --remove m/);
 });
 
-Deno.test("a pending replacement, and a scale-down without named machines, are differences", async () => {
-  const { state } = await restore({});
-  const labels = { [LABEL_CLUSTER]: "one", [LABEL_MACHINE_SET]: "w" };
-  await putResource(state, MachineSet, { id: "w", spec: { machineAllocation: {} }, labels });
-  await putResource(state, MachineSetNode, {
-    id: "m",
-    spec: {},
-    labels,
-    annotations: { [ANNOTATION_REPLACE]: "" },
-  });
-  await beginRestoreChecks(state, Date.now());
+Deno.test("an unknown Node outlasts a resume, and one that the backup knows is no difference", async () => {
+  strictEqual((await restore({ nodes: ["joined-by-hand"] })).check, undefined);
+  const { state, runRound } = await restore({ nodes: ["late"] });
+  await putResource(state, ClusterMaintenance, { id: "one", spec: {} });
+  await runRound();
+  deepStrictEqual(peekResource(state, RestoreCheck, "one")?.spec.nodes?.unknown, ["late"]);
+});
+
+Deno.test("a machine that has moved to another cluster is reported by both, and holds both", async () => {
+  const { state, check } = await restore({ cluster: "two" });
+  const other = peekResource(state, RestoreCheck, "two")?.spec;
+  for (const each of [check, other]) match(String(each?.differences), /cluster readopt two/);
+  strictEqual(findRestoreHold(check, undefined, "m")?.code, "WaitingForRestoreCheck");
+  strictEqual(findRestoreHold(other, undefined, "any")?.code, "MembersNotReadopted");
+});
+
+Deno.test("a member that was reset, or runs in an unknown cluster, is reported", async () => {
   match(
-    String(peekResource(state, RestoreCheck, "one")?.spec.differences),
-    /m was being replaced.*set w was scaling down/,
+    String((await restore({ cluster: "" })).check?.differences),
+    /m was reset.*one that joined later may run it/,
   );
+  match(
+    String((await restore({ cluster: "new" })).check?.differences),
+    /m refuses the credentials/,
+  );
+});
+
+Deno.test("the check of an unreachable member ends when a user has removed it", async () => {
+  const { state, runRound } = await restore({ connected: false });
+  const checked = () => state.snapshot(MachineRestoreCheck).map(({ metadata }) => metadata.id);
+  deepStrictEqual(checked(), ["m", "switched-off"]);
+  await state.destroy(refOf(MachineSetNode, "m"));
+  await runRound();
+  deepStrictEqual(checked(), ["switched-off"]);
 });

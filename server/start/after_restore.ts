@@ -9,14 +9,11 @@
 import { existsSync } from "node:fs";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { readRestoreNotes, restoreMarkerOf } from "../../lib/cosi/store/backup/restore.ts";
-import {
-  beginRestoreChecks,
-  type RestoreCheckOptions,
-  restoreCheckReconciler,
-} from "../restore/restore_checks.ts";
+import { beginRestoreChecks, restoreCheckReconciler } from "../restore/restore_checks.ts";
 import { applyRevocations } from "../restore/revocations.ts";
 import { type Context, startReconcilers, untilStored } from "./context.ts";
 import { stateFileOf } from "./store.ts";
+import type { RestoreCheckOptions } from "../restore/read_back.ts";
 
 /** Whether "batuta state restore" has left work for this start. */
 export function hasRestoreMarker({ config }: Context): boolean {

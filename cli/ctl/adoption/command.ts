@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Declares `batuta ctl cluster adopt`. @module */
+/** Declares `batuta ctl cluster adopt` and `readopt`. @module */
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { collect } from "../../repeated_option.ts";
-import { dryRunOption, yesOption } from "../options.ts";
+import { dryRunOption, serverCommand, yesOption } from "../options.ts";
 import { waitingCommand } from "../wait_options.ts";
 
 /** The command `adopt`. */
@@ -44,4 +44,22 @@ export function adoptCommand(): CommandUnknownOpts {
     .addOption(dryRunOption())
     .addOption(yesOption())
     .action(async (options) => (await import("./run.ts")).runClusterAdopt(options));
+}
+
+/** The command `readopt`. */
+export function readoptCommand(): CommandUnknownOpts {
+  return serverCommand(
+    "readopt",
+    "after a server restore, take back the machines that joined since the backup",
+  )
+    .argument("<cluster>", "name of the cluster")
+    .argument("[machines...]", "take back only these machines")
+    .option("--set <name>", "machine set of the workers (default: the plan proposes one for each)")
+    .option("--install", "also confirm the installations that were pending in the backup")
+    .option("--forget-missing", "allow the removal of etcd members and Nodes that have no machine")
+    .addOption(dryRunOption())
+    .addOption(yesOption())
+    .action(async (cluster, machines, options) =>
+      (await import("./readopt.ts")).runClusterReadopt(cluster, machines, options)
+    );
 }

@@ -3,7 +3,7 @@
 /** Declares `batuta ctl cluster` and its subcommands. @module */
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
-import { adoptCommand } from "../adoption/command.ts";
+import { adoptCommand, readoptCommand } from "../adoption/command.ts";
 import { maintenanceCommands } from "../maintenance/command.ts";
 import {
   acceptRiskOption,
@@ -180,7 +180,7 @@ export function clusterCommand(): CommandUnknownOpts {
       defragmentCommand(),
       releaseCommand(),
     ]),
-    ...underHeading("Move in and out", [adoptCommand(), ...handoverCommands()]),
+    ...underHeading("Move in and out", [adoptCommand(), readoptCommand(), ...handoverCommands()]),
   ], formerCommands());
   return withShortHelp(group, {
     commands:

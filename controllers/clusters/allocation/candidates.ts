@@ -43,6 +43,7 @@ import { MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
 import { DOMAIN_SOURCES } from "../../shared/failure_domains.ts";
+import { MachineRestoreCheck } from "../../../resources/backup/restore_check.ts";
 
 /**
  * The resource types that the search reads. Machines change too often to trigger a reconcile of
@@ -56,6 +57,7 @@ export const CANDIDATE_INPUTS = {
     Link,
     MachineClass,
     MachineRequest,
+    MachineRestoreCheck,
     MachineSet,
     MachineSetAllocation,
     MachineSetNode,
@@ -166,6 +168,7 @@ export async function whyNotFree(
   if (node !== undefined) {
     return node.labels[LABEL_MACHINE_SET] === set ? "in this set" : "in another set";
   }
+  if (await reader.find(MachineRestoreCheck, id)) return "not known to be free since the restore";
   const madeFor = labels[LABEL_MACHINE_REQUEST_SET];
   if (madeFor && madeFor !== set && await reader.find(MachineSet, madeFor) !== undefined) {
     return "made for another set";

@@ -41,7 +41,7 @@ import {
 } from "../../../resources/labels.ts";
 import { MachineClass, MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { findHold } from "../../../resources/maintenance/hold.ts";
+import { findHold, findRestoreHold } from "../../../resources/maintenance/hold.ts";
 import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
 import { clusterLockOf } from "../../safety/guards/slot_state.ts";
 import { readDomains } from "../../shared/failure_domains.ts";
@@ -64,6 +64,9 @@ import { ClusterMachineConfigStatus } from "../../../resources/config/machine_co
 import { wasConfigured } from "../../config/install/installation_plan.ts";
 import { isRemovalCancelable } from "../../../resources/cluster/node_removal.ts";
 import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
+import { BackupReason } from "../../../resources/reasons/backup.ts";
 
 const INPUTS = {
   classes: unread(every(MachineClass)),
@@ -75,6 +78,7 @@ const INPUTS = {
   version: unread(parent(ClusterConfigVersion, LABEL_CLUSTER)),
   cluster: parent(Cluster, LABEL_CLUSTER),
   maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
+  restore: parent(RestoreCheck, LABEL_CLUSTER),
   recovery: parent(EtcdRecoveryStatus, LABEL_CLUSTER),
   bootstrap: parent(ClusterBootstrapStatus, LABEL_CLUSTER),
   removals: lookup(ClusterMachineConfigStatus, NodeForceDestroyRequest),
@@ -137,7 +141,8 @@ async function gatherAllocationFacts(
     listed,
     await readDomains(reader, set.metadata.labels[LABEL_CLUSTER] ?? "", listed),
   );
-  const lock = clusterLockOf(cluster?.metadata) ?? recoveryLockOf(inputs.recovery);
+  const lock = clusterLockOf(cluster?.metadata) ?? recoveryLockOf(inputs.recovery) ??
+    findRestoreLock(inputs);
   const demand = await findDemand(set, reader);
   const count = lock === undefined ? countMissing(set, members) : 0;
   const writtenMs = await lastWrittenMs(set, members, reader);
@@ -170,6 +175,13 @@ async function gatherAllocationFacts(
     hasEtcd: bootstrap?.spec.bootstrapped === true,
     starter: bootstrap?.spec.bootstrapped === false ? bootstrap.spec.etcdMachines[0] : undefined,
   };
+}
+
+/** A vacancy in a restored state may belong to a machine that has joined since the backup. */
+function findRestoreLock({ restore, maintenance }: FactsOf<typeof INPUTS>): Reason | undefined {
+  return restore?.spec.unlisted.length
+    ? BackupReason.MembersNotReadopted(restore.metadata.id, restore.spec.unlisted)
+    : findRestoreHold(restore?.spec, maintenance?.spec, "");
 }
 
 async function readRemovals(

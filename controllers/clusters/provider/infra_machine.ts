@@ -52,6 +52,7 @@ import { ProviderReason } from "../../../resources/reasons/provider.ts";
 import type { TeardownPort } from "../../shared/teardown_port.ts";
 import { membershipLabels, originLabels } from "../../machines/inventory/provider_labels.ts";
 import { allocationKey } from "../../machines/inventory/static_machine.ts";
+import { MachineRestoreCheck } from "../../../resources/backup/restore_check.ts";
 
 const NODE = one(MachineSetNode);
 
@@ -63,6 +64,7 @@ const INPUTS = {
   snapshot: one(MachineStatusSnapshot),
   token: one(NodeUniqueToken),
   node: NODE,
+  restoreCheck: one(MachineRestoreCheck),
   member: one(ClusterMachine),
   installation: one(MachineInstallation),
   applied: one(ClusterMachineConfigStatus),
@@ -98,7 +100,10 @@ function planInfraMachine(
   const { current, config, report, node, member, token } = facts;
   const before = current?.metadata.annotations ?? {};
   const [had, asking] = [before[ANNOTATION_TAKEN_BY], node && allocationKey(node.metadata)];
-  const isReleased = had !== undefined && member === undefined && had !== asking;
+  // After a restore, the machine may run in a cluster that does not list it.
+  const isUnconfirmed = facts.restoreCheck !== undefined;
+  const hasLeft = had !== undefined && member === undefined && had !== asking;
+  const isReleased = hasLeft && !isUnconfirmed;
   const answer = String(report?.metadata.version ?? 0);
   const isUnanswered = isReleased || before[ANNOTATION_STATUS_BEFORE_WIPE] === answer;
   const isKept = member !== undefined || had !== undefined && !isReleased;
@@ -120,7 +125,7 @@ function planInfraMachine(
       extraKernelArgs,
       // A provider power-cycles the machine on any change of this ID, even to empty.
       requestedRebootId: requestedRebootId || current?.spec.requestedRebootId || "",
-      cordoned,
+      cordoned: cordoned || isUnconfirmed,
       powerOffRequestId: powerOffRequestId === ended ? "" : powerOffRequestId,
       preferredPowerState: powerOf(facts),
       clusterTalosVersion: isTaken

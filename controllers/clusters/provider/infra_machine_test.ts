@@ -19,6 +19,7 @@ import {
   InfraMachineStatus,
 } from "../../../resources/provider/infra_machine.ts";
 import { infraMachineController } from "./infra_machine.ts";
+import { MachineRestoreCheck } from "../../../resources/backup/restore_check.ts";
 
 const ACCEPTED = { acceptanceStatus: InfraMachineConfigSpec_AcceptanceStatus.ACCEPTED };
 
@@ -103,4 +104,19 @@ Deno.test("an acceptance stored by an earlier release does not wipe a cluster me
   await harness.destroy(MachineSetNode, "m");
   await harness.destroy(ClusterMachine, "m");
   strictEqual((await told(harness)).acceptanceStatus, ACCEPTED.acceptanceStatus);
+});
+
+Deno.test("a machine that moves to its real cluster after a restore is not wiped", async () => {
+  await using harness = await start();
+  await harness.create(InfraMachineConfig, "m", ACCEPTED);
+  await take(harness, "a");
+  deepStrictEqual((await told(harness)).place, ["a", ""]);
+  await harness.create(MachineRestoreCheck, "m", {});
+  await harness.destroy(MachineSetNode, "m");
+  strictEqual((await told(harness)).cordoned, true);
+  await take(harness, "b");
+  await harness.create(ClusterMachine, "m", {}, { labels: { [LABEL_CLUSTER]: "b" } });
+  await harness.destroy(MachineRestoreCheck, "m");
+  const { place, cordoned } = await told(harness);
+  deepStrictEqual([place, cordoned], [["b", ""], false]);
 });

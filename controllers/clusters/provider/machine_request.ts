@@ -24,7 +24,7 @@ import {
   unread,
 } from "../../../lib/cosi/inputs.ts";
 import type { Desired, PlanMany } from "../../../lib/cosi/plan.ts";
-import type { Resource } from "../../../lib/cosi/resource.ts";
+import { instantMs, type Metadata, type Resource } from "../../../lib/cosi/resource.ts";
 import { MachineRequestStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
@@ -45,6 +45,7 @@ import { ProviderReason } from "../../../resources/reasons/provider.ts";
 import { membershipLabels } from "../../machines/inventory/provider_labels.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineRestoreCheck, RestoreCheck } from "../../../resources/backup/restore_check.ts";
 
 type RequestSet = Resource<typeof MachineRequestSet>;
 
@@ -52,6 +53,8 @@ const INPUTS = {
   requests: quiet(many(MachineRequest, LABEL_MACHINE_REQUEST_SET)),
   statuses: quiet(many(MachineRequestStatus, LABEL_MACHINE_REQUEST_SET)),
   machines: many(InfraMachineRegistration, LABEL_MACHINE_REQUEST_SET),
+  restores: every(RestoreCheck),
+  unconfirmed: unread(every(MachineRestoreCheck)),
   nodes: lookup(MachineSetNode, ClusterMachine),
   secret: named(ProviderJoinConfig, ({ spec }: RequestSet) => spec.providerId),
   secrets: unread(every(ProviderJoinConfig)),
@@ -71,6 +74,8 @@ const PROGRESS_ORDER = [
 interface RequestProgress {
   readonly request: Resource<typeof MachineRequest>;
   readonly progress: (typeof PROGRESS_ORDER)[number];
+  /** Its machine may run in a cluster, although the restored state does not say so. */
+  readonly isUnconfirmed: boolean;
 }
 
 interface RequestsFacts extends FactsOf<typeof INPUTS> {
@@ -99,12 +104,12 @@ export function machineRequestController(
         Math.abs(clock.nowMs() - Number(updated?.seconds ?? 0n) * 1000) < SETTLE_MS
       ),
     }),
-    plan: planMachineRequests,
+    plan: (set, facts) => keepUnconfirmed(planMachineRequests(set, facts), facts.running),
   });
 }
 
 async function gatherProgress(
-  { requests, statuses, machines }: FactsOf<typeof INPUTS>,
+  { requests, statuses, machines, restores }: FactsOf<typeof INPUTS>,
   reader: ReaderOf<typeof INPUTS>,
 ): Promise<RequestProgress[]> {
   const known = new Map<string | undefined, RequestProgress["progress"]>();
@@ -128,19 +133,38 @@ async function gatherProgress(
     const use = (["used", "leaving"] as const).find((each) => uses.includes(each));
     known.set(request, use ?? (LABEL_RELEASED in labels ? "released" : "joined"));
   }
+  const unconfirmed = new Map<string | undefined, boolean>();
+  for (const { metadata: { id, labels } } of machines) {
+    unconfirmed.set(
+      labels[LABEL_MACHINE_REQUEST],
+      await reader.find(MachineRestoreCheck, id) !== undefined,
+    );
+  }
+  // The machine of such a request may have joined after the backup.
+  const predatesRestore = ({ created }: Metadata): boolean =>
+    restores.some(({ metadata }) => instantMs(created) <= instantMs(metadata.created));
   return requests.filter(({ metadata }) => metadata.phase === "running" && metadata.owner !== "")
-    .map((request) => ({ request, progress: known.get(request.metadata.id) ?? "pending" }));
+    .map((request) => ({
+      request,
+      progress: known.get(request.metadata.id) ?? "pending",
+      isUnconfirmed: unconfirmed.get(request.metadata.id) ?? predatesRestore(request.metadata),
+    }));
 }
 
 function planMachineRequests(
   set: RequestSet,
-  { running, salt, secret, isSettling }: RequestsFacts,
+  { running, requests, machines, salt, secret, isSettling }: RequestsFacts,
 ): PlanMany<typeof MachineRequest> {
   const { $typeName: _, providerId, machineCount: size, ...fields } = set.spec;
   const spec = create(MachineRequest.schema, fields);
   const isOfMachineSet = set.metadata.owner !== "";
+  // A restored state lacks the request of a machine that was made after its backup.
+  const requested = new Set<string | undefined>(requests.map(({ metadata }) => metadata.id));
+  const withoutRequest = machines.filter(({ metadata: { labels } }) =>
+    labels[LABEL_REQUEST_IN_USE] === "" && !requested.has(labels[LABEL_MACHINE_REQUEST])
+  );
   // A removal that can be canceled keeps its request, while the machine set gets another machine.
-  const machineCount = size +
+  const machineCount = Math.max(0, size - withoutRequest.length) +
     running.filter(({ progress }) => isOfMachineSet && progress === "leaving").length;
   const useful = running.filter(({ request, progress }) => {
     if (progress === "released") return !isOfMachineSet;
@@ -189,6 +213,21 @@ function planMachineRequests(
     if (!outputs.has(id)) outputs.set(id, { spec, labels });
   }
   return { kind: "write", outputs };
+}
+
+/** A surplus request stays until its machine has answered a restored server, but fills no place. */
+function keepUnconfirmed(
+  plan: PlanMany<typeof MachineRequest>,
+  running: readonly RequestProgress[],
+): PlanMany<typeof MachineRequest> {
+  if (plan.kind !== "write") return plan;
+  const outputs = new Map(plan.outputs);
+  for (
+    const { request: { metadata: { id, labels, annotations }, spec }, isUnconfirmed } of running
+  ) {
+    if (isUnconfirmed) outputs.set(id, { spec, labels, annotations });
+  }
+  return { ...plan, outputs };
 }
 
 function isInCluster(progress: RequestProgress["progress"]): boolean {

@@ -20,6 +20,7 @@ import { machineRequestController } from "./machine_request.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { registrationController } from "./registration.ts";
+import { MachineRestoreCheck, RestoreCheck } from "../../../resources/backup/restore_check.ts";
 
 const ORDER = { providerId: "p", talosVersion: "1.12.11" };
 const SET = `Pool_${"x".repeat(70)}`;
@@ -138,4 +139,17 @@ Deno.test("a leaving machine keeps its request until its removal is irreversible
   deepStrictEqual(await running(harness), [request]);
   await harness.teardown(ClusterMachine, "m");
   deepStrictEqual(await running(harness), []);
+});
+
+Deno.test("after a restore, a surplus machine is destroyed only when it has answered", async () => {
+  await using run = await start();
+  const { harness, joined, used } = run;
+  await harness.create(RestoreCheck, "one", {});
+  await harness.create(MachineRestoreCheck, joined, {});
+  await harness.update(MachineRequestSet, SET, { ...ORDER, machineCount: 1 });
+  strictEqual((await running(harness)).length, 4);
+  await harness.destroy(RestoreCheck, "one");
+  deepStrictEqual(await running(harness), [joined, used]);
+  await harness.destroy(MachineRestoreCheck, joined);
+  deepStrictEqual(await running(harness), [used]);
 });

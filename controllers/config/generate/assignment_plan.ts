@@ -20,7 +20,7 @@ import {
   type StateView,
 } from "../../../lib/cosi/typed.ts";
 import { addressesOf, parseAddressPool, placeInPool } from "../../../lib/lang/address_pool.ts";
-import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
+import { MachineRestoreCheck, RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
@@ -54,6 +54,7 @@ import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maint
 import { findRestoreHold } from "../../../resources/maintenance/hold.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
+import { MachineRestoreCheckSpec_Answer as Answer } from "../../../proto/gen/batuta/durability_pb.ts";
 
 type Member = Resource<typeof ClusterMachine>;
 type Spec = Content<typeof MachineAssignment>["spec"];
@@ -100,6 +101,7 @@ export function planAssignment(state: StateView, id: string): Spec | undefined {
 function runsConfiguration(state: StateView, { metadata: { id, labels } }: Member): boolean {
   const status = peekResource(state, ClusterMachineConfigStatus, id)?.spec;
   return Boolean(status?.clusterMachineConfigSha256 || status?.applyingSha256) ||
+    peekResource(state, MachineRestoreCheck, id)?.spec.answer === Answer.MEMBER ||
     isImporting(peekResource(state, Cluster, labels[LABEL_CLUSTER] ?? "")?.metadata);
 }
 
@@ -118,10 +120,6 @@ function choose(state: StateView, member: Member, name: string, own: string[]): 
       "its machine set has no pattern or pool for it",
     );
   }
-  // The restored state does not know the values that were assigned after its backup.
-  const check = peekResource(state, RestoreCheck, cluster)?.spec;
-  const hold = findRestoreHold(check, peekResource(state, ClusterMaintenance, cluster)?.spec, id);
-  if (hold !== undefined) return hold;
   if (runsConfiguration(state, member)) {
     const status = peekResource(state, MachineStatus, id)?.spec;
     const { hostname = "", addresses = [] } = !status?.maintenance && status?.network || {};
@@ -134,6 +132,10 @@ function choose(state: StateView, member: Member, name: string, own: string[]): 
     const kept = at("range") ?? at("subnet");
     if (kept !== undefined) return kept;
   }
+  // The restored state does not know the values that were assigned after its backup.
+  const check = peekResource(state, RestoreCheck, cluster)?.spec;
+  const hold = findRestoreHold(check, peekResource(state, ClusterMaintenance, cluster)?.spec, id);
+  if (hold !== undefined) return hold;
   const taken = takenBesides(state, member).union(new Set(own.map(keyOf)));
   if (name !== HOSTNAME) {
     return addressesOf(pool).find((each) => !taken.has(keyOf(each))) ??

@@ -108,6 +108,14 @@ export function wasConfigured(
   return Boolean(told?.spec.clusterMachineConfigSha256 || told?.spec.applyingSha256);
 }
 
+/** Whether the machine has accepted a configuration, and no installation is left to do or retry. */
+export function wasInstalled(
+  told: Resource<typeof ClusterMachineConfigStatus> | undefined,
+  installation: Resource<typeof MachineInstallation> | undefined,
+): boolean {
+  return Boolean(told?.spec.clusterMachineConfigSha256) && installation?.spec.systemDisk !== "";
+}
+
 /** Why an installation that has failed is not finished; absent if it has not failed. */
 export function installationFailure(
   { error = "", wipedInBoot, installingInBoot }: Omit<Progress, "$typeName" | "retryAt">,

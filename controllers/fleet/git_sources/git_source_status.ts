@@ -159,7 +159,10 @@ async function observe(
   if (held) return { ...revision, reason: GitSourceReason.GitHeldAfterRestore(held.metadata.id) };
   return {
     ...revision,
-    ...await compare(ports, source, { ...revision, commit, definitions }, before, signal),
+    ...await compare(ports, source, { ...revision, commit, definitions }, {
+      ...before,
+      isRestored: before.isRestored || restores.length > 0,
+    }, signal),
   };
 }
 
@@ -171,7 +174,7 @@ async function compare(
     commit: string;
     definitions: readonly Definition[];
   },
-  { patches: records }: SyncFacts["before"],
+  { patches: records, isRestored }: SyncFacts["before"],
   signal: AbortSignal,
 ): Promise<Pick<Observation, "review" | "upgrade" | "patches">> {
   const { metadata: { id: name }, spec } = source;
@@ -182,7 +185,8 @@ async function compare(
   );
   const differences = await findDifferences(ports, name, upgrades.definitions, doubts);
   upgrades.checkCurrent();
-  const permission = { ...spec, ...requestsOf(ports.requests, name), commit };
+  const allowDestructive = spec.allowDestructive && !isRestored;
+  const permission = { ...spec, ...requestsOf(ports.requests, name), commit, allowDestructive };
   const actor = actorOf(ports, source, signal, commit);
   const sync = { state: ports.state, name, spec, commit, definitions, patches: records };
   const { patches, ...staged } = stagePatches(sync, differences);
@@ -240,7 +244,8 @@ export function gitSourceStatusController(ports: GitSourcePorts): Controller {
           reason: GitSourceReason.GitSyncInterrupted(failureOf(error, signal)),
         }));
     },
-    plan: ({ spec }, facts) => planSourceSync(spec, facts),
+    plan: ({ spec }, facts) =>
+      planSourceSync(spec, { ...facts, hasRestoreCheck: facts.restores.length > 0 }),
     act: async (source, action: SyncAction, { facts, signal }) => {
       const actor = actorOf(ports, source, signal, facts.commit);
       const failure = await applyReview(ports, action.review, actor).catch((error) =>

@@ -34,6 +34,7 @@ import type { UpgradePlan } from "./upgrades.ts";
 export interface SyncFacts extends Revision {
   readonly before: GitSourceStatusSpec;
   readonly nowMs: number;
+  readonly hasRestoreCheck?: boolean;
   readonly review?: Review;
   readonly upgrade?: UpgradePlan;
   readonly patches?: readonly GitClusterPatches[];
@@ -96,7 +97,7 @@ export function problemFields(
 /** The status once the allowed changes are written. */
 function resultOf(
   review: Review,
-  { before, commit = "", nowMs, upgrade }: SyncFacts,
+  { before, commit = "", nowMs, upgrade, hasRestoreCheck = false }: SyncFacts,
 ): [Reason | undefined, Fields] {
   const { differences, allowed } = review;
   const listed = new Map(before.inventory.map((each) => [keyOf(each), each]));
@@ -131,7 +132,7 @@ function resultOf(
     pendingDiffs,
     destructive: [...new Set(holds.flatMap(({ destructive = [] }) => destructive))],
     confirmation: confirmationOf(held),
-    ...reason === undefined && { appliedCommit: commit },
+    ...reason === undefined && { appliedCommit: commit, isRestored: hasRestoreCheck },
     ...allowed.length > 0 && { appliedMs: nowMs },
     ...drift.length > 0 && { drift, driftDiffs, driftMs: nowMs },
   }];
@@ -158,6 +159,7 @@ export function planSourceSync(
   const { stagedUpgrade, stagedClusters } = facts.upgrade?.delegation ?? before;
   const patches = [...facts.patches ?? before.patches];
   const kept = {
+    isRestored: before.isRestored || facts.hasRestoreCheck === true,
     ...{ commit, appliedCommit, appliedMs, inventory, drift, driftDiffs, driftMs },
     ...{ stagedUpgrade, stagedClusters, patches, ignored: shortened(facts.ignored ?? []) },
   };

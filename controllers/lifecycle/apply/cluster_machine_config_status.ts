@@ -19,7 +19,7 @@ import {
   readInputs,
   unread,
 } from "../../../lib/cosi/inputs.ts";
-import type { Plan } from "../../../lib/cosi/plan.ts";
+import { type Plan, wait } from "../../../lib/cosi/plan.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import {
@@ -70,7 +70,11 @@ import {
   INSTALL_RISK_SOURCES,
 } from "../../safety/risk/image_change.ts";
 import { ENCRYPTION_SOURCES, findEncryptionRisk } from "../install/encryption_gate.ts";
-import { type GateFacts, planInstalled } from "../install/installation_gate.ts";
+import {
+  type GateFacts,
+  planInstalled,
+  RESTORED_INSTALL_HOLD,
+} from "../install/installation_gate.ts";
 import { isTrialInEffect, type TrialAnswer } from "./trial_plan.ts";
 import {
   createHealthGate,
@@ -115,6 +119,7 @@ import {
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { type AddressFacts, updateAddresses, withAddressUpdate } from "./address_update.ts";
 import { CONTROL_PLANE_ADDRESSES } from "../../config/generate/worker_route.ts";
+import { wasInstalled } from "../../config/install/installation_plan.ts";
 
 /** The Talos calls of this controller. */
 export type ConfigPort =
@@ -141,6 +146,7 @@ const INPUTS = {
   cluster: derived({ found: parent(Cluster, LABEL_CLUSTER) }, ({ found }) => found?.metadata),
   installation: one(MachineInstallation),
   contract: quiet(parent(ClusterConfigVersion, LABEL_CLUSTER)),
+  restoredInstallHold: RESTORED_INSTALL_HOLD,
   installDisk: INSTALL_DISK_SOURCES,
   leaving: unread(group(REMOVAL_INPUTS)),
   live: LIVE_STATUS,
@@ -262,6 +268,9 @@ export function planClusterMachineConfigStatus(
   if (facts.removal !== undefined) return planRemoval(machine, facts, facts.removal);
   if (facts.current?.spec.removal !== undefined) {
     return { ...kept(machine, facts.current, { removal: undefined }), retryAfterMs: 0 };
+  }
+  if (facts.restoredInstallHold && !wasInstalled(facts.current, facts.installation)) {
+    return wait(facts.restoredInstallHold);
   }
   const plan = planImport(machine, facts) ?? planRunningConfig(machine, facts) ??
     planDrift(machine, facts) ??

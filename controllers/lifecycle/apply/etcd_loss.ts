@@ -24,8 +24,12 @@ import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import type { ConfigStatusFacts } from "../config_facts.ts";
 import { isEtcdMember } from "../../safety/etcd/etcd_health.ts";
 import type { ReturnFacts } from "../../safety/gate/return_plan.ts";
+import type { RestoreCheckSpec } from "../../../proto/gen/batuta/durability_pb.ts";
+import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
+import { BackupReason } from "../../../resources/reasons/backup.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 
-const INPUTS = { sources: lookup(ClusterMachineStatus, EtcdBackupStatus) };
+const INPUTS = { sources: lookup(ClusterMachineStatus, EtcdBackupStatus, RestoreCheck) };
 
 /** Lets a `gather` call {@linkcode findEtcdLoss}. */
 export const ETCD_LOSS_SOURCES = INPUTS.sources;
@@ -34,6 +38,8 @@ export const ETCD_LOSS_SOURCES = INPUTS.sources;
 export interface EtcdLoss {
   /** The time of the last backup; absent if none is known. */
   readonly lastBackup: string | undefined;
+  /** Set if a control plane that a restored state does not list may have the data. */
+  readonly doubt?: Reason | undefined;
 }
 
 /** Reads nothing unless the machine is a control plane in maintenance mode. */
@@ -52,7 +58,22 @@ export async function findEtcdLoss(
   );
   if (mayHaveData) return undefined;
   const time = (await reader.find(EtcdBackupStatus, cluster))?.spec.lastBackupTime;
-  return { lastBackup: time && timestampDate(time).toISOString() };
+  const check = (await reader.find(RestoreCheck, cluster))?.spec;
+  return {
+    lastBackup: time && timestampDate(time).toISOString(),
+    ...check && { doubt: findDoubt(cluster, check) },
+  };
+}
+
+function findDoubt(
+  cluster: string,
+  { unlisted, pending, etcdMembers }: RestoreCheckSpec,
+): Reason | undefined {
+  if (unlisted.length > 0) return BackupReason.MembersNotReadopted(cluster, unlisted);
+  if (!etcdMembers?.isListed || etcdMembers.unknown.length > 0) {
+    return BackupReason.EtcdNotFoundAfterRestore(cluster);
+  }
+  return pending.length > 0 ? RolloutReason.WaitingForRestoreCheck() : undefined;
 }
 
 /** Reports a machine that was configured, but is in maintenance mode in a later boot. */
@@ -67,7 +88,7 @@ export function lostConfig(
   if (!isLost) return {};
   const waiting = etcdLoss === undefined
     ? ConfigReason.ConfigLost()
-    : EtcdReason.EtcdDataLost(etcdLoss.lastBackup);
+    : etcdLoss.doubt ?? EtcdReason.EtcdDataLost(etcdLoss.lastBackup);
   // The other control planes and the backups trigger no reconciliation of this machine.
   return slotState.joinsEtcd ? { waiting, retryAfterMs: 10_000 } : { waiting };
 }

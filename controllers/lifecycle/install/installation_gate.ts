@@ -8,7 +8,7 @@
  */
 
 import type { Reason } from "../../../lib/base/reason.ts";
-import type { Found } from "../../../lib/cosi/inputs.ts";
+import { derived, type Found, one } from "../../../lib/cosi/inputs.ts";
 import { type Plan, wait } from "../../../lib/cosi/plan.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
@@ -26,6 +26,16 @@ import {
   systemDiskOf,
   wasConfigured,
 } from "../../config/install/installation_plan.ts";
+import {
+  installationHoldOf,
+  MachineRestoreCheck,
+} from "../../../resources/backup/restore_check.ts";
+
+/** Why a restored server does not install a machine, or give it its first configuration. */
+export const RESTORED_INSTALL_HOLD = derived(
+  { check: one(MachineRestoreCheck) },
+  ({ check }, { metadata }) => check && installationHoldOf(check.spec, metadata),
+);
 
 /** The installation state, in addition to the inputs of the configuration. */
 export interface GateFacts extends ConfigStatusFacts {
@@ -35,6 +45,7 @@ export interface GateFacts extends ConfigStatusFacts {
   readonly encryptionRisk?: Reason | undefined;
   /** Set if the install disk or the installer image holds the installation back. */
   readonly installHold?: Reason | undefined;
+  readonly restoredInstallHold?: Reason | undefined;
   /** Set for a new control plane while another one is joining etcd. */
   readonly etcdJoinWait?: Reason | undefined;
 }

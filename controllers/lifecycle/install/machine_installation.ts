@@ -41,6 +41,7 @@ import { imageOfMachine, type InstallImageSource } from "../../config/install/in
 import { afterFailure, planMachineInstallation } from "../../config/install/installation_plan.ts";
 import { clear } from "../../safety/guards/guards.ts";
 import { createDiskCheck, findDiskHold, INSTALL_DISK_SOURCES } from "./install_disk_check.ts";
+import { RESTORED_INSTALL_HOLD } from "./installation_gate.ts";
 
 /** The Talos calls of an installation. */
 export type InstallPort = Pick<TalosApi, "readDisks" | "install" | "reboot">;
@@ -76,6 +77,7 @@ function inputsOf(installImages: InstallImageSource, clock: Clock) {
         version && imageOfMachine(genOptions, version, installImages, settings),
     ),
     lock: CLUSTER_LOCK,
+    restoredInstallHold: RESTORED_INSTALL_HOLD,
     imageRisk: INSTALL_RISK_SOURCES,
     nodeToken: WRITTEN_NODE_TOKEN,
     live: LIVE_STATUS,
@@ -102,7 +104,7 @@ export function machineInstallationController(
     actTimeoutMs: ACT_TIMEOUT_MS,
     gather: async (machine, reader, { inputs, signal }) => ({
       checkDisk: createDiskCheck(talos, machine, reader),
-      installHold: await findDiskHold(machine, inputs.live, reader) ??
+      installHold: inputs.restoredInstallHold ?? await findDiskHold(machine, inputs.live, reader) ??
         await checkImage(machine, inputs.live, reader, signal),
       readLock: () => readInputs({ lock: CLUSTER_LOCK }, machine, reader),
     }),

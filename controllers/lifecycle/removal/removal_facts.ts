@@ -69,9 +69,11 @@ import {
 import { HAS_HEALTH_CHECKS } from "../../safety/guards/policy.ts";
 import { listConnected } from "../../safety/etcd/survey.ts";
 import { findWorkersBehind, WORKER_SOURCES, type WorkersBehind } from "./workers_behind.ts";
+import { isUnlisted, MachineRestoreCheck } from "../../../resources/backup/restore_check.ts";
 
 /** Inputs that are read only for machines that are being removed. */
 export const REMOVAL_INPUTS = {
+  restoreCheck: one(MachineRestoreCheck),
   forced: one(NodeForceDestroyRequest),
   cluster: quiet(parent(Cluster, LABEL_CLUSTER)),
   set: quiet(parent(MachineSet, LABEL_MACHINE_SET)),
@@ -99,7 +101,7 @@ export interface RemovalFacts {
   readonly isObserved: boolean;
   /** The user has forced the removal with a NodeForceDestroyRequest. */
   readonly isForced: boolean;
-  /** The cluster leaves this server and keeps running, so the machine must not be touched. */
+  /** The machine must not be touched: its cluster leaves this server, or it runs in another role. */
   readonly isDetached?: boolean;
   /** The whole cluster or control plane is being deleted, so no drain or etcd removal is needed. */
   readonly isClusterLeaving: boolean;
@@ -183,7 +185,7 @@ export async function gatherRemovalFacts(
 ): Promise<RemovalFacts> {
   const { labels } = machine.metadata;
   const clusterId = labels[LABEL_CLUSTER] ?? "";
-  const { forced, cluster, set, session, identity, hasChecks, request, isObserved } =
+  const { restoreCheck, forced, cluster, set, session, identity, hasChecks, request, isObserved } =
     await readInputs(
       REMOVAL_INPUTS,
       machine,
@@ -207,6 +209,9 @@ export async function gatherRemovalFacts(
     node,
     ...membership,
   });
+  const isClusterDetached = cluster === undefined
+    ? current?.spec.importCheck !== undefined
+    : isDetaching(cluster.metadata);
   return {
     check: step > RemovalStep.RESET
       ? UNCHECKED
@@ -221,9 +226,7 @@ export async function gatherRemovalFacts(
     nowMs: ports.clock.nowMs(),
     isObserved,
     isForced: forced !== undefined,
-    isDetached: cluster === undefined
-      ? current?.spec.importCheck !== undefined
-      : isDetaching(cluster.metadata),
+    isDetached: isClusterDetached || isUnlisted(restoreCheck?.spec, machine.metadata),
     isClusterLeaving,
     isAuthenticated: session?.spec.connected === true && LABEL_CLUSTER in session.metadata.labels &&
       session.spec.boot === boot,

@@ -25,6 +25,8 @@ import { isMemberAt, memberHex, type Survey } from "./survey.ts";
 import { findQuorumRisk } from "./quorum.ts";
 import { JOINING_MS, PROOF_MS } from "../timers.ts";
 import { lostPeerAddresses } from "./peer_addresses.ts";
+import type { RestoredNames } from "../../../proto/gen/batuta/durability_pb.ts";
+import { isUnknownSinceRestore } from "../../../resources/backup/restore_check.ts";
 
 /** A control plane of the cluster, including one that is being removed. */
 export interface AuditedMachine {
@@ -46,6 +48,8 @@ export interface AuditFacts {
   readonly current: Resource<typeof EtcdRoster> | undefined;
   /** Why the cluster must not be changed: a lock, a restore or a pause. */
   readonly lock: string | undefined;
+  /** Set during the check after a restore of the server. */
+  readonly restored?: RestoredNames | undefined;
   readonly nowMs: number;
 }
 
@@ -123,7 +127,7 @@ function ownedBy({ id, sinceMs }: AuditedMachine) {
 function entryOf(
   member: EtcdMember,
   survey: Survey,
-  { machines, current, lock, nowMs }: AuditFacts,
+  { machines, current, lock, restored, nowMs }: AuditFacts,
 ): EtcdRosterMember {
   const { hostname, isLearner } = member;
   const [id, peerUrls] = [memberHex(member.id), [...member.peerUrls]];
@@ -137,6 +141,9 @@ function entryOf(
     entry.machineSince = before.machineSince;
   }
   const blocker = whyNotProven(member, entry, machines) ??
+    (isUnknownSinceRestore(restored, id)
+      ? "its machine may have joined after the server's backup"
+      : undefined) ??
     findQuorumRisk(survey, { removes: member })?.message ??
     lock;
   if (blocker !== undefined) return { ...entry, reason: `it is not removed, because ${blocker}` };

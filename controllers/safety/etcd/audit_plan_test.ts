@@ -8,6 +8,7 @@ import { JOINING_MS, PROOF_MS } from "../timers.ts";
 import { type AuditedMachine, type AuditFacts, planAudit } from "./audit_plan.ts";
 import { memberHex, surveyEtcd } from "./survey.ts";
 import { fakeEtcd, fakeTarget } from "./testing.ts";
+import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 
 const ZERO = timestampFromMs(0);
 const DUE = { nowMs: PROOF_MS.unknown };
@@ -73,4 +74,13 @@ Deno.test("an unreachable etcd starts the proof again", async () => {
   const { action, spec } = await audit("c", {}, { ...DUE, survey: "No answer" });
   deepStrictEqual([action, spec.error, spec.members?.length], [undefined, "No answer", 3]);
   ok(spec.members?.every(({ straySince }) => straySince === undefined));
+});
+
+Deno.test("a restored server removes only a member that it knows", async () => {
+  for (const [known, expected] of [[1n, undefined], [3n, 3n]] as const) {
+    const restored =
+      fakeResource(RestoreCheck, "c", { etcdMembers: { known: [memberHex(known)] } }).spec
+        .etcdMembers;
+    strictEqual((await audit("c", {}, { ...DUE, restored })).action?.id, expected);
+  }
 });

@@ -48,6 +48,7 @@ import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { HOLD_INPUTS, type Holds, readHolds } from "../guards/holds.ts";
 import { findQuorumRisk } from "./quorum.ts";
 import { clear, findRefusal } from "../guards/guards.ts";
+import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 
 /** The inputs that are read only for control plane machine sets. */
 const AUDITED = {
@@ -123,6 +124,7 @@ async function gatherAudit(
     survey,
     current,
     holds,
+    restored: (await reader.find(RestoreCheck, clusterOf(set)))?.spec.etcdMembers,
     nowMs: clock.nowMs(),
     lock: findRefusal({ operation: "removeOrphan" }, await holds())?.message,
     machines: await Promise.all(

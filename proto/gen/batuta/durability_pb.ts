@@ -11,17 +11,23 @@
 // @generated from file batuta/durability.proto (package batuta, syntax proto3)
 /* eslint-disable */
 
-import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
-import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
+import type { GenEnum, GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
+import { enumDesc, fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Duration, Timestamp } from "@bufbuild/protobuf/wkt";
-import { file_google_protobuf_duration, file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
+import {
+  file_google_protobuf_duration,
+  file_google_protobuf_timestamp,
+} from "@bufbuild/protobuf/wkt";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file batuta/durability.proto.
  */
 export const file_batuta_durability: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvZHVyYWJpbGl0eS5wcm90bxIGYmF0dXRhIj8KE0Nsb2NrQ2hlY2twb2ludFNwZWMSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAixQEKEFJlc3RvcmVDaGVja1NwZWMSDwoHcGVuZGluZxgBIAMoCRITCgtkaWZmZXJlbmNlcxgCIAMoCRISCgpvd25zX3BhdXNlGAMgASgIEjQKBmVycm9ycxgEIAMoCzIkLmJhdHV0YS5SZXN0b3JlQ2hlY2tTcGVjLkVycm9yc0VudHJ5EhIKCmlzX3Jlc3VtZWQYBSABKAgaLQoLRXJyb3JzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJ6ChFFdGNkQmFja3VwS2V5U3BlYxIPCgdjbHVzdGVyGAEgASgJEhYKDmVuY3J5cHRpb25fa2V5GAIgASgMEg8KB3NlY3JldHMYAyABKAwSKwoHZGVsZXRlZBgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAinAIKEkRlbGV0ZWRDbHVzdGVyU3BlYxIPCgdjbHVzdGVyGAEgASgJEisKB2RlbGV0ZWQYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEisKB2V4cGlyZXMYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjIKB2JhY2t1cHMYBCADKAsyIS5iYXR1dGEuRGVsZXRlZENsdXN0ZXJTcGVjLkJhY2t1cBINCgVlcnJvchgFIAEoCRpYCgZCYWNrdXASEAoIc25hcHNob3QYASABKAkSLgoKY3JlYXRlZF9hdBgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDAoEc2l6ZRgDIAEoBCJjChNBY21lQ2VydGlmaWNhdGVTcGVjEhMKC2FjY291bnRfa2V5GAEgASgJEhUKDWRpcmVjdG9yeV91cmwYAiABKAkSEwoLY2VydGlmaWNhdGUYAyABKAkSCwoDa2V5GAQgASgJIioKF1NlcnZlckJhY2t1cFJlcXVlc3RTcGVjEg8KB3JlcXVlc3QYASABKAkiyAIKFlNlcnZlckJhY2t1cFN0YXR1c1NwZWMSKwoIaW50ZXJ2YWwYASABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SEAoIbG9jYXRpb24YAiABKAkSEgoKaXNfcnVubmluZxgDIAEoCBINCgVlcnJvchgEIAEoCRIPCgd3YXJuaW5nGAUgASgJEjQKEGxhc3RfYmFja3VwX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjcKE2xhc3RfYmFja3VwX2F0dGVtcHQYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhMKC2xhc3RfYmFja3VwGAggASgJEgwKBHNpemUYCSABKAQSGAoQaXNfb25fc3RhdGVfZGlzaxgKIAEoCBIPCgdyZXF1ZXN0GAsgASgJIpECChBTZXJ2ZXJCYWNrdXBQYXJ0EisKBGhlYWQYASABKAsyHS5iYXR1dGEuU2VydmVyQmFja3VwUGFydC5IZWFkEhEKCXJlc291cmNlcxgCIAMoDBolCgRGaWxlEgwKBG5hbWUYASABKAkSDwoHY29udGVudBgCIAEoDBqVAQoESGVhZBIPCgd2ZXJzaW9uGAEgASgJEhQKDHN0YXRlX2Zvcm1hdBgCIAEoDRINCgVjb3VudBgDIAEoDRIVCg1jb25maWd1cmF0aW9uGAQgASgJEiwKBWZpbGVzGAUgAygLMh0uYmF0dXRhLlNlcnZlckJhY2t1cFBhcnQuRmlsZRISCgpzdGF0ZV9rZXlzGAYgAygMYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
+  fileDesc(
+    "ChdiYXR1dGEvZHVyYWJpbGl0eS5wcm90bxIGYmF0dXRhIj8KE0Nsb2NrQ2hlY2twb2ludFNwZWMSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAi8QIKEFJlc3RvcmVDaGVja1NwZWMSDwoHcGVuZGluZxgBIAMoCRITCgtkaWZmZXJlbmNlcxgCIAMoCRISCgpvd25zX3BhdXNlGAMgASgIEjQKBmVycm9ycxgEIAMoCzIkLmJhdHV0YS5SZXN0b3JlQ2hlY2tTcGVjLkVycm9yc0VudHJ5EhIKCmlzX3Jlc3VtZWQYBSABKAgSEgoKdW5yZXNvbHZlZBgGIAMoCRIQCgh1bmxpc3RlZBgHIAMoCRIgChhoYXNfdW5saXN0ZWRfZXRjZF9tZW1iZXIYCCABKAgSKwoMZXRjZF9tZW1iZXJzGAkgASgLMhUuYmF0dXRhLlJlc3RvcmVkTmFtZXMSJAoFbm9kZXMYCiABKAsyFS5iYXR1dGEuUmVzdG9yZWROYW1lcxIPCgdjbHVzdGVyGAsgASgJGi0KC0Vycm9yc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiQgoNUmVzdG9yZWROYW1lcxINCgVrbm93bhgBIAMoCRIPCgd1bmtub3duGAIgAygJEhEKCWlzX2xpc3RlZBgDIAEoCCKTAgoXTWFjaGluZVJlc3RvcmVDaGVja1NwZWMSNgoGYW5zd2VyGAEgASgOMiYuYmF0dXRhLk1hY2hpbmVSZXN0b3JlQ2hlY2tTcGVjLkFuc3dlchIPCgdjbHVzdGVyGAIgASgJEhgKEGlzX2NvbnRyb2xfcGxhbmUYAyABKAgSFgoOZXRjZF9tZW1iZXJfaWQYBCABKAQSDQoFZXJyb3IYBSABKAkSEgoKYWxsb2NhdGlvbhgGIAEoCRIUCgxyZWFkb3B0X2ludG8YByABKAkiRAoGQW5zd2VyEggKBE5PTkUQABIPCgtNQUlOVEVOQU5DRRABEgoKBk1FTUJFUhACEhMKD1VOS05PV05fQ0xVU1RFUhADInoKEUV0Y2RCYWNrdXBLZXlTcGVjEg8KB2NsdXN0ZXIYASABKAkSFgoOZW5jcnlwdGlvbl9rZXkYAiABKAwSDwoHc2VjcmV0cxgDIAEoDBIrCgdkZWxldGVkGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCKcAgoSRGVsZXRlZENsdXN0ZXJTcGVjEg8KB2NsdXN0ZXIYASABKAkSKwoHZGVsZXRlZBgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKwoHZXhwaXJlcxgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMgoHYmFja3VwcxgEIAMoCzIhLmJhdHV0YS5EZWxldGVkQ2x1c3RlclNwZWMuQmFja3VwEg0KBWVycm9yGAUgASgJGlgKBkJhY2t1cBIQCghzbmFwc2hvdBgBIAEoCRIuCgpjcmVhdGVkX2F0GAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIMCgRzaXplGAMgASgEImMKE0FjbWVDZXJ0aWZpY2F0ZVNwZWMSEwoLYWNjb3VudF9rZXkYASABKAkSFQoNZGlyZWN0b3J5X3VybBgCIAEoCRITCgtjZXJ0aWZpY2F0ZRgDIAEoCRILCgNrZXkYBCABKAkiKgoXU2VydmVyQmFja3VwUmVxdWVzdFNwZWMSDwoHcmVxdWVzdBgBIAEoCSLIAgoWU2VydmVyQmFja3VwU3RhdHVzU3BlYxIrCghpbnRlcnZhbBgBIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIQCghsb2NhdGlvbhgCIAEoCRISCgppc19ydW5uaW5nGAMgASgIEg0KBWVycm9yGAQgASgJEg8KB3dhcm5pbmcYBSABKAkSNAoQbGFzdF9iYWNrdXBfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASNwoTbGFzdF9iYWNrdXBfYXR0ZW1wdBgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEwoLbGFzdF9iYWNrdXAYCCABKAkSDAoEc2l6ZRgJIAEoBBIYChBpc19vbl9zdGF0ZV9kaXNrGAogASgIEg8KB3JlcXVlc3QYCyABKAkikQIKEFNlcnZlckJhY2t1cFBhcnQSKwoEaGVhZBgBIAEoCzIdLmJhdHV0YS5TZXJ2ZXJCYWNrdXBQYXJ0LkhlYWQSEQoJcmVzb3VyY2VzGAIgAygMGiUKBEZpbGUSDAoEbmFtZRgBIAEoCRIPCgdjb250ZW50GAIgASgMGpUBCgRIZWFkEg8KB3ZlcnNpb24YASABKAkSFAoMc3RhdGVfZm9ybWF0GAIgASgNEg0KBWNvdW50GAMgASgNEhUKDWNvbmZpZ3VyYXRpb24YBCABKAkSLAoFZmlsZXMYBSADKAsyHS5iYXR1dGEuU2VydmVyQmFja3VwUGFydC5GaWxlEhIKCnN0YXRlX2tleXMYBiADKAxiBnByb3RvMw",
+    [file_google_protobuf_duration, file_google_protobuf_timestamp],
+  );
 
 /**
  * The last time that the server has confirmed.
@@ -82,6 +88,48 @@ export type RestoreCheckSpec = Message<"batuta.RestoreCheckSpec"> & {
    * @generated from field: bool is_resumed = 5;
    */
   isResumed: boolean;
+
+  /**
+   * Those of the differences that are derived again in each round. They outlast a resume.
+   *
+   * @generated from field: repeated string unresolved = 6;
+   */
+  unresolved: string[];
+
+  /**
+   * Machines that run in the cluster, but that no machine set of it lists in their role.
+   *
+   * @generated from field: repeated string unlisted = 7;
+   */
+  unlisted: string[];
+
+  /**
+   * One of those machines has an etcd member.
+   *
+   * @generated from field: bool has_unlisted_etcd_member = 8;
+   */
+  hasUnlistedEtcdMember: boolean;
+
+  /**
+   * The etcd members, by hexadecimal ID.
+   *
+   * @generated from field: batuta.RestoredNames etcd_members = 9;
+   */
+  etcdMembers?: RestoredNames | undefined;
+
+  /**
+   * The Kubernetes Nodes.
+   *
+   * @generated from field: batuta.RestoredNames nodes = 10;
+   */
+  nodes?: RestoredNames | undefined;
+
+  /**
+   * The name of the cluster.
+   *
+   * @generated from field: string cluster = 11;
+   */
+  cluster: string;
 };
 
 /**
@@ -90,6 +138,139 @@ export type RestoreCheckSpec = Message<"batuta.RestoreCheckSpec"> & {
  */
 export const RestoreCheckSpecSchema: GenMessage<RestoreCheckSpec> = /*@__PURE__*/
   messageDesc(file_batuta_durability, 1);
+
+/**
+ * The etcd members or the Nodes of a cluster, compared with a restored state.
+ *
+ * @generated from message batuta.RestoredNames
+ */
+export type RestoredNames = Message<"batuta.RestoredNames"> & {
+  /**
+   * Those that have had a machine, or that a user has given up. An audit removes no other.
+   *
+   * @generated from field: repeated string known = 1;
+   */
+  known: string[];
+
+  /**
+   * The others that the cluster has listed.
+   *
+   * @generated from field: repeated string unknown = 2;
+   */
+  unknown: string[];
+
+  /**
+   * The cluster has answered, or a user has given up waiting for that.
+   *
+   * @generated from field: bool is_listed = 3;
+   */
+  isListed: boolean;
+};
+
+/**
+ * Describes the message batuta.RestoredNames.
+ * Use `create(RestoredNamesSchema)` to create a new message.
+ */
+export const RestoredNamesSchema: GenMessage<RestoredNames> = /*@__PURE__*/
+  messageDesc(file_batuta_durability, 2);
+
+/**
+ * The answer of a machine after a restore of the server state.
+ *
+ * @generated from message batuta.MachineRestoreCheckSpec
+ */
+export type MachineRestoreCheckSpec = Message<"batuta.MachineRestoreCheckSpec"> & {
+  /**
+   * @generated from field: batuta.MachineRestoreCheckSpec.Answer answer = 1;
+   */
+  answer: MachineRestoreCheckSpec_Answer;
+
+  /**
+   * @generated from field: string cluster = 2;
+   */
+  cluster: string;
+
+  /**
+   * @generated from field: bool is_control_plane = 3;
+   */
+  isControlPlane: boolean;
+
+  /**
+   * 0 unless its etcd answers.
+   *
+   * @generated from field: uint64 etcd_member_id = 4;
+   */
+  etcdMemberId: bigint;
+
+  /**
+   * Why the last read failed.
+   *
+   * @generated from field: string error = 5;
+   */
+  error: string;
+
+  /**
+   * Identifies the MachineSetNode whose removal ends the check.
+   *
+   * @generated from field: string allocation = 6;
+   */
+  allocation: string;
+
+  /**
+   * The machine set into which a user takes the machine back.
+   *
+   * @generated from field: string readopt_into = 7;
+   */
+  readoptInto: string;
+};
+
+/**
+ * Describes the message batuta.MachineRestoreCheckSpec.
+ * Use `create(MachineRestoreCheckSpecSchema)` to create a new message.
+ */
+export const MachineRestoreCheckSpecSchema: GenMessage<MachineRestoreCheckSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_durability, 3);
+
+/**
+ * @generated from enum batuta.MachineRestoreCheckSpec.Answer
+ */
+export enum MachineRestoreCheckSpec_Answer {
+  /**
+   * The machine has not answered yet.
+   *
+   * @generated from enum value: NONE = 0;
+   */
+  NONE = 0,
+
+  /**
+   * It has no configuration.
+   *
+   * @generated from enum value: MAINTENANCE = 1;
+   */
+  MAINTENANCE = 1,
+
+  /**
+   * It runs in `cluster`.
+   *
+   * @generated from enum value: MEMBER = 2;
+   */
+  MEMBER = 2,
+
+  /**
+   * It refuses the credentials of every cluster.
+   *
+   * @generated from enum value: UNKNOWN_CLUSTER = 3;
+   */
+  UNKNOWN_CLUSTER = 3,
+}
+
+/**
+ * Describes the enum batuta.MachineRestoreCheckSpec.Answer.
+ */
+export const MachineRestoreCheckSpec_AnswerSchema: GenEnum<
+  MachineRestoreCheckSpec_Answer
+> = /*@__PURE__*/
+  enumDesc(file_batuta_durability, 3, 0);
 
 /**
  * Everything that is needed to restore the etcd backups of a cluster after its deletion.
@@ -127,7 +308,7 @@ export type EtcdBackupKeySpec = Message<"batuta.EtcdBackupKeySpec"> & {
  * Use `create(EtcdBackupKeySpecSchema)` to create a new message.
  */
 export const EtcdBackupKeySpecSchema: GenMessage<EtcdBackupKeySpec> = /*@__PURE__*/
-  messageDesc(file_batuta_durability, 2);
+  messageDesc(file_batuta_durability, 4);
 
 /**
  * A deleted cluster whose etcd backups can still be restored.
@@ -172,7 +353,7 @@ export type DeletedClusterSpec = Message<"batuta.DeletedClusterSpec"> & {
  * Use `create(DeletedClusterSpecSchema)` to create a new message.
  */
 export const DeletedClusterSpecSchema: GenMessage<DeletedClusterSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_durability, 3);
+  messageDesc(file_batuta_durability, 5);
 
 /**
  * @generated from message batuta.DeletedClusterSpec.Backup
@@ -199,7 +380,7 @@ export type DeletedClusterSpec_Backup = Message<"batuta.DeletedClusterSpec.Backu
  * Use `create(DeletedClusterSpec_BackupSchema)` to create a new message.
  */
 export const DeletedClusterSpec_BackupSchema: GenMessage<DeletedClusterSpec_Backup> = /*@__PURE__*/
-  messageDesc(file_batuta_durability, 3, 0);
+  messageDesc(file_batuta_durability, 5, 0);
 
 /**
  * The server's ACME account, and the certificate that it was last issued. All keys are in PEM.
@@ -237,7 +418,7 @@ export type AcmeCertificateSpec = Message<"batuta.AcmeCertificateSpec"> & {
  * Use `create(AcmeCertificateSpecSchema)` to create a new message.
  */
 export const AcmeCertificateSpecSchema: GenMessage<AcmeCertificateSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_durability, 4);
+  messageDesc(file_batuta_durability, 6);
 
 /**
  * Requests an immediate backup of the server.
@@ -258,7 +439,7 @@ export type ServerBackupRequestSpec = Message<"batuta.ServerBackupRequestSpec"> 
  * Use `create(ServerBackupRequestSpecSchema)` to create a new message.
  */
 export const ServerBackupRequestSpecSchema: GenMessage<ServerBackupRequestSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_durability, 5);
+  messageDesc(file_batuta_durability, 7);
 
 /**
  * The backups of the server's own state and configuration.
@@ -343,7 +524,7 @@ export type ServerBackupStatusSpec = Message<"batuta.ServerBackupStatusSpec"> & 
  * Use `create(ServerBackupStatusSpecSchema)` to create a new message.
  */
 export const ServerBackupStatusSpecSchema: GenMessage<ServerBackupStatusSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_durability, 6);
+  messageDesc(file_batuta_durability, 8);
 
 /**
  * A piece of the content of a server backup. Only the first piece has a head.
@@ -369,7 +550,7 @@ export type ServerBackupPart = Message<"batuta.ServerBackupPart"> & {
  * Use `create(ServerBackupPartSchema)` to create a new message.
  */
 export const ServerBackupPartSchema: GenMessage<ServerBackupPart> = /*@__PURE__*/
-  messageDesc(file_batuta_durability, 7);
+  messageDesc(file_batuta_durability, 9);
 
 /**
  * A file of the server's host.
@@ -395,7 +576,7 @@ export type ServerBackupPart_File = Message<"batuta.ServerBackupPart.File"> & {
  * Use `create(ServerBackupPart_FileSchema)` to create a new message.
  */
 export const ServerBackupPart_FileSchema: GenMessage<ServerBackupPart_File> = /*@__PURE__*/
-  messageDesc(file_batuta_durability, 7, 0);
+  messageDesc(file_batuta_durability, 9, 0);
 
 /**
  * @generated from message batuta.ServerBackupPart.Head
@@ -445,5 +626,4 @@ export type ServerBackupPart_Head = Message<"batuta.ServerBackupPart.Head"> & {
  * Use `create(ServerBackupPart_HeadSchema)` to create a new message.
  */
 export const ServerBackupPart_HeadSchema: GenMessage<ServerBackupPart_Head> = /*@__PURE__*/
-  messageDesc(file_batuta_durability, 7, 1);
-
+  messageDesc(file_batuta_durability, 9, 1);

@@ -18,7 +18,10 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/operations.proto.
  */
 export const file_batuta_operations: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvb3BlcmF0aW9ucy5wcm90bxIGYmF0dXRhIlwKEE9wZXJhdGlvblJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEhcKCmFsc29fd2lwZXMYAyABKAlIAIgBAUINCgtfYWxzb193aXBlcyJyCgxQb3dlclJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgsKA25vdxgDIAEoCBINCgVmb3JjZRgEIAEoCBITCgtwb3dlcl9jeWNsZRgFIAEoCBIPCgdyb2xsaW5nGAYgASgIIj0KDERyYWluUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSCwoDbm93GAMgASgIImcKE091dE9mU2VydmljZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgsKA25vdxgDIAEoCBIOCgZyZWFzb24YBCABKAkSEQoJcG93ZXJfb2ZmGAUgASgIIloKDlJlcGxhY2VSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIRCglzdWNjZXNzb3IYAyABKAkSEwoLZmluZ2VycHJpbnQYBCABKAkidwoLV2lwZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEg0KBWRpc2tzGAMgAygJEhIKCmRhdGFfZGlza3MYBCADKAkSDgoGemVyb2VzGAUgASgIEhMKC2ZpbmdlcnByaW50GAYgASgJIlsKDlJlbGVhc2VSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIRCglsb3NlX2V0Y2QYAyABKAgSFAoMb25seV9pZl9kZWFkGAQgASgIIkIKEFJlYWRtaXRBc1JlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgwKBHV1aWQYAyABKAkidgoOT3BlcmF0aW9uUmVwbHkSDwoHZWZmZWN0cxgBIAMoCRIRCglpc19xdWV1ZWQYAiABKAgSFwoPbGVmdF9ieV9yZWxlYXNlGAMgAygJEhIKCmFsc29fd2lwZXMYBCABKAkSEwoLZmluZ2VycHJpbnQYBSABKAkiYwoSQ2hlY2tIZWFsdGhSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSEQoJdG9sZXJhdGVkGAIgAygJEikKCGJhc2VsaW5lGAMgASgLMhcuYmF0dXRhLk91dGNvbWVCYXNlbGluZSJuChBDaGVja0hlYWx0aFJlcGx5Eg4KBnBhc3NlZBgBIAEoCBIOCgZyZWFzb24YAiABKAkSDwoHZmFpbGluZxgDIAMoCRIpCghiYXNlbGluZRgEIAEoCzIXLmJhdHV0YS5PdXRjb21lQmFzZWxpbmUytQgKF01hY2hpbmVPcGVyYXRpb25TZXJ2aWNlEjYKBlJlYm9vdBIULmJhdHV0YS5Qb3dlclJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOgoGQ29yZG9uEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSPAoIVW5jb3Jkb24SGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI1CgVEcmFpbhIULmJhdHV0YS5EcmFpblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSRwoQVGFrZU91dE9mU2VydmljZRIbLmJhdHV0YS5PdXRPZlNlcnZpY2VSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EkMKD1JldHVyblRvU2VydmljZRIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EkAKDENhbmNlbFJlYm9vdBIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EkMKC0NoZWNrSGVhbHRoEhouYmF0dXRhLkNoZWNrSGVhbHRoUmVxdWVzdBoYLmJhdHV0YS5DaGVja0hlYWx0aFJlcGx5EjgKCFNodXRkb3duEhQuYmF0dXRhLlBvd2VyUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI7CgdQb3dlck9uEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOAoETG9jaxIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjoKBlVubG9jaxIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjkKB1JlcGxhY2USFi5iYXR1dGEuUmVwbGFjZVJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSRQoRQ2FuY2VsUmVwbGFjZW1lbnQSGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRIzCgRXaXBlEhMuYmF0dXRhLldpcGVSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjkKB1JlbGVhc2USFi5iYXR1dGEuUmVsZWFzZVJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSPQoJUmVhZG1pdEFzEhguYmF0dXRhLlJlYWRtaXRBc1JlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHliBnByb3RvMw", [file_batuta_rollout]);
+  fileDesc(
+    "ChdiYXR1dGEvb3BlcmF0aW9ucy5wcm90bxIGYmF0dXRhIlwKEE9wZXJhdGlvblJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEhcKCmFsc29fd2lwZXMYAyABKAlIAIgBAUINCgtfYWxzb193aXBlcyJyCgxQb3dlclJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgsKA25vdxgDIAEoCBINCgVmb3JjZRgEIAEoCBITCgtwb3dlcl9jeWNsZRgFIAEoCBIPCgdyb2xsaW5nGAYgASgIIj0KDERyYWluUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSCwoDbm93GAMgASgIImcKE091dE9mU2VydmljZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgsKA25vdxgDIAEoCBIOCgZyZWFzb24YBCABKAkSEQoJcG93ZXJfb2ZmGAUgASgIIloKDlJlcGxhY2VSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIRCglzdWNjZXNzb3IYAyABKAkSEwoLZmluZ2VycHJpbnQYBCABKAkidwoLV2lwZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEg0KBWRpc2tzGAMgAygJEhIKCmRhdGFfZGlza3MYBCADKAkSDgoGemVyb2VzGAUgASgIEhMKC2ZpbmdlcnByaW50GAYgASgJIlsKDlJlbGVhc2VSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIRCglsb3NlX2V0Y2QYAyABKAgSFAoMb25seV9pZl9kZWFkGAQgASgIIkIKEFJlYWRtaXRBc1JlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgwKBHV1aWQYAyABKAkijwEKDlJlYWRvcHRSZXF1ZXN0Eg8KB2NsdXN0ZXIYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIQCghtYWNoaW5lcxgDIAMoCRILCgNzZXQYBCABKAkSDwoHaW5zdGFsbBgFIAEoCBIWCg5mb3JnZXRfbWlzc2luZxgGIAEoCBITCgtmaW5nZXJwcmludBgHIAEoCSJGCgxSZWFkb3B0UmVwbHkSDwoHZWZmZWN0cxgBIAMoCRITCgtmaW5nZXJwcmludBgCIAEoCRIQCghpbnN0YWxscxgDIAMoCSJ2Cg5PcGVyYXRpb25SZXBseRIPCgdlZmZlY3RzGAEgAygJEhEKCWlzX3F1ZXVlZBgCIAEoCBIXCg9sZWZ0X2J5X3JlbGVhc2UYAyADKAkSEgoKYWxzb193aXBlcxgEIAEoCRITCgtmaW5nZXJwcmludBgFIAEoCSJjChJDaGVja0hlYWx0aFJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIRCgl0b2xlcmF0ZWQYAiADKAkSKQoIYmFzZWxpbmUYAyABKAsyFy5iYXR1dGEuT3V0Y29tZUJhc2VsaW5lIm4KEENoZWNrSGVhbHRoUmVwbHkSDgoGcGFzc2VkGAEgASgIEg4KBnJlYXNvbhgCIAEoCRIPCgdmYWlsaW5nGAMgAygJEikKCGJhc2VsaW5lGAQgASgLMhcuYmF0dXRhLk91dGNvbWVCYXNlbGluZTLuCAoXTWFjaGluZU9wZXJhdGlvblNlcnZpY2USNgoGUmVib290EhQuYmF0dXRhLlBvd2VyUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI6CgZDb3Jkb24SGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI8CghVbmNvcmRvbhIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjUKBURyYWluEhQuYmF0dXRhLkRyYWluUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJHChBUYWtlT3V0T2ZTZXJ2aWNlEhsuYmF0dXRhLk91dE9mU2VydmljZVJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSQwoPUmV0dXJuVG9TZXJ2aWNlEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSQAoMQ2FuY2VsUmVib290EhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSQwoLQ2hlY2tIZWFsdGgSGi5iYXR1dGEuQ2hlY2tIZWFsdGhSZXF1ZXN0GhguYmF0dXRhLkNoZWNrSGVhbHRoUmVwbHkSOAoIU2h1dGRvd24SFC5iYXR1dGEuUG93ZXJSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjsKB1Bvd2VyT24SGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI4CgRMb2NrEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOgoGVW5sb2NrEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOQoHUmVwbGFjZRIWLmJhdHV0YS5SZXBsYWNlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJFChFDYW5jZWxSZXBsYWNlbWVudBIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjMKBFdpcGUSEy5iYXR1dGEuV2lwZVJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOQoHUmVsZWFzZRIWLmJhdHV0YS5SZWxlYXNlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI9CglSZWFkbWl0QXMSGC5iYXR1dGEuUmVhZG1pdEFzUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI3CgdSZWFkb3B0EhYuYmF0dXRhLlJlYWRvcHRSZXF1ZXN0GhQuYmF0dXRhLlJlYWRvcHRSZXBseWIGcHJvdG8z",
+    [file_batuta_rollout],
+  );
 
 /**
  * An operation without options.
@@ -342,6 +345,98 @@ export const ReadmitAsRequestSchema: GenMessage<ReadmitAsRequest> = /*@__PURE__*
   messageDesc(file_batuta_operations, 7);
 
 /**
+ * The decisions about a cluster's machines after a restore of the server.
+ *
+ * @generated from message batuta.ReadoptRequest
+ */
+export type ReadoptRequest = Message<"batuta.ReadoptRequest"> & {
+  /**
+   * @generated from field: string cluster = 1;
+   */
+  cluster: string;
+
+  /**
+   * @generated from field: bool dry_run = 2;
+   */
+  dryRun: boolean;
+
+  /**
+   * UUIDs; empty for all machines.
+   *
+   * @generated from field: repeated string machines = 3;
+   */
+  machines: string[];
+
+  /**
+   * The machine set of the workers; by default the server chooses one for each.
+   *
+   * @generated from field: string set = 4;
+   */
+  set: string;
+
+  /**
+   * Also confirms the installations that were pending in the backup.
+   *
+   * @generated from field: bool install = 5;
+   */
+  install: boolean;
+
+  /**
+   * Lets the audits remove the etcd members and Nodes that have no machine.
+   *
+   * @generated from field: bool forget_missing = 6;
+   */
+  forgetMissing: boolean;
+
+  /**
+   * That of the dry run. If it is set, any other plan is refused.
+   *
+   * @generated from field: string fingerprint = 7;
+   */
+  fingerprint: string;
+};
+
+/**
+ * Describes the message batuta.ReadoptRequest.
+ * Use `create(ReadoptRequestSchema)` to create a new message.
+ */
+export const ReadoptRequestSchema: GenMessage<ReadoptRequest> = /*@__PURE__*/
+  messageDesc(file_batuta_operations, 8);
+
+/**
+ * The plan of a ReadoptRequest.
+ *
+ * @generated from message batuta.ReadoptReply
+ */
+export type ReadoptReply = Message<"batuta.ReadoptReply"> & {
+  /**
+   * Human-readable sentences.
+   *
+   * @generated from field: repeated string effects = 1;
+   */
+  effects: string[];
+
+  /**
+   * @generated from field: string fingerprint = 2;
+   */
+  fingerprint: string;
+
+  /**
+   * The machines whose installation is confirmed.
+   *
+   * @generated from field: repeated string installs = 3;
+   */
+  installs: string[];
+};
+
+/**
+ * Describes the message batuta.ReadoptReply.
+ * Use `create(ReadoptReplySchema)` to create a new message.
+ */
+export const ReadoptReplySchema: GenMessage<ReadoptReply> = /*@__PURE__*/
+  messageDesc(file_batuta_operations, 9);
+
+/**
  * The result of an operation.
  *
  * @generated from message batuta.OperationReply
@@ -388,7 +483,7 @@ export type OperationReply = Message<"batuta.OperationReply"> & {
  * Use `create(OperationReplySchema)` to create a new message.
  */
 export const OperationReplySchema: GenMessage<OperationReply> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 8);
+  messageDesc(file_batuta_operations, 10);
 
 /**
  * One observation of a machine's health.
@@ -423,7 +518,7 @@ export type CheckHealthRequest = Message<"batuta.CheckHealthRequest"> & {
  * Use `create(CheckHealthRequestSchema)` to create a new message.
  */
 export const CheckHealthRequestSchema: GenMessage<CheckHealthRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 9);
+  messageDesc(file_batuta_operations, 11);
 
 /**
  * The verdict of the health gate.
@@ -465,7 +560,7 @@ export type CheckHealthReply = Message<"batuta.CheckHealthReply"> & {
  * Use `create(CheckHealthReplySchema)` to create a new message.
  */
 export const CheckHealthReplySchema: GenMessage<CheckHealthReply> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 10);
+  messageDesc(file_batuta_operations, 12);
 
 /**
  * Operations on one machine. A call returns once the operation has started. A refusal says what to
@@ -481,7 +576,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof PowerRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * Marks the machine's node as unschedulable.
    *
@@ -491,7 +586,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * Makes the node schedulable, and ends a requested drain.
    *
@@ -501,7 +596,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * Cordons and drains the node within the disruption budget, which it uses until Uncordon. The
    * machine's MachineDisruption shows the progress.
@@ -512,7 +607,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof DrainRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * Drains like Drain, and optionally shuts the machine down afterwards. Until ReturnToService or
    * Uncordon, the machine may be down without counting as a fault.
@@ -523,7 +618,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OutOfServiceRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * Powers the machine on if a provider can, and ends its drain as soon as it is ready.
    *
@@ -533,7 +628,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * Withdraws a reboot that waits for the disruption budget, for its drain or for the health gate.
    *
@@ -543,7 +638,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * Runs the health gate on a machine of a cluster. Repeat the call until the machine has passed.
    *
@@ -553,7 +648,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof CheckHealthRequestSchema;
     output: typeof CheckHealthReplySchema;
-  },
+  };
   /**
    * Drains the node and switches the machine off.
    *
@@ -563,7 +658,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof PowerRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * Asks a static infrastructure provider to power the machine on.
    *
@@ -573,7 +668,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * A worker that is locked is not changed, upgraded, repaired or removed.
    *
@@ -583,7 +678,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * @generated from rpc batuta.MachineOperationService.Unlock
    */
@@ -591,7 +686,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * Adds a replacement machine, then removes this one.
    *
@@ -601,7 +696,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof ReplaceRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * Cancels a replacement, or a removal that has taken no irreversible step.
    *
@@ -611,7 +706,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * Removes a machine from its cluster and resets it. For a machine in no cluster, wipes disks.
    *
@@ -621,7 +716,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof WipeRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * Force-removes a machine that is leaving its cluster. The effects list what is not cleaned up.
    *
@@ -631,7 +726,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof ReleaseRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
   /**
    * Confirms that a refused machine with a member's node token is that member, which keeps its ID.
    *
@@ -641,7 +736,16 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof ReadmitAsRequestSchema;
     output: typeof OperationReplySchema;
-  },
+  };
+  /**
+   * After a restore of the server, takes back the machines that joined a cluster after the backup.
+   *
+   * @generated from rpc batuta.MachineOperationService.Readopt
+   */
+  readopt: {
+    methodKind: "unary";
+    input: typeof ReadoptRequestSchema;
+    output: typeof ReadoptReplySchema;
+  };
 }> = /*@__PURE__*/
   serviceDesc(file_batuta_operations, 0);
-

@@ -17,6 +17,7 @@ import { WORKER_NODE } from "../../api/testing_rules.ts";
 import { getNamed } from "../../changes/named.ts";
 import { uuid } from "../operations/testing_pool.ts";
 import { startSourceFleet, templateOf } from "./testing_fleet.ts";
+import { withdrawPermissions } from "../../restore/erasures.ts";
 
 Deno.test("a template's smaller size removes the confirmed machine once, and its revert keeps it", async () => {
   await using fleet = await startSourceFleet();
@@ -55,4 +56,12 @@ Deno.test("a template's smaller size removes the confirmed machine once, and its
   await fleet.configure({ allowDestructive: true });
   deepEqual(leaving(), [uuid(2)]);
   deepEqual([await push(3), leaving()], ["Synced", []]);
+});
+
+Deno.test("after a restore, a source needs confirmations until it has been in sync", async () => {
+  await using fleet = await startSourceFleet({ allowDestructive: true });
+  await withdrawPermissions(fleet.state);
+  equal(await fleet.push({ "a.yaml": null }), "GitConfirmationRequired");
+  equal(await fleet.push({ "a.yaml": templateOf("a") }), "Synced");
+  equal(await fleet.push({ "a.yaml": null }), "Synced");
 });

@@ -38,6 +38,7 @@ import { cancelReboot, cordon, drain, uncordon } from "./requests.ts";
 import { createDestructiveCalls } from "./destructive_calls.ts";
 import { readmitAs } from "./readmit_as.ts";
 import { describeErasedStorage } from "./erased_storage.ts";
+import { readopt } from "./readopt.ts";
 
 interface Request {
   readonly machine: string;
@@ -177,6 +178,7 @@ export function createOperationService(parts: OperationParts): Service {
           : removeMember(operation, () => wipeMember(operation, dataDisks));
       },
     ),
+    readopt: (request, call) => readopt(parts, request, call),
     readmitAs: serve(
       "readmit",
       (operation, { uuid }) => retryOnConflict(() => readmitAs(operation, readId("uuid", uuid))),

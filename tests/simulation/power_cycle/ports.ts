@@ -139,6 +139,11 @@ export class Nodes {
         listPodImages: (target) => call(target, () => [`${PAUSE_IMAGE}@${digestOf(PAUSE_IMAGE)}`]),
         version: (target) =>
           call(target, ({ version }) => ({ tag: `v${version}`, arch: "", platform: "" })),
+        readMembership: (target) =>
+          call(target, (machine) => {
+            const isControlPlane = this.controlPlanes.includes(machine);
+            return { isControlPlane, etcdMemberId: isControlPlane ? memberIdOf(machine) : 0n };
+          }),
         readSchematicId: () => Promise.resolve(""),
         readVolumes: (target) =>
           call(target, () => new Map(["STATE", "EPHEMERAL"].map((id) => [id, PLAIN_VOLUME]))),

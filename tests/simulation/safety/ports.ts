@@ -145,6 +145,14 @@ function talosPort(
     readLog: (target) => read(target, () => ["it has exited"]),
     readConfiguration: (target) => read(target, ({ config }) => config),
     readDisks: (target) => read(target, ({ disks }) => disks.read()),
+    readMembership: (target) =>
+      read(
+        target,
+        ({ config, isControlPlane, isMember, member }) =>
+          config === undefined
+            ? undefined
+            : { isControlPlane, etcdMemberId: isMember && member ? member.id : 0n },
+      ),
     readSchematicId: (target) => read(target, () => ""),
     version: (target) =>
       read(target, ({ version }) => ({ tag: `v${version}`, arch: "", platform: "" })),
