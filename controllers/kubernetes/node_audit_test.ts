@@ -18,7 +18,6 @@ Deno.test("a restored server deletes only the silent Nodes that it knows", () =>
     silentSinceMs: 0,
   }));
   const plan = planNodeAudit(fakeResource(ClusterKubernetesNodes, "one", {}), {
-    kubernetes: undefined,
     cluster: fakeResource(Cluster, "one", {}),
     maintenance: undefined,
     current: undefined,

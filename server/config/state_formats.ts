@@ -69,6 +69,8 @@ const CHANGES: Readonly<Record<number, readonly string[]>> = {
     "A NodeForceDestroyRequest for a machine that is not being removed is deleted.",
   ],
   8: [
+    "After a restore, machines are held until they have answered. An older server would install " +
+    "them, or let their provider erase them.",
     "A machine stays out of service during a removal that can still be canceled. An older server " +
     "would end that state, and auto-repair could then wipe the machine.",
   ],

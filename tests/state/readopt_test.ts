@@ -13,10 +13,11 @@ import { refOf } from "../../lib/cosi/resource.ts";
 import { findResource, findResources } from "../../lib/cosi/typed.ts";
 import { RestoreCheck } from "../../resources/backup/restore_check.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
-import { ClusterMachine, ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { MachinePendingUpdate } from "../../resources/config/machine_config.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
+import { TalosSession } from "../../resources/talos/talos_session.ts";
 
 const DEADLINE_MS = 70_000;
 
@@ -128,8 +129,10 @@ Deno.test("a pending installation waits for a new plan, and a later worker ends 
   for (const machine of [plane, pending]) await machine.powerOff();
   await createCluster(state, [plane.uuid], [pending.uuid]);
   await until(
-    "both are members",
-    async () => (await findResources(state, ClusterMachineStatus)).length === 2,
+    "the cluster has its keys",
+    async () =>
+      (await findResources(state, TalosSession)).filter(({ spec }) => spec.cluster !== "")
+        .length === 2,
   );
   await site.backUp();
   plane.powerOn();
