@@ -72,10 +72,10 @@ export async function installSystem(
   { image, disk, nodeToken, checkDisk }: Installation,
   options: Options,
 ): Promise<InstallResult> {
-  const { machine, images, lifecycle, state } = session;
-  for await (const _ of images.pull({ containerd: CONTAINERD, imageRef: image }, options));
+  const { machine, lifecycle, state } = session;
+  const imageName = await pullSystemImage(session, image, options);
   await checkDisk?.();
-  const request = { containerd: CONTAINERD, source: { imageName: image } };
+  const request = { containerd: CONTAINERD, source: { imageName } };
   const first = await followInstaller(
     lifecycle.install({ ...request, destination: { disk } }, options),
   ).catch((error) => codeOf(error) === "alreadyExists" ? undefined : Promise.reject(error));
@@ -101,6 +101,22 @@ export async function installSystem(
   const value = new TextEncoder().encode(nodeToken.reveal());
   await machine.metaWrite({ key: META_NODE_TOKEN, value }, short);
   return { kind: "installed" };
+}
+
+/**
+ * Pulls an image unless the machine has it, and returns its name on the machine. The pull normalizes
+ * a reference such as `acme/installer:v1`, whereas the installer looks its image up literally.
+ */
+export async function pullSystemImage(
+  { images }: Pick<TalosSession, "images">,
+  imageRef: string,
+  options: Options,
+): Promise<string> {
+  let name = imageRef;
+  for await (const { response } of images.pull({ containerd: CONTAINERD, imageRef }, options)) {
+    if (response.case === "name") name = response.value;
+  }
+  return name;
 }
 
 /** Whether a formatted partition may hold data, so that its disk must not be wiped. */

@@ -14,7 +14,7 @@ import { RuntimeMachineStage as Stage } from "../proto/gen/talos/resource/enums_
 import { MachineStatusSpecSchema } from "../proto/gen/talos/resource/runtime_pb.ts";
 import { RebootRequest_Mode, UpgradeRequest_RebootMode } from "../proto/gen/talos/machine_pb.ts";
 import { pullCriImage } from "./images.ts";
-import { CONTAINERD, followInstaller } from "./install.ts";
+import { CONTAINERD, followInstaller, pullSystemImage } from "./install.ts";
 import type { TalosSession, TalosSessions } from "./session.ts";
 import type { ClearedTarget, TalosTarget } from "./target.ts";
 
@@ -153,7 +153,7 @@ async function pull(
 ): Promise<void> {
   const options = { signal, timeoutMs: PULL_MS };
   if (usesLifecycle(what)) {
-    for await (const _ of images.pull({ containerd: CONTAINERD, imageRef: what.image }, options));
+    await pullSystemImage({ images }, what.image, options);
     return;
   }
   // `MachineService.Upgrade` uses the CRI containerd, which may not run on an unhealthy machine.
@@ -173,8 +173,9 @@ async function replace(
   const { machine, lifecycle } = session;
   const { image, state } = what;
   const options = { signal, timeoutMs: PULL_MS };
-  if (state !== "healthy") await pull(session, what, signal);
-  else if (what.hasEtcd) {
+  // A healthy machine has pulled the image before its drain, and only reports the name.
+  const imageName = usesLifecycle(what) ? await pullSystemImage(session, image, options) : image;
+  if (state === "healthy" && what.hasEtcd) {
     // Errors are ignored: the transfer fails with a single member or during an election.
     await machine.etcdForfeitLeadership({}, { signal, timeoutMs: CALL_MS }).catch(() =>
       signal.throwIfAborted()
@@ -190,7 +191,7 @@ async function replace(
     return { kind: "reboots" };
   }
   const { exitCode, words } = await followInstaller(
-    lifecycle.upgrade({ containerd: CONTAINERD, source: { imageName: image } }, options),
+    lifecycle.upgrade({ containerd: CONTAINERD, source: { imageName } }, options),
   );
   if (exitCode === undefined) throw new CodedError("unavailable", words);
   return exitCode === 0 ? { kind: "installed" } : { kind: "refused", words };

@@ -13,6 +13,7 @@ import { ImageService, type MachineService } from "../../proto/gen/talos/machine
 import type { Boot } from "../boot/boot.ts";
 import { pullInstaller, readInstallerImage } from "../images/installer_image.ts";
 import { deadRegistryError, pullImage } from "../images/pull.ts";
+import { storedNamesOf } from "../images/stored_names.ts";
 import { digestOf, podImagesOf } from "../images/workload_images.ts";
 import { faultOfImage } from "../kubernetes/components.ts";
 import { findImage } from "../node/images.ts";
@@ -37,11 +38,13 @@ export function imageService(boot: Boot): Service {
     },
     pull: async function* ({ containerd, imageRef }) {
       checkInstance(containerd);
-      if (readInstallerImage(imageRef) !== undefined) {
-        await boot.core.clock.sleep(boot.core.pace.applyMs, boot.signal);
+      if (!boot.images.has(imageRef)) {
+        if (readInstallerImage(imageRef) !== undefined) {
+          await boot.core.clock.sleep(boot.core.pace.applyMs, boot.signal);
+        }
+        await pull(boot, imageRef);
       }
-      await pull(boot, imageRef);
-      yield { response: { case: "name", value: imageRef } };
+      yield { response: { case: "name", value: storedNamesOf(imageRef).pinned } };
     },
     remove: ({ imageRef }) => {
       if (!boot.images.delete(imageRef)) {

@@ -18,6 +18,7 @@ import type { Boot } from "../boot/boot.ts";
 import { writeSystem } from "../boot/boot_entries.ts";
 import { systemDiskPath } from "../disk.ts";
 import { failsAt, pullInstaller, readInstallerImage } from "../images/installer_image.ts";
+import { storedNamesOf } from "../images/stored_names.ts";
 import { checkReady } from "../boot/power.ts";
 import { publishSystemDisk } from "../resources/volumes.ts";
 import { eraseDisk } from "../resources/disk_contents.ts";
@@ -96,13 +97,17 @@ export function lifecycleService(boot: Boot): Service {
   });
 }
 
+/** Looks an image up by its exact name, and returns the reference with which it was pulled. */
 function checkSource(boot: Boot, image: string): string {
   checkReady(boot);
   if (image === "") throw new CodedError("invalidArgument", "source image is required");
-  if (!boot.images.has(image)) {
+  const pulled = [...boot.images].find((each) =>
+    Object.values(storedNamesOf(each)).includes(image)
+  );
+  if (pulled === undefined) {
     throw new CodedError("notFound", `image "${image}" not found: it must be pulled first`);
   }
-  return image;
+  return pulled;
 }
 
 /** The installer runs to completion even if no client reads its output. */
