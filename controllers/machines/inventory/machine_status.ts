@@ -86,7 +86,8 @@ export function planMachineStatus(
   const { snapshot, clusterMachine, session, refusal, current, copies } = facts;
   const inventory = inventoryOf(copies);
   const imageLabels = imageLabelsOf(inventory.schematic?.raw ?? "");
-  const { hardware } = inventory;
+  const isConfiguredElsewhere = clusterMachine === undefined && session?.spec.credentialsRefused;
+  const hardware = isConfiguredElsewhere ? withUnknownContent(inventory) : inventory.hardware;
   const arch = session?.spec.architecture || current?.spec.hardware?.arch || "";
   const cluster = clusterMachine?.metadata.labels[LABEL_CLUSTER] ?? "";
   const tags = platformLabelsOf(inventory, current);
@@ -119,6 +120,12 @@ export function planMachineStatus(
       ...withProviderLabels(labelsOf(machine, inventory, arch, facts), machine.metadata, facts),
     },
   };
+}
+
+/** A machine that has got a configuration has written to its disks since they were last read. */
+function withUnknownContent({ hardware }: MachineInventory): MachineInventory["hardware"] {
+  const blockdevices = hardware.blockdevices.map((disk) => ({ ...disk, content: undefined }));
+  return { ...hardware, blockdevices };
 }
 
 /** Keeps the schematic and the extensions that the machine first joined with. */

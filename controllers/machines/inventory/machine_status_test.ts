@@ -11,6 +11,8 @@ import {
   TalosPlatformMetadata,
   TalosVersion,
 } from "../../../resources/talos_cache/runtime.ts";
+import { describeContent } from "../../../resources/machine/disks.ts";
+import { TalosDiscoveredVolume, TalosDisk } from "../../../resources/talos_cache/hardware.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import { machineStatusController } from "./machine_status.ts";
 
@@ -137,4 +139,20 @@ Deno.test("platform tags that were ignored do not become labels after a reboot",
     { team: "a" },
     undefined,
   ]);
+});
+
+Deno.test("the disks of a free machine have unknown content while it refuses the server", async () => {
+  await using harness = startHarness(machineStatusController());
+  await harness.create(Machine, ID, { managementAddress: "fdae::2", connected: true });
+  await harness.create(TalosDisk, `${ID}/vda`, { devPath: "/dev/vda" }, COPY);
+  await harness.create(TalosDiscoveredVolume, `${ID}/vda`, { devPath: "/dev/vda" }, COPY);
+  await harness.create(TalosSessionStatus, ID, {});
+  const seen: string[] = [];
+  for (const credentialsRefused of [true, false]) {
+    await harness.update(TalosSessionStatus, ID, { credentialsRefused });
+    await harness.settled();
+    const [disk] = (await harness.find(MachineStatus, ID))?.spec.hardware?.blockdevices ?? [];
+    seen.push(describeContent(disk?.content));
+  }
+  deepStrictEqual(seen, ["unknown content", "no known format"]);
 });
