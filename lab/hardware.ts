@@ -14,11 +14,13 @@ export interface DiskHardware {
   readonly readonly?: boolean;
   readonly model?: string;
   readonly serial?: string;
+  /** For a software RAID array, its disks or partitions, such as `sda2`. */
+  readonly members?: readonly string[];
   /** Absent for an empty disk. An installation or a wipe deletes it. */
   readonly content?: ForeignContent | undefined;
 }
 
-/** The content of a disk that Talos has not written. Signatures are such as `xfs` or `bluestore`. */
+/** The content of a disk that Talos has not written. Signatures are such as `xfs`, or empty if Talos knows none. */
 export type ForeignContent =
   | { readonly kind: "unreadable" }
   | { readonly kind: "whole"; readonly signature: string }

@@ -22,7 +22,7 @@ import {
   type LinkStatusSpec,
   LinkStatusSpecSchema,
 } from "../proto/gen/talos/resource/network_pb.ts";
-import { type Installation, type InstallResult, installSystem } from "./install.ts";
+import { destroyArray, type Installation, type InstallResult, installSystem } from "./install.ts";
 import { type LogCalls, logCalls } from "./logs.ts";
 import { type EvidenceOptions, type MachineEvidence, readMachineEvidence } from "./outcomes.ts";
 import { readSchematicId } from "./schematic.ts";
@@ -145,6 +145,8 @@ export interface TalosApi
     what: Installation,
     options?: TalosCallOptions,
   ): Promise<InstallResult>;
+  /** Stops a software RAID array, such as `/dev/md127`, and wipes its members. */
+  destroyArray(target: ClearedTarget, path: string, options?: TalosCallOptions): Promise<void>;
   /** Writes a key of META; `value` may be a secret. */
   metaWrite(
     target: TalosTarget,
@@ -307,6 +309,8 @@ export function createTalosApi(sessions: TalosSessions, net: TunnelDialer = NO_T
       readDisks(sessions.open(target).state, withTimeout(options), options?.withPartitions),
     install: (target, what, options) =>
       installSystem(sessions.open(target), what, withTimeout(options, INSTALL_TIMEOUT_MS)),
+    destroyArray: (target, path, options) =>
+      destroyArray(sessions.open(target), path, withTimeout(options, INSTALL_TIMEOUT_MS)),
     metaWrite: async (target, key, value, options) => {
       await machine(target).metaWrite({ key, value }, withTimeout(options));
     },

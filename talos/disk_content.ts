@@ -28,8 +28,18 @@ const TALOS_VOLUME = /^(?:[ur]-.+|EPHEMERAL|ETCD)$/;
 
 const MAX_NAMED = 6;
 
+/** Whether {@linkcode diskContentsOf} reads a block device. */
+export function describesDiskContent(device: DeviceSpec): boolean {
+  return isUnnamedPartition(device) || arrayPathOf(device) !== undefined;
+}
+
+function arrayPathOf({ devicePath }: DeviceSpec): string | undefined {
+  const name = /\/(md\d+)$/.exec(devicePath)?.[1];
+  return name && `/dev/${name}`;
+}
+
 /** Whether a block device is a partition that Talos's probe may miss. Only GPT has partition names. */
-export function isUnnamedPartition({ type, partitionName }: DeviceSpec): boolean {
+function isUnnamedPartition({ type, partitionName }: DeviceSpec): boolean {
   return type === "partition" && partitionName === "";
 }
 
@@ -40,6 +50,10 @@ export function diskContentsOf(
 ): ReadonlyMap<string, DiskContent> {
   const probed = Map.groupBy(volumes, ({ parentDevPath }) => parentDevPath);
   const unnamed = Map.groupBy(devices.filter(isUnnamedPartition), ({ parent }) => `/dev/${parent}`);
+  const wholeDisks = new Set(probed.get("")?.map(({ devPath }) => devPath));
+  const arraysOfPartitions = devices
+    .filter(({ secondaries }) => secondaries.some((name) => !wholeDisks.has(`/dev/${name}`)))
+    .map(arrayPathOf);
   return new Map(
     probed.get("")?.map((disk) => {
       const partitions = probed.get(disk.devPath) ?? [];
@@ -48,16 +62,17 @@ export function diskContentsOf(
       const summary = summaryOf(disk, partitions, count);
       const names = new Set([disk, ...partitions].filter(hasSignature).map(({ name }) => name));
       const formats = [...names].sort();
-      return [disk.devPath, create(DiskContentSchema, { kind, summary, formats })];
+      const isArrayOfPartitions = arraysOfPartitions.includes(disk.devPath);
+      const content = create(DiskContentSchema, { kind, summary, formats, isArrayOfPartitions });
+      return [disk.devPath, content];
     }),
   );
 }
 
 function kindOf(disk: Volume, partitions: readonly Volume[], count: number): Kind {
   if (disk.name === "iso9660") return Kind.OPERATING_SYSTEM;
-  if (hasSignature(disk)) {
-    return disk.name === "extfs" && isBootVolume(disk) ? Kind.OPERATING_SYSTEM : Kind.DATA;
-  }
+  // Firmware boots no file system that fills a whole disk, whatever its label.
+  if (hasSignature(disk)) return Kind.DATA;
   if (count === 0) return Kind.EMPTY;
   if (
     partitions.some(({ name, partitionLabel }) =>

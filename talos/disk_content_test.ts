@@ -17,12 +17,12 @@ Deno.test("diskContentsOf() tells empty disks, operating systems and data apart"
     ["", [], Kind.EMPTY, ""],
     ["gpt", [], Kind.EMPTY, ""],
     ["bluestore", [], Kind.DATA, "Ceph bluestore"],
-    ["extfs", [], Kind.DATA, "extfs"],
+    ["ext4", [], Kind.DATA, "ext4"],
     ["iso9660", [], Kind.OPERATING_SYSTEM, "iso9660"],
     ["gpt", [{}], Kind.DATA, "1 partition: unrecognized"],
     ["gpt", [{ name: "xfs", label: "db" }], Kind.DATA, '1 partition: xfs "db"'],
     ["gpt", [{ name: "xfs", label: "root" }], Kind.OPERATING_SYSTEM, '1 partition: xfs "root"'],
-    ["gpt", [efi, { name: "extfs" }], Kind.OPERATING_SYSTEM, "2 partitions: vfat, extfs"],
+    ["gpt", [efi, { name: "ext4" }], Kind.OPERATING_SYSTEM, "2 partitions: vfat, ext4"],
     ["gpt", [bios, {}], Kind.OPERATING_SYSTEM, "2 partitions: unrecognized"],
     ["gpt", [efi, { name: "bluestore" }], Kind.DATA, "2 partitions: vfat, Ceph bluestore"],
     ["gpt", [{ ...efi, partitionLabel: "u-a" }], Kind.DATA, '1 partition: vfat "u-a"'],
@@ -47,4 +47,23 @@ Deno.test("diskContentsOf() sees the partitions of an MBR, which Talos does not 
 
 Deno.test("diskContentsOf() knows nothing of a disk that was not probed", () => {
   strictEqual(diskContentsOf([], [PARTITION]).size, 0);
+});
+
+Deno.test("diskContentsOf() takes a file system on a whole disk for data, whatever its label", () => {
+  for (const name of ["ext4", "extfs", "xfs"]) {
+    const disk = create(Volume, { devPath: "/dev/sda", name, label: "root" });
+    strictEqual(diskContentsOf([disk], []).get("/dev/sda")?.kind, Kind.DATA);
+  }
+});
+
+Deno.test("diskContentsOf() tells an array of partitions from an array of disks", () => {
+  const disks = ["sda", "nvme0n1", "md0"].map((name) =>
+    create(Volume, { devPath: `/dev/${name}` })
+  );
+  const found = [["sda", "nvme0n1"], ["sda", "nvme0n1p2"]].map((secondaries) => {
+    const devicePath = "/sys/devices/virtual/block/md0";
+    const array = create(DeviceSpecSchema, { type: "disk", devicePath, secondaries });
+    return diskContentsOf(disks, [array]).get("/dev/md0")?.isArrayOfPartitions;
+  });
+  deepStrictEqual(found, [false, true]);
 });

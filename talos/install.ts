@@ -11,10 +11,10 @@
  * @module
  */
 
-import { codeOf } from "../lib/base/errors.ts";
+import { CodedError, codeOf } from "../lib/base/errors.ts";
 import type { Secret } from "../lib/base/redact.ts";
 import { ContainerdNamespace, ContainerDriver } from "../proto/gen/talos/common_pb.ts";
-import type { LifecycleServiceInstallProgress } from "../proto/gen/talos/machine_pb.ts";
+import { type LifecycleServiceInstallProgress, MDService } from "../proto/gen/talos/machine_pb.ts";
 import { StorageService } from "../proto/gen/talos/storage_pb.ts";
 import { createClient } from "../lib/rpc/client.ts";
 import type { TalosSession } from "./session.ts";
@@ -26,7 +26,7 @@ export interface Installation {
   /** Path of the disk; it is overwritten. */
   readonly disk: string;
   /** Runs after the pull, which may take minutes, and throws to prevent the installation. */
-  readonly checkDisk?: () => Promise<void>;
+  readonly afterPull?: () => Promise<void>;
   /** The value of META key 0x10, with which the installed machine is admitted. */
   readonly nodeToken: Secret;
 }
@@ -69,12 +69,12 @@ interface Options {
  */
 export async function installSystem(
   session: TalosSession,
-  { image, disk, nodeToken, checkDisk }: Installation,
+  { image, disk, nodeToken, afterPull }: Installation,
   options: Options,
 ): Promise<InstallResult> {
   const { machine, lifecycle, state } = session;
   const imageName = await pullSystemImage(session, image, options);
-  await checkDisk?.();
+  await afterPull?.();
   const request = { containerd: CONTAINERD, source: { imageName } };
   const first = await followInstaller(
     lifecycle.install({ ...request, destination: { disk } }, options),
@@ -117,6 +117,23 @@ export async function pullSystemImage(
     if (response.case === "name") name = response.value;
   }
   return name;
+}
+
+/**
+ * Stops a software RAID array, and wipes its members. Needs Talos 1.14.
+ *
+ * @throws CodedError `aborted`, so that an array in use is not taken for a running installer.
+ */
+export async function destroyArray(
+  { channel }: Pick<TalosSession, "channel">,
+  device: string,
+  options: Options,
+): Promise<void> {
+  try {
+    await createClient(MDService, channel).destroy({ device }, options);
+  } catch (cause) {
+    throw new CodedError("aborted", `Cannot destroy the RAID array ${device}`, { cause });
+  }
 }
 
 /** Whether a formatted partition may hold data, so that its disk must not be wiped. */

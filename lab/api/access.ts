@@ -46,7 +46,8 @@ const READER_METHODS: Readonly<Record<string, readonly string[]>> = {
   ],
   "cluster.ClusterService": ["HealthCheck"],
   "machine.ImageService": ["List"],
-  // The handler of BlockDeviceWipe admits readers only in maintenance mode.
+  // The handlers of Destroy and BlockDeviceWipe admit readers only in maintenance mode.
+  "machine.MDService": ["Destroy"],
   "storage.StorageService": ["BlockDeviceWipe", "Disks"],
   "time.TimeService": ["Time", "TimeCheck"],
 };

@@ -32,6 +32,8 @@ import { countCall } from "../machine_core.ts";
 import { machineService } from "./machine_service.ts";
 import { stateService } from "./state_service.ts";
 import { timeService } from "./time_service.ts";
+import { mdService } from "./md_service.ts";
+import { supportsRaid } from "../raid.ts";
 import { storageService } from "./storage_service.ts";
 import { hasFullMaintenanceApi } from "../versions.ts";
 
@@ -242,6 +244,7 @@ function createMachineApi(
   if (hasFullMaintenanceApi(boot.version)) {
     services.push(lifecycleService(boot), imageService(boot));
   }
+  if (supportsRaid(boot.version)) services.push(mdService(boot, roles));
   const refusalOf = (
     call: CallContext,
     { service, name }: Pick<ServiceMethod, "service" | "name">,

@@ -38,7 +38,9 @@ export function imageService(boot: Boot): Service {
     },
     pull: async function* ({ containerd, imageRef }) {
       checkInstance(containerd);
-      if (!boot.images.has(imageRef)) {
+      const isCachedInstaller = containerd.driver !== ContainerDriver.CRI &&
+        boot.images.has(imageRef);
+      if (!isCachedInstaller) {
         if (readInstallerImage(imageRef) !== undefined) {
           await boot.core.clock.sleep(boot.core.pace.applyMs, boot.signal);
         }

@@ -13,6 +13,7 @@ import { implementService, type Service } from "../../lib/rpc/grpc/service.ts";
 import { rolesOfCall } from "./access.ts";
 import { type Boot, isConfigured } from "../boot/boot.ts";
 import { PARTITION_LABELS, type PartitionLabel, systemDiskPath, wipePartitions } from "../disk.ts";
+import { findArrayOn, visibleDisksOf } from "../raid.ts";
 import { countCall } from "../machine_core.ts";
 import { publishSystemDisk } from "../resources/volumes.ts";
 import { eraseDisk } from "../resources/disk_contents.ts";
@@ -38,7 +39,7 @@ export function storageService(boot: Boot, roles: ReadonlySet<string>): Service 
     },
     disks: () => ({
       messages: [{
-        disks: boot.core.hardware.disks.map((disk) => ({
+        disks: visibleDisksOf(boot).map((disk) => ({
           size: BigInt(disk.sizeBytes),
           deviceName: `/dev/${disk.name}`,
           model: disk.model ?? "",
@@ -56,20 +57,27 @@ export function storageService(boot: Boot, roles: ReadonlySet<string>): Service 
 
 /** The system partitions on a device that may be wiped. A device is named without `/dev/`. */
 function partitionsToWipe(
-  { core: { hardware, disk: content } }: Boot,
+  boot: Boot,
   { device, skipVolumeCheck }: BlockDeviceWipeDescriptor,
 ): readonly PartitionLabel[] {
   const path = `/dev/${device}`;
-  const system = systemDiskPath(content);
+  const system = systemDiskPath(boot.core.disk);
   const labels = PARTITION_LABELS.filter((_, index) =>
     path === system || path === `${system}${index + 1}`
   );
-  const disk = hardware.disks.find(({ name }) => name === device);
+  const disk = visibleDisksOf(boot).find(({ name }) => name === device);
   if (disk === undefined && labels.length === 0) {
     throw new CodedError("notFound", `blockdevice "${device}" not found`);
   }
   if (disk?.readonly) {
     throw new CodedError("failedPrecondition", `blockdevice "${device}" is read-only`);
+  }
+  const array = findArrayOn(boot, path);
+  if (array !== undefined) {
+    throw new CodedError(
+      "failedPrecondition",
+      `blockdevice "${device}" is in use by disk "${array.name}"`,
+    );
   }
   if (labels.length > 0 && !skipVolumeCheck) {
     throw new CodedError(

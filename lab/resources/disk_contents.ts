@@ -10,22 +10,33 @@ import {
 import type { Boot } from "../boot/boot.ts";
 import { systemDiskPath } from "../disk.ts";
 import type { DiskHardware } from "../hardware.ts";
+import { findArrayOn, partitionName, visibleDisksOf, withoutArray } from "../raid.ts";
+import { CodedError } from "../../lib/base/errors.ts";
 
 const VOLUMES = "DiscoveredVolumes.block.talos.dev";
 const DEVICES = "BlockDevices.block.talos.dev";
 
 function partitionsOf({ name, content }: DiskHardware): { id: string; signature: string }[] {
-  const prefix = /\d$/.test(name) ? `${name}p` : name;
   return (content && "partitions" in content ? content.partitions : [])
-    .map((signature, at) => ({ id: `${prefix}${at + 1}`, signature }));
+    .map((signature, at) => ({ id: partitionName(name, at), signature }));
 }
 
 /** Talos has no volume for a disk that it cannot read, nor for the partitions of an MBR. */
-export function publishDiskContents({ core, resources }: Boot): void {
+export function publishDiskContents(boot: Boot): void {
+  const { core, resources } = boot;
   const putVolume = (id: string, spec: MessageInitShape<typeof Volume>) =>
     resources.put(VOLUMES, id, Volume, { ...create(Volume, spec), devPath: `/dev/${id}` });
-  for (const disk of core.hardware.disks) {
-    const { name: parent, content } = disk;
+  for (const disk of visibleDisksOf(boot)) {
+    const { name: parent, content, members } = disk;
+    if (members !== undefined) {
+      const devicePath = `/sys/devices/virtual/block/${parent}`;
+      const array = create(DeviceSpecSchema, {
+        type: "disk",
+        devicePath,
+        secondaries: [...members],
+      });
+      resources.put(DEVICES, parent, DeviceSpecSchema, array);
+    }
     if (content?.kind === "unreadable") continue;
     const parentDevPath = `/dev/${parent}`;
     const isGpt = content?.kind === "gpt" || systemDiskPath(core.disk) === parentDevPath;
@@ -47,6 +58,7 @@ export function publishDiskContents({ core, resources }: Boot): void {
 
 /** Deletes the foreign content of a disk, as a new partition table or a wipe does. */
 export function eraseDisk(boot: Boot, path: string): void {
+  if (findArrayOn(boot, path)) throw new CodedError("unknown", `${path}: device or resource busy`);
   const { hardware } = boot.core;
   const disk = hardware.disks.find(({ name }) => `/dev/${name}` === path);
   if (disk?.content === undefined) return;
@@ -57,5 +69,14 @@ export function eraseDisk(boot: Boot, path: string): void {
     each === disk ? { ...disk, content: undefined } : each
   );
   boot.core.hardware = { ...hardware, disks };
+  publishDiskContents(boot);
+}
+
+/** Stops an array, and wipes its members. */
+export function destroyArray(boot: Boot, array: DiskHardware): void {
+  for (const id of [array.name, ...partitionsOf(array).map(({ id }) => id)]) {
+    for (const type of [VOLUMES, DEVICES, "Disks.block.talos.dev"]) boot.resources.remove(type, id);
+  }
+  boot.core.hardware = withoutArray(boot.core.hardware, array);
   publishDiskContents(boot);
 }

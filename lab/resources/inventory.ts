@@ -23,6 +23,7 @@ import {
   VersionSpecSchema,
 } from "../../proto/gen/talos/resource/runtime_pb.ts";
 import type { DiskHardware } from "../hardware.ts";
+import { memberDisksOf, visibleDisksOf } from "../raid.ts";
 import { systemNameOf } from "../images/alt_orchestra.ts";
 import { readSchematic } from "../images/schematic.ts";
 import { isRecentTalos } from "../versions.ts";
@@ -107,7 +108,7 @@ const SYSTEM_IMAGE: DiskHardware = {
 };
 
 function publishDisks(boot: Boot): void {
-  for (const disk of [...boot.core.hardware.disks, SYSTEM_IMAGE]) {
+  for (const disk of [...visibleDisksOf(boot), SYSTEM_IMAGE]) {
     boot.resources.put(
       "Disks.block.talos.dev",
       disk.name,
@@ -121,6 +122,7 @@ function publishDisks(boot: Boot): void {
         model: disk.model ?? "",
         serial: disk.serial ?? "",
         rotational: false,
+        secondaryDisks: memberDisksOf(boot, disk),
         devPath: `/dev/${disk.name}`,
         prettySize: `${Math.round(disk.sizeBytes / 1e9)} GB`,
         busPath: "/pci0000:00/0000:00:05.0/virtio2/",

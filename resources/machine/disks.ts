@@ -77,3 +77,19 @@ export function describeDisk(
   const parts = [model.trim(), `${Math.round(Number(size) / 1e9)} GB`, describeContent(content)];
   return `${path} (${parts.filter(Boolean).join(", ")})`;
 }
+
+/** Warns of the other disks that have an operating system. Talos does not change the boot order. */
+export function describeBootableDisks(
+  installDisk: InstallDisk,
+  disks: readonly InstallDisk[],
+): { readonly message: string; readonly advice: string } | undefined {
+  const names = disks.filter((disk) => disk.id !== installDisk.id && hasOperatingSystem(disk))
+    .map(describeDisk);
+  if (names.length === 0) return undefined;
+  return {
+    message: `after a power cycle, the machine may boot from ${
+      names.join(" or ")
+    } instead of Talos`,
+    advice: `put ${installDisk.path} first in the firmware's boot order`,
+  };
+}

@@ -92,7 +92,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     HostnameNotUnique NoMatchingAddress NodeIdentityChanged NodeMetadataConflict TaintEvictsPods
     TaintNotInEffect PodRestartStalled UnknownConfigDocument TalosNewerThanServer
     FirewallBlocksCluster ImmutableSettingChanged UnusableConfigValue VolumeLockout InstallDiskHasData
-    WireGuardKeyRevoked ConfigDrift EndpointUnreachable VirtualIpWithoutLink
+    WireGuardKeyRevoked ConfigDrift EndpointUnreachable VirtualIpWithoutLink BootableDiskRemains
     BackupLocationMissing BackupOnStateDisk CredentialExpiring DeletionProtectionOff
     DisruptionBudgetMissing EtcdBackupOutdated EvenControlPlaneCount NotificationTargetMissing
     RecommendedSettingOff ServerBackupFailed ServerBackupOutdated VersionUnsupported

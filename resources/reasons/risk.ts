@@ -25,6 +25,10 @@ export const RiskReason = defineReasons({
     "The installation would overwrite a disk that holds data, or may hold data.",
     "Select another install disk, or acknowledge the risk if nobody needs the data.",
   ),
+  BootableDiskRemains: risk(
+    "Another disk than the install disk has a boot loader, and Talos does not change the boot order. This risk only warns.",
+    "Put the install disk first in the firmware's boot order.",
+  ),
   FirewallBlocksCluster: risk(
     "The ingress firewall would block a port that the machines of the cluster need between them.",
     "Add a NetworkRuleConfig that allows the port, or acknowledge the risk.",

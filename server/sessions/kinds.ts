@@ -16,7 +16,7 @@ import * as hardware from "../../resources/talos_cache/hardware.ts";
 import * as network from "../../resources/talos_cache/network.ts";
 import * as runtime from "../../resources/talos_cache/runtime.ts";
 import type { CachedKind, CachedResource } from "../../talos/reflector.ts";
-import { isUnnamedPartition } from "../../talos/disk_content.ts";
+import { describesDiskContent } from "../../talos/disk_content.ts";
 import { volumeErrorOf } from "../../resources/talos_cache/volume_error.ts";
 
 /** Namespaces on a machine by the group in the type's name; fixed by Talos. */
@@ -104,7 +104,7 @@ function keep<T extends ResourceType>(of: T, isKept: (spec: SpecOf<T>, id: strin
  * routes, which would be writes to the state.
  */
 const FILTERED: ReadonlyMap<string, CachedKind> = new Map([
-  keep(hardware.TalosBlockDevice, isUnnamedPartition),
+  keep(hardware.TalosBlockDevice, describesDiskContent),
   keep(hardware.TalosDiscoveredVolume, ({ devPath }) => !devPath.startsWith("/dev/loop")),
   keep(hardware.TalosPCIDevice, ({ classId }) => !CHIPSET_CLASSES.has(parseInt(classId, 16))),
   keep(hardware.TalosVolumeStatus, (spec, id) => volumeErrorOf(id, spec) !== undefined),

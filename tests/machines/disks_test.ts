@@ -67,8 +67,8 @@ async function startSite(talos: string) {
     disk("sdb", 50, { kind: "unreadable" }),
     disk("sdc", 900),
   );
-  const worker = start(2, disk("sda", 100, { kind: "mbr", partitions: ["extfs"] }));
-  const spare = start(3, disk("sda", 100, { kind: "gpt", partitions: ["vfat", "extfs"] }));
+  const worker = start(2, disk("sda", 100, { kind: "mbr", partitions: ["ext4"] }));
+  const spare = start(3, disk("sda", 100, { kind: "gpt", partitions: ["vfat", "ext4"] }));
   const successor = start(4, ...spare.hardware.disks);
   for (const { uuid } of [plane, worker, spare, successor]) {
     await untilInventoried(server.state, uuid);

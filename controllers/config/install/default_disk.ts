@@ -64,12 +64,13 @@ export function listCandidates(disks: readonly CheckedDisk[], known: DiskKnowled
 
 /** Why the server must not choose a disk, worded to follow its name. */
 export function findObjection(
-  { device, devPath }: CheckedDisk,
+  { device, devPath, disk, arrays }: CheckedDisk,
   disks: readonly CheckedDisk[],
 ): string | undefined {
   if (isSharedLun(device) && hasLocalDisk(disks)) return "is a LUN that other hosts may share";
-  if (device.content?.kind === Kind.DATA) return "holds data";
-  const isKnown = device.content !== undefined;
+  if (arrays.length > 0 && !hasOperatingSystem(disk)) return "is a member of a RAID array";
+  if (disk.content?.kind === Kind.DATA) return "holds data";
+  const isKnown = disk.content !== undefined;
   return isKnown || isOnlyDisk(disks, devPath) ? undefined : "cannot be read";
 }
 
@@ -83,11 +84,13 @@ export function listUsedDisks(
   earlier: readonly InstallDisk[],
 ): InstallDisk[] {
   const used = new Map(earlier.map((disk) => [disk.id, disk]));
-  for (const { disk, device } of physicalDisksOf(disks)) {
+  for (const { disk, device, arrays, skipReason } of physicalDisksOf(disks)) {
     if (disk.id === installDisk.id) continue;
     // Data on a LUN may be another host's, and says nothing about the local disks.
     const isForeign = isSharedLun(device) && hasLocalDisk(disks) && !hasOperatingSystem(disk);
-    if (hasNoKnownFormat(disk) || isForeign) used.delete(disk.id);
+    const isMember = arrays.length > 0 || skipReason !== "";
+    const looksUnused = hasNoKnownFormat(disk) && !isMember;
+    if (looksUnused || isForeign) used.delete(disk.id);
     else used.set(disk.id, { ...disk, content: disk.content ?? used.get(disk.id)?.content });
   }
   return [...used.values()];

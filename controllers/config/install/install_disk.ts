@@ -4,7 +4,8 @@
  * Selects the install disk of a machine. An installation overwrites the disk, so an ambiguous
  * selection is an error.
  *
- * Users select by path, by symlink, or by a CEL expression, whose first match by path is used.
+ * Users select by path, by symlink, or by a CEL expression, whose first match by path is used;
+ * the members of a RAID array come last.
  * `default_disk.ts` has the rule for a machine without a selection.
  *
  * @module
@@ -91,7 +92,8 @@ function bySelector(expression: string, disks: readonly CheckedDisk[]): Selected
     if (selection.isSelected) selected.push(disk);
   }
   if (selected.length === 0) return none(`disk selector "${expression}" selects no disk`);
-  const first = selected.find(({ skipReason }) => skipReason === "");
+  const usable = selected.filter(({ skipReason }) => skipReason === "");
+  const first = usable.find(({ arrays }) => arrays.length === 0) ?? usable[0];
   return first === undefined
     ? none(
       `disk selector "${expression}" selects no disk that can be used: ${reasonsOf(selected)}`,

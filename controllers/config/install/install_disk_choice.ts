@@ -16,6 +16,7 @@ import { type FactsOf, one, quiet } from "../../../lib/cosi/inputs.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import {
   DiskContent_Kind as Kind,
+  type InstallDisk,
   type InstallDiskChoice,
   InstallDiskChoiceSchema,
 } from "../../../proto/gen/batuta/disk_pb.ts";
@@ -32,6 +33,7 @@ import { MachineInstallDiskStatus } from "../../../resources/machine/installatio
 import { listDiskUses } from "./configured_disks.ts";
 import { type DiskKnowledge, findObjection, listUsedDisks, proposalOf } from "./default_disk.ts";
 import { chooseInstallDisk, type SelectedDisk } from "./install_disk.ts";
+import { canDestroyArrays, findUnreadableArray, followArrays } from "./raid_arrays.ts";
 import { checkDisks, type CheckedDisk, isOnlyDisk, physicalDisksOf } from "./usable_disks.ts";
 import { chosenBy, DISK_SELECTION_INPUTS } from "./install_disk_selection.ts";
 
@@ -45,6 +47,8 @@ export const DISK_CHOICE_INPUTS = {
 /** The present path of the install disk, and the choice to store. A free machine has no choice. */
 export interface ResolvedDisk extends SelectedDisk {
   readonly choice?: InstallDiskChoice | undefined;
+  /** The arrays of the choice that still exist. */
+  readonly remainingArrays?: readonly InstallDisk[];
 }
 
 interface ChoiceContext extends DiskKnowledge {
@@ -55,12 +59,14 @@ interface ChoiceContext extends DiskKnowledge {
 /** Finds the install disk among a machine's present disks. */
 export function resolveInstallDisk(
   reported: readonly BlockDevice[],
+  talosVersion: string,
   facts: FactsOf<typeof DISK_CHOICE_INPUTS>,
 ): ResolvedDisk {
   const { patches, node, current } = facts;
   const { dataDiskIds = [], systemDiskId = "", disksWhenFree = [] } = current?.spec ?? {};
+  const destroysArrays = canDestroyArrays(talosVersion);
   const check = (devices: readonly BlockDevice[]): readonly CheckedDisk[] =>
-    checkDisks(withDataDisks(devices, dataDiskIds));
+    checkDisks(withDataDisks(devices, dataDiskIds), { destroysArrays });
   const disks = check(reported);
   const stored = patches && current?.spec.choice;
   const selection = chosenBy(facts);
@@ -138,20 +144,23 @@ function locate(
   });
   const found = disks.find(({ disk }) => disk.id === before?.id);
   if (found === undefined) return none("is missing");
-  const { disk, skipReason } = found;
-  if (skipReason) return none(`cannot be used: ${skipReason}`);
-  if (before?.content && !disk.content) return none("cannot be read");
+  if (found.skipReason) return none(`cannot be used: ${found.skipReason}`);
+  if (before?.content && !found.disk.content) return none("cannot be read");
+  const { disk, arrays } = followArrays(choice, found);
+  const unread = findUnreadableArray(choice, found.arrays);
+  if (unread) return none(`is a part of ${unread.path}, which cannot be read`);
   const content = describeContent(disk.content);
   const hasOtherContent = describeContent(before?.content) !== content;
-  const objection = context.isAutomatic && findObjection(found, disks);
+  const objection = context.isAutomatic && findObjection({ ...found, disk }, disks);
   if (objection) return none(hasOtherContent ? `now has ${content}` : objection);
   const present: InstallDiskChoice = {
     ...choice,
     disk,
+    arrays,
     isOnlyDisk: isOnlyDisk(disks, disk.path),
     hasChanged: choice.hasChanged || before?.content !== undefined && hasOtherContent,
     usedDisks: listUsedDisks(disk, disks, choice.usedDisks),
   };
   if (context.isAutomatic) present.proposal = proposalOf(disk, present, disks, context);
-  return { disk: disk.path, message: "", choice: present };
+  return { disk: disk.path, message: "", choice: present, remainingArrays: found.arrays };
 }

@@ -16,6 +16,7 @@ import {
   MachineInstallDiskStatus,
 } from "../../../resources/machine/installation.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
+import { canDestroyArrays } from "./raid_arrays.ts";
 import { checkDisks } from "./usable_disks.ts";
 import { DISK_CHOICE_INPUTS, findDiskRoles, resolveInstallDisk } from "./install_disk_choice.ts";
 import { chosenBy } from "./install_disk_selection.ts";
@@ -47,7 +48,8 @@ export function planMachineInstallDiskStatus(
 ): Plan<typeof MachineInstallDiskStatus> {
   const { node, patches, current, installation, applied } = facts;
   const devices = machine.spec.hardware?.blockdevices ?? [];
-  const checked = checkDisks(devices);
+  const { talosVersion } = machine.spec;
+  const checked = checkDisks(devices, { destroysArrays: canDestroyArrays(talosVersion) });
   const { dataDiskIds = [], systemDiskId = "" } = findDiskRoles(checked) ?? current?.spec ?? {};
   const disks = checked.map(({ devPath, skipReason, members }) => ({
     devPath,
@@ -60,7 +62,9 @@ export function planMachineInstallDiskStatus(
   const isKept = !hasSystem && current !== undefined && current.spec.disk !== "" &&
     patches !== undefined && wasConfigured(applied) &&
     (Boolean(installation?.spec.systemDisk) || !machine.spec.maintenance);
-  const { disk, message, choice } = isKept ? current.spec : resolveInstallDisk(devices, facts);
+  const { disk, message, choice } = isKept
+    ? current.spec
+    : resolveInstallDisk(devices, talosVersion, facts);
   const isInstalled = hasSystem || isKept && Boolean(installation?.spec.systemDisk);
   const cluster = isInstalled ? undefined : patches?.metadata.labels[LABEL_CLUSTER];
   const selection = JSON.stringify([chosenBy(facts), disks]);

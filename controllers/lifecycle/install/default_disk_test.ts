@@ -44,6 +44,7 @@ Deno.test("a new machine installs on its smallest disk without a question", asyn
   for (const other of [B, STICK, partitionedStick, cloudInit, { ...LUN, content: CEPH }]) {
     strictEqual(await outcomeOf([LARGE, A, other]), "/dev/sdb go go go");
   }
+  strictEqual(await outcomeOf([STICK, { ...LARGE, transport: "usb" }]), "/dev/sdb go go go");
 });
 
 Deno.test("the disk of an old system is proposed before disks of no known format", async () => {
@@ -118,4 +119,10 @@ Deno.test("a disk that 0.5.0 has chosen stays chosen, and waits only if it was a
     strictEqual(await machine.report({ ...chosen, systemDisk: true }, other), "/dev/sda");
     strictEqual(await machine.hold(), undefined);
   }
+});
+
+Deno.test("a bootable disk that stays is a warning, unless it is USB boot media", async () => {
+  const patches = ["machine: {install: {disk: /dev/sdb}}"];
+  strictEqual(await outcomeOf([OLD, A], { patches }), "/dev/sdb warn warn warn");
+  strictEqual(await outcomeOf([STICK, A], { patches }), "/dev/sdb go go go");
 });

@@ -15,6 +15,7 @@ import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import type { TalosApi } from "../../../talos/api.ts";
@@ -30,6 +31,7 @@ import type { LiveStatus } from "../../shared/live_status.ts";
 
 const INPUTS = {
   chosen: quiet(group(DISK_CHOICE_INPUTS)),
+  inventory: quiet(one(MachineStatus)),
   status: one(MachineInstallDiskStatus),
   policy: OVERWRITE_POLICY,
   acceptance: ACCEPTANCE,
@@ -56,8 +58,16 @@ export async function findDiskHold(
   return findRiskHold(installDiskRisks(machine.metadata.id, choice, policy), acceptance);
 }
 
-/** Throws CodedError `unavailable` unless the path is that of the chosen disk, and no risk holds it. */
-export type DiskCheck = (target: TalosTarget, path: string, signal: AbortSignal) => Promise<void>;
+/**
+ * Returns the paths of the acknowledged RAID arrays that still use the disk.
+ *
+ * @throws CodedError `unavailable` unless the path is that of the chosen disk, and no risk holds it.
+ */
+export type DiskCheck = (
+  target: TalosTarget,
+  path: string,
+  signal: AbortSignal,
+) => Promise<readonly string[]>;
 
 /** Creates the check that precedes every call that installs a member. */
 export function createDiskCheck(
@@ -67,15 +77,34 @@ export function createDiskCheck(
 ): DiskCheck {
   return async (target, path, signal) => {
     const devices = await readInstallableDisks(talos, target, signal);
-    if (devices === undefined) return;
-    const { chosen, policy, acceptance } = await readInputs(INPUTS, machine, reader);
-    const { disk, message, choice } = resolveInstallDisk(devices, chosen);
+    if (devices === undefined) return [];
+    const { chosen, inventory, policy, acceptance } = await readInputs(INPUTS, machine, reader);
+    const { disk, message, choice, remainingArrays = [] } = resolveInstallDisk(
+      devices,
+      inventory?.spec.talosVersion ?? "",
+      chosen,
+    );
     const problem = disk !== path
       ? message || `the install disk is "${disk}" now`
       : choice === undefined
       ? "the machine's config patches are not collected yet"
       : findRiskHold(installDiskRisks(machine.metadata.id, choice, policy), acceptance)?.message;
-    if (problem === undefined) return;
+    if (problem === undefined) return remainingArrays.map(({ path }) => path);
     throw new CodedError("unavailable", `Cannot install on "${path}": ${problem}`);
   };
+}
+
+/** Checks the install disk, and destroys its arrays. Each call follows a check of its own. */
+export async function prepareDisk(
+  check: () => ReturnType<DiskCheck>,
+  destroyArray: (path: string) => Promise<void>,
+): Promise<void> {
+  // Talos may list an array for a moment after it is destroyed.
+  const destroyed = new Set<string>();
+  while (true) {
+    const array = (await check()).find((path) => !destroyed.has(path));
+    if (array === undefined) return;
+    await destroyArray(array);
+    destroyed.add(array);
+  }
 }

@@ -40,11 +40,16 @@ import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
 import { imageOfMachine, type InstallImageSource } from "../../config/install/install_image.ts";
 import { afterFailure, planMachineInstallation } from "../../config/install/installation_plan.ts";
 import { clear } from "../../safety/guards/guards.ts";
-import { createDiskCheck, findDiskHold, INSTALL_DISK_SOURCES } from "./install_disk_check.ts";
 import { RESTORED_INSTALL_HOLD } from "./installation_gate.ts";
+import {
+  createDiskCheck,
+  findDiskHold,
+  INSTALL_DISK_SOURCES,
+  prepareDisk,
+} from "./install_disk_check.ts";
 
 /** The Talos calls of an installation. */
-export type InstallPort = Pick<TalosApi, "readDisks" | "install" | "reboot">;
+export type InstallPort = Pick<TalosApi, "readDisks" | "destroyArray" | "install" | "reboot">;
 
 /** High, so that a slow image pull on one machine does not delay other machines. */
 const CONCURRENCY = 256;
@@ -115,12 +120,15 @@ export function machineInstallationController(
       if (action.kind === "reboot") return await talos.reboot(await cleared(), { signal });
       const checkDisk = () => facts.checkDisk(target, action.disk, signal);
       await checkDisk();
+      const destroyArray = async (path: string) =>
+        await talos.destroyArray(await cleared(), path, { signal });
+      const installation = { ...action, afterPull: () => prepareDisk(checkDisk, destroyArray) };
       const { failures = 0, error: earlier = "" } = facts.current?.spec ?? {};
       const failed = (words: string) =>
         afterFailure(failures, redactParameters(words), clock.nowMs());
       const permitted = await cleared();
       try {
-        const result = await talos.install(permitted, { ...action, checkDisk }, { signal });
+        const result = await talos.install(permitted, installation, { signal });
         if (result.kind === "installed") {
           return { installed: true, systemDisk: action.disk, error: "" };
         }

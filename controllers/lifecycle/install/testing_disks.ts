@@ -44,6 +44,8 @@ export interface Disk {
   readonly serial?: string;
   readonly busPath?: string;
   readonly systemDisk?: boolean;
+  readonly devPath?: string;
+  readonly secondaryDisks?: string[];
   readonly size?: bigint;
   readonly transport?: string;
   readonly readonly?: boolean;
@@ -57,12 +59,13 @@ export function devicesOf(disks: readonly Disk[]) {
   return disks.map((disk, at) => ({
     devPath: `/dev/sd${"abcd"[at]}`,
     size: 9_000_000_000n,
+    transport: "sata",
     ...disk,
   }));
 }
 
 /** One machine, with one resource of each type. */
-export function createMachine() {
+export function createMachine(talosVersion = "v1.14.0") {
   const stored = new Map<ResourceType, Resource<ResourceType>>();
   const reader = {
     find: (type: ResourceType, id: string) =>
@@ -88,6 +91,7 @@ export function createMachine() {
     /** Reports disks, and returns the path of the install disk. */
     async report(...disks: Disk[]): Promise<string | undefined> {
       const status = put(MachineStatus, {
+        talosVersion,
         maintenance: true,
         hardware: { blockdevices: devicesOf(disks) },
       });
@@ -98,7 +102,7 @@ export function createMachine() {
     },
     hold: () => findDiskHold(member, { stage: Stage.MACHINE_STAGE_MAINTENANCE }, reader),
     pending: () => PENDING_DISK_RISKS.read({ metadata: { id: "c", labels: {} } }, reader),
-    check(path: string, ...disks: Disk[]): Promise<void> {
+    check(path: string, ...disks: Disk[]): Promise<readonly string[]> {
       const readDisks = () =>
         Promise.resolve(
           devicesOf(disks).map(({ content, systemDisk = false, ...spec }) => (

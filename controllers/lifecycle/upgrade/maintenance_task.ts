@@ -178,7 +178,7 @@ async function install(
       const devices = await readInstallableDisks(talos, target, signal);
       if (installDisk && devices) requireSameDisk(installDisk, devices);
     };
-    const what = { image, disk, checkDisk, nodeToken: new Secret(nodeToken) };
+    const what = { image, disk, afterPull: checkDisk, nodeToken: new Secret(nodeToken) };
     const result = await talos.install(target, what, { signal });
     if (result.kind === "installed") {
       return { step: Step.REBOOT, error: "", installedInBoot: target.boot };

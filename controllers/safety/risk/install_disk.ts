@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The risk of an installation on a disk that may hold data. @module */
+/** The risks of an installation: the data that it erases, and a bootable disk that stays. @module */
 
 import {
   derived,
@@ -31,6 +31,7 @@ import {
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
 import {
+  describeBootableDisks,
   describeContent,
   describeDisk,
   hasNoKnownFormat,
@@ -74,19 +75,23 @@ export const OVERWRITE_POLICY = quiet(derived({
   confirmsUnrecognized: policy?.spec.confirmUnrecognizedDisks ?? false,
 })));
 
-/** An acknowledgement covers one content of one disk, under any path. */
+/** An acknowledgement covers one content of one disk and of its arrays, under any paths. */
 export function installDiskRisks(
   machine: string,
   choice: InstallDiskChoice | undefined,
   policy: OverwritePolicy,
 ): Risk[] {
   if (choice?.disk === undefined) return [];
-  const { disk } = choice;
-  const loss = hasNoKnownFormat(disk)
+  const { disk, arrays, usedDisks } = choice;
+  const loss = arrays.length > 0
+    ? arrayLossOf(disk, arrays)
+    : hasNoKnownFormat(disk)
     ? findUnrecognizedLoss(disk, choice, policy)
     : contentLossOf(disk, choice, policy);
-  const change = JSON.stringify([machine, disk.id, describeContent(disk.content)]);
-  return loss === undefined ? [] : [{ ...loss, isCertain: false, change }];
+  const destroyed = arrays.map(({ id, content }) => `${id} ${describeContent(content)}`).sort();
+  const change = JSON.stringify([machine, disk.id, describeContent(disk.content), ...destroyed]);
+  return [loss, findBootOrderWarning(disk, usedDisks)]
+    .flatMap((found) => found ? { ...found, isCertain: false, change } : []);
 }
 
 type Loss = Omit<Risk, "isCertain" | "change">;
@@ -94,6 +99,28 @@ type Loss = Omit<Risk, "isCertain" | "change">;
 function describeErasure(disk: InstallDisk): string {
   const serial = disk.serial && `, serial number ${disk.serial}`;
   return `the installation erases ${describeDisk(disk)}${serial}`;
+}
+
+function arrayLossOf(disk: InstallDisk, arrays: readonly InstallDisk[]): Loss {
+  const noun = arrays.length === 1 ? "array" : "arrays";
+  const names = arrays.map(describeDisk).join(", ");
+  return {
+    reason: RiskReason.InstallDiskHasData(
+      `${describeErasure(disk)}, and first destroys the ${noun} ${names}`,
+    ),
+    advice: "save the data that you need",
+    isStrict: true,
+  };
+}
+
+function findBootOrderWarning(disk: InstallDisk, others: readonly InstallDisk[]): Loss | undefined {
+  const warning = describeBootableDisks(disk, others);
+  return warning &&
+    {
+      reason: RiskReason.BootableDiskRemains(warning.message),
+      advice: warning.advice,
+      isAccepted: true,
+    };
 }
 
 function contentLossOf(

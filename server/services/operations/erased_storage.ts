@@ -91,6 +91,8 @@ export async function describeSuccessorDisk(
     ...choice?.disk
       ? [`the installation of ${successor} overwrites ${describeDisk(choice.disk)}`]
       : [],
+    ...risks.filter(({ isAccepted }) => isAccepted)
+      .map(({ reason, advice }) => `${reason.message}; ${advice}`),
     ...hold ? [`${successor} will wait: ${hold}`] : [],
   ];
 }

@@ -12,7 +12,8 @@ import { systemClock } from "../../../lib/base/clock.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { retryOnConflict } from "../../../lib/base/retry.ts";
 import { sh } from "../../../lib/base/shell.ts";
-import { checkDisks } from "../../../controllers/config/install/usable_disks.ts";
+import { canDestroyArrays } from "../../../controllers/config/install/raid_arrays.ts";
+import { checkDisks, physicalDisksOf } from "../../../controllers/config/install/usable_disks.ts";
 import { chooseInstallDisk } from "../../../controllers/config/install/install_disk.ts";
 import {
   FIRST_WITH_INSTALL_CALL,
@@ -34,7 +35,7 @@ import { talosMinor } from "../../../lib/lang/version.ts";
 import { MaintenanceTaskStatusSpec_Step as Step } from "../../../proto/gen/batuta/installation_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { LABEL_STATIC_MACHINE } from "../../../resources/labels.ts";
-import { Machine, type MachineStatus } from "../../../resources/machine/machine.ts";
+import { Machine, MachineStatus } from "../../../resources/machine/machine.ts";
 import {
   isTaskActive,
   MaintenanceTask,
@@ -45,7 +46,12 @@ import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { isMember } from "../../join/registered_machine.ts";
 import { readerOf } from "../../view/preview/context.ts";
 import { type Operation, refusal } from "./operation.ts";
-import { describeDisk, identifyDisks, pathOfName } from "../../../resources/machine/disks.ts";
+import {
+  describeBootableDisks,
+  describeDisk,
+  identifyDisks,
+  pathOfName,
+} from "../../../resources/machine/disks.ts";
 import { DiskContent_Kind as Kind, type InstallDisk } from "../../../proto/gen/batuta/disk_pb.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 
@@ -125,9 +131,18 @@ function chooseDisk(operation: Operation, text: string, status: Status): Install
   const disks = identifyDisks(devices);
   // A client that has shown the disk to its user sends the disk's ID.
   const wanted = disks.find(({ id }) => id === text)?.path ?? pathOfName(name);
-  const selected = chooseInstallDisk(checkDisks(devices), { disk: wanted, diskSelector: "" });
+  const selection = { disk: wanted, diskSelector: "" };
+  const selected = chooseInstallDisk(checkDisks(devices), selection);
   const disk = disks.find(({ path }) => path !== "" && path === selected.disk);
-  if (disk === undefined) throw invalid(operation, selected.message);
+  if (disk === undefined) {
+    const destroysArrays = canDestroyArrays(status.spec.talosVersion);
+    const isArrayMember =
+      chooseInstallDisk(checkDisks(devices, { destroysArrays }), selection).disk !== "";
+    const advice = isArrayMember
+      ? '; add the machine to a cluster, whose plan offers to destroy the arrays, or run "talosctl wipe md" first'
+      : "";
+    throw invalid(operation, selected.message + advice);
+  }
   // Risks are acknowledged in a cluster, and this machine has none.
   const policy = peekResource(operation.state, RiskPolicy, RISK_POLICY_ID)?.spec;
   if (!policy?.confirmDiskOverwrite || disk.content && disk.content.kind !== Kind.DATA) return disk;
@@ -186,6 +201,7 @@ export async function* followTask(
   last: Step = Step.DONE,
 ): AsyncGenerator<string> {
   const { state, id, call } = operation;
+  yield* warnOfBootableDisks(operation);
   for (let said = "";; await systemClock.sleep(POLL_MS, call.signal)) {
     call.signal.throwIfAborted();
     const status = peekResource(state, MaintenanceTaskStatus, id)?.spec;
@@ -207,4 +223,12 @@ export async function* followTask(
     said = line;
     if (step >= last) return;
   }
+}
+
+function warnOfBootableDisks({ state, id }: Operation): string[] {
+  const installDisk = peekResource(state, MaintenanceTask, id)?.spec.installDisk;
+  const devices = peekResource(state, MachineStatus, id)?.spec.hardware?.blockdevices ?? [];
+  const disks = physicalDisksOf(checkDisks(devices)).map(({ disk }) => disk);
+  const warning = installDisk && describeBootableDisks(installDisk, disks);
+  return warning ? [`warning: ${warning.message}; ${warning.advice}`] : [];
 }

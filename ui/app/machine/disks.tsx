@@ -45,7 +45,10 @@ export function MachineDisks({ machine: { metadata: { id }, spec } }: MachinePro
     {
       title: "Kind",
       isSpare: true,
-      cell: (disk) => [disk.type, disk.transport].filter(Boolean).join(", "),
+      cell: ({ type, transport, secondaryDisks }) =>
+        secondaryDisks.length > 0
+          ? `built on ${secondaryDisks.join(", ")}`
+          : [type, transport].filter(Boolean).join(", "),
     },
     { title: "Model", isSpare: true, cell: (disk) => disk.model },
     { title: "Serial number", isSpare: true, cell: (disk) => disk.serial || disk.wwid },
@@ -107,6 +110,7 @@ function InstallDiskDialog(
   const plan = async (api: Api): Promise<Plan> => {
     const notes = [
       "Nothing is written to the install disk now. It is wiped when the machine is added to a cluster.",
+      "A disk of no known format may still hold data, such as NTFS or a RAID member.",
     ];
     if (disk !== "") {
       const spec = disk === BY_SELECTOR ? { diskSelector } : { disk };

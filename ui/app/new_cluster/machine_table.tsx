@@ -95,7 +95,9 @@ function DiskChoice({ draft, onChange, row }: RowProps) {
       onChange={({ currentTarget: { value } }) =>
         onChange(withMachine(draft, row.id, { install: value ? { disk: value } : undefined }))}
     >
-      <option value="">{visible(status?.disk ? `${status.disk} (auto)` : "Automatic")}</option>
+      <option value="">
+        {visible(status?.disk ? `${describe(status.disk)} (auto)` : "Automatic")}
+      </option>
       {[...new Set([...paths ?? [], diskSelector || disk])].filter(Boolean).map((path) => (
         <option key={path} value={path}>{visible(describe(path))}</option>
       ))}
