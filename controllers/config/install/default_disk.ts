@@ -75,17 +75,15 @@ export function findObjection(
 }
 
 /**
- * The disks beside the install disk that show earlier use. A disk stays listed until it is seen
+ * The disks that show earlier use. A disk stays listed until it is seen
  * without content, so a disk failure never makes a machine look new.
  */
 export function listUsedDisks(
-  installDisk: InstallDisk,
   disks: readonly CheckedDisk[],
   earlier: readonly InstallDisk[],
 ): InstallDisk[] {
   const used = new Map(earlier.map((disk) => [disk.id, disk]));
   for (const { disk, device, arrays, skipReason } of physicalDisksOf(disks)) {
-    if (disk.id === installDisk.id) continue;
     // Data on a LUN may be another host's, and says nothing about the local disks.
     const isForeign = isSharedLun(device) && hasLocalDisk(disks) && !hasOperatingSystem(disk);
     const isMember = arrays.length > 0 || skipReason !== "";
@@ -107,8 +105,7 @@ export function proposalOf(
     const wasOneOfSeveral = !choice.isOnlyDisk || choice.proposal !== Proposal.NONE;
     return wasOneOfSeveral ? Proposal.OLD_SYSTEM : Proposal.NONE;
   }
-  const wasWiped = choice.hasChanged || disk.id === known.systemDiskId;
-  if (wasWiped) return Proposal.NONE;
+  if (choice.wasWiped || disk.id === known.systemDiskId) return Proposal.NONE;
   if (known.dataDiskIds.includes(disk.id)) return Proposal.FORMER_DATA_DISK;
   if (choice.usedDisks.length === 0) return Proposal.NONE;
   const reserved = reservedDisksOf(disks, known);

@@ -94,13 +94,20 @@ export function resolveInstallDisk(
   // No plan has named any of several disks with data, so none is taken once the others are missing.
   const hadSeveral = [whenFree, disks].some((among) => physicalDisksOf(among).length > 1);
   const hasChanged = earlier !== undefined || isAutomatic && hadSeveral;
+  const usedDisks = hasChanged
+    ? listUsedDisks(disks, earlier?.usedDisks ?? listUsedDisks(whenFree, []))
+    : [];
   const choice = choose(disks);
   if (choice !== undefined) {
-    return locate({ ...choice, hasChanged: hasChanged && choice.isOnlyDisk }, disks, context);
+    return locate(
+      { ...choice, usedDisks, hasChanged: hasChanged && choice.isOnlyDisk },
+      disks,
+      context,
+    );
   }
   return {
     ...chooseInstallDisk(disks, wanted, context),
-    ...hasChanged && { choice: create(InstallDiskChoiceSchema, { inputsSha256 }) },
+    ...hasChanged && { choice: create(InstallDiskChoiceSchema, { inputsSha256, usedDisks }) },
   };
 }
 
@@ -153,13 +160,15 @@ function locate(
   const hasOtherContent = describeContent(before?.content) !== content;
   const objection = context.isAutomatic && findObjection({ ...found, disk }, disks);
   if (objection) return none(hasOtherContent ? `now has ${content}` : objection);
+  const hasChanged = before?.content !== undefined && hasOtherContent;
   const present: InstallDiskChoice = {
     ...choice,
     disk,
     arrays,
     isOnlyDisk: isOnlyDisk(disks, disk.path),
-    hasChanged: choice.hasChanged || before?.content !== undefined && hasOtherContent,
-    usedDisks: listUsedDisks(disk, disks, choice.usedDisks),
+    hasChanged: choice.hasChanged || hasChanged,
+    usedDisks: listUsedDisks(disks, choice.usedDisks).filter(({ id }) => id !== disk.id),
+    wasWiped: hasNoKnownFormat(disk) && (choice.wasWiped || hasChanged),
   };
   if (context.isAutomatic) present.proposal = proposalOf(disk, present, disks, context);
   return { disk: disk.path, message: "", choice: present, remainingArrays: found.arrays };

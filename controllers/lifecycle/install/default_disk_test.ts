@@ -126,3 +126,34 @@ Deno.test("a bootable disk that stays is a warning, unless it is USB boot media"
   strictEqual(await outcomeOf([OLD, A], { patches }), "/dev/sdb warn warn warn");
   strictEqual(await outcomeOf([STICK, A], { patches }), "/dev/sdb go go go");
 });
+
+Deno.test("a disk of no known format is not taken because the disks with data go missing", async () => {
+  for (const before of [[LUN, OSD], [{ ...LUN, content: undefined }, OSD]]) {
+    for (const hasWaited of [true, false]) {
+      const machine = createMachine();
+      await machine.report(...before);
+      machine.join();
+      if (hasWaited) strictEqual(await machine.report(...before), "");
+      await machine.report(LUN);
+      await rejects(machine.check("/dev/sda", LUN), /also has .*Ceph.*risk acknowledge/);
+    }
+  }
+});
+
+Deno.test("a new machine that is added before its disks are read installs without a question", async () => {
+  const machine = createMachine();
+  machine.put(RiskPolicy, DEFAULTS_06);
+  machine.join();
+  await machine.report({ ...LARGE, content: undefined }, { ...A, content: undefined });
+  strictEqual(await machine.report(LARGE, A), "/dev/sdb");
+  await machine.check("/dev/sdb", LARGE, A);
+});
+
+Deno.test("a proposed disk needs no confirmation once it is wiped", async () => {
+  const machine = createMachine();
+  machine.put(RiskPolicy, DEFAULTS_06);
+  machine.join();
+  await machine.report(OLD, OSD);
+  await machine.report({ ...OLD, content: EMPTY }, OSD);
+  await machine.check("/dev/sda", { ...OLD, content: EMPTY }, OSD);
+});

@@ -141,7 +141,7 @@ function contentLossOf(
 
 function findUnrecognizedLoss(
   disk: InstallDisk,
-  { proposal, usedDisks }: InstallDiskChoice,
+  { proposal, usedDisks, hasChanged }: InstallDiskChoice,
   { confirmsUnrecognized }: OverwritePolicy,
 ): Loss | undefined {
   if (proposal === Proposal.NONE) return undefined;
@@ -151,7 +151,7 @@ function findUnrecognizedLoss(
     ? "Talos ran from another disk of this machine"
     : `the machine also has ${describeDisk(used)}`;
   const hadOtherSystemDisk = wasDataDisk || usedDisks.some(hasOperatingSystem);
-  const isStrict = confirmsUnrecognized || hadOtherSystemDisk;
+  const isStrict = confirmsUnrecognized || hadOtherSystemDisk || hasChanged;
   return {
     reason: RiskReason.InstallDiskHasData(
       `${describeErasure(disk)}, which may hold data that Talos does not recognize: ${evidence}`,
