@@ -37,8 +37,7 @@ export interface Resources {
   "clusterendpoints": Schemas["ClusterEndpoints.omni.sidero.dev"];
   "clusterimportstatuses": Schemas["ClusterImportStatuses.batuta.altlinux.org"];
   "clusterindependences": Schemas["ClusterIndependences.batuta.altlinux.org"];
-  "clusterkubernetesmanifestsstatuses":
-    Schemas["ClusterKubernetesManifestsStatuses.omni.sidero.dev"];
+  "clusterkubernetesmanifestsstatuses": Schemas["ClusterKubernetesManifestsStatuses.omni.sidero.dev"];
   "clusterkubernetesnodes": Schemas["ClusterKubernetesNodes.omni.sidero.dev"];
   "clustermachineconfigpatches": Schemas["ClusterMachineConfigPatches.omni.sidero.dev"];
   "clustermachineconfigstatuses": Schemas["ClusterMachineConfigStatuses.omni.sidero.dev"];
@@ -274,4152 +273,751 @@ export interface Resources {
 
 /** The methods with one reply. */
 export interface Calls {
-  "auth.AuthService/AwaitPublicKeyConfirmation": {
-    request: Schemas["auth.AwaitPublicKeyConfirmationRequest"];
-    reply: Schemas["google.protobuf.Empty"];
-  };
-  "auth.AuthService/ConfirmPublicKey": {
-    request: Schemas["auth.ConfirmPublicKeyRequest"];
-    reply: Schemas["google.protobuf.Empty"];
-  };
-  "auth.AuthService/RegisterPublicKey": {
-    request: Schemas["auth.RegisterPublicKeyRequest"];
-    reply: Schemas["auth.RegisterPublicKeyResponse"];
-  };
-  "auth.AuthService/RevokePublicKey": {
-    request: Schemas["auth.RevokePublicKeyRequest"];
-    reply: Schemas["google.protobuf.Empty"];
-  };
-  "batuta.AddressService/ListUses": {
-    request: Schemas["batuta.ListUsesRequest"];
-    reply: Schemas["batuta.ListUsesReply"];
-  };
-  "batuta.BundleService/List": {
-    request: Schemas["batuta.ListBundlesRequest"];
-    reply: Schemas["batuta.ListBundlesReply"];
-  };
-  "batuta.ChangeSetService/Apply": {
-    request: Schemas["batuta.ApplyChangesRequest"];
-    reply: Schemas["batuta.ApplyChangesReply"];
-  };
-  "batuta.ChangeSetService/Owners": {
-    request: Schemas["batuta.PlanRequest"];
-    reply: Schemas["batuta.OwnersReply"];
-  };
-  "batuta.ChangeSetService/Plan": {
-    request: Schemas["batuta.PlanRequest"];
-    reply: Schemas["batuta.ChangePlan"];
-  };
-  "batuta.ChangeSetService/Run": {
-    request: Schemas["batuta.RunRequest"];
-    reply: Schemas["batuta.ApplyChangesReply"];
-  };
-  "batuta.ClusterExportService/CheckDetach": {
-    request: Schemas["batuta.ExportRequest"];
-    reply: Schemas["batuta.DetachReport"];
-  };
-  "batuta.ClusterMoveService/Advance": {
-    request: Schemas["batuta.AdvanceMoveRequest"];
-    reply: Schemas["batuta.AdvanceMoveReply"];
-  };
-  "batuta.ClusterMoveService/Claim": {
-    request: Schemas["batuta.MoveMachineRequest"];
-    reply: Schemas["batuta.ClaimMachineReply"];
-  };
-  "batuta.ClusterMoveService/Receive": {
-    request: Schemas["batuta.ReceiveClusterRequest"];
-    reply: Schemas["batuta.MoveReport"];
-  };
-  "batuta.ClusterMoveService/Redirect": {
-    request: Schemas["batuta.MoveMachineRequest"];
-    reply: Schemas["batuta.RedirectMachineReply"];
-  };
-  "batuta.ClusterMoveService/Send": {
-    request: Schemas["batuta.SendClusterRequest"];
-    reply: Schemas["batuta.SendClusterReply"];
-  };
-  "batuta.DiskEncryptionService/GetRecoveryKey": {
-    request: Schemas["batuta.GetRecoveryKeyRequest"];
-    reply: Schemas["batuta.GetRecoveryKeyReply"];
-  };
-  "batuta.GitSourceService/Add": {
-    request: Schemas["batuta.AddGitSourceRequest"];
-    reply: Schemas["batuta.AddGitSourceReply"];
-  };
-  "batuta.GitSourceService/List": {
-    request: Schemas["batuta.ListGitSourcesRequest"];
-    reply: Schemas["batuta.ListGitSourcesReply"];
-  };
-  "batuta.GitSourceService/Remove": {
-    request: Schemas["batuta.RemoveGitSourceRequest"];
-    reply: Schemas["batuta.RemoveGitSourceReply"];
-  };
-  "batuta.GitSourceService/Suspend": {
-    request: Schemas["batuta.SuspendGitSourceRequest"];
-    reply: Schemas["batuta.SuspendGitSourceReply"];
-  };
-  "batuta.GitSourceService/Sync": {
-    request: Schemas["batuta.SyncGitSourceRequest"];
-    reply: Schemas["batuta.GitSourceInfo"];
-  };
-  "batuta.HistoryService/ListChanges": {
-    request: Schemas["batuta.ListChangesRequest"];
-    reply: Schemas["batuta.ListChangesReply"];
-  };
-  "batuta.HistoryService/ListEvents": {
-    request: Schemas["batuta.EventQuery"];
-    reply: Schemas["batuta.EventList"];
-  };
-  "batuta.HistoryService/MachineEvents": {
-    request: Schemas["batuta.MachineEventsRequest"];
-    reply: Schemas["batuta.MachineEventsReply"];
-  };
-  "batuta.HistoryService/ReadChange": {
-    request: Schemas["batuta.ReadChangeRequest"];
-    reply: Schemas["batuta.PastChange"];
-  };
-  "batuta.KubernetesTokenService/List": {
-    request: Schemas["batuta.ListKubernetesTokensRequest"];
-    reply: Schemas["batuta.ListKubernetesTokensResponse"];
-  };
-  "batuta.KubernetesTokenService/Revoke": {
-    request: Schemas["batuta.RevokeKubernetesTokensRequest"];
-    reply: Schemas["batuta.RevokeKubernetesTokensResponse"];
-  };
-  "batuta.MachineOperationService/CancelReboot": {
-    request: Schemas["batuta.OperationRequest"];
-    reply: Schemas["batuta.OperationReply"];
-  };
-  "batuta.MachineOperationService/CancelReplacement": {
-    request: Schemas["batuta.OperationRequest"];
-    reply: Schemas["batuta.OperationReply"];
-  };
-  "batuta.MachineOperationService/CheckHealth": {
-    request: Schemas["batuta.CheckHealthRequest"];
-    reply: Schemas["batuta.CheckHealthReply"];
-  };
-  "batuta.MachineOperationService/Cordon": {
-    request: Schemas["batuta.OperationRequest"];
-    reply: Schemas["batuta.OperationReply"];
-  };
-  "batuta.MachineOperationService/Drain": {
-    request: Schemas["batuta.DrainRequest"];
-    reply: Schemas["batuta.OperationReply"];
-  };
-  "batuta.MachineOperationService/Lock": {
-    request: Schemas["batuta.OperationRequest"];
-    reply: Schemas["batuta.OperationReply"];
-  };
-  "batuta.MachineOperationService/PowerOn": {
-    request: Schemas["batuta.OperationRequest"];
-    reply: Schemas["batuta.OperationReply"];
-  };
-  "batuta.MachineOperationService/ReadmitAs": {
-    request: Schemas["batuta.ReadmitAsRequest"];
-    reply: Schemas["batuta.OperationReply"];
-  };
-  "batuta.MachineOperationService/Readopt": {
-    request: Schemas["batuta.ReadoptRequest"];
-    reply: Schemas["batuta.ReadoptReply"];
-  };
-  "batuta.MachineOperationService/Reboot": {
-    request: Schemas["batuta.PowerRequest"];
-    reply: Schemas["batuta.OperationReply"];
-  };
-  "batuta.MachineOperationService/Release": {
-    request: Schemas["batuta.ReleaseRequest"];
-    reply: Schemas["batuta.OperationReply"];
-  };
-  "batuta.MachineOperationService/Replace": {
-    request: Schemas["batuta.ReplaceRequest"];
-    reply: Schemas["batuta.OperationReply"];
-  };
-  "batuta.MachineOperationService/ReturnToService": {
-    request: Schemas["batuta.OperationRequest"];
-    reply: Schemas["batuta.OperationReply"];
-  };
-  "batuta.MachineOperationService/Shutdown": {
-    request: Schemas["batuta.PowerRequest"];
-    reply: Schemas["batuta.OperationReply"];
-  };
-  "batuta.MachineOperationService/TakeOutOfService": {
-    request: Schemas["batuta.OutOfServiceRequest"];
-    reply: Schemas["batuta.OperationReply"];
-  };
-  "batuta.MachineOperationService/Uncordon": {
-    request: Schemas["batuta.OperationRequest"];
-    reply: Schemas["batuta.OperationReply"];
-  };
-  "batuta.MachineOperationService/Unlock": {
-    request: Schemas["batuta.OperationRequest"];
-    reply: Schemas["batuta.OperationReply"];
-  };
-  "batuta.MachineOperationService/Wipe": {
-    request: Schemas["batuta.WipeRequest"];
-    reply: Schemas["batuta.OperationReply"];
-  };
-  "batuta.NotificationService/Add": {
-    request: Schemas["batuta.AddNotificationTargetRequest"];
-    reply: Schemas["batuta.AddNotificationTargetReply"];
-  };
-  "batuta.NotificationService/EndSilence": {
-    request: Schemas["batuta.EndSilenceRequest"];
-    reply: Schemas["batuta.NotificationReply"];
-  };
-  "batuta.NotificationService/List": {
-    request: Schemas["batuta.ListNotificationsRequest"];
-    reply: Schemas["batuta.ListNotificationsReply"];
-  };
-  "batuta.NotificationService/Remove": {
-    request: Schemas["batuta.NotificationTargetRequest"];
-    reply: Schemas["batuta.NotificationReply"];
-  };
-  "batuta.NotificationService/Silence": {
-    request: Schemas["batuta.SilenceRequest"];
-    reply: Schemas["batuta.NotificationSilenceSpec"];
-  };
-  "batuta.NotificationService/Test": {
-    request: Schemas["batuta.NotificationTargetRequest"];
-    reply: Schemas["batuta.NotificationReply"];
-  };
-  "batuta.SecretService/Delete": {
-    request: Schemas["batuta.DeleteSecretRequest"];
-    reply: Schemas["batuta.DeleteSecretReply"];
-  };
-  "batuta.SecretService/List": {
-    request: Schemas["batuta.ListSecretsRequest"];
-    reply: Schemas["batuta.ListSecretsReply"];
-  };
-  "batuta.SecretService/Plan": {
-    request: Schemas["batuta.SetSecretRequest"];
-    reply: Schemas["batuta.ChangePlan"];
-  };
-  "batuta.SecretService/Set": {
-    request: Schemas["batuta.SetSecretRequest"];
-    reply: Schemas["batuta.SecretInfo"];
-  };
-  "batuta.SignInService/AwaitKey": {
-    request: Schemas["batuta.AwaitKeyRequest"];
-    reply: Schemas["batuta.AwaitKeyReply"];
-  };
-  "batuta.SignInService/CreateLink": {
-    request: Schemas["batuta.CreateLinkRequest"];
-    reply: Schemas["batuta.CreateLinkReply"];
-  };
-  "batuta.StagedUpgradeService/Abort": {
-    request: Schemas["batuta.StagedUpgradeRequest"];
-    reply: Schemas["batuta.StagedUpgradeInfo"];
-  };
-  "batuta.StagedUpgradeService/Approve": {
-    request: Schemas["batuta.StagedUpgradeRequest"];
-    reply: Schemas["batuta.StagedUpgradeInfo"];
-  };
-  "batuta.StagedUpgradeService/Create": {
-    request: Schemas["batuta.CreateStagedUpgradeRequest"];
-    reply: Schemas["batuta.CreateStagedUpgradeReply"];
-  };
-  "batuta.StagedUpgradeService/List": {
-    request: Schemas["batuta.ListStagedUpgradesRequest"];
-    reply: Schemas["batuta.ListStagedUpgradesReply"];
-  };
-  "batuta.StagedUpgradeService/Pause": {
-    request: Schemas["batuta.StagedUpgradeRequest"];
-    reply: Schemas["batuta.StagedUpgradeInfo"];
-  };
-  "batuta.StagedUpgradeService/Resume": {
-    request: Schemas["batuta.StagedUpgradeRequest"];
-    reply: Schemas["batuta.StagedUpgradeInfo"];
-  };
-  "batuta.StagedUpgradeService/Skip": {
-    request: Schemas["batuta.SkipStagedClusterRequest"];
-    reply: Schemas["batuta.StagedUpgradeInfo"];
-  };
-  "batuta.TokenService/Create": {
-    request: Schemas["batuta.CreateTokenRequest"];
-    reply: Schemas["batuta.IssuedToken"];
-  };
-  "batuta.TokenService/Exchange": {
-    request: Schemas["batuta.ExchangeTokenRequest"];
-    reply: Schemas["batuta.IssuedToken"];
-  };
-  "batuta.TokenService/List": {
-    request: Schemas["batuta.ListTokensRequest"];
-    reply: Schemas["batuta.ListTokensReply"];
-  };
-  "batuta.TokenService/Revoke": {
-    request: Schemas["batuta.RevokeTokenRequest"];
-    reply: Schemas["batuta.RevokeTokenReply"];
-  };
-  "batuta.TrialService/Apply": {
-    request: Schemas["batuta.TrialRequest"];
-    reply: Schemas["batuta.TrialReply"];
-  };
-  "batuta.WorkloadService/GetPod": {
-    request: Schemas["batuta.GetPodRequest"];
-    reply: Schemas["batuta.PodDetails"];
-  };
-  "batuta.WorkloadService/ListEvents": {
-    request: Schemas["batuta.ListEventsRequest"];
-    reply: Schemas["batuta.ListEventsReply"];
-  };
-  "batuta.WorkloadService/ListPods": {
-    request: Schemas["batuta.ListPodsRequest"];
-    reply: Schemas["batuta.ListPodsReply"];
-  };
-  "batuta.view.v1.PreviewService/MachineConfig": {
-    request: Schemas["batuta.view.v1.MachineConfigRequest"];
-    reply: Schemas["batuta.view.v1.MachineConfigReply"];
-  };
-  "batuta.view.v1.PreviewService/Preview": {
-    request: Schemas["batuta.view.v1.PreviewRequest"];
-    reply: Schemas["batuta.view.v1.PreviewReply"];
-  };
-  "batuta.view.v1.ViewService/Diagnose": {
-    request: Schemas["batuta.view.v1.DiagnoseRequest"];
-    reply: Schemas["batuta.view.v1.Diagnosis"];
-  };
-  "batuta.view.v1.ViewService/Search": {
-    request: Schemas["batuta.view.v1.SearchRequest"];
-    reply: Schemas["batuta.view.v1.SearchReply"];
-  };
-  "batuta.view.v1.ViewService/Subscribe": {
-    request: Schemas["batuta.view.v1.SubscribeRequest"];
-    reply: Schemas["batuta.view.v1.Done"];
-  };
-  "batuta.view.v1.ViewService/Unsubscribe": {
-    request: Schemas["batuta.view.v1.UnsubscribeRequest"];
-    reply: Schemas["batuta.view.v1.Done"];
-  };
-  "cosi.resource.State/Create": {
-    request: Schemas["cosi.resource.CreateRequest"];
-    reply: Schemas["cosi.resource.CreateResponse"];
-  };
-  "cosi.resource.State/Destroy": {
-    request: Schemas["cosi.resource.DestroyRequest"];
-    reply: Schemas["cosi.resource.DestroyResponse"];
-  };
-  "cosi.resource.State/Get": {
-    request: Schemas["cosi.resource.GetRequest"];
-    reply: Schemas["cosi.resource.GetResponse"];
-  };
-  "cosi.resource.State/Teardown": {
-    request: Schemas["cosi.resource.TeardownRequest"];
-    reply: Schemas["cosi.resource.TeardownResponse"];
-  };
-  "cosi.resource.State/TeardownAndDestroy": {
-    request: Schemas["cosi.resource.TeardownAndDestroyRequest"];
-    reply: Schemas["cosi.resource.TeardownAndDestroyResponse"];
-  };
-  "cosi.resource.State/Update": {
-    request: Schemas["cosi.resource.UpdateRequest"];
-    reply: Schemas["cosi.resource.UpdateResponse"];
-  };
-  "management.ManagementService/CreateJoinToken": {
-    request: Schemas["management.CreateJoinTokenRequest"];
-    reply: Schemas["management.CreateJoinTokenResponse"];
-  };
-  "management.ManagementService/CreateSchematic": {
-    request: Schemas["management.CreateSchematicRequest"];
-    reply: Schemas["management.CreateSchematicResponse"];
-  };
-  "management.ManagementService/CreateSchematicFromRaw": {
-    request: Schemas["management.CreateSchematicFromRawRequest"];
-    reply: Schemas["management.CreateSchematicResponse"];
-  };
-  "management.ManagementService/CreateServiceAccount": {
-    request: Schemas["management.CreateServiceAccountRequest"];
-    reply: Schemas["management.CreateServiceAccountResponse"];
-  };
-  "management.ManagementService/CreateUser": {
-    request: Schemas["management.CreateUserRequest"];
-    reply: Schemas["management.CreateUserResponse"];
-  };
-  "management.ManagementService/DestroyServiceAccount": {
-    request: Schemas["management.DestroyServiceAccountRequest"];
-    reply: Schemas["google.protobuf.Empty"];
-  };
-  "management.ManagementService/DestroyUser": {
-    request: Schemas["management.DestroyUserRequest"];
-    reply: Schemas["google.protobuf.Empty"];
-  };
-  "management.ManagementService/GetBootAssetURL": {
-    request: Schemas["management.BootAssetURLRequest"];
-    reply: Schemas["management.BootAssetURLResponse"];
-  };
-  "management.ManagementService/GetInstallationMediaURL": {
-    request: Schemas["management.BootAssetURLRequest"];
-    reply: Schemas["management.BootAssetURLResponse"];
-  };
-  "management.ManagementService/GetMachineJoinConfig": {
-    request: Schemas["management.GetMachineJoinConfigRequest"];
-    reply: Schemas["management.GetMachineJoinConfigResponse"];
-  };
-  "management.ManagementService/Kubeconfig": {
-    request: Schemas["management.KubeconfigRequest"];
-    reply: Schemas["management.KubeconfigResponse"];
-  };
-  "management.ManagementService/KubernetesUpgradePreChecks": {
-    request: Schemas["management.KubernetesUpgradePreChecksRequest"];
-    reply: Schemas["management.KubernetesUpgradePreChecksResponse"];
-  };
-  "management.ManagementService/ListServiceAccounts": {
-    request: Schemas["google.protobuf.Empty"];
-    reply: Schemas["management.ListServiceAccountsResponse"];
-  };
-  "management.ManagementService/ListUsers": {
-    request: Schemas["google.protobuf.Empty"];
-    reply: Schemas["management.ListUsersResponse"];
-  };
-  "management.ManagementService/MachinePowerOff": {
-    request: Schemas["management.MachinePowerOffRequest"];
-    reply: Schemas["management.MachinePowerOffResponse"];
-  };
-  "management.ManagementService/MachinePowerOn": {
-    request: Schemas["management.MachinePowerOnRequest"];
-    reply: Schemas["management.MachinePowerOnResponse"];
-  };
-  "management.ManagementService/MaintenanceUpgrade": {
-    request: Schemas["management.MaintenanceUpgradeRequest"];
-    reply: Schemas["management.MaintenanceUpgradeResponse"];
-  };
-  "management.ManagementService/Omniconfig": {
-    request: Schemas["google.protobuf.Empty"];
-    reply: Schemas["management.OmniconfigResponse"];
-  };
-  "management.ManagementService/RenewServiceAccount": {
-    request: Schemas["management.RenewServiceAccountRequest"];
-    reply: Schemas["management.RenewServiceAccountResponse"];
-  };
-  "management.ManagementService/ResetNodeUniqueToken": {
-    request: Schemas["management.ResetNodeUniqueTokenRequest"];
-    reply: Schemas["management.ResetNodeUniqueTokenResponse"];
-  };
-  "management.ManagementService/Talosconfig": {
-    request: Schemas["management.TalosconfigRequest"];
-    reply: Schemas["management.TalosconfigResponse"];
-  };
-  "management.ManagementService/UpdateUser": {
-    request: Schemas["management.UpdateUserRequest"];
-    reply: Schemas["google.protobuf.Empty"];
-  };
-  "management.ManagementService/ValidateConfig": {
-    request: Schemas["management.ValidateConfigRequest"];
-    reply: Schemas["google.protobuf.Empty"];
-  };
-  "management.ManagementService/ValidateJSONSchema": {
-    request: Schemas["management.ValidateJsonSchemaRequest"];
-    reply: Schemas["management.ValidateJsonSchemaResponse"];
-  };
+  "auth.AuthService/AwaitPublicKeyConfirmation": { request: Schemas["auth.AwaitPublicKeyConfirmationRequest"]; reply: Schemas["google.protobuf.Empty"] };
+  "auth.AuthService/ConfirmPublicKey": { request: Schemas["auth.ConfirmPublicKeyRequest"]; reply: Schemas["google.protobuf.Empty"] };
+  "auth.AuthService/RegisterPublicKey": { request: Schemas["auth.RegisterPublicKeyRequest"]; reply: Schemas["auth.RegisterPublicKeyResponse"] };
+  "auth.AuthService/RevokePublicKey": { request: Schemas["auth.RevokePublicKeyRequest"]; reply: Schemas["google.protobuf.Empty"] };
+  "batuta.AddressService/ListUses": { request: Schemas["batuta.ListUsesRequest"]; reply: Schemas["batuta.ListUsesReply"] };
+  "batuta.BundleService/List": { request: Schemas["batuta.ListBundlesRequest"]; reply: Schemas["batuta.ListBundlesReply"] };
+  "batuta.ChangeSetService/Apply": { request: Schemas["batuta.ApplyChangesRequest"]; reply: Schemas["batuta.ApplyChangesReply"] };
+  "batuta.ChangeSetService/Owners": { request: Schemas["batuta.PlanRequest"]; reply: Schemas["batuta.OwnersReply"] };
+  "batuta.ChangeSetService/Plan": { request: Schemas["batuta.PlanRequest"]; reply: Schemas["batuta.ChangePlan"] };
+  "batuta.ChangeSetService/Run": { request: Schemas["batuta.RunRequest"]; reply: Schemas["batuta.ApplyChangesReply"] };
+  "batuta.ClusterExportService/CheckDetach": { request: Schemas["batuta.ExportRequest"]; reply: Schemas["batuta.DetachReport"] };
+  "batuta.ClusterMoveService/Advance": { request: Schemas["batuta.AdvanceMoveRequest"]; reply: Schemas["batuta.AdvanceMoveReply"] };
+  "batuta.ClusterMoveService/Claim": { request: Schemas["batuta.MoveMachineRequest"]; reply: Schemas["batuta.ClaimMachineReply"] };
+  "batuta.ClusterMoveService/Receive": { request: Schemas["batuta.ReceiveClusterRequest"]; reply: Schemas["batuta.MoveReport"] };
+  "batuta.ClusterMoveService/Redirect": { request: Schemas["batuta.MoveMachineRequest"]; reply: Schemas["batuta.RedirectMachineReply"] };
+  "batuta.ClusterMoveService/Send": { request: Schemas["batuta.SendClusterRequest"]; reply: Schemas["batuta.SendClusterReply"] };
+  "batuta.DiskEncryptionService/GetRecoveryKey": { request: Schemas["batuta.GetRecoveryKeyRequest"]; reply: Schemas["batuta.GetRecoveryKeyReply"] };
+  "batuta.GitSourceService/Add": { request: Schemas["batuta.AddGitSourceRequest"]; reply: Schemas["batuta.AddGitSourceReply"] };
+  "batuta.GitSourceService/List": { request: Schemas["batuta.ListGitSourcesRequest"]; reply: Schemas["batuta.ListGitSourcesReply"] };
+  "batuta.GitSourceService/Remove": { request: Schemas["batuta.RemoveGitSourceRequest"]; reply: Schemas["batuta.RemoveGitSourceReply"] };
+  "batuta.GitSourceService/Suspend": { request: Schemas["batuta.SuspendGitSourceRequest"]; reply: Schemas["batuta.SuspendGitSourceReply"] };
+  "batuta.GitSourceService/Sync": { request: Schemas["batuta.SyncGitSourceRequest"]; reply: Schemas["batuta.GitSourceInfo"] };
+  "batuta.HistoryService/ListChanges": { request: Schemas["batuta.ListChangesRequest"]; reply: Schemas["batuta.ListChangesReply"] };
+  "batuta.HistoryService/ListEvents": { request: Schemas["batuta.EventQuery"]; reply: Schemas["batuta.EventList"] };
+  "batuta.HistoryService/MachineEvents": { request: Schemas["batuta.MachineEventsRequest"]; reply: Schemas["batuta.MachineEventsReply"] };
+  "batuta.HistoryService/ReadChange": { request: Schemas["batuta.ReadChangeRequest"]; reply: Schemas["batuta.PastChange"] };
+  "batuta.KubernetesTokenService/List": { request: Schemas["batuta.ListKubernetesTokensRequest"]; reply: Schemas["batuta.ListKubernetesTokensResponse"] };
+  "batuta.KubernetesTokenService/Revoke": { request: Schemas["batuta.RevokeKubernetesTokensRequest"]; reply: Schemas["batuta.RevokeKubernetesTokensResponse"] };
+  "batuta.MachineOperationService/CancelReboot": { request: Schemas["batuta.OperationRequest"]; reply: Schemas["batuta.OperationReply"] };
+  "batuta.MachineOperationService/CancelReplacement": { request: Schemas["batuta.OperationRequest"]; reply: Schemas["batuta.OperationReply"] };
+  "batuta.MachineOperationService/CheckHealth": { request: Schemas["batuta.CheckHealthRequest"]; reply: Schemas["batuta.CheckHealthReply"] };
+  "batuta.MachineOperationService/Cordon": { request: Schemas["batuta.OperationRequest"]; reply: Schemas["batuta.OperationReply"] };
+  "batuta.MachineOperationService/Drain": { request: Schemas["batuta.DrainRequest"]; reply: Schemas["batuta.OperationReply"] };
+  "batuta.MachineOperationService/Lock": { request: Schemas["batuta.OperationRequest"]; reply: Schemas["batuta.OperationReply"] };
+  "batuta.MachineOperationService/PowerOn": { request: Schemas["batuta.OperationRequest"]; reply: Schemas["batuta.OperationReply"] };
+  "batuta.MachineOperationService/ReadmitAs": { request: Schemas["batuta.ReadmitAsRequest"]; reply: Schemas["batuta.OperationReply"] };
+  "batuta.MachineOperationService/Readopt": { request: Schemas["batuta.ReadoptRequest"]; reply: Schemas["batuta.ReadoptReply"] };
+  "batuta.MachineOperationService/Reboot": { request: Schemas["batuta.PowerRequest"]; reply: Schemas["batuta.OperationReply"] };
+  "batuta.MachineOperationService/Release": { request: Schemas["batuta.ReleaseRequest"]; reply: Schemas["batuta.OperationReply"] };
+  "batuta.MachineOperationService/Replace": { request: Schemas["batuta.ReplaceRequest"]; reply: Schemas["batuta.OperationReply"] };
+  "batuta.MachineOperationService/ReturnToService": { request: Schemas["batuta.OperationRequest"]; reply: Schemas["batuta.OperationReply"] };
+  "batuta.MachineOperationService/Shutdown": { request: Schemas["batuta.PowerRequest"]; reply: Schemas["batuta.OperationReply"] };
+  "batuta.MachineOperationService/TakeOutOfService": { request: Schemas["batuta.OutOfServiceRequest"]; reply: Schemas["batuta.OperationReply"] };
+  "batuta.MachineOperationService/Uncordon": { request: Schemas["batuta.OperationRequest"]; reply: Schemas["batuta.OperationReply"] };
+  "batuta.MachineOperationService/Unlock": { request: Schemas["batuta.OperationRequest"]; reply: Schemas["batuta.OperationReply"] };
+  "batuta.MachineOperationService/Wipe": { request: Schemas["batuta.WipeRequest"]; reply: Schemas["batuta.OperationReply"] };
+  "batuta.NotificationService/Add": { request: Schemas["batuta.AddNotificationTargetRequest"]; reply: Schemas["batuta.AddNotificationTargetReply"] };
+  "batuta.NotificationService/EndSilence": { request: Schemas["batuta.EndSilenceRequest"]; reply: Schemas["batuta.NotificationReply"] };
+  "batuta.NotificationService/List": { request: Schemas["batuta.ListNotificationsRequest"]; reply: Schemas["batuta.ListNotificationsReply"] };
+  "batuta.NotificationService/Remove": { request: Schemas["batuta.NotificationTargetRequest"]; reply: Schemas["batuta.NotificationReply"] };
+  "batuta.NotificationService/Silence": { request: Schemas["batuta.SilenceRequest"]; reply: Schemas["batuta.NotificationSilenceSpec"] };
+  "batuta.NotificationService/Test": { request: Schemas["batuta.NotificationTargetRequest"]; reply: Schemas["batuta.NotificationReply"] };
+  "batuta.SecretService/Delete": { request: Schemas["batuta.DeleteSecretRequest"]; reply: Schemas["batuta.DeleteSecretReply"] };
+  "batuta.SecretService/List": { request: Schemas["batuta.ListSecretsRequest"]; reply: Schemas["batuta.ListSecretsReply"] };
+  "batuta.SecretService/Plan": { request: Schemas["batuta.SetSecretRequest"]; reply: Schemas["batuta.ChangePlan"] };
+  "batuta.SecretService/Set": { request: Schemas["batuta.SetSecretRequest"]; reply: Schemas["batuta.SecretInfo"] };
+  "batuta.SignInService/AwaitKey": { request: Schemas["batuta.AwaitKeyRequest"]; reply: Schemas["batuta.AwaitKeyReply"] };
+  "batuta.SignInService/CreateLink": { request: Schemas["batuta.CreateLinkRequest"]; reply: Schemas["batuta.CreateLinkReply"] };
+  "batuta.StagedUpgradeService/Abort": { request: Schemas["batuta.StagedUpgradeRequest"]; reply: Schemas["batuta.StagedUpgradeInfo"] };
+  "batuta.StagedUpgradeService/Approve": { request: Schemas["batuta.StagedUpgradeRequest"]; reply: Schemas["batuta.StagedUpgradeInfo"] };
+  "batuta.StagedUpgradeService/Create": { request: Schemas["batuta.CreateStagedUpgradeRequest"]; reply: Schemas["batuta.CreateStagedUpgradeReply"] };
+  "batuta.StagedUpgradeService/List": { request: Schemas["batuta.ListStagedUpgradesRequest"]; reply: Schemas["batuta.ListStagedUpgradesReply"] };
+  "batuta.StagedUpgradeService/Pause": { request: Schemas["batuta.StagedUpgradeRequest"]; reply: Schemas["batuta.StagedUpgradeInfo"] };
+  "batuta.StagedUpgradeService/Resume": { request: Schemas["batuta.StagedUpgradeRequest"]; reply: Schemas["batuta.StagedUpgradeInfo"] };
+  "batuta.StagedUpgradeService/Skip": { request: Schemas["batuta.SkipStagedClusterRequest"]; reply: Schemas["batuta.StagedUpgradeInfo"] };
+  "batuta.TokenService/Create": { request: Schemas["batuta.CreateTokenRequest"]; reply: Schemas["batuta.IssuedToken"] };
+  "batuta.TokenService/Exchange": { request: Schemas["batuta.ExchangeTokenRequest"]; reply: Schemas["batuta.IssuedToken"] };
+  "batuta.TokenService/List": { request: Schemas["batuta.ListTokensRequest"]; reply: Schemas["batuta.ListTokensReply"] };
+  "batuta.TokenService/Revoke": { request: Schemas["batuta.RevokeTokenRequest"]; reply: Schemas["batuta.RevokeTokenReply"] };
+  "batuta.TrialService/Apply": { request: Schemas["batuta.TrialRequest"]; reply: Schemas["batuta.TrialReply"] };
+  "batuta.WorkloadService/GetPod": { request: Schemas["batuta.GetPodRequest"]; reply: Schemas["batuta.PodDetails"] };
+  "batuta.WorkloadService/ListEvents": { request: Schemas["batuta.ListEventsRequest"]; reply: Schemas["batuta.ListEventsReply"] };
+  "batuta.WorkloadService/ListPods": { request: Schemas["batuta.ListPodsRequest"]; reply: Schemas["batuta.ListPodsReply"] };
+  "batuta.view.v1.PreviewService/MachineConfig": { request: Schemas["batuta.view.v1.MachineConfigRequest"]; reply: Schemas["batuta.view.v1.MachineConfigReply"] };
+  "batuta.view.v1.PreviewService/Preview": { request: Schemas["batuta.view.v1.PreviewRequest"]; reply: Schemas["batuta.view.v1.PreviewReply"] };
+  "batuta.view.v1.ViewService/Diagnose": { request: Schemas["batuta.view.v1.DiagnoseRequest"]; reply: Schemas["batuta.view.v1.Diagnosis"] };
+  "batuta.view.v1.ViewService/Search": { request: Schemas["batuta.view.v1.SearchRequest"]; reply: Schemas["batuta.view.v1.SearchReply"] };
+  "batuta.view.v1.ViewService/Subscribe": { request: Schemas["batuta.view.v1.SubscribeRequest"]; reply: Schemas["batuta.view.v1.Done"] };
+  "batuta.view.v1.ViewService/Unsubscribe": { request: Schemas["batuta.view.v1.UnsubscribeRequest"]; reply: Schemas["batuta.view.v1.Done"] };
+  "cosi.resource.State/Create": { request: Schemas["cosi.resource.CreateRequest"]; reply: Schemas["cosi.resource.CreateResponse"] };
+  "cosi.resource.State/Destroy": { request: Schemas["cosi.resource.DestroyRequest"]; reply: Schemas["cosi.resource.DestroyResponse"] };
+  "cosi.resource.State/Get": { request: Schemas["cosi.resource.GetRequest"]; reply: Schemas["cosi.resource.GetResponse"] };
+  "cosi.resource.State/Teardown": { request: Schemas["cosi.resource.TeardownRequest"]; reply: Schemas["cosi.resource.TeardownResponse"] };
+  "cosi.resource.State/TeardownAndDestroy": { request: Schemas["cosi.resource.TeardownAndDestroyRequest"]; reply: Schemas["cosi.resource.TeardownAndDestroyResponse"] };
+  "cosi.resource.State/Update": { request: Schemas["cosi.resource.UpdateRequest"]; reply: Schemas["cosi.resource.UpdateResponse"] };
+  "management.ManagementService/CreateJoinToken": { request: Schemas["management.CreateJoinTokenRequest"]; reply: Schemas["management.CreateJoinTokenResponse"] };
+  "management.ManagementService/CreateSchematic": { request: Schemas["management.CreateSchematicRequest"]; reply: Schemas["management.CreateSchematicResponse"] };
+  "management.ManagementService/CreateSchematicFromRaw": { request: Schemas["management.CreateSchematicFromRawRequest"]; reply: Schemas["management.CreateSchematicResponse"] };
+  "management.ManagementService/CreateServiceAccount": { request: Schemas["management.CreateServiceAccountRequest"]; reply: Schemas["management.CreateServiceAccountResponse"] };
+  "management.ManagementService/CreateUser": { request: Schemas["management.CreateUserRequest"]; reply: Schemas["management.CreateUserResponse"] };
+  "management.ManagementService/DestroyServiceAccount": { request: Schemas["management.DestroyServiceAccountRequest"]; reply: Schemas["google.protobuf.Empty"] };
+  "management.ManagementService/DestroyUser": { request: Schemas["management.DestroyUserRequest"]; reply: Schemas["google.protobuf.Empty"] };
+  "management.ManagementService/GetBootAssetURL": { request: Schemas["management.BootAssetURLRequest"]; reply: Schemas["management.BootAssetURLResponse"] };
+  "management.ManagementService/GetInstallationMediaURL": { request: Schemas["management.BootAssetURLRequest"]; reply: Schemas["management.BootAssetURLResponse"] };
+  "management.ManagementService/GetMachineJoinConfig": { request: Schemas["management.GetMachineJoinConfigRequest"]; reply: Schemas["management.GetMachineJoinConfigResponse"] };
+  "management.ManagementService/Kubeconfig": { request: Schemas["management.KubeconfigRequest"]; reply: Schemas["management.KubeconfigResponse"] };
+  "management.ManagementService/KubernetesUpgradePreChecks": { request: Schemas["management.KubernetesUpgradePreChecksRequest"]; reply: Schemas["management.KubernetesUpgradePreChecksResponse"] };
+  "management.ManagementService/ListServiceAccounts": { request: Schemas["google.protobuf.Empty"]; reply: Schemas["management.ListServiceAccountsResponse"] };
+  "management.ManagementService/ListUsers": { request: Schemas["google.protobuf.Empty"]; reply: Schemas["management.ListUsersResponse"] };
+  "management.ManagementService/MachinePowerOff": { request: Schemas["management.MachinePowerOffRequest"]; reply: Schemas["management.MachinePowerOffResponse"] };
+  "management.ManagementService/MachinePowerOn": { request: Schemas["management.MachinePowerOnRequest"]; reply: Schemas["management.MachinePowerOnResponse"] };
+  "management.ManagementService/MaintenanceUpgrade": { request: Schemas["management.MaintenanceUpgradeRequest"]; reply: Schemas["management.MaintenanceUpgradeResponse"] };
+  "management.ManagementService/Omniconfig": { request: Schemas["google.protobuf.Empty"]; reply: Schemas["management.OmniconfigResponse"] };
+  "management.ManagementService/RenewServiceAccount": { request: Schemas["management.RenewServiceAccountRequest"]; reply: Schemas["management.RenewServiceAccountResponse"] };
+  "management.ManagementService/ResetNodeUniqueToken": { request: Schemas["management.ResetNodeUniqueTokenRequest"]; reply: Schemas["management.ResetNodeUniqueTokenResponse"] };
+  "management.ManagementService/Talosconfig": { request: Schemas["management.TalosconfigRequest"]; reply: Schemas["management.TalosconfigResponse"] };
+  "management.ManagementService/UpdateUser": { request: Schemas["management.UpdateUserRequest"]; reply: Schemas["google.protobuf.Empty"] };
+  "management.ManagementService/ValidateConfig": { request: Schemas["management.ValidateConfigRequest"]; reply: Schemas["google.protobuf.Empty"] };
+  "management.ManagementService/ValidateJSONSchema": { request: Schemas["management.ValidateJsonSchemaRequest"]; reply: Schemas["management.ValidateJsonSchemaResponse"] };
 }
 
 /** The methods with a stream of replies. */
 export interface Streams {
-  "batuta.ClusterExportService/Export": {
-    request: Schemas["batuta.ExportRequest"];
-    reply: Schemas["batuta.ExportPart"];
-  };
-  "batuta.NotificationService/Watch": {
-    request: Schemas["batuta.ListNotificationsRequest"];
-    reply: Schemas["batuta.ListNotificationsReply"];
-  };
-  "batuta.StagedUpgradeService/Watch": {
-    request: Schemas["batuta.ListStagedUpgradesRequest"];
-    reply: Schemas["batuta.ListStagedUpgradesReply"];
-  };
-  "batuta.WorkloadService/GetPodLog": {
-    request: Schemas["batuta.GetPodLogRequest"];
-    reply: Schemas["batuta.PodLogLines"];
-  };
-  "batuta.view.v1.ViewService/Follow": {
-    request: Schemas["batuta.view.v1.FollowRequest"];
-    reply: Schemas["batuta.view.v1.Update"];
-  };
-  "batuta.view.v1.ViewService/Watch": {
-    request: Schemas["batuta.view.v1.SubscribeRequest"];
-    reply: Schemas["batuta.view.v1.Update"];
-  };
-  "cosi.resource.State/List": {
-    request: Schemas["cosi.resource.ListRequest"];
-    reply: Schemas["cosi.resource.ListResponse"];
-  };
-  "cosi.resource.State/Watch": {
-    request: Schemas["cosi.resource.WatchRequest"];
-    reply: Schemas["cosi.resource.WatchResponse"];
-  };
-  "management.ManagementService/GetSupportBundle": {
-    request: Schemas["management.GetSupportBundleRequest"];
-    reply: Schemas["management.GetSupportBundleResponse"];
-  };
-  "management.ManagementService/KubernetesSyncManifests": {
-    request: Schemas["management.KubernetesSyncManifestRequest"];
-    reply: Schemas["management.KubernetesSyncManifestResponse"];
-  };
-  "management.ManagementService/MachineLogs": {
-    request: Schemas["management.MachineLogsRequest"];
-    reply: Schemas["common.Data"];
-  };
-  "management.ManagementService/MaintenanceLifecycle": {
-    request: Schemas["management.MaintenanceLifecycleRequest"];
-    reply: Schemas["management.MaintenanceLifecycleResponse"];
-  };
-  "management.ManagementService/ReadAuditLog": {
-    request: Schemas["management.ReadAuditLogRequest"];
-    reply: Schemas["management.ReadAuditLogResponse"];
-  };
+  "batuta.ClusterExportService/Export": { request: Schemas["batuta.ExportRequest"]; reply: Schemas["batuta.ExportPart"] };
+  "batuta.NotificationService/Watch": { request: Schemas["batuta.ListNotificationsRequest"]; reply: Schemas["batuta.ListNotificationsReply"] };
+  "batuta.StagedUpgradeService/Watch": { request: Schemas["batuta.ListStagedUpgradesRequest"]; reply: Schemas["batuta.ListStagedUpgradesReply"] };
+  "batuta.WorkloadService/GetPodLog": { request: Schemas["batuta.GetPodLogRequest"]; reply: Schemas["batuta.PodLogLines"] };
+  "batuta.view.v1.ViewService/Follow": { request: Schemas["batuta.view.v1.FollowRequest"]; reply: Schemas["batuta.view.v1.Update"] };
+  "batuta.view.v1.ViewService/Watch": { request: Schemas["batuta.view.v1.SubscribeRequest"]; reply: Schemas["batuta.view.v1.Update"] };
+  "cosi.resource.State/List": { request: Schemas["cosi.resource.ListRequest"]; reply: Schemas["cosi.resource.ListResponse"] };
+  "cosi.resource.State/Watch": { request: Schemas["cosi.resource.WatchRequest"]; reply: Schemas["cosi.resource.WatchResponse"] };
+  "management.ManagementService/GetSupportBundle": { request: Schemas["management.GetSupportBundleRequest"]; reply: Schemas["management.GetSupportBundleResponse"] };
+  "management.ManagementService/KubernetesSyncManifests": { request: Schemas["management.KubernetesSyncManifestRequest"]; reply: Schemas["management.KubernetesSyncManifestResponse"] };
+  "management.ManagementService/MachineLogs": { request: Schemas["management.MachineLogsRequest"]; reply: Schemas["common.Data"] };
+  "management.ManagementService/MaintenanceLifecycle": { request: Schemas["management.MaintenanceLifecycleRequest"]; reply: Schemas["management.MaintenanceLifecycleResponse"] };
+  "management.ManagementService/ReadAuditLog": { request: Schemas["management.ReadAuditLogRequest"]; reply: Schemas["management.ReadAuditLogResponse"] };
 }
 
 /** The schemas of the OpenAPI document. */
 export interface Schemas {
-  "AccessPolicies.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.AccessPolicySpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "AddressSpecs.net.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.network.AddressSpecSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "AddressStatuses.net.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.network.AddressStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "AdvertisedEndpoints.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.AdvertisedEndpointsSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "AppliedPatches.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.AppliedPatchesSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "AuthConfigs.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.AuthConfigSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "AutoRevertStatuses.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.AutoRevertStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "BMCConfigs.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.BMCConfigSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "BackendStatuses.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.BackendStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "BlockDevices.block.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.block.DeviceSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "BootIDs.runtime.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.runtime.BootIDSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "CertRefreshTicks.system.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.CertRefreshTickSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "CloudPlatformConfigs.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.PlatformConfigSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterBootstrapStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ClusterBootstrapStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterCanaries.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.ClusterCanariesSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterClockStatuses.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.ClusterClockStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterConfigVersions.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ClusterConfigVersionSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterDestroyStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.DestroyStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterDiagnostics.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ClusterDiagnosticsSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterDiskKeys.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.ClusterDiskKeySpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterDisruptions.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.ClusterDisruptionsSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterEndpoints.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ClusterEndpointSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterImportStatuses.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.ClusterImportStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterIndependences.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.ClusterIndependenceSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterKubernetesManifestsStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ClusterKubernetesManifestsStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterKubernetesNodes.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ClusterKubernetesNodesSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterMachineConfigPatches.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ClusterMachineConfigPatchesSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterMachineConfigStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ClusterMachineConfigStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterMachineIdentities.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ClusterMachineIdentitySpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterMachineRequestStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ClusterMachineRequestStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterMachineStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ClusterMachineStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterMachineTalosVersions.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ClusterMachineTalosVersionSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterMachines.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ClusterMachineSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterMaintenances.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.ClusterMaintenanceSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterMetrics.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ClusterMetricsSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterMoves.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.ClusterMoveSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterPermissions.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ClusterPermissionsSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterProbeStatuses.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.ClusterProbeStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterReleaseStatuses.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.ClusterReleaseStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterRepairStatuses.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.ClusterRepairStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterRiskStatuses.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.ClusterRiskStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterSecretsRotationStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ClusterSecretsRotationStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterSites.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.ClusterSiteSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterStatusMetrics.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ClusterStatusMetricsSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ClusterStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterTaints.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ClusterTaintSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterTemplateRecords.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.ClusterTemplateRecordSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterUUIDs.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ClusterUUID"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterVolumeStatuses.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.ClusterVolumeStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ClusterWorkloadProxyStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ClusterWorkloadProxyStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Clusters.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ClusterSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "CniVerifications.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.CniVerificationSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ConfigPatchRequests.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ConfigPatchSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ConfigPatches.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ConfigPatchSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ConfigRollbacks.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.ConfigRollbackSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ConfigVerifications.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.ConfigVerificationSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ConnectionParams.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ConnectionParamsSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ControlPlaneStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ControlPlaneStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ControllerWaits.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.ControllerWaitSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Controllers.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.ControllerSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "CurrentUsers.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.CurrentUserSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "DBVersions.system.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.DBVersionSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "DefaultJoinTokens.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.DefaultJoinTokenSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "DeletedClusters.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.DeletedClusterSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "DetachedMachines.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.DetachedMachineSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Diagnostics.runtime.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.runtime.DiagnosticSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "DiscoveredVolumes.block.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.block.DiscoveredVolumeSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "DiscoveryAffiliateDeleteTasks.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.DiscoveryAffiliateDeleteTaskSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Disks.block.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.block.DiskSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "DisruptionRequests.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.DisruptionRequestSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Error": {
-    error: {
-      code:
-        | "aborted"
-        | "alreadyExists"
-        | "cancelled"
-        | "dataLoss"
-        | "deadlineExceeded"
-        | "failedPrecondition"
-        | "internal"
-        | "invalidArgument"
-        | "notFound"
-        | "outOfRange"
-        | "permissionDenied"
-        | "resourceExhausted"
-        | "unauthenticated"
-        | "unavailable"
-        | "unimplemented"
-        | "unknown";
-      message: string;
-      reason?: string;
-      plan?: Schemas["batuta.ChangePlan"];
-      written?: number[];
-    };
-  };
-  "EtcdAuditResults.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.EtcdAuditResultSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "EtcdBackupOverallStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.EtcdBackupOverallStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "EtcdBackupS3Configs.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.EtcdBackupS3ConfSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "EtcdBackupStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.EtcdBackupStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "EtcdBackupStoreStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.EtcdBackupStoreStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "EtcdBackups.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.EtcdBackupSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "EtcdDatabaseStatuses.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.EtcdDatabaseStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "EtcdDefragmentationStatuses.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.EtcdDefragmentationStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "EtcdDefragmentations.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.EtcdDefragmentationSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "EtcdManualBackups.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.EtcdManualBackupSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "EtcdMembers.etcd.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.etcd.MemberSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "EtcdRecoveries.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.EtcdRecoverySpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "EtcdRecoveryStatuses.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.EtcdRecoveryStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "EtcdRosters.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.EtcdRosterSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "EulaAcceptances.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.EulaAcceptanceSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ExposedServices.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ExposedServiceSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ExtensionsConfigurations.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ExtensionsConfigurationSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "FeaturesConfigs.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.FeaturesConfigSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "GRPCTunnelConfigs.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.GRPCTunnelConfigSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "GitSourceStatuses.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.GitSourceStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "GitSources.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.GitSourceConfig"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "HealthGateFailures.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.HealthGateFailureSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "HostnameStatuses.net.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.network.HostnameStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Identities.cluster.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.cluster.IdentitySpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Identities.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.IdentitySpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "IdentityLastActives.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.IdentityLastActiveSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "IdentityStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.IdentityStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ImageFactoryAuths.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ImageFactoryAuthSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ImageFactorySchematics.runtime.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.runtime.ImageFactorySchematicSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ImagePullRequests.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ImagePullRequestSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ImagePullStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ImagePullStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Infos.cluster.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.cluster.InfoSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "InfraMachineBMCConfigs.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.InfraMachineBMCConfigSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "InfraMachineConfigs.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.InfraMachineConfigSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "InfraMachineRegistrations.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachineRegistrationSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "InfraMachineStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.InfraMachineStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "InfraMachines.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.InfraMachineSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "InfraProviderCombinedStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.InfraProviderCombinedStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "InfraProviderHealthStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.InfraProviderHealthStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "InfraProviderStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.InfraProviderStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "InfraProviders.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.InfraProviderSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "InstallationMediaConfigs.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.InstallationMediaConfigSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "InstallationMedias.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.InstallationMediaSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "JWTPublicKeys.system.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.JWTPublicKeySpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "JoinRefusals.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.JoinRefusalSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "JoinTokenStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.JoinTokenStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "JoinTokenUsages.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.JoinTokenUsageSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "JoinTokens.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.JoinTokenSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "KMSRefusals.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.KMSRefusalSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "KMSStatuses.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.KMSStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "KernelArgs.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.KernelArgsSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "KernelArgsStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.KernelArgsStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "KubePrismConfigs.kubernetes.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.k8s.KubePrismConfigSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "KubernetesHealthCheckStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.KubernetesHealthCheckStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "KubernetesHealthChecks.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.KubernetesHealthCheckSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "KubernetesManifestGroupStatuses.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.KubernetesManifestGroupStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "KubernetesManifestGroups.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.KubernetesManifestGroupSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "KubernetesNodeAuditResults.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.KubernetesNodeAuditResultSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "KubernetesReleaseLists.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.KubernetesReleaseListSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "KubernetesReleases.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.KubernetesReleaseSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "KubernetesRollouts.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.KubernetesRolloutSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "KubernetesServices.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.KubernetesServicesSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "KubernetesSessions.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.KubernetesSessionSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "KubernetesStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.KubernetesStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "KubernetesUpgradeManifestStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.KubernetesUpgradeManifestStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "KubernetesUpgradeStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.KubernetesUpgradeStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "KubernetesUsages.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.KubernetesUsageSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "KubernetesVersions.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.KubernetesVersionSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "LabelsCompletions.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.LabelsCompletionSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "LinkStatuses.net.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.network.LinkStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "LinkStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.LinkStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Links.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.SiderolinkSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "LoadBalancerConfigs.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.LoadBalancerConfigSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "LoadBalancerStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.LoadBalancerStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineAssignments.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.MachineAssignmentSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineClasses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachineClassSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineConfigDiffs.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachineConfigDiffSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineConfigExtractionStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachineConfigExtractionStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineConfigGenOptions.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachineConfigGenOptionsSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineDiagnoses.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.MachineDiagnosisSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineDisruptions.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.MachineDisruptionSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineExtensions.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachineExtensionsSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineExtensionsStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachineExtensionsStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineInstallDiskConfigs.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachineInstallDiskConfigSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineInstallDiskStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachineInstallDiskStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineInstallations.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.MachineInstallationSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineLabels.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachineLabelsSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineMaintenanceConfigs.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.MachineMaintenanceConfigSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachinePendingUpdates.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachinePendingUpdatesSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineProblems.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.MachineProblemsSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineReadmissions.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.MachineReadmissionSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineRequestSetStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachineRequestSetStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineRequestSets.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachineRequestSetSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineRequestStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachineRequestStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineRequests.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachineRequestSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineRestoreChecks.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.MachineRestoreCheckSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineRevocations.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.MachineRevocationSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineSetAllocations.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.MachineSetAllocationSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineSetConfigStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachineSetConfigStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineSetDestroyStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.DestroyStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineSetNodes.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachineSetNodeSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineSetSlots.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.MachineSetSlotsSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineSetStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachineSetStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineSets.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachineSetSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineStatusLabels.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["google.protobuf.Empty"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineStatusLinks.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachineStatusLinkSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineStatusMetrics.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachineStatusMetricsSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineStatusSnapshots.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachineStatusSnapshotSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachineStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineStatuses.runtime.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.runtime.MachineStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineUpgradeStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachineUpgradeStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineUpgrades.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.MachineUpgradeSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineVarUsages.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.MachineVarUsageSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MachineVolumeStatuses.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.MachineVolumeStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Machines.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MachineSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MaintenanceConfigStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.MaintenanceConfigStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MaintenanceTaskStatuses.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.MaintenanceTaskStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MaintenanceTasks.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.MaintenanceTaskSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Members.cluster.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.cluster.MemberSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "MemoryModules.hardware.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.hardware.MemoryModuleSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Metadata": {
-    namespace: string;
-    type: string;
-    id: string;
-    version: number;
-    owner: string;
-    phase: "running" | "tearingDown";
-    created?: string;
-    updated?: string;
-    finalizers: string[];
-    labels: Record<string, string>;
-    annotations: Record<string, string>;
-  };
-  "MetalPlatformConfigs.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.PlatformConfigSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Namespaces.meta.cosi.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["cosi.resource.meta.NamespaceSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "NodeAddresses.net.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.network.NodeAddressSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "NodeForceDestroyRequests.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.NodeForceDestroyRequestSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "NodeMetadataStatuses.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.NodeMetadataStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "NodeStatuses.kubernetes.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.k8s.NodeStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "NodeUniqueTokenStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.NodeUniqueTokenStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Nodenames.kubernetes.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.k8s.NodenameSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "NotificationSilenceStatuses.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.NotificationSilenceStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "NotificationSilences.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.NotificationSilenceConfig"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "NotificationTargetStatuses.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.NotificationTargetStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "NotificationTargets.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.NotificationTargetConfig"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Notifications.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.NotificationSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "OngoingTasks.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.OngoingTaskSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "PCIDevices.hardware.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.hardware.PCIDeviceSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "PendingMachineStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.PendingMachineStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "PendingMachines.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.SiderolinkSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Permissions.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.PermissionsSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "PlatformMetadatas.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.runtime.PlatformMetadataSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "PodRestartStatuses.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.PodRestartStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Processors.hardware.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.hardware.ProcessorSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ProviderJoinConfigs.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ProviderJoinConfigSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "PublicKeyLastActives.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.PublicKeyLastActiveSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "PublicKeys.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.PublicKeySpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Quirks.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.QuirksSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "RebootVerifications.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.RebootVerificationSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "RedactedClusterMachineConfigs.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.RedactedClusterMachineConfigSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ResolverStatuses.net.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.network.ResolverStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Resource": {
-    metadata: Schemas["Metadata"];
-    spec?: Record<string, unknown>;
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ResourceDefinitions.meta.cosi.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["cosi.resource.meta.ResourceDefinitionSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "RestoreChecks.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.RestoreCheckSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Result": {
-    outcome: "created" | "updated" | "unchanged" | "deleted";
-    plan: Schemas["batuta.ChangePlan"];
-  };
-  "RiskAcknowledgements.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.RiskAcknowledgementSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "RiskPolicies.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.RiskPolicySpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "RolloutWatches.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.RolloutWatchSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "RotateKubernetesCAs.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.RotateKubernetesCASpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "RotateTalosCAs.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.RotateTalosCASpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "RouteStatuses.net.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.network.RouteStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "SAMLAssertions.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.SAMLAssertionSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "SAMLLabelRules.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.SAMLLabelRuleSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "SBCConfigs.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.SBCConfigSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "SchematicConfigurations.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.SchematicConfigurationSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "SecurityStates.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.runtime.SecurityStateSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ServerBackupRequests.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.ServerBackupRequestSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ServerBackupStatuses.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.ServerBackupStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "ServiceAccountStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.ServiceAccountStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Services.v1alpha1.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.v1alpha1.ServiceSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "SharedUUIDs.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.SharedUUIDSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "SiderolinkAPIConfigs.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.SiderolinkAPIConfigSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "SiteRevisions.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.SiteRevisionSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Sites.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.SiteSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "StagedUpgradeConfigs.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.StagedUpgradeConfigSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "StagedUpgrades.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.StagedUpgradeSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "StrangerRefusals.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.JoinRefusalSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Supports.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.SupportSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "SysVersions.system.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.SysVersionSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "SystemDisks.block.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.block.SystemDiskSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "SystemInformations.hardware.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.hardware.SystemInformationSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "TalosExtensions.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.TalosExtensionsSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "TalosSessionStatuses.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.TalosSessionStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "TalosSessions.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.TalosSessionSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "TalosUpgradeStatuses.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.TalosUpgradeStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "TalosVersions.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.TalosVersionSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "TokenExchangeRules.batuta.altlinux.org": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["batuta.TokenExchangeRuleSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "UpgradeRollouts.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.UpgradeRolloutSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Users.omni.sidero.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["specs.UserSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "Versions.runtime.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.runtime.VersionSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
-  "VolumeStatuses.block.talos.dev": {
-    metadata: Schemas["Metadata"];
-    spec: Schemas["talos.resource.definitions.block.VolumeStatusSpec"];
-    protoSpec?: string;
-    yamlSpec?: string;
-  };
+  "AccessPolicies.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.AccessPolicySpec"]; protoSpec?: string; yamlSpec?: string };
+  "AddressSpecs.net.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.network.AddressSpecSpec"]; protoSpec?: string; yamlSpec?: string };
+  "AddressStatuses.net.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.network.AddressStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "AdvertisedEndpoints.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.AdvertisedEndpointsSpec"]; protoSpec?: string; yamlSpec?: string };
+  "AppliedPatches.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.AppliedPatchesSpec"]; protoSpec?: string; yamlSpec?: string };
+  "AuthConfigs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.AuthConfigSpec"]; protoSpec?: string; yamlSpec?: string };
+  "AutoRevertStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.AutoRevertStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "BMCConfigs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.BMCConfigSpec"]; protoSpec?: string; yamlSpec?: string };
+  "BackendStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.BackendStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "BlockDevices.block.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.block.DeviceSpec"]; protoSpec?: string; yamlSpec?: string };
+  "BootIDs.runtime.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.runtime.BootIDSpec"]; protoSpec?: string; yamlSpec?: string };
+  "CertRefreshTicks.system.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.CertRefreshTickSpec"]; protoSpec?: string; yamlSpec?: string };
+  "CloudPlatformConfigs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.PlatformConfigSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterBootstrapStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterBootstrapStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterCanaries.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterCanariesSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterClockStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterClockStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterConfigVersions.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterConfigVersionSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterDestroyStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.DestroyStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterDiagnostics.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterDiagnosticsSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterDiskKeys.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterDiskKeySpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterDisruptions.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterDisruptionsSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterEndpoints.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterEndpointSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterImportStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterImportStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterIndependences.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterIndependenceSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterKubernetesManifestsStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterKubernetesManifestsStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterKubernetesNodes.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterKubernetesNodesSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterMachineConfigPatches.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterMachineConfigPatchesSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterMachineConfigStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterMachineConfigStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterMachineIdentities.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterMachineIdentitySpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterMachineRequestStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterMachineRequestStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterMachineStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterMachineStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterMachineTalosVersions.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterMachineTalosVersionSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterMachines.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterMachineSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterMaintenances.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterMaintenanceSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterMetrics.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterMetricsSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterMoves.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterMoveSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterPermissions.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterPermissionsSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterProbeStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterProbeStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterReleaseStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterReleaseStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterRepairStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterRepairStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterRiskStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterRiskStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterSecretsRotationStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterSecretsRotationStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterSites.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterSiteSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterStatusMetrics.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterStatusMetricsSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterTaints.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterTaintSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterTemplateRecords.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterTemplateRecordSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterUUIDs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterUUID"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterVolumeStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterVolumeStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterWorkloadProxyStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterWorkloadProxyStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "Clusters.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterSpec"]; protoSpec?: string; yamlSpec?: string };
+  "CniVerifications.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.CniVerificationSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ConfigPatchRequests.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ConfigPatchSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ConfigPatches.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ConfigPatchSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ConfigRollbacks.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ConfigRollbackSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ConfigVerifications.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ConfigVerificationSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ConnectionParams.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ConnectionParamsSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ControlPlaneStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ControlPlaneStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ControllerWaits.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ControllerWaitSpec"]; protoSpec?: string; yamlSpec?: string };
+  "Controllers.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ControllerSpec"]; protoSpec?: string; yamlSpec?: string };
+  "CurrentUsers.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.CurrentUserSpec"]; protoSpec?: string; yamlSpec?: string };
+  "DBVersions.system.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.DBVersionSpec"]; protoSpec?: string; yamlSpec?: string };
+  "DefaultJoinTokens.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.DefaultJoinTokenSpec"]; protoSpec?: string; yamlSpec?: string };
+  "DeletedClusters.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.DeletedClusterSpec"]; protoSpec?: string; yamlSpec?: string };
+  "DetachedMachines.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.DetachedMachineSpec"]; protoSpec?: string; yamlSpec?: string };
+  "Diagnostics.runtime.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.runtime.DiagnosticSpec"]; protoSpec?: string; yamlSpec?: string };
+  "DiscoveredVolumes.block.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.block.DiscoveredVolumeSpec"]; protoSpec?: string; yamlSpec?: string };
+  "DiscoveryAffiliateDeleteTasks.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.DiscoveryAffiliateDeleteTaskSpec"]; protoSpec?: string; yamlSpec?: string };
+  "Disks.block.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.block.DiskSpec"]; protoSpec?: string; yamlSpec?: string };
+  "DisruptionRequests.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.DisruptionRequestSpec"]; protoSpec?: string; yamlSpec?: string };
+  "Error": { error: { code: "aborted" | "alreadyExists" | "cancelled" | "dataLoss" | "deadlineExceeded" | "failedPrecondition" | "internal" | "invalidArgument" | "notFound" | "outOfRange" | "permissionDenied" | "resourceExhausted" | "unauthenticated" | "unavailable" | "unimplemented" | "unknown"; message: string; reason?: string; plan?: Schemas["batuta.ChangePlan"]; written?: number[] } };
+  "EtcdAuditResults.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.EtcdAuditResultSpec"]; protoSpec?: string; yamlSpec?: string };
+  "EtcdBackupOverallStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.EtcdBackupOverallStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "EtcdBackupS3Configs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.EtcdBackupS3ConfSpec"]; protoSpec?: string; yamlSpec?: string };
+  "EtcdBackupStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.EtcdBackupStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "EtcdBackupStoreStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.EtcdBackupStoreStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "EtcdBackups.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.EtcdBackupSpec"]; protoSpec?: string; yamlSpec?: string };
+  "EtcdDatabaseStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.EtcdDatabaseStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "EtcdDefragmentationStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.EtcdDefragmentationStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "EtcdDefragmentations.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.EtcdDefragmentationSpec"]; protoSpec?: string; yamlSpec?: string };
+  "EtcdManualBackups.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.EtcdManualBackupSpec"]; protoSpec?: string; yamlSpec?: string };
+  "EtcdMembers.etcd.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.etcd.MemberSpec"]; protoSpec?: string; yamlSpec?: string };
+  "EtcdRecoveries.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.EtcdRecoverySpec"]; protoSpec?: string; yamlSpec?: string };
+  "EtcdRecoveryStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.EtcdRecoveryStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "EtcdRosters.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.EtcdRosterSpec"]; protoSpec?: string; yamlSpec?: string };
+  "EulaAcceptances.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.EulaAcceptanceSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ExposedServices.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ExposedServiceSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ExtensionsConfigurations.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ExtensionsConfigurationSpec"]; protoSpec?: string; yamlSpec?: string };
+  "FeaturesConfigs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.FeaturesConfigSpec"]; protoSpec?: string; yamlSpec?: string };
+  "GRPCTunnelConfigs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.GRPCTunnelConfigSpec"]; protoSpec?: string; yamlSpec?: string };
+  "GitSourceStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.GitSourceStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "GitSources.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.GitSourceConfig"]; protoSpec?: string; yamlSpec?: string };
+  "HealthGateFailures.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.HealthGateFailureSpec"]; protoSpec?: string; yamlSpec?: string };
+  "HostnameStatuses.net.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.network.HostnameStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "Identities.cluster.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.cluster.IdentitySpec"]; protoSpec?: string; yamlSpec?: string };
+  "Identities.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.IdentitySpec"]; protoSpec?: string; yamlSpec?: string };
+  "IdentityLastActives.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.IdentityLastActiveSpec"]; protoSpec?: string; yamlSpec?: string };
+  "IdentityStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.IdentityStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ImageFactoryAuths.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ImageFactoryAuthSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ImageFactorySchematics.runtime.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.runtime.ImageFactorySchematicSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ImagePullRequests.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ImagePullRequestSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ImagePullStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ImagePullStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "Infos.cluster.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.cluster.InfoSpec"]; protoSpec?: string; yamlSpec?: string };
+  "InfraMachineBMCConfigs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.InfraMachineBMCConfigSpec"]; protoSpec?: string; yamlSpec?: string };
+  "InfraMachineConfigs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.InfraMachineConfigSpec"]; protoSpec?: string; yamlSpec?: string };
+  "InfraMachineRegistrations.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineRegistrationSpec"]; protoSpec?: string; yamlSpec?: string };
+  "InfraMachineStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.InfraMachineStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "InfraMachines.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.InfraMachineSpec"]; protoSpec?: string; yamlSpec?: string };
+  "InfraProviderCombinedStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.InfraProviderCombinedStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "InfraProviderHealthStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.InfraProviderHealthStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "InfraProviderStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.InfraProviderStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "InfraProviders.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.InfraProviderSpec"]; protoSpec?: string; yamlSpec?: string };
+  "InstallationMediaConfigs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.InstallationMediaConfigSpec"]; protoSpec?: string; yamlSpec?: string };
+  "InstallationMedias.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.InstallationMediaSpec"]; protoSpec?: string; yamlSpec?: string };
+  "JWTPublicKeys.system.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.JWTPublicKeySpec"]; protoSpec?: string; yamlSpec?: string };
+  "JoinRefusals.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.JoinRefusalSpec"]; protoSpec?: string; yamlSpec?: string };
+  "JoinTokenStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.JoinTokenStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "JoinTokenUsages.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.JoinTokenUsageSpec"]; protoSpec?: string; yamlSpec?: string };
+  "JoinTokens.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.JoinTokenSpec"]; protoSpec?: string; yamlSpec?: string };
+  "KMSRefusals.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.KMSRefusalSpec"]; protoSpec?: string; yamlSpec?: string };
+  "KMSStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.KMSStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "KernelArgs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.KernelArgsSpec"]; protoSpec?: string; yamlSpec?: string };
+  "KernelArgsStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.KernelArgsStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "KubePrismConfigs.kubernetes.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.k8s.KubePrismConfigSpec"]; protoSpec?: string; yamlSpec?: string };
+  "KubernetesHealthCheckStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.KubernetesHealthCheckStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "KubernetesHealthChecks.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.KubernetesHealthCheckSpec"]; protoSpec?: string; yamlSpec?: string };
+  "KubernetesManifestGroupStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.KubernetesManifestGroupStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "KubernetesManifestGroups.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.KubernetesManifestGroupSpec"]; protoSpec?: string; yamlSpec?: string };
+  "KubernetesNodeAuditResults.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.KubernetesNodeAuditResultSpec"]; protoSpec?: string; yamlSpec?: string };
+  "KubernetesReleaseLists.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.KubernetesReleaseListSpec"]; protoSpec?: string; yamlSpec?: string };
+  "KubernetesReleases.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.KubernetesReleaseSpec"]; protoSpec?: string; yamlSpec?: string };
+  "KubernetesRollouts.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.KubernetesRolloutSpec"]; protoSpec?: string; yamlSpec?: string };
+  "KubernetesServices.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.KubernetesServicesSpec"]; protoSpec?: string; yamlSpec?: string };
+  "KubernetesSessions.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.KubernetesSessionSpec"]; protoSpec?: string; yamlSpec?: string };
+  "KubernetesStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.KubernetesStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "KubernetesUpgradeManifestStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.KubernetesUpgradeManifestStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "KubernetesUpgradeStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.KubernetesUpgradeStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "KubernetesUsages.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.KubernetesUsageSpec"]; protoSpec?: string; yamlSpec?: string };
+  "KubernetesVersions.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.KubernetesVersionSpec"]; protoSpec?: string; yamlSpec?: string };
+  "LabelsCompletions.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.LabelsCompletionSpec"]; protoSpec?: string; yamlSpec?: string };
+  "LinkStatuses.net.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.network.LinkStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "LinkStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.LinkStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "Links.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.SiderolinkSpec"]; protoSpec?: string; yamlSpec?: string };
+  "LoadBalancerConfigs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.LoadBalancerConfigSpec"]; protoSpec?: string; yamlSpec?: string };
+  "LoadBalancerStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.LoadBalancerStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineAssignments.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineAssignmentSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineClasses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineClassSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineConfigDiffs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineConfigDiffSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineConfigExtractionStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineConfigExtractionStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineConfigGenOptions.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineConfigGenOptionsSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineDiagnoses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineDiagnosisSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineDisruptions.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineDisruptionSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineExtensions.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineExtensionsSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineExtensionsStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineExtensionsStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineInstallDiskConfigs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineInstallDiskConfigSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineInstallDiskStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineInstallDiskStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineInstallations.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineInstallationSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineLabels.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineLabelsSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineMaintenanceConfigs.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineMaintenanceConfigSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachinePendingUpdates.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachinePendingUpdatesSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineProblems.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineProblemsSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineReadmissions.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineReadmissionSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineRequestSetStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineRequestSetStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineRequestSets.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineRequestSetSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineRequestStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineRequestStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineRequests.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineRequestSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineRestoreChecks.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineRestoreCheckSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineRevocations.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineRevocationSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineSetAllocations.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineSetAllocationSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineSetConfigStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineSetConfigStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineSetDestroyStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.DestroyStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineSetNodes.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineSetNodeSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineSetSlots.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineSetSlotsSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineSetStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineSetStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineSets.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineSetSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineStatusLabels.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["google.protobuf.Empty"]; protoSpec?: string; yamlSpec?: string };
+  "MachineStatusLinks.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineStatusLinkSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineStatusMetrics.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineStatusMetricsSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineStatusSnapshots.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineStatusSnapshotSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineStatuses.runtime.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.runtime.MachineStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineUpgradeStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineUpgradeStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineUpgrades.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineUpgradeSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineVarUsages.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineVarUsageSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineVolumeStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineVolumeStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "Machines.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MaintenanceConfigStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MaintenanceConfigStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MaintenanceTaskStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MaintenanceTaskStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MaintenanceTasks.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MaintenanceTaskSpec"]; protoSpec?: string; yamlSpec?: string };
+  "Members.cluster.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.cluster.MemberSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MemoryModules.hardware.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.hardware.MemoryModuleSpec"]; protoSpec?: string; yamlSpec?: string };
+  "Metadata": { namespace: string; type: string; id: string; version: number; owner: string; phase: "running" | "tearingDown"; created?: string; updated?: string; finalizers: string[]; labels: Record<string, string>; annotations: Record<string, string> };
+  "MetalPlatformConfigs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.PlatformConfigSpec"]; protoSpec?: string; yamlSpec?: string };
+  "Namespaces.meta.cosi.dev": { metadata: Schemas["Metadata"]; spec: Schemas["cosi.resource.meta.NamespaceSpec"]; protoSpec?: string; yamlSpec?: string };
+  "NodeAddresses.net.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.network.NodeAddressSpec"]; protoSpec?: string; yamlSpec?: string };
+  "NodeForceDestroyRequests.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.NodeForceDestroyRequestSpec"]; protoSpec?: string; yamlSpec?: string };
+  "NodeMetadataStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.NodeMetadataStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "NodeStatuses.kubernetes.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.k8s.NodeStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "NodeUniqueTokenStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.NodeUniqueTokenStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "Nodenames.kubernetes.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.k8s.NodenameSpec"]; protoSpec?: string; yamlSpec?: string };
+  "NotificationSilenceStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.NotificationSilenceStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "NotificationSilences.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.NotificationSilenceConfig"]; protoSpec?: string; yamlSpec?: string };
+  "NotificationTargetStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.NotificationTargetStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "NotificationTargets.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.NotificationTargetConfig"]; protoSpec?: string; yamlSpec?: string };
+  "Notifications.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.NotificationSpec"]; protoSpec?: string; yamlSpec?: string };
+  "OngoingTasks.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.OngoingTaskSpec"]; protoSpec?: string; yamlSpec?: string };
+  "PCIDevices.hardware.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.hardware.PCIDeviceSpec"]; protoSpec?: string; yamlSpec?: string };
+  "PendingMachineStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.PendingMachineStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "PendingMachines.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.SiderolinkSpec"]; protoSpec?: string; yamlSpec?: string };
+  "Permissions.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.PermissionsSpec"]; protoSpec?: string; yamlSpec?: string };
+  "PlatformMetadatas.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.runtime.PlatformMetadataSpec"]; protoSpec?: string; yamlSpec?: string };
+  "PodRestartStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.PodRestartStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "Processors.hardware.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.hardware.ProcessorSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ProviderJoinConfigs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ProviderJoinConfigSpec"]; protoSpec?: string; yamlSpec?: string };
+  "PublicKeyLastActives.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.PublicKeyLastActiveSpec"]; protoSpec?: string; yamlSpec?: string };
+  "PublicKeys.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.PublicKeySpec"]; protoSpec?: string; yamlSpec?: string };
+  "Quirks.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.QuirksSpec"]; protoSpec?: string; yamlSpec?: string };
+  "RebootVerifications.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.RebootVerificationSpec"]; protoSpec?: string; yamlSpec?: string };
+  "RedactedClusterMachineConfigs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.RedactedClusterMachineConfigSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ResolverStatuses.net.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.network.ResolverStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "Resource": { metadata: Schemas["Metadata"]; spec?: Record<string, unknown>; protoSpec?: string; yamlSpec?: string };
+  "ResourceDefinitions.meta.cosi.dev": { metadata: Schemas["Metadata"]; spec: Schemas["cosi.resource.meta.ResourceDefinitionSpec"]; protoSpec?: string; yamlSpec?: string };
+  "RestoreChecks.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.RestoreCheckSpec"]; protoSpec?: string; yamlSpec?: string };
+  "Result": { outcome: "created" | "updated" | "unchanged" | "deleted"; plan: Schemas["batuta.ChangePlan"] };
+  "RiskAcknowledgements.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.RiskAcknowledgementSpec"]; protoSpec?: string; yamlSpec?: string };
+  "RiskPolicies.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.RiskPolicySpec"]; protoSpec?: string; yamlSpec?: string };
+  "RolloutWatches.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.RolloutWatchSpec"]; protoSpec?: string; yamlSpec?: string };
+  "RotateKubernetesCAs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.RotateKubernetesCASpec"]; protoSpec?: string; yamlSpec?: string };
+  "RotateTalosCAs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.RotateTalosCASpec"]; protoSpec?: string; yamlSpec?: string };
+  "RouteStatuses.net.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.network.RouteStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "SAMLAssertions.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.SAMLAssertionSpec"]; protoSpec?: string; yamlSpec?: string };
+  "SAMLLabelRules.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.SAMLLabelRuleSpec"]; protoSpec?: string; yamlSpec?: string };
+  "SBCConfigs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.SBCConfigSpec"]; protoSpec?: string; yamlSpec?: string };
+  "SchematicConfigurations.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.SchematicConfigurationSpec"]; protoSpec?: string; yamlSpec?: string };
+  "SecurityStates.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.runtime.SecurityStateSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ServerBackupRequests.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ServerBackupRequestSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ServerBackupStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ServerBackupStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ServiceAccountStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ServiceAccountStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "Services.v1alpha1.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.v1alpha1.ServiceSpec"]; protoSpec?: string; yamlSpec?: string };
+  "SharedUUIDs.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.SharedUUIDSpec"]; protoSpec?: string; yamlSpec?: string };
+  "SiderolinkAPIConfigs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.SiderolinkAPIConfigSpec"]; protoSpec?: string; yamlSpec?: string };
+  "SiteRevisions.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.SiteRevisionSpec"]; protoSpec?: string; yamlSpec?: string };
+  "Sites.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.SiteSpec"]; protoSpec?: string; yamlSpec?: string };
+  "StagedUpgradeConfigs.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.StagedUpgradeConfigSpec"]; protoSpec?: string; yamlSpec?: string };
+  "StagedUpgrades.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.StagedUpgradeSpec"]; protoSpec?: string; yamlSpec?: string };
+  "StrangerRefusals.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.JoinRefusalSpec"]; protoSpec?: string; yamlSpec?: string };
+  "Supports.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.SupportSpec"]; protoSpec?: string; yamlSpec?: string };
+  "SysVersions.system.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.SysVersionSpec"]; protoSpec?: string; yamlSpec?: string };
+  "SystemDisks.block.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.block.SystemDiskSpec"]; protoSpec?: string; yamlSpec?: string };
+  "SystemInformations.hardware.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.hardware.SystemInformationSpec"]; protoSpec?: string; yamlSpec?: string };
+  "TalosExtensions.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.TalosExtensionsSpec"]; protoSpec?: string; yamlSpec?: string };
+  "TalosSessionStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.TalosSessionStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "TalosSessions.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.TalosSessionSpec"]; protoSpec?: string; yamlSpec?: string };
+  "TalosUpgradeStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.TalosUpgradeStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "TalosVersions.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.TalosVersionSpec"]; protoSpec?: string; yamlSpec?: string };
+  "TokenExchangeRules.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.TokenExchangeRuleSpec"]; protoSpec?: string; yamlSpec?: string };
+  "UpgradeRollouts.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.UpgradeRolloutSpec"]; protoSpec?: string; yamlSpec?: string };
+  "Users.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.UserSpec"]; protoSpec?: string; yamlSpec?: string };
+  "Versions.runtime.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.runtime.VersionSpec"]; protoSpec?: string; yamlSpec?: string };
+  "VolumeStatuses.block.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.block.VolumeStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "auth.AwaitPublicKeyConfirmationRequest": { publicKeyId: string };
   "auth.ConfirmPublicKeyRequest": { publicKeyId: string };
   "auth.Identity": { email: string };
-  "auth.PublicKey": {
-    pgpData: string;
-    webauthnData: string;
-    plainKey?: Schemas["auth.PublicKey.Plain"];
-  };
+  "auth.PublicKey": { pgpData: string; webauthnData: string; plainKey?: Schemas["auth.PublicKey.Plain"] };
   "auth.PublicKey.Plain": { keyPem: string; notBefore?: string; notAfter?: string };
-  "auth.RegisterPublicKeyRequest": {
-    publicKey?: Schemas["auth.PublicKey"];
-    identity?: Schemas["auth.Identity"];
-    role: string;
-    skipUserRole: boolean;
-  };
+  "auth.RegisterPublicKeyRequest": { publicKey?: Schemas["auth.PublicKey"]; identity?: Schemas["auth.Identity"]; role: string; skipUserRole: boolean };
   "auth.RegisterPublicKeyResponse": { loginUrl: string; publicKeyId: string };
   "auth.RevokePublicKeyRequest": { publicKeyId: string };
   "batuta.AddGitSourceReply": { webhookSecret: string; webhookUrl: string };
-  "batuta.AddGitSourceRequest": {
-    name: string;
-    settings?: Schemas["batuta.GitSourceSettings"];
-    credentials?: Schemas["batuta.GitCredentials"];
-    webhook: boolean;
-    replace: boolean;
-    keepCredentials: boolean;
-  };
+  "batuta.AddGitSourceRequest": { name: string; settings?: Schemas["batuta.GitSourceSettings"]; credentials?: Schemas["batuta.GitCredentials"]; webhook: boolean; replace: boolean; keepCredentials: boolean };
   "batuta.AddNotificationTargetReply": { secret: string };
-  "batuta.AddNotificationTargetRequest": {
-    name: string;
-    settings?: Schemas["batuta.NotificationSettings"];
-    credentials?: Schemas["batuta.NotificationCredentials"];
-    replace: boolean;
-  };
-  "batuta.AddressUpdate": {
-    configSha256: string;
-    hashedAddresses: string[];
-    textSha256: string;
-    sendingSha256: string;
-    time?: string;
-  };
-  "batuta.AddressUse": {
-    kind: string;
-    name: string;
-    cluster: string;
-    address: string;
-    detail: string;
-    served: boolean;
-  };
+  "batuta.AddNotificationTargetRequest": { name: string; settings?: Schemas["batuta.NotificationSettings"]; credentials?: Schemas["batuta.NotificationCredentials"]; replace: boolean };
+  "batuta.AddressUpdate": { configSha256: string; hashedAddresses: string[]; textSha256: string; sendingSha256: string; time?: string };
+  "batuta.AddressUse": { kind: string; name: string; cluster: string; address: string; detail: string; served: boolean };
   "batuta.AdvanceMoveReply": Record<string, never>;
-  "batuta.AdvanceMoveRequest": {
-    cluster: string;
-    moveId: string;
-    step: "UNKNOWN" | "ABORT" | "RELEASE" | "ACTIVATE" | "FORGET";
-  };
-  "batuta.AppliedPatchesSpec": {
-    configSha256: string;
-    pending?: Schemas["batuta.PatchSet"];
-    passed?: Schemas["batuta.PatchSet"];
-    earlier?: Schemas["batuta.PatchSet"];
-    hasRebooted: boolean;
-  };
-  "batuta.ApplyChangesReply": {
-    plan?: Schemas["batuta.ChangePlan"];
-    written: number[];
-    failure?: Schemas["batuta.view.v1.Problem"];
-    changes: Schemas["batuta.view.v1.Change"][];
-  };
-  "batuta.ApplyChangesRequest": {
-    changes: Schemas["batuta.view.v1.Change"][];
-    force: boolean;
-    fingerprint: string;
-  };
-  "batuta.AutoRevert": {
-    state: "PENDING" | "REVERTED" | "SKIPPED";
-    patch?: Schemas["batuta.SuspectPatch"];
-    machine: string;
-    failure: string;
-    reason: string;
-    time?: string;
-  };
+  "batuta.AdvanceMoveRequest": { cluster: string; moveId: string; step: "UNKNOWN" | "ABORT" | "RELEASE" | "ACTIVATE" | "FORGET" };
+  "batuta.AppliedPatchesSpec": { configSha256: string; pending?: Schemas["batuta.PatchSet"]; passed?: Schemas["batuta.PatchSet"]; earlier?: Schemas["batuta.PatchSet"]; hasRebooted: boolean };
+  "batuta.ApplyChangesReply": { plan?: Schemas["batuta.ChangePlan"]; written: number[]; failure?: Schemas["batuta.view.v1.Problem"]; changes: Schemas["batuta.view.v1.Change"][] };
+  "batuta.ApplyChangesRequest": { changes: Schemas["batuta.view.v1.Change"][]; force: boolean; fingerprint: string };
+  "batuta.AutoRevert": { state: "PENDING" | "REVERTED" | "SKIPPED"; patch?: Schemas["batuta.SuspectPatch"]; machine: string; failure: string; reason: string; time?: string };
   "batuta.AutoRevertStatusSpec": { reverts: Schemas["batuta.AutoRevert"][] };
   "batuta.AwaitKeyReply": { identity: string };
   "batuta.AwaitKeyRequest": { publicKeyId: string };
-  "batuta.BackendStatusSpec": {
-    kind: string;
-    healthy: boolean;
-    error: string;
-    auditError: string;
-    lowDisks: string[];
-  };
+  "batuta.BackendStatusSpec": { kind: string; healthy: boolean; error: string; auditError: string; lowDisks: string[] };
   "batuta.BearerToken": { clusters: string[]; description: string; rule: string };
-  "batuta.BundleInfo": {
-    name: string;
-    createdMs: number;
-    sizeBytes: string;
-    images: number;
-    talosVersions: string[];
-    kubernetesVersions: string[];
-    problem: string;
-  };
-  "batuta.BundledVersion": {
-    version: string;
-    kubernetes: string[];
-    architectures: string[];
-    extensionSets: string[];
-  };
-  "batuta.Canary": {
-    machine: string;
-    changes: string[];
-    regression: string;
-    untested?: Schemas["batuta.Probe"];
-  };
-  "batuta.ChangePlan": {
-    preview?: Schemas["batuta.view.v1.PreviewReply"];
-    resources: Schemas["batuta.PlannedResource"][];
-    hostnames: Record<string, string>;
-    fingerprint: string;
-  };
-  "batuta.CheckHealthReply": {
-    passed: boolean;
-    reason: string;
-    failing: string[];
-    baseline?: Schemas["batuta.OutcomeBaseline"];
-  };
-  "batuta.CheckHealthRequest": {
-    machine: string;
-    tolerated: string[];
-    baseline?: Schemas["batuta.OutcomeBaseline"];
-  };
+  "batuta.BundleInfo": { name: string; createdMs: number; sizeBytes: string; images: number; talosVersions: string[]; kubernetesVersions: string[]; problem: string };
+  "batuta.BundledVersion": { version: string; kubernetes: string[]; architectures: string[]; extensionSets: string[] };
+  "batuta.Canary": { machine: string; changes: string[]; regression: string; untested?: Schemas["batuta.Probe"] };
+  "batuta.ChangePlan": { preview?: Schemas["batuta.view.v1.PreviewReply"]; resources: Schemas["batuta.PlannedResource"][]; hostnames: Record<string, string>; fingerprint: string };
+  "batuta.CheckHealthReply": { passed: boolean; reason: string; failing: string[]; baseline?: Schemas["batuta.OutcomeBaseline"] };
+  "batuta.CheckHealthRequest": { machine: string; tolerated: string[]; baseline?: Schemas["batuta.OutcomeBaseline"] };
   "batuta.ClaimMachineReply": { problem: string; joinUrl: string };
   "batuta.Claimant": { uuid: string; publicKey: string; address: string; isCopy: boolean };
-  "batuta.ClusterCanariesSpec": {
-    canaries: Schemas["batuta.Canary"][];
-    passed: string[];
-    failed: Schemas["batuta.Canary"][];
-    inconclusive: Schemas["batuta.Canary"][];
-    watched: string[];
-    untested: Schemas["batuta.UntestedChange"][];
-  };
+  "batuta.ClusterCanariesSpec": { canaries: Schemas["batuta.Canary"][]; passed: string[]; failed: Schemas["batuta.Canary"][]; inconclusive: Schemas["batuta.Canary"][]; watched: string[]; untested: Schemas["batuta.UntestedChange"][] };
   "batuta.ClusterClockStatusSpec": { unconfirmed: Record<string, string> };
   "batuta.ClusterDiskKeySpec": { keyId: string; deleted: boolean };
-  "batuta.ClusterDisruptionsSpec": {
-    grants: Schemas["batuta.DisruptionGrant"][];
-    waits: Schemas["batuta.DisruptionWait"][];
-    unavailable: string[];
-    checkRound?: string;
-    lastMachine: string;
-    lastMachineUntil?: string;
-  };
-  "batuta.ClusterImportStatusSpec": {
-    machines: string[];
-    blockers: string[];
-    changes: string[];
-    tainted: boolean;
-    installers: Record<string, string>;
-  };
-  "batuta.ClusterIndependenceSpec": {
-    machines: number;
-    dependencies: Schemas["batuta.ServerDependency"][];
-    staleAddresses: string[];
-  };
-  "batuta.ClusterMaintenanceSpec": {
-    windows: Schemas["batuta.MaintenanceWindow"][];
-    pause?: Schemas["batuta.MaintenancePause"];
-    openUntil?: string;
-    networkTrial: string;
-    controlPlaneWatch: string;
-    repair?: Schemas["batuta.RepairRule"];
-    skippedProbes: string[];
-    patchAttempt: number;
-  };
-  "batuta.ClusterMoveSpec": {
-    moveId: string;
-    phase: "UNKNOWN" | "SENDING" | "SENT" | "ABORTING" | "RECEIVING";
-    peer: string;
-    controlPlanes: string[];
-    workers: string[];
-    pinned?: Schemas["batuta.PinnedSettings"];
-  };
-  "batuta.ClusterProbeStatusSpec": {
-    untested: Schemas["batuta.UntestedMachine"][];
-    upgrades: Schemas["batuta.UpgradeEvidence"][];
-    cniFailure: string;
-  };
-  "batuta.ClusterProgress": {
-    phase: string;
-    blockers: Schemas["batuta.RolloutBlocker"][];
-    operations: Schemas["batuta.Operation"][];
-    otherFaults: Schemas["batuta.view.v1.Obstacle"][];
-    longWaits: Schemas["batuta.view.v1.Obstacle"][];
-    tree?: Schemas["batuta.StatusNode"];
-    milestones: string[];
-    upgrade?: Schemas["batuta.UpgradeProgress"];
-    isControlPlaneChanging: boolean;
-    activeSource: string;
-    secondsLeft: number;
-    patches: Schemas["batuta.PatchStatus"][];
-  };
-  "batuta.ClusterReleaseStatusSpec": {
-    talos?: Schemas["batuta.ComponentReleases"];
-    kubernetes?: Schemas["batuta.ComponentReleases"];
-    outdated: boolean;
-    channel: string;
-    state: "OFF" | "UP_TO_DATE" | "DELAYED" | "WAITING" | "REPORT_ONLY" | "SKIPPED";
-    reason: string;
-    nextUpgradeTime?: string;
-  };
-  "batuta.ClusterRepairStatusSpec": {
-    cases: Schemas["batuta.RepairCase"][];
-    events: Schemas["batuta.RepairEvent"][];
-    reason: string;
-  };
-  "batuta.ClusterRiskStatusSpec": {
-    risks: Schemas["batuta.Risk"][];
-    placementChecks: Record<string, string>;
-  };
+  "batuta.ClusterDisruptionsSpec": { grants: Schemas["batuta.DisruptionGrant"][]; waits: Schemas["batuta.DisruptionWait"][]; unavailable: string[]; checkRound?: string; lastMachine: string; lastMachineUntil?: string };
+  "batuta.ClusterImportStatusSpec": { machines: string[]; blockers: string[]; changes: string[]; tainted: boolean; installers: Record<string, string> };
+  "batuta.ClusterIndependenceSpec": { machines: number; dependencies: Schemas["batuta.ServerDependency"][]; staleAddresses: string[] };
+  "batuta.ClusterMaintenanceSpec": { windows: Schemas["batuta.MaintenanceWindow"][]; pause?: Schemas["batuta.MaintenancePause"]; openUntil?: string; networkTrial: string; controlPlaneWatch: string; repair?: Schemas["batuta.RepairRule"]; skippedProbes: string[]; patchAttempt: number };
+  "batuta.ClusterMoveSpec": { moveId: string; phase: "UNKNOWN" | "SENDING" | "SENT" | "ABORTING" | "RECEIVING"; peer: string; controlPlanes: string[]; workers: string[]; pinned?: Schemas["batuta.PinnedSettings"] };
+  "batuta.ClusterProbeStatusSpec": { untested: Schemas["batuta.UntestedMachine"][]; upgrades: Schemas["batuta.UpgradeEvidence"][]; cniFailure: string };
+  "batuta.ClusterProgress": { phase: string; blockers: Schemas["batuta.RolloutBlocker"][]; operations: Schemas["batuta.Operation"][]; otherFaults: Schemas["batuta.view.v1.Obstacle"][]; longWaits: Schemas["batuta.view.v1.Obstacle"][]; tree?: Schemas["batuta.StatusNode"]; milestones: string[]; upgrade?: Schemas["batuta.UpgradeProgress"]; isControlPlaneChanging: boolean; activeSource: string; secondsLeft: number; patches: Schemas["batuta.PatchStatus"][] };
+  "batuta.ClusterReleaseStatusSpec": { talos?: Schemas["batuta.ComponentReleases"]; kubernetes?: Schemas["batuta.ComponentReleases"]; outdated: boolean; channel: string; state: "OFF" | "UP_TO_DATE" | "DELAYED" | "WAITING" | "REPORT_ONLY" | "SKIPPED"; reason: string; nextUpgradeTime?: string };
+  "batuta.ClusterRepairStatusSpec": { cases: Schemas["batuta.RepairCase"][]; events: Schemas["batuta.RepairEvent"][]; reason: string };
+  "batuta.ClusterRiskStatusSpec": { risks: Schemas["batuta.Risk"][]; placementChecks: Record<string, string> };
   "batuta.ClusterSiteSpec": { revision: string };
-  "batuta.ClusterTemplateRecordSpec": {
-    entries: Schemas["batuta.ClusterTemplateRecordSpec.Entry"][];
-  };
+  "batuta.ClusterTemplateRecordSpec": { entries: Schemas["batuta.ClusterTemplateRecordSpec.Entry"][] };
   "batuta.ClusterTemplateRecordSpec.Entry": { type: string; id: string; annotations: string[] };
   "batuta.ClusterVolumeStatusSpec": { volumes: Schemas["batuta.PinnedVolume"][]; isKnown: boolean };
-  "batuta.CniVerificationSpec": {
-    phase: "WAITING_FOR_CANARY" | "WAITING_FOR_SLOT" | "BASELINE" | "VERIFYING" | "PASSED";
-    sha256: string;
-    machine: string;
-    probes: Schemas["batuta.Probe"][];
-    hasObjects: boolean;
-    unavailable: number;
-    rollout: string;
-    rolloutMs: number;
-    failure: string;
-    untested: string;
-  };
-  "batuta.ComponentReleases": {
-    version: string;
-    newestPatch: string;
-    nextMinor: string;
-    skipped: string;
-  };
+  "batuta.CniVerificationSpec": { phase: "WAITING_FOR_CANARY" | "WAITING_FOR_SLOT" | "BASELINE" | "VERIFYING" | "PASSED"; sha256: string; machine: string; probes: Schemas["batuta.Probe"][]; hasObjects: boolean; unavailable: number; rollout: string; rolloutMs: number; failure: string; untested: string };
+  "batuta.ComponentReleases": { version: string; newestPatch: string; nextMinor: string; skipped: string };
   "batuta.ComponentVersions": { versions: Record<string, string>; known: string[] };
-  "batuta.ConfigDrift": {
-    sha256: string;
-    settings: string[];
-    isPartial: boolean;
-    appliedSha256: string;
-    applied: string;
-  };
-  "batuta.ConfigRollbackSpec": {
-    failure?: Schemas["batuta.HealthGateFailureSpec"];
-    failed?: Schemas["batuta.PatchSet"];
-    restored?: Schemas["batuta.PatchSet"];
-    skipReason: string;
-    attempt: number;
-    networkTrial: string;
-    isComplete: boolean;
-    pods: string[];
-    isLate: boolean;
-    proposed?: Schemas["batuta.PatchSet"];
-  };
-  "batuta.ConfigTrial": {
-    step:
-      | "TRIAL_STEP_DUE"
-      | "TRIAL_STEP_SENT"
-      | "TRIAL_STEP_SILENT"
-      | "TRIAL_STEP_UNRESOLVED"
-      | "TRIAL_STEP_UNDONE";
-    since?: string;
-    lengthMs: number;
-    attempt: number;
-  };
-  "batuta.ConfigVerificationSpec": {
-    phase: "WAITING_FOR_CANARY" | "WAITING_FOR_SLOT" | "BASELINE" | "VERIFYING" | "PASSED";
-    configSha256: string;
-    changes: Schemas["batuta.DeferredChange"][];
-    probes: Schemas["batuta.Probe"][];
-    canaryRank: number;
-    reboots: boolean;
-    bootToEnd: string;
-    reason: string;
-    canary: string;
-    hasObjects: boolean;
-    hasFailed: boolean;
-    regression: string;
-    slot?: Schemas["batuta.MachineSlot"];
-    changeId: string;
-    untestedHold: string;
-  };
-  "batuta.ControllerSpec": {
-    shape: string;
-    primary?: Schemas["batuta.ControllerSpec.Kind"];
-    inputs: Schemas["batuta.ControllerSpec.Input"][];
-    output?: Schemas["batuta.ControllerSpec.Kind"];
-    primaryLabel: string;
-  };
-  "batuta.ControllerSpec.Input": {
-    kind?: Schemas["batuta.ControllerSpec.Kind"];
-    rule: string;
-    label: string;
-    held: boolean;
-  };
+  "batuta.ConfigDrift": { sha256: string; settings: string[]; isPartial: boolean; appliedSha256: string; applied: string };
+  "batuta.ConfigRollbackSpec": { failure?: Schemas["batuta.HealthGateFailureSpec"]; failed?: Schemas["batuta.PatchSet"]; restored?: Schemas["batuta.PatchSet"]; skipReason: string; attempt: number; networkTrial: string; isComplete: boolean; pods: string[]; isLate: boolean; proposed?: Schemas["batuta.PatchSet"] };
+  "batuta.ConfigTrial": { step: "TRIAL_STEP_DUE" | "TRIAL_STEP_SENT" | "TRIAL_STEP_SILENT" | "TRIAL_STEP_UNRESOLVED" | "TRIAL_STEP_UNDONE"; since?: string; lengthMs: number; attempt: number };
+  "batuta.ConfigVerificationSpec": { phase: "WAITING_FOR_CANARY" | "WAITING_FOR_SLOT" | "BASELINE" | "VERIFYING" | "PASSED"; configSha256: string; changes: Schemas["batuta.DeferredChange"][]; probes: Schemas["batuta.Probe"][]; canaryRank: number; reboots: boolean; bootToEnd: string; reason: string; canary: string; hasObjects: boolean; hasFailed: boolean; regression: string; slot?: Schemas["batuta.MachineSlot"]; changeId: string; untestedHold: string };
+  "batuta.ControllerSpec": { shape: string; primary?: Schemas["batuta.ControllerSpec.Kind"]; inputs: Schemas["batuta.ControllerSpec.Input"][]; output?: Schemas["batuta.ControllerSpec.Kind"]; primaryLabel: string };
+  "batuta.ControllerSpec.Input": { kind?: Schemas["batuta.ControllerSpec.Kind"]; rule: string; label: string; held: boolean };
   "batuta.ControllerSpec.Kind": { namespace: string; type: string };
-  "batuta.ControllerWaitSpec": {
-    controller: string;
-    itemType: string;
-    itemId: string;
-    state: string;
-    reason: string;
-    blockers: Schemas["batuta.ControllerWaitSpec.Blocker"][];
-    attempts: number;
-    since?: string;
-    code: string;
-    severity: string;
-  };
+  "batuta.ControllerWaitSpec": { controller: string; itemType: string; itemId: string; state: string; reason: string; blockers: Schemas["batuta.ControllerWaitSpec.Blocker"][]; attempts: number; since?: string; code: string; severity: string };
   "batuta.ControllerWaitSpec.Blocker": { namespace: string; type: string; id: string };
   "batuta.CreateLinkReply": { url: string };
   "batuta.CreateLinkRequest": { identity: string };
-  "batuta.CreateStagedUpgradeReply": {
-    upgrade?: Schemas["batuta.StagedUpgradeInfo"];
-    fingerprint: string;
-    isRepeated: boolean;
-    diff: string;
-    risks: Schemas["batuta.Risk"][];
-    warnings: string[];
-    reboots: boolean;
-  };
-  "batuta.CreateStagedUpgradeRequest": {
-    name: string;
-    settings?: Schemas["batuta.StagedUpgradeSettings"];
-    dryRun: boolean;
-    fingerprint: string;
-    patchText: string;
-    acceptRisks: string[];
-  };
-  "batuta.CreateTokenRequest": {
-    account: string;
-    ttl: string;
-    role: string;
-    clusters: string[];
-    description: string;
-  };
+  "batuta.CreateStagedUpgradeReply": { upgrade?: Schemas["batuta.StagedUpgradeInfo"]; fingerprint: string; isRepeated: boolean; diff: string; risks: Schemas["batuta.Risk"][]; warnings: string[]; reboots: boolean };
+  "batuta.CreateStagedUpgradeRequest": { name: string; settings?: Schemas["batuta.StagedUpgradeSettings"]; dryRun: boolean; fingerprint: string; patchText: string; acceptRisks: string[] };
+  "batuta.CreateTokenRequest": { account: string; ttl: string; role: string; clusters: string[]; description: string };
   "batuta.DataDisk": { path: string; serial: string; size: string; id: string };
-  "batuta.DeferredChange": {
-    id: string;
-    before: string;
-    after: string;
-    needsReboot: boolean;
-    isOrdered: boolean;
-  };
+  "batuta.DeferredChange": { id: string; before: string; after: string; needsReboot: boolean; isOrdered: boolean };
   "batuta.DeleteSecretReply": Record<string, never>;
   "batuta.DeleteSecretRequest": { cluster: string; name: string };
-  "batuta.DeletedClusterSpec": {
-    cluster: string;
-    deleted?: string;
-    expires?: string;
-    backups: Schemas["batuta.DeletedClusterSpec.Backup"][];
-    error: string;
-  };
+  "batuta.DeletedClusterSpec": { cluster: string; deleted?: string; expires?: string; backups: Schemas["batuta.DeletedClusterSpec.Backup"][]; error: string };
   "batuta.DeletedClusterSpec.Backup": { snapshot: string; createdAt?: string; size: string };
   "batuta.DetachReport": { blockers: string[]; notes: string[] };
   "batuta.DetachedMachineSpec": { cluster: string };
-  "batuta.DiskContent": {
-    kind: "DATA" | "EMPTY" | "OPERATING_SYSTEM";
-    summary: string;
-    formats: string[];
-  };
-  "batuta.DisruptionGrant": {
-    machine: string;
-    disruption: string;
-    purpose:
-      | "DISRUPTION_PURPOSE_UNSPECIFIED"
-      | "DISRUPTION_PURPOSE_REMOVAL"
-      | "DISRUPTION_PURPOSE_REPAIR"
-      | "DISRUPTION_PURPOSE_UPGRADE"
-      | "DISRUPTION_PURPOSE_CONFIG"
-      | "DISRUPTION_PURPOSE_REBOOT"
-      | "DISRUPTION_PURPOSE_DRAIN"
-      | "DISRUPTION_PURPOSE_CANARY";
-    since?: string;
-    wasBroken: boolean;
-  };
-  "batuta.DisruptionRequestSpec": {
-    purpose:
-      | "DISRUPTION_PURPOSE_UNSPECIFIED"
-      | "DISRUPTION_PURPOSE_REMOVAL"
-      | "DISRUPTION_PURPOSE_REPAIR"
-      | "DISRUPTION_PURPOSE_UPGRADE"
-      | "DISRUPTION_PURPOSE_CONFIG"
-      | "DISRUPTION_PURPOSE_REBOOT"
-      | "DISRUPTION_PURPOSE_DRAIN"
-      | "DISRUPTION_PURPOSE_CANARY";
-    ticket: string;
-    boot: string;
-    powerCycle: boolean;
-    now: boolean;
-    dataDisks: Schemas["batuta.DataDisk"][];
-    overridesLock: boolean;
-    outOfService?: Schemas["batuta.OutOfService"];
-  };
-  "batuta.DisruptionWait": {
-    machine: string;
-    reason: string;
-    reasonCode: string;
-    mustYield: boolean;
-  };
+  "batuta.DiskContent": { kind: "DATA" | "EMPTY" | "OPERATING_SYSTEM"; summary: string; formats: string[]; isArrayOfPartitions: boolean };
+  "batuta.DisruptionGrant": { machine: string; disruption: string; purpose: "DISRUPTION_PURPOSE_UNSPECIFIED" | "DISRUPTION_PURPOSE_REMOVAL" | "DISRUPTION_PURPOSE_REPAIR" | "DISRUPTION_PURPOSE_UPGRADE" | "DISRUPTION_PURPOSE_CONFIG" | "DISRUPTION_PURPOSE_REBOOT" | "DISRUPTION_PURPOSE_DRAIN" | "DISRUPTION_PURPOSE_CANARY"; since?: string; wasBroken: boolean };
+  "batuta.DisruptionRequestSpec": { purpose: "DISRUPTION_PURPOSE_UNSPECIFIED" | "DISRUPTION_PURPOSE_REMOVAL" | "DISRUPTION_PURPOSE_REPAIR" | "DISRUPTION_PURPOSE_UPGRADE" | "DISRUPTION_PURPOSE_CONFIG" | "DISRUPTION_PURPOSE_REBOOT" | "DISRUPTION_PURPOSE_DRAIN" | "DISRUPTION_PURPOSE_CANARY"; ticket: string; boot: string; powerCycle: boolean; now: boolean; dataDisks: Schemas["batuta.DataDisk"][]; overridesLock: boolean; outOfService?: Schemas["batuta.OutOfService"] };
+  "batuta.DisruptionWait": { machine: string; reason: string; reasonCode: string; mustYield: boolean };
   "batuta.DrainRequest": { machine: string; dryRun: boolean; now: boolean };
   "batuta.EarlierSchematic": { settingsHash: string; id: string };
   "batuta.EndSilenceRequest": { id: string };
   "batuta.EtcdAlarm": { type: string; member: string; machine: string };
-  "batuta.EtcdDatabase": {
-    machine: string;
-    member: string;
-    sizeBytes: number;
-    inUseBytes: number;
-    quotaBytes: number;
-    boot: string;
-  };
-  "batuta.EtcdDatabaseStatusSpec": {
-    databases: Schemas["batuta.EtcdDatabase"][];
-    alarms: Schemas["batuta.EtcdAlarm"][];
-  };
-  "batuta.EtcdDefragmentationResult": {
-    machine: string;
-    beforeBytes: number;
-    afterBytes: number;
-    inUseBytes: number;
-    durationMs: number;
-    request: string;
-  };
-  "batuta.EtcdDefragmentationRun": {
-    isRequested: boolean;
-    now: boolean;
-    done: string[];
-    machine: string;
-    since?: string;
-    reason: string;
-    compaction:
-      | "ETCD_COMPACTION_NOT_TRIED"
-      | "ETCD_COMPACTION_DONE"
-      | "ETCD_COMPACTION_UNCHANGED"
-      | "ETCD_COMPACTION_FAILED";
-  };
+  "batuta.EtcdDatabase": { machine: string; member: string; sizeBytes: number; inUseBytes: number; quotaBytes: number; boot: string };
+  "batuta.EtcdDatabaseStatusSpec": { databases: Schemas["batuta.EtcdDatabase"][]; alarms: Schemas["batuta.EtcdAlarm"][] };
+  "batuta.EtcdDefragmentationResult": { machine: string; beforeBytes: number; afterBytes: number; inUseBytes: number; durationMs: number; request: string };
+  "batuta.EtcdDefragmentationRun": { isRequested: boolean; now: boolean; done: string[]; machine: string; since?: string; reason: string; compaction: "ETCD_COMPACTION_NOT_TRIED" | "ETCD_COMPACTION_DONE" | "ETCD_COMPACTION_UNCHANGED" | "ETCD_COMPACTION_FAILED" };
   "batuta.EtcdDefragmentationSpec": { request: string; now: boolean; cancel: boolean };
-  "batuta.EtcdDefragmentationStatusSpec": {
-    request: string;
-    run?: Schemas["batuta.EtcdDefragmentationRun"];
-    results: Schemas["batuta.EtcdDefragmentationResult"][];
-    finished?: string;
-    error: string;
-    hasDisarmed: boolean;
-    compactionError: string;
-  };
-  "batuta.EtcdRecoveryAnswer": {
-    request: string;
-    problems: string[];
-    findings: string[];
-    steps: string[];
-  };
-  "batuta.EtcdRecoverySpec": {
-    request: string;
-    snapshot: string;
-    source: string;
-    without: string[];
-    dryRun: boolean;
-    noCopy: boolean;
-  };
-  "batuta.EtcdRecoveryStatusSpec": {
-    answer?: Schemas["batuta.EtcdRecoveryAnswer"];
-    phase: "NONE" | "SAVING" | "WIPING" | "RESTORING" | "JOINING" | "DONE" | "ABANDONED";
-    reason: string;
-    started?: string;
-    snapshot: string;
-    source: string;
-    saved: string;
-    first: string;
-    stale: string[];
-    staleMembers: string[];
-    without: string[];
-    missedKubelets: string[];
-    earlierSaved: string[];
-    admitted: string;
-    stepStarted?: string;
-  };
-  "batuta.EtcdRosterMember": {
-    id: string;
-    hostname: string;
-    isLearner: boolean;
-    machine: string;
-    machineSince?: string;
-    straySince?: string;
-    reason: string;
-    peerUrls: string[];
-  };
-  "batuta.EtcdRosterSpec": {
-    members: Schemas["batuta.EtcdRosterMember"][];
-    error: string;
-    removed: string[];
-  };
+  "batuta.EtcdDefragmentationStatusSpec": { request: string; run?: Schemas["batuta.EtcdDefragmentationRun"]; results: Schemas["batuta.EtcdDefragmentationResult"][]; finished?: string; error: string; hasDisarmed: boolean; compactionError: string };
+  "batuta.EtcdRecoveryAnswer": { request: string; problems: string[]; findings: string[]; steps: string[] };
+  "batuta.EtcdRecoverySpec": { request: string; snapshot: string; source: string; without: string[]; dryRun: boolean; noCopy: boolean };
+  "batuta.EtcdRecoveryStatusSpec": { answer?: Schemas["batuta.EtcdRecoveryAnswer"]; phase: "NONE" | "SAVING" | "WIPING" | "RESTORING" | "JOINING" | "DONE" | "ABANDONED"; reason: string; started?: string; snapshot: string; source: string; saved: string; first: string; stale: string[]; staleMembers: string[]; without: string[]; missedKubelets: string[]; earlierSaved: string[]; admitted: string; stepStarted?: string };
+  "batuta.EtcdRosterMember": { id: string; hostname: string; isLearner: boolean; machine: string; machineSince?: string; straySince?: string; reason: string; peerUrls: string[] };
+  "batuta.EtcdRosterSpec": { members: Schemas["batuta.EtcdRosterMember"][]; error: string; removed: string[] };
   "batuta.EventList": { events: Schemas["batuta.HistoryEvent"][]; nextPageToken: string };
-  "batuta.EventQuery": {
-    cluster: string;
-    machine: string;
-    kinds: string[];
-    sinceMs: number;
-    untilMs: number;
-    failuresOnly: boolean;
-    limit: number;
-    pageToken: string;
-  };
+  "batuta.EventQuery": { cluster: string; machine: string; kinds: string[]; sinceMs: number; untilMs: number; failuresOnly: boolean; limit: number; pageToken: string };
   "batuta.ExchangeTokenRequest": { idToken: string; rule: string };
-  "batuta.ExportPart": {
-    cluster?: Schemas["batuta.ExportedCluster"];
-    machine?: Schemas["batuta.ExportedMachine"];
-  };
+  "batuta.ExportPart": { cluster?: Schemas["batuta.ExportedCluster"]; machine?: Schemas["batuta.ExportedMachine"] };
   "batuta.ExportRequest": { cluster: string; detach: boolean };
   "batuta.ExportedCluster": { secrets: string; contract: string; kubernetesVersion: string };
-  "batuta.ExportedMachine": {
-    id: string;
-    hostname: string;
-    address: string;
-    config: string;
-    patches: Schemas["batuta.ExportedPatch"][];
-    schematic: string;
-  };
+  "batuta.ExportedMachine": { id: string; hostname: string; address: string; config: string; patches: Schemas["batuta.ExportedPatch"][]; schematic: string };
   "batuta.ExportedPatch": { id: string; text: string };
-  "batuta.GetPodLogRequest": {
-    cluster: string;
-    namespace: string;
-    name: string;
-    container: string;
-    previous: boolean;
-    follow: boolean;
-    tailLines: number;
-  };
+  "batuta.GetPodLogRequest": { cluster: string; namespace: string; name: string; container: string; previous: boolean; follow: boolean; tailLines: number };
   "batuta.GetPodRequest": { cluster: string; namespace: string; name: string };
   "batuta.GetRecoveryKeyReply": { recoveryKey: string };
   "batuta.GetRecoveryKeyRequest": { cluster: string };
-  "batuta.GitClusterPatches": {
-    cluster: string;
-    applied: string;
-    wanted: string;
-    stagedUpgrade: string;
-    isRepair: boolean;
-  };
-  "batuta.GitCredentials": {
-    username: string;
-    password: string;
-    sshPrivateKey: string;
-    ageKey: string;
-  };
-  "batuta.GitHeldResource": {
-    name: string;
-    code: string;
-    confirmation: string;
-    risks: Schemas["batuta.Risk"][];
-  };
+  "batuta.GitClusterPatches": { cluster: string; applied: string; wanted: string; stagedUpgrade: string; isRepair: boolean };
+  "batuta.GitCredentials": { username: string; password: string; sshPrivateKey: string; ageKey: string };
+  "batuta.GitHeldResource": { name: string; code: string; confirmation: string; risks: Schemas["batuta.Risk"][] };
   "batuta.GitManagedResource": { type: string; id: string; file: string; commit: string };
-  "batuta.GitSourceConfig": {
-    url: string;
-    ref: string;
-    path: string;
-    account: string;
-    interval: string;
-    allowDestructive: boolean;
-    suspended: boolean;
-    username: string;
-    passwordSecret: string;
-    sshKeySecret: string;
-    webhookSecret: string;
-    ca: string;
-    hostKeys: string[];
-    runAs?: Schemas["batuta.StoredAccount"];
-    include: string[];
-    exclude: string[];
-    upgrades?: Schemas["batuta.GitUpgradeSettings"];
-    ageKeySecret: string;
-  };
+  "batuta.GitSourceConfig": { url: string; ref: string; path: string; account: string; interval: string; allowDestructive: boolean; suspended: boolean; username: string; passwordSecret: string; sshKeySecret: string; webhookSecret: string; ca: string; hostKeys: string[]; runAs?: Schemas["batuta.StoredAccount"]; include: string[]; exclude: string[]; upgrades?: Schemas["batuta.GitUpgradeSettings"]; ageKeySecret: string };
   "batuta.GitSourceError": { file: string; line: number; message: string };
-  "batuta.GitSourceInfo": {
-    name: string;
-    settings?: Schemas["batuta.GitSourceSettings"];
-    status?: Schemas["batuta.GitSourceStatusSpec"];
-    webhookUrl: string;
-    checkedMs: number;
-    suspended: boolean;
-  };
-  "batuta.GitSourceSettings": {
-    url: string;
-    ref: string;
-    path: string;
-    account: string;
-    intervalSeconds: number;
-    allowDestructive: boolean;
-    ca: string;
-    hostKeys: string[];
-    include: string[];
-    exclude: string[];
-    upgrades?: Schemas["batuta.GitUpgradeSettings"];
-  };
-  "batuta.GitSourceStatusSpec": {
-    commit: string;
-    appliedCommit: string;
-    appliedMs: number;
-    code: string;
-    message: string;
-    errors: Schemas["batuta.GitSourceError"][];
-    pending: string[];
-    destructive: string[];
-    confirmation: string;
-    drift: string[];
-    driftMs: number;
-    inventory: Schemas["batuta.GitManagedResource"][];
-    pendingDiffs: string[];
-    driftDiffs: string[];
-    held: Schemas["batuta.GitHeldResource"][];
-    hostKey: string;
-    hostKeyOrigin: string;
-    stagedUpgrade: string;
-    stagedClusters: string[];
-    ignored: Schemas["batuta.GitSourceError"][];
-    patches: Schemas["batuta.GitClusterPatches"][];
-    isRestored: boolean;
-  };
-  "batuta.GitUpgradeSettings": {
-    strategy: string;
-    canary: string;
-    waves: string[];
-    soak: string;
-    concurrency: number;
-    maxFailures: number;
-    allManifests: boolean;
-    approval: string;
-  };
-  "batuta.HealthCheckBaseline": {
-    passed: string[];
-    unanswered: string[];
-    broken: string[];
-    time?: string;
-    boot: string;
-  };
-  "batuta.HealthGateFailureSpec": {
-    configSha256: string;
-    evidence: "TIMEOUT" | "CRASH_LOOP" | "PROBE" | "OUTCOME";
-    component: string;
-    summary: string;
-    detail: string;
-    since?: string;
-    detected?: string;
-    log: string[];
-    errorLine: string;
-    patches: Schemas["batuta.SuspectPatch"][];
-    isIntermittent: boolean;
-    isOfCluster: boolean;
-  };
-  "batuta.HistoryEvent": {
-    id: string;
-    timeMs: number;
-    kind: string;
-    reason: string;
-    cluster: string;
-    machine: string;
-    text: string;
-    isFailure: boolean;
-    evidence: string[];
-    change: string;
-    actor: string;
-  };
+  "batuta.GitSourceInfo": { name: string; settings?: Schemas["batuta.GitSourceSettings"]; status?: Schemas["batuta.GitSourceStatusSpec"]; webhookUrl: string; checkedMs: number; suspended: boolean };
+  "batuta.GitSourceSettings": { url: string; ref: string; path: string; account: string; intervalSeconds: number; allowDestructive: boolean; ca: string; hostKeys: string[]; include: string[]; exclude: string[]; upgrades?: Schemas["batuta.GitUpgradeSettings"] };
+  "batuta.GitSourceStatusSpec": { commit: string; appliedCommit: string; appliedMs: number; code: string; message: string; errors: Schemas["batuta.GitSourceError"][]; pending: string[]; destructive: string[]; confirmation: string; drift: string[]; driftMs: number; inventory: Schemas["batuta.GitManagedResource"][]; pendingDiffs: string[]; driftDiffs: string[]; held: Schemas["batuta.GitHeldResource"][]; hostKey: string; hostKeyOrigin: string; stagedUpgrade: string; stagedClusters: string[]; ignored: Schemas["batuta.GitSourceError"][]; patches: Schemas["batuta.GitClusterPatches"][]; isRestored: boolean };
+  "batuta.GitUpgradeSettings": { strategy: string; canary: string; waves: string[]; soak: string; concurrency: number; maxFailures: number; allManifests: boolean; approval: string };
+  "batuta.HealthCheckBaseline": { passed: string[]; unanswered: string[]; broken: string[]; time?: string; boot: string };
+  "batuta.HealthGateFailureSpec": { configSha256: string; evidence: "TIMEOUT" | "CRASH_LOOP" | "PROBE" | "OUTCOME"; component: string; summary: string; detail: string; since?: string; detected?: string; log: string[]; errorLine: string; patches: Schemas["batuta.SuspectPatch"][]; isIntermittent: boolean; isOfCluster: boolean };
+  "batuta.HistoryEvent": { id: string; timeMs: number; kind: string; reason: string; cluster: string; machine: string; text: string; isFailure: boolean; evidence: string[]; change: string; actor: string };
   "batuta.ImportCheck": { version: number; differences: string[]; reboots: boolean; error: string };
-  "batuta.InstallDisk": {
-    id: string;
-    path: string;
-    model: string;
-    size: string;
-    serial: string;
-    content?: Schemas["batuta.DiskContent"];
-  };
-  "batuta.InstallDiskChoice": {
-    disk?: Schemas["batuta.InstallDisk"];
-    inputsSha256: string;
-    isOnlyDisk: boolean;
-    hasChanged: boolean;
-    proposal: "NONE" | "OLD_SYSTEM" | "USED_MACHINE" | "FORMER_DATA_DISK";
-    usedDisks: Schemas["batuta.InstallDisk"][];
-  };
+  "batuta.InstallDisk": { id: string; path: string; model: string; size: string; serial: string; content?: Schemas["batuta.DiskContent"] };
+  "batuta.InstallDiskChoice": { disk?: Schemas["batuta.InstallDisk"]; inputsSha256: string; isOnlyDisk: boolean; hasChanged: boolean; proposal: "NONE" | "OLD_SYSTEM" | "USED_MACHINE" | "FORMER_DATA_DISK"; usedDisks: Schemas["batuta.InstallDisk"][]; arrays: Schemas["batuta.InstallDisk"][]; wasWiped: boolean };
   "batuta.IssuedToken": { token: string; info?: Schemas["batuta.TokenInfo"] };
-  "batuta.JoinRefusalSpec": {
-    reason: string;
-    remoteAddress: string;
-    lastSeen?: string;
-    code: string;
-    severity: string;
-  };
+  "batuta.JoinRefusalSpec": { reason: string; remoteAddress: string; lastSeen?: string; code: string; severity: string };
   "batuta.KMSRefusalSpec": { reason: string; boot: string };
   "batuta.KMSStatusSpec": { endpoint: string; problem: string; assumeInstallerJoins: boolean };
-  "batuta.KubernetesEvent": {
-    uid: string;
-    warning: boolean;
-    reason: string;
-    message: string;
-    kind: string;
-    namespace: string;
-    name: string;
-    node: string;
-    count: number;
-    lastSeenMs: number;
-  };
-  "batuta.KubernetesManifestGroupStatusSpec": {
-    sha256: string;
-    syncedMs: number;
-    objects: Schemas["batuta.KubernetesManifestGroupStatusSpec.Item"][];
-    error: string;
-    appliedSha256: string;
-    kept: string[];
-  };
-  "batuta.KubernetesManifestGroupStatusSpec.Item": {
-    group: string;
-    kind: string;
-    namespace: string;
-    name: string;
-    state: string;
-    diff: string;
-    error: string;
-    isKept: boolean;
-  };
-  "batuta.KubernetesReleaseListSpec": {
-    source: string;
-    versions: string[];
-    listedMs: number;
-    error: string;
-  };
+  "batuta.KubernetesEvent": { uid: string; warning: boolean; reason: string; message: string; kind: string; namespace: string; name: string; node: string; count: number; lastSeenMs: number };
+  "batuta.KubernetesManifestGroupStatusSpec": { sha256: string; syncedMs: number; objects: Schemas["batuta.KubernetesManifestGroupStatusSpec.Item"][]; error: string; appliedSha256: string; kept: string[] };
+  "batuta.KubernetesManifestGroupStatusSpec.Item": { group: string; kind: string; namespace: string; name: string; state: string; diff: string; error: string; isKept: boolean };
+  "batuta.KubernetesReleaseListSpec": { source: string; versions: string[]; listedMs: number; error: string };
   "batuta.KubernetesReleaseSpec": { withdrawn: boolean };
-  "batuta.KubernetesRolloutSpec": {
-    version: string;
-    target: string;
-    components: Record<string, Schemas["batuta.KubernetesRolloutSpec.Component"]>;
-    knownVersions: string[];
-    step?: Schemas["batuta.KubernetesRolloutSpec.Step"];
-    preparation?: Schemas["batuta.KubernetesRolloutSpec.Preparation"];
-    isReverting: boolean;
-    activity: string;
-    reason: string;
-    error: string;
-  };
+  "batuta.KubernetesRolloutSpec": { version: string; target: string; components: Record<string, Schemas["batuta.KubernetesRolloutSpec.Component"]>; knownVersions: string[]; step?: Schemas["batuta.KubernetesRolloutSpec.Step"]; preparation?: Schemas["batuta.KubernetesRolloutSpec.Preparation"]; isReverting: boolean; activity: string; reason: string; error: string };
   "batuta.KubernetesRolloutSpec.Component": { version: string; machines: Record<string, string> };
-  "batuta.KubernetesRolloutSpec.Preparation": {
-    checkedMs: number;
-    problems: string[];
-    pulls: Schemas["batuta.KubernetesRolloutSpec.Pull"][];
-  };
+  "batuta.KubernetesRolloutSpec.Preparation": { checkedMs: number; problems: string[]; pulls: Schemas["batuta.KubernetesRolloutSpec.Pull"][] };
   "batuta.KubernetesRolloutSpec.Pull": { machine: string; images: string[] };
-  "batuta.KubernetesRolloutSpec.Step": {
-    machine: string;
-    component: string;
-    from: string;
-    to: string;
-    appliedMs: number;
-    isUndo: boolean;
-    furtherComponents: string[];
-  };
+  "batuta.KubernetesRolloutSpec.Step": { machine: string; component: string; from: string; to: string; appliedMs: number; isUndo: boolean; furtherComponents: string[] };
   "batuta.KubernetesServicesSpec": { services: Schemas["batuta.KubernetesServicesSpec.Service"][] };
-  "batuta.KubernetesServicesSpec.Service": {
-    namespace: string;
-    name: string;
-    annotations: Record<string, string>;
-    ports: string[];
-  };
+  "batuta.KubernetesServicesSpec.Service": { namespace: string; name: string; annotations: Record<string, string>; ports: string[] };
   "batuta.KubernetesSessionSpec": { endpoints: string[]; withServices: boolean };
-  "batuta.KubernetesTokenSpec": {
-    cluster: string;
-    clusterUuid: string;
-    identity: string;
-    userId: string;
-    keyId: string;
-    user: string;
-    groups: string[];
-    expiration?: string;
-    issuerKeyId: string;
-  };
+  "batuta.KubernetesTokenSpec": { cluster: string; clusterUuid: string; identity: string; userId: string; keyId: string; user: string; groups: string[]; expiration?: string; issuerKeyId: string };
   "batuta.LastConfigChange": { sha256: string; time?: string; diff: string };
-  "batuta.LateFailure": {
-    verdict: "SUSPECTED" | "CONFIRMED" | "UNRELATED";
-    machine: string;
-    changes: string[];
-    fault: string;
-    failure?: Schemas["batuta.HealthGateFailureSpec"];
-    decided?: string;
-    attempt: number;
-    networkTrial: string;
-  };
-  "batuta.ListBundlesReply": {
-    enabled: boolean;
-    offline: boolean;
-    bundles: Schemas["batuta.BundleInfo"][];
-    versions: Schemas["batuta.BundledVersion"][];
-    problems: string[];
-    createOptions: string[];
-  };
+  "batuta.LateFailure": { verdict: "SUSPECTED" | "CONFIRMED" | "UNRELATED"; machine: string; changes: string[]; fault: string; failure?: Schemas["batuta.HealthGateFailureSpec"]; decided?: string; attempt: number; networkTrial: string };
+  "batuta.ListBundlesReply": { enabled: boolean; offline: boolean; bundles: Schemas["batuta.BundleInfo"][]; versions: Schemas["batuta.BundledVersion"][]; problems: string[]; createOptions: string[] };
   "batuta.ListBundlesRequest": Record<string, never>;
   "batuta.ListChangesReply": { changes: Schemas["batuta.PastChange"][]; total: number };
-  "batuta.ListChangesRequest": {
-    type: string;
-    id: string;
-    cluster: string;
-    search: string;
-    sinceMs: number;
-    limit: number;
-  };
+  "batuta.ListChangesRequest": { type: string; id: string; cluster: string; search: string; sinceMs: number; limit: number };
   "batuta.ListEventsReply": { events: Schemas["batuta.KubernetesEvent"][]; nextPageToken: string };
-  "batuta.ListEventsRequest": {
-    cluster: string;
-    namespace: string;
-    node: string;
-    pageSize: number;
-    pageToken: string;
-    pod: string;
-    warningsOnly: boolean;
-  };
+  "batuta.ListEventsRequest": { cluster: string; namespace: string; node: string; pageSize: number; pageToken: string; pod: string; warningsOnly: boolean };
   "batuta.ListGitSourcesReply": { sources: Schemas["batuta.GitSourceInfo"][] };
   "batuta.ListGitSourcesRequest": Record<string, never>;
   "batuta.ListKubernetesTokensRequest": { cluster: string };
-  "batuta.ListKubernetesTokensResponse": {
-    tokens: Record<string, Schemas["batuta.KubernetesTokenSpec"]>;
-  };
-  "batuta.ListNotificationsReply": {
-    targets: Schemas["batuta.NotificationTargetInfo"][];
-    silences: Schemas["batuta.NotificationSilenceSpec"][];
-    problems: Schemas["batuta.NotificationProblem"][];
-    problemCount: number;
-  };
+  "batuta.ListKubernetesTokensResponse": { tokens: Record<string, Schemas["batuta.KubernetesTokenSpec"]> };
+  "batuta.ListNotificationsReply": { targets: Schemas["batuta.NotificationTargetInfo"][]; silences: Schemas["batuta.NotificationSilenceSpec"][]; problems: Schemas["batuta.NotificationProblem"][]; problemCount: number };
   "batuta.ListNotificationsRequest": { problems: boolean };
-  "batuta.ListPodsReply": {
-    pods: Schemas["batuta.PodSummary"][];
-    nextPageToken: string;
-    remaining: number;
-  };
-  "batuta.ListPodsRequest": {
-    cluster: string;
-    namespace: string;
-    node: string;
-    pageSize: number;
-    pageToken: string;
-  };
+  "batuta.ListPodsReply": { pods: Schemas["batuta.PodSummary"][]; nextPageToken: string; remaining: number };
+  "batuta.ListPodsRequest": { cluster: string; namespace: string; node: string; pageSize: number; pageToken: string };
   "batuta.ListSecretsReply": { secrets: Schemas["batuta.SecretInfo"][] };
   "batuta.ListSecretsRequest": { cluster: string };
   "batuta.ListStagedUpgradesReply": { upgrades: Schemas["batuta.StagedUpgradeInfo"][] };
   "batuta.ListStagedUpgradesRequest": { name: string };
   "batuta.ListTokensReply": { tokens: Schemas["batuta.TokenInfo"][] };
   "batuta.ListTokensRequest": { account: string };
-  "batuta.ListUsesReply": {
-    machineApiUrl: string;
-    apiUrl: string;
-    uses: Schemas["batuta.AddressUse"][];
-  };
+  "batuta.ListUsesReply": { machineApiUrl: string; apiUrl: string; uses: Schemas["batuta.AddressUse"][] };
   "batuta.ListUsesRequest": Record<string, never>;
-  "batuta.MachineAssignmentSpec": {
-    cluster: string;
-    membership: string;
-    variables: Record<string, string>;
-    isProvided: boolean;
-    reason: string;
-    reasonCode: string;
-  };
-  "batuta.MachineDiagnosisSpec": {
-    code: string;
-    message: string;
-    component: string;
-    log: string[];
-    errorLine: string;
-  };
-  "batuta.MachineDisruptionSpec": {
-    id: string;
-    step: "QUEUED" | "INSPECT" | "DRAIN" | "READY" | "UNCORDON";
-    since?: string;
-    tickets: string[];
-    purpose:
-      | "DISRUPTION_PURPOSE_UNSPECIFIED"
-      | "DISRUPTION_PURPOSE_REMOVAL"
-      | "DISRUPTION_PURPOSE_REPAIR"
-      | "DISRUPTION_PURPOSE_UPGRADE"
-      | "DISRUPTION_PURPOSE_CONFIG"
-      | "DISRUPTION_PURPOSE_REBOOT"
-      | "DISRUPTION_PURPOSE_DRAIN"
-      | "DISRUPTION_PURPOSE_CANARY";
-    isBroken: boolean;
-    unreadySince?: string;
-    hasStarted: boolean;
-    cordoned: boolean;
-    isOnlyNode: boolean;
-    pods: string[];
-    hasListedPods: boolean;
-    isDrained: boolean;
-    blocker: string;
-    blockerCode: string;
-    reason: string;
-    reasonCode: string;
-    mustYield: boolean;
-    reboot?: Schemas["batuta.RequestedReboot"];
-    etcdDownSince?: string;
-    wasBroken: boolean;
-    hadNoNode: boolean;
-    rebootSlot:
-      | "REBOOT_SLOT_UNSPECIFIED"
-      | "REBOOT_SLOT_REQUESTED"
-      | "REBOOT_SLOT_HELD"
-      | "REBOOT_SLOT_RETURNED";
-    owners: string[];
-    servingSince?: string;
-    isUncordonedEarly: boolean;
-    canaryDeadline?: string;
-    skipReason: string;
-    isCordonedAsBroken: boolean;
-    shutdown?: Schemas["batuta.SentShutdown"];
-    hasSeenCordon?: boolean;
-  };
+  "batuta.MachineAssignmentSpec": { cluster: string; membership: string; variables: Record<string, string>; isProvided: boolean; reason: string; reasonCode: string };
+  "batuta.MachineDiagnosisSpec": { code: string; message: string; component: string; log: string[]; errorLine: string };
+  "batuta.MachineDisruptionSpec": { id: string; step: "QUEUED" | "INSPECT" | "DRAIN" | "READY" | "UNCORDON"; since?: string; tickets: string[]; purpose: "DISRUPTION_PURPOSE_UNSPECIFIED" | "DISRUPTION_PURPOSE_REMOVAL" | "DISRUPTION_PURPOSE_REPAIR" | "DISRUPTION_PURPOSE_UPGRADE" | "DISRUPTION_PURPOSE_CONFIG" | "DISRUPTION_PURPOSE_REBOOT" | "DISRUPTION_PURPOSE_DRAIN" | "DISRUPTION_PURPOSE_CANARY"; isBroken: boolean; unreadySince?: string; hasStarted: boolean; cordoned: boolean; isOnlyNode: boolean; pods: string[]; hasListedPods: boolean; isDrained: boolean; blocker: string; blockerCode: string; reason: string; reasonCode: string; mustYield: boolean; reboot?: Schemas["batuta.RequestedReboot"]; etcdDownSince?: string; wasBroken: boolean; hadNoNode: boolean; rebootSlot: "REBOOT_SLOT_UNSPECIFIED" | "REBOOT_SLOT_REQUESTED" | "REBOOT_SLOT_HELD" | "REBOOT_SLOT_RETURNED"; owners: string[]; servingSince?: string; isUncordonedEarly: boolean; canaryDeadline?: string; skipReason: string; isCordonedAsBroken: boolean; shutdown?: Schemas["batuta.SentShutdown"]; hasSeenCordon?: boolean };
   "batuta.MachineEventsReply": { events: Schemas["batuta.MachineEventsReply.Event"][] };
-  "batuta.MachineEventsReply.Event": {
-    timeMs: number;
-    kind: string;
-    text: string;
-    isFailure: boolean;
-  };
+  "batuta.MachineEventsReply.Event": { timeMs: number; kind: string; text: string; isFailure: boolean };
   "batuta.MachineEventsRequest": { machine: string };
-  "batuta.MachineInstallationSpec": {
-    systemDisk: string;
-    installingInBoot: string;
-    installed: boolean;
-    failures: number;
-    failedInBoot: string;
-    retryAt?: string;
-    retryInBoot: string;
-    error: string;
-    wipedInBoot: string;
-  };
+  "batuta.MachineInstallationSpec": { systemDisk: string; installingInBoot: string; installed: boolean; failures: number; failedInBoot: string; retryAt?: string; retryInBoot: string; error: string; wipedInBoot: string };
   "batuta.MachineMaintenanceConfigSpec": { boot: string; sha256: string; siteRevision: string };
   "batuta.MachineProbes": { machine: string; probes: Schemas["batuta.Probe"][] };
-  "batuta.MachineProblem": {
-    code: string;
-    item: string;
-    message: string;
-    since?: string;
-    isLasting: boolean;
-  };
+  "batuta.MachineProblem": { code: string; item: string; message: string; since?: string; isLasting: boolean };
   "batuta.MachineProblemsSpec": { problems: Schemas["batuta.MachineProblem"][] };
   "batuta.MachineReadmissionSpec": { validFor?: string };
-  "batuta.MachineRemoval": {
-    step:
-      | "REMOVAL_STEP_NONE"
-      | "REMOVAL_STEP_CORDON"
-      | "REMOVAL_STEP_DRAIN"
-      | "REMOVAL_STEP_ETCD"
-      | "REMOVAL_STEP_RESET"
-      | "REMOVAL_STEP_NODE"
-      | "REMOVAL_STEP_END";
-    since?: string;
-    resetInBoot?: string;
-    resetAt?: string;
-    resetBoots: number;
-    isCleared: boolean;
-  };
-  "batuta.MachineRestoreCheckSpec": {
-    answer: "NONE" | "MAINTENANCE" | "MEMBER" | "UNKNOWN_CLUSTER";
-    cluster: string;
-    isControlPlane: boolean;
-    etcdMemberId: string;
-    error: string;
-    allocation: string;
-    readoptInto: string;
-  };
+  "batuta.MachineRemoval": { step: "REMOVAL_STEP_NONE" | "REMOVAL_STEP_CORDON" | "REMOVAL_STEP_DRAIN" | "REMOVAL_STEP_ETCD" | "REMOVAL_STEP_RESET" | "REMOVAL_STEP_NODE" | "REMOVAL_STEP_END"; since?: string; resetInBoot?: string; resetAt?: string; resetBoots: number; isCleared: boolean };
+  "batuta.MachineRestoreCheckSpec": { answer: "NONE" | "MAINTENANCE" | "MEMBER" | "UNKNOWN_CLUSTER"; cluster: string; isControlPlane: boolean; etcdMemberId: string; error: string; allocation: string; readoptInto: string };
   "batuta.MachineRevocationSpec": { reason: string };
-  "batuta.MachineSetAllocationSpec": {
-    wanted: number;
-    missing: number;
-    reason: string;
-    misfits: string[];
-    former: string[];
-    departureReason: string;
-    departureReasonCode: string;
-    unnamedSurplus?: number;
-  };
-  "batuta.MachineSetSlotsSpec": {
-    slots: Schemas["batuta.MachineSlot"][];
-    reason: string;
-    lastNumber: string;
-    changed: Schemas["batuta.MachineSlot"][];
-    reasonCode: string;
-    reboots: string[];
-  };
-  "batuta.MachineSlot": {
-    machine: string;
-    wasWell: boolean;
-    since?: string;
-    number: string;
-    purpose: string;
-    tolerated: string[];
-    isCanary: boolean;
-    configVersion: string;
-    baseline?: Schemas["batuta.OutcomeBaseline"];
-    wave?: Schemas["batuta.SlotWave"];
-  };
-  "batuta.MachineUpgradeSpec": {
-    standing:
-      | "NEW"
-      | "CURRENT"
-      | "CHECKING"
-      | "UNFIT"
-      | "DUE"
-      | "AWAY"
-      | "LOCKED"
-      | "UPGRADING"
-      | "FAILED";
-    step:
-      | "NONE"
-      | "INSPECT"
-      | "DRAIN"
-      | "INSTALL"
-      | "REBOOT"
-      | "RETURN"
-      | "RECOVER"
-      | "RELEASE"
-      | "PREPARE_ETCD";
-    since?: string;
-    installed?: Schemas["batuta.SystemImage"];
-    target?: Schemas["batuta.SystemImage"];
-    adopted: boolean;
-    boot: string;
-    ill: boolean;
-    cordoned: boolean;
-    hasFallback: boolean;
-    rounds: number;
-    status: string;
-    obstacle: string;
-    retryAt?: string;
-    error: string;
-    failure: string;
-    attempt: string;
-    log: string[];
-    drainingPods: string[];
-    cancelsEtcdDowngrade: boolean;
-    reasonCode: string;
-    unhealthyImage?: Schemas["batuta.SystemImage"];
-    needsReinstall: boolean;
-    imageRisks: Schemas["batuta.MachineUpgradeSpec.ImageRisk"][];
-    slotRequest: "SLOT_REQUEST_NONE" | "SLOT_REQUEST_HEALTHY" | "SLOT_REQUEST_UNHEALTHY";
-    returnedSlot?: string;
-    gate: "GATE_STATE_NONE" | "GATE_STATE_PENDING" | "GATE_STATE_SKIPPED" | "GATE_STATE_LOST";
-    earlierImages: Schemas["batuta.SystemImage"][];
-    hasPulledAhead: boolean;
-  };
-  "batuta.MachineUpgradeSpec.ImageRisk": {
-    code: string;
-    message: string;
-    advice: string;
-    isCertain: boolean;
-    isStrict: boolean;
-    change: string;
-  };
+  "batuta.MachineSetAllocationSpec": { wanted: number; missing: number; reason: string; misfits: string[]; former: string[]; departureReason: string; departureReasonCode: string; unnamedSurplus?: number };
+  "batuta.MachineSetSlotsSpec": { slots: Schemas["batuta.MachineSlot"][]; reason: string; lastNumber: string; changed: Schemas["batuta.MachineSlot"][]; reasonCode: string; reboots: string[] };
+  "batuta.MachineSlot": { machine: string; wasWell: boolean; since?: string; number: string; purpose: string; tolerated: string[]; isCanary: boolean; configVersion: string; baseline?: Schemas["batuta.OutcomeBaseline"]; wave?: Schemas["batuta.SlotWave"] };
+  "batuta.MachineUpgradeSpec": { standing: "NEW" | "CURRENT" | "CHECKING" | "UNFIT" | "DUE" | "AWAY" | "LOCKED" | "UPGRADING" | "FAILED"; step: "NONE" | "INSPECT" | "DRAIN" | "INSTALL" | "REBOOT" | "RETURN" | "RECOVER" | "RELEASE" | "PREPARE_ETCD"; since?: string; installed?: Schemas["batuta.SystemImage"]; target?: Schemas["batuta.SystemImage"]; adopted: boolean; boot: string; ill: boolean; cordoned: boolean; hasFallback: boolean; rounds: number; status: string; obstacle: string; retryAt?: string; error: string; failure: string; attempt: string; log: string[]; drainingPods: string[]; cancelsEtcdDowngrade: boolean; reasonCode: string; unhealthyImage?: Schemas["batuta.SystemImage"]; needsReinstall: boolean; imageRisks: Schemas["batuta.MachineUpgradeSpec.ImageRisk"][]; slotRequest: "SLOT_REQUEST_NONE" | "SLOT_REQUEST_HEALTHY" | "SLOT_REQUEST_UNHEALTHY"; returnedSlot?: string; gate: "GATE_STATE_NONE" | "GATE_STATE_PENDING" | "GATE_STATE_SKIPPED" | "GATE_STATE_LOST"; earlierImages: Schemas["batuta.SystemImage"][]; hasPulledAhead: boolean };
+  "batuta.MachineUpgradeSpec.ImageRisk": { code: string; message: string; advice: string; isCertain: boolean; isStrict: boolean; change: string };
   "batuta.MachineVarUsageSpec": { usedPercent: number };
-  "batuta.MachineVolume": {
-    id: string;
-    isEncrypted: boolean;
-    filesystem: string;
-    storedKeys: Schemas["batuta.VolumeKeySlot"][];
-    configuredKeys: Schemas["batuta.VolumeKeySlot"][];
-    bootKeys: Schemas["batuta.VolumeKeySlot"][];
-    failedSlots: number[];
-    openedInBoot: string;
-    isAssumed: boolean;
-  };
-  "batuta.MachineVolumeStatusSpec": {
-    volumes: Schemas["batuta.MachineVolume"][];
-    boot: string;
-    configSha256: string;
-    isComplete: boolean;
-  };
-  "batuta.MaintenancePause": {
-    reason: string;
-    until?: string;
-    except: string[];
-    isAutomatic: boolean;
-  };
-  "batuta.MaintenanceTaskSpec": {
-    request: string;
-    version: string;
-    talos: string;
-    disk: string;
-    boot: string;
-    deadline?: string;
-    installDisk?: Schemas["batuta.InstallDisk"];
-  };
-  "batuta.MaintenanceTaskStatusSpec": {
-    request: string;
-    step: "PREPARE" | "INSTALL" | "REBOOT" | "WAIT" | "DONE" | "FAILED";
-    image: string;
-    schematic: string;
-    error: string;
-    failures: number;
-    retryAt?: string;
-    installedInBoot: string;
-  };
+  "batuta.MachineVolume": { id: string; isEncrypted: boolean; filesystem: string; storedKeys: Schemas["batuta.VolumeKeySlot"][]; configuredKeys: Schemas["batuta.VolumeKeySlot"][]; bootKeys: Schemas["batuta.VolumeKeySlot"][]; failedSlots: number[]; openedInBoot: string; isAssumed: boolean };
+  "batuta.MachineVolumeStatusSpec": { volumes: Schemas["batuta.MachineVolume"][]; boot: string; configSha256: string; isComplete: boolean };
+  "batuta.MaintenancePause": { reason: string; until?: string; except: string[]; isAutomatic: boolean };
+  "batuta.MaintenanceTaskSpec": { request: string; version: string; talos: string; disk: string; boot: string; deadline?: string; installDisk?: Schemas["batuta.InstallDisk"] };
+  "batuta.MaintenanceTaskStatusSpec": { request: string; step: "PREPARE" | "INSTALL" | "REBOOT" | "WAIT" | "DONE" | "FAILED"; image: string; schematic: string; error: string; failures: number; retryAt?: string; installedInBoot: string };
   "batuta.MaintenanceWindow": { cron: string; duration: string; timeZone: string };
-  "batuta.MoveMachineRequest": {
-    cluster: string;
-    moveId: string;
-    machine: string;
-    joinUrl: string;
-  };
+  "batuta.MoveMachineRequest": { cluster: string; moveId: string; machine: string; joinUrl: string };
   "batuta.MoveReport": { blockers: string[]; notes: string[] };
-  "batuta.MovedCluster": {
-    name: string;
-    move?: Schemas["batuta.ClusterMoveSpec"];
-    serverVersion: string;
-    resources: Schemas["batuta.MovedResource"][];
-    endpoint: string;
-    secrets: string;
-    site: string;
-    proxyPasswordSha256: string;
-    factoryCredentialsSha256: string;
-    safeguards: string[];
-  };
-  "batuta.MovedResource": {
-    type: string;
-    id: string;
-    labels: Record<string, string>;
-    annotations: Record<string, string>;
-    spec: string;
-    version: number;
-  };
-  "batuta.NodeMetadataStatusSpec": {
-    labels: string[];
-    taints: string[];
-    heldTaints: string[];
-    disruptionTicket: string;
-  };
-  "batuta.NotificationAlertSpec": {
-    key: string;
-    event: string;
-    status: string;
-    cluster: string;
-    labels: Record<string, string>;
-    group: string;
-    count: number;
-    subjects: Schemas["batuta.NotificationAlertSpec.Subject"][];
-    startsMs: number;
-    endsMs: number;
-    fingerprint: string;
-    cursorMs: number;
-  };
+  "batuta.MovedCluster": { name: string; move?: Schemas["batuta.ClusterMoveSpec"]; serverVersion: string; resources: Schemas["batuta.MovedResource"][]; endpoint: string; secrets: string; site: string; proxyPasswordSha256: string; factoryCredentialsSha256: string; safeguards: string[] };
+  "batuta.MovedResource": { type: string; id: string; labels: Record<string, string>; annotations: Record<string, string>; spec: string; version: number };
+  "batuta.NodeMetadataStatusSpec": { labels: string[]; taints: string[]; heldTaints: string[]; disruptionTicket: string };
+  "batuta.NotificationAlertSpec": { key: string; event: string; status: string; cluster: string; labels: Record<string, string>; group: string; count: number; subjects: Schemas["batuta.NotificationAlertSpec.Subject"][]; startsMs: number; endsMs: number; fingerprint: string; cursorMs: number };
   "batuta.NotificationAlertSpec.Subject": { id: string; name: string; message: string };
   "batuta.NotificationCredentials": { url: string; secret: string };
-  "batuta.NotificationProblem": {
-    alert?: Schemas["batuta.NotificationAlertSpec"];
-    isSilenced: boolean;
-    targets: string[];
-  };
+  "batuta.NotificationProblem": { alert?: Schemas["batuta.NotificationAlertSpec"]; isSilenced: boolean; targets: string[] };
   "batuta.NotificationReply": Record<string, never>;
-  "batuta.NotificationSettings": {
-    type: string;
-    selector: string;
-    severity: string;
-    events: string[];
-    delaySeconds?: number;
-    ca: string;
-    chat: string;
-    from: string;
-    to: string[];
-    username: string;
-    plaintext: boolean;
-  };
-  "batuta.NotificationSilenceConfig": {
-    target: string;
-    cluster: string;
-    machine: string;
-    events: string[];
-    comment: string;
-    duration: string;
-    until: string;
-    runAs?: Schemas["batuta.StoredAccount"];
-  };
-  "batuta.NotificationSilenceSpec": {
-    id: string;
-    target: string;
-    cluster: string;
-    machine: string;
-    events: string[];
-    comment: string;
-    createdBy: string;
-    endsMs: number;
-  };
+  "batuta.NotificationSettings": { type: string; selector: string; severity: string; events: string[]; delaySeconds?: number; ca: string; chat: string; from: string; to: string[]; username: string; plaintext: boolean };
+  "batuta.NotificationSilenceConfig": { target: string; cluster: string; machine: string; events: string[]; comment: string; duration: string; until: string; runAs?: Schemas["batuta.StoredAccount"] };
+  "batuta.NotificationSilenceSpec": { id: string; target: string; cluster: string; machine: string; events: string[]; comment: string; createdBy: string; endsMs: number };
   "batuta.NotificationSilenceStatusSpec": { active: boolean; ends: string };
-  "batuta.NotificationTargetConfig": {
-    type: string;
-    url: string;
-    urlSecret: string;
-    tokenSecret: string;
-    selector: string;
-    severity: string;
-    events: string[];
-    delay: string;
-    ca: string;
-    chat: string;
-    from: string;
-    to: string[];
-    username: string;
-    plaintext: boolean;
-  };
-  "batuta.NotificationTargetInfo": {
-    name: string;
-    settings?: Schemas["batuta.NotificationSettings"];
-    destination: string;
-    status?: Schemas["batuta.NotificationTargetStatusSpec"];
-    queued: number;
-    isFull: boolean;
-  };
+  "batuta.NotificationTargetConfig": { type: string; url: string; urlSecret: string; tokenSecret: string; selector: string; severity: string; events: string[]; delay: string; ca: string; chat: string; from: string; to: string[]; username: string; plaintext: boolean };
+  "batuta.NotificationTargetInfo": { name: string; settings?: Schemas["batuta.NotificationSettings"]; destination: string; status?: Schemas["batuta.NotificationTargetStatusSpec"]; queued: number; isFull: boolean };
   "batuta.NotificationTargetRequest": { name: string };
-  "batuta.NotificationTargetStatusSpec": {
-    deliveredMs: number;
-    failedMs: number;
-    error: string;
-    failures: number;
-    dropped: number;
-    queued: number;
-    retryMs: number;
-    revision: string;
-    sinceMs: number;
-    testId: string;
-    testError: string;
-  };
-  "batuta.Operation": {
-    kind: string;
-    title: string;
-    summary: string;
-    steps: Schemas["batuta.Operation.Step"][];
-    machines: Schemas["batuta.Operation.Machine"][];
-    missing: number;
-    startedMs: number;
-    detail: string;
-    isQueued: boolean;
-    phase: string;
-    headline: string;
-    changes: Schemas["batuta.Operation.Change"][];
-    obstacle?: Schemas["batuta.view.v1.Obstacle"];
-    needsPerson: boolean;
-    actions: Schemas["batuta.Operation.Action"][];
-    watchUntilMs: number;
-  };
-  "batuta.Operation.Action": {
-    kind: string;
-    label: string;
-    targets: string[];
-    change: string;
-    command: string;
-    isRemedy: boolean;
-  };
-  "batuta.Operation.Change": {
-    type: string;
-    id: string;
-    name: string;
-    verb: string;
-    number: string;
-    author: string;
-    timeMs: number;
-    manager: string;
-  };
+  "batuta.NotificationTargetStatusSpec": { deliveredMs: number; failedMs: number; error: string; failures: number; dropped: number; queued: number; retryMs: number; revision: string; sinceMs: number; testId: string; testError: string };
+  "batuta.Operation": { kind: string; title: string; summary: string; steps: Schemas["batuta.Operation.Step"][]; machines: Schemas["batuta.Operation.Machine"][]; missing: number; startedMs: number; detail: string; isQueued: boolean; phase: string; headline: string; changes: Schemas["batuta.Operation.Change"][]; obstacle?: Schemas["batuta.view.v1.Obstacle"]; needsPerson: boolean; actions: Schemas["batuta.Operation.Action"][]; watchUntilMs: number };
+  "batuta.Operation.Action": { kind: string; label: string; targets: string[]; change: string; command: string; isRemedy: boolean };
+  "batuta.Operation.Change": { type: string; id: string; name: string; verb: string; number: string; author: string; timeMs: number; manager: string };
   "batuta.Operation.Check": { name: string; result: string; message: string };
-  "batuta.Operation.Machine": {
-    id: string;
-    name: string;
-    isControlPlane: boolean;
-    state: string;
-    step: number;
-    text: string;
-    sinceMs: number;
-    phase: string;
-    isCanary: boolean;
-    checks: Schemas["batuta.Operation.Check"][];
-  };
-  "batuta.Operation.Step": {
-    label: string;
-    isForControlPlanes: boolean;
-    isForCluster: boolean;
-    state: string;
-    passed: number;
-    total: number;
-    faults: Schemas["batuta.view.v1.Obstacle"][];
-  };
-  "batuta.OperationReply": {
-    effects: string[];
-    isQueued: boolean;
-    leftByRelease: string[];
-    alsoWipes: string;
-    fingerprint: string;
-  };
+  "batuta.Operation.Machine": { id: string; name: string; isControlPlane: boolean; state: string; step: number; text: string; sinceMs: number; phase: string; isCanary: boolean; checks: Schemas["batuta.Operation.Check"][] };
+  "batuta.Operation.Step": { label: string; isForControlPlanes: boolean; isForCluster: boolean; state: string; passed: number; total: number; faults: Schemas["batuta.view.v1.Obstacle"][] };
+  "batuta.OperationReply": { effects: string[]; isQueued: boolean; leftByRelease: string[]; alsoWipes: string; fingerprint: string };
   "batuta.OperationRequest": { machine: string; dryRun: boolean; alsoWipes?: string };
-  "batuta.OutOfService": {
-    reason: string;
-    powerOff: boolean;
-    isReturning: boolean;
-    author: string;
-    since?: string;
-  };
-  "batuta.OutOfServiceRequest": {
-    machine: string;
-    dryRun: boolean;
-    now: boolean;
-    reason: string;
-    powerOff: boolean;
-  };
+  "batuta.OutOfService": { reason: string; powerOff: boolean; isReturning: boolean; author: string; since?: string };
+  "batuta.OutOfServiceRequest": { machine: string; dryRun: boolean; now: boolean; reason: string; powerOff: boolean };
   "batuta.OutOfServiceStatus": { hadFailed: boolean };
-  "batuta.OutcomeBaseline": {
-    checks: string[];
-    healthChecks?: Schemas["batuta.HealthCheckBaseline"];
-    faults: string[];
-    nodeName: string;
-    nameSettings: string;
-    daemonSets: string[];
-    pods: string[];
-    admission: string;
-    owners: string[];
-    applications: string[];
-    scheduling?: Schemas["batuta.SchedulingBaseline"];
-  };
-  "batuta.OutdatedPod": {
-    namespace: string;
-    name: string;
-    uid: string;
-    workload: string;
-    ready: number;
-  };
+  "batuta.OutcomeBaseline": { checks: string[]; healthChecks?: Schemas["batuta.HealthCheckBaseline"]; faults: string[]; nodeName: string; nameSettings: string; daemonSets: string[]; pods: string[]; admission: string; owners: string[]; applications: string[]; scheduling?: Schemas["batuta.SchedulingBaseline"] };
+  "batuta.OutdatedPod": { namespace: string; name: string; uid: string; workload: string; ready: number };
   "batuta.OwnAddresses": { byMachine: Record<string, string> };
   "batuta.OwnersReply": { warnings: string[] };
-  "batuta.PastChange": {
-    number: string;
-    timeMs: number;
-    actor: string;
-    verb: string;
-    type: string;
-    id: string;
-    cluster: string;
-    before?: Schemas["batuta.PastChange.Content"];
-    after?: Schemas["batuta.PastChange.Content"];
-  };
-  "batuta.PastChange.Content": {
-    labels: Record<string, string>;
-    annotations: Record<string, string>;
-    protoSpec: string;
-    yamlSpec: string;
-  };
-  "batuta.PatchSet": {
-    ids: string[];
-    texts: string[];
-    secrets: string;
-    templates: Record<string, string>;
-  };
+  "batuta.PastChange": { number: string; timeMs: number; actor: string; verb: string; type: string; id: string; cluster: string; before?: Schemas["batuta.PastChange.Content"]; after?: Schemas["batuta.PastChange.Content"] };
+  "batuta.PastChange.Content": { labels: Record<string, string>; annotations: Record<string, string>; protoSpec: string; yamlSpec: string };
+  "batuta.PatchSet": { ids: string[]; texts: string[]; secrets: string; templates: Record<string, string> };
   "batuta.PatchStatus": { id: string; phase: string; text: string; done: number; total: number };
-  "batuta.PinnedSettings": {
-    contract: string;
-    initialContract: string;
-    allowsEmbeddedDiscovery: boolean;
-    annotations: Record<string, string>;
-    installers: Record<string, string>;
-    bootsWithoutServer: boolean;
-    ownAddresses: Record<string, string>;
-  };
+  "batuta.PinnedSettings": { contract: string; initialContract: string; allowsEmbeddedDiscovery: boolean; annotations: Record<string, string>; installers: Record<string, string>; bootsWithoutServer: boolean; ownAddresses: Record<string, string> };
   "batuta.PinnedVolume": { name: string; claim: string; node: string };
   "batuta.PlanRequest": { changes: Schemas["batuta.view.v1.Change"][] };
-  "batuta.PlannedResource": {
-    ref?: Schemas["batuta.view.v1.Ref"];
-    outcome: string;
-    diff: string;
-    manager: string;
-  };
+  "batuta.PlannedResource": { ref?: Schemas["batuta.view.v1.Ref"]; outcome: string; diff: string; manager: string };
   "batuta.PlatformLabels": { labels: Record<string, string> };
-  "batuta.PodDetails": {
-    phase: string;
-    message: string;
-    node: string;
-    ip: string;
-    owner: string;
-    createdMs: number;
-    containers: Schemas["batuta.PodDetails.Container"][];
-    logContainer: string;
-  };
-  "batuta.PodDetails.Container": {
-    name: string;
-    kind: string;
-    image: string;
-    ready: boolean;
-    restarts: number;
-    state: string;
-    message: string;
-    lastTermination: string;
-  };
+  "batuta.PodDetails": { phase: string; message: string; node: string; ip: string; owner: string; createdMs: number; containers: Schemas["batuta.PodDetails.Container"][]; logContainer: string };
+  "batuta.PodDetails.Container": { name: string; kind: string; image: string; ready: boolean; restarts: number; state: string; message: string; lastTermination: string };
   "batuta.PodLogLines": { lines: string[] };
-  "batuta.PodRestart": {
-    machine: string;
-    node: string;
-    isDaemon: boolean;
-    pods: Schemas["batuta.OutdatedPod"][];
-    probes: Schemas["batuta.Probe"][];
-    since?: string;
-    tolerated: string[];
-    baseline?: Schemas["batuta.OutcomeBaseline"];
-    isRepeated: boolean;
-  };
-  "batuta.PodRestartStatusSpec": {
-    rotation: string;
-    phase: "BASELINE" | "PREPARED" | "RESTARTING" | "DONE";
-    baselines: Schemas["batuta.MachineProbes"][];
-    restarts: Schemas["batuta.PodRestart"][];
-    switched?: string;
-    reason: string;
-    reasonCode: string;
-    oldPods: string[];
-    oldPodCount: number;
-    untestedNodes: string[];
-  };
-  "batuta.PodSummary": {
-    namespace: string;
-    name: string;
-    status: string;
-    readyContainers: number;
-    containers: number;
-    restarts: number;
-    node: string;
-    ip: string;
-    createdMs: number;
-    healthy: boolean;
-  };
-  "batuta.PowerRequest": {
-    machine: string;
-    dryRun: boolean;
-    now: boolean;
-    force: boolean;
-    powerCycle: boolean;
-    rolling: boolean;
-  };
-  "batuta.Probe": {
-    kind: string;
-    target: string;
-    isFromWorker: boolean;
-    baseline: "PENDING" | "PASSED" | "FAILED" | "UNKNOWN";
-    result: "PENDING" | "PASSED" | "FAILED" | "UNKNOWN";
-    message: string;
-    test: string;
-    peer: string;
-    healthCheck: string;
-    status: number;
-    image: string;
-    wasUnready: boolean;
-  };
+  "batuta.PodRestart": { machine: string; node: string; isDaemon: boolean; pods: Schemas["batuta.OutdatedPod"][]; probes: Schemas["batuta.Probe"][]; since?: string; tolerated: string[]; baseline?: Schemas["batuta.OutcomeBaseline"]; isRepeated: boolean };
+  "batuta.PodRestartStatusSpec": { rotation: string; phase: "BASELINE" | "PREPARED" | "RESTARTING" | "DONE"; baselines: Schemas["batuta.MachineProbes"][]; restarts: Schemas["batuta.PodRestart"][]; switched?: string; reason: string; reasonCode: string; oldPods: string[]; oldPodCount: number; untestedNodes: string[] };
+  "batuta.PodSummary": { namespace: string; name: string; status: string; readyContainers: number; containers: number; restarts: number; node: string; ip: string; createdMs: number; healthy: boolean };
+  "batuta.PowerRequest": { machine: string; dryRun: boolean; now: boolean; force: boolean; powerCycle: boolean; rolling: boolean };
+  "batuta.Probe": { kind: string; target: string; isFromWorker: boolean; baseline: "PENDING" | "PASSED" | "FAILED" | "UNKNOWN"; result: "PENDING" | "PASSED" | "FAILED" | "UNKNOWN"; message: string; test: string; peer: string; healthCheck: string; status: number; image: string; wasUnready: boolean };
   "batuta.ReadChangeRequest": { number: string };
   "batuta.ReadmitAsRequest": { machine: string; dryRun: boolean; uuid: string };
   "batuta.ReadoptReply": { effects: string[]; fingerprint: string; installs: string[] };
-  "batuta.ReadoptRequest": {
-    cluster: string;
-    dryRun: boolean;
-    machines: string[];
-    set: string;
-    install: boolean;
-    forgetMissing: boolean;
-    fingerprint: string;
-  };
-  "batuta.RebootVerificationSpec": {
-    phase: "WAITING_FOR_CANARY" | "WAITING_FOR_SLOT" | "BASELINE" | "VERIFYING" | "PASSED";
-    disruption: string;
-    boot: string;
-    probes: Schemas["batuta.Probe"][];
-    hasRebooted: boolean;
-    hasObjects: boolean;
-  };
+  "batuta.ReadoptRequest": { cluster: string; dryRun: boolean; machines: string[]; set: string; install: boolean; forgetMissing: boolean; fingerprint: string };
+  "batuta.RebootVerificationSpec": { phase: "WAITING_FOR_CANARY" | "WAITING_FOR_SLOT" | "BASELINE" | "VERIFYING" | "PASSED"; disruption: string; boot: string; probes: Schemas["batuta.Probe"][]; hasRebooted: boolean; hasObjects: boolean };
   "batuta.ReceiveClusterRequest": { cluster?: Schemas["batuta.MovedCluster"]; dryRun: boolean };
   "batuta.RedirectMachineReply": { trialMs: number; problem: string };
-  "batuta.ReleaseRequest": {
-    machine: string;
-    dryRun: boolean;
-    loseEtcd: boolean;
-    onlyIfDead: boolean;
-  };
+  "batuta.ReleaseRequest": { machine: string; dryRun: boolean; loseEtcd: boolean; onlyIfDead: boolean };
   "batuta.RemoveGitSourceReply": Record<string, never>;
   "batuta.RemoveGitSourceRequest": { name: string };
-  "batuta.RepairCase": {
-    machine: string;
-    step: string;
-    since?: string;
-    boot: string;
-    waiting: string;
-  };
+  "batuta.RepairCase": { machine: string; step: string; since?: string; boot: string; waiting: string };
   "batuta.RepairEvent": { time?: string; machine: string; what: string; reason: string };
-  "batuta.RepairRule": {
-    after: string;
-    replaceAfter: string;
-    rebootOnly: boolean;
-    outsideWindows: boolean;
-  };
-  "batuta.ReplaceRequest": {
-    machine: string;
-    dryRun: boolean;
-    successor: string;
-    fingerprint: string;
-  };
-  "batuta.RequestedReboot": {
-    ticket: string;
-    boot: string;
-    sent?: string;
-    tolerated: string[];
-    baseline?: Schemas["batuta.OutcomeBaseline"];
-  };
-  "batuta.RestoreCheckSpec": {
-    pending: string[];
-    differences: string[];
-    ownsPause: boolean;
-    errors: Record<string, string>;
-    isResumed: boolean;
-    unresolved: string[];
-    unlisted: string[];
-    hasUnlistedEtcdMember: boolean;
-    etcdMembers?: Schemas["batuta.RestoredNames"];
-    nodes?: Schemas["batuta.RestoredNames"];
-    cluster: string;
-  };
+  "batuta.RepairRule": { after: string; replaceAfter: string; rebootOnly: boolean; outsideWindows: boolean };
+  "batuta.ReplaceRequest": { machine: string; dryRun: boolean; successor: string; fingerprint: string };
+  "batuta.RequestedReboot": { ticket: string; boot: string; sent?: string; tolerated: string[]; baseline?: Schemas["batuta.OutcomeBaseline"] };
+  "batuta.RestoreCheckSpec": { pending: string[]; differences: string[]; ownsPause: boolean; errors: Record<string, string>; isResumed: boolean; unresolved: string[]; unlisted: string[]; hasUnlistedEtcdMember: boolean; etcdMembers?: Schemas["batuta.RestoredNames"]; nodes?: Schemas["batuta.RestoredNames"]; cluster: string };
   "batuta.RestoredNames": { known: string[]; unknown: string[]; isListed: boolean };
   "batuta.RevertOperation": { change: string };
   "batuta.RevokeKubernetesTokensRequest": { ids: string[] };
   "batuta.RevokeKubernetesTokensResponse": Record<string, never>;
   "batuta.RevokeTokenReply": Record<string, never>;
   "batuta.RevokeTokenRequest": { id: string };
-  "batuta.Risk": {
-    id: string;
-    cluster: string;
-    code: string;
-    message: string;
-    advice: string;
-    verdict:
-      | "RISK_VERDICT_WARNING"
-      | "RISK_VERDICT_ACKNOWLEDGED"
-      | "RISK_VERDICT_UNACKNOWLEDGED"
-      | "RISK_VERDICT_REFUSED";
-    machines: string[];
-    count: number;
-    isExisting: boolean;
-  };
+  "batuta.Risk": { id: string; cluster: string; code: string; message: string; advice: string; verdict: "RISK_VERDICT_WARNING" | "RISK_VERDICT_ACKNOWLEDGED" | "RISK_VERDICT_UNACKNOWLEDGED" | "RISK_VERDICT_REFUSED"; machines: string[]; count: number; isExisting: boolean };
   "batuta.RiskAcknowledgementSpec": { comment: string };
-  "batuta.RiskPolicySpec": {
-    requireAcknowledgement: boolean;
-    deletionProtection: boolean;
-    canaryReboots: boolean;
-    canaryDrains: boolean;
-    strictDisruptions: boolean;
-    stagedGitUpgrades: boolean;
-    automaticRollback: boolean;
-    automaticDefragmentation: boolean;
-    confirmDisruptions: boolean;
-    rolloutWaves: boolean;
-    confirmDiskOverwrite: boolean;
-    confirmUnrecognizedDisks: boolean;
-    defaults: string;
-    missingSettings: string[];
-    strictSettings: boolean;
-    bootWithoutServer: boolean;
-    confirmUntestedChanges: boolean;
-  };
-  "batuta.RolloutBlocker": {
-    kind:
-      | "RECONCILE"
-      | "CONFIG"
-      | "UPGRADE"
-      | "HEALTH_GATE"
-      | "MANIFESTS"
-      | "CA_ROTATION"
-      | "READINESS"
-      | "REMOVAL";
-    id: string;
-    message: string;
-    isFailure: boolean;
-  };
-  "batuta.RolloutWatchSpec": {
-    machines: Schemas["batuta.WatchedMachine"][];
-    failure?: Schemas["batuta.LateFailure"];
-  };
-  "batuta.RunRequest": {
-    scale?: Schemas["batuta.ScaleOperation"];
-    upgrade?: Schemas["batuta.UpgradeOperation"];
-    revert?: Schemas["batuta.RevertOperation"];
-    dryRun: boolean;
-    fingerprint: string;
-    acceptRisks: string[];
-  };
-  "batuta.ScaleOperation": {
-    cluster: string;
-    set: string;
-    controlPlanes?: number;
-    workers?: number;
-    selector: string;
-    add: string[];
-    remove: string[];
-    move: string[];
-    createSet: boolean;
-    machineClass: string;
-    takeAll: boolean;
-    autoscaleBy?: number;
-  };
-  "batuta.SchedulingBaseline": {
-    taints: string[];
-    selectedLabels: string[];
-    labels: Record<string, string>;
-    allocatable: Record<string, number>;
-    takenMs: number;
-  };
-  "batuta.SecretInfo": {
-    cluster: string;
-    name: string;
-    version: number;
-    updatedMs: number;
-    usedBy: string[];
-  };
-  "batuta.SendClusterReply": {
-    report?: Schemas["batuta.MoveReport"];
-    cluster?: Schemas["batuta.MovedCluster"];
-  };
+  "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; canaryDrains: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; automaticDefragmentation: boolean; confirmDisruptions: boolean; rolloutWaves: boolean; confirmDiskOverwrite: boolean; confirmUnrecognizedDisks: boolean; defaults: string; missingSettings: string[]; strictSettings: boolean; bootWithoutServer: boolean; confirmUntestedChanges: boolean };
+  "batuta.RolloutBlocker": { kind: "RECONCILE" | "CONFIG" | "UPGRADE" | "HEALTH_GATE" | "MANIFESTS" | "CA_ROTATION" | "READINESS" | "REMOVAL"; id: string; message: string; isFailure: boolean };
+  "batuta.RolloutWatchSpec": { machines: Schemas["batuta.WatchedMachine"][]; failure?: Schemas["batuta.LateFailure"] };
+  "batuta.RunRequest": { scale?: Schemas["batuta.ScaleOperation"]; upgrade?: Schemas["batuta.UpgradeOperation"]; revert?: Schemas["batuta.RevertOperation"]; dryRun: boolean; fingerprint: string; acceptRisks: string[] };
+  "batuta.ScaleOperation": { cluster: string; set: string; controlPlanes?: number; workers?: number; selector: string; add: string[]; remove: string[]; move: string[]; createSet: boolean; machineClass: string; takeAll: boolean; autoscaleBy?: number };
+  "batuta.SchedulingBaseline": { taints: string[]; selectedLabels: string[]; labels: Record<string, string>; allocatable: Record<string, number>; takenMs: number };
+  "batuta.SecretInfo": { cluster: string; name: string; version: number; updatedMs: number; usedBy: string[] };
+  "batuta.SendClusterReply": { report?: Schemas["batuta.MoveReport"]; cluster?: Schemas["batuta.MovedCluster"] };
   "batuta.SendClusterRequest": { cluster: string; target: string; dryRun: boolean };
   "batuta.SentShutdown": { ticket: string; time?: string };
   "batuta.ServerBackupRequestSpec": { request: string };
-  "batuta.ServerBackupStatusSpec": {
-    interval?: string;
-    location: string;
-    isRunning: boolean;
-    error: string;
-    warning: string;
-    lastBackupTime?: string;
-    lastBackupAttempt?: string;
-    lastBackup: string;
-    size: string;
-    isOnStateDisk: boolean;
-    request: string;
-  };
-  "batuta.ServerDependency": {
-    code: string;
-    message: string;
-    nextStep: string;
-    commands: string[];
-  };
-  "batuta.SetSecretRequest": {
-    cluster: string;
-    name: string;
-    value: string;
-    force: boolean;
-    restoreVersion: number;
-  };
+  "batuta.ServerBackupStatusSpec": { interval?: string; location: string; isRunning: boolean; error: string; warning: string; lastBackupTime?: string; lastBackupAttempt?: string; lastBackup: string; size: string; isOnStateDisk: boolean; request: string };
+  "batuta.ServerDependency": { code: string; message: string; nextStep: string; commands: string[] };
+  "batuta.SetSecretRequest": { cluster: string; name: string; value: string; force: boolean; restoreVersion: number };
   "batuta.SharedUUIDSpec": Record<string, never>;
   "batuta.SilenceRequest": { silence?: Schemas["batuta.NotificationSilenceSpec"]; seconds: number };
-  "batuta.SiteRevisionSpec": {
-    caBundle: string;
-    mirrors: Schemas["batuta.SiteRevisionSpec.Mirror"][];
-    timeServers: string[];
-    proxy?: Schemas["batuta.SiteRevisionSpec.Proxy"];
-    builtIn: string[];
-  };
-  "batuta.SiteRevisionSpec.Mirror": {
-    registry: string;
-    endpoints: string[];
-    overridePath: boolean;
-    skipFallback: boolean;
-  };
-  "batuta.SiteRevisionSpec.Proxy": {
-    url: string;
-    username: string;
-    passwordRevision: string;
-    noProxy: string[];
-    forServer: boolean;
-  };
+  "batuta.SiteRevisionSpec": { caBundle: string; mirrors: Schemas["batuta.SiteRevisionSpec.Mirror"][]; timeServers: string[]; proxy?: Schemas["batuta.SiteRevisionSpec.Proxy"]; builtIn: string[] };
+  "batuta.SiteRevisionSpec.Mirror": { registry: string; endpoints: string[]; overridePath: boolean; skipFallback: boolean };
+  "batuta.SiteRevisionSpec.Proxy": { url: string; username: string; passwordRevision: string; noProxy: string[]; forServer: boolean };
   "batuta.SiteSpec": { revision: string; netbootUrl: string; netbootNetworks: string[] };
   "batuta.SkipStagedClusterRequest": { name: string; cluster: string };
   "batuta.SlotWave": { change: string; configVersion: string; size: number; afterNumber: string };
-  "batuta.StagedChange": {
-    patch: string;
-    set: string;
-    weight: number;
-    siteRevision: string;
-    gitSource: string;
-    reverts: string;
-    repairs: string[];
-  };
-  "batuta.StagedCluster": {
-    name: string;
-    state: "PENDING" | "UPGRADING" | "UPGRADED" | "FAILED" | "SKIPPED";
-    wave: number;
-    talosVersion: string;
-    kubernetesVersion: string;
-    steps: Schemas["batuta.StagedUpgradeStep"][];
-    step: number;
-    stepStartedMs: number;
-    startedMs: number;
-    finishedMs: number;
-    failingSinceMs: number;
-    code: string;
-    message: string;
-    pendingManifests: string[];
-    fromTemplate: boolean;
-    writtenMs: number;
-    attemptedMs: number;
-    changedMachines: number;
-    effect: string;
-    isUntested: boolean;
-  };
-  "batuta.StagedUpgradeConfigSpec": {
-    selector: string;
-    clusters: string[];
-    talosVersion: string;
-    kubernetesVersion: string;
-    canary: string;
-    waves: string[];
-    soak: string;
-    concurrency: number;
-    maxFailures: number;
-    allManifests: boolean;
-    paused: boolean;
-    fingerprint: string;
-    runAs?: Schemas["batuta.StoredAccount"];
-    approval: string;
-    change?: Schemas["batuta.StagedChange"];
-  };
+  "batuta.StagedChange": { patch: string; set: string; weight: number; siteRevision: string; gitSource: string; reverts: string; repairs: string[] };
+  "batuta.StagedCluster": { name: string; state: "PENDING" | "UPGRADING" | "UPGRADED" | "FAILED" | "SKIPPED"; wave: number; talosVersion: string; kubernetesVersion: string; steps: Schemas["batuta.StagedUpgradeStep"][]; step: number; stepStartedMs: number; startedMs: number; finishedMs: number; failingSinceMs: number; code: string; message: string; pendingManifests: string[]; fromTemplate: boolean; writtenMs: number; attemptedMs: number; changedMachines: number; effect: string; isUntested: boolean };
+  "batuta.StagedUpgradeConfigSpec": { selector: string; clusters: string[]; talosVersion: string; kubernetesVersion: string; canary: string; waves: string[]; soak: string; concurrency: number; maxFailures: number; allManifests: boolean; paused: boolean; fingerprint: string; runAs?: Schemas["batuta.StoredAccount"]; approval: string; change?: Schemas["batuta.StagedChange"] };
   "batuta.StagedUpgradeInfo": { name: string; spec?: Schemas["batuta.StagedUpgradeSpec"] };
   "batuta.StagedUpgradeRequest": { name: string };
-  "batuta.StagedUpgradeSettings": {
-    selector: string;
-    clusters: string[];
-    talosVersion: string;
-    kubernetesVersion: string;
-    canary: string;
-    waves: string[];
-    soakSeconds: number;
-    concurrency: number;
-    maxFailures: number;
-    allManifests: boolean;
-    approval: string;
-    change?: Schemas["batuta.StagedChange"];
-  };
-  "batuta.StagedUpgradeSpec": {
-    settings?: Schemas["batuta.StagedUpgradeSettings"];
-    phase: "RUNNING" | "PAUSED" | "FAILED" | "COMPLETED" | "ABORTED";
-    code: string;
-    message: string;
-    waves: Schemas["batuta.StagedWave"][];
-    clusters: Schemas["batuta.StagedCluster"][];
-    account: string;
-    userId: string;
-    createdMs: number;
-    finishedMs: number;
-    observedCommand: string;
-    observedPaused: boolean;
-    needsUser: boolean;
-  };
-  "batuta.StagedUpgradeStep": {
-    kind: "VERSIONS" | "BACKUP" | "MANIFESTS" | "HEALTH_CHECKS" | "CHANGE";
-    talosVersion: string;
-    kubernetesVersion: string;
-  };
-  "batuta.StagedWave": {
-    name: string;
-    startedMs: number;
-    finishedMs: number;
-    approvedBy: string;
-    approvedMs: number;
-  };
-  "batuta.StatusNode": {
-    text: string;
-    reasons: string[];
-    parts: Schemas["batuta.StatusNode"][];
-    id: string;
-    stage: string;
-    isIdle: boolean;
-  };
+  "batuta.StagedUpgradeSettings": { selector: string; clusters: string[]; talosVersion: string; kubernetesVersion: string; canary: string; waves: string[]; soakSeconds: number; concurrency: number; maxFailures: number; allManifests: boolean; approval: string; change?: Schemas["batuta.StagedChange"] };
+  "batuta.StagedUpgradeSpec": { settings?: Schemas["batuta.StagedUpgradeSettings"]; phase: "RUNNING" | "PAUSED" | "FAILED" | "COMPLETED" | "ABORTED"; code: string; message: string; waves: Schemas["batuta.StagedWave"][]; clusters: Schemas["batuta.StagedCluster"][]; account: string; userId: string; createdMs: number; finishedMs: number; observedCommand: string; observedPaused: boolean; needsUser: boolean };
+  "batuta.StagedUpgradeStep": { kind: "VERSIONS" | "BACKUP" | "MANIFESTS" | "HEALTH_CHECKS" | "CHANGE"; talosVersion: string; kubernetesVersion: string };
+  "batuta.StagedWave": { name: string; startedMs: number; finishedMs: number; approvedBy: string; approvedMs: number };
+  "batuta.StatusNode": { text: string; reasons: string[]; parts: Schemas["batuta.StatusNode"][]; id: string; stage: string; isIdle: boolean };
   "batuta.StoredAccount": { name: string; userId: string };
-  "batuta.SuspectPatch": {
-    id: string;
-    firstChange: string;
-    lastChange: string;
-    isInDiff: boolean;
-    manager?: string;
-  };
+  "batuta.SuspectPatch": { id: string; firstChange: string; lastChange: string; isInDiff: boolean; manager?: string };
   "batuta.SuspendGitSourceReply": Record<string, never>;
   "batuta.SuspendGitSourceRequest": { name: string; suspended: boolean };
   "batuta.SyncGitSourceRequest": { name: string; confirmation: string };
   "batuta.SystemImage": { version: string; talos: string; schematic: string };
   "batuta.TalosSessionSpec": { address: string; cluster: string; certificateFingerprint: string };
-  "batuta.TalosSessionStatusSpec": {
-    connected: boolean;
-    lastError: string;
-    credentialsRefused: boolean;
-    reconnecting: boolean;
-    architecture: string;
-    boot: string;
-  };
-  "batuta.TokenExchangeRuleSpec": {
-    issuer: string;
-    audience: string;
-    claims: Record<string, string>;
-    account: string;
-    role: string;
-    clusters: string[];
-    ttl: string;
-    ca: string;
-    jwks: string;
-    runAs?: Schemas["batuta.StoredAccount"];
-  };
-  "batuta.TokenInfo": {
-    id: string;
-    account: string;
-    role: string;
-    clusters: string[];
-    description: string;
-    rule: string;
-    created?: string;
-    expiration?: string;
-    lastUsed?: string;
-    expired: boolean;
-  };
+  "batuta.TalosSessionStatusSpec": { connected: boolean; lastError: string; credentialsRefused: boolean; reconnecting: boolean; architecture: string; boot: string };
+  "batuta.TokenExchangeRuleSpec": { issuer: string; audience: string; claims: Record<string, string>; account: string; role: string; clusters: string[]; ttl: string; ca: string; jwks: string; runAs?: Schemas["batuta.StoredAccount"] };
+  "batuta.TokenInfo": { id: string; account: string; role: string; clusters: string[]; description: string; rule: string; created?: string; expiration?: string; lastUsed?: string; expired: boolean };
   "batuta.TrialReply": { outcomes: string[]; refusal: string };
   "batuta.TrialRequest": { resources: Schemas["Resource"][] };
   "batuta.UntestedChange": { changeId: string; message: string; hold: string };
-  "batuta.UntestedMachine": {
-    machine: string;
-    machineSet: string;
-    causes: string[];
-    isOutcome: boolean;
-  };
-  "batuta.UpgradeEvidence": {
-    upgrade: string;
-    machine: string;
-    untested?: Schemas["batuta.Probe"];
-  };
-  "batuta.UpgradeOperation": {
-    cluster: string;
-    talos: string;
-    kubernetes: string;
-    abort: boolean;
-    retry: boolean;
-    rebootAnyway: boolean;
-  };
-  "batuta.UpgradeProgress": {
-    talosVersion: string;
-    kubernetesVersion: string;
-    text: string;
-    error: string;
-    isDone: boolean;
-    isComplete: boolean;
-  };
+  "batuta.UntestedMachine": { machine: string; machineSet: string; causes: string[]; isOutcome: boolean };
+  "batuta.UpgradeEvidence": { upgrade: string; machine: string; untested?: Schemas["batuta.Probe"] };
+  "batuta.UpgradeOperation": { cluster: string; talos: string; kubernetes: string; abort: boolean; retry: boolean; rebootAnyway: boolean };
+  "batuta.UpgradeProgress": { talosVersion: string; kubernetesVersion: string; text: string; error: string; isDone: boolean; isComplete: boolean };
   "batuta.VolumeKeySlot": { slot: number; type: string; fingerprint: string };
-  "batuta.WatchedMachine": {
-    slot?: Schemas["batuta.MachineSlot"];
-    changes: string[];
-    configSha256: string;
-    boot: string;
-    until?: string;
-  };
-  "batuta.WipeRequest": {
-    machine: string;
-    dryRun: boolean;
-    disks: string[];
-    dataDisks: string[];
-    zeroes: boolean;
-    fingerprint: string;
-  };
+  "batuta.WatchedMachine": { slot?: Schemas["batuta.MachineSlot"]; changes: string[]; configSha256: string; boot: string; until?: string };
+  "batuta.WipeRequest": { machine: string; dryRun: boolean; disks: string[]; dataDisks: string[]; zeroes: boolean; fingerprint: string };
   "batuta.usage.v1.Etcd": { leader: string; size: number; sizeInUse: number; hasLeader: boolean };
   "batuta.usage.v1.Filesystem": { device: string; mountedOn: string; size: number; used: number };
   "batuta.usage.v1.Interface": { name: string; received?: number; sent?: number; errors: number };
-  "batuta.usage.v1.Point": {
-    timeMs: number;
-    cpu?: number;
-    cpuCapacity?: number;
-    memory?: number;
-    memoryCapacity?: number;
-    pods?: number;
-    podsCapacity?: number;
-    received?: number;
-    sent?: number;
-    read?: number;
-    written?: number;
-  };
-  "batuta.usage.v1.Report": {
-    history: Schemas["batuta.usage.v1.Point"][];
-    error: string;
-    timeMs: number;
-    machines: Record<string, Schemas["batuta.usage.v1.Point"]>;
-    etcd?: Schemas["batuta.usage.v1.Etcd"];
-    bootTimeMs: number;
-    filesystems: Schemas["batuta.usage.v1.Filesystem"][];
-    interfaces: Schemas["batuta.usage.v1.Interface"][];
-  };
-  "batuta.view.v1.Action": {
-    ref?: Schemas["batuta.view.v1.Ref"];
-    text: string;
-    weight: "NOTHING" | "RESTART" | "REBOOTS" | "DATA_LOSS";
-    machines: string[];
-    count: number;
-    isWarning: boolean;
-  };
-  "batuta.view.v1.Change": {
-    operation: "APPLY" | "CREATE" | "UPDATE" | "DELETE";
-    resource?: Schemas["Resource"];
-    ref?: Schemas["batuta.view.v1.Ref"];
-  };
+  "batuta.usage.v1.Point": { timeMs: number; cpu?: number; cpuCapacity?: number; memory?: number; memoryCapacity?: number; pods?: number; podsCapacity?: number; received?: number; sent?: number; read?: number; written?: number };
+  "batuta.usage.v1.Report": { history: Schemas["batuta.usage.v1.Point"][]; error: string; timeMs: number; machines: Record<string, Schemas["batuta.usage.v1.Point"]>; etcd?: Schemas["batuta.usage.v1.Etcd"]; bootTimeMs: number; filesystems: Schemas["batuta.usage.v1.Filesystem"][]; interfaces: Schemas["batuta.usage.v1.Interface"][] };
+  "batuta.view.v1.Action": { ref?: Schemas["batuta.view.v1.Ref"]; text: string; weight: "NOTHING" | "RESTART" | "REBOOTS" | "DATA_LOSS"; machines: string[]; count: number; isWarning: boolean };
+  "batuta.view.v1.Change": { operation: "APPLY" | "CREATE" | "UPDATE" | "DELETE"; resource?: Schemas["Resource"]; ref?: Schemas["batuta.view.v1.Ref"] };
   "batuta.view.v1.DiagnoseRequest": Record<string, never>;
-  "batuta.view.v1.Diagnosis": {
-    findings: Schemas["batuta.view.v1.Diagnosis.Finding"][];
-    skipped: string[];
-    bootsWithoutServer: Record<string, string>;
-  };
-  "batuta.view.v1.Diagnosis.Finding": {
-    code: string;
-    isSerious: boolean;
-    cluster: string;
-    message: string;
-    nextStep: string;
-    commands: string[];
-  };
+  "batuta.view.v1.Diagnosis": { findings: Schemas["batuta.view.v1.Diagnosis.Finding"][]; skipped: string[]; bootsWithoutServer: Record<string, string> };
+  "batuta.view.v1.Diagnosis.Finding": { code: string; isSerious: boolean; cluster: string; message: string; nextStep: string; commands: string[] };
   "batuta.view.v1.Done": Record<string, never>;
-  "batuta.view.v1.Effect": {
-    machines: string[];
-    count: number;
-    diff: string;
-    reboot: "UNKNOWN" | "NO" | "YES";
-    details: string;
-  };
+  "batuta.view.v1.Effect": { machines: string[]; count: number; diff: string; reboot: "UNKNOWN" | "NO" | "YES"; details: string };
   "batuta.view.v1.ExplainQuery": { refs: Schemas["batuta.view.v1.Ref"][]; isBrief: boolean };
-  "batuta.view.v1.Explanation": {
-    obstacles: Schemas["batuta.view.v1.Obstacle"][];
-    text: string;
-    omitted: number;
-  };
+  "batuta.view.v1.Explanation": { obstacles: Schemas["batuta.view.v1.Obstacle"][]; text: string; omitted: number };
   "batuta.view.v1.Failure": { code: number; message: string };
-  "batuta.view.v1.FleetBatch": {
-    ids: string[];
-    names: string[];
-    cluster: number[];
-    set: number[];
-    state: ("RUNNING" | "CHANGING" | "NEEDS_YOU" | "OFFLINE" | "FREE")[];
-    flags: number[];
-    talos: number[];
-    reason: number[];
-    since: number[];
-    removed: string[];
-    strings: string[];
-    labels: number[];
-    labelCounts: number[];
-    addresses: string[];
-    serials: string[];
-    stage: number[];
-    provider: number[];
-    unavailable: number[];
-    targetTalos: number[];
-  };
+  "batuta.view.v1.FleetBatch": { ids: string[]; names: string[]; cluster: number[]; set: number[]; state: ("RUNNING" | "CHANGING" | "NEEDS_YOU" | "OFFLINE" | "FREE")[]; flags: number[]; talos: number[]; reason: number[]; since: number[]; removed: string[]; strings: string[]; labels: number[]; labelCounts: number[]; addresses: string[]; serials: string[]; stage: number[]; provider: number[]; unavailable: number[]; targetTalos: number[] };
   "batuta.view.v1.FleetQuery": { onlyNeedsYou: boolean; cluster: string; machine: string };
   "batuta.view.v1.FollowRequest": Record<string, never>;
-  "batuta.view.v1.Hit": {
-    ref?: Schemas["batuta.view.v1.Ref"];
-    name: string;
-    state: string;
-    cluster: string;
-    match: string;
-  };
-  "batuta.view.v1.Incident": {
-    headline: string;
-    component: string;
-    log: string[];
-    error: string;
-    patches: Schemas["batuta.view.v1.Incident.Patch"][];
-    autoRevert: string;
-    cluster: string;
-  };
-  "batuta.view.v1.Incident.Patch": {
-    id: string;
-    change: string;
-    advice: string;
-    isDeleted: boolean;
-  };
+  "batuta.view.v1.Hit": { ref?: Schemas["batuta.view.v1.Ref"]; name: string; state: string; cluster: string; match: string };
+  "batuta.view.v1.Incident": { headline: string; component: string; log: string[]; error: string; patches: Schemas["batuta.view.v1.Incident.Patch"][]; autoRevert: string; cluster: string };
+  "batuta.view.v1.Incident.Patch": { id: string; change: string; advice: string; isDeleted: boolean };
   "batuta.view.v1.LogLines": { lines: string[] };
   "batuta.view.v1.LogQuery": { machine: string; tail: number };
-  "batuta.view.v1.MachineConfigReply": {
-    text: string;
-    patches: string[];
-    origins: number[];
-    error: string;
-  };
-  "batuta.view.v1.MachineConfigRequest": {
-    machine: string;
-    changes: Schemas["batuta.view.v1.Change"][];
-  };
-  "batuta.view.v1.Obstacle": {
-    reason: string;
-    count: number;
-    refs: Schemas["batuta.view.v1.Ref"][];
-    since: number;
-    attempts: number;
-    needsPerson: boolean;
-    nextStep: string;
-    command: string;
-    chain: Schemas["batuta.view.v1.Step"][];
-    machine: string;
-    code: string;
-    severity: string;
-    isMissing: boolean;
-    machineNames: string[];
-    isFault: boolean;
-    incident?: Schemas["batuta.view.v1.Incident"];
-    clusters: string[];
-    isOutage: boolean;
-  };
-  "batuta.view.v1.PreviewReply": {
-    problems: Schemas["batuta.view.v1.Problem"][];
-    effects: Schemas["batuta.view.v1.Effect"][];
-    actions: Schemas["batuta.view.v1.Action"][];
-    complete: boolean;
-    versions: Schemas["batuta.view.v1.Version"][];
-    outcomes: string[];
-    risks: Schemas["batuta.Risk"][];
-    installDisks: Record<string, Schemas["batuta.InstallDisk"]>;
-  };
+  "batuta.view.v1.MachineConfigReply": { text: string; patches: string[]; origins: number[]; error: string };
+  "batuta.view.v1.MachineConfigRequest": { machine: string; changes: Schemas["batuta.view.v1.Change"][] };
+  "batuta.view.v1.Obstacle": { reason: string; count: number; refs: Schemas["batuta.view.v1.Ref"][]; since: number; attempts: number; needsPerson: boolean; nextStep: string; command: string; chain: Schemas["batuta.view.v1.Step"][]; machine: string; code: string; severity: string; isMissing: boolean; machineNames: string[]; isFault: boolean; incident?: Schemas["batuta.view.v1.Incident"]; clusters: string[]; isOutage: boolean };
+  "batuta.view.v1.PreviewReply": { problems: Schemas["batuta.view.v1.Problem"][]; effects: Schemas["batuta.view.v1.Effect"][]; actions: Schemas["batuta.view.v1.Action"][]; complete: boolean; versions: Schemas["batuta.view.v1.Version"][]; outcomes: string[]; risks: Schemas["batuta.Risk"][]; installDisks: Record<string, Schemas["batuta.InstallDisk"]> };
   "batuta.view.v1.PreviewRequest": { changes: Schemas["batuta.view.v1.Change"][] };
   "batuta.view.v1.Problem": { change: number; code: number; text: string };
   "batuta.view.v1.Ref": { namespace: string; type: string; id: string };
-  "batuta.view.v1.ResourceBatch": {
-    resources: Schemas["Resource"][];
-    removed: string[];
-    total: number;
-  };
-  "batuta.view.v1.ResourceQuery": {
-    type: string;
-    namespace: string;
-    id: string;
-    labels: string;
-    limit: number;
-  };
+  "batuta.view.v1.ResourceBatch": { resources: Schemas["Resource"][]; removed: string[]; total: number };
+  "batuta.view.v1.ResourceQuery": { type: string; namespace: string; id: string; labels: string; limit: number };
   "batuta.view.v1.SearchReply": { hits: Schemas["batuta.view.v1.Hit"][]; total: number };
   "batuta.view.v1.SearchRequest": { text: string; limit: number };
   "batuta.view.v1.Step": { text: string; ref?: Schemas["batuta.view.v1.Ref"] };
-  "batuta.view.v1.SubscribeRequest": {
-    session: string;
-    key: number;
-    fleet?: Schemas["batuta.view.v1.FleetQuery"];
-    resources?: Schemas["batuta.view.v1.ResourceQuery"];
-    explain?: Schemas["batuta.view.v1.ExplainQuery"];
-    machineLog?: Schemas["batuta.view.v1.LogQuery"];
-    usage?: Schemas["batuta.view.v1.UsageQuery"];
-    progress?: string;
-    lastChange?: boolean;
-    bundles?: boolean;
-    machineEvents?: string;
-    problems?: boolean;
-    clusterEvents?: string;
-  };
+  "batuta.view.v1.SubscribeRequest": { session: string; key: number; fleet?: Schemas["batuta.view.v1.FleetQuery"]; resources?: Schemas["batuta.view.v1.ResourceQuery"]; explain?: Schemas["batuta.view.v1.ExplainQuery"]; machineLog?: Schemas["batuta.view.v1.LogQuery"]; usage?: Schemas["batuta.view.v1.UsageQuery"]; progress?: string; lastChange?: boolean; bundles?: boolean; machineEvents?: string; problems?: boolean; clusterEvents?: string };
   "batuta.view.v1.UnsubscribeRequest": { session: string; key: number };
-  "batuta.view.v1.Update": {
-    session: string;
-    key: number;
-    fleet?: Schemas["batuta.view.v1.FleetBatch"];
-    resources?: Schemas["batuta.view.v1.ResourceBatch"];
-    explanation?: Schemas["batuta.view.v1.Explanation"];
-    lines?: Schemas["batuta.view.v1.LogLines"];
-    synced?: boolean;
-    failure?: Schemas["batuta.view.v1.Failure"];
-    usage?: Schemas["batuta.usage.v1.Report"];
-    progress?: Schemas["batuta.ClusterProgress"];
-    lastChange?: string;
-    announcements?: string;
-  };
+  "batuta.view.v1.Update": { session: string; key: number; fleet?: Schemas["batuta.view.v1.FleetBatch"]; resources?: Schemas["batuta.view.v1.ResourceBatch"]; explanation?: Schemas["batuta.view.v1.Explanation"]; lines?: Schemas["batuta.view.v1.LogLines"]; synced?: boolean; failure?: Schemas["batuta.view.v1.Failure"]; usage?: Schemas["batuta.usage.v1.Report"]; progress?: Schemas["batuta.ClusterProgress"]; lastChange?: string; announcements?: string };
   "batuta.view.v1.UsageQuery": { cluster?: string; machine?: string };
   "batuta.view.v1.Version": { ref?: Schemas["batuta.view.v1.Ref"]; version: number };
   "common.Data": { metadata?: Schemas["common.Metadata"]; bytes: string };
@@ -4427,171 +1025,50 @@ export interface Schemas {
   "common.NetIP": { ip: string };
   "common.NetIPPrefix": { ip: string; prefixLength: number };
   "cosi.resource.CreateOptions": { owner: string };
-  "cosi.resource.CreateRequest": {
-    resource?: Schemas["Resource"];
-    options?: Schemas["cosi.resource.CreateOptions"];
-  };
+  "cosi.resource.CreateRequest": { resource?: Schemas["Resource"]; options?: Schemas["cosi.resource.CreateOptions"] };
   "cosi.resource.CreateResponse": { resource?: Schemas["Resource"] };
   "cosi.resource.DestroyOptions": { owner: string };
-  "cosi.resource.DestroyRequest": {
-    namespace: string;
-    type: string;
-    id: string;
-    options?: Schemas["cosi.resource.DestroyOptions"];
-  };
+  "cosi.resource.DestroyRequest": { namespace: string; type: string; id: string; options?: Schemas["cosi.resource.DestroyOptions"] };
   "cosi.resource.DestroyResponse": Record<string, never>;
-  "cosi.resource.Event": {
-    resource?: Schemas["Resource"];
-    eventType: "CREATED" | "UPDATED" | "DESTROYED" | "BOOTSTRAPPED" | "ERRORED" | "NOOP";
-    old?: Schemas["Resource"];
-    error?: string;
-    bookmark?: string;
-  };
+  "cosi.resource.Event": { resource?: Schemas["Resource"]; eventType: "CREATED" | "UPDATED" | "DESTROYED" | "BOOTSTRAPPED" | "ERRORED" | "NOOP"; old?: Schemas["Resource"]; error?: string; bookmark?: string };
   "cosi.resource.GetOptions": Record<string, never>;
-  "cosi.resource.GetRequest": {
-    namespace: string;
-    type: string;
-    id: string;
-    options?: Schemas["cosi.resource.GetOptions"];
-  };
+  "cosi.resource.GetRequest": { namespace: string; type: string; id: string; options?: Schemas["cosi.resource.GetOptions"] };
   "cosi.resource.GetResponse": { resource?: Schemas["Resource"] };
   "cosi.resource.IDQuery": { regexp: string };
   "cosi.resource.LabelQuery": { terms: Schemas["cosi.resource.LabelTerm"][] };
-  "cosi.resource.LabelTerm": {
-    key: string;
-    op: "EXISTS" | "EQUAL" | "NOT_EXISTS" | "IN" | "LT" | "LTE" | "LT_NUMERIC" | "LTE_NUMERIC";
-    value: string[];
-    invert: boolean;
-  };
-  "cosi.resource.ListOptions": {
-    labelQuery: Schemas["cosi.resource.LabelQuery"][];
-    idQuery?: Schemas["cosi.resource.IDQuery"];
-  };
-  "cosi.resource.ListRequest": {
-    namespace: string;
-    type: string;
-    options?: Schemas["cosi.resource.ListOptions"];
-  };
+  "cosi.resource.LabelTerm": { key: string; op: "EXISTS" | "EQUAL" | "NOT_EXISTS" | "IN" | "LT" | "LTE" | "LT_NUMERIC" | "LTE_NUMERIC"; value: string[]; invert: boolean };
+  "cosi.resource.ListOptions": { labelQuery: Schemas["cosi.resource.LabelQuery"][]; idQuery?: Schemas["cosi.resource.IDQuery"] };
+  "cosi.resource.ListRequest": { namespace: string; type: string; options?: Schemas["cosi.resource.ListOptions"] };
   "cosi.resource.ListResponse": { resource?: Schemas["Resource"] };
   "cosi.resource.TeardownAndDestroyOptions": { owner: string };
-  "cosi.resource.TeardownAndDestroyRequest": {
-    namespace: string;
-    type: string;
-    id: string;
-    options?: Schemas["cosi.resource.TeardownAndDestroyOptions"];
-  };
+  "cosi.resource.TeardownAndDestroyRequest": { namespace: string; type: string; id: string; options?: Schemas["cosi.resource.TeardownAndDestroyOptions"] };
   "cosi.resource.TeardownAndDestroyResponse": Record<string, never>;
   "cosi.resource.TeardownOptions": { owner: string };
-  "cosi.resource.TeardownRequest": {
-    namespace: string;
-    type: string;
-    id: string;
-    options?: Schemas["cosi.resource.TeardownOptions"];
-  };
+  "cosi.resource.TeardownRequest": { namespace: string; type: string; id: string; options?: Schemas["cosi.resource.TeardownOptions"] };
   "cosi.resource.TeardownResponse": { destroyReady: boolean };
   "cosi.resource.UpdateOptions": { owner: string; expectedPhase?: string };
-  "cosi.resource.UpdateRequest": {
-    newResource?: Schemas["Resource"];
-    options?: Schemas["cosi.resource.UpdateOptions"];
-  };
+  "cosi.resource.UpdateRequest": { newResource?: Schemas["Resource"]; options?: Schemas["cosi.resource.UpdateOptions"] };
   "cosi.resource.UpdateResponse": { resource?: Schemas["Resource"] };
-  "cosi.resource.WatchOptions": {
-    bootstrapContents: boolean;
-    tailEvents: number;
-    labelQuery: Schemas["cosi.resource.LabelQuery"][];
-    idQuery?: Schemas["cosi.resource.IDQuery"];
-    aggregated: boolean;
-    startFromBookmark?: string;
-    bootstrapBookmark: boolean;
-  };
-  "cosi.resource.WatchRequest": {
-    namespace: string;
-    type: string;
-    id?: string;
-    options?: Schemas["cosi.resource.WatchOptions"];
-    apiVersion: number;
-  };
+  "cosi.resource.WatchOptions": { bootstrapContents: boolean; tailEvents: number; labelQuery: Schemas["cosi.resource.LabelQuery"][]; idQuery?: Schemas["cosi.resource.IDQuery"]; aggregated: boolean; startFromBookmark?: string; bootstrapBookmark: boolean };
+  "cosi.resource.WatchRequest": { namespace: string; type: string; id?: string; options?: Schemas["cosi.resource.WatchOptions"]; apiVersion: number };
   "cosi.resource.WatchResponse": { event: Schemas["cosi.resource.Event"][] };
   "cosi.resource.meta.NamespaceSpec": { description: string };
-  "cosi.resource.meta.ResourceDefinitionSpec": {
-    resourceType: string;
-    displayType: string;
-    defaultNamespace: string;
-    aliases: string[];
-    allAliases: string[];
-    printColumns: Schemas["cosi.resource.meta.ResourceDefinitionSpec.PrintColumn"][];
-    sensitivity: "NON_SENSITIVE" | "SENSITIVE";
-  };
+  "cosi.resource.meta.ResourceDefinitionSpec": { resourceType: string; displayType: string; defaultNamespace: string; aliases: string[]; allAliases: string[]; printColumns: Schemas["cosi.resource.meta.ResourceDefinitionSpec.PrintColumn"][]; sensitivity: "NON_SENSITIVE" | "SENSITIVE" };
   "cosi.resource.meta.ResourceDefinitionSpec.PrintColumn": { name: string; jsonPath: string };
   "google.protobuf.Empty": Record<string, never>;
   "google.rpc.Status": { code: number; message: string; details: unknown[] };
-  "machine.MachineStatusEvent": {
-    stage:
-      | "UNKNOWN"
-      | "BOOTING"
-      | "INSTALLING"
-      | "MAINTENANCE"
-      | "RUNNING"
-      | "REBOOTING"
-      | "SHUTTING_DOWN"
-      | "RESETTING"
-      | "UPGRADING";
-    status?: Schemas["machine.MachineStatusEvent.MachineStatus"];
-  };
-  "machine.MachineStatusEvent.MachineStatus": {
-    ready: boolean;
-    unmetConditions: Schemas["machine.MachineStatusEvent.MachineStatus.UnmetCondition"][];
-  };
+  "machine.MachineStatusEvent": { stage: "UNKNOWN" | "BOOTING" | "INSTALLING" | "MAINTENANCE" | "RUNNING" | "REBOOTING" | "SHUTTING_DOWN" | "RESETTING" | "UPGRADING"; status?: Schemas["machine.MachineStatusEvent.MachineStatus"] };
+  "machine.MachineStatusEvent.MachineStatus": { ready: boolean; unmetConditions: Schemas["machine.MachineStatusEvent.MachineStatus.UnmetCondition"][] };
   "machine.MachineStatusEvent.MachineStatus.UnmetCondition": { name: string; reason: string };
-  "management.BootAssetURLRequest": {
-    talosVersion: string;
-    schematicId: string;
-    standaloneUrl: boolean;
-    bootAssetKind:
-      | "BOOT_ASSET_KIND_UNSET"
-      | "BOOT_ASSET_KIND_PXE"
-      | "BOOT_ASSET_KIND_ISO"
-      | "BOOT_ASSET_KIND_DISK";
-    platform: string;
-    architecture: string;
-    format: string;
-    secureBoot: boolean;
-  };
-  "management.BootAssetURLResponse": {
-    url: string;
-    headers: Record<string, string>;
-    imageFactoryHost: string;
-    storageKey: string;
-  };
+  "management.BootAssetURLRequest": { talosVersion: string; schematicId: string; standaloneUrl: boolean; bootAssetKind: "BOOT_ASSET_KIND_UNSET" | "BOOT_ASSET_KIND_PXE" | "BOOT_ASSET_KIND_ISO" | "BOOT_ASSET_KIND_DISK"; platform: string; architecture: string; format: string; secureBoot: boolean };
+  "management.BootAssetURLResponse": { url: string; headers: Record<string, string>; imageFactoryHost: string; storageKey: string };
   "management.CreateJoinTokenRequest": { name: string; expirationTime?: string };
   "management.CreateJoinTokenResponse": { id: string };
   "management.CreateSchematicFromRawRequest": { rawSchematic: string; talosVersion: string };
-  "management.CreateSchematicRequest": {
-    extensions: string[];
-    extraKernelArgs: string[];
-    metaValues: Record<string, string>;
-    talosVersion: string;
-    mediaId: string;
-    siderolinkGrpcTunnelMode: "AUTO" | "DISABLED" | "ENABLED";
-    joinToken: string;
-    overlay?: Schemas["management.CreateSchematicRequest.Overlay"];
-    bootloader: "BOOT_AUTO" | "BOOT_DUAL" | "BOOT_SD" | "BOOT_GRUB";
-    embeddedMachineConfig: string;
-    imageFactoryUrl: string;
-  };
+  "management.CreateSchematicRequest": { extensions: string[]; extraKernelArgs: string[]; metaValues: Record<string, string>; talosVersion: string; mediaId: string; siderolinkGrpcTunnelMode: "AUTO" | "DISABLED" | "ENABLED"; joinToken: string; overlay?: Schemas["management.CreateSchematicRequest.Overlay"]; bootloader: "BOOT_AUTO" | "BOOT_DUAL" | "BOOT_SD" | "BOOT_GRUB"; embeddedMachineConfig: string; imageFactoryUrl: string };
   "management.CreateSchematicRequest.Overlay": { image: string; name: string; options: string };
-  "management.CreateSchematicResponse": {
-    schematicId: string;
-    pxeUrl: string;
-    grpcTunnelEnabled: boolean;
-    schematicYml: string;
-  };
-  "management.CreateServiceAccountRequest": {
-    armoredPgpPublicKey: string;
-    useUserRole: boolean;
-    role: string;
-    name: string;
-  };
+  "management.CreateSchematicResponse": { schematicId: string; pxeUrl: string; grpcTunnelEnabled: boolean; schematicYml: string };
+  "management.CreateServiceAccountRequest": { armoredPgpPublicKey: string; useUserRole: boolean; role: string; name: string };
   "management.CreateServiceAccountResponse": { publicKeyId: string };
   "management.CreateUserRequest": { email: string; role: string };
   "management.CreateUserResponse": { userId: string };
@@ -4599,129 +1076,32 @@ export interface Schemas {
   "management.DestroyUserRequest": { email: string };
   "management.GetMachineJoinConfigRequest": { useGrpcTunnel: boolean; joinToken: string };
   "management.GetMachineJoinConfigResponse": { kernelArgs: string[]; config: string };
-  "management.GetSupportBundleRequest": {
-    cluster: string;
-    encrypt: boolean;
-    encryptionRecipients: string[];
-    encryptionNoDefaultRecipients: boolean;
-  };
-  "management.GetSupportBundleResponse": {
-    progress?: Schemas["management.GetSupportBundleResponse.Progress"];
-    bundleData: string;
-    encryptionRecipients: string[];
-  };
-  "management.GetSupportBundleResponse.Progress": {
-    source: string;
-    error: string;
-    state: string;
-    total: number;
-    value: number;
-  };
-  "management.KubeconfigRequest": {
-    serviceAccount: boolean;
-    serviceAccountTtl?: string;
-    serviceAccountUser: string;
-    serviceAccountGroups: string[];
-    grantType: string;
-    breakGlass: boolean;
-    oidcCacheBaseDir: string;
-    oidcCacheIsolation: boolean;
-  };
+  "management.GetSupportBundleRequest": { cluster: string; encrypt: boolean; encryptionRecipients: string[]; encryptionNoDefaultRecipients: boolean };
+  "management.GetSupportBundleResponse": { progress?: Schemas["management.GetSupportBundleResponse.Progress"]; bundleData: string; encryptionRecipients: string[] };
+  "management.GetSupportBundleResponse.Progress": { source: string; error: string; state: string; total: number; value: number };
+  "management.KubeconfigRequest": { serviceAccount: boolean; serviceAccountTtl?: string; serviceAccountUser: string; serviceAccountGroups: string[]; grantType: string; breakGlass: boolean; oidcCacheBaseDir: string; oidcCacheIsolation: boolean };
   "management.KubeconfigResponse": { kubeconfig: string };
-  "management.KubernetesSSAOptions": {
-    inventoryPolicy: "MUST_MATCH" | "ADOPT_IF_NO_INVENTORY" | "ADOPT_ALL";
-    reconcileTimeout?: string;
-    forceConflicts: boolean;
-    noPrune: boolean;
-  };
-  "management.KubernetesSyncManifestRequest": {
-    dryRun: boolean;
-    ssa?: Schemas["management.KubernetesSSAOptions"];
-    deleteData: string[];
-  };
-  "management.KubernetesSyncManifestResponse": {
-    responseType: "UNKNOWN" | "MANIFEST" | "ROLLOUT";
-    path: string;
-    object: string;
-    diff: string;
-    skipped: boolean;
-    keptFor: string;
-  };
+  "management.KubernetesSSAOptions": { inventoryPolicy: "MUST_MATCH" | "ADOPT_IF_NO_INVENTORY" | "ADOPT_ALL"; reconcileTimeout?: string; forceConflicts: boolean; noPrune: boolean };
+  "management.KubernetesSyncManifestRequest": { dryRun: boolean; ssa?: Schemas["management.KubernetesSSAOptions"]; deleteData: string[] };
+  "management.KubernetesSyncManifestResponse": { responseType: "UNKNOWN" | "MANIFEST" | "ROLLOUT"; path: string; object: string; diff: string; skipped: boolean; keptFor: string };
   "management.KubernetesUpgradePreChecksRequest": { newVersion: string };
   "management.KubernetesUpgradePreChecksResponse": { ok: boolean; reason: string };
-  "management.ListServiceAccountsResponse": {
-    serviceAccounts: Schemas["management.ListServiceAccountsResponse.ServiceAccount"][];
-  };
-  "management.ListServiceAccountsResponse.ServiceAccount": {
-    name: string;
-    pgpPublicKeys: Schemas["management.ListServiceAccountsResponse.ServiceAccount.PgpPublicKey"][];
-    role: string;
-    lastActive: string;
-  };
-  "management.ListServiceAccountsResponse.ServiceAccount.PgpPublicKey": {
-    id: string;
-    armored: string;
-    expiration?: string;
-    created?: string;
-    lastUsed?: string;
-  };
+  "management.ListServiceAccountsResponse": { serviceAccounts: Schemas["management.ListServiceAccountsResponse.ServiceAccount"][] };
+  "management.ListServiceAccountsResponse.ServiceAccount": { name: string; pgpPublicKeys: Schemas["management.ListServiceAccountsResponse.ServiceAccount.PgpPublicKey"][]; role: string; lastActive: string };
+  "management.ListServiceAccountsResponse.ServiceAccount.PgpPublicKey": { id: string; armored: string; expiration?: string; created?: string; lastUsed?: string };
   "management.ListUsersResponse": { users: Schemas["management.ListUsersResponse.User"][] };
-  "management.ListUsersResponse.User": {
-    id: string;
-    email: string;
-    role: string;
-    samlLabels: Record<string, string>;
-    lastActive: string;
-  };
+  "management.ListUsersResponse.User": { id: string; email: string; role: string; samlLabels: Record<string, string>; lastActive: string };
   "management.MachineLogsRequest": { machineId: string; follow: boolean; tailLines: number };
   "management.MachinePowerOffRequest": { machineId: string };
   "management.MachinePowerOffResponse": Record<string, never>;
   "management.MachinePowerOnRequest": { machineId: string };
   "management.MachinePowerOnResponse": Record<string, never>;
-  "management.MaintenanceLifecycleRequest": {
-    machineId: string;
-    operation: "OPERATION_UNSPECIFIED" | "OPERATION_INSTALL" | "OPERATION_UPGRADE";
-    version: string;
-    disk: string;
-  };
+  "management.MaintenanceLifecycleRequest": { machineId: string; operation: "OPERATION_UNSPECIFIED" | "OPERATION_INSTALL" | "OPERATION_UPGRADE"; version: string; disk: string };
   "management.MaintenanceLifecycleResponse": { message: string };
   "management.MaintenanceUpgradeRequest": { machineId: string; version: string };
   "management.MaintenanceUpgradeResponse": Record<string, never>;
   "management.OmniconfigResponse": { omniconfig: string };
-  "management.ReadAuditLogRequest": {
-    startTime: string;
-    endTime: string;
-    orderByField:
-      | "AUDIT_LOG_ORDER_BY_FIELD_UNSPECIFIED"
-      | "AUDIT_LOG_ORDER_BY_FIELD_DATE"
-      | "AUDIT_LOG_ORDER_BY_FIELD_EVENT_TYPE"
-      | "AUDIT_LOG_ORDER_BY_FIELD_RESOURCE_TYPE"
-      | "AUDIT_LOG_ORDER_BY_FIELD_RESOURCE_ID"
-      | "AUDIT_LOG_ORDER_BY_FIELD_CLUSTER_ID"
-      | "AUDIT_LOG_ORDER_BY_FIELD_ACTOR";
-    orderByDir:
-      | "AUDIT_LOG_ORDER_BY_DIR_UNSPECIFIED"
-      | "AUDIT_LOG_ORDER_BY_DIR_ASC"
-      | "AUDIT_LOG_ORDER_BY_DIR_DESC";
-    search: string;
-    eventType:
-      | "AUDIT_LOG_EVENT_TYPE_UNSPECIFIED"
-      | "AUDIT_LOG_EVENT_TYPE_CREATE"
-      | "AUDIT_LOG_EVENT_TYPE_UPDATE"
-      | "AUDIT_LOG_EVENT_TYPE_UPDATE_WITH_CONFLICTS"
-      | "AUDIT_LOG_EVENT_TYPE_DESTROY"
-      | "AUDIT_LOG_EVENT_TYPE_TEARDOWN"
-      | "AUDIT_LOG_EVENT_TYPE_TALOS_ACCESS"
-      | "AUDIT_LOG_EVENT_TYPE_K8S_ACCESS"
-      | "AUDIT_LOG_EVENT_TYPE_AUDIT_LOG_ACCESS";
-    resourceType: string;
-    resourceId: string;
-    clusterId: string;
-    actor: string;
-    follow: boolean;
-    startTsMs: string;
-    fromId: string;
-  };
+  "management.ReadAuditLogRequest": { startTime: string; endTime: string; orderByField: "AUDIT_LOG_ORDER_BY_FIELD_UNSPECIFIED" | "AUDIT_LOG_ORDER_BY_FIELD_DATE" | "AUDIT_LOG_ORDER_BY_FIELD_EVENT_TYPE" | "AUDIT_LOG_ORDER_BY_FIELD_RESOURCE_TYPE" | "AUDIT_LOG_ORDER_BY_FIELD_RESOURCE_ID" | "AUDIT_LOG_ORDER_BY_FIELD_CLUSTER_ID" | "AUDIT_LOG_ORDER_BY_FIELD_ACTOR"; orderByDir: "AUDIT_LOG_ORDER_BY_DIR_UNSPECIFIED" | "AUDIT_LOG_ORDER_BY_DIR_ASC" | "AUDIT_LOG_ORDER_BY_DIR_DESC"; search: string; eventType: "AUDIT_LOG_EVENT_TYPE_UNSPECIFIED" | "AUDIT_LOG_EVENT_TYPE_CREATE" | "AUDIT_LOG_EVENT_TYPE_UPDATE" | "AUDIT_LOG_EVENT_TYPE_UPDATE_WITH_CONFLICTS" | "AUDIT_LOG_EVENT_TYPE_DESTROY" | "AUDIT_LOG_EVENT_TYPE_TEARDOWN" | "AUDIT_LOG_EVENT_TYPE_TALOS_ACCESS" | "AUDIT_LOG_EVENT_TYPE_K8S_ACCESS" | "AUDIT_LOG_EVENT_TYPE_AUDIT_LOG_ACCESS"; resourceType: string; resourceId: string; clusterId: string; actor: string; follow: boolean; startTsMs: string; fromId: string };
   "management.ReadAuditLogResponse": { auditLog: string; id: string };
   "management.RenewServiceAccountRequest": { name: string; armoredPgpPublicKey: string };
   "management.RenewServiceAccountResponse": { publicKeyId: string };
@@ -4732,2120 +1112,263 @@ export interface Schemas {
   "management.UpdateUserRequest": { email: string; role: string };
   "management.ValidateConfigRequest": { config: string };
   "management.ValidateJsonSchemaRequest": { data: string; schema: string };
-  "management.ValidateJsonSchemaResponse": {
-    errors: Schemas["management.ValidateJsonSchemaResponse.Error"][];
-  };
-  "management.ValidateJsonSchemaResponse.Error": {
-    errors: Schemas["management.ValidateJsonSchemaResponse.Error"][];
-    schemaPath: string;
-    dataPath: string;
-    cause: string;
-  };
-  "specs.AccessPolicyClusterGroup": {
-    clusters: Schemas["specs.AccessPolicyClusterGroup.Cluster"][];
-  };
+  "management.ValidateJsonSchemaResponse": { errors: Schemas["management.ValidateJsonSchemaResponse.Error"][] };
+  "management.ValidateJsonSchemaResponse.Error": { errors: Schemas["management.ValidateJsonSchemaResponse.Error"][]; schemaPath: string; dataPath: string; cause: string };
+  "specs.AccessPolicyClusterGroup": { clusters: Schemas["specs.AccessPolicyClusterGroup.Cluster"][] };
   "specs.AccessPolicyClusterGroup.Cluster": { name: string; match: string };
-  "specs.AccessPolicyRule": {
-    users: string[];
-    clusters: string[];
-    kubernetes?: Schemas["specs.AccessPolicyRule.Kubernetes"];
-    role: string;
-  };
-  "specs.AccessPolicyRule.Kubernetes": {
-    impersonate?: Schemas["specs.AccessPolicyRule.Kubernetes.Impersonate"];
-  };
+  "specs.AccessPolicyRule": { users: string[]; clusters: string[]; kubernetes?: Schemas["specs.AccessPolicyRule.Kubernetes"]; role: string };
+  "specs.AccessPolicyRule.Kubernetes": { impersonate?: Schemas["specs.AccessPolicyRule.Kubernetes.Impersonate"] };
   "specs.AccessPolicyRule.Kubernetes.Impersonate": { groups: string[] };
-  "specs.AccessPolicySpec": {
-    userGroups: Record<string, Schemas["specs.AccessPolicyUserGroup"]>;
-    clusterGroups: Record<string, Schemas["specs.AccessPolicyClusterGroup"]>;
-    rules: Schemas["specs.AccessPolicyRule"][];
-    tests: Schemas["specs.AccessPolicyTest"][];
-  };
-  "specs.AccessPolicyTest": {
-    name: string;
-    user?: Schemas["specs.AccessPolicyTest.User"];
-    cluster?: Schemas["specs.AccessPolicyTest.Cluster"];
-    expected?: Schemas["specs.AccessPolicyTest.Expected"];
-  };
+  "specs.AccessPolicySpec": { userGroups: Record<string, Schemas["specs.AccessPolicyUserGroup"]>; clusterGroups: Record<string, Schemas["specs.AccessPolicyClusterGroup"]>; rules: Schemas["specs.AccessPolicyRule"][]; tests: Schemas["specs.AccessPolicyTest"][] };
+  "specs.AccessPolicyTest": { name: string; user?: Schemas["specs.AccessPolicyTest.User"]; cluster?: Schemas["specs.AccessPolicyTest.Cluster"]; expected?: Schemas["specs.AccessPolicyTest.Expected"] };
   "specs.AccessPolicyTest.Cluster": { name: string };
-  "specs.AccessPolicyTest.Expected": {
-    kubernetes?: Schemas["specs.AccessPolicyTest.Expected.Kubernetes"];
-    role: string;
-  };
-  "specs.AccessPolicyTest.Expected.Kubernetes": {
-    impersonate?: Schemas["specs.AccessPolicyTest.Expected.Kubernetes.Impersonate"];
-  };
+  "specs.AccessPolicyTest.Expected": { kubernetes?: Schemas["specs.AccessPolicyTest.Expected.Kubernetes"]; role: string };
+  "specs.AccessPolicyTest.Expected.Kubernetes": { impersonate?: Schemas["specs.AccessPolicyTest.Expected.Kubernetes.Impersonate"] };
   "specs.AccessPolicyTest.Expected.Kubernetes.Impersonate": { groups: string[] };
   "specs.AccessPolicyTest.User": { name: string; labels: Record<string, string> };
   "specs.AccessPolicyUserGroup": { users: Schemas["specs.AccessPolicyUserGroup.User"][] };
   "specs.AccessPolicyUserGroup.User": { name: string; match: string; labelSelectors: string[] };
   "specs.Account": { id: string; name: string };
   "specs.AdvertisedEndpointsSpec": { grpcApiUrl: string };
-  "specs.AuthConfigSpec": {
-    auth0?: Schemas["specs.AuthConfigSpec.Auth0"];
-    webauthn?: Schemas["specs.AuthConfigSpec.Webauthn"];
-    suspended: boolean;
-    saml?: Schemas["specs.AuthConfigSpec.SAML"];
-    oidc?: Schemas["specs.AuthConfigSpec.OIDC"];
-    hasInitialUser: boolean;
-  };
-  "specs.AuthConfigSpec.Auth0": {
-    enabled: boolean;
-    domain: string;
-    clientId: string;
-    useFormData: boolean;
-  };
-  "specs.AuthConfigSpec.OIDC": {
-    enabled: boolean;
-    providerUrl: string;
-    clientId: string;
-    clientSecret: string;
-    scopes: string[];
-  };
-  "specs.AuthConfigSpec.SAML": {
-    enabled: boolean;
-    url: string;
-    metadata: string;
-    labelRules: Record<string, string>;
-    nameIdFormat: string;
-    attributeRules: Record<string, string>;
-  };
+  "specs.AuthConfigSpec": { auth0?: Schemas["specs.AuthConfigSpec.Auth0"]; webauthn?: Schemas["specs.AuthConfigSpec.Webauthn"]; suspended: boolean; saml?: Schemas["specs.AuthConfigSpec.SAML"]; oidc?: Schemas["specs.AuthConfigSpec.OIDC"]; hasInitialUser: boolean };
+  "specs.AuthConfigSpec.Auth0": { enabled: boolean; domain: string; clientId: string; useFormData: boolean };
+  "specs.AuthConfigSpec.OIDC": { enabled: boolean; providerUrl: string; clientId: string; clientSecret: string; scopes: string[] };
+  "specs.AuthConfigSpec.SAML": { enabled: boolean; url: string; metadata: string; labelRules: Record<string, string>; nameIdFormat: string; attributeRules: Record<string, string> };
   "specs.AuthConfigSpec.Webauthn": { enabled: boolean; required: boolean };
   "specs.BMCConfigSpec": { config?: Schemas["specs.InfraMachineBMCConfigSpec"] };
   "specs.CertRefreshTickSpec": Record<string, never>;
   "specs.ClusterBootstrapStatusSpec": { bootstrapped: boolean; etcdMachines: string[] };
-  "specs.ClusterConfigVersionSpec": {
-    version: string;
-    allowsEmbeddedDiscovery: boolean;
-    initialVersion: string;
-    bootsWithoutServer: boolean;
-  };
+  "specs.ClusterConfigVersionSpec": { version: string; allowsEmbeddedDiscovery: boolean; initialVersion: string; bootsWithoutServer: boolean };
   "specs.ClusterDiagnosticsSpec": { nodes: Schemas["specs.ClusterDiagnosticsSpec.Node"][] };
   "specs.ClusterDiagnosticsSpec.Node": { id: string; numDiagnostics: number };
-  "specs.ClusterEndpointSpec": {
-    managementAddresses: string[];
-    ownAddresses?: Schemas["batuta.OwnAddresses"];
-  };
-  "specs.ClusterKubernetesManifestsStatusSpec": {
-    groups: Record<string, Schemas["specs.ClusterKubernetesManifestsStatusSpec.GroupStatus"]>;
-    outOfSync: number;
-    total: number;
-    lastError: string;
-  };
-  "specs.ClusterKubernetesManifestsStatusSpec.GroupStatus": {
-    phase: "UNKNOWN" | "PENDING" | "PROGRESSING" | "APPLIED" | "DELETING";
-    mode: "UNKNOWN" | "FULL" | "ONE_TIME";
-    manifests: Record<string, Schemas["specs.ClusterKubernetesManifestsStatusSpec.ManifestStatus"]>;
-  };
-  "specs.ClusterKubernetesManifestsStatusSpec.ManifestStatus": {
-    phase: "UNKNOWN" | "PENDING" | "APPLIED" | "DELETING";
-    kind: string;
-    name: string;
-    namespace: string;
-    group: string;
-  };
+  "specs.ClusterEndpointSpec": { managementAddresses: string[]; ownAddresses?: Schemas["batuta.OwnAddresses"] };
+  "specs.ClusterKubernetesManifestsStatusSpec": { groups: Record<string, Schemas["specs.ClusterKubernetesManifestsStatusSpec.GroupStatus"]>; outOfSync: number; total: number; lastError: string };
+  "specs.ClusterKubernetesManifestsStatusSpec.GroupStatus": { phase: "UNKNOWN" | "PENDING" | "PROGRESSING" | "APPLIED" | "DELETING"; mode: "UNKNOWN" | "FULL" | "ONE_TIME"; manifests: Record<string, Schemas["specs.ClusterKubernetesManifestsStatusSpec.ManifestStatus"]> };
+  "specs.ClusterKubernetesManifestsStatusSpec.ManifestStatus": { phase: "UNKNOWN" | "PENDING" | "APPLIED" | "DELETING"; kind: string; name: string; namespace: string; group: string };
   "specs.ClusterKubernetesNodesSpec": { nodes: string[] };
-  "specs.ClusterMachineConfigPatchesSpec": {
-    patches: string[];
-    compressedPatches?: string[];
-    patchIds: string[];
-    missingVariables: string[];
-    templates: Record<string, string>;
-  };
-  "specs.ClusterMachineConfigStatusSpec": {
-    clusterMachineConfigVersion: string;
-    clusterMachineConfigSha256: string;
-    lastConfigError: string;
-    talosVersion: string;
-    schematicId: string;
-    redactedCurrentMachineConfig: string;
-    compressedRedactedMachineConfig?: string;
-    preRebootBootId: string;
-    appliedHighPriorityConfigHash: string;
-    imageFactoryHost: string;
-    appliedInBoot?: string;
-    applyingSha256: string;
-    slotRequest: "SLOT_REQUEST_NONE" | "SLOT_REQUEST_HEALTHY" | "SLOT_REQUEST_UNHEALTHY";
-    returnedSlot?: string;
-    gate: "GATE_STATE_NONE" | "GATE_STATE_PENDING" | "GATE_STATE_SKIPPED" | "GATE_STATE_LOST";
-    trial?: Schemas["batuta.ConfigTrial"];
-    lastChange?: Schemas["batuta.LastConfigChange"];
-    importCheck?: Schemas["batuta.ImportCheck"];
-    removal?: Schemas["batuta.MachineRemoval"];
-    disruptionTicket: string;
-    undrainedReason: string;
-    isRebootUnsent: boolean;
-    plannedTaints: string[];
-    setsNodeLabels: boolean;
-    secretHashes: Record<string, string>;
-    secretHashesSha256: string;
-    drift?: Schemas["batuta.ConfigDrift"];
-    expectedSha256s: string[];
-    addressUpdate?: Schemas["batuta.AddressUpdate"];
-  };
-  "specs.ClusterMachineIdentitySpec": {
-    nodeIdentity: string;
-    etcdMemberId: string;
-    nodename: string;
-    nodeIps: string[];
-    discoveryServiceEndpoint: string;
-    discoveryServiceEndpoints: string[];
-  };
-  "specs.ClusterMachineRequestStatusSpec": {
-    status: string;
-    machineUuid: string;
-    providerId: string;
-    stage: "UNKNOWN" | "PENDING" | "PROVISIONING" | "PROVISIONED" | "DEPROVISIONING" | "FAILED";
-    error: string;
-  };
-  "specs.ClusterMachineSpec": {
-    kubernetesVersion: string;
-    components?: Schemas["batuta.ComponentVersions"];
-  };
-  "specs.ClusterMachineStatusSpec": {
-    ready: boolean;
-    stage:
-      | "UNKNOWN"
-      | "BOOTING"
-      | "INSTALLING"
-      | "CONFIGURING"
-      | "RUNNING"
-      | "DESTROYING"
-      | "UPGRADING"
-      | "REBOOTING"
-      | "SHUTTING_DOWN"
-      | "BEFORE_DESTROY"
-      | "POWERING_ON"
-      | "POWERED_OFF";
-    configUpToDate: boolean;
-    lastConfigError: string;
-    managementAddress: string;
-    configApplyStatus: "UNKNOWN" | "PENDING" | "APPLIED" | "FAILED";
-    isRemoved: boolean;
-    provisionStatus?: Schemas["specs.ClusterMachineStatusSpec.ProvisionStatus"];
-    removalStep:
-      | "REMOVAL_STEP_NONE"
-      | "REMOVAL_STEP_CORDON"
-      | "REMOVAL_STEP_DRAIN"
-      | "REMOVAL_STEP_ETCD"
-      | "REMOVAL_STEP_RESET"
-      | "REMOVAL_STEP_NODE"
-      | "REMOVAL_STEP_END";
-    silentSince?: string;
-    hostname?: string;
-    unreadySince?: string;
-    degradedSince?: string;
-    outOfService?: Schemas["batuta.OutOfServiceStatus"];
-    isRemovalCancelable?: boolean;
-  };
+  "specs.ClusterMachineConfigPatchesSpec": { patches: string[]; compressedPatches?: string[]; patchIds: string[]; missingVariables: string[]; templates: Record<string, string> };
+  "specs.ClusterMachineConfigStatusSpec": { clusterMachineConfigVersion: string; clusterMachineConfigSha256: string; lastConfigError: string; talosVersion: string; schematicId: string; redactedCurrentMachineConfig: string; compressedRedactedMachineConfig?: string; preRebootBootId: string; appliedHighPriorityConfigHash: string; imageFactoryHost: string; appliedInBoot?: string; applyingSha256: string; slotRequest: "SLOT_REQUEST_NONE" | "SLOT_REQUEST_HEALTHY" | "SLOT_REQUEST_UNHEALTHY"; returnedSlot?: string; gate: "GATE_STATE_NONE" | "GATE_STATE_PENDING" | "GATE_STATE_SKIPPED" | "GATE_STATE_LOST"; trial?: Schemas["batuta.ConfigTrial"]; lastChange?: Schemas["batuta.LastConfigChange"]; importCheck?: Schemas["batuta.ImportCheck"]; removal?: Schemas["batuta.MachineRemoval"]; disruptionTicket: string; undrainedReason: string; isRebootUnsent: boolean; plannedTaints: string[]; setsNodeLabels: boolean; secretHashes: Record<string, string>; secretHashesSha256: string; drift?: Schemas["batuta.ConfigDrift"]; expectedSha256s: string[]; addressUpdate?: Schemas["batuta.AddressUpdate"] };
+  "specs.ClusterMachineIdentitySpec": { nodeIdentity: string; etcdMemberId: string; nodename: string; nodeIps: string[]; discoveryServiceEndpoint: string; discoveryServiceEndpoints: string[] };
+  "specs.ClusterMachineRequestStatusSpec": { status: string; machineUuid: string; providerId: string; stage: "UNKNOWN" | "PENDING" | "PROVISIONING" | "PROVISIONED" | "DEPROVISIONING" | "FAILED"; error: string };
+  "specs.ClusterMachineSpec": { kubernetesVersion: string; components?: Schemas["batuta.ComponentVersions"] };
+  "specs.ClusterMachineStatusSpec": { ready: boolean; stage: "UNKNOWN" | "BOOTING" | "INSTALLING" | "CONFIGURING" | "RUNNING" | "DESTROYING" | "UPGRADING" | "REBOOTING" | "SHUTTING_DOWN" | "BEFORE_DESTROY" | "POWERING_ON" | "POWERED_OFF"; configUpToDate: boolean; lastConfigError: string; managementAddress: string; configApplyStatus: "UNKNOWN" | "PENDING" | "APPLIED" | "FAILED"; isRemoved: boolean; provisionStatus?: Schemas["specs.ClusterMachineStatusSpec.ProvisionStatus"]; removalStep: "REMOVAL_STEP_NONE" | "REMOVAL_STEP_CORDON" | "REMOVAL_STEP_DRAIN" | "REMOVAL_STEP_ETCD" | "REMOVAL_STEP_RESET" | "REMOVAL_STEP_NODE" | "REMOVAL_STEP_END"; silentSince?: string; hostname?: string; unreadySince?: string; degradedSince?: string; outOfService?: Schemas["batuta.OutOfServiceStatus"]; isRemovalCancelable?: boolean };
   "specs.ClusterMachineStatusSpec.ProvisionStatus": { providerId: string; requestId: string };
   "specs.ClusterMachineTalosVersionSpec": { talosVersion: string; schematicId: string };
   "specs.ClusterMetricsSpec": { features: Record<string, number> };
-  "specs.ClusterPermissionsSpec": {
-    canAddMachines: boolean;
-    canRemoveMachines: boolean;
-    canRebootMachines: boolean;
-    canUpdateKubernetes: boolean;
-    canDownloadKubeconfig: boolean;
-    canSyncKubernetesManifests: boolean;
-    canUpdateTalos: boolean;
-    canDownloadTalosconfig: boolean;
-    canReadConfigPatches: boolean;
-    canManageConfigPatches: boolean;
-    canManageClusterFeatures: boolean;
-    canDownloadSupportBundle: boolean;
-    canReadMachineConfig: boolean;
-    canManageMachineConfig: boolean;
-    canReadKernelArgs: boolean;
-    canManageKernelArgs: boolean;
-    canReadMachinePendingUpdates: boolean;
-    canReadKubernetesManifests: boolean;
-  };
-  "specs.ClusterSecretsRotationStatusSpec": {
-    phase: "OK" | "PRE_ROTATE" | "ROTATE" | "POST_ROTATE";
-    component: "NONE" | "TALOS_CA" | "KUBERNETES_CA";
-    error: string;
-    step: string;
-    status: string;
-  };
-  "specs.ClusterSpec": {
-    kubernetesVersion: string;
-    talosVersion: string;
-    features?: Schemas["specs.ClusterSpec.Features"];
-    backupConfiguration?: Schemas["specs.EtcdBackupConf"];
-  };
-  "specs.ClusterSpec.Features": {
-    enableWorkloadProxy: boolean;
-    diskEncryption: boolean;
-    useEmbeddedDiscoveryService: boolean;
-    enableNodeAuditSkip: boolean;
-    disablePublicDiscoveryService: boolean;
-  };
+  "specs.ClusterPermissionsSpec": { canAddMachines: boolean; canRemoveMachines: boolean; canRebootMachines: boolean; canUpdateKubernetes: boolean; canDownloadKubeconfig: boolean; canSyncKubernetesManifests: boolean; canUpdateTalos: boolean; canDownloadTalosconfig: boolean; canReadConfigPatches: boolean; canManageConfigPatches: boolean; canManageClusterFeatures: boolean; canDownloadSupportBundle: boolean; canReadMachineConfig: boolean; canManageMachineConfig: boolean; canReadKernelArgs: boolean; canManageKernelArgs: boolean; canReadMachinePendingUpdates: boolean; canReadKubernetesManifests: boolean };
+  "specs.ClusterSecretsRotationStatusSpec": { phase: "OK" | "PRE_ROTATE" | "ROTATE" | "POST_ROTATE"; component: "NONE" | "TALOS_CA" | "KUBERNETES_CA"; error: string; step: string; status: string };
+  "specs.ClusterSpec": { kubernetesVersion: string; talosVersion: string; features?: Schemas["specs.ClusterSpec.Features"]; backupConfiguration?: Schemas["specs.EtcdBackupConf"] };
+  "specs.ClusterSpec.Features": { enableWorkloadProxy: boolean; diskEncryption: boolean; useEmbeddedDiscoveryService: boolean; enableNodeAuditSkip: boolean; disablePublicDiscoveryService: boolean };
   "specs.ClusterStatusMetricsSpec": { notReadyCount: number; phases: Record<string, number> };
-  "specs.ClusterStatusSpec": {
-    available: boolean;
-    machines?: Schemas["specs.Machines"];
-    phase: "UNKNOWN" | "SCALING_UP" | "SCALING_DOWN" | "RUNNING" | "DESTROYING";
-    ready: boolean;
-    kubernetesAPIReady: boolean;
-    controlplaneReady: boolean;
-    hasConnectedControlPlanes: boolean;
-    useEmbeddedDiscoveryService: boolean;
-    talosVersion: string;
-    kubernetesVersion: string;
-    disablePublicDiscoveryService: boolean;
-    initialTalosVersion: string;
-    runningTalosVersion: string;
-    runningKubernetesVersion: string;
-  };
+  "specs.ClusterStatusSpec": { available: boolean; machines?: Schemas["specs.Machines"]; phase: "UNKNOWN" | "SCALING_UP" | "SCALING_DOWN" | "RUNNING" | "DESTROYING"; ready: boolean; kubernetesAPIReady: boolean; controlplaneReady: boolean; hasConnectedControlPlanes: boolean; useEmbeddedDiscoveryService: boolean; talosVersion: string; kubernetesVersion: string; disablePublicDiscoveryService: boolean; initialTalosVersion: string; runningTalosVersion: string; runningKubernetesVersion: string };
   "specs.ClusterTaintSpec": { lastIssued?: string };
   "specs.ClusterUUID": { uuid: string };
   "specs.ClusterWorkloadProxyStatusSpec": { numExposedServices: number };
   "specs.ConfigPatchSpec": { data: string; compressedData?: string };
-  "specs.ConnectionParamsSpec": {
-    args: string;
-    apiEndpoint: string;
-    wireguardEndpoint: string;
-    joinToken: string;
-    useGrpcTunnel: boolean;
-    eventsPort: number;
-    logsPort: number;
-  };
-  "specs.ControlPlaneStatusSpec": {
-    conditions: Schemas["specs.ControlPlaneStatusSpec.Condition"][];
-  };
-  "specs.ControlPlaneStatusSpec.Condition": {
-    type: "UnknownCondition" | "Etcd" | "WireguardConnection";
-    reason: string;
-    status: "Unknown" | "Ready" | "NotReady";
-    severity: "Info" | "Warning" | "Error";
-  };
+  "specs.ConnectionParamsSpec": { args: string; apiEndpoint: string; wireguardEndpoint: string; joinToken: string; useGrpcTunnel: boolean; eventsPort: number; logsPort: number };
+  "specs.ControlPlaneStatusSpec": { conditions: Schemas["specs.ControlPlaneStatusSpec.Condition"][] };
+  "specs.ControlPlaneStatusSpec.Condition": { type: "UnknownCondition" | "Etcd" | "WireguardConnection"; reason: string; status: "Unknown" | "Ready" | "NotReady"; severity: "Info" | "Warning" | "Error" };
   "specs.CurrentUserSpec": { identity: string; role: string; userId: string };
   "specs.DBVersionSpec": { version: string };
   "specs.DefaultJoinTokenSpec": { tokenId: string };
   "specs.DestroyStatusSpec": { phase: string };
-  "specs.DiscoveryAffiliateDeleteTaskSpec": {
-    clusterId: string;
-    discoveryServiceEndpoint: string;
-    discoveryServiceEndpoints: string[];
-  };
+  "specs.DiscoveryAffiliateDeleteTaskSpec": { clusterId: string; discoveryServiceEndpoint: string; discoveryServiceEndpoints: string[] };
   "specs.EtcdAuditResultSpec": { etcdMemberIds: string[] };
   "specs.EtcdBackupConf": { interval?: string; enabled: boolean };
-  "specs.EtcdBackupOverallStatusSpec": {
-    configurationName: string;
-    configurationError: string;
-    lastBackupStatus?: Schemas["specs.EtcdBackupStatusSpec"];
-  };
-  "specs.EtcdBackupS3ConfSpec": {
-    bucket: string;
-    region: string;
-    endpoint: string;
-    accessKeyId: string;
-    secretAccessKey: string;
-    sessionToken: string;
-  };
-  "specs.EtcdBackupSettings": {
-    tickInterval?: string;
-    minInterval?: string;
-    maxInterval?: string;
-    defaultInterval?: string;
-    preferS3: boolean;
-  };
+  "specs.EtcdBackupOverallStatusSpec": { configurationName: string; configurationError: string; lastBackupStatus?: Schemas["specs.EtcdBackupStatusSpec"] };
+  "specs.EtcdBackupS3ConfSpec": { bucket: string; region: string; endpoint: string; accessKeyId: string; secretAccessKey: string; sessionToken: string };
+  "specs.EtcdBackupSettings": { tickInterval?: string; minInterval?: string; maxInterval?: string; defaultInterval?: string; preferS3: boolean };
   "specs.EtcdBackupSpec": { createdAt?: string; snapshot: string; size: string };
-  "specs.EtcdBackupStatusSpec": {
-    status: "Unknown" | "Ok" | "Error" | "Running";
-    error: string;
-    lastBackupTime?: string;
-    lastBackupAttempt?: string;
-    location: string;
-    defaultInterval?: string;
-  };
+  "specs.EtcdBackupStatusSpec": { status: "Unknown" | "Ok" | "Error" | "Running"; error: string; lastBackupTime?: string; lastBackupAttempt?: string; location: string; defaultInterval?: string };
   "specs.EtcdBackupStoreStatusSpec": { configurationName: string; configurationError: string };
   "specs.EtcdManualBackupSpec": { backupAt?: string };
   "specs.EulaAcceptanceSpec": { acceptedByName: string; acceptedByEmail: string };
-  "specs.ExposedServiceSpec": {
-    port: number;
-    label: string;
-    iconBase64: string;
-    url: string;
-    error: string;
-    hasExplicitAlias: boolean;
-  };
+  "specs.ExposedServiceSpec": { port: number; label: string; iconBase64: string; url: string; error: string; hasExplicitAlias: boolean };
   "specs.ExtensionsConfigurationSpec": { extensions: string[] };
-  "specs.FeaturesConfigSpec": {
-    enableWorkloadProxying: boolean;
-    etcdBackupSettings?: Schemas["specs.EtcdBackupSettings"];
-    embeddedDiscoveryService: boolean;
-    auditLogEnabled: boolean;
-    imageFactoryBaseUrl: string;
-    userPilotSettings?: Schemas["specs.UserPilotSettings"];
-    stripeSettings?: Schemas["specs.StripeSettings"];
-    talosPreReleaseVersionsEnabled: boolean;
-    imageFactoryPxeBaseUrl: string;
-    account?: Schemas["specs.Account"];
-    isEnterpriseImageFactory: boolean;
-    posthogSettings?: Schemas["specs.PosthogSettings"];
-    secondaryImageFactoryBaseUrl: string;
-    secondaryImageFactoryPxeBaseUrl: string;
-  };
+  "specs.FeaturesConfigSpec": { enableWorkloadProxying: boolean; etcdBackupSettings?: Schemas["specs.EtcdBackupSettings"]; embeddedDiscoveryService: boolean; auditLogEnabled: boolean; imageFactoryBaseUrl: string; userPilotSettings?: Schemas["specs.UserPilotSettings"]; stripeSettings?: Schemas["specs.StripeSettings"]; talosPreReleaseVersionsEnabled: boolean; imageFactoryPxeBaseUrl: string; account?: Schemas["specs.Account"]; isEnterpriseImageFactory: boolean; posthogSettings?: Schemas["specs.PosthogSettings"]; secondaryImageFactoryBaseUrl: string; secondaryImageFactoryPxeBaseUrl: string };
   "specs.GRPCTunnelConfigSpec": { enabled: boolean };
   "specs.Identity": { email: string };
   "specs.IdentityLastActiveSpec": { lastActive?: string };
   "specs.IdentitySpec": { userId: string };
   "specs.IdentityStatusSpec": { userId: string; role: string; lastActive: string };
   "specs.ImageFactoryAuthSpec": { username: string; password: string };
-  "specs.ImagePullRequestSpec": {
-    nodeImageList: Schemas["specs.ImagePullRequestSpec.NodeImageList"][];
-  };
+  "specs.ImagePullRequestSpec": { nodeImageList: Schemas["specs.ImagePullRequestSpec.NodeImageList"][] };
   "specs.ImagePullRequestSpec.NodeImageList": { node: string; images: string[] };
-  "specs.ImagePullStatusSpec": {
-    lastProcessedNode: string;
-    lastProcessedImage: string;
-    lastProcessedError: string;
-    processedCount: number;
-    totalCount: number;
-    requestVersion: string;
-  };
-  "specs.InfraMachineBMCConfigSpec": {
-    ipmi?: Schemas["specs.InfraMachineBMCConfigSpec.IPMI"];
-    api?: Schemas["specs.InfraMachineBMCConfigSpec.API"];
-  };
+  "specs.ImagePullStatusSpec": { lastProcessedNode: string; lastProcessedImage: string; lastProcessedError: string; processedCount: number; totalCount: number; requestVersion: string };
+  "specs.InfraMachineBMCConfigSpec": { ipmi?: Schemas["specs.InfraMachineBMCConfigSpec.IPMI"]; api?: Schemas["specs.InfraMachineBMCConfigSpec.API"] };
   "specs.InfraMachineBMCConfigSpec.API": { address: string };
-  "specs.InfraMachineBMCConfigSpec.IPMI": {
-    address: string;
-    port: number;
-    username: string;
-    password: string;
-  };
-  "specs.InfraMachineConfigSpec": {
-    powerState: "POWER_STATE_DEFAULT" | "POWER_STATE_OFF" | "POWER_STATE_ON";
-    acceptanceStatus: "PENDING" | "ACCEPTED" | "REJECTED";
-    extraKernelArgs: string;
-    requestedRebootId: string;
-    cordoned: boolean;
-    powerOffRequestId: string;
-  };
-  "specs.InfraMachineSpec": {
-    preferredPowerState: "POWER_STATE_OFF" | "POWER_STATE_ON";
-    acceptanceStatus: "PENDING" | "ACCEPTED" | "REJECTED";
-    clusterTalosVersion: string;
-    extensions: string[];
-    wipeId: string;
-    extraKernelArgs: string;
-    requestedRebootId: string;
-    cordoned: boolean;
-    installEventId: string;
-    nodeUniqueToken: string;
-    powerOffRequestId: string;
-  };
-  "specs.InfraMachineStatusSpec": {
-    powerState: "POWER_STATE_UNKNOWN" | "POWER_STATE_OFF" | "POWER_STATE_ON";
-    readyToUse: boolean;
-    lastRebootId: string;
-    lastRebootTimestamp?: string;
-    installed: boolean;
-    wipedNodeUniqueToken: string;
-    lastPowerOffId: string;
-  };
-  "specs.InfraProviderCombinedStatusSpec": {
-    name: string;
-    description: string;
-    icon: string;
-    health?: Schemas["specs.InfraProviderCombinedStatusSpec.Health"];
-    version: string;
-  };
-  "specs.InfraProviderCombinedStatusSpec.Health": {
-    connected: boolean;
-    error: string;
-    initialized: boolean;
-  };
+  "specs.InfraMachineBMCConfigSpec.IPMI": { address: string; port: number; username: string; password: string };
+  "specs.InfraMachineConfigSpec": { powerState: "POWER_STATE_DEFAULT" | "POWER_STATE_OFF" | "POWER_STATE_ON"; acceptanceStatus: "PENDING" | "ACCEPTED" | "REJECTED"; extraKernelArgs: string; requestedRebootId: string; cordoned: boolean; powerOffRequestId: string };
+  "specs.InfraMachineSpec": { preferredPowerState: "POWER_STATE_OFF" | "POWER_STATE_ON"; acceptanceStatus: "PENDING" | "ACCEPTED" | "REJECTED"; clusterTalosVersion: string; extensions: string[]; wipeId: string; extraKernelArgs: string; requestedRebootId: string; cordoned: boolean; installEventId: string; nodeUniqueToken: string; powerOffRequestId: string };
+  "specs.InfraMachineStatusSpec": { powerState: "POWER_STATE_UNKNOWN" | "POWER_STATE_OFF" | "POWER_STATE_ON"; readyToUse: boolean; lastRebootId: string; lastRebootTimestamp?: string; installed: boolean; wipedNodeUniqueToken: string; lastPowerOffId: string };
+  "specs.InfraProviderCombinedStatusSpec": { name: string; description: string; icon: string; health?: Schemas["specs.InfraProviderCombinedStatusSpec.Health"]; version: string };
+  "specs.InfraProviderCombinedStatusSpec.Health": { connected: boolean; error: string; initialized: boolean };
   "specs.InfraProviderHealthStatusSpec": { lastHeartbeatTimestamp?: string; error: string };
   "specs.InfraProviderSpec": Record<string, never>;
-  "specs.InfraProviderStatusSpec": {
-    schema: string;
-    name: string;
-    description: string;
-    icon: string;
-    version: string;
-  };
-  "specs.InstallationMediaConfigSpec": {
-    talosVersion: string;
-    architecture: "UNKNOWN_ARCH" | "AMD64" | "ARM64";
-    installExtensions: string[];
-    kernelArgs: string;
-    cloud?: Schemas["specs.InstallationMediaConfigSpec.Cloud"];
-    sbc?: Schemas["specs.InstallationMediaConfigSpec.SBC"];
-    joinToken: string;
-    secureBoot: boolean;
-    grpcTunnel: "UNSET" | "ENABLED" | "DISABLED";
-    machineLabels: Record<string, string>;
-    bootloader: "BOOT_AUTO" | "BOOT_DUAL" | "BOOT_SD" | "BOOT_GRUB";
-    embeddedMachineConfig: string;
-    imageFactoryUrl: string;
-  };
+  "specs.InfraProviderStatusSpec": { schema: string; name: string; description: string; icon: string; version: string };
+  "specs.InstallationMediaConfigSpec": { talosVersion: string; architecture: "UNKNOWN_ARCH" | "AMD64" | "ARM64"; installExtensions: string[]; kernelArgs: string; cloud?: Schemas["specs.InstallationMediaConfigSpec.Cloud"]; sbc?: Schemas["specs.InstallationMediaConfigSpec.SBC"]; joinToken: string; secureBoot: boolean; grpcTunnel: "UNSET" | "ENABLED" | "DISABLED"; machineLabels: Record<string, string>; bootloader: "BOOT_AUTO" | "BOOT_DUAL" | "BOOT_SD" | "BOOT_GRUB"; embeddedMachineConfig: string; imageFactoryUrl: string };
   "specs.InstallationMediaConfigSpec.Cloud": { platform: string };
   "specs.InstallationMediaConfigSpec.SBC": { overlay: string; overlayOptions: string };
-  "specs.InstallationMediaSpec": {
-    name: string;
-    architecture: string;
-    profile: string;
-    contentType: string;
-    srcFilePrefix: string;
-    destFilePrefix: string;
-    extension: string;
-    noSecureBoot: boolean;
-    overlay: string;
-    minTalosVersion: string;
-  };
+  "specs.InstallationMediaSpec": { name: string; architecture: string; profile: string; contentType: string; srcFilePrefix: string; destFilePrefix: string; extension: string; noSecureBoot: boolean; overlay: string; minTalosVersion: string };
   "specs.JWTPublicKeySpec": { publicKey: string; expiration?: string };
   "specs.JoinConfig": { kernelArgs: string[]; config: string };
   "specs.JoinTokenSpec": { expirationTime?: string; revoked: boolean; name: string };
-  "specs.JoinTokenStatusSpec": {
-    state: "UNKNOWN" | "ACTIVE" | "REVOKED" | "EXPIRED";
-    isDefault: boolean;
-    useCount: string;
-    expirationTime?: string;
-    name: string;
-    warnings: Schemas["specs.JoinTokenStatusSpec.Warning"][];
-  };
+  "specs.JoinTokenStatusSpec": { state: "UNKNOWN" | "ACTIVE" | "REVOKED" | "EXPIRED"; isDefault: boolean; useCount: string; expirationTime?: string; name: string; warnings: Schemas["specs.JoinTokenStatusSpec.Warning"][] };
   "specs.JoinTokenStatusSpec.Warning": { machine: string; message: string };
   "specs.JoinTokenUsageSpec": { tokenId: string };
   "specs.KernelArgsSpec": { args: string[] };
-  "specs.KernelArgsStatusSpec": {
-    args: string[];
-    currentArgs: string[];
-    unmetConditions: string[];
-    currentCmdline: string;
-  };
+  "specs.KernelArgsStatusSpec": { args: string[]; currentArgs: string[]; unmetConditions: string[]; currentCmdline: string };
   "specs.KubernetesHealthCheckSpec": { job: string; interval?: string };
-  "specs.KubernetesHealthCheckStatusSpec": {
-    state: "UNKNOWN" | "RUNNING" | "FAILED" | "PASSED";
-    error: string;
-    output: string;
-    jobNamespace: string;
-    jobName: string;
-    checkRound?: string;
-  };
-  "specs.KubernetesManifestGroupSpec": {
-    compressedData?: string;
-    data: string;
-    mode: "UNKNOWN" | "FULL" | "ONE_TIME";
-  };
+  "specs.KubernetesHealthCheckStatusSpec": { state: "UNKNOWN" | "RUNNING" | "FAILED" | "PASSED"; error: string; output: string; jobNamespace: string; jobName: string; checkRound?: string };
+  "specs.KubernetesManifestGroupSpec": { compressedData?: string; data: string; mode: "UNKNOWN" | "FULL" | "ONE_TIME" };
   "specs.KubernetesNodeAuditResultSpec": { deletedNodes: string[] };
-  "specs.KubernetesStatusSpec": {
-    nodes: Schemas["specs.KubernetesStatusSpec.NodeStatus"][];
-    staticPods: Schemas["specs.KubernetesStatusSpec.NodeStaticPods"][];
-  };
-  "specs.KubernetesStatusSpec.NodeStaticPods": {
-    nodename: string;
-    staticPods: Schemas["specs.KubernetesStatusSpec.StaticPodStatus"][];
-  };
-  "specs.KubernetesStatusSpec.NodeStatus": {
-    nodename: string;
-    kubeletVersion: string;
-    ready: boolean;
-    skipAudit: boolean;
-    failureDomain: string;
-    pressure: string[];
-  };
+  "specs.KubernetesStatusSpec": { nodes: Schemas["specs.KubernetesStatusSpec.NodeStatus"][]; staticPods: Schemas["specs.KubernetesStatusSpec.NodeStaticPods"][] };
+  "specs.KubernetesStatusSpec.NodeStaticPods": { nodename: string; staticPods: Schemas["specs.KubernetesStatusSpec.StaticPodStatus"][] };
+  "specs.KubernetesStatusSpec.NodeStatus": { nodename: string; kubeletVersion: string; ready: boolean; skipAudit: boolean; failureDomain: string; pressure: string[] };
   "specs.KubernetesStatusSpec.StaticPodStatus": { app: string; version: string; ready: boolean };
-  "specs.KubernetesUpgradeManifestStatusSpec": {
-    outOfSync: number;
-    lastFatalError: string;
-    comparedAt?: string;
-    comparedVersion: string;
-    syncedVersion: string;
-    addons: string[];
-    disabledAddons: string[];
-  };
-  "specs.KubernetesUpgradeStatusSpec": {
-    phase: "Unknown" | "Upgrading" | "Done" | "Failed" | "Reverting";
-    error: string;
-    step: string;
-    status: string;
-    lastUpgradeVersion: string;
-    upgradeVersions: string[];
-    currentUpgradeVersion: string;
-  };
-  "specs.KubernetesUsageSpec": {
-    cpu?: Schemas["specs.KubernetesUsageSpec.Quantity"];
-    mem?: Schemas["specs.KubernetesUsageSpec.Quantity"];
-    storage?: Schemas["specs.KubernetesUsageSpec.Quantity"];
-    pods?: Schemas["specs.KubernetesUsageSpec.Pod"];
-  };
+  "specs.KubernetesUpgradeManifestStatusSpec": { outOfSync: number; lastFatalError: string; comparedAt?: string; comparedVersion: string; syncedVersion: string; addons: string[]; disabledAddons: string[] };
+  "specs.KubernetesUpgradeStatusSpec": { phase: "Unknown" | "Upgrading" | "Done" | "Failed" | "Reverting"; error: string; step: string; status: string; lastUpgradeVersion: string; upgradeVersions: string[]; currentUpgradeVersion: string };
+  "specs.KubernetesUsageSpec": { cpu?: Schemas["specs.KubernetesUsageSpec.Quantity"]; mem?: Schemas["specs.KubernetesUsageSpec.Quantity"]; storage?: Schemas["specs.KubernetesUsageSpec.Quantity"]; pods?: Schemas["specs.KubernetesUsageSpec.Pod"] };
   "specs.KubernetesUsageSpec.Pod": { count: number; capacity: number };
   "specs.KubernetesUsageSpec.Quantity": { requests: number; limits: number; capacity: number };
   "specs.KubernetesVersionSpec": { version: string };
-  "specs.LabelsCompletionSpec": {
-    items: Record<string, Schemas["specs.LabelsCompletionSpec.Values"]>;
-  };
+  "specs.LabelsCompletionSpec": { items: Record<string, Schemas["specs.LabelsCompletionSpec.Values"]> };
   "specs.LabelsCompletionSpec.Values": { items: string[] };
-  "specs.LinkStatusSpec": {
-    nodeSubnet: string;
-    nodePublicKey: string;
-    virtualAddrport: string;
-    linkId: string;
-  };
-  "specs.LoadBalancerConfigSpec": {
-    bindPort: string;
-    endpoints: string[];
-    siderolinkEndpoint: string;
-  };
+  "specs.LinkStatusSpec": { nodeSubnet: string; nodePublicKey: string; virtualAddrport: string; linkId: string };
+  "specs.LoadBalancerConfigSpec": { bindPort: string; endpoints: string[]; siderolinkEndpoint: string };
   "specs.LoadBalancerStatusSpec": { healthy: boolean; stopped: boolean };
-  "specs.MachineClassSpec": {
-    matchLabels: string[];
-    autoProvision?: Schemas["specs.MachineClassSpec.Provision"];
-  };
-  "specs.MachineClassSpec.Provision": {
-    providerId: string;
-    kernelArgs: string[];
-    metaValues: Schemas["specs.MetaValue"][];
-    providerData: string;
-    grpcTunnel: "UNSET" | "ENABLED" | "DISABLED";
-  };
+  "specs.MachineClassSpec": { matchLabels: string[]; autoProvision?: Schemas["specs.MachineClassSpec.Provision"] };
+  "specs.MachineClassSpec.Provision": { providerId: string; kernelArgs: string[]; metaValues: Schemas["specs.MetaValue"][]; providerData: string; grpcTunnel: "UNSET" | "ENABLED" | "DISABLED" };
   "specs.MachineConfigDiffSpec": { diff: string; compressedDiff?: string };
   "specs.MachineConfigExtractionStatusSpec": { initialized: boolean; error: string };
-  "specs.MachineConfigGenOptionsSpec": {
-    installImage?: Schemas["specs.MachineConfigGenOptionsSpec.InstallImage"];
-  };
-  "specs.MachineConfigGenOptionsSpec.InstallImage": {
-    talosVersion: string;
-    schematicId: string;
-    schematicInitialized: boolean;
-    schematicInvalid: boolean;
-    platform: string;
-    securityState?: Schemas["specs.SecurityState"];
-    imageFactoryHost: string;
-  };
+  "specs.MachineConfigGenOptionsSpec": { installImage?: Schemas["specs.MachineConfigGenOptionsSpec.InstallImage"] };
+  "specs.MachineConfigGenOptionsSpec.InstallImage": { talosVersion: string; schematicId: string; schematicInitialized: boolean; schematicInvalid: boolean; platform: string; securityState?: Schemas["specs.SecurityState"]; imageFactoryHost: string };
   "specs.MachineExtensionsSpec": { extensions: string[] };
-  "specs.MachineExtensionsStatusSpec": {
-    extensions: Schemas["specs.MachineExtensionsStatusSpec.Item"][];
-    talosVersion: string;
-  };
-  "specs.MachineExtensionsStatusSpec.Item": {
-    name: string;
-    immutable: boolean;
-    phase: "Installed" | "Installing" | "Removing";
-  };
+  "specs.MachineExtensionsStatusSpec": { extensions: Schemas["specs.MachineExtensionsStatusSpec.Item"][]; talosVersion: string };
+  "specs.MachineExtensionsStatusSpec.Item": { name: string; immutable: boolean; phase: "Installed" | "Installing" | "Removing" };
   "specs.MachineInstallDiskConfigSpec": { diskSelector: string; disk: string };
-  "specs.MachineInstallDiskStatusSpec": {
-    disk: string;
-    disks: Schemas["specs.MachineInstallDiskStatusSpec.Disk"][];
-    message: string;
-    selectionHash: string;
-    choice?: Schemas["batuta.InstallDiskChoice"];
-    disksWhenFree: Schemas["specs.MachineStatusSpec.HardwareStatus.BlockDevice"][];
-    dataDiskIds: string[];
-    systemDiskId: string;
-  };
-  "specs.MachineInstallDiskStatusSpec.Disk": {
-    devPath: string;
-    selectable: boolean;
-    skipReason: string;
-    members: string[];
-  };
+  "specs.MachineInstallDiskStatusSpec": { disk: string; disks: Schemas["specs.MachineInstallDiskStatusSpec.Disk"][]; message: string; selectionHash: string; choice?: Schemas["batuta.InstallDiskChoice"]; disksWhenFree: Schemas["specs.MachineStatusSpec.HardwareStatus.BlockDevice"][]; dataDiskIds: string[]; systemDiskId: string };
+  "specs.MachineInstallDiskStatusSpec.Disk": { devPath: string; selectable: boolean; skipReason: string; members: string[] };
   "specs.MachineLabelsSpec": Record<string, never>;
-  "specs.MachinePendingUpdatesSpec": {
-    upgrade?: Schemas["specs.MachinePendingUpdatesSpec.Upgrade"];
-    configDiff: string;
-    compressedConfigDiff?: string;
-  };
-  "specs.MachinePendingUpdatesSpec.Upgrade": {
-    fromSchematic: string;
-    toSchematic: string;
-    fromVersion: string;
-    toVersion: string;
-  };
+  "specs.MachinePendingUpdatesSpec": { upgrade?: Schemas["specs.MachinePendingUpdatesSpec.Upgrade"]; configDiff: string; compressedConfigDiff?: string };
+  "specs.MachinePendingUpdatesSpec.Upgrade": { fromSchematic: string; toSchematic: string; fromVersion: string; toVersion: string };
   "specs.MachineRegistrationSpec": Record<string, never>;
-  "specs.MachineRequestSetSpec": {
-    providerId: string;
-    machineCount: number;
-    talosVersion: string;
-    extensions: string[];
-    kernelArgs: string[];
-    metaValues: Schemas["specs.MetaValue"][];
-    providerData: string;
-    grpcTunnel: "UNSET" | "ENABLED" | "DISABLED";
-  };
+  "specs.MachineRequestSetSpec": { providerId: string; machineCount: number; talosVersion: string; extensions: string[]; kernelArgs: string[]; metaValues: Schemas["specs.MetaValue"][]; providerData: string; grpcTunnel: "UNSET" | "ENABLED" | "DISABLED" };
   "specs.MachineRequestSetStatusSpec": Record<string, never>;
-  "specs.MachineRequestSpec": {
-    talosVersion: string;
-    overlay?: Schemas["specs.Overlay"];
-    extensions: string[];
-    kernelArgs: string[];
-    metaValues: Schemas["specs.MetaValue"][];
-    providerData: string;
-    grpcTunnel: "UNSET" | "ENABLED" | "DISABLED";
-  };
-  "specs.MachineRequestStatusSpec": {
-    id: string;
-    stage: "UNKNOWN" | "PROVISIONING" | "PROVISIONED" | "FAILED";
-    error: string;
-    status: string;
-  };
-  "specs.MachineSetConfigStatusSpec": {
-    configUpdatesAllowed: boolean;
-    shouldResetGraceful: boolean;
-    updateStrategy: "Unset" | "Rolling";
-    updateStrategyConfig?: Schemas["specs.MachineSetSpec.UpdateStrategyConfig"];
-  };
+  "specs.MachineRequestSpec": { talosVersion: string; overlay?: Schemas["specs.Overlay"]; extensions: string[]; kernelArgs: string[]; metaValues: Schemas["specs.MetaValue"][]; providerData: string; grpcTunnel: "UNSET" | "ENABLED" | "DISABLED" };
+  "specs.MachineRequestStatusSpec": { id: string; stage: "UNKNOWN" | "PROVISIONING" | "PROVISIONED" | "FAILED"; error: string; status: string };
+  "specs.MachineSetConfigStatusSpec": { configUpdatesAllowed: boolean; shouldResetGraceful: boolean; updateStrategy: "Unset" | "Rolling"; updateStrategyConfig?: Schemas["specs.MachineSetSpec.UpdateStrategyConfig"] };
   "specs.MachineSetNodeSpec": Record<string, never>;
-  "specs.MachineSetSpec": {
-    updateStrategy: "Unset" | "Rolling";
-    machineClass?: Schemas["specs.MachineSetSpec.MachineAllocation"];
-    bootstrapSpec?: Schemas["specs.MachineSetSpec.BootstrapSpec"];
-    deleteStrategy: "Unset" | "Rolling";
-    updateStrategyConfig?: Schemas["specs.MachineSetSpec.UpdateStrategyConfig"];
-    deleteStrategyConfig?: Schemas["specs.MachineSetSpec.UpdateStrategyConfig"];
-    machineAllocation?: Schemas["specs.MachineSetSpec.MachineAllocation"];
-    upgradeStrategy: "Unset" | "Rolling";
-    upgradeStrategyConfig?: Schemas["specs.MachineSetSpec.UpdateStrategyConfig"];
-  };
+  "specs.MachineSetSpec": { updateStrategy: "Unset" | "Rolling"; machineClass?: Schemas["specs.MachineSetSpec.MachineAllocation"]; bootstrapSpec?: Schemas["specs.MachineSetSpec.BootstrapSpec"]; deleteStrategy: "Unset" | "Rolling"; updateStrategyConfig?: Schemas["specs.MachineSetSpec.UpdateStrategyConfig"]; deleteStrategyConfig?: Schemas["specs.MachineSetSpec.UpdateStrategyConfig"]; machineAllocation?: Schemas["specs.MachineSetSpec.MachineAllocation"]; upgradeStrategy: "Unset" | "Rolling"; upgradeStrategyConfig?: Schemas["specs.MachineSetSpec.UpdateStrategyConfig"] };
   "specs.MachineSetSpec.BootstrapSpec": { clusterUuid: string; snapshot: string };
-  "specs.MachineSetSpec.MachineAllocation": {
-    name: string;
-    machineCount: number;
-    allocationType: "Static" | "Unlimited";
-  };
+  "specs.MachineSetSpec.MachineAllocation": { name: string; machineCount: number; allocationType: "Static" | "Unlimited" };
   "specs.MachineSetSpec.RollingUpdateStrategyConfig": { maxParallelism: number };
-  "specs.MachineSetSpec.UpdateStrategyConfig": {
-    rolling?: Schemas["specs.MachineSetSpec.RollingUpdateStrategyConfig"];
-  };
-  "specs.MachineSetStatusSpec": {
-    phase:
-      | "Unknown"
-      | "ScalingUp"
-      | "ScalingDown"
-      | "Running"
-      | "Destroying"
-      | "Failed"
-      | "Reconfiguring"
-      | "Upgrading";
-    ready: boolean;
-    error: string;
-    machines?: Schemas["specs.Machines"];
-    configHash: string;
-    machineAllocation?: Schemas["specs.MachineSetSpec.MachineAllocation"];
-    lockedUpdates: number;
-  };
+  "specs.MachineSetSpec.UpdateStrategyConfig": { rolling?: Schemas["specs.MachineSetSpec.RollingUpdateStrategyConfig"] };
+  "specs.MachineSetStatusSpec": { phase: "Unknown" | "ScalingUp" | "ScalingDown" | "Running" | "Destroying" | "Failed" | "Reconfiguring" | "Upgrading"; ready: boolean; error: string; machines?: Schemas["specs.Machines"]; configHash: string; machineAllocation?: Schemas["specs.MachineSetSpec.MachineAllocation"]; lockedUpdates: number };
   "specs.MachineSpec": { managementAddress: string; connected: boolean; useGrpcTunnel: boolean };
-  "specs.MachineStatusLinkSpec": {
-    messageStatus?: Schemas["specs.MachineStatusSpec"];
-    siderolinkCounter?: Schemas["specs.SiderolinkCounterSpec"];
-    machineCreatedAt: string;
-    tearingDown: boolean;
-    snapshot?: Schemas["specs.MachineStatusSnapshotSpec"];
-  };
-  "specs.MachineStatusMetricsSpec": {
-    registeredMachinesCount: number;
-    connectedMachinesCount: number;
-    allocatedMachinesCount: number;
-    pendingMachinesCount: number;
-    platforms: Record<string, number>;
-    secureBootStatus: Record<string, number>;
-    ukiStatus: Record<string, number>;
-    registeredMachinesLimit: number;
-    registrationLimitReached: boolean;
-    invalidSchematicMachinesCount: number;
-    approachingTalosVersionEndOfSupportMachinesCount: number;
-    talosVersionEndOfSupportMachinesCount: number;
-    coresCount: string;
-  };
-  "specs.MachineStatusSnapshotSpec": {
-    machineStatus?: Schemas["machine.MachineStatusEvent"];
-    powerStage: "POWER_STAGE_NONE" | "POWER_STAGE_POWERED_OFF" | "POWER_STAGE_POWERING_ON";
-    bootId: string;
-  };
-  "specs.MachineStatusSpec": {
-    talosVersion: string;
-    hardware?: Schemas["specs.MachineStatusSpec.HardwareStatus"];
-    network?: Schemas["specs.MachineStatusSpec.NetworkStatus"];
-    lastError: string;
-    managementAddress: string;
-    connected: boolean;
-    maintenance: boolean;
-    cluster: string;
-    role: "NONE" | "CONTROL_PLANE" | "WORKER";
-    platformMetadata?: Schemas["specs.MachineStatusSpec.PlatformMetadata"];
-    imageLabels: Record<string, string>;
-    schematic?: Schemas["specs.MachineStatusSpec.Schematic"];
-    initialTalosVersion: string;
-    diagnostics: Schemas["specs.MachineStatusSpec.Diagnostic"][];
-    powerState:
-      | "POWER_STATE_UNKNOWN"
-      | "POWER_STATE_UNSUPPORTED"
-      | "POWER_STATE_ON"
-      | "POWER_STATE_OFF";
-    securityState?: Schemas["specs.SecurityState"];
-    kernelCmdline: string;
-    talosVersionName: string;
-    platformLabels?: Schemas["batuta.PlatformLabels"];
-  };
+  "specs.MachineStatusLinkSpec": { messageStatus?: Schemas["specs.MachineStatusSpec"]; siderolinkCounter?: Schemas["specs.SiderolinkCounterSpec"]; machineCreatedAt: string; tearingDown: boolean; snapshot?: Schemas["specs.MachineStatusSnapshotSpec"] };
+  "specs.MachineStatusMetricsSpec": { registeredMachinesCount: number; connectedMachinesCount: number; allocatedMachinesCount: number; pendingMachinesCount: number; platforms: Record<string, number>; secureBootStatus: Record<string, number>; ukiStatus: Record<string, number>; registeredMachinesLimit: number; registrationLimitReached: boolean; invalidSchematicMachinesCount: number; approachingTalosVersionEndOfSupportMachinesCount: number; talosVersionEndOfSupportMachinesCount: number; coresCount: string };
+  "specs.MachineStatusSnapshotSpec": { machineStatus?: Schemas["machine.MachineStatusEvent"]; powerStage: "POWER_STAGE_NONE" | "POWER_STAGE_POWERED_OFF" | "POWER_STAGE_POWERING_ON"; bootId: string };
+  "specs.MachineStatusSpec": { talosVersion: string; hardware?: Schemas["specs.MachineStatusSpec.HardwareStatus"]; network?: Schemas["specs.MachineStatusSpec.NetworkStatus"]; lastError: string; managementAddress: string; connected: boolean; maintenance: boolean; cluster: string; role: "NONE" | "CONTROL_PLANE" | "WORKER"; platformMetadata?: Schemas["specs.MachineStatusSpec.PlatformMetadata"]; imageLabels: Record<string, string>; schematic?: Schemas["specs.MachineStatusSpec.Schematic"]; initialTalosVersion: string; diagnostics: Schemas["specs.MachineStatusSpec.Diagnostic"][]; powerState: "POWER_STATE_UNKNOWN" | "POWER_STATE_UNSUPPORTED" | "POWER_STATE_ON" | "POWER_STATE_OFF"; securityState?: Schemas["specs.SecurityState"]; kernelCmdline: string; talosVersionName: string; platformLabels?: Schemas["batuta.PlatformLabels"] };
   "specs.MachineStatusSpec.Diagnostic": { id: string; message: string; details: string[] };
-  "specs.MachineStatusSpec.HardwareStatus": {
-    processors: Schemas["specs.MachineStatusSpec.HardwareStatus.Processor"][];
-    memoryModules: Schemas["specs.MachineStatusSpec.HardwareStatus.MemoryModule"][];
-    blockdevices: Schemas["specs.MachineStatusSpec.HardwareStatus.BlockDevice"][];
-    arch: string;
-  };
-  "specs.MachineStatusSpec.HardwareStatus.BlockDevice": {
-    size: string;
-    model: string;
-    linuxName: string;
-    name: string;
-    serial: string;
-    uuid: string;
-    wwid: string;
-    type: string;
-    busPath: string;
-    systemDisk: boolean;
-    readonly: boolean;
-    transport: string;
-    devPath: string;
-    ioSize: string;
-    sectorSize: string;
-    modalias: string;
-    subSystem: string;
-    rotational: boolean;
-    cdrom: boolean;
-    prettySize: string;
-    secondaryDisks: string[];
-    symlinks: string[];
-    firmwareVersion: string;
-    content?: Schemas["batuta.DiskContent"];
-  };
+  "specs.MachineStatusSpec.HardwareStatus": { processors: Schemas["specs.MachineStatusSpec.HardwareStatus.Processor"][]; memoryModules: Schemas["specs.MachineStatusSpec.HardwareStatus.MemoryModule"][]; blockdevices: Schemas["specs.MachineStatusSpec.HardwareStatus.BlockDevice"][]; arch: string };
+  "specs.MachineStatusSpec.HardwareStatus.BlockDevice": { size: string; model: string; linuxName: string; name: string; serial: string; uuid: string; wwid: string; type: string; busPath: string; systemDisk: boolean; readonly: boolean; transport: string; devPath: string; ioSize: string; sectorSize: string; modalias: string; subSystem: string; rotational: boolean; cdrom: boolean; prettySize: string; secondaryDisks: string[]; symlinks: string[]; firmwareVersion: string; content?: Schemas["batuta.DiskContent"] };
   "specs.MachineStatusSpec.HardwareStatus.MemoryModule": { sizeMb: number; description: string };
-  "specs.MachineStatusSpec.HardwareStatus.Processor": {
-    coreCount: number;
-    threadCount: number;
-    frequency: number;
-    description: string;
-    manufacturer: string;
-  };
-  "specs.MachineStatusSpec.NetworkStatus": {
-    hostname: string;
-    domainname: string;
-    addresses: string[];
-    defaultGateways: string[];
-    networkLinks: Schemas["specs.MachineStatusSpec.NetworkStatus.NetworkLinkStatus"][];
-  };
-  "specs.MachineStatusSpec.NetworkStatus.NetworkLinkStatus": {
-    linuxName: string;
-    hardwareAddress: string;
-    speedMbps: number;
-    linkUp: boolean;
-    description: string;
-  };
-  "specs.MachineStatusSpec.PlatformMetadata": {
-    platform: string;
-    hostname: string;
-    region: string;
-    zone: string;
-    instanceType: string;
-    instanceId: string;
-    providerId: string;
-    spot: boolean;
-    tags: Record<string, string>;
-  };
-  "specs.MachineStatusSpec.Schematic": {
-    invalid: boolean;
-    extensions: string[];
-    initialSchematic: string;
-    kernelArgs: string[];
-    fullId: string;
-    inAgentMode: boolean;
-    raw: string;
-    initialState?: Schemas["specs.MachineStatusSpec.Schematic.InitialState"];
-  };
+  "specs.MachineStatusSpec.HardwareStatus.Processor": { coreCount: number; threadCount: number; frequency: number; description: string; manufacturer: string };
+  "specs.MachineStatusSpec.NetworkStatus": { hostname: string; domainname: string; addresses: string[]; defaultGateways: string[]; networkLinks: Schemas["specs.MachineStatusSpec.NetworkStatus.NetworkLinkStatus"][] };
+  "specs.MachineStatusSpec.NetworkStatus.NetworkLinkStatus": { linuxName: string; hardwareAddress: string; speedMbps: number; linkUp: boolean; description: string };
+  "specs.MachineStatusSpec.PlatformMetadata": { platform: string; hostname: string; region: string; zone: string; instanceType: string; instanceId: string; providerId: string; spot: boolean; tags: Record<string, string> };
+  "specs.MachineStatusSpec.Schematic": { invalid: boolean; extensions: string[]; initialSchematic: string; kernelArgs: string[]; fullId: string; inAgentMode: boolean; raw: string; initialState?: Schemas["specs.MachineStatusSpec.Schematic.InitialState"] };
   "specs.MachineStatusSpec.Schematic.InitialState": { extensions: string[] };
-  "specs.MachineUpgradeStatusSpec": {
-    schematicId: string;
-    talosVersion: string;
-    currentSchematicId: string;
-    currentTalosVersion: string;
-    phase: "Unknown" | "Pending" | "Upgrading" | "UpToDate";
-    status: string;
-    error: string;
-    isMaintenance: boolean;
-  };
+  "specs.MachineUpgradeStatusSpec": { schematicId: string; talosVersion: string; currentSchematicId: string; currentTalosVersion: string; phase: "Unknown" | "Pending" | "Upgrading" | "UpToDate"; status: string; error: string; isMaintenance: boolean };
   "specs.Machines": { total: number; healthy: number; connected: number; requested: number };
-  "specs.MaintenanceConfigStatusSpec": {
-    publicKeyAtLastApply: string;
-    lastAppliedConfigHash: string;
-  };
+  "specs.MaintenanceConfigStatusSpec": { publicKeyAtLastApply: string; lastAppliedConfigHash: string };
   "specs.MetaValue": { key: number; value: string };
   "specs.NodeForceDestroyRequestSpec": Record<string, never>;
-  "specs.NodeUniqueTokenStatusSpec": {
-    state: "UNKNOWN" | "PERSISTENT" | "EPHEMERAL" | "NONE" | "UNSUPPORTED";
-    boot?: string;
-  };
+  "specs.NodeUniqueTokenStatusSpec": { state: "UNKNOWN" | "PERSISTENT" | "EPHEMERAL" | "NONE" | "UNSUPPORTED"; boot?: string };
   "specs.NotificationSpec": { title: string; body: string; type: "INFO" | "WARNING" | "ERROR" };
-  "specs.OfficeHoursConfig": {
-    summary: string;
-    description: string;
-    dtstartTzid: string;
-    dtendTzid: string;
-    dtstartUtc: string;
-    dtendUtc: string;
-    rrule: string;
-    meetUrl: string;
-  };
-  "specs.OngoingTaskSpec": {
-    title: string;
-    talosUpgrade?: Schemas["specs.TalosUpgradeStatusSpec"];
-    kubernetesUpgrade?: Schemas["specs.KubernetesUpgradeStatusSpec"];
-    destroy?: Schemas["specs.DestroyStatusSpec"];
-    machineUpgrade?: Schemas["specs.MachineUpgradeStatusSpec"];
-    secretsRotation?: Schemas["specs.ClusterSecretsRotationStatusSpec"];
-    resourceId: string;
-  };
+  "specs.OfficeHoursConfig": { summary: string; description: string; dtstartTzid: string; dtendTzid: string; dtstartUtc: string; dtendUtc: string; rrule: string; meetUrl: string };
+  "specs.OngoingTaskSpec": { title: string; talosUpgrade?: Schemas["specs.TalosUpgradeStatusSpec"]; kubernetesUpgrade?: Schemas["specs.KubernetesUpgradeStatusSpec"]; destroy?: Schemas["specs.DestroyStatusSpec"]; machineUpgrade?: Schemas["specs.MachineUpgradeStatusSpec"]; secretsRotation?: Schemas["specs.ClusterSecretsRotationStatusSpec"]; resourceId: string };
   "specs.Overlay": { name: string; image: string };
   "specs.PendingMachineStatusSpec": { token: string; talosInstalled: boolean };
-  "specs.PermissionsSpec": {
-    canReadClusters: boolean;
-    canCreateClusters: boolean;
-    canManageUsers: boolean;
-    canReadMachines: boolean;
-    canRemoveMachines: boolean;
-    canReadMachineLogs: boolean;
-    canReadMachineConfigPatches: boolean;
-    canManageMachineConfigPatches: boolean;
-    canManageBackupStore: boolean;
-    canAccessMaintenanceNodes: boolean;
-    canReadAuditLog: boolean;
-    canReadJoinTokens: boolean;
-    canManageJoinTokens: boolean;
-    canReadInstallationMedia: boolean;
-    canManageInstallationMedia: boolean;
-  };
-  "specs.PlatformConfigSpec": {
-    label: string;
-    description: string;
-    architectures: ("UNKNOWN_ARCH" | "AMD64" | "ARM64")[];
-    documentation: string;
-    diskImageSuffix: string;
-    bootMethods: ("UNKNOWN_BOOT" | "DISK_IMAGE" | "ISO" | "PXE")[];
-    minVersion: string;
-    secureBootSupported: boolean;
-  };
+  "specs.PermissionsSpec": { canReadClusters: boolean; canCreateClusters: boolean; canManageUsers: boolean; canReadMachines: boolean; canRemoveMachines: boolean; canReadMachineLogs: boolean; canReadMachineConfigPatches: boolean; canManageMachineConfigPatches: boolean; canManageBackupStore: boolean; canAccessMaintenanceNodes: boolean; canReadAuditLog: boolean; canReadJoinTokens: boolean; canManageJoinTokens: boolean; canReadInstallationMedia: boolean; canManageInstallationMedia: boolean };
+  "specs.PlatformConfigSpec": { label: string; description: string; architectures: ("UNKNOWN_ARCH" | "AMD64" | "ARM64")[]; documentation: string; diskImageSuffix: string; bootMethods: ("UNKNOWN_BOOT" | "DISK_IMAGE" | "ISO" | "PXE")[]; minVersion: string; secureBootSupported: boolean };
   "specs.PosthogSettings": { apiKey: string; apiHost: string };
   "specs.ProviderJoinConfigSpec": { config?: Schemas["specs.JoinConfig"]; joinToken: string };
   "specs.PublicKeyLastActiveSpec": { lastUsed?: string };
-  "specs.PublicKeySpec": {
-    publicKey: string;
-    scopes: string[];
-    expiration?: string;
-    confirmed: boolean;
-    identity?: Schemas["specs.Identity"];
-    role: string;
-    type: "UNKNOWN" | "PGP" | "PLAIN";
-    bearer?: Schemas["batuta.BearerToken"];
-  };
-  "specs.QuirksSpec": {
-    supportsUnifiedInstaller: boolean;
-    supportsFactoryTalosctl: boolean;
-    supportsEmbeddedConfig: boolean;
-  };
+  "specs.PublicKeySpec": { publicKey: string; scopes: string[]; expiration?: string; confirmed: boolean; identity?: Schemas["specs.Identity"]; role: string; type: "UNKNOWN" | "PGP" | "PLAIN"; bearer?: Schemas["batuta.BearerToken"] };
+  "specs.QuirksSpec": { supportsUnifiedInstaller: boolean; supportsFactoryTalosctl: boolean; supportsEmbeddedConfig: boolean };
   "specs.RedactedClusterMachineConfigSpec": { data: string; compressedData?: string };
   "specs.RotateKubernetesCASpec": Record<string, never>;
   "specs.RotateTalosCASpec": Record<string, never>;
   "specs.SAMLAssertionSpec": { data: string; email: string; used: boolean };
-  "specs.SAMLLabelRuleSpec": {
-    matchLabels: string[];
-    assignRoleOnRegistration: string;
-    assignRole: string;
-    updateOnEachLogin: boolean;
-  };
-  "specs.SBCConfigSpec": {
-    label: string;
-    overlayName: string;
-    overlayImage: string;
-    documentation: string;
-    minVersion: string;
-  };
-  "specs.SchematicConfigurationSpec": {
-    schematicId: string;
-    talosVersion: string;
-    settingsHash?: string;
-    inputsHash?: string;
-    originalId?: string;
-    earlier: Schemas["batuta.EarlierSchematic"][];
-  };
-  "specs.SecurityState": {
-    secureBoot: boolean;
-    bootedWithUki: boolean;
-    fipsState: "FIPS_STATE_DISABLED" | "FIPS_STATE_ENABLED" | "FIPS_STATE_STRICT";
-  };
-  "specs.ServiceAccountStatusSpec": {
-    role: string;
-    publicKeys: Schemas["specs.ServiceAccountStatusSpec.PgpPublicKey"][];
-    expiration?: string;
-  };
-  "specs.ServiceAccountStatusSpec.PgpPublicKey": {
-    id: string;
-    armored: string;
-    expiration?: string;
-    created?: string;
-    lastUsed?: string;
-  };
-  "specs.SiderolinkAPIConfigSpec": {
-    machineApiAdvertisedUrl: string;
-    wireguardAdvertisedEndpoint: string;
-    enforceGrpcTunnel: boolean;
-    eventsPort: number;
-    logsPort: number;
-    formerJoinUrls: string[];
-    servedJoinUrls: string[];
-  };
+  "specs.SAMLLabelRuleSpec": { matchLabels: string[]; assignRoleOnRegistration: string; assignRole: string; updateOnEachLogin: boolean };
+  "specs.SBCConfigSpec": { label: string; overlayName: string; overlayImage: string; documentation: string; minVersion: string };
+  "specs.SchematicConfigurationSpec": { schematicId: string; talosVersion: string; settingsHash?: string; inputsHash?: string; originalId?: string; earlier: Schemas["batuta.EarlierSchematic"][] };
+  "specs.SecurityState": { secureBoot: boolean; bootedWithUki: boolean; fipsState: "FIPS_STATE_DISABLED" | "FIPS_STATE_ENABLED" | "FIPS_STATE_STRICT" };
+  "specs.ServiceAccountStatusSpec": { role: string; publicKeys: Schemas["specs.ServiceAccountStatusSpec.PgpPublicKey"][]; expiration?: string };
+  "specs.ServiceAccountStatusSpec.PgpPublicKey": { id: string; armored: string; expiration?: string; created?: string; lastUsed?: string };
+  "specs.SiderolinkAPIConfigSpec": { machineApiAdvertisedUrl: string; wireguardAdvertisedEndpoint: string; enforceGrpcTunnel: boolean; eventsPort: number; logsPort: number; formerJoinUrls: string[]; servedJoinUrls: string[] };
   "specs.SiderolinkCounterSpec": { bytesReceived: string; bytesSent: string; lastAlive?: string };
-  "specs.SiderolinkSpec": {
-    nodeSubnet: string;
-    nodePublicKey: string;
-    lastEndpoint: string;
-    connected: boolean;
-    virtualAddrport: string;
-    remoteAddr: string;
-    nodeUniqueToken: string;
-    claimants: Schemas["batuta.Claimant"][];
-  };
+  "specs.SiderolinkSpec": { nodeSubnet: string; nodePublicKey: string; lastEndpoint: string; connected: boolean; virtualAddrport: string; remoteAddr: string; nodeUniqueToken: string; claimants: Schemas["batuta.Claimant"][] };
   "specs.StripeSettings": { enabled: boolean; minCommit: number };
-  "specs.SupportSpec": {
-    supportEnabled: boolean;
-    officeHours?: Schemas["specs.OfficeHoursConfig"];
-  };
-  "specs.SysVersionSpec": {
-    backendVersion: string;
-    instanceName: string;
-    backendApiVersion: number;
-  };
+  "specs.SupportSpec": { supportEnabled: boolean; officeHours?: Schemas["specs.OfficeHoursConfig"] };
+  "specs.SysVersionSpec": { backendVersion: string; instanceName: string; backendApiVersion: number };
   "specs.TalosExtensionsSpec": { items: Schemas["specs.TalosExtensionsSpec.Info"][] };
-  "specs.TalosExtensionsSpec.Info": {
-    name: string;
-    author: string;
-    version: string;
-    description: string;
-    ref: string;
-    digest: string;
-  };
-  "specs.TalosUpgradeStatusSpec": {
-    phase: "Unknown" | "Upgrading" | "Done" | "Failed" | "Reverting" | "UpdatingMachineSchematics";
-    error: string;
-    step: string;
-    status: string;
-    lastUpgradeVersion: string;
-    currentUpgradeVersion: string;
-    upgradeVersions: string[];
-  };
-  "specs.TalosVersionSpec": {
-    version: string;
-    compatibleKubernetesVersions: string[];
-    deprecated: boolean;
-    upgradableTalosVersions: string[];
-    unsupported: boolean;
-    imageFactoryUrl: string;
-    isEnterprise: boolean;
-    notice: string;
-    withheldReleases: Record<string, string>;
-  };
-  "specs.UpgradeRolloutSpec": {
-    machineSetsUpgradeQuota: Record<string, number>;
-    admitted: string[];
-    heldBy: string;
-    heldByCode: string;
-    upNext: string[];
-  };
+  "specs.TalosExtensionsSpec.Info": { name: string; author: string; version: string; description: string; ref: string; digest: string };
+  "specs.TalosUpgradeStatusSpec": { phase: "Unknown" | "Upgrading" | "Done" | "Failed" | "Reverting" | "UpdatingMachineSchematics"; error: string; step: string; status: string; lastUpgradeVersion: string; currentUpgradeVersion: string; upgradeVersions: string[] };
+  "specs.TalosVersionSpec": { version: string; compatibleKubernetesVersions: string[]; deprecated: boolean; upgradableTalosVersions: string[]; unsupported: boolean; imageFactoryUrl: string; isEnterprise: boolean; notice: string; withheldReleases: Record<string, string> };
+  "specs.UpgradeRolloutSpec": { machineSetsUpgradeQuota: Record<string, number>; admitted: string[]; heldBy: string; heldByCode: string; upNext: string[] };
   "specs.UserPilotSettings": { appToken: string };
   "specs.UserSpec": { scopes: string[]; role: string };
-  "talos.resource.definitions.block.DeviceSpec": {
-    type: string;
-    major: string;
-    minor: string;
-    partitionName: string;
-    partitionNumber: string;
-    generation: string;
-    devicePath: string;
-    parent: string;
-    secondaries: string[];
-  };
-  "talos.resource.definitions.block.DiscoveredVolumeSpec": {
-    size: string;
-    sectorSize: string;
-    ioSize: string;
-    name: string;
-    uuid: string;
-    label: string;
-    blockSize: number;
-    filesystemBlockSize: number;
-    probedSize: string;
-    partitionUuid: string;
-    partitionType: string;
-    partitionLabel: string;
-    partitionIndex: string;
-    type: string;
-    devicePath: string;
-    parent: string;
-    devPath: string;
-    parentDevPath: string;
-    prettySize: string;
-    offset: string;
-  };
-  "talos.resource.definitions.block.DiskSpec": {
-    size: string;
-    ioSize: string;
-    sectorSize: string;
-    readonly: boolean;
-    model: string;
-    serial: string;
-    modalias: string;
-    wwid: string;
-    busPath: string;
-    subSystem: string;
-    transport: string;
-    rotational: boolean;
-    cdrom: boolean;
-    devPath: string;
-    prettySize: string;
-    secondaryDisks: string[];
-    uuid: string;
-    symlinks: string[];
-    firmwareVersion: string;
-  };
-  "talos.resource.definitions.block.MountSpec": {
-    targetPath: string;
-    selinuxLabel: string;
-    projectQuotaSupport: boolean;
-    parentId: string;
-    fileMode: number;
-    uid: string;
-    gid: string;
-    recursiveRelabel: boolean;
-    bindTarget: string;
-    parameters: Schemas["talos.resource.definitions.block.ParameterSpec"][];
-    secure: boolean;
-    noExec: boolean;
-  };
-  "talos.resource.definitions.block.ParameterSpec": {
-    type:
-      | "FS_PARAMETER_TYPE_STRING_VALUE"
-      | "FS_PARAMETER_TYPE_BOOLEAN_VALUE"
-      | "FS_PARAMETER_TYPE_BINARY_VALUE";
-    name: string;
-    string: string;
-    binary: string;
-  };
-  "talos.resource.definitions.block.SymlinkProvisioningSpec": {
-    symlinkTargetPath: string;
-    force: boolean;
-  };
+  "talos.resource.definitions.block.DeviceSpec": { type: string; major: string; minor: string; partitionName: string; partitionNumber: string; generation: string; devicePath: string; parent: string; secondaries: string[] };
+  "talos.resource.definitions.block.DiscoveredVolumeSpec": { size: string; sectorSize: string; ioSize: string; name: string; uuid: string; label: string; blockSize: number; filesystemBlockSize: number; probedSize: string; partitionUuid: string; partitionType: string; partitionLabel: string; partitionIndex: string; type: string; devicePath: string; parent: string; devPath: string; parentDevPath: string; prettySize: string; offset: string };
+  "talos.resource.definitions.block.DiskSpec": { size: string; ioSize: string; sectorSize: string; readonly: boolean; model: string; serial: string; modalias: string; wwid: string; busPath: string; subSystem: string; transport: string; rotational: boolean; cdrom: boolean; devPath: string; prettySize: string; secondaryDisks: string[]; uuid: string; symlinks: string[]; firmwareVersion: string };
+  "talos.resource.definitions.block.MountSpec": { targetPath: string; selinuxLabel: string; projectQuotaSupport: boolean; parentId: string; fileMode: number; uid: string; gid: string; recursiveRelabel: boolean; bindTarget: string; parameters: Schemas["talos.resource.definitions.block.ParameterSpec"][]; secure: boolean; noExec: boolean };
+  "talos.resource.definitions.block.ParameterSpec": { type: "FS_PARAMETER_TYPE_STRING_VALUE" | "FS_PARAMETER_TYPE_BOOLEAN_VALUE" | "FS_PARAMETER_TYPE_BINARY_VALUE"; name: string; string: string; binary: string };
+  "talos.resource.definitions.block.SymlinkProvisioningSpec": { symlinkTargetPath: string; force: boolean };
   "talos.resource.definitions.block.SystemDiskSpec": { diskId: string; devPath: string };
-  "talos.resource.definitions.block.TPMEncryptionOptionsInfo": {
-    pcRs: string[];
-    pubKeyPcRs: string[];
-  };
-  "talos.resource.definitions.block.VolumeStatusSpec": {
-    phase:
-      | "VOLUME_PHASE_WAITING"
-      | "VOLUME_PHASE_FAILED"
-      | "VOLUME_PHASE_MISSING"
-      | "VOLUME_PHASE_LOCATED"
-      | "VOLUME_PHASE_PROVISIONED"
-      | "VOLUME_PHASE_PREPARED"
-      | "VOLUME_PHASE_READY"
-      | "VOLUME_PHASE_CLOSED";
-    location: string;
-    errorMessage: string;
-    uuid: string;
-    partitionUuid: string;
-    preFailPhase:
-      | "VOLUME_PHASE_WAITING"
-      | "VOLUME_PHASE_FAILED"
-      | "VOLUME_PHASE_MISSING"
-      | "VOLUME_PHASE_LOCATED"
-      | "VOLUME_PHASE_PROVISIONED"
-      | "VOLUME_PHASE_PREPARED"
-      | "VOLUME_PHASE_READY"
-      | "VOLUME_PHASE_CLOSED";
-    parentLocation: string;
-    partitionIndex: string;
-    size: string;
-    filesystem:
-      | "FILESYSTEM_TYPE_NONE"
-      | "FILESYSTEM_TYPE_XFS"
-      | "FILESYSTEM_TYPE_VFAT"
-      | "FILESYSTEM_TYPE_EXT4"
-      | "FILESYSTEM_TYPE_ISO9660"
-      | "FILESYSTEM_TYPE_SWAP"
-      | "FILESYSTEM_TYPE_VIRTIOFS"
-      | "FILESYSTEM_TYPE_BTRFS";
-    mountLocation: string;
-    encryptionProvider: "ENCRYPTION_PROVIDER_NONE" | "ENCRYPTION_PROVIDER_LUKS2";
-    prettySize: string;
-    encryptionFailedSyncs: string[];
-    mountSpec?: Schemas["talos.resource.definitions.block.MountSpec"];
-    type:
-      | "VOLUME_TYPE_PARTITION"
-      | "VOLUME_TYPE_DISK"
-      | "VOLUME_TYPE_TMPFS"
-      | "VOLUME_TYPE_DIRECTORY"
-      | "VOLUME_TYPE_SYMLINK"
-      | "VOLUME_TYPE_OVERLAY"
-      | "VOLUME_TYPE_EXTERNAL";
-    configuredEncryptionKeys: string[];
-    symlinkSpec?: Schemas["talos.resource.definitions.block.SymlinkProvisioningSpec"];
-    parentId: string;
-    encryptionLockedToState: boolean;
-    encryptionSlot: string;
-    tpmEncryptionOptions?: Schemas["talos.resource.definitions.block.TPMEncryptionOptionsInfo"];
-    encryptionAllowDiscards: boolean;
-    trimEnabled: boolean;
-    trimInterval?: string;
-    scrubEnabled: boolean;
-    scrubInterval?: string;
-  };
+  "talos.resource.definitions.block.TPMEncryptionOptionsInfo": { pcRs: string[]; pubKeyPcRs: string[] };
+  "talos.resource.definitions.block.VolumeStatusSpec": { phase: "VOLUME_PHASE_WAITING" | "VOLUME_PHASE_FAILED" | "VOLUME_PHASE_MISSING" | "VOLUME_PHASE_LOCATED" | "VOLUME_PHASE_PROVISIONED" | "VOLUME_PHASE_PREPARED" | "VOLUME_PHASE_READY" | "VOLUME_PHASE_CLOSED"; location: string; errorMessage: string; uuid: string; partitionUuid: string; preFailPhase: "VOLUME_PHASE_WAITING" | "VOLUME_PHASE_FAILED" | "VOLUME_PHASE_MISSING" | "VOLUME_PHASE_LOCATED" | "VOLUME_PHASE_PROVISIONED" | "VOLUME_PHASE_PREPARED" | "VOLUME_PHASE_READY" | "VOLUME_PHASE_CLOSED"; parentLocation: string; partitionIndex: string; size: string; filesystem: "FILESYSTEM_TYPE_NONE" | "FILESYSTEM_TYPE_XFS" | "FILESYSTEM_TYPE_VFAT" | "FILESYSTEM_TYPE_EXT4" | "FILESYSTEM_TYPE_ISO9660" | "FILESYSTEM_TYPE_SWAP" | "FILESYSTEM_TYPE_VIRTIOFS" | "FILESYSTEM_TYPE_BTRFS"; mountLocation: string; encryptionProvider: "ENCRYPTION_PROVIDER_NONE" | "ENCRYPTION_PROVIDER_LUKS2"; prettySize: string; encryptionFailedSyncs: string[]; mountSpec?: Schemas["talos.resource.definitions.block.MountSpec"]; type: "VOLUME_TYPE_PARTITION" | "VOLUME_TYPE_DISK" | "VOLUME_TYPE_TMPFS" | "VOLUME_TYPE_DIRECTORY" | "VOLUME_TYPE_SYMLINK" | "VOLUME_TYPE_OVERLAY" | "VOLUME_TYPE_EXTERNAL"; configuredEncryptionKeys: string[]; symlinkSpec?: Schemas["talos.resource.definitions.block.SymlinkProvisioningSpec"]; parentId: string; encryptionLockedToState: boolean; encryptionSlot: string; tpmEncryptionOptions?: Schemas["talos.resource.definitions.block.TPMEncryptionOptionsInfo"]; encryptionAllowDiscards: boolean; trimEnabled: boolean; trimInterval?: string; scrubEnabled: boolean; scrubInterval?: string };
   "talos.resource.definitions.cluster.ControlPlane": { apiServerPort: string };
   "talos.resource.definitions.cluster.IdentitySpec": { nodeId: string };
   "talos.resource.definitions.cluster.InfoSpec": { clusterId: string; clusterName: string };
-  "talos.resource.definitions.cluster.MemberSpec": {
-    nodeId: string;
-    addresses: Schemas["common.NetIP"][];
-    hostname: string;
-    machineType: "TYPE_UNKNOWN" | "TYPE_INIT" | "TYPE_CONTROL_PLANE" | "TYPE_WORKER";
-    operatingSystem: string;
-    controlPlane?: Schemas["talos.resource.definitions.cluster.ControlPlane"];
-  };
+  "talos.resource.definitions.cluster.MemberSpec": { nodeId: string; addresses: Schemas["common.NetIP"][]; hostname: string; machineType: "TYPE_UNKNOWN" | "TYPE_INIT" | "TYPE_CONTROL_PLANE" | "TYPE_WORKER"; operatingSystem: string; controlPlane?: Schemas["talos.resource.definitions.cluster.ControlPlane"] };
   "talos.resource.definitions.etcd.MemberSpec": { memberId: string };
-  "talos.resource.definitions.hardware.MemoryModuleSpec": {
-    size: number;
-    deviceLocator: string;
-    bankLocator: string;
-    speed: number;
-    manufacturer: string;
-    serialNumber: string;
-    assetTag: string;
-    productName: string;
-  };
-  "talos.resource.definitions.hardware.PCIDeviceSpec": {
-    class: string;
-    subclass: string;
-    vendor: string;
-    product: string;
-    classId: string;
-    subclassId: string;
-    vendorId: string;
-    productId: string;
-    driver: string;
-  };
-  "talos.resource.definitions.hardware.ProcessorSpec": {
-    socket: string;
-    manufacturer: string;
-    productName: string;
-    maxSpeed: number;
-    bootSpeed: number;
-    status: number;
-    serialNumber: string;
-    assetTag: string;
-    partNumber: string;
-    coreCount: number;
-    coreEnabled: number;
-    threadCount: number;
-  };
-  "talos.resource.definitions.hardware.SystemInformationSpec": {
-    manufacturer: string;
-    productName: string;
-    version: string;
-    serialNumber: string;
-    uuid: string;
-    wakeUpType: string;
-    skuNumber: string;
-    biosVersion: string;
-  };
-  "talos.resource.definitions.k8s.KubePrismConfigSpec": {
-    host: string;
-    port: string;
-    endpoints: Schemas["talos.resource.definitions.k8s.KubePrismEndpoint"][];
-  };
+  "talos.resource.definitions.hardware.MemoryModuleSpec": { size: number; deviceLocator: string; bankLocator: string; speed: number; manufacturer: string; serialNumber: string; assetTag: string; productName: string };
+  "talos.resource.definitions.hardware.PCIDeviceSpec": { class: string; subclass: string; vendor: string; product: string; classId: string; subclassId: string; vendorId: string; productId: string; driver: string };
+  "talos.resource.definitions.hardware.ProcessorSpec": { socket: string; manufacturer: string; productName: string; maxSpeed: number; bootSpeed: number; status: number; serialNumber: string; assetTag: string; partNumber: string; coreCount: number; coreEnabled: number; threadCount: number };
+  "talos.resource.definitions.hardware.SystemInformationSpec": { manufacturer: string; productName: string; version: string; serialNumber: string; uuid: string; wakeUpType: string; skuNumber: string; biosVersion: string };
+  "talos.resource.definitions.k8s.KubePrismConfigSpec": { host: string; port: string; endpoints: Schemas["talos.resource.definitions.k8s.KubePrismEndpoint"][] };
   "talos.resource.definitions.k8s.KubePrismEndpoint": { host: string; port: number };
-  "talos.resource.definitions.k8s.NodeStatusSpec": {
-    nodename: string;
-    nodeReady: boolean;
-    unschedulable: boolean;
-    labels: Record<string, string>;
-    annotations: Record<string, string>;
-    podCidRs: Schemas["common.NetIPPrefix"][];
-  };
-  "talos.resource.definitions.k8s.NodenameSpec": {
-    nodename: string;
-    hostnameVersion: string;
-    skipNodeRegistration: boolean;
-  };
-  "talos.resource.definitions.network.AddressSpecSpec": {
-    address?: Schemas["common.NetIPPrefix"];
-    linkName: string;
-    family: "NETHELPERS_FAMILY_UNSPECIFIED" | "FAMILY_INET4" | "FAMILY_INET6";
-    scope: "SCOPE_GLOBAL" | "SCOPE_SITE" | "SCOPE_LINK" | "SCOPE_HOST" | "SCOPE_NOWHERE";
-    flags: number;
-    announceWithArp: boolean;
-    configLayer:
-      | "CONFIG_DEFAULT"
-      | "CONFIG_CMDLINE"
-      | "CONFIG_PLATFORM"
-      | "CONFIG_OPERATOR"
-      | "CONFIG_MACHINE_CONFIGURATION";
-    priority: number;
-  };
-  "talos.resource.definitions.network.AddressStatusSpec": {
-    address?: Schemas["common.NetIPPrefix"];
-    local?: Schemas["common.NetIP"];
-    broadcast?: Schemas["common.NetIP"];
-    anycast?: Schemas["common.NetIP"];
-    multicast?: Schemas["common.NetIP"];
-    linkIndex: number;
-    linkName: string;
-    family: "NETHELPERS_FAMILY_UNSPECIFIED" | "FAMILY_INET4" | "FAMILY_INET6";
-    scope: "SCOPE_GLOBAL" | "SCOPE_SITE" | "SCOPE_LINK" | "SCOPE_HOST" | "SCOPE_NOWHERE";
-    flags: number;
-    priority: number;
-  };
-  "talos.resource.definitions.network.BondMasterSpec": {
-    mode:
-      | "BOND_MODE_ROUNDROBIN"
-      | "BOND_MODE_ACTIVE_BACKUP"
-      | "BOND_MODE_XOR"
-      | "BOND_MODE_BROADCAST"
-      | "BOND_MODE8023_AD"
-      | "BOND_MODE_TLB"
-      | "BOND_MODE_ALB";
-    hashPolicy:
-      | "BOND_XMIT_POLICY_LAYER2"
-      | "BOND_XMIT_POLICY_LAYER34"
-      | "BOND_XMIT_POLICY_LAYER23"
-      | "BOND_XMIT_POLICY_ENCAP23"
-      | "BOND_XMIT_POLICY_ENCAP34";
-    lacpRate: "LACP_RATE_SLOW" | "LACP_RATE_FAST";
-    arpValidate:
-      | "ARP_VALIDATE_NONE"
-      | "ARP_VALIDATE_ACTIVE"
-      | "ARP_VALIDATE_BACKUP"
-      | "ARP_VALIDATE_ALL"
-      | "ARP_VALIDATE_FILTER"
-      | "ARP_VALIDATE_FILTER_ACTIVE"
-      | "ARP_VALIDATE_FILTER_BACKUP";
-    arpAllTargets: "ARP_ALL_TARGETS_ANY" | "ARP_ALL_TARGETS_ALL";
-    primaryIndex: number;
-    primaryReselect:
-      | "PRIMARY_RESELECT_ALWAYS"
-      | "PRIMARY_RESELECT_BETTER"
-      | "PRIMARY_RESELECT_FAILURE";
-    failOverMac: "FAIL_OVER_MAC_NONE" | "FAIL_OVER_MAC_ACTIVE" | "FAIL_OVER_MAC_FOLLOW";
-    adSelect: "AD_SELECT_STABLE" | "AD_SELECT_BANDWIDTH" | "AD_SELECT_COUNT";
-    miiMon: number;
-    upDelay: number;
-    downDelay: number;
-    arpInterval: number;
-    resendIgmp: number;
-    minLinks: number;
-    lpInterval: number;
-    packetsPerSlave: number;
-    numPeerNotif: number;
-    tlbDynamicLb: number;
-    allSlavesActive: number;
-    useCarrier: boolean;
-    adActorSysPrio: number;
-    adUserPortKey: number;
-    peerNotifyDelay: number;
-    arpipTargets: Schemas["common.NetIP"][];
-    nsip6Targets: Schemas["common.NetIP"][];
-    adlacpActive: "ADLACP_ACTIVE_OFF" | "ADLACP_ACTIVE_ON";
-    missedMax: number;
-    primary: string;
-  };
-  "talos.resource.definitions.network.BridgeMasterSpec": {
-    stp?: Schemas["talos.resource.definitions.network.STPSpec"];
-    vlan?: Schemas["talos.resource.definitions.network.BridgeVLANSpec"];
-  };
+  "talos.resource.definitions.k8s.NodeStatusSpec": { nodename: string; nodeReady: boolean; unschedulable: boolean; labels: Record<string, string>; annotations: Record<string, string>; podCidRs: Schemas["common.NetIPPrefix"][] };
+  "talos.resource.definitions.k8s.NodenameSpec": { nodename: string; hostnameVersion: string; skipNodeRegistration: boolean };
+  "talos.resource.definitions.network.AddressSpecSpec": { address?: Schemas["common.NetIPPrefix"]; linkName: string; family: "NETHELPERS_FAMILY_UNSPECIFIED" | "FAMILY_INET4" | "FAMILY_INET6"; scope: "SCOPE_GLOBAL" | "SCOPE_SITE" | "SCOPE_LINK" | "SCOPE_HOST" | "SCOPE_NOWHERE"; flags: number; announceWithArp: boolean; configLayer: "CONFIG_DEFAULT" | "CONFIG_CMDLINE" | "CONFIG_PLATFORM" | "CONFIG_OPERATOR" | "CONFIG_MACHINE_CONFIGURATION"; priority: number };
+  "talos.resource.definitions.network.AddressStatusSpec": { address?: Schemas["common.NetIPPrefix"]; local?: Schemas["common.NetIP"]; broadcast?: Schemas["common.NetIP"]; anycast?: Schemas["common.NetIP"]; multicast?: Schemas["common.NetIP"]; linkIndex: number; linkName: string; family: "NETHELPERS_FAMILY_UNSPECIFIED" | "FAMILY_INET4" | "FAMILY_INET6"; scope: "SCOPE_GLOBAL" | "SCOPE_SITE" | "SCOPE_LINK" | "SCOPE_HOST" | "SCOPE_NOWHERE"; flags: number; priority: number };
+  "talos.resource.definitions.network.BondMasterSpec": { mode: "BOND_MODE_ROUNDROBIN" | "BOND_MODE_ACTIVE_BACKUP" | "BOND_MODE_XOR" | "BOND_MODE_BROADCAST" | "BOND_MODE8023_AD" | "BOND_MODE_TLB" | "BOND_MODE_ALB"; hashPolicy: "BOND_XMIT_POLICY_LAYER2" | "BOND_XMIT_POLICY_LAYER34" | "BOND_XMIT_POLICY_LAYER23" | "BOND_XMIT_POLICY_ENCAP23" | "BOND_XMIT_POLICY_ENCAP34"; lacpRate: "LACP_RATE_SLOW" | "LACP_RATE_FAST"; arpValidate: "ARP_VALIDATE_NONE" | "ARP_VALIDATE_ACTIVE" | "ARP_VALIDATE_BACKUP" | "ARP_VALIDATE_ALL" | "ARP_VALIDATE_FILTER" | "ARP_VALIDATE_FILTER_ACTIVE" | "ARP_VALIDATE_FILTER_BACKUP"; arpAllTargets: "ARP_ALL_TARGETS_ANY" | "ARP_ALL_TARGETS_ALL"; primaryIndex: number; primaryReselect: "PRIMARY_RESELECT_ALWAYS" | "PRIMARY_RESELECT_BETTER" | "PRIMARY_RESELECT_FAILURE"; failOverMac: "FAIL_OVER_MAC_NONE" | "FAIL_OVER_MAC_ACTIVE" | "FAIL_OVER_MAC_FOLLOW"; adSelect: "AD_SELECT_STABLE" | "AD_SELECT_BANDWIDTH" | "AD_SELECT_COUNT"; miiMon: number; upDelay: number; downDelay: number; arpInterval: number; resendIgmp: number; minLinks: number; lpInterval: number; packetsPerSlave: number; numPeerNotif: number; tlbDynamicLb: number; allSlavesActive: number; useCarrier: boolean; adActorSysPrio: number; adUserPortKey: number; peerNotifyDelay: number; arpipTargets: Schemas["common.NetIP"][]; nsip6Targets: Schemas["common.NetIP"][]; adlacpActive: "ADLACP_ACTIVE_OFF" | "ADLACP_ACTIVE_ON"; missedMax: number; primary: string };
+  "talos.resource.definitions.network.BridgeMasterSpec": { stp?: Schemas["talos.resource.definitions.network.STPSpec"]; vlan?: Schemas["talos.resource.definitions.network.BridgeVLANSpec"] };
   "talos.resource.definitions.network.BridgeVLANSpec": { filteringEnabled: boolean };
   "talos.resource.definitions.network.HostnameStatusSpec": { hostname: string; domainname: string };
-  "talos.resource.definitions.network.LinkStatusSpec": {
-    index: number;
-    type:
-      | "LINK_NETROM"
-      | "LINK_ETHER"
-      | "LINK_EETHER"
-      | "LINK_AX25"
-      | "LINK_PRONET"
-      | "LINK_CHAOS"
-      | "LINK_IEE802"
-      | "LINK_ARCNET"
-      | "LINK_ATALK"
-      | "LINK_DLCI"
-      | "LINK_ATM"
-      | "LINK_METRICOM"
-      | "LINK_IEEE1394"
-      | "LINK_EUI64"
-      | "LINK_INFINIBAND"
-      | "LINK_SLIP"
-      | "LINK_CSLIP"
-      | "LINK_SLIP6"
-      | "LINK_CSLIP6"
-      | "LINK_RSRVD"
-      | "LINK_ADAPT"
-      | "LINK_ROSE"
-      | "LINK_X25"
-      | "LINK_HWX25"
-      | "LINK_CAN"
-      | "LINK_PPP"
-      | "LINK_CISCO"
-      | "LINK_HDLC"
-      | "LINK_LAPB"
-      | "LINK_DDCMP"
-      | "LINK_RAWHDLC"
-      | "LINK_TUNNEL"
-      | "LINK_TUNNEL6"
-      | "LINK_FRAD"
-      | "LINK_SKIP"
-      | "LINK_LOOPBCK"
-      | "LINK_LOCALTLK"
-      | "LINK_FDDI"
-      | "LINK_BIF"
-      | "LINK_SIT"
-      | "LINK_IPDDP"
-      | "LINK_IPGRE"
-      | "LINK_PIMREG"
-      | "LINK_HIPPI"
-      | "LINK_ASH"
-      | "LINK_ECONET"
-      | "LINK_IRDA"
-      | "LINK_FCPP"
-      | "LINK_FCAL"
-      | "LINK_FCPL"
-      | "LINK_FCFABRIC"
-      | "LINK_FCFABRIC1"
-      | "LINK_FCFABRIC2"
-      | "LINK_FCFABRIC3"
-      | "LINK_FCFABRIC4"
-      | "LINK_FCFABRIC5"
-      | "LINK_FCFABRIC6"
-      | "LINK_FCFABRIC7"
-      | "LINK_FCFABRIC8"
-      | "LINK_FCFABRIC9"
-      | "LINK_FCFABRIC10"
-      | "LINK_FCFABRIC11"
-      | "LINK_FCFABRIC12"
-      | "LINK_IEE802TR"
-      | "LINK_IEE80211"
-      | "LINK_IEE80211PRISM"
-      | "LINK_IEE80211_RADIOTAP"
-      | "LINK_IEE8021154"
-      | "LINK_IEE8021154MONITOR"
-      | "LINK_PHONET"
-      | "LINK_PHONETPIPE"
-      | "LINK_CAIF"
-      | "LINK_IP6GRE"
-      | "LINK_NETLINK"
-      | "LINK6_LOWPAN"
-      | "LINK_NONE"
-      | "LINK_VOID";
-    linkIndex: number;
-    flags: number;
-    hardwareAddr: string;
-    broadcastAddr: string;
-    mtu: number;
-    queueDisc: string;
-    masterIndex: number;
-    operationalState:
-      | "OPER_STATE_UNKNOWN"
-      | "OPER_STATE_NOT_PRESENT"
-      | "OPER_STATE_DOWN"
-      | "OPER_STATE_LOWER_LAYER_DOWN"
-      | "OPER_STATE_TESTING"
-      | "OPER_STATE_DORMANT"
-      | "OPER_STATE_UP";
-    kind: string;
-    slaveKind: string;
-    busPath: string;
-    pciid: string;
-    driver: string;
-    driverVersion: string;
-    firmwareVersion: string;
-    productId: string;
-    vendorId: string;
-    product: string;
-    vendor: string;
-    linkState: boolean;
-    speedMegabits: string;
-    port: "TWISTED_PAIR" | "AUI" | "MII" | "FIBRE" | "BNC" | "DIRECT_ATTACH" | "NONE" | "OTHER";
-    duplex: "HALF" | "FULL" | "UNKNOWN";
-    vlan?: Schemas["talos.resource.definitions.network.VLANSpec"];
-    bridgeMaster?: Schemas["talos.resource.definitions.network.BridgeMasterSpec"];
-    bondMaster?: Schemas["talos.resource.definitions.network.BondMasterSpec"];
-    wireguard?: Schemas["talos.resource.definitions.network.WireguardSpec"];
-    permanentAddr: string;
-    alias: string;
-    altNames: string[];
-    vrfMaster?: Schemas["talos.resource.definitions.network.VRFMasterSpec"];
-    veth?: Schemas["talos.resource.definitions.network.VethSpec"];
-  };
-  "talos.resource.definitions.network.NameServerSpec": {
-    addr?: Schemas["common.NetIP"];
-    protocol: "DNS_PROTOCOL_DEFAULT" | "DNS_PROTOCOL_DNS_OVER_TLS" | "DNS_PROTOCOL_DNS_OVER_HTTP";
-    tlsServerName: string;
-  };
-  "talos.resource.definitions.network.NodeAddressSpec": {
-    addresses: Schemas["common.NetIPPrefix"][];
-    sortAlgorithm: "ADDRESS_SORT_ALGORITHM_V1" | "ADDRESS_SORT_ALGORITHM_V2";
-  };
-  "talos.resource.definitions.network.ResolverStatusSpec": {
-    dnsServers: Schemas["common.NetIP"][];
-    searchDomains: string[];
-    nameServers: Schemas["talos.resource.definitions.network.NameServerSpec"][];
-  };
-  "talos.resource.definitions.network.RouteNextHop": {
-    gateway?: Schemas["common.NetIP"];
-    outLinkName: string;
-    weight: number;
-  };
-  "talos.resource.definitions.network.RouteStatusSpec": {
-    family: "NETHELPERS_FAMILY_UNSPECIFIED" | "FAMILY_INET4" | "FAMILY_INET6";
-    destination?: Schemas["common.NetIPPrefix"];
-    source?: Schemas["common.NetIP"];
-    gateway?: Schemas["common.NetIP"];
-    outLinkIndex: number;
-    outLinkName: string;
-    table:
-      | "TABLE_UNSPEC"
-      | "TABLE1"
-      | "TABLE2"
-      | "TABLE3"
-      | "TABLE4"
-      | "TABLE5"
-      | "TABLE6"
-      | "TABLE7"
-      | "TABLE8"
-      | "TABLE9"
-      | "TABLE10"
-      | "TABLE11"
-      | "TABLE12"
-      | "TABLE13"
-      | "TABLE14"
-      | "TABLE15"
-      | "TABLE16"
-      | "TABLE17"
-      | "TABLE18"
-      | "TABLE19"
-      | "TABLE20"
-      | "TABLE21"
-      | "TABLE22"
-      | "TABLE23"
-      | "TABLE24"
-      | "TABLE25"
-      | "TABLE26"
-      | "TABLE27"
-      | "TABLE28"
-      | "TABLE29"
-      | "TABLE30"
-      | "TABLE31"
-      | "TABLE32"
-      | "TABLE33"
-      | "TABLE34"
-      | "TABLE35"
-      | "TABLE36"
-      | "TABLE37"
-      | "TABLE38"
-      | "TABLE39"
-      | "TABLE40"
-      | "TABLE41"
-      | "TABLE42"
-      | "TABLE43"
-      | "TABLE44"
-      | "TABLE45"
-      | "TABLE46"
-      | "TABLE47"
-      | "TABLE48"
-      | "TABLE49"
-      | "TABLE50"
-      | "TABLE51"
-      | "TABLE52"
-      | "TABLE53"
-      | "TABLE54"
-      | "TABLE55"
-      | "TABLE56"
-      | "TABLE57"
-      | "TABLE58"
-      | "TABLE59"
-      | "TABLE60"
-      | "TABLE61"
-      | "TABLE62"
-      | "TABLE63"
-      | "TABLE64"
-      | "TABLE65"
-      | "TABLE66"
-      | "TABLE67"
-      | "TABLE68"
-      | "TABLE69"
-      | "TABLE70"
-      | "TABLE71"
-      | "TABLE72"
-      | "TABLE73"
-      | "TABLE74"
-      | "TABLE75"
-      | "TABLE76"
-      | "TABLE77"
-      | "TABLE78"
-      | "TABLE79"
-      | "TABLE80"
-      | "TABLE81"
-      | "TABLE82"
-      | "TABLE83"
-      | "TABLE84"
-      | "TABLE85"
-      | "TABLE86"
-      | "TABLE87"
-      | "TABLE88"
-      | "TABLE89"
-      | "TABLE90"
-      | "TABLE91"
-      | "TABLE92"
-      | "TABLE93"
-      | "TABLE94"
-      | "TABLE95"
-      | "TABLE96"
-      | "TABLE97"
-      | "TABLE98"
-      | "TABLE99"
-      | "TABLE100"
-      | "TABLE101"
-      | "TABLE102"
-      | "TABLE103"
-      | "TABLE104"
-      | "TABLE105"
-      | "TABLE106"
-      | "TABLE107"
-      | "TABLE108"
-      | "TABLE109"
-      | "TABLE110"
-      | "TABLE111"
-      | "TABLE112"
-      | "TABLE113"
-      | "TABLE114"
-      | "TABLE115"
-      | "TABLE116"
-      | "TABLE117"
-      | "TABLE118"
-      | "TABLE119"
-      | "TABLE120"
-      | "TABLE121"
-      | "TABLE122"
-      | "TABLE123"
-      | "TABLE124"
-      | "TABLE125"
-      | "TABLE126"
-      | "TABLE127"
-      | "TABLE128"
-      | "TABLE129"
-      | "TABLE130"
-      | "TABLE131"
-      | "TABLE132"
-      | "TABLE133"
-      | "TABLE134"
-      | "TABLE135"
-      | "TABLE136"
-      | "TABLE137"
-      | "TABLE138"
-      | "TABLE139"
-      | "TABLE140"
-      | "TABLE141"
-      | "TABLE142"
-      | "TABLE143"
-      | "TABLE144"
-      | "TABLE145"
-      | "TABLE146"
-      | "TABLE147"
-      | "TABLE148"
-      | "TABLE149"
-      | "TABLE150"
-      | "TABLE151"
-      | "TABLE152"
-      | "TABLE153"
-      | "TABLE154"
-      | "TABLE155"
-      | "TABLE156"
-      | "TABLE157"
-      | "TABLE158"
-      | "TABLE159"
-      | "TABLE160"
-      | "TABLE161"
-      | "TABLE162"
-      | "TABLE163"
-      | "TABLE164"
-      | "TABLE165"
-      | "TABLE166"
-      | "TABLE167"
-      | "TABLE168"
-      | "TABLE169"
-      | "TABLE170"
-      | "TABLE171"
-      | "TABLE172"
-      | "TABLE173"
-      | "TABLE174"
-      | "TABLE175"
-      | "TABLE176"
-      | "TABLE177"
-      | "TABLE178"
-      | "TABLE179"
-      | "TABLE180"
-      | "TABLE181"
-      | "TABLE182"
-      | "TABLE183"
-      | "TABLE184"
-      | "TABLE185"
-      | "TABLE186"
-      | "TABLE187"
-      | "TABLE188"
-      | "TABLE189"
-      | "TABLE190"
-      | "TABLE191"
-      | "TABLE192"
-      | "TABLE193"
-      | "TABLE194"
-      | "TABLE195"
-      | "TABLE196"
-      | "TABLE197"
-      | "TABLE198"
-      | "TABLE199"
-      | "TABLE200"
-      | "TABLE201"
-      | "TABLE202"
-      | "TABLE203"
-      | "TABLE204"
-      | "TABLE205"
-      | "TABLE206"
-      | "TABLE207"
-      | "TABLE208"
-      | "TABLE209"
-      | "TABLE210"
-      | "TABLE211"
-      | "TABLE212"
-      | "TABLE213"
-      | "TABLE214"
-      | "TABLE215"
-      | "TABLE216"
-      | "TABLE217"
-      | "TABLE218"
-      | "TABLE219"
-      | "TABLE220"
-      | "TABLE221"
-      | "TABLE222"
-      | "TABLE223"
-      | "TABLE224"
-      | "TABLE225"
-      | "TABLE226"
-      | "TABLE227"
-      | "TABLE228"
-      | "TABLE229"
-      | "TABLE230"
-      | "TABLE231"
-      | "TABLE232"
-      | "TABLE233"
-      | "TABLE234"
-      | "TABLE235"
-      | "TABLE236"
-      | "TABLE237"
-      | "TABLE238"
-      | "TABLE239"
-      | "TABLE240"
-      | "TABLE241"
-      | "TABLE242"
-      | "TABLE243"
-      | "TABLE244"
-      | "TABLE245"
-      | "TABLE246"
-      | "TABLE247"
-      | "TABLE248"
-      | "TABLE249"
-      | "TABLE250"
-      | "TABLE251"
-      | "TABLE252"
-      | "TABLE_DEFAULT"
-      | "TABLE_MAIN"
-      | "TABLE_LOCAL";
-    priority: number;
-    scope: "SCOPE_GLOBAL" | "SCOPE_SITE" | "SCOPE_LINK" | "SCOPE_HOST" | "SCOPE_NOWHERE";
-    type:
-      | "TYPE_UNSPEC"
-      | "TYPE_UNICAST"
-      | "TYPE_LOCAL"
-      | "TYPE_BROADCAST"
-      | "TYPE_ANYCAST"
-      | "TYPE_MULTICAST"
-      | "TYPE_BLACKHOLE"
-      | "TYPE_UNREACHABLE"
-      | "TYPE_PROHIBIT"
-      | "TYPE_THROW"
-      | "TYPE_NAT"
-      | "TYPE_X_RESOLVE";
-    flags: number;
-    protocol:
-      | "PROTOCOL_UNSPEC"
-      | "PROTOCOL_REDIRECT"
-      | "PROTOCOL_KERNEL"
-      | "PROTOCOL_BOOT"
-      | "PROTOCOL_STATIC"
-      | "PROTOCOL_RA"
-      | "PROTOCOL_MRT"
-      | "PROTOCOL_ZEBRA"
-      | "PROTOCOL_BIRD"
-      | "PROTOCOL_DNROUTED"
-      | "PROTOCOL_XORP"
-      | "PROTOCOL_NTK"
-      | "PROTOCOL_DHCP"
-      | "PROTOCOL_MRTD"
-      | "PROTOCOL_KEEPALIVED"
-      | "PROTOCOL_BABEL"
-      | "PROTOCOL_OPENR"
-      | "PROTOCOL_BGP"
-      | "PROTOCOL_ISIS"
-      | "PROTOCOL_OSPF"
-      | "PROTOCOL_RIP"
-      | "PROTOCOL_EIGRP";
-    mtu: number;
-    nextHops: Schemas["talos.resource.definitions.network.RouteNextHop"][];
-  };
+  "talos.resource.definitions.network.LinkStatusSpec": { index: number; type: "LINK_NETROM" | "LINK_ETHER" | "LINK_EETHER" | "LINK_AX25" | "LINK_PRONET" | "LINK_CHAOS" | "LINK_IEE802" | "LINK_ARCNET" | "LINK_ATALK" | "LINK_DLCI" | "LINK_ATM" | "LINK_METRICOM" | "LINK_IEEE1394" | "LINK_EUI64" | "LINK_INFINIBAND" | "LINK_SLIP" | "LINK_CSLIP" | "LINK_SLIP6" | "LINK_CSLIP6" | "LINK_RSRVD" | "LINK_ADAPT" | "LINK_ROSE" | "LINK_X25" | "LINK_HWX25" | "LINK_CAN" | "LINK_PPP" | "LINK_CISCO" | "LINK_HDLC" | "LINK_LAPB" | "LINK_DDCMP" | "LINK_RAWHDLC" | "LINK_TUNNEL" | "LINK_TUNNEL6" | "LINK_FRAD" | "LINK_SKIP" | "LINK_LOOPBCK" | "LINK_LOCALTLK" | "LINK_FDDI" | "LINK_BIF" | "LINK_SIT" | "LINK_IPDDP" | "LINK_IPGRE" | "LINK_PIMREG" | "LINK_HIPPI" | "LINK_ASH" | "LINK_ECONET" | "LINK_IRDA" | "LINK_FCPP" | "LINK_FCAL" | "LINK_FCPL" | "LINK_FCFABRIC" | "LINK_FCFABRIC1" | "LINK_FCFABRIC2" | "LINK_FCFABRIC3" | "LINK_FCFABRIC4" | "LINK_FCFABRIC5" | "LINK_FCFABRIC6" | "LINK_FCFABRIC7" | "LINK_FCFABRIC8" | "LINK_FCFABRIC9" | "LINK_FCFABRIC10" | "LINK_FCFABRIC11" | "LINK_FCFABRIC12" | "LINK_IEE802TR" | "LINK_IEE80211" | "LINK_IEE80211PRISM" | "LINK_IEE80211_RADIOTAP" | "LINK_IEE8021154" | "LINK_IEE8021154MONITOR" | "LINK_PHONET" | "LINK_PHONETPIPE" | "LINK_CAIF" | "LINK_IP6GRE" | "LINK_NETLINK" | "LINK6_LOWPAN" | "LINK_NONE" | "LINK_VOID"; linkIndex: number; flags: number; hardwareAddr: string; broadcastAddr: string; mtu: number; queueDisc: string; masterIndex: number; operationalState: "OPER_STATE_UNKNOWN" | "OPER_STATE_NOT_PRESENT" | "OPER_STATE_DOWN" | "OPER_STATE_LOWER_LAYER_DOWN" | "OPER_STATE_TESTING" | "OPER_STATE_DORMANT" | "OPER_STATE_UP"; kind: string; slaveKind: string; busPath: string; pciid: string; driver: string; driverVersion: string; firmwareVersion: string; productId: string; vendorId: string; product: string; vendor: string; linkState: boolean; speedMegabits: string; port: "TWISTED_PAIR" | "AUI" | "MII" | "FIBRE" | "BNC" | "DIRECT_ATTACH" | "NONE" | "OTHER"; duplex: "HALF" | "FULL" | "UNKNOWN"; vlan?: Schemas["talos.resource.definitions.network.VLANSpec"]; bridgeMaster?: Schemas["talos.resource.definitions.network.BridgeMasterSpec"]; bondMaster?: Schemas["talos.resource.definitions.network.BondMasterSpec"]; wireguard?: Schemas["talos.resource.definitions.network.WireguardSpec"]; permanentAddr: string; alias: string; altNames: string[]; vrfMaster?: Schemas["talos.resource.definitions.network.VRFMasterSpec"]; veth?: Schemas["talos.resource.definitions.network.VethSpec"] };
+  "talos.resource.definitions.network.NameServerSpec": { addr?: Schemas["common.NetIP"]; protocol: "DNS_PROTOCOL_DEFAULT" | "DNS_PROTOCOL_DNS_OVER_TLS" | "DNS_PROTOCOL_DNS_OVER_HTTP"; tlsServerName: string };
+  "talos.resource.definitions.network.NodeAddressSpec": { addresses: Schemas["common.NetIPPrefix"][]; sortAlgorithm: "ADDRESS_SORT_ALGORITHM_V1" | "ADDRESS_SORT_ALGORITHM_V2" };
+  "talos.resource.definitions.network.ResolverStatusSpec": { dnsServers: Schemas["common.NetIP"][]; searchDomains: string[]; nameServers: Schemas["talos.resource.definitions.network.NameServerSpec"][] };
+  "talos.resource.definitions.network.RouteNextHop": { gateway?: Schemas["common.NetIP"]; outLinkName: string; weight: number };
+  "talos.resource.definitions.network.RouteStatusSpec": { family: "NETHELPERS_FAMILY_UNSPECIFIED" | "FAMILY_INET4" | "FAMILY_INET6"; destination?: Schemas["common.NetIPPrefix"]; source?: Schemas["common.NetIP"]; gateway?: Schemas["common.NetIP"]; outLinkIndex: number; outLinkName: string; table: "TABLE_UNSPEC" | "TABLE1" | "TABLE2" | "TABLE3" | "TABLE4" | "TABLE5" | "TABLE6" | "TABLE7" | "TABLE8" | "TABLE9" | "TABLE10" | "TABLE11" | "TABLE12" | "TABLE13" | "TABLE14" | "TABLE15" | "TABLE16" | "TABLE17" | "TABLE18" | "TABLE19" | "TABLE20" | "TABLE21" | "TABLE22" | "TABLE23" | "TABLE24" | "TABLE25" | "TABLE26" | "TABLE27" | "TABLE28" | "TABLE29" | "TABLE30" | "TABLE31" | "TABLE32" | "TABLE33" | "TABLE34" | "TABLE35" | "TABLE36" | "TABLE37" | "TABLE38" | "TABLE39" | "TABLE40" | "TABLE41" | "TABLE42" | "TABLE43" | "TABLE44" | "TABLE45" | "TABLE46" | "TABLE47" | "TABLE48" | "TABLE49" | "TABLE50" | "TABLE51" | "TABLE52" | "TABLE53" | "TABLE54" | "TABLE55" | "TABLE56" | "TABLE57" | "TABLE58" | "TABLE59" | "TABLE60" | "TABLE61" | "TABLE62" | "TABLE63" | "TABLE64" | "TABLE65" | "TABLE66" | "TABLE67" | "TABLE68" | "TABLE69" | "TABLE70" | "TABLE71" | "TABLE72" | "TABLE73" | "TABLE74" | "TABLE75" | "TABLE76" | "TABLE77" | "TABLE78" | "TABLE79" | "TABLE80" | "TABLE81" | "TABLE82" | "TABLE83" | "TABLE84" | "TABLE85" | "TABLE86" | "TABLE87" | "TABLE88" | "TABLE89" | "TABLE90" | "TABLE91" | "TABLE92" | "TABLE93" | "TABLE94" | "TABLE95" | "TABLE96" | "TABLE97" | "TABLE98" | "TABLE99" | "TABLE100" | "TABLE101" | "TABLE102" | "TABLE103" | "TABLE104" | "TABLE105" | "TABLE106" | "TABLE107" | "TABLE108" | "TABLE109" | "TABLE110" | "TABLE111" | "TABLE112" | "TABLE113" | "TABLE114" | "TABLE115" | "TABLE116" | "TABLE117" | "TABLE118" | "TABLE119" | "TABLE120" | "TABLE121" | "TABLE122" | "TABLE123" | "TABLE124" | "TABLE125" | "TABLE126" | "TABLE127" | "TABLE128" | "TABLE129" | "TABLE130" | "TABLE131" | "TABLE132" | "TABLE133" | "TABLE134" | "TABLE135" | "TABLE136" | "TABLE137" | "TABLE138" | "TABLE139" | "TABLE140" | "TABLE141" | "TABLE142" | "TABLE143" | "TABLE144" | "TABLE145" | "TABLE146" | "TABLE147" | "TABLE148" | "TABLE149" | "TABLE150" | "TABLE151" | "TABLE152" | "TABLE153" | "TABLE154" | "TABLE155" | "TABLE156" | "TABLE157" | "TABLE158" | "TABLE159" | "TABLE160" | "TABLE161" | "TABLE162" | "TABLE163" | "TABLE164" | "TABLE165" | "TABLE166" | "TABLE167" | "TABLE168" | "TABLE169" | "TABLE170" | "TABLE171" | "TABLE172" | "TABLE173" | "TABLE174" | "TABLE175" | "TABLE176" | "TABLE177" | "TABLE178" | "TABLE179" | "TABLE180" | "TABLE181" | "TABLE182" | "TABLE183" | "TABLE184" | "TABLE185" | "TABLE186" | "TABLE187" | "TABLE188" | "TABLE189" | "TABLE190" | "TABLE191" | "TABLE192" | "TABLE193" | "TABLE194" | "TABLE195" | "TABLE196" | "TABLE197" | "TABLE198" | "TABLE199" | "TABLE200" | "TABLE201" | "TABLE202" | "TABLE203" | "TABLE204" | "TABLE205" | "TABLE206" | "TABLE207" | "TABLE208" | "TABLE209" | "TABLE210" | "TABLE211" | "TABLE212" | "TABLE213" | "TABLE214" | "TABLE215" | "TABLE216" | "TABLE217" | "TABLE218" | "TABLE219" | "TABLE220" | "TABLE221" | "TABLE222" | "TABLE223" | "TABLE224" | "TABLE225" | "TABLE226" | "TABLE227" | "TABLE228" | "TABLE229" | "TABLE230" | "TABLE231" | "TABLE232" | "TABLE233" | "TABLE234" | "TABLE235" | "TABLE236" | "TABLE237" | "TABLE238" | "TABLE239" | "TABLE240" | "TABLE241" | "TABLE242" | "TABLE243" | "TABLE244" | "TABLE245" | "TABLE246" | "TABLE247" | "TABLE248" | "TABLE249" | "TABLE250" | "TABLE251" | "TABLE252" | "TABLE_DEFAULT" | "TABLE_MAIN" | "TABLE_LOCAL"; priority: number; scope: "SCOPE_GLOBAL" | "SCOPE_SITE" | "SCOPE_LINK" | "SCOPE_HOST" | "SCOPE_NOWHERE"; type: "TYPE_UNSPEC" | "TYPE_UNICAST" | "TYPE_LOCAL" | "TYPE_BROADCAST" | "TYPE_ANYCAST" | "TYPE_MULTICAST" | "TYPE_BLACKHOLE" | "TYPE_UNREACHABLE" | "TYPE_PROHIBIT" | "TYPE_THROW" | "TYPE_NAT" | "TYPE_X_RESOLVE"; flags: number; protocol: "PROTOCOL_UNSPEC" | "PROTOCOL_REDIRECT" | "PROTOCOL_KERNEL" | "PROTOCOL_BOOT" | "PROTOCOL_STATIC" | "PROTOCOL_RA" | "PROTOCOL_MRT" | "PROTOCOL_ZEBRA" | "PROTOCOL_BIRD" | "PROTOCOL_DNROUTED" | "PROTOCOL_XORP" | "PROTOCOL_NTK" | "PROTOCOL_DHCP" | "PROTOCOL_MRTD" | "PROTOCOL_KEEPALIVED" | "PROTOCOL_BABEL" | "PROTOCOL_OPENR" | "PROTOCOL_BGP" | "PROTOCOL_ISIS" | "PROTOCOL_OSPF" | "PROTOCOL_RIP" | "PROTOCOL_EIGRP"; mtu: number; nextHops: Schemas["talos.resource.definitions.network.RouteNextHop"][] };
   "talos.resource.definitions.network.STPSpec": { enabled: boolean };
-  "talos.resource.definitions.network.VLANSpec": {
-    vid: number;
-    protocol:
-      | "NETHELPERS_VLANPROTOCOL_UNSPECIFIED"
-      | "VLAN_PROTOCOL8021_Q"
-      | "VLAN_PROTOCOL8021_AD";
-  };
-  "talos.resource.definitions.network.VRFMasterSpec": {
-    table:
-      | "TABLE_UNSPEC"
-      | "TABLE1"
-      | "TABLE2"
-      | "TABLE3"
-      | "TABLE4"
-      | "TABLE5"
-      | "TABLE6"
-      | "TABLE7"
-      | "TABLE8"
-      | "TABLE9"
-      | "TABLE10"
-      | "TABLE11"
-      | "TABLE12"
-      | "TABLE13"
-      | "TABLE14"
-      | "TABLE15"
-      | "TABLE16"
-      | "TABLE17"
-      | "TABLE18"
-      | "TABLE19"
-      | "TABLE20"
-      | "TABLE21"
-      | "TABLE22"
-      | "TABLE23"
-      | "TABLE24"
-      | "TABLE25"
-      | "TABLE26"
-      | "TABLE27"
-      | "TABLE28"
-      | "TABLE29"
-      | "TABLE30"
-      | "TABLE31"
-      | "TABLE32"
-      | "TABLE33"
-      | "TABLE34"
-      | "TABLE35"
-      | "TABLE36"
-      | "TABLE37"
-      | "TABLE38"
-      | "TABLE39"
-      | "TABLE40"
-      | "TABLE41"
-      | "TABLE42"
-      | "TABLE43"
-      | "TABLE44"
-      | "TABLE45"
-      | "TABLE46"
-      | "TABLE47"
-      | "TABLE48"
-      | "TABLE49"
-      | "TABLE50"
-      | "TABLE51"
-      | "TABLE52"
-      | "TABLE53"
-      | "TABLE54"
-      | "TABLE55"
-      | "TABLE56"
-      | "TABLE57"
-      | "TABLE58"
-      | "TABLE59"
-      | "TABLE60"
-      | "TABLE61"
-      | "TABLE62"
-      | "TABLE63"
-      | "TABLE64"
-      | "TABLE65"
-      | "TABLE66"
-      | "TABLE67"
-      | "TABLE68"
-      | "TABLE69"
-      | "TABLE70"
-      | "TABLE71"
-      | "TABLE72"
-      | "TABLE73"
-      | "TABLE74"
-      | "TABLE75"
-      | "TABLE76"
-      | "TABLE77"
-      | "TABLE78"
-      | "TABLE79"
-      | "TABLE80"
-      | "TABLE81"
-      | "TABLE82"
-      | "TABLE83"
-      | "TABLE84"
-      | "TABLE85"
-      | "TABLE86"
-      | "TABLE87"
-      | "TABLE88"
-      | "TABLE89"
-      | "TABLE90"
-      | "TABLE91"
-      | "TABLE92"
-      | "TABLE93"
-      | "TABLE94"
-      | "TABLE95"
-      | "TABLE96"
-      | "TABLE97"
-      | "TABLE98"
-      | "TABLE99"
-      | "TABLE100"
-      | "TABLE101"
-      | "TABLE102"
-      | "TABLE103"
-      | "TABLE104"
-      | "TABLE105"
-      | "TABLE106"
-      | "TABLE107"
-      | "TABLE108"
-      | "TABLE109"
-      | "TABLE110"
-      | "TABLE111"
-      | "TABLE112"
-      | "TABLE113"
-      | "TABLE114"
-      | "TABLE115"
-      | "TABLE116"
-      | "TABLE117"
-      | "TABLE118"
-      | "TABLE119"
-      | "TABLE120"
-      | "TABLE121"
-      | "TABLE122"
-      | "TABLE123"
-      | "TABLE124"
-      | "TABLE125"
-      | "TABLE126"
-      | "TABLE127"
-      | "TABLE128"
-      | "TABLE129"
-      | "TABLE130"
-      | "TABLE131"
-      | "TABLE132"
-      | "TABLE133"
-      | "TABLE134"
-      | "TABLE135"
-      | "TABLE136"
-      | "TABLE137"
-      | "TABLE138"
-      | "TABLE139"
-      | "TABLE140"
-      | "TABLE141"
-      | "TABLE142"
-      | "TABLE143"
-      | "TABLE144"
-      | "TABLE145"
-      | "TABLE146"
-      | "TABLE147"
-      | "TABLE148"
-      | "TABLE149"
-      | "TABLE150"
-      | "TABLE151"
-      | "TABLE152"
-      | "TABLE153"
-      | "TABLE154"
-      | "TABLE155"
-      | "TABLE156"
-      | "TABLE157"
-      | "TABLE158"
-      | "TABLE159"
-      | "TABLE160"
-      | "TABLE161"
-      | "TABLE162"
-      | "TABLE163"
-      | "TABLE164"
-      | "TABLE165"
-      | "TABLE166"
-      | "TABLE167"
-      | "TABLE168"
-      | "TABLE169"
-      | "TABLE170"
-      | "TABLE171"
-      | "TABLE172"
-      | "TABLE173"
-      | "TABLE174"
-      | "TABLE175"
-      | "TABLE176"
-      | "TABLE177"
-      | "TABLE178"
-      | "TABLE179"
-      | "TABLE180"
-      | "TABLE181"
-      | "TABLE182"
-      | "TABLE183"
-      | "TABLE184"
-      | "TABLE185"
-      | "TABLE186"
-      | "TABLE187"
-      | "TABLE188"
-      | "TABLE189"
-      | "TABLE190"
-      | "TABLE191"
-      | "TABLE192"
-      | "TABLE193"
-      | "TABLE194"
-      | "TABLE195"
-      | "TABLE196"
-      | "TABLE197"
-      | "TABLE198"
-      | "TABLE199"
-      | "TABLE200"
-      | "TABLE201"
-      | "TABLE202"
-      | "TABLE203"
-      | "TABLE204"
-      | "TABLE205"
-      | "TABLE206"
-      | "TABLE207"
-      | "TABLE208"
-      | "TABLE209"
-      | "TABLE210"
-      | "TABLE211"
-      | "TABLE212"
-      | "TABLE213"
-      | "TABLE214"
-      | "TABLE215"
-      | "TABLE216"
-      | "TABLE217"
-      | "TABLE218"
-      | "TABLE219"
-      | "TABLE220"
-      | "TABLE221"
-      | "TABLE222"
-      | "TABLE223"
-      | "TABLE224"
-      | "TABLE225"
-      | "TABLE226"
-      | "TABLE227"
-      | "TABLE228"
-      | "TABLE229"
-      | "TABLE230"
-      | "TABLE231"
-      | "TABLE232"
-      | "TABLE233"
-      | "TABLE234"
-      | "TABLE235"
-      | "TABLE236"
-      | "TABLE237"
-      | "TABLE238"
-      | "TABLE239"
-      | "TABLE240"
-      | "TABLE241"
-      | "TABLE242"
-      | "TABLE243"
-      | "TABLE244"
-      | "TABLE245"
-      | "TABLE246"
-      | "TABLE247"
-      | "TABLE248"
-      | "TABLE249"
-      | "TABLE250"
-      | "TABLE251"
-      | "TABLE252"
-      | "TABLE_DEFAULT"
-      | "TABLE_MAIN"
-      | "TABLE_LOCAL";
-  };
+  "talos.resource.definitions.network.VLANSpec": { vid: number; protocol: "NETHELPERS_VLANPROTOCOL_UNSPECIFIED" | "VLAN_PROTOCOL8021_Q" | "VLAN_PROTOCOL8021_AD" };
+  "talos.resource.definitions.network.VRFMasterSpec": { table: "TABLE_UNSPEC" | "TABLE1" | "TABLE2" | "TABLE3" | "TABLE4" | "TABLE5" | "TABLE6" | "TABLE7" | "TABLE8" | "TABLE9" | "TABLE10" | "TABLE11" | "TABLE12" | "TABLE13" | "TABLE14" | "TABLE15" | "TABLE16" | "TABLE17" | "TABLE18" | "TABLE19" | "TABLE20" | "TABLE21" | "TABLE22" | "TABLE23" | "TABLE24" | "TABLE25" | "TABLE26" | "TABLE27" | "TABLE28" | "TABLE29" | "TABLE30" | "TABLE31" | "TABLE32" | "TABLE33" | "TABLE34" | "TABLE35" | "TABLE36" | "TABLE37" | "TABLE38" | "TABLE39" | "TABLE40" | "TABLE41" | "TABLE42" | "TABLE43" | "TABLE44" | "TABLE45" | "TABLE46" | "TABLE47" | "TABLE48" | "TABLE49" | "TABLE50" | "TABLE51" | "TABLE52" | "TABLE53" | "TABLE54" | "TABLE55" | "TABLE56" | "TABLE57" | "TABLE58" | "TABLE59" | "TABLE60" | "TABLE61" | "TABLE62" | "TABLE63" | "TABLE64" | "TABLE65" | "TABLE66" | "TABLE67" | "TABLE68" | "TABLE69" | "TABLE70" | "TABLE71" | "TABLE72" | "TABLE73" | "TABLE74" | "TABLE75" | "TABLE76" | "TABLE77" | "TABLE78" | "TABLE79" | "TABLE80" | "TABLE81" | "TABLE82" | "TABLE83" | "TABLE84" | "TABLE85" | "TABLE86" | "TABLE87" | "TABLE88" | "TABLE89" | "TABLE90" | "TABLE91" | "TABLE92" | "TABLE93" | "TABLE94" | "TABLE95" | "TABLE96" | "TABLE97" | "TABLE98" | "TABLE99" | "TABLE100" | "TABLE101" | "TABLE102" | "TABLE103" | "TABLE104" | "TABLE105" | "TABLE106" | "TABLE107" | "TABLE108" | "TABLE109" | "TABLE110" | "TABLE111" | "TABLE112" | "TABLE113" | "TABLE114" | "TABLE115" | "TABLE116" | "TABLE117" | "TABLE118" | "TABLE119" | "TABLE120" | "TABLE121" | "TABLE122" | "TABLE123" | "TABLE124" | "TABLE125" | "TABLE126" | "TABLE127" | "TABLE128" | "TABLE129" | "TABLE130" | "TABLE131" | "TABLE132" | "TABLE133" | "TABLE134" | "TABLE135" | "TABLE136" | "TABLE137" | "TABLE138" | "TABLE139" | "TABLE140" | "TABLE141" | "TABLE142" | "TABLE143" | "TABLE144" | "TABLE145" | "TABLE146" | "TABLE147" | "TABLE148" | "TABLE149" | "TABLE150" | "TABLE151" | "TABLE152" | "TABLE153" | "TABLE154" | "TABLE155" | "TABLE156" | "TABLE157" | "TABLE158" | "TABLE159" | "TABLE160" | "TABLE161" | "TABLE162" | "TABLE163" | "TABLE164" | "TABLE165" | "TABLE166" | "TABLE167" | "TABLE168" | "TABLE169" | "TABLE170" | "TABLE171" | "TABLE172" | "TABLE173" | "TABLE174" | "TABLE175" | "TABLE176" | "TABLE177" | "TABLE178" | "TABLE179" | "TABLE180" | "TABLE181" | "TABLE182" | "TABLE183" | "TABLE184" | "TABLE185" | "TABLE186" | "TABLE187" | "TABLE188" | "TABLE189" | "TABLE190" | "TABLE191" | "TABLE192" | "TABLE193" | "TABLE194" | "TABLE195" | "TABLE196" | "TABLE197" | "TABLE198" | "TABLE199" | "TABLE200" | "TABLE201" | "TABLE202" | "TABLE203" | "TABLE204" | "TABLE205" | "TABLE206" | "TABLE207" | "TABLE208" | "TABLE209" | "TABLE210" | "TABLE211" | "TABLE212" | "TABLE213" | "TABLE214" | "TABLE215" | "TABLE216" | "TABLE217" | "TABLE218" | "TABLE219" | "TABLE220" | "TABLE221" | "TABLE222" | "TABLE223" | "TABLE224" | "TABLE225" | "TABLE226" | "TABLE227" | "TABLE228" | "TABLE229" | "TABLE230" | "TABLE231" | "TABLE232" | "TABLE233" | "TABLE234" | "TABLE235" | "TABLE236" | "TABLE237" | "TABLE238" | "TABLE239" | "TABLE240" | "TABLE241" | "TABLE242" | "TABLE243" | "TABLE244" | "TABLE245" | "TABLE246" | "TABLE247" | "TABLE248" | "TABLE249" | "TABLE250" | "TABLE251" | "TABLE252" | "TABLE_DEFAULT" | "TABLE_MAIN" | "TABLE_LOCAL" };
   "talos.resource.definitions.network.VethSpec": { peerName: string };
-  "talos.resource.definitions.network.WireguardPeer": {
-    publicKey: string;
-    presharedKey: string;
-    endpoint: string;
-    persistentKeepaliveInterval?: string;
-    allowedIps: Schemas["common.NetIPPrefix"][];
-  };
-  "talos.resource.definitions.network.WireguardSpec": {
-    privateKey: string;
-    publicKey: string;
-    listenPort: string;
-    firewallMark: string;
-    peers: Schemas["talos.resource.definitions.network.WireguardPeer"][];
-  };
+  "talos.resource.definitions.network.WireguardPeer": { publicKey: string; presharedKey: string; endpoint: string; persistentKeepaliveInterval?: string; allowedIps: Schemas["common.NetIPPrefix"][] };
+  "talos.resource.definitions.network.WireguardSpec": { privateKey: string; publicKey: string; listenPort: string; firewallMark: string; peers: Schemas["talos.resource.definitions.network.WireguardPeer"][] };
   "talos.resource.definitions.runtime.BootIDSpec": { bootId: string };
   "talos.resource.definitions.runtime.DiagnosticSpec": { message: string; details: string[] };
-  "talos.resource.definitions.runtime.ImageFactorySchematicSpec": {
-    schematicId: string;
-    flavor: string;
-    apiurl: string;
-  };
-  "talos.resource.definitions.runtime.MachineStatusSpec": {
-    stage:
-      | "MACHINE_STAGE_UNKNOWN"
-      | "MACHINE_STAGE_BOOTING"
-      | "MACHINE_STAGE_INSTALLING"
-      | "MACHINE_STAGE_MAINTENANCE"
-      | "MACHINE_STAGE_RUNNING"
-      | "MACHINE_STAGE_REBOOTING"
-      | "MACHINE_STAGE_SHUTTING_DOWN"
-      | "MACHINE_STAGE_RESETTING"
-      | "MACHINE_STAGE_UPGRADING";
-    status?: Schemas["talos.resource.definitions.runtime.MachineStatusStatus"];
-  };
-  "talos.resource.definitions.runtime.MachineStatusStatus": {
-    ready: boolean;
-    unmetConditions: Schemas["talos.resource.definitions.runtime.UnmetCondition"][];
-  };
-  "talos.resource.definitions.runtime.PlatformMetadataSpec": {
-    platform: string;
-    hostname: string;
-    region: string;
-    zone: string;
-    instanceType: string;
-    instanceId: string;
-    providerId: string;
-    spot: boolean;
-    internalDns: string;
-    externalDns: string;
-    tags: Record<string, string>;
-  };
-  "talos.resource.definitions.runtime.SecurityStateSpec": {
-    secureBoot: boolean;
-    ukiSigningKeyFingerprint: string;
-    pcrSigningKeyFingerprint: string;
-    seLinuxState:
-      | "SE_LINUX_STATE_DISABLED"
-      | "SE_LINUX_STATE_PERMISSIVE"
-      | "SE_LINUX_STATE_ENFORCING";
-    bootedWithUki: boolean;
-    fipsState: "FIPS_STATE_DISABLED" | "FIPS_STATE_ENABLED" | "FIPS_STATE_STRICT";
-    moduleSignatureEnforced: boolean;
-  };
+  "talos.resource.definitions.runtime.ImageFactorySchematicSpec": { schematicId: string; flavor: string; apiurl: string };
+  "talos.resource.definitions.runtime.MachineStatusSpec": { stage: "MACHINE_STAGE_UNKNOWN" | "MACHINE_STAGE_BOOTING" | "MACHINE_STAGE_INSTALLING" | "MACHINE_STAGE_MAINTENANCE" | "MACHINE_STAGE_RUNNING" | "MACHINE_STAGE_REBOOTING" | "MACHINE_STAGE_SHUTTING_DOWN" | "MACHINE_STAGE_RESETTING" | "MACHINE_STAGE_UPGRADING"; status?: Schemas["talos.resource.definitions.runtime.MachineStatusStatus"] };
+  "talos.resource.definitions.runtime.MachineStatusStatus": { ready: boolean; unmetConditions: Schemas["talos.resource.definitions.runtime.UnmetCondition"][] };
+  "talos.resource.definitions.runtime.PlatformMetadataSpec": { platform: string; hostname: string; region: string; zone: string; instanceType: string; instanceId: string; providerId: string; spot: boolean; internalDns: string; externalDns: string; tags: Record<string, string> };
+  "talos.resource.definitions.runtime.SecurityStateSpec": { secureBoot: boolean; ukiSigningKeyFingerprint: string; pcrSigningKeyFingerprint: string; seLinuxState: "SE_LINUX_STATE_DISABLED" | "SE_LINUX_STATE_PERMISSIVE" | "SE_LINUX_STATE_ENFORCING"; bootedWithUki: boolean; fipsState: "FIPS_STATE_DISABLED" | "FIPS_STATE_ENABLED" | "FIPS_STATE_STRICT"; moduleSignatureEnforced: boolean };
   "talos.resource.definitions.runtime.UnmetCondition": { name: string; reason: string };
   "talos.resource.definitions.runtime.VersionSpec": { version: string; name: string };
-  "talos.resource.definitions.v1alpha1.ServiceSpec": {
-    running: boolean;
-    healthy: boolean;
-    unknown: boolean;
-  };
+  "talos.resource.definitions.v1alpha1.ServiceSpec": { running: boolean; healthy: boolean; unknown: boolean };
 }

@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/disk.proto.
  */
 export const file_batuta_disk: GenFile = /*@__PURE__*/
-  fileDesc("ChFiYXR1dGEvZGlzay5wcm90bxIGYmF0dXRhIooBCgtEaXNrQ29udGVudBImCgRraW5kGAEgASgOMhguYmF0dXRhLkRpc2tDb250ZW50LktpbmQSDwoHc3VtbWFyeRgCIAEoCRIPCgdmb3JtYXRzGAMgAygJIjEKBEtpbmQSCAoEREFUQRAAEgkKBUVNUFRZEAESFAoQT1BFUkFUSU5HX1NZU1RFTRACInoKC0luc3RhbGxEaXNrEgoKAmlkGAEgASgJEgwKBHBhdGgYAiABKAkSDQoFbW9kZWwYAyABKAkSDAoEc2l6ZRgEIAEoBBIOCgZzZXJpYWwYBSABKAkSJAoHY29udGVudBgGIAEoCzITLmJhdHV0YS5EaXNrQ29udGVudCKlAgoRSW5zdGFsbERpc2tDaG9pY2USIQoEZGlzaxgBIAEoCzITLmJhdHV0YS5JbnN0YWxsRGlzaxIVCg1pbnB1dHNfc2hhMjU2GAIgASgJEhQKDGlzX29ubHlfZGlzaxgDIAEoCBITCgtoYXNfY2hhbmdlZBgEIAEoCBI0Cghwcm9wb3NhbBgFIAEoDjIiLmJhdHV0YS5JbnN0YWxsRGlza0Nob2ljZS5Qcm9wb3NhbBInCgp1c2VkX2Rpc2tzGAYgAygLMhMuYmF0dXRhLkluc3RhbGxEaXNrIkwKCFByb3Bvc2FsEggKBE5PTkUQABIOCgpPTERfU1lTVEVNEAESEAoMVVNFRF9NQUNISU5FEAISFAoQRk9STUVSX0RBVEFfRElTSxADIjkKDFBpbm5lZFZvbHVtZRIMCgRuYW1lGAEgASgJEg0KBWNsYWltGAIgASgJEgwKBG5vZGUYAyABKAkiUgoXQ2x1c3RlclZvbHVtZVN0YXR1c1NwZWMSJQoHdm9sdW1lcxgBIAMoCzIULmJhdHV0YS5QaW5uZWRWb2x1bWUSEAoIaXNfa25vd24YAiABKAhiBnByb3RvMw");
+  fileDesc("ChFiYXR1dGEvZGlzay5wcm90bxIGYmF0dXRhIqoBCgtEaXNrQ29udGVudBImCgRraW5kGAEgASgOMhguYmF0dXRhLkRpc2tDb250ZW50LktpbmQSDwoHc3VtbWFyeRgCIAEoCRIPCgdmb3JtYXRzGAMgAygJEh4KFmlzX2FycmF5X29mX3BhcnRpdGlvbnMYBCABKAgiMQoES2luZBIICgREQVRBEAASCQoFRU1QVFkQARIUChBPUEVSQVRJTkdfU1lTVEVNEAIiegoLSW5zdGFsbERpc2sSCgoCaWQYASABKAkSDAoEcGF0aBgCIAEoCRINCgVtb2RlbBgDIAEoCRIMCgRzaXplGAQgASgEEg4KBnNlcmlhbBgFIAEoCRIkCgdjb250ZW50GAYgASgLMhMuYmF0dXRhLkRpc2tDb250ZW50It0CChFJbnN0YWxsRGlza0Nob2ljZRIhCgRkaXNrGAEgASgLMhMuYmF0dXRhLkluc3RhbGxEaXNrEhUKDWlucHV0c19zaGEyNTYYAiABKAkSFAoMaXNfb25seV9kaXNrGAMgASgIEhMKC2hhc19jaGFuZ2VkGAQgASgIEjQKCHByb3Bvc2FsGAUgASgOMiIuYmF0dXRhLkluc3RhbGxEaXNrQ2hvaWNlLlByb3Bvc2FsEicKCnVzZWRfZGlza3MYBiADKAsyEy5iYXR1dGEuSW5zdGFsbERpc2sSIwoGYXJyYXlzGAcgAygLMhMuYmF0dXRhLkluc3RhbGxEaXNrEhEKCXdhc193aXBlZBgIIAEoCCJMCghQcm9wb3NhbBIICgROT05FEAASDgoKT0xEX1NZU1RFTRABEhAKDFVTRURfTUFDSElORRACEhQKEEZPUk1FUl9EQVRBX0RJU0sQAyI5CgxQaW5uZWRWb2x1bWUSDAoEbmFtZRgBIAEoCRINCgVjbGFpbRgCIAEoCRIMCgRub2RlGAMgASgJIlIKF0NsdXN0ZXJWb2x1bWVTdGF0dXNTcGVjEiUKB3ZvbHVtZXMYASADKAsyFC5iYXR1dGEuUGlubmVkVm9sdW1lEhAKCGlzX2tub3duGAIgASgIYgZwcm90bzM");
 
 /**
  * The signatures and partitions that Talos has found on a disk.
@@ -42,6 +42,13 @@ export type DiskContent = Message<"batuta.DiskContent"> & {
    * @generated from field: repeated string formats = 3;
    */
   formats: string[];
+
+  /**
+   * The disk is a software RAID array with a partition among its members.
+   *
+   * @generated from field: bool is_array_of_partitions = 4;
+   */
+  isArrayOfPartitions: boolean;
 };
 
 /**
@@ -177,6 +184,21 @@ export type InstallDiskChoice = Message<"batuta.InstallDiskChoice"> & {
    * @generated from field: repeated batuta.InstallDisk used_disks = 6;
    */
   usedDisks: InstallDisk[];
+
+  /**
+   * The software RAID arrays that use the disk, and are destroyed before the installation. A
+   * destroyed array stays listed, so that an acknowledgement outlasts an interruption.
+   *
+   * @generated from field: repeated batuta.InstallDisk arrays = 7;
+   */
+  arrays: InstallDisk[];
+
+  /**
+   * The disk had a known format after it was chosen, and has none now.
+   *
+   * @generated from field: bool was_wiped = 8;
+   */
+  wasWiped: boolean;
 };
 
 /**

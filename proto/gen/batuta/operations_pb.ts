@@ -18,10 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/operations.proto.
  */
 export const file_batuta_operations: GenFile = /*@__PURE__*/
-  fileDesc(
-    "ChdiYXR1dGEvb3BlcmF0aW9ucy5wcm90bxIGYmF0dXRhIlwKEE9wZXJhdGlvblJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEhcKCmFsc29fd2lwZXMYAyABKAlIAIgBAUINCgtfYWxzb193aXBlcyJyCgxQb3dlclJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgsKA25vdxgDIAEoCBINCgVmb3JjZRgEIAEoCBITCgtwb3dlcl9jeWNsZRgFIAEoCBIPCgdyb2xsaW5nGAYgASgIIj0KDERyYWluUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSCwoDbm93GAMgASgIImcKE091dE9mU2VydmljZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgsKA25vdxgDIAEoCBIOCgZyZWFzb24YBCABKAkSEQoJcG93ZXJfb2ZmGAUgASgIIloKDlJlcGxhY2VSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIRCglzdWNjZXNzb3IYAyABKAkSEwoLZmluZ2VycHJpbnQYBCABKAkidwoLV2lwZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEg0KBWRpc2tzGAMgAygJEhIKCmRhdGFfZGlza3MYBCADKAkSDgoGemVyb2VzGAUgASgIEhMKC2ZpbmdlcnByaW50GAYgASgJIlsKDlJlbGVhc2VSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIRCglsb3NlX2V0Y2QYAyABKAgSFAoMb25seV9pZl9kZWFkGAQgASgIIkIKEFJlYWRtaXRBc1JlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgwKBHV1aWQYAyABKAkijwEKDlJlYWRvcHRSZXF1ZXN0Eg8KB2NsdXN0ZXIYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIQCghtYWNoaW5lcxgDIAMoCRILCgNzZXQYBCABKAkSDwoHaW5zdGFsbBgFIAEoCBIWCg5mb3JnZXRfbWlzc2luZxgGIAEoCBITCgtmaW5nZXJwcmludBgHIAEoCSJGCgxSZWFkb3B0UmVwbHkSDwoHZWZmZWN0cxgBIAMoCRITCgtmaW5nZXJwcmludBgCIAEoCRIQCghpbnN0YWxscxgDIAMoCSJ2Cg5PcGVyYXRpb25SZXBseRIPCgdlZmZlY3RzGAEgAygJEhEKCWlzX3F1ZXVlZBgCIAEoCBIXCg9sZWZ0X2J5X3JlbGVhc2UYAyADKAkSEgoKYWxzb193aXBlcxgEIAEoCRITCgtmaW5nZXJwcmludBgFIAEoCSJjChJDaGVja0hlYWx0aFJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIRCgl0b2xlcmF0ZWQYAiADKAkSKQoIYmFzZWxpbmUYAyABKAsyFy5iYXR1dGEuT3V0Y29tZUJhc2VsaW5lIm4KEENoZWNrSGVhbHRoUmVwbHkSDgoGcGFzc2VkGAEgASgIEg4KBnJlYXNvbhgCIAEoCRIPCgdmYWlsaW5nGAMgAygJEikKCGJhc2VsaW5lGAQgASgLMhcuYmF0dXRhLk91dGNvbWVCYXNlbGluZTLuCAoXTWFjaGluZU9wZXJhdGlvblNlcnZpY2USNgoGUmVib290EhQuYmF0dXRhLlBvd2VyUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI6CgZDb3Jkb24SGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI8CghVbmNvcmRvbhIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjUKBURyYWluEhQuYmF0dXRhLkRyYWluUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJHChBUYWtlT3V0T2ZTZXJ2aWNlEhsuYmF0dXRhLk91dE9mU2VydmljZVJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSQwoPUmV0dXJuVG9TZXJ2aWNlEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSQAoMQ2FuY2VsUmVib290EhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSQwoLQ2hlY2tIZWFsdGgSGi5iYXR1dGEuQ2hlY2tIZWFsdGhSZXF1ZXN0GhguYmF0dXRhLkNoZWNrSGVhbHRoUmVwbHkSOAoIU2h1dGRvd24SFC5iYXR1dGEuUG93ZXJSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjsKB1Bvd2VyT24SGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI4CgRMb2NrEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOgoGVW5sb2NrEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOQoHUmVwbGFjZRIWLmJhdHV0YS5SZXBsYWNlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJFChFDYW5jZWxSZXBsYWNlbWVudBIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjMKBFdpcGUSEy5iYXR1dGEuV2lwZVJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOQoHUmVsZWFzZRIWLmJhdHV0YS5SZWxlYXNlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI9CglSZWFkbWl0QXMSGC5iYXR1dGEuUmVhZG1pdEFzUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI3CgdSZWFkb3B0EhYuYmF0dXRhLlJlYWRvcHRSZXF1ZXN0GhQuYmF0dXRhLlJlYWRvcHRSZXBseWIGcHJvdG8z",
-    [file_batuta_rollout],
-  );
+  fileDesc("ChdiYXR1dGEvb3BlcmF0aW9ucy5wcm90bxIGYmF0dXRhIlwKEE9wZXJhdGlvblJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEhcKCmFsc29fd2lwZXMYAyABKAlIAIgBAUINCgtfYWxzb193aXBlcyJyCgxQb3dlclJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgsKA25vdxgDIAEoCBINCgVmb3JjZRgEIAEoCBITCgtwb3dlcl9jeWNsZRgFIAEoCBIPCgdyb2xsaW5nGAYgASgIIj0KDERyYWluUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSCwoDbm93GAMgASgIImcKE091dE9mU2VydmljZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgsKA25vdxgDIAEoCBIOCgZyZWFzb24YBCABKAkSEQoJcG93ZXJfb2ZmGAUgASgIIloKDlJlcGxhY2VSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIRCglzdWNjZXNzb3IYAyABKAkSEwoLZmluZ2VycHJpbnQYBCABKAkidwoLV2lwZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEg0KBWRpc2tzGAMgAygJEhIKCmRhdGFfZGlza3MYBCADKAkSDgoGemVyb2VzGAUgASgIEhMKC2ZpbmdlcnByaW50GAYgASgJIlsKDlJlbGVhc2VSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIRCglsb3NlX2V0Y2QYAyABKAgSFAoMb25seV9pZl9kZWFkGAQgASgIIkIKEFJlYWRtaXRBc1JlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgwKBHV1aWQYAyABKAkijwEKDlJlYWRvcHRSZXF1ZXN0Eg8KB2NsdXN0ZXIYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIQCghtYWNoaW5lcxgDIAMoCRILCgNzZXQYBCABKAkSDwoHaW5zdGFsbBgFIAEoCBIWCg5mb3JnZXRfbWlzc2luZxgGIAEoCBITCgtmaW5nZXJwcmludBgHIAEoCSJGCgxSZWFkb3B0UmVwbHkSDwoHZWZmZWN0cxgBIAMoCRITCgtmaW5nZXJwcmludBgCIAEoCRIQCghpbnN0YWxscxgDIAMoCSJ2Cg5PcGVyYXRpb25SZXBseRIPCgdlZmZlY3RzGAEgAygJEhEKCWlzX3F1ZXVlZBgCIAEoCBIXCg9sZWZ0X2J5X3JlbGVhc2UYAyADKAkSEgoKYWxzb193aXBlcxgEIAEoCRITCgtmaW5nZXJwcmludBgFIAEoCSJjChJDaGVja0hlYWx0aFJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIRCgl0b2xlcmF0ZWQYAiADKAkSKQoIYmFzZWxpbmUYAyABKAsyFy5iYXR1dGEuT3V0Y29tZUJhc2VsaW5lIm4KEENoZWNrSGVhbHRoUmVwbHkSDgoGcGFzc2VkGAEgASgIEg4KBnJlYXNvbhgCIAEoCRIPCgdmYWlsaW5nGAMgAygJEikKCGJhc2VsaW5lGAQgASgLMhcuYmF0dXRhLk91dGNvbWVCYXNlbGluZTLuCAoXTWFjaGluZU9wZXJhdGlvblNlcnZpY2USNgoGUmVib290EhQuYmF0dXRhLlBvd2VyUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI6CgZDb3Jkb24SGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI8CghVbmNvcmRvbhIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjUKBURyYWluEhQuYmF0dXRhLkRyYWluUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJHChBUYWtlT3V0T2ZTZXJ2aWNlEhsuYmF0dXRhLk91dE9mU2VydmljZVJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSQwoPUmV0dXJuVG9TZXJ2aWNlEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSQAoMQ2FuY2VsUmVib290EhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSQwoLQ2hlY2tIZWFsdGgSGi5iYXR1dGEuQ2hlY2tIZWFsdGhSZXF1ZXN0GhguYmF0dXRhLkNoZWNrSGVhbHRoUmVwbHkSOAoIU2h1dGRvd24SFC5iYXR1dGEuUG93ZXJSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjsKB1Bvd2VyT24SGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI4CgRMb2NrEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOgoGVW5sb2NrEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOQoHUmVwbGFjZRIWLmJhdHV0YS5SZXBsYWNlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJFChFDYW5jZWxSZXBsYWNlbWVudBIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjMKBFdpcGUSEy5iYXR1dGEuV2lwZVJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOQoHUmVsZWFzZRIWLmJhdHV0YS5SZWxlYXNlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI9CglSZWFkbWl0QXMSGC5iYXR1dGEuUmVhZG1pdEFzUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI3CgdSZWFkb3B0EhYuYmF0dXRhLlJlYWRvcHRSZXF1ZXN0GhQuYmF0dXRhLlJlYWRvcHRSZXBseWIGcHJvdG8z", [file_batuta_rollout]);
 
 /**
  * An operation without options.
@@ -576,7 +573,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof PowerRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Marks the machine's node as unschedulable.
    *
@@ -586,7 +583,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Makes the node schedulable, and ends a requested drain.
    *
@@ -596,7 +593,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Cordons and drains the node within the disruption budget, which it uses until Uncordon. The
    * machine's MachineDisruption shows the progress.
@@ -607,7 +604,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof DrainRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Drains like Drain, and optionally shuts the machine down afterwards. Until ReturnToService or
    * Uncordon, the machine may be down without counting as a fault.
@@ -618,7 +615,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OutOfServiceRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Powers the machine on if a provider can, and ends its drain as soon as it is ready.
    *
@@ -628,7 +625,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Withdraws a reboot that waits for the disruption budget, for its drain or for the health gate.
    *
@@ -638,7 +635,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Runs the health gate on a machine of a cluster. Repeat the call until the machine has passed.
    *
@@ -648,7 +645,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof CheckHealthRequestSchema;
     output: typeof CheckHealthReplySchema;
-  };
+  },
   /**
    * Drains the node and switches the machine off.
    *
@@ -658,7 +655,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof PowerRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Asks a static infrastructure provider to power the machine on.
    *
@@ -668,7 +665,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * A worker that is locked is not changed, upgraded, repaired or removed.
    *
@@ -678,7 +675,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * @generated from rpc batuta.MachineOperationService.Unlock
    */
@@ -686,7 +683,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Adds a replacement machine, then removes this one.
    *
@@ -696,7 +693,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof ReplaceRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Cancels a replacement, or a removal that has taken no irreversible step.
    *
@@ -706,7 +703,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof OperationRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Removes a machine from its cluster and resets it. For a machine in no cluster, wipes disks.
    *
@@ -716,7 +713,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof WipeRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Force-removes a machine that is leaving its cluster. The effects list what is not cleaned up.
    *
@@ -726,7 +723,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof ReleaseRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * Confirms that a refused machine with a member's node token is that member, which keeps its ID.
    *
@@ -736,7 +733,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof ReadmitAsRequestSchema;
     output: typeof OperationReplySchema;
-  };
+  },
   /**
    * After a restore of the server, takes back the machines that joined a cluster after the backup.
    *
@@ -746,6 +743,7 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof ReadoptRequestSchema;
     output: typeof ReadoptReplySchema;
-  };
+  },
 }> = /*@__PURE__*/
   serviceDesc(file_batuta_operations, 0);
+
