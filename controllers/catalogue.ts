@@ -46,6 +46,7 @@ import { bootstrapManifestStatusController } from "./kubernetes/manifests/bootst
 import { manifestsStatusController } from "./kubernetes/manifests/cluster_status.ts";
 import { cniVerificationController } from "./kubernetes/manifests/cni_verification.ts";
 import { manifestGroupStatusController } from "./kubernetes/manifests/group_status.ts";
+import { clusterDnsStatusController } from "./kubernetes/dns_status.ts";
 import { nodeMetadataController } from "./kubernetes/node_metadata.ts";
 import { nodeAuditController } from "./kubernetes/node_audit.ts";
 import { kubernetesNodesController } from "./kubernetes/nodes.ts";
@@ -218,6 +219,7 @@ function kubernetesControllers(adapters: Adapters): Controller[] {
     kubernetesSessionController(adapters),
     kubernetesStatusController(adapters),
     kubernetesNodesController(),
+    clusterDnsStatusController(adapters),
     clusterVolumeStatusController(adapters),
     nodeAuditController(adapters),
     nodeMetadataController(adapters),

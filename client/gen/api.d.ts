@@ -34,6 +34,7 @@ export interface Resources {
   "clusterdiagnostics": Schemas["ClusterDiagnostics.omni.sidero.dev"];
   "clusterdiskkeys": Schemas["ClusterDiskKeys.batuta.altlinux.org"];
   "clusterdisruptions": Schemas["ClusterDisruptions.batuta.altlinux.org"];
+  "clusterdnsstatuses": Schemas["ClusterDnsStatuses.batuta.altlinux.org"];
   "clusterendpoints": Schemas["ClusterEndpoints.omni.sidero.dev"];
   "clusterimportstatuses": Schemas["ClusterImportStatuses.batuta.altlinux.org"];
   "clusterindependences": Schemas["ClusterIndependences.batuta.altlinux.org"];
@@ -424,6 +425,7 @@ export interface Schemas {
   "ClusterDiagnostics.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterDiagnosticsSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterDiskKeys.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterDiskKeySpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterDisruptions.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterDisruptionsSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterDnsStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterDnsStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterEndpoints.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterEndpointSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterImportStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterImportStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterIndependences.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterIndependenceSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -700,8 +702,9 @@ export interface Schemas {
   "batuta.ClusterClockStatusSpec": { unconfirmed: Record<string, string> };
   "batuta.ClusterDiskKeySpec": { keyId: string; deleted: boolean };
   "batuta.ClusterDisruptionsSpec": { grants: Schemas["batuta.DisruptionGrant"][]; waits: Schemas["batuta.DisruptionWait"][]; unavailable: string[]; checkRound?: string; lastMachine: string; lastMachineUntil?: string };
+  "batuta.ClusterDnsStatusSpec": { sharedNode: string; pod: string; isSpreading: boolean; wasSpread: boolean; evicted: string[] };
   "batuta.ClusterImportStatusSpec": { machines: string[]; blockers: string[]; changes: string[]; tainted: boolean; installers: Record<string, string> };
-  "batuta.ClusterIndependenceSpec": { machines: number; dependencies: Schemas["batuta.ServerDependency"][]; staleAddresses: string[] };
+  "batuta.ClusterIndependenceSpec": { machines: number; dependencies: Schemas["batuta.ServerDependency"][]; staleAddresses: string[]; unverified: Schemas["batuta.ServerDependency"][] };
   "batuta.ClusterMaintenanceSpec": { windows: Schemas["batuta.MaintenanceWindow"][]; pause?: Schemas["batuta.MaintenancePause"]; openUntil?: string; networkTrial: string; controlPlaneWatch: string; repair?: Schemas["batuta.RepairRule"]; skippedProbes: string[]; patchAttempt: number };
   "batuta.ClusterMoveSpec": { moveId: string; phase: "UNKNOWN" | "SENDING" | "SENT" | "ABORTING" | "RECEIVING"; peer: string; controlPlanes: string[]; workers: string[]; pinned?: Schemas["batuta.PinnedSettings"] };
   "batuta.ClusterProbeStatusSpec": { untested: Schemas["batuta.UntestedMachine"][]; upgrades: Schemas["batuta.UpgradeEvidence"][]; cniFailure: string };
@@ -1137,7 +1140,7 @@ export interface Schemas {
   "specs.AuthConfigSpec.Webauthn": { enabled: boolean; required: boolean };
   "specs.BMCConfigSpec": { config?: Schemas["specs.InfraMachineBMCConfigSpec"] };
   "specs.CertRefreshTickSpec": Record<string, never>;
-  "specs.ClusterBootstrapStatusSpec": { bootstrapped: boolean; etcdMachines: string[] };
+  "specs.ClusterBootstrapStatusSpec": { bootstrapped: boolean; etcdMachines: string[]; createdAt?: string };
   "specs.ClusterConfigVersionSpec": { version: string; allowsEmbeddedDiscovery: boolean; initialVersion: string; bootsWithoutServer: boolean };
   "specs.ClusterDiagnosticsSpec": { nodes: Schemas["specs.ClusterDiagnosticsSpec.Node"][] };
   "specs.ClusterDiagnosticsSpec.Node": { id: string; numDiagnostics: number };

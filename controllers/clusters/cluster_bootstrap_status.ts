@@ -18,6 +18,7 @@
  * @module
  */
 
+import { type Timestamp, timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { type Controller, defineController } from "../../lib/cosi/controller.ts";
 import {
   type ActOptions,
@@ -236,6 +237,12 @@ function whyNoControlPlane(sets: BootstrapFacts["sets"]): Reason {
     : ClusterReason.NoControlPlane();
 }
 
+function whyNotStarted(chosen: string, elapsedMs: number): Reason {
+  return elapsedMs < OPERATOR_TIMEOUT_MS
+    ? ClusterReason.BootstrapMachineNotReady(chosen)
+    : ClusterReason.BootstrapTimedOut(chosen, OPERATOR_TIMEOUT_MS / 60_000);
+}
+
 /** Decides whether etcd must be started, and where. */
 export function planClusterBootstrapStatus(
   cluster: Resource<typeof Cluster>,
@@ -256,6 +263,8 @@ export function planClusterBootstrapStatus(
   const controlPlanes = machines.map(({ metadata }) => metadata)
     .filter(({ labels }) => LABEL_CONTROL_PLANE_ROLE in labels).map(({ id }) => id);
   const before = current?.spec.etcdMachines ?? [];
+  const createdAt = current?.spec.createdAt;
+  const started = { bootstrapped: true, ...createdAt && { createdAt } };
   const holders = before.filter((id) => controlPlanes.includes(id));
   if (hasAnsweredAfterRestore) return writtenFor(controlPlanes, { bootstrapped: true });
   // The etcd of an imported cluster already runs.
@@ -264,7 +273,7 @@ export function planClusterBootstrapStatus(
   }
   if (current?.spec.bootstrapped === true) {
     if (holders.length === 0) return { kind: "destroy", reason: "etcd has gone with its machines" };
-    return writtenFor(controlPlanes, { bootstrapped: true });
+    return writtenFor(controlPlanes, started);
   }
   if (controlPlanes.length === 0) return wait(whyNoControlPlane(sets));
   // The bootstrap reply may be lost. If another control plane is ready, it has joined that etcd.
@@ -272,7 +281,7 @@ export function planClusterBootstrapStatus(
     spec.ready && spec.stage === Stage.RUNNING && controlPlanes.includes(id) && !before.includes(id)
   );
   if (before.length > 0 && backup === undefined && hasJoined) {
-    return writtenFor(controlPlanes, { bootstrapped: true });
+    return writtenFor(controlPlanes, started);
   }
   if (isCalledOff) return { kind: "destroy", reason: "the machine that was to start etcd leaves" };
   const [chosen] = holders;
@@ -280,7 +289,10 @@ export function planClusterBootstrapStatus(
     const [first] = ready;
     if (first === undefined) return wait(ClusterReason.WaitingForBootstrap());
     return {
-      ...writtenFor([first.machineId], { bootstrapped: false }),
+      ...writtenFor([first.machineId], {
+        bootstrapped: false,
+        ...backup === undefined && { createdAt: timestampFromMs(nowMs) },
+      }),
       action: { kind: "inspect", targets: ready },
       retryAfterMs: 0,
     };
@@ -288,10 +300,7 @@ export function planClusterBootstrapStatus(
   const target = ready.find(({ machineId }) => machineId === chosen);
   if (target === undefined) {
     const elapsedMs = nowMs - instantMs(current?.metadata.updated ?? current?.metadata.created);
-    const reason = elapsedMs < OPERATOR_TIMEOUT_MS
-      ? ClusterReason.BootstrapMachineNotReady(chosen)
-      : ClusterReason.BootstrapTimedOut(chosen, OPERATOR_TIMEOUT_MS / 60_000);
-    return wait(reason, { retryAfterMs: 60_000 });
+    return wait(whyNotStarted(chosen, elapsedMs), { retryAfterMs: 60_000 });
   }
   if (backup !== undefined) {
     return {
@@ -303,10 +312,13 @@ export function planClusterBootstrapStatus(
       retryAfterMs: REQUEUE_MS,
     };
   }
-  return { ...writtenFor([chosen], { bootstrapped: true }), action: { kind: "start", target } };
+  return { ...writtenFor([chosen], started), action: { kind: "start", target } };
 }
 
 /** The status, with the machines that may have etcd data. */
-function writtenFor(machines: readonly string[], spec: { readonly bootstrapped: boolean }) {
+function writtenFor(
+  machines: readonly string[],
+  spec: { readonly bootstrapped: boolean; readonly createdAt?: Timestamp },
+) {
   return { kind: "write" as const, spec: { ...spec, etcdMachines: [...machines] } };
 }

@@ -7,7 +7,11 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachine, ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
+import {
+  ANNOTATION_IMPORT_IN_PROGRESS,
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+} from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import { clusterBootstrapStatusController } from "./cluster_bootstrap_status.ts";
@@ -197,4 +201,22 @@ Deno.test("a hanging bootstrap times out sooner than an upload, and later needs 
     "c",
     ({ reason }) => match(reason, /^needs a person.*machine hangs/),
   );
+});
+
+Deno.test("a cluster has a creation time only if this server has started its etcd", async () => {
+  for (const isAdopted of [false, true]) {
+    await using harness = startFixture().harness;
+    const annotations = isAdopted ? { [ANNOTATION_IMPORT_IN_PROGRESS]: "" } : {};
+    await harness.create(Cluster, "c", {}, { annotations });
+    await createMachine(harness, "a", Stage.BOOTING);
+    await harness.eventually(
+      ClusterBootstrapStatus,
+      "c",
+      ({ spec }) => strictEqual(spec.bootstrapped, true),
+    );
+    await harness.update(Cluster, "c", {}, { annotations: {} });
+    await harness.settled();
+    const status = await harness.find(ClusterBootstrapStatus, "c");
+    strictEqual(status?.spec.createdAt === undefined, isAdopted);
+  }
 });

@@ -29,6 +29,7 @@ import {
 import { readTaints } from "./node_apply.ts";
 import { answerServiceProxy } from "./services.ts";
 import type { PodTable } from "./pod_table.ts";
+import { renderPod } from "./pod_object.ts";
 
 /** The data that the handler serves. */
 export interface KubernetesState {
@@ -106,8 +107,8 @@ export function answerKubernetes(
   if (method === "GET" && leased !== undefined) {
     return json(200, renderLease(leased, fullSinceMs ?? state.nowMs(), state.leaseIntervalMs ?? 1));
   }
-  const ofMirrorPods = answerMirrorPods(request, state.nodes);
-  if (ofMirrorPods !== undefined) return ofMirrorPods;
+  const selected = answerMirrorPods(request, state.nodes) ?? answerDnsPods(request, state.pods);
+  if (selected !== undefined) return selected;
   if (query.get("labelSelector")) {
     return failure(400, "BadRequest", "the emulated API has no label selectors");
   }
@@ -140,6 +141,15 @@ function answerMirrorPods(
   }
   if (query.get("labelSelector") !== "tier=control-plane") return undefined;
   return listOrWatch(request, "Pod", list, (listener) => nodes.subscribe(listener));
+}
+
+/** Answers a request for the pods of CoreDNS; `undefined` for any other request. */
+function answerDnsPods(request: KubernetesRequest, pods: PodTable): KubernetesReply | undefined {
+  const isForDns = request.path === "/api/v1/namespaces/kube-system/pods" &&
+    request.query.get("labelSelector") === "k8s-app=kube-dns";
+  if (!isForDns) return undefined;
+  const list = () => pods.list().filter(({ workload }) => workload === "coredns").map(renderPod);
+  return listOrWatch(request, "Pod", list, (listener) => pods.changed.subscribe(listener));
 }
 
 const RESOURCES = {

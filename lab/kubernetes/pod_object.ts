@@ -37,7 +37,8 @@ export function renderPod(pod: PodRecord) {
       ...(endsSinceMs === undefined
         ? {}
         : { deletionTimestamp: new Date(endsSinceMs).toISOString() }),
-      ...workload && { labels: { app: workload } },
+      ...workload &&
+        { labels: { app: workload, ...workload === "coredns" && { "k8s-app": "kube-dns" } } },
       ownerReferences: [{
         kind: owner,
         name: owner === "Node" ? node : workload ?? name.replace(`-${node}`, ""),

@@ -190,6 +190,13 @@ spec:
   template:
     metadata: { labels: { k8s-app: kube-dns } }
     spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                labelSelector: { matchLabels: { k8s-app: kube-dns } }
+                topologyKey: kubernetes.io/hostname
       dnsPolicy: Default
       priorityClassName: system-cluster-critical
       serviceAccountName: coredns

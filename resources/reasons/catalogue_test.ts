@@ -98,6 +98,8 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     RecommendedSettingOff ServerBackupFailed ServerBackupOutdated VersionUnsupported
     SettingIgnored SettingRemoved QuorumInOneDomain
     WorkersDependOnServer KubePrismOff ControlPlaneListOutdated BootWaitsForTime DiskNeedsServer
+    EndpointIsOneControlPlane EndpointLacksControlPlanes EndpointNotVerified RunningConfigUnknown
+    EndpointRemoved CoreDNSOnOneNode
     EtcdNoSpace EtcdCorrupt EtcdNearQuota
     WorkloadWithoutRoom
     DiskKeyNotStored ImagesNeedServer ClockUnconfirmed`,

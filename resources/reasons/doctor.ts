@@ -51,6 +51,10 @@ export const DoctorReason = defineReasons({
     "etcd's members find each other by address, and lose their quorum if all get new leases at once.",
     "Give the control planes their present addresses as static ones. If your DHCP server reserves them, nothing is needed.",
   ),
+  CoreDNSOnOneNode: finding(
+    "All CoreDNS replicas run on one node. If it fails, pods have no DNS until Kubernetes replaces them, five minutes later.",
+    "Delete one replica. The other keeps answering, and the scheduler prefers another node for the new one.",
+  ),
   DeletionProtectionOff: finding(
     "One command, or one deleted file in git, can wipe the cluster.",
     "Turn on its deletion protection.",

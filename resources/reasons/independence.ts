@@ -33,6 +33,35 @@ export const IndependenceReason = defineReasons({
     nextStep:
       "End what holds the machines back, which `explain` names: a pause, a lock, drift or a lost connection.",
   },
+  EndpointIsOneControlPlane: {
+    severity: "actionRequired",
+    message: (host: string, machine: string) =>
+      `the endpoint ${host} leads only to the control plane ${machine}, so the node does not boot while that machine is off`,
+    description:
+      "The cluster has three or more control planes, but its endpoint is the address of one, or a VIP that only one has.",
+    nextStep:
+      "Give the workers the addresses of all control planes; nothing reboots. A VIP on all control planes works too.",
+  },
+  EndpointLacksControlPlanes: {
+    severity: "actionRequired",
+    message: (addresses: string, count: number, needed: number) =>
+      `too few installed control planes are at ${addresses}: ${count} instead of ${needed}`,
+    description: "The endpoint leads to control planes that are not installed yet, or were wiped.",
+    nextStep: "Let new control planes finish their installation. `explain` names any other cause.",
+  },
+  EndpointNotVerified: {
+    severity: "actionRequired",
+    message: (host: string, why: string) => `the server cannot verify the endpoint ${host}: ${why}`,
+    description:
+      "The server cannot tell which control planes a DNS name or an external load balancer leads to, or whether disconnected ones still exist.",
+    nextStep: "Check that the endpoint works while the server and any one control plane are off.",
+  },
+  RunningConfigUnknown: {
+    severity: "actionRequired",
+    message: "the server does not know the whole configuration that the machine runs",
+    description: "Another tool has made a change that the server cannot read or store.",
+    nextStep: "Add the change to a config patch, or undo it. `explain` names its settings.",
+  },
   BootWaitsForTime: {
     severity: "actionRequired",
     message:

@@ -73,6 +73,10 @@ export const RiskReason = defineReasons({
     "Another tool, such as talosctl, has changed the machine's configuration. The server makes no change that would undo that.",
     "To keep the change, add it to a config patch. To undo it, acknowledge the risk.",
   ),
+  EndpointRemoved: risk(
+    "The cluster's endpoint is the address of a control plane that is being removed or replaced.",
+    "Change the endpoint first. If another machine takes over the address, acknowledge the risk.",
+  ),
   EndpointUnreachable: risk(
     "Nothing shows that the new control plane endpoint leads to the cluster's API.",
     "Correct the URL. If only the nodes can reach it, acknowledge the risk.",

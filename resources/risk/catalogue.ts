@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import type { ResourceType } from "../../lib/cosi/resource.ts";
-import { ClusterClockStatus, ClusterIndependence } from "./independence.ts";
+import { ClusterClockStatus, ClusterDnsStatus, ClusterIndependence } from "./independence.ts";
 import { MachineVolumeStatus } from "./machine_volume_status.ts";
 import { ClusterRiskStatus, RiskAcknowledgement, RiskPolicy } from "./risk.ts";
 import { ClusterVolumeStatus } from "./cluster_volume_status.ts";
@@ -15,4 +15,5 @@ export const RISK_TYPES: readonly ResourceType[] = [
   MachineVolumeStatus,
   ClusterIndependence,
   ClusterClockStatus,
+  ClusterDnsStatus,
 ];

@@ -25,6 +25,7 @@ import { TEST_PROGRAM } from "../support/program.ts";
 import { listResources, TALOS_VERSION, within } from "../support/server_process.ts";
 import { makeHome } from "../support/sign_in_server.ts";
 import { startSite } from "../support/site.ts";
+import { asTrees, readPod } from "../../adapters/kubernetes/objects.ts";
 
 /** Passes its actions to the test, and runs clients in the network of the nodes. */
 function outageScript(socket: string, networkPid: string): string {
@@ -110,6 +111,12 @@ Deno.test({
     };
     const context: StepContext = { ...clients, plan, options, signal };
     console.log("the cluster is ready");
+    await within(options.timeoutMs, "CoreDNS is ready on two nodes", async () => {
+      const query = "-n kube-system get pods -l k8s-app=kube-dns -o json".split(" ");
+      const pods = asTrees(JSON.parse(await clients.kubectl(query)).items).map(readPod)
+        .filter(({ isReady, isTerminating }) => isReady && !isTerminating);
+      return new Set(pods.map(({ node }) => node)).size === 2;
+    });
     context.application = cleanup.use(
       await startApplication(clients, { kubernetes, nodes: ids.length }),
     );

@@ -11,7 +11,11 @@ import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { ClusterIndependence, verdictOf } from "../../resources/risk/independence.ts";
+import {
+  ClusterDnsStatus,
+  ClusterIndependence,
+  verdictOf,
+} from "../../resources/risk/independence.ts";
 import { hasMinio, startMinio } from "../support/backup_site.ts";
 import {
   CLUSTER,
@@ -70,6 +74,11 @@ Deno.test(
           await isReady(state),
       );
     await untilTypos(0);
+    await within(
+      DEADLINE_MS,
+      "CoreDNS runs on both nodes",
+      async () => (await findResource(state, ClusterDnsStatus, CLUSTER))?.spec.wasSpread === true,
+    );
     const data = `machine:\n  kubelet:\n    extraConfig:\n      ${TYPO}: 200\n`;
     await putResource(state, ConfigPatch, {
       id: "pods",

@@ -35,7 +35,8 @@ function renderVerdicts(verdicts: Diagnosis["bootsWithoutServer"]): string[] {
   return ["yes", "no", "unknown"].flatMap((verdict) => {
     const clusters = Object.keys(verdicts).filter((id) => verdicts[id] === verdict).sort();
     const names = listedNames(clusters, MAX_NAMED_CLUSTERS);
-    return clusters.length > 0 ? `${INDEPENDENCE_LABEL}: ${verdict} (${names})` : [];
+    const hint = verdict === "unknown" ? '; see "batuta ctl cluster show CLUSTER"' : "";
+    return clusters.length > 0 ? `${INDEPENDENCE_LABEL}: ${verdict} (${names})${hint}` : [];
   });
 }
 

@@ -21,6 +21,7 @@ import {
   INDEPENDENCE_LABEL,
   verdictOf,
 } from "../../../resources/risk/independence.ts";
+import type { ServerDependency } from "../../../proto/gen/batuta/independence_pb.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { targetOf } from "../../../resources/templates/ids.ts";
 import { describeChannel } from "../cluster/channel.ts";
@@ -54,6 +55,12 @@ function fieldsOf(
   );
 }
 
+function rowsOf(dependencies: readonly ServerDependency[] = []) {
+  return dependencies.map(({ code, message, nextStep, commands }) => (
+    { code, message, nextStep, commands }
+  ));
+}
+
 async function describeBasics(state: State, id: string): Promise<Description> {
   const [{ metadata, spec }, balancer, policy, lists, sets, names, scope, independence] =
     await Promise.all([
@@ -73,9 +80,8 @@ async function describeBasics(state: State, id: string): Promise<Description> {
     loadBalancer: balancer,
     vip: (scope && vipOf(controlPlanesOf(scope, sets))) ?? "",
     bootsWithoutServer: verdictOf(independence?.spec),
-    serverDependencies: (independence?.spec.dependencies ?? []).map((
-      { code, message, nextStep, commands },
-    ) => ({ code, message, nextStep, commands })),
+    serverDependencies: rowsOf(independence?.spec.dependencies),
+    unverifiedDependencies: rowsOf(independence?.spec.unverified),
     deletionProtection: settingsOf(metadata).deletionProtection ??
       policy?.spec.deletionProtection ?? false,
     extensions: lists.map(({ metadata, spec }) => (
@@ -100,7 +106,9 @@ async function describeBasics(state: State, id: string): Promise<Description> {
     "VIP": [data.vip],
     [INDEPENDENCE_LABEL]: [
       data.bootsWithoutServer,
-      ...data.serverDependencies.flatMap(({ code, message, nextStep, commands }) => [
+      ...[...data.serverDependencies, ...data.unverifiedDependencies].flatMap((
+        { code, message, nextStep, commands },
+      ) => [
         `- ${message} (${code})`,
         `  ${nextStep}`,
         ...commands.map((command) => `  $ ${command}`),

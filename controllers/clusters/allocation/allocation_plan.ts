@@ -35,7 +35,13 @@ import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.
 import { type DepartureFacts, isHeld, planDepartures } from "./departures.ts";
 import { nodesOf, type SetMember } from "./members.ts";
 import type { NodeChange } from "./node_port.ts";
-import { countedMembers, isReplaced, replacementReason, replacementsOf } from "./replacements.ts";
+import {
+  countedMembers,
+  isReplaced,
+  mayBeReplaced,
+  replacementReason,
+  replacementsOf,
+} from "./replacements.ts";
 import type { Supply } from "./supply.ts";
 import {
   REMOVAL_ANNOTATIONS,
@@ -72,7 +78,7 @@ const MAX_FORMER_MEMBERS = 32;
 /** How many more machines a set needs from its machine class. */
 export function countMissing(set: SetResource, members: readonly SetMember[]): number {
   const open = replacementsOf(members).filter(({ old, named, successor }) =>
-    named === "" && successor === undefined && !old.isLocked
+    named === "" && successor === undefined && mayBeReplaced(old)
   );
   const places = sizeOf(set) - countedMembers(members).length;
   return places < 0 ? 0 : places + open.length;
@@ -183,6 +189,7 @@ function reasonOf(
   if (replacement === undefined) return shortage;
   const [step, blocker] = [replacementReason(replacement), lock ?? hold?.blocker ?? shortage];
   if (replacement.old.isLocked) return { ...RolloutReason.MachineLocked(), message: step };
+  if (replacement.old.riskHold !== undefined) return replacement.old.riskHold;
   return blocker === undefined
     ? OperationReason.MachineSetScaling(step)
     : withContext(step, blocker);
@@ -236,7 +243,7 @@ function growing(set: SetResource, facts: AllocationFacts): NodeChange[] {
     ...(hasClass ? { [LABEL_FROM_CLASS]: "" } : {}),
   };
   const open = replacementsOf(members).filter(({ old, successor }) =>
-    successor === undefined && !old.isLocked
+    successor === undefined && mayBeReplaced(old)
   );
   const free = supply.free.filter((id) => open.every(({ named }) => named !== id));
   const succeeded = new Set(

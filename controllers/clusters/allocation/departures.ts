@@ -78,6 +78,10 @@ export function planDepartures(
   const admitted: SetMember[] = [];
   let reason: Reason | undefined;
   for (const member of removed) {
+    if (member.riskHold !== undefined) {
+      reason ??= member.riskHold;
+      continue;
+    }
     const elapsedMs = facts.nowMs - instantMs(member.node.metadata.updated);
     const forEtcd = (why: Reason | undefined) =>
       why === undefined || elapsedMs < OPERATOR_TIMEOUT_MS

@@ -67,6 +67,11 @@ import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
+import {
+  ENDPOINT_REMOVAL_SOURCES,
+  readEndpointRemovals,
+} from "../../safety/risk/endpoint_removal.ts";
+import { ACCEPTANCE, findRiskHold } from "../../safety/risk_decision.ts";
 
 const INPUTS = {
   classes: unread(every(MachineClass)),
@@ -82,6 +87,8 @@ const INPUTS = {
   recovery: parent(EtcdRecoveryStatus, LABEL_CLUSTER),
   bootstrap: parent(ClusterBootstrapStatus, LABEL_CLUSTER),
   removals: lookup(ClusterMachineConfigStatus, NodeForceDestroyRequest),
+  endpoint: ENDPOINT_REMOVAL_SOURCES,
+  acceptance: ACCEPTANCE,
   health: HEALTH_SOURCES,
   observed: OBSERVED_SOURCES,
   current: one(MachineSetAllocation),
@@ -136,7 +143,11 @@ async function gatherAllocationFacts(
   { clock, nodes: port, settleMs = SETTLE_MS }: AllocationPorts,
 ): Promise<AllocationFacts> {
   const { nodes, machines, statuses, cluster, bootstrap, current } = inputs;
-  const listed = setMembersOf(nodes, machines, statuses, clock.nowMs());
+  const risks = await readEndpointRemovals(nodes.map(({ metadata }) => metadata), reader);
+  const listed = setMembersOf(nodes, machines, statuses, clock.nowMs()).map((member) => {
+    const risk = risks.get(member.id);
+    return risk ? { ...member, riskHold: findRiskHold([risk], inputs.acceptance) } : member;
+  });
   const members = withDomains(
     listed,
     await readDomains(reader, set.metadata.labels[LABEL_CLUSTER] ?? "", listed),

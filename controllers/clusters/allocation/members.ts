@@ -2,6 +2,7 @@
 
 /** Describes the machines of a machine set, and orders them for scale-down. @module */
 
+import type { Reason } from "../../../lib/base/reason.ts";
 import { instantMs, type Metadata, type Resource } from "../../../lib/cosi/resource.ts";
 import type {
   ClusterMachine,
@@ -31,6 +32,8 @@ export interface SetMember {
   /** It reports that it is not ready, but still serves or is not broken yet. */
   readonly isUnsettled?: boolean;
   readonly isLocked: boolean;
+  /** Set while a risk of its removal or replacement is not acknowledged. */
+  readonly riskHold?: Reason | undefined;
   readonly etcd: "none" | "healthy" | "unhealthy";
   /**
    * Why the machine has not passed the health gate; empty if it has. Absent if no machine is

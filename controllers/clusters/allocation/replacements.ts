@@ -40,13 +40,18 @@ export function countedMembers(members: readonly SetMember[]): SetMember[] {
   return members.filter(({ node }) => counted.has(node.metadata));
 }
 
+/** Whether neither a lock nor a risk keeps a machine from getting a successor. */
+export function mayBeReplaced({ isLocked, riskHold }: SetMember): boolean {
+  return !isLocked && riskHold === undefined;
+}
+
 /** Whether the old machine is to leave now. */
 export function isReplaced(
   set: Resource<typeof MachineSet>,
   { old, named, successor }: Replacement,
   members: readonly SetMember[],
 ): boolean {
-  if (old.isLocked) return false;
+  if (!mayBeReplaced(old)) return false;
   // The successor may never join etcd.
   const hasOtherEtcdMember = members.some((other) => other !== old && other.etcd !== "none");
   if (old.etcd !== "none" && !hasOtherEtcdMember) return false;

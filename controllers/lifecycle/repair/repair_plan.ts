@@ -141,7 +141,7 @@ const STEPS: Readonly<Record<RepairStep, (situation: Situation) => Move | Stay>>
     const reason = `not ready after another ${spanOf(replaceAfterMs)}: ${notReadyReason}`;
     return { to: "replacing", event: ["replace", reason], action: { kind: "replace", node } };
   },
-  "replacing": ({ open, member: { replacement } }) => {
+  "replacing": ({ open, member: { replacement, isControlPlane } }) => {
     if (replacement === "none") {
       // If the case has waited in this step, the replace annotation was set and a user removed it.
       // Otherwise the write of the annotation was lost.
@@ -151,7 +151,8 @@ const STEPS: Readonly<Record<RepairStep, (situation: Situation) => Move | Stay>>
     }
     return replacement === "asked"
       ? {
-        waiting: "its replacement waits for a free machine of its class",
+        waiting: "its replacement waits for a free machine of its class" +
+          (isControlPlane ? ", or for a risk that its machine set reports" : ""),
         reasonOf: OperationReason.RepairBlocked,
       }
       : { waiting: "another machine is taking its place" };

@@ -77,7 +77,8 @@ export function addressingOf(documents: Documents): Addressing {
   };
 }
 
-function ipOf(prefix: string): string {
+/** An address without its prefix length, in its canonical form. */
+export function ipOf(prefix: string): string {
   return canonicalAddress(prefix.replace(/\/.*/, "")) ?? prefix;
 }
 

@@ -3,6 +3,8 @@
 /** Reduces a configuration to the settings that decide what a machine needs for a boot. @module */
 
 import { createHash } from "node:crypto";
+import type { Found } from "../../../lib/cosi/inputs.ts";
+import type { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { canonicalAddress } from "../../../lib/lang/ip.ts";
 import { parseDuration } from "../../../lib/lang/duration.ts";
 import { normalize } from "../../../talos/config/convert/normalize.ts";
@@ -17,14 +19,22 @@ import {
   valueOf,
 } from "../config_risk/fields.ts";
 import { volumeIdOf } from "../config_risk/volumes.ts";
+import { addressingOf, ipOf } from "../config_risk/node_addresses.ts";
 
 /** What a machine's configuration says about its boot. */
 export interface BootFacts {
   readonly isControlPlane: boolean;
   readonly hasKubePrism: boolean;
   readonly endpointHost: string;
+  readonly endpointPort: number;
   /** The static host entries of the endpoint, sorted. */
   readonly endpointAddresses: readonly string[];
+  /** Absent for a worker. */
+  readonly apiServer?: {
+    readonly port: number;
+    readonly staticAddresses: readonly string[];
+    readonly virtualIps: readonly string[];
+  };
   readonly waitsForTime: boolean;
   /** The volumes that the server's KMS unlocks, by Talos's ID, with the slots of their other keys. */
   readonly otherKeySlots: ReadonlyMap<string, readonly number[]>;
@@ -37,6 +47,8 @@ const BOOT_LIMIT_SECONDS = 70 * 60;
 
 /** Values that differ between the machines of a set, and that no fact depends on. */
 const OWN_VALUES = /^ *(?:hostname|disk|image|uniqueToken|apiUrl): [^\s&|>{[].*$/gm;
+
+const DEFAULT_API_PORT = 6443;
 
 const MAX_CACHED = 4_096;
 const BY_HASH = new Map<string, BootFacts | undefined>();
@@ -53,6 +65,19 @@ export function bootFactsOf(text: string): BootFacts | undefined {
   return facts;
 }
 
+/** An unchanged resource is not even hashed again. */
+const BY_SPEC = new WeakMap<object, BootFacts | undefined>();
+
+/** Reads the configuration that a machine runs. */
+export function runningFactsOf(
+  status: Found<typeof ClusterMachineConfigStatus>,
+): BootFacts | undefined {
+  if (status === undefined) return undefined;
+  const { spec } = status;
+  if (!BY_SPEC.has(spec)) BY_SPEC.set(spec, bootFactsOf(spec.redactedCurrentMachineConfig));
+  return BY_SPEC.get(spec);
+}
+
 /** The host of a URL, with an address in its canonical form. */
 export function hostOf(url: string): string {
   const host = URL.parse(url)?.hostname.replace(/^\[|\]$/g, "") ?? "";
@@ -60,6 +85,7 @@ export function hostOf(url: string): string {
 }
 
 function read(documents: Documents): BootFacts {
+  const { statics, virtualIps } = addressingOf(documents);
   const [endpoint = ""] = textsOf(
     valueOf(documents, "KubeClusterConfig", "endpoint") ??
       mainValueOf(documents, "cluster.controlPlane.endpoint"),
@@ -68,7 +94,15 @@ function read(documents: Documents): BootFacts {
   return {
     isControlPlane: isControlPlane(documents),
     hasKubePrism: documents.some(({ kind }) => kind === "KubePrismConfig"),
+    ...isControlPlane(documents) && {
+      apiServer: {
+        port: Number(valueOf(documents, "KubeAPIServerConfig", "apiPort") || DEFAULT_API_PORT),
+        staticAddresses: statics.map(ipOf),
+        virtualIps: virtualIps.map(ipOf),
+      },
+    },
     endpointHost,
+    endpointPort: Number(URL.parse(endpoint)?.port || 443),
     endpointAddresses: addressesOf(documents, endpointHost),
     waitsForTime: waitsForTime(documents.find(({ kind }) => kind === "TimeSyncConfig")?.value),
     otherKeySlots: new Map(

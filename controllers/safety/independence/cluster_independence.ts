@@ -6,34 +6,52 @@ import type { Reason } from "../../../lib/base/reason.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
-import { every, lookup, many, one, type ReaderOf, unread } from "../../../lib/cosi/inputs.ts";
+import { every, many, one, type ReaderOf, unread } from "../../../lib/cosi/inputs.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { longLoops } from "../../../lib/cosi/state/slices.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterEndpoint } from "../../../resources/cluster/cluster_endpoint.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import {
+  ClusterMachine,
+  ClusterMachineIdentity,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
-import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { IndependenceReason } from "../../../resources/reasons/independence.ts";
-import { ClusterIndependence } from "../../../resources/risk/independence.ts";
+import { ClusterIndependence, hostEntriesCommand } from "../../../resources/risk/independence.ts";
 import { MachineVolumeStatus } from "../../../resources/risk/machine_volume_status.ts";
 import { SiteRevision } from "../../../resources/site/site.ts";
-import { type BootFacts, bootFactsOf } from "./boot_facts.ts";
-import { findDependencies, findStaleAddresses } from "./dependencies.ts";
+import { runningFactsOf } from "./boot_facts.ts";
+import { findDependencies, findStaleAddresses, isUnverified } from "./dependencies.ts";
+import { API_SERVER_SOURCES, type ApiServer, readApiServer } from "./api_servers.ts";
+import { staysInCluster } from "../../../resources/cluster/member_state.ts";
+
+const CONTROL_PLANE = { [LABEL_CONTROL_PLANE_ROLE]: "" };
 
 const INPUTS = {
   members: many(ClusterMachine, LABEL_CLUSTER),
   statuses: unread(many(ClusterMachineConfigStatus, LABEL_CLUSTER)),
   endpoint: one(ClusterEndpoint),
   volumes: unread(many(MachineVolumeStatus, LABEL_CLUSTER)),
-  names: lookup(MachineStatus),
+  summaries: many(ClusterMachineStatus, LABEL_CLUSTER, CONTROL_PLANE),
+  reported: unread(many(MachineStatus, LABEL_CLUSTER, CONTROL_PLANE)),
+  identities: unread(many(ClusterMachineIdentity, LABEL_CLUSTER, CONTROL_PLANE)),
+  others: API_SERVER_SOURCES,
   sites: every(SiteRevision),
 };
 
-/** A machine whose running configuration is known. Only one with reasons needs its name. */
+/** The facts that all machines of a cluster share. */
+interface Shared {
+  readonly apiServers: readonly ApiServer[];
+  readonly controlPlanes: readonly string[];
+  readonly serverUrls: readonly string[];
+}
+
+/** A machine that has a configuration. Only one with reasons needs its name. */
 interface Checked {
   readonly name: string;
   readonly reasons: readonly Reason[];
@@ -43,9 +61,6 @@ interface Checked {
 /** Machines that differ in their details could otherwise make the list as long as the cluster. */
 const MAX_DEPENDENCIES = 20;
 
-/** An unchanged resource is not even hashed again. */
-const BY_SPEC = new WeakMap<object, BootFacts | undefined>();
-
 export function clusterIndependenceController(): Controller {
   return defineController({
     name: "risk.ClusterIndependenceController",
@@ -54,9 +69,11 @@ export function clusterIndependenceController(): Controller {
     output: ClusterIndependence,
     keepsPrimary: false,
     debounceMs: 1_000,
-    gather: async (_cluster, reader, { inputs: { members, endpoint, sites } }) => {
+    gather: async (_cluster, reader, { inputs: { members, summaries, endpoint, sites } }) => {
       const addresses = Object.values(endpoint?.spec.ownAddresses?.byMachine ?? {});
+      const staying = summaries.filter(staysInCluster).map(({ metadata }) => metadata.id);
       const shared = {
+        apiServers: await Promise.all(staying.map((id) => readApiServer(id, reader))),
         controlPlanes: [...new Set(addresses)].sort(),
         serverUrls: sites.flatMap(({ spec }) => spec.builtIn),
       };
@@ -72,23 +89,20 @@ export function clusterIndependenceController(): Controller {
   });
 }
 
-function factsOf({ spec }: Resource<typeof ClusterMachineConfigStatus>): BootFacts | undefined {
-  if (!BY_SPEC.has(spec)) BY_SPEC.set(spec, bootFactsOf(spec.redactedCurrentMachineConfig));
-  return BY_SPEC.get(spec);
-}
-
 async function check(
   id: string,
-  { controlPlanes, serverUrls }: Readonly<Record<"controlPlanes" | "serverUrls", string[]>>,
+  { serverUrls, ...shared }: Shared,
   reader: ReaderOf<typeof INPUTS>,
 ): Promise<Checked | undefined> {
   const status = await reader.find(ClusterMachineConfigStatus, id);
-  const running = status && factsOf(status);
-  if (running === undefined) return undefined;
+  const running = runningFactsOf(status);
+  if (running === undefined && !status?.spec.clusterMachineConfigSha256) return undefined;
   const volumes = (await reader.find(MachineVolumeStatus, id))?.spec.volumes;
-  const reasons = findDependencies({ running, controlPlanes, volumes }, serverUrls);
+  const reasons = running === undefined || status?.spec.drift?.isPartial
+    ? [IndependenceReason.RunningConfigUnknown()]
+    : findDependencies({ ...shared, running, volumes }, serverUrls);
   const machine = reasons.length > 0 ? await reader.find(MachineStatus, id) : undefined;
-  const stale = findStaleAddresses({ running, controlPlanes });
+  const stale = running ? findStaleAddresses({ ...shared, running }) : [];
   return { name: machine?.spec.network?.hostname || id, reasons, stale };
 }
 
@@ -99,6 +113,11 @@ function commandsOf(code: string, cluster: string, machine: string): string[] {
       return [sh`batuta ctl cluster set ${cluster} --boot-without-server on`];
     case IndependenceReason.KubePrismOff.code:
       return [sh`batuta ctl cluster set ${cluster} --control-plane-endpoint URL`];
+    case IndependenceReason.EndpointIsOneControlPlane.code:
+      return [hostEntriesCommand(cluster)];
+    case IndependenceReason.EndpointLacksControlPlanes.code:
+      return [sh`batuta ctl explain cluster ${cluster}`];
+    case IndependenceReason.RunningConfigUnknown.code:
     case IndependenceReason.ControlPlaneListOutdated.code:
       return [sh`batuta ctl explain ${machine}`];
     case IndependenceReason.DiskKeyNotStored.code:
@@ -114,8 +133,8 @@ function planClusterIndependence(
   { checked }: { readonly checked: readonly Checked[] },
 ): Plan<typeof ClusterIndependence> {
   const found = checked.flatMap(({ name, reasons }) => reasons.map((reason) => ({ name, reason })));
-  const dependencies = [...Map.groupBy(found, ({ reason }) => reason.message)]
-    .slice(0, MAX_DEPENDENCIES).map(([message, same]) => {
+  const all = [...Map.groupBy(found, ({ reason }) => reason.message)]
+    .map(([message, same]) => {
       const [code, names] = [same[0]?.reason.code ?? "", same.map(({ name }) => name).sort()];
       return {
         code,
@@ -124,7 +143,12 @@ function planClusterIndependence(
         commands: commandsOf(code, metadata.id, names[0] ?? ""),
       };
     });
-  dependencies.sort((a, b) => a.code.localeCompare(b.code));
+  all.sort((a, b) => a.code.localeCompare(b.code));
+  const dependencies = all.filter((each) => !isUnverified(each)).slice(0, MAX_DEPENDENCIES);
+  const unverified = all.filter(isUnverified).slice(0, MAX_DEPENDENCIES);
   const staleAddresses = [...new Set(checked.flatMap(({ stale }) => stale))].sort();
-  return { kind: "write", spec: { machines: checked.length, dependencies, staleAddresses } };
+  return {
+    kind: "write",
+    spec: { machines: checked.length, dependencies, unverified, staleAddresses },
+  };
 }

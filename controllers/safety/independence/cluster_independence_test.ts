@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match } from "node:assert/strict";
-import { type SpecInit, startHarness } from "../../../lib/cosi/testing.ts";
+import { type Harness, type SpecInit, startHarness } from "../../../lib/cosi/testing.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterEndpoint } from "../../../resources/cluster/cluster_endpoint.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import {
+  ClusterMachine,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
-import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { ClusterIndependence, verdictOf } from "../../../resources/risk/independence.ts";
 import { MachineVolumeStatus } from "../../../resources/risk/machine_volume_status.ts";
 import { parseContract } from "../../../talos/config/contract.ts";
@@ -15,9 +18,11 @@ import { generateManagedBase } from "../../../talos/config/generate/managed.ts";
 import { withBootSettings } from "../../../talos/config/generate/without_server.ts";
 import { redactConfig } from "../../../talos/config/redact.ts";
 import { generateBundle } from "../../../talos/config/secrets/bundle.ts";
+import type { ApiServer } from "./api_servers.ts";
 import { bootFactsOf } from "./boot_facts.ts";
 import { clusterIndependenceController } from "./cluster_independence.ts";
 import { findDependencies } from "./dependencies.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
 
 const BUNDLE = await generateBundle({ contract: parseContract("v1.6"), nowMs: Date.now() });
 const SERVER = "[fdae:41e4:649b:9303::1]";
@@ -61,8 +66,41 @@ function mirroring(endpoints: readonly string[], skipFallback: boolean): string 
   return JSON.stringify({ machine: { registries: { mirrors } } });
 }
 
+interface ControlPlane {
+  readonly addresses: string[];
+  readonly patch?: string;
+  readonly version?: string;
+  readonly connected?: boolean;
+  readonly maintenance?: boolean;
+  readonly isRemoved?: boolean;
+}
+
+async function addControlPlane(harness: Harness, id: string, plane: ControlPlane): Promise<void> {
+  const { addresses, connected = true, maintenance = false, isRemoved = false } = plane;
+  const labels = { [LABEL_CLUSTER]: "prod", [LABEL_CONTROL_PLANE_ROLE]: "" };
+  const redactedCurrentMachineConfig = redactConfig(
+    generate({ ...plane, machineType: "controlplane" }),
+  );
+  await harness.create(ClusterMachineConfigStatus, id, { redactedCurrentMachineConfig }, {
+    labels,
+  });
+  await harness.create(ClusterMachineStatus, id, { isRemoved }, { labels });
+  await harness.create(MachineStatus, id, { connected, maintenance, network: { addresses } }, {
+    labels,
+  });
+}
+
 Deno.test("each dependency on the server is found, in every form of a configuration", () => {
   const addresses = ["192.0.2.1", "192.0.2.2"];
+  const apiServers = addresses.map((id): ApiServer => ({
+    id,
+    name: id,
+    state: "connected",
+    port: 6443,
+    addresses: [id],
+    virtualIps: ["192.0.2.10"],
+    likelyHosts: [],
+  }));
   const cases: [Options, string[]][] = [
     [{ addresses }, []],
     [{ addresses, machineType: "controlplane" }, []],
@@ -86,7 +124,8 @@ Deno.test("each dependency on the server is found, in every form of a configurat
   for (const version of ["v1.11", "v1.14"]) {
     for (const [options, codes] of cases) {
       const running = bootFactsOf(redactConfig(generate({ ...options, version })));
-      const found = running && findDependencies({ running }, [MIRROR]).map(({ code }) => code);
+      const found = running &&
+        findDependencies({ running, apiServers }, [MIRROR]).map(({ code }) => code);
       deepStrictEqual(found, codes, `${version} ${JSON.stringify(options)}`);
     }
   }
@@ -115,6 +154,7 @@ Deno.test("the verdict follows the configurations that machines run, and their s
   await harness.create(ClusterMachine, "w1", {}, { labels });
   await harness.create(ClusterEndpoint, "prod", listing("192.0.2.1"));
   await until("unknown");
+  await addControlPlane(harness, "c1", { addresses: ["192.0.2.1/24", "192.0.2.2/24"] });
 
   await harness.create(ClusterMachineConfigStatus, "w1", statusOf(generate({})), { labels });
   const { spec: old } = await until("no", "BootWaitsForTime", "WorkersDependOnServer");
@@ -138,4 +178,71 @@ Deno.test("the verdict follows the configurations that machines run, and their s
   await until("no", "DiskKeyNotStored");
   await harness.update(MachineVolumeStatus, "w1", storing(0, 1));
   await until("yes");
+});
+
+Deno.test("the verdict is yes only if a worker's endpoint outlasts any one control plane", async () => {
+  const vip = {
+    patch: "machine: {network: {interfaces: [{interface: eth0, vip: {ip: 192.0.2.10}}]}}",
+  };
+  const vipDocument = {
+    version: "v1.14",
+    patch: "{apiVersion: v1alpha1, kind: Layer2VIPConfig, name: 192.0.2.10, link: eth0}",
+  };
+  const at = (host: string): Options => ({ endpoint: `https://${host}:6443` });
+  const naming = (...ips: string[]): Options => {
+    const extraHostEntries = ips.map((ip) => ({ ip, aliases: ["API.example.org"] }));
+    return {
+      ...at("api.example.org"),
+      patch: JSON.stringify({ machine: { network: { extraHostEntries } } }),
+    };
+  };
+  const three = [{}, {}, {}];
+  const [single, unknown] = ["no EndpointIsOneControlPlane", "unknown EndpointNotVerified"];
+  const cases: [Options, Partial<ControlPlane>[], string][] = [
+    [at("192.0.2.1"), three, single],
+    [at("[2001:DB8:0::1]"), [{ addresses: ["2001:db8::1/64"] }, {}, {}], single],
+    [at("192.0.2.1"), [{}], "yes"],
+    [at("192.0.2.1"), [{}, {}, { isRemoved: true }], "yes"],
+    [at("192.0.2.10"), [vip, vipDocument, {}], "yes"],
+    [at("192.0.2.10"), [vip, {}, {}], single],
+    [at("192.0.2.10"), [{ addresses: ["192.0.2.1/24", "192.0.2.10/32"] }, {}, {}], unknown],
+    [{ endpoint: "https://192.0.2.10" }, [vip, vip, vip], unknown],
+    [at("api.example.org"), three, unknown],
+    [naming("192.0.2.1", "192.0.2.2"), three, "yes"],
+    [naming("192.0.2.1"), three, single],
+    [naming("192.0.2.1", "192.0.2.99"), three, unknown],
+    [{ addresses: ["192.0.2.1", "192.0.2.2", "192.0.2.3"] }, [{ connected: false }, {}, {}], "yes"],
+    [{ addresses: ["192.0.2.1"] }, [{ maintenance: true }], "no EndpointLacksControlPlanes"],
+    [{ addresses: ["192.0.2.1"] }, [{ connected: false }], unknown],
+    [
+      { ...at("api.example.org"), patch: encrypting(KMS) },
+      three,
+      "no DiskNeedsServer EndpointNotVerified",
+    ],
+  ];
+  for (const [worker, planes, expected] of cases) {
+    await using harness = startHarness(
+      Object.assign(clusterIndependenceController(), { debounceMs: 0 }),
+    );
+    for (const [index, plane] of planes.entries()) {
+      await addControlPlane(harness, `c${index}`, {
+        addresses: [`192.0.2.${index + 1}/24`],
+        ...plane,
+      });
+    }
+    const labels = { [LABEL_CLUSTER]: "prod" };
+    const redactedCurrentMachineConfig = redactConfig(generate({ addresses: [], ...worker }));
+    await harness.create(ClusterMachine, "w", {}, { labels });
+    await harness.create(ClusterMachineConfigStatus, "w", { redactedCurrentMachineConfig }, {
+      labels,
+    });
+    await harness.create(Cluster, "prod", {});
+    const { spec } = await harness.eventually(ClusterIndependence, "prod");
+    const codes = [...spec.dependencies, ...spec.unverified].map(({ code }) => code);
+    deepStrictEqual(
+      [verdictOf(spec), ...codes].join(" "),
+      expected,
+      JSON.stringify([worker, planes]),
+    );
+  }
 });

@@ -20,6 +20,7 @@ import { PENDING_UNTESTED } from "./untested.ts";
 import { PENDING_UNTESTED_UPGRADES } from "./untested_upgrades.ts";
 import type { LocatedRisk } from "../risk_decision.ts";
 import { PENDING_DISK_RISKS } from "./install_disk.ts";
+import { PENDING_ENDPOINT_REMOVALS } from "./endpoint_removal.ts";
 
 /** What the checks need besides the state. */
 export interface PendingPorts {
@@ -37,6 +38,7 @@ export function pendingRisks(
   return {
     config: PENDING_CONFIG_RISKS,
     disks: PENDING_DISK_RISKS,
+    endpoint: PENDING_ENDPOINT_REMOVALS,
     taints: PENDING_TAINTS,
     images: PENDING_IMAGE_RISKS,
     downgrades: PENDING_DOWNGRADES,

@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/independence.proto.
  */
 export const file_batuta_independence: GenFile = /*@__PURE__*/
-  fileDesc("ChliYXR1dGEvaW5kZXBlbmRlbmNlLnByb3RvEgZiYXR1dGEiVgoQU2VydmVyRGVwZW5kZW5jeRIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSEQoJbmV4dF9zdGVwGAMgASgJEhAKCGNvbW1hbmRzGAQgAygJInQKF0NsdXN0ZXJJbmRlcGVuZGVuY2VTcGVjEhAKCG1hY2hpbmVzGAEgASgNEi4KDGRlcGVuZGVuY2llcxgCIAMoCzIYLmJhdHV0YS5TZXJ2ZXJEZXBlbmRlbmN5EhcKD3N0YWxlX2FkZHJlc3NlcxgDIAMoCSKSAQoWQ2x1c3RlckNsb2NrU3RhdHVzU3BlYxJECgt1bmNvbmZpcm1lZBgBIAMoCzIvLmJhdHV0YS5DbHVzdGVyQ2xvY2tTdGF0dXNTcGVjLlVuY29uZmlybWVkRW50cnkaMgoQVW5jb25maXJtZWRFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBYgZwcm90bzM");
+  fileDesc("ChliYXR1dGEvaW5kZXBlbmRlbmNlLnByb3RvEgZiYXR1dGEiVgoQU2VydmVyRGVwZW5kZW5jeRIMCgRjb2RlGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSEQoJbmV4dF9zdGVwGAMgASgJEhAKCGNvbW1hbmRzGAQgAygJIqIBChdDbHVzdGVySW5kZXBlbmRlbmNlU3BlYxIQCghtYWNoaW5lcxgBIAEoDRIuCgxkZXBlbmRlbmNpZXMYAiADKAsyGC5iYXR1dGEuU2VydmVyRGVwZW5kZW5jeRIXCg9zdGFsZV9hZGRyZXNzZXMYAyADKAkSLAoKdW52ZXJpZmllZBgEIAMoCzIYLmJhdHV0YS5TZXJ2ZXJEZXBlbmRlbmN5IpIBChZDbHVzdGVyQ2xvY2tTdGF0dXNTcGVjEkQKC3VuY29uZmlybWVkGAEgAygLMi8uYmF0dXRhLkNsdXN0ZXJDbG9ja1N0YXR1c1NwZWMuVW5jb25maXJtZWRFbnRyeRoyChBVbmNvbmZpcm1lZEVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEicwoUQ2x1c3RlckRuc1N0YXR1c1NwZWMSEwoLc2hhcmVkX25vZGUYASABKAkSCwoDcG9kGAIgASgJEhQKDGlzX3NwcmVhZGluZxgDIAEoCBISCgp3YXNfc3ByZWFkGAQgASgIEg8KB2V2aWN0ZWQYBSADKAliBnByb3RvMw");
 
 /**
  * Why machines do not boot while the server, the time servers and discovery are unreachable.
@@ -80,6 +80,13 @@ export type ClusterIndependenceSpec = Message<"batuta.ClusterIndependenceSpec"> 
    * @generated from field: repeated string stale_addresses = 3;
    */
   staleAddresses: string[];
+
+  /**
+   * Why the server cannot tell whether some machines boot.
+   *
+   * @generated from field: repeated batuta.ServerDependency unverified = 4;
+   */
+  unverified: ServerDependency[];
 };
 
 /**
@@ -107,4 +114,51 @@ export type ClusterClockStatusSpec = Message<"batuta.ClusterClockStatusSpec"> & 
  */
 export const ClusterClockStatusSpecSchema: GenMessage<ClusterClockStatusSpec> = /*@__PURE__*/
   messageDesc(file_batuta_independence, 2);
+
+/**
+ * @generated from message batuta.ClusterDnsStatusSpec
+ */
+export type ClusterDnsStatusSpec = Message<"batuta.ClusterDnsStatusSpec"> & {
+  /**
+   * The node of all CoreDNS replicas, while another node could run one. Otherwise empty.
+   *
+   * @generated from field: string shared_node = 1;
+   */
+  sharedNode: string;
+
+  /**
+   * The replica to delete there.
+   *
+   * @generated from field: string pod = 2;
+   */
+  pod: string;
+
+  /**
+   * The server is about to move a replica itself, because the cluster is new.
+   *
+   * @generated from field: bool is_spreading = 3;
+   */
+  isSpreading: boolean;
+
+  /**
+   * The replicas have run on several nodes. From then on, the server moves none.
+   *
+   * @generated from field: bool was_spread = 4;
+   */
+  wasSpread: boolean;
+
+  /**
+   * The UIDs of the pods that the server may have evicted.
+   *
+   * @generated from field: repeated string evicted = 5;
+   */
+  evicted: string[];
+};
+
+/**
+ * Describes the message batuta.ClusterDnsStatusSpec.
+ * Use `create(ClusterDnsStatusSpecSchema)` to create a new message.
+ */
+export const ClusterDnsStatusSpecSchema: GenMessage<ClusterDnsStatusSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_independence, 3);
 

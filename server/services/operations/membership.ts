@@ -52,6 +52,7 @@ import { describeOwnPatches } from "./own_patches.ts";
 import { describeClaim, findIdentityDoubt } from "../../../resources/link/identity.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
+import { describeEndpointRemoval } from "../../view/preview/endpoint_removal.ts";
 
 type Node = Resource<typeof MachineSetNode>;
 
@@ -133,6 +134,7 @@ export async function replace(operation: Operation, successor: string): Promise<
     ...ofDisk,
     ...describeOwnPatches(state, id, cluster),
     `then ${describeRemoval(operation, node)}`,
+    ...await describeEndpointRemoval(state, node.metadata),
     ...describeHold(operation),
   ];
 }
@@ -258,6 +260,7 @@ export async function wipeMember(
   return [
     describeRemoval(operation, node),
     ...ofDisks,
+    ...await describeEndpointRemoval(operation.state, node.metadata),
     ...describeHold(operation),
     ...(LABEL_FROM_CLASS in labels
       ? ["its machine set allocates another machine from its class"]

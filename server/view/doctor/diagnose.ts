@@ -36,6 +36,7 @@ import {
 import { createVersionCheck } from "./version_check.ts";
 import { checkTalosSupport } from "./talos_support.ts";
 import { checkLeases } from "./dhcp_check.ts";
+import { checkDnsPlacement } from "./dns_check.ts";
 
 /** The checks of the server, each with the type that the caller must be able to read. */
 const SERVER_CHECKS = [
@@ -74,6 +75,7 @@ export async function diagnose(given: DoctorFacts): Promise<Diagnosis> {
       ...checkEtcdBackups(facts, cluster),
       ...await checkNextBoot(state, id),
       ...checkIndependence(state, cluster),
+      ...checkDnsPlacement(state, id),
       ...checkControlPlanes(facts, cluster),
       ...checkFailureDomains(state, id),
       ...checkDrains(state, id),

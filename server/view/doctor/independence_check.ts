@@ -16,6 +16,7 @@ const OF_SETTINGS: readonly string[] = [
   IndependenceReason.WorkersDependOnServer.code,
   IndependenceReason.BootWaitsForTime.code,
   IndependenceReason.KubePrismOff.code,
+  IndependenceReason.EndpointIsOneControlPlane.code,
 ];
 
 /** One warning for each reason of the cluster's verdict. */

@@ -45,6 +45,7 @@ import { predictDependencies } from "./independence.ts";
 import { predictInstallDisks } from "./install_disks.ts";
 import { predictWipedStorage } from "./wiped_storage.ts";
 import { predictUnconfiguredExtensions } from "./extension_configs.ts";
+import { predictEndpointRemovals } from "./endpoint_removal.ts";
 
 type Answered = Difference & DryRunResult;
 
@@ -52,6 +53,7 @@ type Answered = Difference & DryRunResult;
 const RISK_PREDICTORS: readonly ((context: PreviewContext) => Promise<PredictedRisk[]>)[] = [
   predictUpgradeRisks,
   predictEndpointRisks,
+  predictEndpointRemovals,
   predictSettingRisks,
 ];
 
@@ -95,7 +97,7 @@ export async function forecast(
     ...predictVerification(context, answered),
     ...admission.effects,
     ...differences.flatMap((each) => warningsOf(context, each)),
-    ...predictDependencies(context, configs, differences),
+    ...await predictDependencies(context, configs, differences),
     ...await predictUpgradeChecks(context),
     ...await predictUnknownExtensions(context),
     ...await predictUnconfiguredExtensions(context, configs),

@@ -4,8 +4,15 @@
 
 import type { Reason } from "../../../lib/base/reason.ts";
 import { documentsOf } from "../../../controllers/config/config_text.ts";
-import { bootFactsOf } from "../../../controllers/safety/independence/boot_facts.ts";
-import { findDependencies } from "../../../controllers/safety/independence/dependencies.ts";
+import {
+  type BootFacts,
+  bootFactsOf,
+  runningFactsOf,
+} from "../../../controllers/safety/independence/boot_facts.ts";
+import {
+  findDependencies,
+  isUnverified,
+} from "../../../controllers/safety/independence/dependencies.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -14,30 +21,35 @@ import {
   ClusterMachineConfig,
   ClusterMachineConfigStatus,
 } from "../../../resources/config/machine_config.ts";
-import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { SiteRevision } from "../../../resources/site/site.ts";
 import { encryptedVolumes, isServerKey } from "../../../talos/config/encryption.ts";
 import type { Configs } from "./configs.ts";
-import { changesToTypes, counted, type Effect, type PreviewContext } from "./context.ts";
+import { changesToTypes, counted, type Effect, type PreviewContext, readerOf } from "./context.ts";
 import type { Difference } from "./differences.ts";
+import { readApiServer } from "../../../controllers/safety/independence/api_servers.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 
 /** Expects the new configurations in the overlay. */
-export function predictDependencies(
+export async function predictDependencies(
   context: PreviewContext,
   configs: Pick<Configs, "patchText">,
   differences: readonly Difference[],
-): Effect[] {
-  const found = differences.flatMap((each) =>
-    findAdded(context, each).map(({ message }) => ({ ...each, message }))
-  );
+): Promise<Effect[]> {
+  const found: (Difference & Pick<Reason, "code" | "message">)[] = [];
+  for (const each of differences) {
+    found.push(...(await findAdded(context, each)).map((reason) => ({ ...each, ...reason })));
+  }
   const groups = Map.groupBy(found, ({ cluster, message }) => `${cluster} ${message}`);
   return [
     ...groups.values().flatMap((same) => {
       const members = same.flatMap((each) => each.members);
-      return same.slice(0, 1).map(({ cluster, message }) => ({
+      return same.slice(0, 1).map(({ cluster, code, message }) => ({
         ref: refOf(Cluster, cluster),
         machines: members.map(({ metadata }) => metadata.id),
-        text: `${counted(members)} will not boot without the server: ${message}.`,
+        text: `${counted(members)} ${
+          isUnverified({ code }) ? "may" : "will"
+        } not boot without the server: ${message}.`,
       }));
     }),
     ...warnOfEncryption(context, configs),
@@ -45,20 +57,36 @@ export function predictDependencies(
 }
 
 /** The members of a difference have equal changed lines, so the first stands for all. */
-function findAdded({ before, after }: PreviewContext, { members, error }: Difference): Reason[] {
+async function findAdded(
+  context: PreviewContext,
+  { cluster, members, error }: Difference,
+): Promise<Reason[]> {
+  const { before, after } = context;
   const id = members[0]?.metadata.id ?? "";
   const old = peekResource(before, ClusterMachineConfigStatus, id)?.spec;
   const data = peekResource(after, ClusterMachineConfig, id)?.spec.data;
   if (error || !old?.redactedCurrentMachineConfig || !data) return [];
   const serverUrls = listResources(after, SiteRevision).flatMap(({ spec }) => spec.builtIn);
-  const reasonsOf = (text: string): Reason[] => {
-    const running = bootFactsOf(text);
-    return running ? findDependencies({ running }, serverUrls) : [];
+  const ids = listResources(before, ClusterMachine, {
+    [LABEL_CLUSTER]: cluster,
+    [LABEL_CONTROL_PLANE_ROLE]: "",
+  }).map(({ metadata }) => metadata.id);
+  const reasonsOf = async (factsOf: (id: string) => BootFacts | undefined): Promise<Reason[]> => {
+    const running = factsOf(id);
+    const apiServers = await Promise.all(
+      ids.map((each) => readApiServer(each, readerOf(before), factsOf(each))),
+    );
+    return running ? findDependencies({ running, apiServers }, serverUrls) : [];
   };
-  const known = reasonsOf(old.redactedCurrentMachineConfig).map(({ message }) => message);
-  return reasonsOf(new TextDecoder().decode(data)).filter(({ message }) =>
-    !known.includes(message)
+  const known = await reasonsOf((each) =>
+    runningFactsOf(peekResource(before, ClusterMachineConfigStatus, each))
   );
+  const planned = await reasonsOf((each) =>
+    bootFactsOf(
+      new TextDecoder().decode(peekResource(after, ClusterMachineConfig, each)?.spec.data),
+    )
+  );
+  return planned.filter(({ message }) => !known.some((each) => each.message === message));
 }
 
 /** A new cluster has no configurations yet, so its patches tell whether it gets a second key. */

@@ -15,7 +15,7 @@ import { Code, Text } from "../../core/parts/text.tsx";
 /** Renders the verdict. */
 export function Independence({ id }: { readonly id: string }) {
   const spec = useExisting(ClusterIndependence, id).value?.spec;
-  const dependencies = spec?.dependencies ?? [];
+  const dependencies = [...spec?.dependencies ?? [], ...spec?.unverified ?? []];
   return (
     <Card title="Server outage" help="operate/server-outage">
       <p>

@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Records whether all CoreDNS replicas run on one node, and moves one of them in a new cluster.
+ *
+ * Talos's manifest only prefers different nodes, so the first node that is ready gets both replicas.
+ * One eviction lets the scheduler choose again. It leaves the Deployment as Talos made it.
+ *
+ * @module
+ */
+
+import type { KubernetesApi } from "../../adapters/kubernetes/api.ts";
+import type { KubernetesPod } from "../../adapters/kubernetes/objects.ts";
+import type { Clock } from "../../lib/base/clock.ts";
+import { type Controller, defineController } from "../../lib/cosi/controller.ts";
+import { type FactsOf, many, narrowed, one, quiet } from "../../lib/cosi/inputs.ts";
+import type { Plan } from "../../lib/cosi/plan.ts";
+import { instantMs, type Resource, type SpecOf } from "../../lib/cosi/resource.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
+import { KubernetesStatus } from "../../resources/kubernetes/nodes.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
+import { ClusterDnsStatus } from "../../resources/risk/independence.ts";
+import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../shared/kubernetes_target.ts";
+import { type DnsPlacement, readDnsPlacement } from "./dns_placement.ts";
+import { findWriteBlocker } from "./write_blocker.ts";
+import { GateState } from "../../proto/gen/batuta/controller_state_pb.ts";
+
+/** The server spreads the CoreDNS replicas only for this long after a cluster's creation. @limit Clusters */
+const NEW_CLUSTER_MS = 24 * 3_600_000;
+
+/** The nodes of the CoreDNS replicas are read at least this often. @limit Clusters */
+const SLOWEST_POLL_MS = 5 * 60_000;
+/** The interval while they share a node, so that `doctor` soon sees a correction. */
+const SHARED_POLL_MS = 30_000;
+/** The interval in a cluster that has just been created. It grows with the cluster's age. */
+const FASTEST_POLL_MS = 1_000;
+const POLLS_PER_AGE = 10;
+
+/** The scheduler may choose the same node again. */
+const MAX_EVICTIONS = 3;
+
+function hasSeveralNodes(status: SpecOf<typeof KubernetesStatus> | undefined): boolean {
+  return (status?.nodes.filter(({ ready }) => ready).length ?? 0) > 1;
+}
+
+const INPUTS = {
+  ...KUBERNETES_TARGET_INPUTS,
+  current: quiet(one(ClusterDnsStatus)),
+  bootstrap: one(ClusterBootstrapStatus),
+  nodes: narrowed(KubernetesStatus, hasSeveralNodes),
+  maintenance: quiet(one(ClusterMaintenance)),
+  disruptions: quiet(many(MachineDisruption, LABEL_CLUSTER)),
+  configs: quiet(many(ClusterMachineConfigStatus, LABEL_CLUSTER)),
+};
+
+type Facts = FactsOf<typeof INPUTS> & { readonly nowMs: number };
+
+export function clusterDnsStatusController({ kubernetes, clock }: {
+  readonly kubernetes: Pick<KubernetesApi, "list" | "evict">;
+  readonly clock: Pick<Clock, "nowMs">;
+}): Controller {
+  return defineController({
+    name: "kubernetes.ClusterDnsStatusController",
+    primary: Cluster,
+    inputs: INPUTS,
+    output: ClusterDnsStatus,
+    gather: async (cluster, reader, { inputs, signal }) => {
+      const nowMs = clock.nowMs();
+      const target = await findKubernetesTarget(cluster.metadata.id, reader);
+      const knownNode = maySpread(cluster, { ...inputs, nowMs })
+        ? undefined
+        : inputs.current?.spec.sharedNode;
+      const placement: DnsPlacement = target && hasSeveralNodes(inputs.nodes?.spec)
+        ? await readDnsPlacement(kubernetes, target, { knownNode, signal })
+        : { kind: "nothingToMove" };
+      return { target, placement, nowMs };
+    },
+    plan: planDnsStatus,
+    act: async (_cluster, pod, { facts: { target }, signal }) => {
+      const eviction = target && await kubernetes.evict(target, pod, { signal });
+      return { isSpreading: eviction?.kind === "evicted" };
+    },
+  });
+}
+
+/** Infinite for a cluster that this server has not created. */
+function ageMsOf({ bootstrap, nowMs }: Facts): number {
+  const createdAt = bootstrap?.spec.createdAt;
+  return createdAt ? Math.abs(nowMs - instantMs(createdAt)) : Infinity;
+}
+
+function maySpread(cluster: Resource<typeof Cluster>, facts: Facts): boolean {
+  const isDue = ageMsOf(facts) < NEW_CLUSTER_MS && !facts.current?.spec.wasSpread;
+  // A change of a machine could take the remaining replica away.
+  const isChanging = facts.disruptions.length > 0 ||
+    facts.configs.some(({ spec }) => spec.gate === GateState.PENDING);
+  return isDue && !isChanging && findWriteBlocker({ ...facts, cluster }) === undefined;
+}
+
+/** The action is the pod to evict. */
+function planDnsStatus(
+  cluster: Resource<typeof Cluster>,
+  facts: Facts & { readonly placement: DnsPlacement },
+): Plan<typeof ClusterDnsStatus, KubernetesPod> {
+  const { current, placement } = facts;
+  const { wasSpread = false, evicted = [] } = current?.spec ?? {};
+  const retryAfterMs = Math.min(
+    Math.max(FASTEST_POLL_MS, ageMsOf(facts) / POLLS_PER_AGE),
+    placement.kind === "shared" ? SHARED_POLL_MS : SLOWEST_POLL_MS,
+  );
+  const write = { kind: "write", retryAfterMs } as const;
+  if (placement.kind === "unknown") return { ...write, spec: current?.spec ?? {} };
+  if (placement.kind !== "shared") {
+    return { ...write, spec: { evicted, wasSpread: wasSpread || placement.kind === "spread" } };
+  }
+  const { pod } = placement;
+  const isChosen = evicted.includes(pod.uid);
+  const hasAttempt = isChosen || evicted.length < MAX_EVICTIONS;
+  // If this replica is ready, all are, so another one keeps answering.
+  const isSpreading = pod.isReady && hasAttempt && maySpread(cluster, facts);
+  const spec = { sharedNode: pod.node, pod: pod.name, isSpreading, wasSpread, evicted };
+  if (!isSpreading) return { ...write, spec };
+  return isChosen
+    ? { ...write, spec, action: pod }
+    : { ...write, spec: { ...spec, evicted: [...evicted, pod.uid] }, retryAfterMs: 0 };
+}
