@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { orderOf, scenario } from "../../soulstack/destiny/testing.ts";
 import { type JournalOptions, openJournal } from "./journal_file.ts";
 import { originOf } from "./journal_origin.ts";
-import { findState } from "./state_file.ts";
+import { findState, writeState } from "./state_file.ts";
 
 const { openFolder } = await import("../../soulstack/soul/testing.ts");
 const { what } = orderOf(scenario([]));
@@ -63,6 +63,8 @@ Deno.test("a journal of many hosts leaves the state as it is, and a damaged one 
   assert.deepEqual((await open(home, { stateFile })).entries, many);
   assert.ok("service" in what);
   assert.deepEqual(findState(stateFile, what.service, false)?.state, { v: 1n });
+  writeState(stateFile, what.service, "one", { v: 2n });
+  assert.deepEqual((await open(home, { stateFile })).entries, many);
   Deno.writeTextFileSync(stateFile, JSON.stringify({ ...stored, journal: [{ name: 1 }] }));
   await assert.rejects(open(home, { stateFile }), /Cannot read the journal in/);
 });

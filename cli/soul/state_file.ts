@@ -81,7 +81,8 @@ export function findState(
 }
 
 /**
- * Replaces the state file atomically. Only its owner can read it, because it can contain secrets.
+ * Replaces the state atomically, and keeps the journal. Only the owner of the file can read it,
+ * because it can contain secrets.
  */
 export function writeState(
   path: string,
@@ -89,11 +90,13 @@ export function writeState(
   incarnation: string,
   state: ValueMap,
 ): void {
+  const { journal } = mapOf(findEntry(path) && readMapFile(path)?.value);
   writeDocument(path, {
     service: service.name,
     incarnation,
     state_schema_version: service.stateVersion,
     state: toJson(state),
+    ...journal !== undefined && { journal: toJson(journal) },
   });
 }
 

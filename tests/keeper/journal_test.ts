@@ -21,7 +21,7 @@ function filesIn(cwd: string): Record<string, string> {
   });
 }
 
-stackTest("an incarnation is not green while work is open", async (stack, t) => {
+stackTest("an incarnation has drift while work is open", async (stack, t) => {
   const { admin, soulctl, folder, register, first } = await startKeeperPair(stack);
   const name = "app";
   await register(name, filesIn(folder));
@@ -47,12 +47,12 @@ stackTest("an incarnation is not green while work is open", async (stack, t) => 
     await cancelBackup();
     assert.equal(await readStatus(), "drift null undefined");
     for (const scenario of ["converge", "release"]) {
-      assert.match(String((await ended(stack, await start(scenario))).error), /"always".*"backup"/);
-      assert.equal(await readStatus(), "drift null undefined");
+      assert.match(await soulctl(`incarnation run app ${scenario} --wait`), /"always".*"backup"/);
     }
+    assert.equal(await readStatus(), "drift null 2");
     await succeeds(stack, start("backup"));
     assert.ok(!existsSync(`${folder}/paused`));
-    assert.equal(await readStatus(), "ready null undefined");
+    assert.equal(await readStatus(), "ready null 2");
   });
 
   await t.step("a drift check names the entry, and an operator closes it", async () => {

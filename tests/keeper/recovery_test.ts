@@ -47,7 +47,7 @@ stackTest("an incarnation's status matches its hosts", async (stack, t) => {
     assert.equal((await ended(stack, created.apply_id)).status, "failed");
     Deno.removeSync(`${folder}/busy`);
     assert.equal((await admin("incarnation.unlock", { name, reason: "seen" })).status, "drift");
-    assert.match((await ended(stack, await run("idle"))).error, /journal_open.*"restart"/);
+    await succeeds(stack, run("idle"));
     assert.equal(await check(), "drifted");
     await succeeds(stack, run("converge"));
     assert.deepEqual([running(), (await get()).status, await check()], ["a", "ready", "clean"]);

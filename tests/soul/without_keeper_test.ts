@@ -64,7 +64,7 @@ Deno.test("a host that is left out keeps its facts and its journal entries", asy
   await apply(folder, 1, "app go --batch-size 1");
   await folder.sh("rm busy");
   await apply(folder, 3, "app go --limit a --check");
-  match(await apply(folder, 1, "app go --limit a"), /journal.json" has open work:\n.*"restart"/);
+  match(await apply(folder, 0, "app go --limit a"), /journal.json" has open work:\n.*"restart"/);
   match(await apply(folder, 3, "app go --check"), /restart\n[^]*pending since/);
   await apply(folder, 0, "app go --batch-size 1");
   await folder.sh("test -e restarted");

@@ -187,6 +187,18 @@ export class Journal {
     );
   }
 
+  /** Returns the open entries whose hosts and tasks this run has selected. */
+  listSelected(): OpenEntries {
+    const { deselected } = this.#view.plan;
+    const isSelected = (work: OpenWork) =>
+      work.leaves.values().some((leaf) => !deselected.has(leaf) && this.#isDue(work, leaf));
+    const open = [...this.#work.values()].flatMap((own) => [...own.values()]).filter(isSelected);
+    return new Map(
+      [...Map.groupBy(open, ({ owner }) => owner)]
+        .map(([owner, own]) => [owner, own.map((work) => this.#describe(work))]),
+    );
+  }
+
   /** Returns all entries of the hosts for which they have changed since the last call. */
   takeChanges(): OpenEntries {
     const changes = new Map<string, JournalEntry[]>();
@@ -204,12 +216,16 @@ export class Journal {
     const open = [...this.#work.get(owner)?.values() ?? []].filter((work) => this.isOpen(work));
     return [
       ...this.unmatched.get(owner) ?? [],
-      ...open.map((work) => ({
-        ...work.subject ??= this.#tasks.describe(work.tracked, owner),
-        ...work.describeProgress(),
-        ...this.#tags && this.#followsTags(work) && { tags: this.#tags },
-      })),
+      ...open.map((work) => this.#describe(work)),
     ];
+  }
+
+  #describe(work: OpenWork): JournalEntry {
+    return {
+      ...work.subject ??= this.#tasks.describe(work.tracked, work.owner),
+      ...work.describeProgress(),
+      ...this.#tags && this.#followsTags(work) && { tags: this.#tags },
+    };
   }
 
   #isDue(work: OpenWork, leaf: Entry): boolean {

@@ -45,15 +45,15 @@ export function findingsAboutUnrepaired(
   );
 }
 
-/**
- * Returns the reasons not to start a run that cannot finish all open work: it would stop a healthy
- * host while another may be down, or change the hosts to a state that it cannot store.
- */
+/** Returns the reasons not to start a run that would stop a healthy host while another is down. */
 export function listRefusals(view: View, journal: Journal): Finding[] {
   const [{ plan }, inherited] = [view, journal.listInherited()];
   if (plan.isDry) return [];
   const isSerial = ({ kind, isRemoved }: JournalEntry) => kind === "serial" && !isRemoved;
   const stuck = new Map([...journal.unmatched].map(([sid, own]) => [sid, own.filter(isSerial)]));
+  for (const sid of plan.sids) {
+    if (plan.groups.some(({ pacer }) => pacer && view.mayBeFor(pacer, sid))) stuck.delete(sid);
+  }
   for (const work of inherited.filter(({ tracked }) => tracked.kind === "serial")) {
     const isLeftOut = work.leaves.values().some((leaf) =>
       plan.deselected.has(leaf) && journal.listDue(leaf, work.owner).includes(work)
@@ -67,11 +67,7 @@ export function listRefusals(view: View, journal: Journal): Finding[] {
       pacer?.leaves.some((leaf) => !plan.deselected.has(leaf)) &&
       plan.sids.some((sid) => !open.get(sid)?.some(isSerial) && view.mayBeFor(pacer, sid))
     );
-  if (rollsOut) return findings;
-  const changesState = "scenario" in plan.what && plan.what.scenario.stateChanges.length > 0;
-  return changesState && !plan.isPartial && inherited.length === 0
-    ? findingsAbout(journal.unmatched, plan, "Nothing was changed, because")
-    : [];
+  return rollsOut ? findings : [];
 }
 
 /** A line about a journal entry among the results of a run. */

@@ -109,7 +109,8 @@ Deno.test("an entry outlasts edits, and only success or the operator closes it",
       ...when ? [noop("restart", `onchanges: [c], when: ${when}`)] : [],
     ]);
     const kept = play(files, { journal });
-    deepStrictEqual([kept.end.kind, namesOf(kept.journal)], ["lock", "a:restart"]);
+    const end = when.startsWith("register") ? "lock" : "commit";
+    deepStrictEqual([kept.end.kind, namesOf(kept.journal)], [end, "a:restart"]);
     const check = play(files, { journal, isDry: true }).reports.at(-1);
     strictEqual(check?.status, "changed");
     for (const word of ["all", " A,", /entry (\w+)/.exec(String(check.notes))?.[1] ?? ""]) {
@@ -121,7 +122,16 @@ Deno.test("an entry outlasts edits, and only success or the operator closes it",
     match(refused(() => play(FILES, { journal, closes: [word] })), /No open journal entry/);
   }
   const stores = play(scenario([CONF], "state_changes: [{set: v, value: 2}]"), { journal });
-  deepStrictEqual([stores.end.kind, stores.trace], ["lock", ""]);
+  deepStrictEqual([stores.end, stores.journal], [{ kind: "commit", state: { v: 2n } }, journal]);
+  match(String(stores.reports.at(-1)?.notes), /^warning: still open.*"restart"/);
+});
+
+Deno.test("a run answers only for the hosts and tags that it selects", () => {
+  const { journal } = runWith(FILES, ALL, "b:restart", { hosts: THREE });
+  for (const selection of [{ omitted: ["b"] }, { tags: { only: [], skip: ["late"] } }]) {
+    const partial = runWith(FILES, NONE, "", { hosts: THREE, journal, ...selection });
+    deepStrictEqual([partial.kind, namesOf(partial.journal)], ["commit", "b:restart"]);
+  }
 });
 
 Deno.test("another task with the same trigger does not close the entry of a removed task", () => {
@@ -262,7 +272,7 @@ Deno.test("a loop item is found by its value", () => {
     deepStrictEqual([String(ran.match(/restart./g)), kind], [due, "commit"]);
   }
   const { journal } = runWith(loopOf("1, 2"), ALL, "a:restart2");
-  strictEqual(runWith(loopOf("1"), ALL, "", { journal }).kind, "lock");
+  strictEqual(namesOf(runWith(loopOf("1"), ALL, "", { journal }).journal), "a:restart");
 });
 
 Deno.test("a task or item that is removed from an open block stays open until it returns", () => {
@@ -276,7 +286,7 @@ Deno.test("a task or item that is removed from an open block stays open until it
     const { kind, journal } = runWith(files, NONE, "", {
       journal: runWith(whole, ALL, "a:start").journal,
     });
-    deepStrictEqual([kind, runWith(files, NONE, "", { journal }).ran], ["lock", "a:conf"]);
+    deepStrictEqual([kind, runWith(files, NONE, "", { journal }).ran], ["commit", "a:conf"]);
     const back = runWith(whole, NONE, "", { journal });
     deepStrictEqual([back.kind, back.ran], ["commit", "a:conf a:stop a:stop a:start"]);
   }
@@ -307,7 +317,7 @@ Deno.test("an application of a destiny is found by its input", () => {
     const { ran, kind } = runWith(applyTo("312", release), NONE, "", { journal });
     deepStrictEqual([ran.match(/restart./g), kind], [["restart2"], "commit"]);
   }
-  strictEqual(runWith(applyTo("13", 1), ALL, "", { journal }).kind, "lock");
+  strictEqual(namesOf(runWith(applyTo("13", 1), ALL, "", { journal }).journal), "a:restart");
 });
 
 Deno.test("whatever failed before, a run that commits leaves each host on its configuration", () => {

@@ -2,6 +2,7 @@
 
 /** Decides how the open work of earlier runs comes first in a run. @module */
 
+import type { OpenEntries } from "./journal_entry.ts";
 import type { OpenWork } from "./open_work.ts";
 import { chainBelow, chainOf, type Entry, type Group, requires, runsOnce } from "./outline.ts";
 import type { View } from "./view.ts";
@@ -34,10 +35,17 @@ function isIndependent(view: View, leaves: readonly Entry[], sid: string): boole
   );
 }
 
-export function repairOrderOf(view: View, inherited: readonly OpenWork[]): RepairOrder {
+export function repairOrderOf(
+  view: View,
+  inherited: readonly OpenWork[],
+  unmatched: OpenEntries,
+): RepairOrder {
   const serial = inherited.filter(({ tracked }) => tracked.kind === "serial");
   const ownersOf = (work: readonly OpenWork[]) => new Set(work.map(({ owner }) => owner));
   const broken = ownersOf(serial);
+  for (const [sid, own] of unmatched) {
+    if (own.some(({ kind, isRemoved }) => kind === "serial" && !isRemoved)) broken.add(sid);
+  }
   const tiers = [
     ownersOf(serial.filter(({ hadFailed }) => hadFailed)),
     broken,

@@ -200,7 +200,11 @@ export class Run {
     if (this.#refusals.length > 0) return;
     if (!isDry) yield* this.#cleanUpFirst();
     yield* this.#walkBatches();
-    if (!isDry) return yield* this.#catchUp();
+    if (!isDry) {
+      yield* this.#catchUp();
+      this.#reportEntries(notesAbout(journal.unmatched, "warning: still open"));
+      return;
+    }
     const unseen = journal.listInherited().filter(({ isReported }) => !isReported)
       .map(({ owner, inherited }) => [owner, inherited] as const);
     this.#reportEntries(notesAbout([...unseen, ...journal.unmatched], INHERITED));
@@ -242,7 +246,8 @@ export class Run {
 
   *#walkBatches(): Generator<Step, undefined> {
     const { batches } = this.#order;
-    const repair = repairOrderOf(this.#view, this.#context.journal.listInherited());
+    const { view, journal } = this.#context;
+    const repair = repairOrderOf(view, journal.listInherited(), journal.unmatched);
     if (batches === undefined) yield* this.#walkBatch(repair);
     for (const batch of batches ? batchesOf(this.plan, batches.size, repair) : []) {
       this.#isGivenUp ||= this.#failed.size > (batches?.maxFailures ?? 0);
@@ -291,7 +296,8 @@ export class Run {
       const faults = findingsAboutUnrepaired(open, this.plan, this.#unrepaired);
       return { kind: "lock", faults, journal: "open" };
     }
-    const faults = findingsAbout(open, this.plan, "The run is incomplete, because");
+    const selected = this.#context.journal.listSelected();
+    const faults = findingsAbout(selected, this.plan, "The run is incomplete, because");
     if (faults.length > 0 && !this.plan.isDry) return { kind: "lock", faults, journal: "open" };
     try {
       return { kind: "commit", state: finalState(this.#view) };

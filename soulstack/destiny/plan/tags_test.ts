@@ -40,9 +40,7 @@ Deno.test("tags select tasks, and a partial run does not change the state", () =
       answer: () => ({ status: TaskStatus.CHANGED }),
     });
     strictEqual(trace, `a:${names}`);
-    // Skipping a task that has been triggered leaves its journal entry open.
-    if (skip.includes("service")) strictEqual(end.kind === "lock" && end.journal, "open");
-    else deepStrictEqual(end, { kind: "commit", state: isWhole ? { done: true } : undefined });
+    deepStrictEqual(end, { kind: "commit", state: isWhole ? { done: true } : undefined });
   }
 });
 

@@ -165,7 +165,7 @@ export function endRun(
         finished_at = now(), sealed_secrets = null, result = ${result ? jsonb(sql, result) : null},
         sealed_order = case when ${locks} then sealed_order end
       where apply_id = ${run}`;
-    if (holds && reason !== null) await resetCheckIfOpen(sql, incarnation);
+    if (holds) await resetCheckIfOpen(sql, incarnation);
     if (locks) await lockIncarnation(sql, row, reason, failed);
     else if (isUntouched) await releaseIncarnation(sql, incarnation ?? "");
     else if (kind === "destroy" && reason === null) {

@@ -5,7 +5,7 @@
  * while tasks fail, runs are canceled, connections break and the sender crashes. A second set of
  * hosts gets the same service without faults.
  *
- * - After a green run or drift check, no host has unfinished work.
+ * - After a green run or drift check, no host that it selected has unfinished work.
  * - After a green run of the whole service, both sets of hosts are equal.
  * - A daemon is never down on more members than `serial` allows.
  * - A run of the whole service without a fault is green, and the next one triggers no handler.
@@ -152,7 +152,7 @@ class History {
     return { operations: execution.operations, expected: reference.operations };
   }
 
-  /** Such a run may be unable to finish the open work, and then must not be green. */
+  /** Such a run may be unable to finish the open work, and answers only for the work that it selects. */
   async #applyPartly(): Promise<void> {
     const how = this.#chance.pick(["drift check", "without a host", "without a daemon", "renamed"]);
     const [left = ""] = this.#oneOf(
@@ -166,8 +166,10 @@ class History {
       ...how === "without a daemon" && { daemons: part.daemons.filter((each) => each !== left) },
     })).filter(({ daemons }) => daemons.length > 0);
     const omitted = how === "without a host" ? [left] : [];
-    const leftOut = how.startsWith("without") ? left : "";
-    this.#note(how, leftOut);
+    const removed = this.#parts.map(({ name }) => name)
+      .filter((name) => parts.every((part) => part.name !== name));
+    const leftOut = how.startsWith("without") ? [left, ...removed] : [];
+    this.#note(how, leftOut.join());
     await this.#apply(
       { ...this.#specOf(parts), omitted, isDry: how === "drift check" },
       false,
@@ -178,7 +180,7 @@ class History {
   async #apply(
     spec: RunSpec,
     hasFaults: boolean,
-    leftOut = "",
+    leftOut: readonly string[] = [],
   ): Promise<{ isGreen: boolean; execution: Execution }> {
     const [hosts, note] = [this.#hosts, (line: string) => void this.trace.push(`  ${line}`)];
     let hasDrift = false;

@@ -4,6 +4,9 @@
 
 import type { Part } from "./service.ts";
 
+/** A daemon with this configuration exits, although the command that starts it succeeds. */
+export const BAD_VERSION = "bad";
+
 export class Hosts {
   /** Values by `KIND SUBJECT HOST`. The kinds are file, built, running, published, pause and drain. */
   readonly facts = new Map<string, string>();
@@ -34,7 +37,8 @@ export class Hosts {
     } else if (verb === "publish") this.#publish(subject, value);
     else if (verb !== "stop" && !facts.has(`running ${own}`)) {
       copy(verb === "deploy" ? "built" : "file", "running");
-      this.#down.delete(own);
+      if (facts.get(`running ${own}`) === BAD_VERSION) facts.delete(`running ${own}`);
+      else this.#down.delete(own);
     }
   }
 
@@ -45,27 +49,25 @@ export class Hosts {
     }
   }
 
-  /** Lists the daemons that were ever down on more members than `serial` allows. */
-  listOutages(parts: readonly Part[]): string[] {
+  /** Lists the daemons that were ever down on more members than `serial` and batches allow. */
+  listOutages(parts: readonly Part[], batchSize = Infinity): string[] {
     return parts.flatMap(({ daemons, serial = Infinity }) => {
-      const allowed = serial === "50%" ? Math.ceil(this.members.length / 2) : serial;
+      const wave = serial === "50%" ? Math.ceil(this.members.length / 2) : serial;
+      const allowed = Math.min(wave, batchSize);
       return daemons.filter((each) => (this.#mostDown.get(each) ?? 0) > allowed)
         .map((each) => `outage: ${each} was down on more than ${allowed} members`);
     });
   }
 
-  /**
-   * Lists the work that was begun and not finished. A start that is neither a handler nor under
-   * `serial` is an ordinary task, which a run does not owe to a host or daemon that it leaves out.
-   */
-  listUnfinished(parts: readonly Part[], leftOut: string): string[] {
+  /** Lists the work that was begun and not finished, except for some hosts, parts and daemons. */
+  listUnfinished(parts: readonly Part[], leftOut: readonly string[]): string[] {
     return [...this.facts].flatMap(([key, value]) => {
-      const [kind, daemon = "", host] = key.split(" ");
+      const [kind, daemon = "", host = ""] = key.split(" ");
+      if (leftOut.includes(daemon) || leftOut.includes(host)) return [];
       if (kind === "pause" || kind === "drain") return `unfinished: ${key} was not undone`;
       if (kind !== "file") return [];
-      const { load, serial, publish } = parts.find(({ daemons }) => daemons.includes(daemon)) ?? {};
-      const isExcused = load === "stop first" && !serial && [daemon, host].includes(leftOut);
-      return [...isExcused ? [] : ["running"], ...publish ? ["published"] : []]
+      const { publish } = parts.find(({ daemons }) => daemons.includes(daemon)) ?? {};
+      return ["running", ...publish ? ["published"] : []]
         .map((copy) => `${copy} ${daemon} ${host}`).filter((copy) => this.facts.get(copy) !== value)
         .map((copy) => `unfinished: ${copy} is ${this.facts.get(copy)}, but its file has ${value}`);
     });
