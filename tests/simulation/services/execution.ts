@@ -89,6 +89,14 @@ export class Execution {
     },
   ): Plan {
     const [{ hosts, note }, result] = [this.#world, { exit_code: 0 }];
+    if (cmd === "read") {
+      const stdout = hosts.facts.get(`file ${args[0]} ${host}`) ?? "";
+      return { steps: [], result: { ...result, stdout } };
+    }
+    if (cmd === "check") {
+      if (hosts.facts.has(`running ${args[0]} ${host}`)) return { steps: [], result };
+      throw new Error(`${args[0]} is down`);
+    }
     if (path && hosts.facts.get(`file ${args[0]} ${host}`) === content) {
       return { steps: [], result };
     }

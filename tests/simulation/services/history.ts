@@ -13,6 +13,7 @@
  * @module
  */
 
+import { memoize } from "../../../soulstack/destiny/memoize.ts";
 import type { RunSpec } from "../../../soulstack/destiny/plan/plan.ts";
 import { Run } from "../../../soulstack/destiny/plan/run.ts";
 import { member, orderOf } from "../../../soulstack/destiny/testing.ts";
@@ -21,6 +22,7 @@ import type { SimulationResult } from "../simulation.ts";
 import { Execution, type Fault } from "./execution.ts";
 import { Hosts } from "./hosts.ts";
 import { Operators } from "./operators.ts";
+import { RepairHistory } from "./repairs.ts";
 import { filesOf, type Part, randomPart } from "./service.ts";
 
 class History {
@@ -34,6 +36,10 @@ class History {
   readonly #isStrict: boolean;
   /** The wanted configurations by daemon and host. There are few, so that old ones return. */
   readonly #versions = new Map<string, string>();
+  readonly #readService = memoize(
+    Infinity,
+    (parts) => orderOf(filesOf(JSON.parse(parts), this.#isStrict)),
+  );
   #parts: Part[] = [];
   /** The operations of recent runs, from which faults are chosen. */
   #operations: string[] = [];
@@ -118,10 +124,11 @@ class History {
         members.map((sid) => [sid, this.#versions.get(`${daemon} ${sid}`) ?? "v0"]),
       ),
     ]);
-    return orderOf(filesOf(parts, this.#isStrict), {
+    return {
+      ...this.#readService(JSON.stringify(parts)),
       input: { versions: Object.fromEntries(versions) },
       hosts: [...members.map((sid) => member(sid, "member")), member("lb")],
-    });
+    };
   }
 
   /** A broken member often stays broken, and sometimes two things go wrong in one run. */
@@ -206,6 +213,13 @@ export async function simulateServices(seed: number, steps = 3): Promise<Simulat
   using operators = new Operators(seed % 2 === 0);
   const history = new History(seed, operators);
   await history.live(steps);
-  const { problems, trace, counts } = history;
-  return { seed, problems, trace, counts };
+  using others = new Operators(seed % 2 === 0);
+  const repairs = new RepairHistory(seed, others);
+  await repairs.live(steps);
+  return {
+    seed,
+    problems: [...history.problems, ...repairs.problems],
+    trace: [...history.trace, ...repairs.trace],
+    counts: new Map([...history.counts, ...repairs.counts]),
+  };
 }

@@ -10,11 +10,14 @@
 import { join } from "node:path";
 import { openJournal } from "../../../cli/soul/journal_file.ts";
 import { originOf } from "../../../cli/soul/journal_origin.ts";
+import { describeEntries } from "../../../soulstack/destiny/plan/journal_entry.ts";
 import type { RunSpec } from "../../../soulstack/destiny/plan/plan.ts";
 import { type OnReport, Run } from "../../../soulstack/destiny/plan/run.ts";
 import type { Surroundings } from "./execution.ts";
 
 export class Operators implements Disposable {
+  /** Describes the entries that the last run has stored. */
+  openWork: readonly string[] = [];
   readonly #folder = Deno.makeTempDirSync();
   #operator = 1;
   #hasStateFile: boolean;
@@ -48,6 +51,7 @@ export class Operators implements Disposable {
     });
     this.#isShared ||= this.#hasStateFile && !spec.isDry;
     const run = new Run({ ...spec, journal: entries }, onReport);
+    cleanup.defer(() => void (this.openWork = describeEntries(file.entries)));
     const store = (isDue: boolean) => {
       file.update(run.takeJournal());
       if (isDue || file.hasNewWork) file.flush();

@@ -15,10 +15,12 @@ type Task = Readonly<Record<string, unknown>>;
 export interface Part {
   readonly name: string;
   readonly daemons: readonly string[];
-  /** How the tasks are repeated for each daemon. */
-  readonly repeat: "copies" | "destiny" | "loop" | "changed items";
+  /** How the tasks are repeated for each daemon. With `input`, a run names one daemon. */
+  readonly repeat: "copies" | "destiny" | "loop" | "changed items" | "input";
   /** How a daemon gets its configuration. A chain builds it first, in a handler of its own. */
-  readonly load: "restart" | "stop and start" | "chain" | "stop first";
+  readonly load: "restart" | "stop and start" | "chain" | "stop first" | "version test";
+  /** Whether a health check follows the load. */
+  readonly hasCheck?: boolean;
   /** Blocks with `always` around the load, the innermost first. */
   readonly guards: readonly ("pause" | "drain")[];
   readonly serial: number | "50%" | undefined;
@@ -32,6 +34,9 @@ export interface Part {
 }
 
 const SID = "${ soulprint.self.sid }";
+
+/** The tag of the handlers that load a configuration. The name of a part is a tag too. */
+export const LOAD_TAG = "load";
 
 export function randomPart(chance: Chance, name: string): Part {
   const repeat = chance.pick(["copies", "destiny", "loop", "changed items"]);
@@ -55,6 +60,10 @@ export function randomPart(chance: Chance, name: string): Part {
 function command({ label }: Part, cmd: string, args: string[], keys: Task = {}): Task {
   const name = label === undefined ? undefined : cmd + label;
   return { name, module: "core.exec.run", params: { cmd, args }, ...keys };
+}
+
+function probe(cmd: "read" | "check", daemon: string, keys: Task = {}): Task {
+  return { module: "core.exec.run", params: { cmd, args: [daemon], read_only: true }, ...keys };
 }
 
 /** Puts keys on a single task itself, and on a block around several. */
@@ -91,11 +100,16 @@ function update(
   const step = (verb: string, keys?: Task) =>
     command(part, verb, [daemon], { loop: items, ...keys });
   const guard = (...tasks: Task[]) => guarded(part, loop ? part.name : daemon, tasks);
-  const handler = (source: string, ...tasks: Task[]) =>
-    withKeys(guard(...tasks), {
+  const checks = part.hasCheck ? [probe("check", daemon, { loop })] : [];
+  const serial = part.isAllSerial ? undefined : part.serial;
+  const handler = (source: string, ...tasks: Task[]) => [
+    ...withKeys(guard(...tasks, ...serial ? checks : []), {
       onchanges: [source],
-      serial: part.isAllSerial ? undefined : part.serial,
-    });
+      serial,
+      tags: [LOAD_TAG],
+    }),
+    ...serial ? [] : checks,
+  ];
   switch (part.load) {
     case "restart":
       return [write, ...handler(register, step("restart"))];
@@ -108,7 +122,12 @@ function update(
         ...handler(`${register}_built`, step("deploy")),
       ];
     case "stop first":
-      return guard(step("stop"), write, step("start"));
+      return guard(step("stop"), write, step("start"), ...checks);
+    case "version test":
+      return [probe("read", daemon, { register: `${register}_old` }), {
+        when: `register.${register}_old.stdout != ${content.slice("${".length, -1)}`,
+        block: guard(step("stop"), write, step("start")),
+      }, ...checks];
   }
 }
 
@@ -116,6 +135,10 @@ function updatesOf(part: Part): Task[] {
   const { name, daemons, repeat } = part;
   if (repeat === "copies") {
     return daemons.flatMap((each) => update(part, each, versionOf(`'${each}'`), each));
+  }
+  if (repeat === "input") {
+    const object = `input.objects.${name}`;
+    return update(part, `\${ ${object} }`, versionOf(object), name);
   }
   if (repeat !== "destiny") {
     return update(part, "${ item }", versionOf("item"), name, { items: daemons });
@@ -142,6 +165,16 @@ function tasksOf(part: Part): Task[] {
   ];
 }
 
+/** A rollback shares no task with the update: it restores each file and restarts its daemon. */
+function rollbackOf({ name, daemons, repeat, serial }: Part): Task {
+  const objects = repeat === "input" ? [`input.objects.${name}`] : daemons.map((e) => `'${e}'`);
+  const block = objects.flatMap((object) => [
+    { module: "core.file.present", params: { path: `/\${${object}}`, content: versionOf(object) } },
+    { module: "core.exec.run", params: { cmd: "restart", args: [`\${${object}}`] } },
+  ]);
+  return { name: `Roll back ${name}`, on: ["member"], serial, block };
+}
+
 /** Returns the source files. `isStrict` makes each command end its request. */
 export function filesOf(parts: readonly Part[], isStrict: boolean): Texts {
   const documents: Record<string, unknown> = {};
@@ -158,14 +191,22 @@ export function filesOf(parts: readonly Part[], isStrict: boolean): Texts {
     );
   }
   const tasks = parts.flatMap((part) => {
-    const [own, on] = [tasksOf(part), ["member"]];
-    if (part.nesting === "none") return own.map((task) => ({ ...task, on }));
-    if (part.nesting === "block") return { on, block: own };
+    const [own, on, tags] = [tasksOf(part), ["member"], [part.name]];
+    if (part.nesting === "none") {
+      return own.map((task) => ({ ...task, on, tags: [task.tags ?? [], tags].flat() }));
+    }
+    if (part.nesting === "block") return { on, tags, block: own };
     documents[`scenario/go/${part.name}.yml`] = own;
-    return { on, block: [{ include: `${part.name}.yml` }] };
+    return { on, tags, block: [{ include: `${part.name}.yml` }] };
   });
-  const versions = { type: "object", properties: {}, additional_properties: true };
-  documents[MAIN] = { name: "go", input: { versions }, tasks };
+  const map = { type: "object", properties: {}, additional_properties: true };
+  const input = { versions: map, objects: map };
+  documents[MAIN] = { name: "go", input, tasks };
+  documents["scenario/rollback/main.yml"] = {
+    name: "rollback",
+    input,
+    tasks: parts.map(rollbackOf),
+  };
   const refs = destinies.map(({ name }) => `{name: ${name}, ref: v1}`);
   return {
     "service.yml": `${MANIFEST}fail_on_exit_code: ${isStrict}\ndestiny: [${refs}]`,
