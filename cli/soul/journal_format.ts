@@ -4,7 +4,11 @@
 
 import { join } from "node:path";
 import { formatError } from "../../lib/base/errors.ts";
-import type { JournalEntry, OpenEntries } from "../../soulstack/destiny/plan/journal_entry.ts";
+import {
+  type JournalEntry,
+  type OpenEntries,
+  WORK_KINDS,
+} from "../../soulstack/destiny/plan/journal_entry.ts";
 import { KEEPER } from "../../soulstack/destiny/plan/results.ts";
 import { usageError } from "../usage.ts";
 import { fileNameOf } from "./host_records.ts";
@@ -26,12 +30,17 @@ function areTexts(list: unknown): boolean {
   return Array.isArray(list) && list.every((each) => typeof each === "string");
 }
 
+function areSubjects(list: unknown = []): boolean {
+  return Array.isArray(list) && list.every((e) => areTexts([e?.text, e?.hash, e?.written]));
+}
+
 function isEntry(entry: StoredEntry | null): boolean {
   if (entry === null) return false;
   const { kind = "onchanges", task = "", input = "", items = [], changed = [] } = entry;
-  return ["onchanges", "always", "serial"].includes(kind) &&
+  if (![entry.subjects, entry.conditional].every(areSubjects)) return false;
+  return WORK_KINDS.includes(kind) &&
     (entry.origin === undefined || entry.origin?.addresses instanceof Object) &&
-    [entry.hosts, items, entry.targets ?? [], [
+    [entry.hosts, items, entry.targets ?? [], entry.triggers ?? [], [
       entry.scenario,
       entry.within,
       entry.name,

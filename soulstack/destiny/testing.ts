@@ -24,9 +24,12 @@ import type { Member, RunSpec } from "./plan/plan.ts";
 import { Run, type RunAction, type TaskReport } from "./plan/run.ts";
 import type { OpenEntries } from "./plan/journal_entry.ts";
 import { Secrets } from "./secrets.ts";
+import type { StaticFile } from "./source/static_files.ts";
 import { fieldOf } from "./value.ts";
 
 export type Texts = Readonly<Record<string, string>>;
+
+export type Sources = Readonly<Record<string, string | StaticFile>>;
 
 export const MAIN = "scenario/go/main.yml";
 export const MANIFEST = "name: app\nstate_schema_version: 1\nstate_schema: {type: object}\n";
@@ -82,6 +85,8 @@ export interface Answer {
 }
 
 export interface Play extends Partial<RunSpec> {
+  /** By default `go`. */
+  readonly scenario?: string;
   readonly state?: ValueMap;
   readonly spec?: ValueMap;
   readonly vault?: ValueMap;
@@ -91,13 +96,13 @@ export interface Play extends Partial<RunSpec> {
 }
 
 export function orderOf(
-  files: Texts,
-  { state = {}, spec = {}, vault, ...rest }: Play = {},
+  files: Sources,
+  { state = {}, spec = {}, vault, scenario: name = "go", ...rest }: Play = {},
 ): RunSpec {
   const { findings, services } = lint(new Map(Object.entries(files)));
   deepStrictEqual(findings.filter(({ severity }) => severity === "error").map(formatFinding), []);
   const service = services.get(".");
-  const scenario = service?.scenarios.get("go");
+  const scenario = service?.scenarios.get(name);
   ok(service && scenario);
   return {
     what: { service, scenario, state, incarnation: { name: "one", ref: "v1", spec } },
@@ -129,6 +134,8 @@ function eventsOf({ sid, passage, tasks }: HostRequest, answer: Play["answer"]):
 
 export interface Played {
   readonly end: RunAction;
+  /** Whether the hosts got the requests in check mode. */
+  readonly isDry: boolean;
   readonly requests: HostRequest[];
   readonly reports: TaskReport[];
   /** One for each report. */
@@ -168,6 +175,7 @@ export function playOrder(order: RunSpec, { answer, random }: Play = {}): Played
   const params = requests.flatMap(({ tasks }) => tasks.map((task) => task.params));
   return {
     end: move,
+    isDry: run.plan.isDry,
     journal: new Map([...order.journal ?? [], ...run.takeJournal()]),
     requests,
     reports,
@@ -178,7 +186,7 @@ export function playOrder(order: RunSpec, { answer, random }: Play = {}): Played
   };
 }
 
-export function play(files: Texts, options: Play = {}): Played {
+export function play(files: Sources, options: Play = {}): Played {
   return playOrder(orderOf(files, options), options);
 }
 

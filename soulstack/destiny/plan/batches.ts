@@ -86,25 +86,45 @@ function advance(sids: Sids, waits: readonly Set<Wait>[], positions: Map<string,
 }
 
 /**
- * Returns the batches of a run. The hosts for which others wait come first. A host completes the run
- * in its batch, unless it must wait for a later batch: then it continues in a batch after that one.
+ * Returns the batches of a run. Unfinished hosts come first, and then the hosts for which others
+ * wait. A host completes the run in its batch, unless it must wait for a later batch: then it
+ * continues in a batch after that one.
  */
 export function batchesOf(plan: Plan, size: number, repair: RepairOrder): Batch[] {
-  const isFree = plan.isUnordered || size >= plan.sids.length;
+  const unfinished = plan.sids.filter((sid) => repair.unfinished.has(sid));
+  const isFree = plan.isUnordered || size >= plan.sids.length && unfinished.length === 0;
   const waits = isFree ? plan.leaves.map(() => new Set<Wait>()) : listWaits(plan);
   const awaited = new Map(waits.flatMap((each) => [...each]).map((e) => [e.before, e.first]));
   const goals = [...awaited].sort(([a], [b]) => a - b);
   const [batches, positions, next] = [[] as Batch[], new Map<string, number>(), new Set<string>()];
+  const at = (sid: string) => positions.get(sid) ?? 0;
+  const add = (sids: Sids, end = waits.length) => {
+    const batch = advance(sids, waits.slice(0, end), positions);
+    if (batch.values().some(({ from, to }) => from < to)) batches.push(batch);
+  };
   const close = () => {
-    batches.push(advance([...next], waits, positions));
+    add([...next]);
     next.clear();
   };
+  const listUnrepaired = () => unfinished.filter((sid) => at(sid) < waits.length);
+  const paused = new Set<string>();
   for (const [goal, sids] of [...goals, [plan.leaves.length - 1, plan.sids] as const]) {
-    for (const sid of repair.tiersOf(sids).flat()) {
-      if ((positions.get(sid) ?? 0) <= goal && next.add(sid).size === size) close();
+    for (const tier of repair.tiersOf(listUnrepaired())) {
+      for (const chunk of chunksOf(tier, size)) add(chunk);
     }
+    const isRepairing = listUnrepaired().length > 0;
+    const ordered = new Set([...sids.filter((e) => paused.has(e)), ...repair.tiersOf(sids).flat()]);
+    const behind = [...ordered].filter((sid) => at(sid) <= goal);
+    // A host for which a repair waits goes no further than the repair needs.
+    if (isRepairing && paused.union(new Set(behind)).size <= size) {
+      add(behind, goal + 1);
+      for (const sid of behind) paused.add(sid);
+      continue;
+    }
+    for (const sid of behind) if (at(sid) <= goal && next.add(sid).size === size) close();
+    if (isRepairing) close();
   }
-  if (next.size > 0) close();
+  close();
   return afterRepairs(plan, batches, repair);
 }
 

@@ -16,8 +16,9 @@ import { sourceError } from "../finding.ts";
 import type { Contract } from "../input/field.ts";
 import { restartsAgent } from "../modules/restart_states.ts";
 import { evaluateResult, failureOf, type SentTask } from "./evaluate_result.ts";
-import type { Journal, TaskEnd } from "./journal.ts";
-import { idOf } from "./journal_entry.ts";
+import type { TaskEnd } from "./execution.ts";
+import type { Journal } from "./journal.ts";
+import { idOf, marksHost } from "./journal_entry.ts";
 import type { OpenWork } from "./open_work.ts";
 import { chainOf, type Entry, mayMakeSecrets, needsServerEvaluation } from "./outline.ts";
 import { lengthOf, MAX_REQUEST_LENGTH, renderTask } from "./render.ts";
@@ -228,6 +229,7 @@ export class HostProgress {
       const canChange = sent.action.changedWhen !== false && sent.task.params?.read_only !== true;
       journal.settle(job, this.sid, {
         hasRun,
+        hasSucceeded: !hasFailed(result),
         hasChanged: result.status === "changed" || isInDoubt && canChange && hasFailed(result),
         hasFailed: result.status === "timed_out" ||
           hasFailed(result) && !result.isStopped && !this.#isLost(job),
@@ -269,7 +271,7 @@ export class HostProgress {
   /** Returns the work of earlier runs that makes a job run without a trigger, the outermost first. */
   #listInherited({ entry, turn }: Pick<Job, "entry" | "turn">): OpenWork[] {
     return this.#context.journal.listDue(entry, this.sid).filter((work) =>
-      work.isInherited && work.tracked.kind !== "serial" && (!turn || work.inheritsItem(turn))
+      work.isInherited && !marksHost(work.tracked) && (!turn || work.inheritsItem(turn))
     );
   }
 
@@ -277,8 +279,8 @@ export class HostProgress {
   #findEntered(job: Job): Entry | undefined {
     const due = this.#context.journal.listDue(job.entry, this.sid).filter((e) => e.isInherited);
     // The entry of a triggered task knows its unfinished items, and that of `serial` does not.
-    const isOnlySerial = due.every(({ tracked }) => tracked.kind === "serial");
-    return (isOnlySerial ? due : this.#listInherited(job)).at(-1)?.tracked.entry;
+    const hasOnlyMarks = due.every(({ tracked }) => marksHost(tracked));
+    return (hasOnlyMarks ? due : this.#listInherited(job)).at(-1)?.tracked.entry;
   }
 
   /** Returns the block that an earlier run has begun, if it still needs this `always` task. */

@@ -2,7 +2,7 @@
 
 /**
  * The journal of open work during one run: triggered tasks, the `always` of begun blocks, and hosts
- * inside a `serial` block. The caller stores the entries, and passes them to the next run.
+ * inside a `serial` block, a batch or a role. The caller stores the entries for the next run.
  *
  * A task counts as having changed its host from the moment it is rendered into a request until its
  * result says otherwise, so that neither a crash nor a lost connection loses work.
@@ -12,15 +12,19 @@
 
 import { Findings, sourceError } from "../finding.ts";
 import { withEarlierChanges } from "./earlier_changes.ts";
+import { matchEntry } from "./entry_matching.ts";
+import type { Effect, Execution, TaskEnd } from "./execution.ts";
+import { HostRepair } from "./host_repair.ts";
 import {
   findSelectorFault,
   type JournalEntry,
+  marksHost,
   type OpenEntries,
   parseSelectors,
   selectorsOf,
   WHOLE_RUN,
 } from "./journal_entry.ts";
-import { type Execution, OpenWork } from "./open_work.ts";
+import { OpenWork } from "./open_work.ts";
 import { chainBelow, chainOf, type Entry } from "./outline.ts";
 import { placeOfUnit, type RunSpec } from "./plan.ts";
 import { KEEPER } from "./results.ts";
@@ -28,26 +32,21 @@ import { tagsOf } from "./tags.ts";
 import { ownerOf, type TrackedTask, TrackedTasks } from "./tracked_tasks.ts";
 import type { Iteration, View } from "./view.ts";
 
-/** What a task that was sent has done, or may have done. */
-export interface Effect {
-  readonly hasRun: boolean;
-  readonly hasChanged: boolean;
-  /** Whether the task itself has failed, as opposed to a cancellation or a lost connection. */
-  readonly hasFailed: boolean;
-}
-
-/** `excluded` means that conditions skipped the task; `missed`, that it failed or was stopped. */
-export type TaskEnd = "done" | "excluded" | "untriggered" | "missed";
-
 function append<K, V>(lists: Map<K, V[]>, key: K, value: V): void {
   if (!lists.get(key)?.push(value)) lists.set(key, [value]);
 }
 
 export class Journal {
-  /** The entries for which this run has no task on the host. */
-  readonly unmatched = new Map<string, JournalEntry[]>();
+  /** The tasks that run on some hosts at a time. */
+  readonly rolling: ReadonlySet<Entry>;
+  /** The hosts that other tasks than those of this run have left unfinished. */
+  readonly repairs = new Map<string, HostRepair>();
+  /** The unfinished hosts on which conditions have skipped begun work. */
+  readonly stalled = new Set<string>();
   /** The entries that the operator has closed. */
   readonly closed = new Map<string, JournalEntry[]>();
+  /** The other entries for which this run has no task on the host. */
+  readonly #unmatched = new Map<string, JournalEntry[]>();
   readonly #view: View;
   readonly #tasks: TrackedTasks;
   readonly #tags: string | undefined;
@@ -58,11 +57,13 @@ export class Journal {
   readonly #touched = new Set<string>();
   readonly #taken = new Map<string, string>();
   #time = 0;
-  #isStalled = false;
 
   /** @throws SourceError if an entry that the operator closes does not exist. */
-  constructor(view: View, { journal = new Map(), closes = [], tags }: RunSpec) {
-    [this.#view, this.#tasks] = [view, new TrackedTasks(view)];
+  constructor(view: View, spec: RunSpec) {
+    const { journal = new Map(), closes = [], tags, batches } = spec;
+    const { leaves, groups } = view.plan;
+    this.rolling = new Set(batches ? leaves : groups.flatMap(({ pacer }) => pacer?.leaves ?? []));
+    [this.#view, this.#tasks] = [view, new TrackedTasks(view, spec)];
     this.#tags = tags && `${tags.only.toSorted()} -${tags.skip.toSorted()}`;
     for (const tracked of this.#tasks.all) {
       for (const source of tracked.sources) append(this.#bySource, source, tracked);
@@ -78,17 +79,18 @@ export class Journal {
         if (selectorsOf(owner, entry).some((each) => selectors.has(each))) {
           append(this.closed, owner, entry);
         } else if (!owners.has(owner) || !this.#inherit(owner, entry)) {
-          append(this.unmatched, owner, entry);
+          append(this.#unmatched, owner, entry);
         }
       }
+      this.#beginRepair(owner);
     }
     const affected = this.listInherited().flatMap((work) => [work, ...this.#passChanges(work)]);
     for (const work of new Set(affected)) this.#showEarlierChanges(work);
   }
 
-  /** Whether this run has skipped a host that an earlier run left inside a `serial` block. */
-  get isStalled(): boolean {
-    return this.#isStalled;
+  /** Returns the entries for which this run has no task on the host. */
+  listUnmatched(): [string, JournalEntry[]][] {
+    return [...this.#unmatched.keys()].map((owner) => [owner, this.#unmatchedOf(owner)]);
   }
 
   listInherited(): OpenWork[] {
@@ -128,15 +130,13 @@ export class Journal {
   }
 
   /** Takes back what {@linkcode begin} has assumed, and the task has not done. */
-  settle(execution: Execution, sid: string, { hasRun, hasChanged, hasFailed }: Effect): void {
-    const { entry } = execution;
+  settle(execution: Execution, sid: string, effect: Effect): void {
+    const [{ entry }, { hasRun, hasChanged }] = [execution, effect];
     for (const { tracked, causes } of this.#touchAll(this.#bySource.get(entry), sid)) {
       if (!(tracked.kind === "onchanges" ? hasChanged : hasRun)) causes.delete(execution);
     }
-    for (const work of this.#workWith(entry, sid)) {
-      if (!hasRun) work.begun.delete(execution);
-      work.hasFailed ||= hasFailed;
-    }
+    for (const work of this.#workWith(entry, sid)) work.settle(execution, effect);
+    this.repairs.get(sid)?.settle(execution, effect);
     for (const source of hasChanged ? [] : chainOf(entry)) {
       for (const work of this.#touchAll(this.#byRead.get(source), sid)) {
         work.changes.delete(execution);
@@ -148,27 +148,42 @@ export class Journal {
   beginLoop(leaf: Entry, sid: string, turns: readonly Iteration[]): void {
     for (const work of this.#loopsOf(leaf, sid)) {
       const [items, [entry]] = [work.beginLoop(turns, ++this.#time), work.inherited];
-      if (entry && items.length > 0) {
-        append(this.unmatched, work.owner, { ...entry, items, isRemoved: true });
-      }
+      if (entry === undefined || items.length === 0) continue;
+      const hasRemainder = this.#unmatched.get(work.owner)?.some((e) => e.items === entry.items);
+      if (hasRemainder) continue;
+      append(this.#unmatched, work.owner, { ...entry, items, subjects: [], isRemoved: true });
     }
   }
 
   /** Records the end of a task, with the items that it has missed. */
   end(leaf: Entry, sid: string, end: TaskEnd, missed: readonly Iteration[]): void {
     for (const work of missed.length > 0 ? this.#loopsOf(leaf, sid) : []) work.endLoop(missed);
+    if (this.repairs.has(sid) && !this.#view.plan.isDry) {
+      this.repairs.get(sid)?.end(leaf, end);
+      this.#touched.add(sid);
+    }
     for (const work of this.#workWith(leaf, sid)) {
       if (work.owner === WHOLE_RUN && this.#view.runsElsewhere(leaf, sid)) continue;
       this.#touched.add(work.owner);
       if (this.#view.plan.deselected.has(leaf) || this.#mayRunElsewhere(work, leaf, end, sid)) {
         continue;
       }
-      work.isSkipped = end === "excluded" && this.#isBegunButExcluded(work, sid);
-      this.#isStalled ||= work.isSkipped && work.tracked.kind === "serial";
-      if (end === "done" || end === "excluded" && !work.isSkipped) {
-        work.done.set(leaf, ++this.#time);
-      }
+      work.isInterrupted ||= end === "missed";
+      if (end === "missed" || end === "untriggered") continue;
+      const skipsBegunWork = work.conditional.end(leaf, end === "done") ||
+        end === "excluded" && this.#isBegunButExcluded(work, sid);
+      if (skipsBegunWork) work.skipped.add(leaf);
+      else work.done.set(leaf, ++this.#time);
+      if (skipsBegunWork && marksHost(work.tracked) && !work.isRepaired) this.stalled.add(sid);
     }
+  }
+
+  /** Records the end of a batch. A host that only waits for a later batch is not unfinished. */
+  endBatch(sid: string): void {
+    for (const { tracked, isInterrupted, begun } of this.#work.get(sid)?.values() ?? []) {
+      if (tracked.kind === "batch" && !isInterrupted) begun.clear();
+    }
+    this.#touched.add(sid);
   }
 
   /** Makes an `always` task that has run ahead of its block due again for the work around it. */
@@ -181,7 +196,7 @@ export class Journal {
 
   /** Returns all open entries. */
   list(): OpenEntries {
-    const owners = [...new Set([...this.unmatched.keys(), ...this.#work.keys()])].sort();
+    const owners = [...new Set([...this.#unmatched.keys(), ...this.#work.keys()])].sort();
     return new Map(
       owners.map((owner) => [owner, this.#entriesOf(owner)] as const).filter(([, own]) => own[0]),
     );
@@ -192,11 +207,13 @@ export class Journal {
     const { deselected } = this.#view.plan;
     const isSelected = (work: OpenWork) =>
       work.leaves.values().some((leaf) => !deselected.has(leaf) && this.#isDue(work, leaf));
-    const open = [...this.#work.values()].flatMap((own) => [...own.values()]).filter(isSelected);
-    return new Map(
-      [...Map.groupBy(open, ({ owner }) => owner)]
-        .map(([owner, own]) => [owner, own.map((work) => this.#describe(work))]),
-    );
+    const selected = new Map([...this.repairs].map(([sid, repair]) => [sid, repair.listSkipped()]));
+    for (const work of this.#work.values().flatMap((own) => own.values())) {
+      if (work.isActive && !work.isRepaired && isSelected(work)) {
+        append(selected, work.owner, this.#describe(work));
+      }
+    }
+    return selected;
   }
 
   /** Returns all entries of the hosts for which they have changed since the last call. */
@@ -214,16 +231,34 @@ export class Journal {
 
   #entriesOf(owner: string): JournalEntry[] {
     const open = [...this.#work.get(owner)?.values() ?? []].filter((work) => this.isOpen(work));
-    return [
-      ...this.unmatched.get(owner) ?? [],
-      ...open.map((work) => this.#describe(work)),
-    ];
+    return [...this.#unmatchedOf(owner), ...open.map((work) => this.#describe(work))];
+  }
+
+  #unmatchedOf(owner: string): JournalEntry[] {
+    return [...this.#unmatched.get(owner) ?? [], ...this.repairs.get(owner)?.entries ?? []];
+  }
+
+  /** The remainder of an entry marks its host only for the runs that have one of its subjects. */
+  #beginRepair(sid: string): void {
+    const { marks, others = [] } = Object.groupBy(
+      this.#unmatched.get(sid) ?? [],
+      (entry) =>
+        marksHost(entry) && (!entry.isRemoved || this.#tasks.hasSubjectOf(entry, sid))
+          ? "marks"
+          : "others",
+    );
+    if (marks === undefined) return;
+    this.#unmatched.set(sid, others);
+    this.repairs.set(
+      sid,
+      new HostRepair(this.#view, this.#tasks.subjects, this.rolling, sid, marks),
+    );
   }
 
   #describe(work: OpenWork): JournalEntry {
     return {
-      ...work.subject ??= this.#tasks.describe(work.tracked, work.owner),
-      ...work.describeProgress(),
+      ...work.identity ??= this.#tasks.describe(work.tracked, work.owner),
+      ...work.describeProgress((leaf) => this.#isDue(work, leaf)),
       ...this.#tags && this.#followsTags(work) && { tags: this.#tags },
     };
   }
@@ -235,7 +270,7 @@ export class Journal {
     if (isLeftOut) return false;
     const chain = chainBelow(work.isInherited ? work.tracked.entry : undefined, leaf);
     return this.#workWith(leaf, work.owner).every(({ tracked: { kind, entry }, isActive }) =>
-      isActive || kind !== "onchanges" || !chain.includes(entry)
+      isActive || kind !== "onchanges" || chain.every((each) => each !== entry)
     );
   }
 
@@ -256,31 +291,20 @@ export class Journal {
   }
 
   #isBegunButExcluded({ wasBegun, tracked: { kind, entry } }: OpenWork, sid: string): boolean {
-    return wasBegun && kind !== "always" &&
-      !new Findings().attempt(() => this.#view.isFor(entry, sid));
+    if (!wasBegun || kind === "always" || entry === undefined) return false;
+    return !new Findings().attempt(() => this.#view.isFor(entry, sid));
   }
 
   /** Returns whether this run has a task for the entry. */
   #inherit(owner: string, entry: JournalEntry): boolean {
-    const found = this.#tasks.find(entry, owner).flatMap((tracked) => {
-      const own = this.#workOf(tracked, owner);
-      // The task may have gained `run_once`.
-      return own.leaves.size > 0 ? own : this.#workOf(tracked, WHOLE_RUN);
-    }).filter(({ leaves }) => leaves.size > 0);
-    const removed = this.#tasks.findRemoved(entry, found.map(({ tracked }) => tracked), owner);
-    if (found.length === 0 || removed && entry.isRemoved) return false;
-    if (removed) append(this.unmatched, owner, removed);
-    for (const work of found) {
-      const { registers, task } = work.tracked.entry;
-      // Without a usable record of the changes, any source may have changed.
-      const isKnown = entry.changed?.every(({ register }) => registers.has(register)) ??
-        entry.task === this.#tasks.describe(work.tracked, owner).task;
-      const changed = isKnown
-        ? entry.changed
-        : work.tracked.reads.flatMap(({ task: { register = "" } }) =>
-          task.onchanges.includes(register) ? { register } : []
-        );
-      work.inherited.push({ ...entry, ...changed && { changed } });
+    // The task may have gained `run_once`.
+    const findWork = (tracked: TrackedTask) =>
+      [owner, WHOLE_RUN].map((each) => this.#workOf(tracked, each)).find((e) => e.leaves.size > 0);
+    const match = matchEntry(this.#tasks, entry, owner, (each) => findWork(each) !== undefined);
+    if (match === undefined) return false;
+    if (match.remainder) append(this.#unmatched, owner, match.remainder);
+    for (const work of match.tasks.flatMap((each) => findWork(each) ?? [])) {
+      work.inherit(entry, this.#tasks.describe(work.tracked, owner));
       this.#touched.add(work.owner);
     }
     return true;
@@ -297,7 +321,7 @@ export class Journal {
   }
 
   #showEarlierChanges({ tracked: { kind, entry, leaves }, owner, earlierChanges }: OpenWork): void {
-    if (earlierChanges.length === 0) return;
+    if (earlierChanges.length === 0 || entry === undefined) return;
     const adjust = withEarlierChanges(this.#view, entry.registers, earlierChanges);
     const tasks = kind === "always"
       ? leaves.flatMap((e) => chainBelow(entry, e)[0] ?? [])
@@ -334,12 +358,18 @@ export class Journal {
 
   #workOf(tracked: TrackedTask, owner: string): OpenWork {
     const own = this.#work.get(owner) ?? new Map<TrackedTask, OpenWork>();
+    const known = own.get(tracked);
+    if (known) return known;
     const isOwn = (leaf: Entry) =>
       ownerOf(tracked, leaf, owner === KEEPER || owner === WHOLE_RUN ? "" : owner) === owner &&
       (owner === WHOLE_RUN ? this.#view.plan.members.map(({ sid }) => sid) : [owner])
         .some((sid) => this.#view.mayBeFor(leaf, sid));
-    const work = own.get(tracked) ??
-      new OpenWork(tracked, owner, new Set(tracked.leaves.filter(isOwn)));
+    const work = new OpenWork(
+      tracked,
+      owner,
+      new Set(tracked.leaves.filter(isOwn)),
+      this.#tasks.subjects,
+    );
     this.#work.set(owner, own.set(tracked, work));
     return work;
   }

@@ -8,8 +8,28 @@ import { type Fingerprint, shortHash } from "./fingerprint.ts";
 /** Takes the place of a SID for the entry of a `run_once` task. It is not a valid host name. */
 export const WHOLE_RUN = "(run_once)";
 
-/** The key of the language that makes a run owe work. */
-export type WorkKind = "onchanges" | "always" | "serial";
+/** The reasons for which a run owes work. */
+export const WORK_KINDS = ["onchanges", "always", "serial", "batch", "role"] as const;
+
+export type WorkKind = (typeof WORK_KINDS)[number];
+
+/** Whether work of a kind leaves its host unfinished, and so perhaps out of service. */
+export function marksHost({ kind = "onchanges" }: { readonly kind?: WorkKind }): boolean {
+  return kind !== "onchanges" && kind !== "always";
+}
+
+/** The path, unit or command that a task acts on, with secrets masked. */
+export type Subject = {
+  /** Shortened for display. */
+  readonly text: string;
+  readonly hash: string;
+  /** The hash of the source text, which tells an edit from other input. */
+  readonly written: string;
+  /** The hash without the values that the scenario sets in the state, if it contains any. */
+  readonly generic?: string;
+  /** Set if a secret, `no_log` or a task result hides a part of the subject. */
+  readonly isPartial?: true;
+};
 
 /** A register that has changed, and that the open work reads. */
 export type EarlierChange = {
@@ -20,7 +40,7 @@ export type EarlierChange = {
   readonly items?: readonly Fingerprint[];
 };
 
-/** Contains only source text and hashes. Entries of 0.4.0 have none of the optional fields. */
+/** Contains no secrets. Entries of 0.4.0 have none of the optional fields. */
 export type JournalEntry = {
   /** By default `onchanges`. */
   readonly kind?: WorkKind;
@@ -37,7 +57,7 @@ export type JournalEntry = {
   readonly size?: number;
   /** The loop items and the inputs of destinies inside the task. */
   readonly targets?: readonly Fingerprint[];
-  /** Set if the entry stands only for the tasks or targets that a later run did not have. */
+  /** Set if the entry stands only for the tasks, targets or subjects that a later run did not have. */
   readonly isRemoved?: true;
   /** The unfinished items of a loop that stopped halfway. */
   readonly items?: readonly Fingerprint[];
@@ -46,33 +66,64 @@ export type JournalEntry = {
   readonly status?: "due" | "begun" | "failed";
   /** The tag selection of the run that began a block. */
   readonly tags?: string;
+  /** Absent in the entries of 0.5.0 and earlier. */
+  readonly subjects?: readonly Subject[];
+  /** The hashes of some subjects of the tasks that open the entry. */
+  readonly triggers?: readonly string[];
+  /** The unfinished tasks whose conditions on results were true. Skipping does not finish them. */
+  readonly conditional?: readonly Subject[];
+  /** Set if the run ended at a point where it had left no command or service halfway. */
+  readonly isIntact?: true;
+  /** Set if a rolling run with other tasks has since repaired the host. The work is still open. */
+  readonly isRepaired?: true;
 };
 
 /** Journal entries by SID, `KEEPER` or `WHOLE_RUN`. */
 export type OpenEntries = ReadonlyMap<string, readonly JournalEntry[]>;
 
-/** Returns the ID that an operator closes an entry with. The same work has one ID on all hosts. */
-export function idOf(
-  { kind = "onchanges", within, name, task, input, isRemoved }: JournalEntry,
-): string {
-  return shortHash(JSON.stringify([kind, within, name, task, input, isRemoved]));
+/** Whether an entry keeps rolling runs from stopping other hosts. */
+export function isUnfinished(entry: JournalEntry): boolean {
+  return marksHost(entry) && !entry.isRepaired && entry.status !== "due";
 }
 
+/** Returns the ID that an operator closes an entry with. The same work has one ID on all hosts. */
+export function idOf(
+  { kind = "onchanges", within, name, task, input, isRemoved, subjects = [], triggers }:
+    JournalEntry,
+): string {
+  const hashes = subjects.map(({ hash, isPartial }) => isPartial ? [hash, triggers] : hash);
+  return shortHash(JSON.stringify([kind, within, name, task, input, isRemoved, ...hashes]));
+}
+
+const NOUNS: Readonly<Record<WorkKind, string>> = {
+  onchanges: "triggered task",
+  always: '"always" of',
+  serial: '"serial" task',
+  batch: "batch",
+  role: "role task",
+};
+const MAX_NAMED_SUBJECTS = 3;
+
 export function describeEntry(entry: JournalEntry): string {
-  const { kind = "onchanges", name, within, scenario } = entry;
-  const part = entry.isRemoved ? "a removed part of " : "";
-  const noun =
-    { onchanges: "triggered task", always: '"always" of', serial: '"serial" task' }[kind];
-  return `entry ${idOf(entry)}, ${part}the ${noun} "${name}"${
-    within && ` (${within})`
-  } in "${scenario}"`;
+  const { kind = "onchanges", name, within, scenario, subjects = [] } = entry;
+  const part = entry.isRemoved ? "a remaining part of " : "";
+  const task = kind === "batch" ? "" : ` "${name}"${within && ` (${within})`}`;
+  const texts = (entry.conditional ?? subjects).map(({ text }) => text);
+  const named = texts.length > MAX_NAMED_SUBJECTS
+    ? [...texts.slice(0, MAX_NAMED_SUBJECTS), "…"]
+    : texts;
+  const subject = named.length > 0 ? ` [${named.join("; ")}]` : "";
+  return `entry ${idOf(entry)}, ${part}the ${NOUNS[kind]}${task} in "${scenario}"${subject}`;
 }
 
 /** Returns one line for each piece of work, with its hosts. */
 export function describeEntries(entries: OpenEntries): string[] {
   const all = [...entries].flatMap(([sid, own]) => own.map((entry) => ({ sid, entry })));
-  return [...Map.groupBy(all, ({ entry }) => describeEntry(entry))].map(([text, group]) =>
-    `${text}, on ${listedNames([...new Set(group.map(({ sid }) => sid))])}`
+  return [...Map.groupBy(all, ({ entry }) => idOf(entry) + entry.scenario).values()].flatMap(
+    (group) => {
+      const hosts = listedNames([...new Set(group.map(({ sid }) => sid))]);
+      return group[0] ? `${describeEntry(group[0].entry)}, on ${hosts}` : [];
+    },
   );
 }
 
@@ -94,5 +145,5 @@ export function findSelectorFault(
   const known = [...entries].flatMap(([sid, own]) => own.flatMap((e) => selectorsOf(sid, e)));
   const [wrong] = parseSelectors(lists).difference(new Set(["all", ...known]));
   if (wrong === undefined) return undefined;
-  return `No open journal entry has the ID or host "${wrong}": a dry run lists the entries`;
+  return `No open journal entry has the ID or host "${wrong}": "soulctl journal list" shows the entries`;
 }

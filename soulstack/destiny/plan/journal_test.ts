@@ -145,7 +145,7 @@ Deno.test("any host triggers a run_once task, also from a later batch or an earl
   for (const batches of [undefined, { size: 1, maxFailures: 0 }]) {
     const options = { hosts: THREE, batches };
     const { journal } = runWith(files, /b:conf/, "b:x", options);
-    strictEqual(namesOf(journal), "(run_once):reload");
+    strictEqual(namesOf(journal), `(run_once):reload${batches ? ",b:Batch" : ""}`);
     for (
       const { ran, kind } of [
         runWith(files, /b:conf/, "", options),
@@ -188,7 +188,7 @@ Deno.test("a rolling update repairs the broken host before it stops another", ()
     strictEqual(runWith(files, ALL, "b:web", options).ran, "a:x b:db b:web");
   }
   const around = runWith(files, ALL, "", { hosts: THREE, journal, omitted: ["b"] });
-  deepStrictEqual([around.ran, around.kind], ["", "lock"]);
+  deepStrictEqual([around.isDry, around.kind], [true, "lock"]);
 });
 
 Deno.test("a rolling update stops if its conditions skip the broken host", () => {
@@ -211,7 +211,7 @@ Deno.test("a healthy host stays in service if the repair cannot go ahead of an e
     strictEqual(runWith(files, NONE, "", options).kind, "commit");
     const held = runWith(files, ALL, "", options);
     strictEqual(held.ran.match(/[ac]:(db|web)/), null);
-    match(JSON.stringify(held.end), /on b: first repeat the run with --limit/);
+    match(JSON.stringify(held.end), /on b: first repeat that run .* with --limit/);
     const alone = runWith(files, NONE, "", {
       ...options,
       journal: held.journal,

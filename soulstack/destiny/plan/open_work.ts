@@ -2,18 +2,16 @@
 
 /** The progress of one tracked task on one host: a journal entry while a run holds it. @module */
 
+import { ConditionalTasks } from "./conditional_tasks.ts";
 import { mergeChanges } from "./earlier_changes.ts";
+import type { Effect, Execution } from "./execution.ts";
 import { type Fingerprint, type Identity, recognizeAll } from "./fingerprint.ts";
-import type { EarlierChange, JournalEntry } from "./journal_entry.ts";
+import { type EarlierChange, type JournalEntry, marksHost } from "./journal_entry.ts";
 import type { Entry } from "./outline.ts";
+import type { Subjects } from "./subjects.ts";
+import { isReadOnly, onlyWritesFiles } from "./task_effects.ts";
 import type { TrackedTask } from "./tracked_tasks.ts";
 import type { Iteration } from "./view.ts";
-
-/** One execution of a task on a host. */
-export interface Execution {
-  readonly entry: Entry;
-  readonly turn?: Iteration;
-}
 
 /** Times are positions in the sequence of a run's events. An earlier run has the time 0. */
 export class OpenWork {
@@ -30,22 +28,30 @@ export class OpenWork {
   /** The earlier changes that the open work which may trigger this work has stored for it. */
   readonly passedChanges: EarlierChange[] = [];
   /** Caches the fields of the journal entry that say what it acts on. */
-  subject: JournalEntry | undefined;
-  hasFailed = false;
-  /** Set when conditions skip work that an earlier run has begun. */
-  isSkipped = false;
+  identity: JournalEntry | undefined;
+  readonly conditional: ConditionalTasks;
+  /** The tasks that conditions have skipped, although an earlier run had begun them. */
+  readonly skipped = new Set<Entry>();
+  /** Set when a task has failed, or the run has stopped before it. */
+  isInterrupted = false;
   /** Set when a dry run has reported the work as a change. */
   isReported = false;
   #inheritedItems: ReadonlySet<Identity> | undefined;
   #missedItems: Set<Fingerprint> | undefined;
   #loopTime = 0;
+  #hasFailed = false;
+  /** Set when a task that does more than write files has not succeeded. */
+  #hasBrokenTask = false;
 
   /** `leaves` are those of the tracked task that the owner may get. */
   constructor(
     readonly tracked: TrackedTask,
     readonly owner: string,
     readonly leaves: ReadonlySet<Entry>,
-  ) {}
+    readonly subjects: Subjects,
+  ) {
+    this.conditional = new ConditionalTasks(leaves, (leaf) => subjects.of(leaf, owner));
+  }
 
   get isInherited(): boolean {
     return this.inherited.length > 0;
@@ -63,6 +69,12 @@ export class OpenWork {
     return this.inherited.some(({ status }) => status === "failed");
   }
 
+  /** Whether another run has repaired the host, and this run has not begun to change it again. */
+  get isRepaired(): boolean {
+    const wasRepaired = this.isInherited && this.inherited.every(({ isRepaired }) => isRepaired);
+    return wasRepaired && !this.#hasFailed && !this.#hasActed();
+  }
+
   get earlierChanges(): EarlierChange[] {
     return mergeChanges([
       ...this.passedChanges,
@@ -70,10 +82,33 @@ export class OpenWork {
     ]);
   }
 
+  /** Takes over the entry of an earlier run. `current` describes the task as it is now. */
+  inherit(stored: JournalEntry, current: JournalEntry): void {
+    const { entry, reads, leaves } = this.tracked;
+    // Without a usable record of the changes, any source may have changed.
+    const isKnown = stored.changed?.every(({ register }) => entry?.registers.has(register)) ??
+      stored.task === current.task;
+    const changed = isKnown
+      ? stored.changed
+      : reads.flatMap(({ task: { register = "" } }) =>
+        entry?.task.onchanges.includes(register) ? { register } : []
+      );
+    this.inherited.push({ ...stored, ...changed && { changed } });
+    this.conditional.inherit(stored, new Set(leaves.map((leaf) => this.subjects.writtenOf(leaf))));
+  }
+
+  /** Records the result of one of the work's tasks. */
+  settle(execution: Execution, { hasRun, hasSucceeded, hasFailed }: Effect): void {
+    this.#hasFailed ||= hasFailed;
+    if (!hasRun) this.begun.delete(execution);
+    else if (hasSucceeded) this.conditional.recordSuccess(execution);
+    else this.#hasBrokenTask ||= !onlyWritesFiles(execution.entry);
+  }
+
   /** A source that runs after a task, as in a later batch, makes the task due again. */
   isDone(leaf: Entry): boolean {
     const time = this.done.get(leaf);
-    return time !== undefined && (this.tracked.kind === "serial" || this.#isAfterCauses(time));
+    return time !== undefined && (marksHost(this.tracked) || this.#isAfterCauses(time));
   }
 
   /** Whether an earlier run left this item unfinished. */
@@ -99,17 +134,36 @@ export class OpenWork {
   }
 
   /** Returns the fields of the journal entry that say how far the work has come. */
-  describeProgress(): Pick<JournalEntry, "status" | "items" | "changed"> {
+  describeProgress(isDue: (leaf: Entry) => boolean): Partial<JournalEntry> {
+    const conditional = this.conditional.listUnfinished(this.#executions(), isDue);
     const changed = mergeChanges([...this.earlierChanges, ...this.changes.values()]);
     const items = this.#missedItems && this.#isAfterCauses(this.#loopTime)
       ? [...this.#missedItems]
       : this.causes.size === 0 && this.#listInheritedItems();
     const hasBegun = this.begun.size > 0 || this.wasBegun;
     return {
-      status: this.hasFailed || this.hadFailed ? "failed" : hasBegun ? "begun" : "due",
+      status: this.#hasFailed || this.hadFailed ? "failed" : hasBegun ? "begun" : "due",
       ...items && { items },
       ...changed.length > 0 && { changed },
+      ...conditional.length > 0 && { conditional },
+      ...marksHost(this.tracked) && this.#isIntact(isDue) && { isIntact: true },
+      ...this.isRepaired && { isRepaired: true },
     };
+  }
+
+  *#executions(): Generator<Execution, undefined> {
+    yield* this.begun;
+    yield* this.causes.keys();
+  }
+
+  #hasActed(): boolean {
+    return this.#executions().some(({ entry }) => !onlyWritesFiles(entry) && !isReadOnly(entry));
+  }
+
+  #isIntact(isDue: (leaf: Entry) => boolean): boolean {
+    const wasIntact = this.inherited.every(({ isIntact }) => isIntact);
+    if (!this.isInterrupted || this.#hasBrokenTask || !wasIntact) return false;
+    return !this.#hasActed() || this.leaves.values().filter(isDue).every(onlyWritesFiles);
   }
 
   #isAfterCauses(time: number): boolean {

@@ -48,7 +48,9 @@ export interface Outline {
 
 /** Returns an entry and its ancestors, the outermost first. */
 export function chainOf(entry: Entry | undefined): Entry[] {
-  return entry === undefined ? [] : [...chainOf(entry.parent), entry];
+  const chain: Entry[] = [];
+  for (let each = entry; each !== undefined; each = each.parent) chain.push(each);
+  return chain.reverse();
 }
 
 /** Returns a task and its ancestors inside a block. */
@@ -59,6 +61,11 @@ export function chainBelow(block: Entry | undefined, leaf: Entry): Entry[] {
 /** Whether a task, or an enclosing task, has `run_once`. */
 export function runsOnce(entry: Entry): boolean {
   return chainOf(entry).some(({ task }) => task.runsOnce);
+}
+
+/** Whether a task acts for all hosts, so that it keeps its place when one host goes ahead. */
+export function isShared(entry: Entry): boolean {
+  return entry.isOnKeeper || runsOnce(entry);
 }
 
 /** Whether the agent cannot decide if the task failed, so that the task must end its request. */

@@ -13,39 +13,29 @@
 
 import type { Value, ValueMap } from "../../../lib/lang/template/values.ts";
 import type { TaskEvent } from "../../../proto/gen/soul/keeper_pb.ts";
-import {
-  type Finding,
-  findingsOf,
-  showInvisible,
-  SourceError,
-  type SourcePosition,
-} from "../finding.ts";
-import type { Secrets } from "../secrets.ts";
+import { type Finding, findingsOf, SourceError } from "../finding.ts";
 import { type Batch, batchesOf } from "./batches.ts";
 import { type CommandOutput, commandOutputOf } from "./command_output.ts";
-import {
-  HostProgress,
-  type HostRequest,
-  INHERITED,
-  type Job,
-  type RunContext,
-} from "./host_progress.ts";
+import { HostProgress, type HostRequest, INHERITED, type RunContext } from "./host_progress.ts";
 import { Journal } from "./journal.ts";
-import type { OpenEntries } from "./journal_entry.ts";
+import type { JournalEntry, OpenEntries } from "./journal_entry.ts";
 import {
   type EntryNote,
-  findingsAbout,
+  findingsAboutSkipped,
   findingsAboutUnrepaired,
-  listRefusals,
   notesAbout,
 } from "./journal_report.ts";
 import { mayChangeHosts, runsOnce } from "./outline.ts";
 import { acceptInput, makePlan, membersOf, placeOfUnit, type Plan, type RunSpec } from "./plan.ts";
 import { finalState, preflight } from "./preflight.ts";
-import { listEarlyCleanups, type RepairOrder, repairOrderOf } from "./repair_order.ts";
-import { hasFailed, KEEPER, type Result, type Status } from "./results.ts";
-import { listUnrepaired, selectedBy, splitStep, type Step, stepsOf } from "./schedule.ts";
+import { listEarlyCleanups } from "./repair_order.ts";
+import { hasFailed, KEEPER } from "./results.ts";
+import { selectedBy, splitStep, type Step, stepsOf } from "./schedule.ts";
+import { masked, reportOf, type TaskReport } from "./task_report.ts";
+import { UnfinishedHosts } from "./unfinished_hosts.ts";
 import { View } from "./view.ts";
+
+export type { TaskReport };
 
 /** The next action that the caller must take for a run. */
 export type RunAction =
@@ -60,26 +50,6 @@ export type RunAction =
     readonly journal?: "refused" | "open";
   };
 
-/** The result of a task on a host, with secrets masked. */
-export interface TaskReport {
-  readonly sid: string;
-  readonly name: string;
-  /** The module state, or `assert` for an assertion. */
-  readonly module: string;
-  /** The task's `id` or `register`. */
-  readonly address: string | undefined;
-  readonly place: SourcePosition;
-  readonly status: Status;
-  /** Whether the module failed, and `failed_when` ignored the error. */
-  readonly isIgnored: boolean;
-  readonly attempts: number;
-  readonly notes: readonly string[];
-  readonly diff: string;
-  /** Set for a task with `no_log`. */
-  readonly isUnlogged?: true;
-  readonly faults: readonly Finding[];
-}
-
 /** Receives each result. `readOutput` is valid during the call, and masks the output on demand. */
 export type OnReport = (report: TaskReport, readOutput: () => CommandOutput | undefined) => void;
 
@@ -90,7 +60,13 @@ export class Run {
   readonly #view: View;
   readonly #lanes = new Map<string, HostProgress>();
   readonly #context: RunContext;
+  readonly #unfinished: UnfinishedHosts;
   readonly #refusals: readonly Finding[];
+  /**
+   * A partial run that must not change its hosts runs in check mode, and is refused only if it would
+   * change them. So a repeated script gets past its canary to the run that repairs.
+   */
+  #admission: "admitted" | "checking" | "refused" = "admitted";
   readonly #steps: Iterator<Step, undefined>;
   /** The hosts that have a request, each with the host whose tasks it runs. */
   readonly #busy = new Map<string, HostProgress>();
@@ -98,7 +74,7 @@ export class Run {
   readonly #failed = new Set<string>();
   /** Whether more hosts have failed than a run in batches allows. */
   #isGivenUp = false;
-  /** The broken hosts because of which the run has stopped before a `serial` block. */
+  /** The unfinished hosts because of which a rolling run has stopped. */
   #unrepaired: readonly string[] = [];
   /** The member list that a task reloaded. It takes effect at the next step. */
   #newHosts: Value | undefined;
@@ -113,7 +89,14 @@ export class Run {
     }
     [this.#order, this.#onReport, this.#steps] = [order, onReport, this.#walk()];
     const journal = new Journal(this.#view, order);
-    this.#refusals = listRefusals(this.#view, journal);
+    this.#unfinished = new UnfinishedHosts(this.#view, journal);
+    const sids = order.isDry ? [] : this.#unfinished.listRefusing(order.batches?.maxFailures ?? 0);
+    this.#refusals = findingsAboutUnrepaired(journal.list(), this.plan, sids);
+    if (sids.length > 0) {
+      const canCheck = this.plan.isPartial && journal.closed.size === 0;
+      this.#admission = canCheck ? "checking" : "refused";
+      this.#view.plan = { ...this.plan, isDry: canCheck };
+    }
     this.#context = { view: this.#view, journal, passages: new Map(), lost: new Set() };
   }
 
@@ -138,10 +121,10 @@ export class Run {
       const [entries, sids] = this.#steps.next().value ?? [];
       if (entries === undefined || sids === undefined) return this.#end();
       this.#ready = sids.map((sid) => this.#lanes.get(sid) ?? this.#openLane(sid)).reverse();
-      const isStalled = this.#context.journal.isStalled || this.#unrepaired.length > 0;
-      const stopsAll = this.#isGivenUp || isStalled && !this.plan.isDry ||
-        (this.#order.areHostsApart ? this.#failed.has(KEEPER) : this.#failed.size > 0);
-      for (const lane of this.#ready) lane.begin(entries, stopsAll || this.#failed.has(lane.sid));
+      const stopped = this.#listStopped();
+      const isFailed = this.#order.areHostsApart ? stopped.has(KEEPER) : stopped.size > 0;
+      const stopsAll = this.#isGivenUp || this.#unrepaired.length > 0 || isFailed;
+      for (const lane of this.#ready) lane.begin(entries, stopsAll || stopped.has(lane.sid));
     }
   }
 
@@ -167,8 +150,25 @@ export class Run {
     this.#ready.push(lane);
   }
 
+  /** An unfinished host whose work conditions have skipped counts as a failed host. */
+  #listStopped(): ReadonlySet<string> {
+    const { stalled } = this.#context.journal;
+    return stalled.size === 0 || this.plan.isDry ? this.#failed : this.#failed.union(stalled);
+  }
+
+  #isRefused(): boolean {
+    return this.#admission === "refused";
+  }
+
+  #countTolerated(): number {
+    return (this.#order.batches?.maxFailures ?? 0) - this.#listStopped().size;
+  }
+
   #openLane(sid: string): HostProgress {
     const lane = new HostProgress(sid, this.#context, (job, result) => {
+      const isUnchanged = result.status === "ok" || result.status === "skipped";
+      if (this.#admission === "checking" && !isUnchanged) this.#admission = "refused";
+      if (this.#isRefused()) return;
       if (hasFailed(result)) this.#failed.add(sid);
       if (sid === KEEPER && mayChangeHosts(job.entry)) {
         this.#newHosts = result.fields?.["members"] ?? this.#newHosts;
@@ -197,17 +197,26 @@ export class Run {
   *#walk(): Generator<Step, undefined> {
     const [{ journal }, { isDry }] = [this.#context, this.plan];
     this.#reportEntries(notesAbout(journal.closed, "closed by --close-entries"));
-    if (this.#refusals.length > 0) return;
+    if (this.#isRefused()) return;
     if (!isDry) yield* this.#cleanUpFirst();
     yield* this.#walkBatches();
-    if (!isDry) {
-      yield* this.#catchUp();
-      this.#reportEntries(notesAbout(journal.unmatched, "warning: still open"));
+    if (!isDry) yield* this.#catchUp();
+    if (!this.#order.isDry) {
+      const hasSucceeded = this.#listStopped().size === 0 && this.#unrepaired.length === 0;
+      if (hasSucceeded && !this.#isRefused()) {
+        this.#reportEntries(notesAbout(this.#listEarlierWork(), "warning: still open"));
+      }
       return;
     }
     const unseen = journal.listInherited().filter(({ isReported }) => !isReported)
       .map(({ owner, inherited }) => [owner, inherited] as const);
-    this.#reportEntries(notesAbout([...unseen, ...journal.unmatched], INHERITED));
+    this.#reportEntries(notesAbout([...unseen, ...journal.listUnmatched()], INHERITED));
+  }
+
+  #listEarlierWork(): (readonly [string, readonly JournalEntry[]])[] {
+    const { journal } = this.#context;
+    const open = journal.listInherited().filter((work) => journal.isOpen(work));
+    return [...open.map((e) => [e.owner, e.inherited] as const), ...journal.listUnmatched()];
   }
 
   *#cleanUpFirst(): Generator<Step, undefined> {
@@ -225,14 +234,17 @@ export class Run {
   *#catchUp(): Generator<Step, undefined> {
     const { view, journal } = this.#context;
     for (
-      const { pacer, steps } of this.#order.batches && this.#failed.size === 0
-        ? this.plan.groups
-        : []
+      const { pacer, steps }
+        of this.#order.batches && this.#listStopped().size + this.#unrepaired.length === 0
+          ? this.plan.groups
+          : []
     ) {
       for (const sids of pacer ? this.plan.sids.map((sid) => [sid]) : [this.plan.sids]) {
         for (const leaf of steps.flat()) {
           const due = (leaf.isOnKeeper ? [KEEPER] : sids).filter((sid) =>
-            journal.listDue(leaf, sid).some(({ isSkipped }) => !isSkipped)
+            journal.listDue(leaf, sid).some(({ tracked, skipped }) =>
+              tracked.kind !== "batch" && !skipped.has(leaf)
+            )
           );
           const selected = selectedBy(view, leaf, due);
           for (const sid of selected.length > 0 && runsOnce(leaf) ? selected : due) {
@@ -246,29 +258,29 @@ export class Run {
 
   *#walkBatches(): Generator<Step, undefined> {
     const { batches } = this.#order;
-    const { view, journal } = this.#context;
-    const repair = repairOrderOf(view, journal.listInherited(), journal.unmatched);
-    if (batches === undefined) yield* this.#walkBatch(repair);
-    for (const batch of batches ? batchesOf(this.plan, batches.size, repair) : []) {
-      this.#isGivenUp ||= this.#failed.size > (batches?.maxFailures ?? 0);
+    if (batches === undefined) yield* this.#walkBatch();
+    for (const batch of batches ? batchesOf(this.plan, batches.size, this.#unfinished.order) : []) {
+      this.#isGivenUp ||= this.#countTolerated() < 0 || this.#unrepaired.length > 0;
       // A host that has waited for this batch may still have `always` tasks.
       const left = [...batch].filter(([sid]) => !this.#isGivenUp || this.#lanes.has(sid));
-      if (left.length > 0) yield* this.#walkBatch(repair, new Map(left));
+      if (left.length > 0) yield* this.#walkBatch(new Map(left));
+      for (const [sid] of left) this.#context.journal.endBatch(sid);
     }
   }
 
-  *#walkBatch(repair: RepairOrder, batch?: Batch): Generator<Step, undefined> {
-    const { view, journal } = this.#context;
-    for (const step of stepsOf(view, repair, batch)) {
-      if (this.#unrepaired.length === 0 && !this.plan.isDry) {
-        this.#unrepaired = listUnrepaired(view, journal, repair, step);
+  *#walkBatch(batch?: Batch): Generator<Step, undefined> {
+    for (const step of stepsOf(this.#view, this.#unfinished.order, batch)) {
+      if (this.#isRefused()) return;
+      const tolerated = this.#countTolerated();
+      if (this.#unrepaired.length === 0 && !this.plan.isDry && tolerated >= 0) {
+        this.#unrepaired = this.#unfinished.listBlocking(step, tolerated);
       }
       yield step;
     }
   }
 
   #reportEntries(notes: readonly EntryNote[]): void {
-    const { what, isDry } = this.plan;
+    const { what, isDry } = this.#order;
     for (const { sid, name, note } of notes) {
       this.#onReport({
         sid,
@@ -287,7 +299,7 @@ export class Run {
   }
 
   #end(): RunAction {
-    if (this.#refusals.length > 0) {
+    if (this.#isRefused()) {
       return { kind: "lock", faults: this.#refusals, journal: "refused" };
     }
     if (this.#failed.size > 0) return { kind: "lock", faults: [] };
@@ -296,8 +308,10 @@ export class Run {
       const faults = findingsAboutUnrepaired(open, this.plan, this.#unrepaired);
       return { kind: "lock", faults, journal: "open" };
     }
-    const selected = this.#context.journal.listSelected();
-    const faults = findingsAbout(selected, this.plan, "The run is incomplete, because");
+    const { stalled } = this.#context.journal;
+    const selected = [...this.#context.journal.listSelected()];
+    const skipped = new Map(selected.filter(([sid]) => stalled.size === 0 || stalled.has(sid)));
+    const faults = findingsAboutSkipped(skipped, this.plan);
     if (faults.length > 0 && !this.plan.isDry) return { kind: "lock", faults, journal: "open" };
     try {
       return { kind: "commit", state: finalState(this.#view) };
@@ -315,57 +329,4 @@ export function validateRunSpec(order: RunSpec, isInputOnly: boolean): void {
   } catch (error) {
     throw new SourceError(masked(findingsOf(error), order.secrets));
   }
-}
-
-function masked(findings: readonly Finding[], secrets: Secrets): Finding[] {
-  const mask = (text: string) => showInvisible(secrets.mask(text));
-  return findings.map(({ inputPath, ...finding }) => ({
-    ...finding,
-    ...inputPath !== undefined && { inputPath: mask(inputPath) },
-    message: mask(finding.message),
-  }));
-}
-
-function reportOf(
-  sid: string,
-  { entry: { task }, turn, attempts, sent }: Job,
-  result: Result,
-  secrets: Secrets,
-): TaskReport {
-  const { status, notes = [], diff = "", faults = [] } = result;
-  const { action, node } = task;
-  const name = turn?.delegate ? `${task.name} (on ${turn.delegate})` : task.name;
-  const ignored = hasFailed(result) ? undefined : result.fields?.["ignored_error"];
-  const head = {
-    sid,
-    name,
-    module: action.kind === "module" ? action.module : action.kind,
-    address: task.register ?? node.get("id")?.text,
-    place: node.place,
-    status,
-    isIgnored: ignored !== undefined,
-    attempts,
-  };
-  if (action.kind === "module" && action.isUnlogged) {
-    return {
-      ...head,
-      isUnlogged: true,
-      notes: head.isIgnored ? ["ignored error"] : [],
-      diff: "",
-      faults: faults.map((fault) => ({ ...fault, message: 'Hidden by "no_log"' })),
-    };
-  }
-  const hidesDiff = status === "changed" && sent?.task.noDiff &&
-    /^core\.(file|line)\./.test(sent.task.module);
-  return {
-    ...head,
-    name: turn?.label === undefined ? name : `${name} [${secrets.mask(turn.label)}]`,
-    notes: [
-      ...notes.map((note) => secrets.mask(note)),
-      ...head.isIgnored ? [`ignored error: ${secrets.mask(String(ignored))}`] : [],
-      ...hidesDiff ? ["the diff contains a secret and is not shown"] : [],
-    ],
-    diff: secrets.mask(diff),
-    faults: masked(faults, secrets),
-  };
 }

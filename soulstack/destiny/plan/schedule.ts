@@ -6,11 +6,9 @@ import { renderCell } from "../expression/cell.ts";
 import { Findings, sourceError } from "../finding.ts";
 import { showValue } from "../value.ts";
 import { type Batch, chunksOf } from "./batches.ts";
-import type { Journal } from "./journal.ts";
-import { type Entry, type Group, runsOnce } from "./outline.ts";
+import { type Entry, type Group, isShared, runsOnce } from "./outline.ts";
 import type { Plan } from "./plan.ts";
-import { isShared, type RepairOrder } from "./repair_order.ts";
-import { checkRequisites, SKIPPED } from "./requisites.ts";
+import type { RepairOrder } from "./repair_order.ts";
 import { KEEPER } from "./results.ts";
 import type { View } from "./view.ts";
 
@@ -41,30 +39,10 @@ export function serialOf({ task: { serial } }: Entry, plan: Plan, count: number)
 function wavesOf(view: View, pacer: Entry, sids: Sids, repair: RepairOrder): Sids[] {
   const chosen = selectedBy(view, pacer, sids);
   const size = serialOf(pacer, view.plan, chosen.length);
-  const [failed = [], interrupted = [], ...others] = repair.tiersOf(chosen);
   return [
     [...new Set(sids).difference(new Set(chosen))],
-    ...[[...failed, ...interrupted], ...others].flatMap((tier) => chunksOf(tier, size)),
+    ...repair.tiersOf(chosen).flatMap((tier) => chunksOf(tier, size)),
   ];
-}
-
-/** Returns the hosts that are still broken, if a step takes a healthy host into a `serial` block. */
-export function listUnrepaired(
-  view: View,
-  journal: Journal,
-  { broken, lateRepairs }: RepairOrder,
-  [entries, sids]: Step,
-): Sids {
-  const entered = entries.find((entry) =>
-    lateRepairs.get(entry)?.length &&
-    selectedBy(view, entry, sids).some((sid) =>
-      !broken.has(sid) &&
-      (journal.listDue(entry, sid).length > 0 ||
-        checkRequisites(view, entry, sid, [], undefined) !== SKIPPED)
-    )
-  );
-  const open = entered && lateRepairs.get(entered)?.filter((work) => journal.isOpen(work));
-  return [...new Set(open?.map(({ owner }) => owner))];
 }
 
 /** Splits tasks wherever one runs on other hosts than the task before it. */

@@ -18,15 +18,29 @@ import {
   recognize,
   recognizeAll,
 } from "./fingerprint.ts";
-import { type JournalEntry, WHOLE_RUN, type WorkKind } from "./journal_entry.ts";
-import { chainBelow, chainOf, type Entry, runsOnce } from "./outline.ts";
+import {
+  type JournalEntry,
+  marksHost,
+  type Subject,
+  WHOLE_RUN,
+  type WorkKind,
+} from "./journal_entry.ts";
+import { chainBelow, chainOf, type Entry, isShared, runsOnce } from "./outline.ts";
+import type { RunSpec } from "./plan.ts";
 import { KEEPER } from "./results.ts";
+import { Subjects } from "./subjects.ts";
+import { appliesRole, isAction, isReadOnly } from "./task_effects.ts";
 import { View } from "./view.ts";
 
-/** A task or block with `onchanges`, `always` or `serial`. */
+/** A few subjects of the sources are enough to tell one object from another. */
+const MAX_TRIGGER_TASKS = 8;
+const MAX_TRIGGER_ITEMS = 4;
+
+/** A task or block with `onchanges`, `always` or `serial`, a role, or the batch of a host. */
 export interface TrackedTask {
   readonly kind: WorkKind;
-  readonly entry: Entry;
+  /** Absent for a batch, which contains all tasks. */
+  readonly entry: Entry | undefined;
   /** The tasks that open a journal entry. */
   readonly sources: readonly Entry[];
   /** The tasks that must succeed to close it. */
@@ -45,7 +59,7 @@ export function ownerOf({ kind }: TrackedTask, leaf: Entry, sid: string): string
 function trackedTasksOf(entry: Entry): TrackedTask[] {
   const { task: { onchanges, serial, action }, registers, leaves: all } = entry;
   const track = (kind: WorkKind, sources: readonly Entry[], leaves: readonly Entry[]) => {
-    const read = new Set((kind === "serial" ? [entry] : leaves).flatMap(({ reads }) => reads))
+    const read = new Set((marksHost({ kind }) ? [entry] : leaves).flatMap(({ reads }) => reads))
       .difference(new Set(leaves));
     const reads = [...new Set([...read].flatMap(chainOf))].filter((each) =>
       registers.get(each.task.register ?? "") === each
@@ -60,6 +74,7 @@ function trackedTasksOf(entry: Entry): TrackedTask[] {
     tracked.push(track("onchanges", sources, usual));
   }
   if (serial !== undefined) tracked.push(track("serial", usual, usual));
+  if (appliesRole(entry)) tracked.push(track("role", usual, usual));
   if (action.kind === "block" && action.always !== undefined) {
     const body = all.filter((leaf) => chainOf(leaf).every((each) => each.cleanup?.block !== entry));
     const always = all.slice(body.length).filter((leaf) =>
@@ -68,6 +83,13 @@ function trackedTasksOf(entry: Entry): TrackedTask[] {
     tracked.push(track("always", body, always));
   }
   return tracked;
+}
+
+/** A run without batches opens no such entry, but finishes that of an earlier run. */
+function trackBatch(all: readonly Entry[], hasBatches: boolean): TrackedTask {
+  const leaves = all.filter((leaf) => leaf.onfail.length === 0 && !isShared(leaf));
+  const sources = hasBatches ? leaves : [];
+  return { kind: "batch", entry: undefined, sources, leaves, reads: [], followers: [] };
 }
 
 /** Whether a run of these tasks can open a journal entry. */
@@ -93,7 +115,7 @@ function fieldsOf({ entry, leaves }: TrackedTask): string[] {
     "when",
     "where",
   ]];
-  return [...new Set(leaves.flatMap((leaf) => chainBelow(entry.parent, leaf)))].flatMap((each) =>
+  return [...new Set(leaves.flatMap((leaf) => chainBelow(entry?.parent, leaf)))].flatMap((each) =>
     groups.flatMap((keys) => {
       const values = keys.map((key) => each.task.node.get(key)?.value ?? null);
       return values.some(Boolean) ? showValue(values) : [];
@@ -101,12 +123,9 @@ function fieldsOf({ entry, leaves }: TrackedTask): string[] {
   );
 }
 
-/** In a `serial` block, files and packages follow the input: only other tasks can be left halfway. */
-function actionsOf({ kind, leaves }: TrackedTask): readonly Entry[] {
-  return leaves.filter(({ task: { action } }) =>
-    kind !== "serial" ||
-    action.kind === "module" && /\.(?:exec|cmd|command|shell|service|systemd)/.test(action.module)
-  );
+/** In a rolling update, files and packages follow the input: only actions can be left halfway. */
+function actionsOf(tracked: TrackedTask): readonly Entry[] {
+  return marksHost(tracked) ? tracked.leaves.filter(isAction) : tracked.leaves;
 }
 
 /** Links each task to those that it triggers, and adds the registers that these read to its own. */
@@ -117,20 +136,23 @@ function linkFollowers(all: readonly TrackedTask[]): void {
     const sources = new Set(reader.sources);
     for (const each of handlers.slice(0, handlers.indexOf(reader)).reverse()) {
       if (
-        each.entry.registers !== reader.entry.registers || !each.leaves.some((e) => sources.has(e))
+        each.entry?.registers !== reader.entry?.registers ||
+        !each.leaves.some((e) => sources.has(e))
       ) continue;
       for (const source of each.sources) sources.add(source);
       each.followers.push(reader);
       each.reads.push(
         ...reader.reads.filter((read) =>
-          !each.reads.includes(read) && !chainOf(read).includes(each.entry)
+          !each.reads.includes(read) && chainOf(read).every((outer) => outer !== each.entry)
         ),
       );
     }
   }
 }
 
-function labelOf({ entry: { parent, task: { name, onchanges } } }: TrackedTask) {
+function labelOf({ entry }: TrackedTask): Pick<JournalEntry, "within" | "name" | "onchanges"> {
+  if (entry === undefined) return { within: "", name: "Batch", onchanges: "" };
+  const { parent, task: { name, onchanges } } = entry;
   const application = applicationOf(parent);
   const within = application ? `${destinyOf(application)}: ${application.task.name}` : "";
   return { within, name, onchanges: onchanges.toSorted().join() };
@@ -138,17 +160,23 @@ function labelOf({ entry: { parent, task: { name, onchanges } } }: TrackedTask) 
 
 export class TrackedTasks {
   readonly all: readonly TrackedTask[];
+  readonly subjects: Subjects;
   readonly #view: View;
   readonly #scenario: string;
   readonly #identities = new Map<TrackedTask, Identity | undefined>();
   readonly #inputsOn = memoize(Infinity, (owner) => this.#identifyInputs(owner));
 
-  constructor(view: View) {
+  constructor(view: View, { batches, journal }: RunSpec) {
+    this.subjects = new Subjects(view);
     const { what, leaves } = view.plan;
     [this.#view, this.#scenario] = [view, "scenario" in what ? what.scenario.name : what.name];
-    this.all = [...new Set(leaves.flatMap(chainOf))].flatMap(trackedTasksOf);
-    linkFollowers(this.all);
-    for (const inUnit of Map.groupBy(this.all, ({ entry }) => entry.registers).values()) {
+    const written = [...new Set(leaves.flatMap(chainOf))].flatMap(trackedTasksOf);
+    const inheritsBatch = journal?.values().some((own) => own.some(({ kind }) => kind === "batch"));
+    this.all = batches || inheritsBatch
+      ? [trackBatch(leaves, batches !== undefined), ...written]
+      : written;
+    linkFollowers(written);
+    for (const inUnit of Map.groupBy(written, ({ entry }) => entry?.registers).values()) {
       for (const siblings of Map.groupBy(inUnit, ({ kind }) => kind).values()) {
         const identities = identify(siblings.map(fieldsOf), (count) => count === 1);
         siblings.forEach((each, index) => this.#identities.set(each, identities[index]));
@@ -160,34 +188,65 @@ export class TrackedTasks {
   describe(tracked: TrackedTask, owner: string): JournalEntry {
     const [task, input] = [this.#identities.get(tracked), this.#inputOf(tracked, owner)];
     const targets = [...new Set(this.#targetsOf(tracked, owner).map((each) => each.fingerprint))];
+    const sources = marksHost(tracked) ? [] : tracked.sources.slice(0, MAX_TRIGGER_TASKS);
+    const triggers = this.subjects.list(sources, owner, MAX_TRIGGER_ITEMS).map(({ hash }) => hash);
     return {
       kind: tracked.kind,
       scenario: this.#scenario,
       ...labelOf(tracked),
       ...task && { task: task.fingerprint },
       ...input && { input: input.fingerprint },
-      size: actionsOf(tracked).length,
+      ...tracked.entry && { size: actionsOf(tracked).length },
+      subjects: this.subjectsOf(tracked, owner),
+      ...triggers.length > 0 && { triggers },
       ...targets.length > 0 && { targets },
     };
   }
 
-  /** Returns the tasks that a stored entry stands for. */
-  find(stored: JournalEntry, owner: string): TrackedTask[] {
-    const { kind = "onchanges", scenario, within, task, input } = stored;
-    const { what } = this.#view.plan;
-    const ofKind = this.all.filter((each) =>
-      each.kind === kind && destinyOf(applicationOf(each.entry.parent)) === within.split(":")[0]
+  /** Returns the subjects of the tasks that may change a host. */
+  subjectsOf(tracked: TrackedTask, owner: string): Subject[] {
+    const isOwn = (leaf: Entry) =>
+      owner === WHOLE_RUN ||
+      leaf.isOnKeeper === (owner === KEEPER) && this.#view.mayBeFor(leaf, owner);
+    const own = actionsOf(tracked).filter(isOwn);
+    const changing = own.filter((leaf) => !isReadOnly(leaf));
+    // A handler may have `changed_when: false` only to keep the output quiet.
+    return this.subjects.list(
+      changing.length > 0 || tracked.kind === "batch" ? changing : own,
+      owner,
     );
+  }
+
+  /** Whether any action of the run has a subject of an entry, whatever its conditions. */
+  hasSubjectOf({ subjects = [] }: JournalEntry, owner: string): boolean {
+    const stored = new Set(subjects.map(({ hash }) => hash));
+    return this.subjects.list(this.#view.plan.leaves.filter(isAction), owner)
+      .some(({ hash }) => stored.has(hash));
+  }
+
+  /** Whether an entry is from another scenario, as opposed to this one under a former name. */
+  isOfOtherScenario({ scenario }: JournalEntry): boolean {
+    const { what } = this.#view.plan;
+    return scenario !== this.#scenario && "service" in what && what.service.scenarios.has(scenario);
+  }
+
+  /** Returns the tasks whose source text a stored entry stands for. */
+  find(stored: JournalEntry, owner: string): TrackedTask[] {
+    const { kind = "onchanges", within, task, input } = stored;
+    const ofKind = this.all.filter((each) =>
+      each.kind === kind && destinyOf(applicationOf(each.entry?.parent)) === within.split(":")[0]
+    );
+    if (kind === "batch") return this.isOfOtherScenario(stored) ? [] : ofKind;
     const candidates = input ? recognize(input, ofKind, (e) => this.#inputOf(e, owner)) : ofKind;
     const hasSame = (...keys: ("within" | "name" | "onchanges")[]) => (each: TrackedTask) =>
       keys.every((key) => labelOf(each)[key] === stored[key]);
     const isEqual = (each: TrackedTask) =>
       this.#identities.get(each)?.whole === task?.split(" ")[0];
     const hasLabel = hasSame("within", "name", "onchanges");
-    if (scenario !== this.#scenario && "service" in what && what.service.scenarios.has(scenario)) {
+    if (this.isOfOtherScenario(stored)) {
       return firstMatches(candidates, [
         isEqual,
-        (each) => hasLabel(each) && each.entry.task.node.get("name") !== undefined,
+        (each) => hasLabel(each) && each.entry?.task.node.get("name") !== undefined,
       ]);
     }
     return task?.includes(" ")
@@ -212,6 +271,7 @@ export class TrackedTasks {
 
   /** Returns the loop items and the inputs of destinies in a task, unless results decide them. */
   #targetsOf(tracked: TrackedTask, owner: string): Identity[] {
+    if (tracked.kind === "batch") return [];
     const [view, sid] = [new View(this.#view.plan), owner === WHOLE_RUN ? KEEPER : owner];
     return actionsOf(tracked).flatMap((leaf) => {
       const items = leaf.task.loop && new Findings().attempt(() => view.identifyItems(leaf, sid));

@@ -143,7 +143,9 @@ export class View {
   listIterations(entry: Entry, sid: string): Iteration[] {
     const { delegator } = entry;
     const cell = delegator?.task.delegateTo;
-    const items = this.#listItems(entry, sid);
+    const items = this.listAllItems(entry, sid).filter(({ scope }) =>
+      evaluateCondition(entry.task.loop?.when, scope)
+    );
     if (delegator === undefined || cell === undefined) return items;
     return items.flatMap((item) =>
       this.#findDelegates(cell, delegator === entry ? item.scope : this.#scopeOf(delegator, sid))
@@ -172,7 +174,8 @@ export class View {
     return [...new Set(sids)];
   }
 
-  #listItems(entry: Entry, sid: string): Iteration[] {
+  /** Returns an iteration for each loop item, whatever its conditions. */
+  listAllItems(entry: Entry, sid: string): Iteration[] {
     const [{ loop }, scope] = [entry.task, this.#scopeOf(entry, sid)];
     if (loop === undefined) return [{ scope }];
     const items = renderItems(loop.items, overHosts(scope));
@@ -191,7 +194,7 @@ export class View {
         [loop.as]: item,
         ...loop.indexAs && { [loop.indexAs]: index },
       }),
-    })).filter((turn) => evaluateCondition(loop.when, turn.scope));
+    }));
   }
 
   /** Returns the variables of top-level tasks on a host, including the registers. */

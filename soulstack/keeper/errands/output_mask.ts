@@ -6,7 +6,7 @@ import type { JsonObject } from "@bufbuild/protobuf";
 import { MODULE_STATES } from "../../destiny/modules/catalogue.ts";
 import { Secrets } from "../../destiny/secrets.ts";
 import { fromJson, textsOf } from "../../destiny/value.ts";
-import { mask, maskCommand, maskText } from "../mask.ts";
+import { mask, maskCommand, maskText } from "../../destiny/mask.ts";
 import type { Errand } from "./errand.ts";
 
 /** Returns a function that masks the errand's own parameters that are secret or named so. */

@@ -20,7 +20,7 @@ import type { HostRequest } from "../../destiny/plan/host_progress.ts";
 import type { RunSpec } from "../../destiny/plan/plan.ts";
 import { Run, type RunAction, type TaskReport } from "../../destiny/plan/run.ts";
 import type { Secrets } from "../../destiny/secrets.ts";
-import { maskText } from "../mask.ts";
+import { maskText } from "../../destiny/mask.ts";
 import {
   END,
   type Lease,

@@ -3,7 +3,7 @@
 /** Bounds, masks and encrypts the output of a run's commands for its stored results. @module */
 
 import type { CommandOutput } from "../../destiny/plan/command_output.ts";
-import { maskText } from "../mask.ts";
+import { maskText } from "../../destiny/mask.ts";
 import type { Seal } from "./seal.ts";
 
 /** The stored output of one task on one host. */

@@ -11,7 +11,7 @@ import { COVEN as COVEN_FORM } from "../../destiny/source/shapes.ts";
 import type { Json } from "../../destiny/value.ts";
 import { MAX_TRAIT_LENGTH } from "../../hosts/host_settings.ts";
 import { AID as AID_FORM } from "../access/first_operator.ts";
-import { mask } from "../mask.ts";
+import { mask } from "../../destiny/mask.ts";
 
 export const NAME = z.string().regex(
   /^[a-z0-9][a-z0-9-]{0,62}$/,

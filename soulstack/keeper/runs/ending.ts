@@ -149,14 +149,16 @@ export function endRun(
     const failure = now?.cancel_requested ? "cancelled" : "failed";
     const result = kind === "errand" ? await readErrandResult(sql, seal, row) : undefined;
     const journal = ending.kind === "lock" ? ending.journal : undefined;
-    const isUntouched = (ending.kind === "fault" || journal === "refused") &&
-      await canStayUnlocked(sql, row);
+    // A refused run has sent requests only in check mode.
+    const isUntouched = journal === "refused"
+      ? row.options.wasFree === true
+      : ending.kind === "fault" && await canStayUnlocked(sql, row);
     const hosts = await closeRunHosts(sql, run, failure);
     const failed = hosts.filter(({ status }) => !UNHARMED.includes(status));
     const cause = await reasonOf(sql, run, ending, failed);
     const reason = cause === null ? null : result?.error_message ?? cause;
-    const isPartial = kind === "push" && failure === "failed" &&
-      hosts.some(({ status }) => status === "success");
+    const hasApplied = journal !== "refused" && hosts.some(({ status }) => status === "success");
+    const isPartial = kind === "push" && failure === "failed" && hasApplied;
     const status = reason === null ? "success" : isPartial ? "partial_failed" : failure;
     const holds = incarnation !== null && !row.is_dry;
     const locks = holds && reason !== null && !isUntouched && journal !== "open";

@@ -8,7 +8,7 @@ import { TaskEventSchema, TaskStatus } from "../../../proto/gen/soul/keeper_pb.t
 import { isCut, STREAMS, tailOf } from "../../destiny/modules/output_streams.ts";
 import { END, nameOf } from "../ledger/ledger.ts";
 import type { Seal } from "../ledger/seal.ts";
-import { mask } from "../mask.ts";
+import { mask } from "../../destiny/mask.ts";
 import type { StoredRunSpec } from "./run_spec.ts";
 import type { Queries } from "../store/database.ts";
 import { mapTexts } from "../store/records.ts";

@@ -3,7 +3,7 @@
 /** Writes events to the Keeper's audit log, with secrets masked. @module */
 
 import { newUlid } from "../../../lib/base/ulid.ts";
-import { mask } from "../mask.ts";
+import { mask } from "../../destiny/mask.ts";
 import { json, type Queries } from "./database.ts";
 
 /** The operator who makes a change, and the interface used. */

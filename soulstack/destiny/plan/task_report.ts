@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Builds the report of a task, with secrets masked. @module */
+
+import { type Finding, showInvisible, type SourcePosition } from "../finding.ts";
+import type { Secrets } from "../secrets.ts";
+import type { Job } from "./host_progress.ts";
+import { hasFailed, type Result, type Status } from "./results.ts";
+
+/** The result of a task on a host, with secrets masked. */
+export interface TaskReport {
+  readonly sid: string;
+  readonly name: string;
+  /** The module state, or `assert` for an assertion. */
+  readonly module: string;
+  /** The task's `id` or `register`. */
+  readonly address: string | undefined;
+  readonly place: SourcePosition;
+  readonly status: Status;
+  /** Whether the module failed, and `failed_when` ignored the error. */
+  readonly isIgnored: boolean;
+  readonly attempts: number;
+  readonly notes: readonly string[];
+  readonly diff: string;
+  /** Set for a task with `no_log`. */
+  readonly isUnlogged?: true;
+  readonly faults: readonly Finding[];
+}
+
+export function masked(findings: readonly Finding[], secrets: Secrets): Finding[] {
+  const mask = (text: string) => showInvisible(secrets.mask(text));
+  return findings.map(({ inputPath, ...finding }) => ({
+    ...finding,
+    ...inputPath !== undefined && { inputPath: mask(inputPath) },
+    message: mask(finding.message),
+  }));
+}
+
+export function reportOf(
+  sid: string,
+  { entry: { task }, turn, attempts, sent }: Job,
+  result: Result,
+  secrets: Secrets,
+): TaskReport {
+  const { status, notes = [], diff = "", faults = [] } = result;
+  const { action, node } = task;
+  const name = turn?.delegate ? `${task.name} (on ${turn.delegate})` : task.name;
+  const ignored = hasFailed(result) ? undefined : result.fields?.["ignored_error"];
+  const head = {
+    sid,
+    name,
+    module: action.kind === "module" ? action.module : action.kind,
+    address: task.register ?? node.get("id")?.text,
+    place: node.place,
+    status,
+    isIgnored: ignored !== undefined,
+    attempts,
+  };
+  if (action.kind === "module" && action.isUnlogged) {
+    return {
+      ...head,
+      isUnlogged: true,
+      notes: head.isIgnored ? ["ignored error"] : [],
+      diff: "",
+      faults: faults.map((fault) => ({ ...fault, message: 'Hidden by "no_log"' })),
+    };
+  }
+  const hidesDiff = status === "changed" && sent?.task.noDiff &&
+    /^core\.(file|line)\./.test(sent.task.module);
+  return {
+    ...head,
+    name: turn?.label === undefined ? name : `${name} [${secrets.mask(turn.label)}]`,
+    notes: [
+      ...notes.map((note) => secrets.mask(note)),
+      ...head.isIgnored ? [`ignored error: ${secrets.mask(String(ignored))}`] : [],
+      ...hidesDiff ? ["the diff contains a secret and is not shown"] : [],
+    ],
+    diff: secrets.mask(diff),
+    faults: masked(faults, secrets),
+  };
+}
