@@ -68,6 +68,7 @@ const PERMISSIONS_BY_COMMAND: Readonly<Record<string, readonly Permission[]>> = 
   soulctl: ["env", "net", "read", "sys"],
   "soulctl test": ["env", "read", "sys"],
   "soulctl archon": SERVE,
+  "soulctl journal": SERVE,
   state: ["env", "read", "sys", "write"],
   "state restore": [...SERVE, "run"],
 };

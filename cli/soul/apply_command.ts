@@ -15,7 +15,7 @@ import { addHostOptions, hasHosts, HOST_GROUP } from "./host_options.ts";
 import type { ApplyOptions } from "./local_order.ts";
 
 const EXIT_CODES = `
-Exit codes: 0 done, 1 a task failed or work is open, 2 refused before any change;
+Exit codes: 0 done, 1 a task failed or selected work is open, 2 refused before any change;
 with --check: 3 something would change, 4 nothing known would, but a task cannot tell;
 over SSH: 5 a host is unreachable, and nothing was changed.`;
 
@@ -81,7 +81,7 @@ function describeApply(): Command {
     .option("--skip-tags <tags>", "skip the tasks with these tags", collect)
     .option(
       "--close-entries <ids>",
-      'first close these journal entries without their work: IDs, hosts or "all"',
+      'first close these journal entries without their work: IDs (on all hosts), hosts or "all"',
       collect,
     )
     .option("--no-diff", "do not print file diffs")

@@ -12,9 +12,15 @@ import { replacePrivateFile } from "../replace_file.ts";
 
 /** Returns the operator's own folder for an incarnation or a destiny. */
 export function privateFolderOf(what: RunSpec["what"]): string | undefined {
+  return privateFolderNamed(
+    "service" in what ? [what.service.name, what.incarnation.name] : [what.name],
+  );
+}
+
+/** `names` are those of a service and its incarnation, or that of a destiny. */
+export function privateFolderNamed(names: readonly string[]): string | undefined {
   const home = HOST.variable("XDG_STATE_HOME") ?? inHome(HOST, ".local", "state");
-  const owner = "service" in what ? `${what.service.name}.${what.incarnation.name}` : what.name;
-  return home && join(home, "batuta", "soul", encodeURIComponent(owner));
+  return home && join(home, "batuta", "soul", encodeURIComponent(names.join(".")));
 }
 
 export function fileNameOf(sid: string): string {

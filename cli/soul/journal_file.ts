@@ -15,7 +15,7 @@ import {
   type JournalEntry,
   type OpenEntries,
 } from "../../soulstack/destiny/plan/journal_entry.ts";
-import type { RunSpec } from "../../soulstack/destiny/plan/plan.ts";
+import type { Operation, RunSpec } from "../../soulstack/destiny/plan/plan.ts";
 import { KEEPER } from "../../soulstack/destiny/plan/results.ts";
 import { replacePrivateFile } from "../replace_file.ts";
 import {
@@ -96,9 +96,9 @@ export class JournalFile {
 }
 
 /** Waits for the lock of a private folder. Returns false if the folder is not writable. */
-async function lockFolder(
+export async function lockFolder(
   folder: string,
-  { signal, note, cleanup }: JournalOptions,
+  { signal, note, cleanup }: Pick<JournalOptions, "signal" | "note" | "cleanup">,
 ): Promise<boolean> {
   let lock: Deno.FsFile;
   try {
@@ -124,7 +124,7 @@ async function lockFolder(
 }
 
 /** The content of a journal file, and the function that replaces it. */
-interface Storage {
+export interface Storage {
   readonly stored: readonly StoredEntry[];
   readonly write: (entries: StoredEntry[]) => void;
 }
@@ -146,20 +146,32 @@ function withPendingFiles(
   };
 }
 
-/** A private folder serves runs on any machines. The entries of the `others` stay as they are. */
-function readPrivate(
-  folder: string,
-  origin: Origin,
-  isWritable: boolean,
-): { file: JournalFile; others: StoredEntry[] } {
+export function openStateStorage(stateFile: string, origin: Origin, owner?: Operation): Storage {
+  const { journal, write } = openStateJournal(stateFile, owner);
+  return withPendingFiles(`${stateFile}.hosts`, origin, {
+    stored: checkEntries(stateFile, journal),
+    write,
+  });
+}
+
+export function openPrivateStorage(folder: string, origin: Origin): Storage {
   const path = join(folder, NAME);
-  const { stored, write } = withPendingFiles(folder, origin, {
+  return withPendingFiles(folder, origin, {
     stored: listNames(folder).includes(NAME) ? readEntries(path) : [],
     write(entries) {
       if (entries.length === 0) rmSync(path, { force: true });
       else replacePrivateFile(path, `${JSON.stringify(entries, undefined, 2)}\n`);
     },
   });
+}
+
+/** A private folder serves runs on any machines. The entries of the `others` stay as they are. */
+function readPrivate(
+  folder: string,
+  origin: Origin,
+  isWritable: boolean,
+): { file: JournalFile; others: StoredEntry[] } {
+  const [path, { stored, write }] = [join(folder, NAME), openPrivateStorage(folder, origin)];
   const { own, others } = splitByOrigin(stored, origin);
   const file = new JournalFile(isWritable ? path : "", own, (entries) => {
     if (isWritable) write([...others, ...entries.map((each) => withOrigin(each, origin))]);
@@ -192,11 +204,7 @@ export async function openJournal(
     return { file: own, entries: new Map(own.entries) };
   }
 
-  const state = openStateJournal(stateFile, what);
-  const { stored, write } = withPendingFiles(`${stateFile}.hosts`, origin, {
-    stored: checkEntries(stateFile, state.journal),
-    write: state.write,
-  });
+  const { stored, write } = openStateStorage(stateFile, origin, what);
   const file = new JournalFile(stateFile, stored, write);
   // The work that runs without a state file have left moves into it.
   for (const [sid, entries] of own.entries) {

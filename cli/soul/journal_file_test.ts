@@ -3,9 +3,10 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { orderOf, scenario } from "../../soulstack/destiny/testing.ts";
+import { closeStoredEntries, listStoredEntries } from "./journal_edit.ts";
 import { type JournalOptions, openJournal } from "./journal_file.ts";
 import { originOf } from "./journal_origin.ts";
-import { findState, writeState } from "./state_file.ts";
+import { findState, lockState, writeState } from "./state_file.ts";
 
 const { openFolder } = await import("../../soulstack/soul/testing.ts");
 const { what } = orderOf(scenario([]));
@@ -94,4 +95,26 @@ Deno.test("an entry follows its inventory or its address, and not the name alone
     await using again = await openAt(inventory, address);
     assert.deepEqual(again.entries, work);
   }
+});
+
+Deno.test("closing an entry leaves other entries, other hosts and the state as they are", async () => {
+  using folder = openFolder();
+  const state = folder.at("state.json");
+  const kept = { service: "app", incarnation: "one", state_schema_version: 1, state: { v: 1 } };
+  const journal = ["restart", "reload"].map((name) => ({ ...ENTRY, name, hosts: ["a", "b"] }));
+  assert.throws(() => listStoredEntries({ state }), /is not a state file/);
+  Deno.writeTextFileSync(state, JSON.stringify({ ...kept, journal }));
+  const id = listStoredEntries({ state }, "b")[0]?.id ?? "";
+  for (const [host, ids] of [["c"], ["a", [""]], ["a", [id, "x"]]] as const) {
+    await assert.rejects(closeStoredEntries({ state }, host, ids), /has no open entry/);
+  }
+  {
+    using _run = lockState(state);
+    await assert.rejects(closeStoredEntries({ state }, "a"), /Another run is using/);
+  }
+  await closeStoredEntries({ state }, "A", [`${id.toUpperCase()},`]);
+  const open = listStoredEntries({ state }).map(({ sid, task }) => `${sid}:${task}`);
+  assert.deepEqual(open, ["a:reload", "b:restart", "b:reload"]);
+  for (const host of ["a", "b"]) await closeStoredEntries({ state }, host);
+  assert.deepEqual(JSON.parse(Deno.readTextFileSync(state)), kept);
 });

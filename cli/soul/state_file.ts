@@ -100,13 +100,17 @@ export function writeState(
   });
 }
 
-/** Returns the journal in a state file, and a function that replaces it and keeps the state. */
+/**
+ * Returns the journal in a state file, and a function that replaces it and keeps the state. Only a
+ * new file needs the `owner`.
+ */
 export function openStateJournal(
   path: string,
-  { service, incarnation }: Operation,
+  owner: Operation | undefined,
 ): { journal: unknown; write: (entries: readonly object[]) => void } {
   const { journal = [], ...rest } = mapOf(findEntry(path) && readMapFile(path)?.value);
-  const kept = toJson({ service: service.name, incarnation: incarnation.name, ...rest }) as object;
+  const names = owner && { service: owner.service.name, incarnation: owner.incarnation.name };
+  const kept = toJson({ ...names, ...rest }) as object;
   return {
     journal: toJson(journal),
     write(entries) {

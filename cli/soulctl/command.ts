@@ -10,9 +10,10 @@ import { applyCommand } from "../soul/apply_command.ts";
 import { testCommand } from "../soul/cases_command.ts";
 import { ACCESS_VERBS } from "./access_verbs.ts";
 import { BATCH_VERBS } from "./batch_verbs.ts";
+import { journalCommand } from "./journal_command.ts";
 import { REGISTRY_VERBS } from "./registry_verbs.ts";
 import { RUN_VERBS } from "./run_verbs.ts";
-import { option, type Verb } from "./verb.ts";
+import { CONFIG, option, OUTPUT, type Verb } from "./verb.ts";
 
 const GROUPS: Readonly<Record<string, string>> = {
   incarnation: "manage incarnations (instances of services)",
@@ -32,15 +33,6 @@ const GROUPS: Readonly<Record<string, string>> = {
   audit: "read the audit log",
 };
 
-const CONFIG = option(
-  "--config <file>",
-  "credentials file; default: $SOULCTL_CONFIG, or ~/.config/soul-stack/credentials.yaml",
-);
-const OUTPUT = option("-o, --output <format>", "output format; default: table").choices([
-  "table",
-  "json",
-  "yaml",
-]);
 const WEEK_SECONDS = 604_800;
 
 function parseTimeout(text: string): number {
@@ -104,7 +96,9 @@ function addVerb(root: Command, verb: Verb): void {
 export function soulctlCommand(): Command {
   const soulctl = new Command("soulctl").description(
     "manage a Soul Stack server (Keeper), or apply a service or destiny without one",
-  ).addCommand(applyCommand()).addCommand(adHocCommand()).addCommand(testCommand());
+  ).addCommand(applyCommand()).addCommand(adHocCommand()).addCommand(testCommand()).addCommand(
+    journalCommand(),
+  );
   const archon = soulctl.command("archon").description("manage your login as an operator (Archon)");
   archon.command("login").description("verify an operator token and save it as your login")
     .requiredOption("--keeper-url <url>", "URL of the Keeper's API")

@@ -33,6 +33,9 @@ export interface Given extends Fields {
   readonly input_file?: readonly string[];
 }
 
+/** A subcommand without its help. */
+type Request = Omit<Verb, "usage" | "about">;
+
 function exactJson(value: Value): Json {
   if (fitsJson(value)) return toJson(value);
   throw usageError("A number in the input is above 2^53 or not finite: pass it as a string");
@@ -40,7 +43,7 @@ function exactJson(value: Value): Json {
 
 async function gather(
   client: KeeperClient,
-  verb: Verb,
+  verb: Request,
   { input = [], input_file = [], ...given }: Given,
 ): Promise<Fields> {
   const fields = Object.fromEntries(
@@ -111,7 +114,7 @@ async function follow(
 
 /** Runs the subcommand and returns its exit code. */
 export async function executeVerb(
-  verb: Verb,
+  verb: Request,
   { config, output = "table", wait, wait_timeout, ...given }: Given,
 ): Promise<number> {
   const client = new KeeperClient(readCredentials(config));

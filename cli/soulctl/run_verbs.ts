@@ -31,7 +31,7 @@ const RUN_OPTIONS = [
   ...BATCH_OPTIONS,
   listOption(
     "--close-entries <ids>",
-    'first close these journal entries without their work: IDs, hosts or "all"',
+    'first close these journal entries without their work: IDs (on all hosts), hosts or "all"',
   ),
 ];
 const REUSE_INPUT = option(
@@ -222,7 +222,7 @@ export const RUN_VERBS: readonly Verb[] = [
   {
     usage: "incarnation rerun-last <name>",
     about: "repeat the failed run that locked an incarnation",
-    options: [REASON],
+    options: [REASON, SKIP_OFFLINE],
     ask: "POST /incarnations/{name}/rerun-last",
     follows: "asked",
   },

@@ -86,3 +86,12 @@ export const TAG_OPTIONS = [
   listOption("--skip-tags <tags>", "leave out the tasks with one of these tags"),
 ];
 export const REASON = requiredOption("--reason <text>", "reason to record in the audit log");
+export const CONFIG = option(
+  "--config <file>",
+  "credentials file; default: $SOULCTL_CONFIG, or ~/.config/soul-stack/credentials.yaml",
+);
+export const OUTPUT = option("-o, --output <format>", "output format; default: table").choices([
+  "table",
+  "json",
+  "yaml",
+]);

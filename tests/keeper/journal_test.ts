@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { addHost, ended, serviceFiles, succeeds, until } from "./agents.ts";
 import { stackTest } from "./harness.ts";
+import { byRest, column } from "./operator.ts";
 import { startKeeperPair } from "./site.ts";
 
 function filesIn(cwd: string): Record<string, string> {
@@ -12,6 +13,13 @@ function filesIn(cwd: string): Record<string, string> {
   return serviceFiles({
     converge: { tasks },
     release: { tasks, state_changes: [{ set: "release", value: 2 }] },
+    roll: {
+      tasks: [{
+        ...shell("test ! -e broken"),
+        failed_when: "register.self.exit_code != 0",
+        serial: 1,
+      }],
+    },
     backup: {
       tasks: [{
         block: [shell("touch paused; while test -e slow; do sleep 0.1; done")],
@@ -36,6 +44,10 @@ stackTest("an incarnation has drift while work is open", async (stack, t) => {
     Deno.writeTextFileSync(`${folder}/slow`, "");
     const apply_id = await start("backup");
     await until("writes are paused", () => existsSync(`${folder}/paused`));
+    await assert.rejects(
+      admin("incarnation.journal-close", { name, sid: "a.test" }),
+      /wait for run/,
+    );
     await soulctl("incarnation cancel app");
     await ended(stack, apply_id);
     Deno.removeSync(`${folder}/slow`);
@@ -76,6 +88,32 @@ stackTest("an incarnation has drift while work is open", async (stack, t) => {
     assert.equal(await readStatus(), "ready clean 2");
   });
 
+  await t.step("an operator lists and closes the entries of one host, without a run", async () => {
+    Deno.writeTextFileSync(`${folder}/broken`, "");
+    await soulctl("incarnation run app roll --wait", 1);
+    await soulctl("incarnation rerun-last app --reason again --skip-offline --wait", 1);
+    await admin("incarnation.unlock", { name, reason: "seen" });
+    Deno.removeSync(`${folder}/broken`);
+    const others = "incarnation run app roll --limit !a.test --wait";
+    assert.match(await soulctl(others, 1), /No other host was taken out of service/);
+    assert.equal(await readStatus(), "drift null 2");
+    assert.match(await soulctl("incarnation get app"), /journal:\n.*\n +sid: a.test/);
+    assert.match(
+      await soulctl("journal list --incarnation app"),
+      /a.test +serial +failed +true .*test ! -e broken/,
+    );
+    assert.doesNotMatch(await soulctl("journal list --incarnation app --host b.test"), /serial/);
+    const { total } = await admin("run.list");
+    await assert.rejects(soulctl("journal close --incarnation app --host b.test"), /no open entry/);
+    await soulctl("journal close --incarnation app --host A.test --reason repaired");
+    assert.deepEqual([await readStatus(), (await admin("run.list")).total], [
+      "ready null 2",
+      total,
+    ]);
+    await soulctl(others);
+    await soulctl("incarnation check-drift app");
+  });
+
   await t.step("a push holds the journal of its destiny on its hosts", async () => {
     const params = { cmd: "until test -e go; do sleep 0.1; done", cwd: folder };
     await stack.commit("gate", {
@@ -90,6 +128,21 @@ stackTest("an incarnation has drift while work is open", async (stack, t) => {
       (await admin("push.apply", { destiny: "gate@v1", inventory })).apply_id;
     const runs = [await push("a.test"), await push("b.test")];
     await assert.rejects(push("b.test", "c.test"), /still applying .*gate.* to b.test/);
+    await assert.rejects(
+      soulctl("journal close --destiny gate@v1 --host b.test"),
+      /still applying/,
+    );
+    await until("both pushes have entries", async () => (await admin("push.journal")).total === 2);
+    await admin("role.create", { name: "one", permissions: ["push.* on host=a.test"] });
+    const scoped = byRest(
+      first.url,
+      (await admin("operator.create", { aid: "one", roles: ["one"] })).jwt,
+    );
+    assert.deepEqual(await column(scoped("push.journal"), "sid"), ["a.test"]);
+    await assert.rejects(
+      scoped("push.journal-close", { destiny: "gate", sid: "b.test" }),
+      /forbidden/,
+    );
     Deno.writeTextFileSync(`${folder}/go`, "");
     for (const run of runs) await succeeds(stack, run);
     await succeeds(stack, push("b.test"));

@@ -215,9 +215,12 @@ async function operate(ask: Ask, name: string, sid: string, stack: Stack): Promi
   const changeHosts = async (mode: string, role?: string) =>
     (await ask("incarnation.update-hosts", { name, mode, hosts: [{ sid, role }] })).hosts;
   for (
-    const [tool, more] of [["incarnation.run", { scenario: "slow" }], ["incarnation.rerun-last", {
-      reason,
-    }]] as const
+    const [tool, more] of [["incarnation.run", { scenario: "slow", batch: "1" }], [
+      "incarnation.rerun-last",
+      {
+        reason,
+      },
+    ]] as const
   ) {
     const { apply_id } = await ask(tool, { name, ...more });
     await until(
@@ -230,6 +233,8 @@ async function operate(ask: Ask, name: string, sid: string, stack: Stack): Promi
   }
   await assert.rejects(ask("incarnation.run", { name, scenario: "slow" }), /incarnation-locked/);
   assert.equal((await ask("incarnation.unlock", { name, reason })).previous_status, "error_locked");
+  assert.deepEqual(await column(ask("incarnation.journal", { name }), "kind"), ["batch"]);
+  await ask("incarnation.journal-close", { name, sid, reason });
   assert.deepEqual(await changeHosts("remove"), []);
   await assert.rejects(changeHosts("remove"), /no member/);
   assert.deepEqual(await changeHosts("replace", "main"), [{ sid, role: "main" }]);
@@ -259,6 +264,7 @@ async function push(ask: Ask, name: string, sid: string, stack: Stack): Promise<
     inventory: [sid],
     destiny: `${name}@v1`,
     input: { text: "slow" },
+    batch: "1",
   });
   await until(
     "the file is written",
@@ -268,6 +274,8 @@ async function push(ask: Ask, name: string, sid: string, stack: Stack): Promise<
   await ask("push.cancel", { apply_id });
   await ended(stack, apply_id);
   assert.equal((await ask("push.get", { apply_id })).status, "cancelled");
+  assert.deepEqual(await column(ask("push.journal", { destiny: name }), "sid"), [sid]);
+  await ask("push.journal-close", { destiny: name, sid });
 }
 
 async function manageCloud(ask: Ask, name: string, _: string, { services }: Stack): Promise<void> {

@@ -218,3 +218,61 @@ recordingTest(
     assert.deepEqual([await converge("locked"), await converge("owing"), await push()].flat(), []);
   },
 );
+
+recordingTest(
+  "the journal of a Keeper of 0.5.0 opens, and its work runs once",
+  "data/released/33d53ab5/keeper",
+  async (recording, t) => {
+    const missing = listMissingPrograms().join(", ");
+    if (missing) return void await t.step({ name: `needs ${missing}`, ignore: true, fn() {} });
+    await using stack = await startStack();
+    const { sql, admin, fleet } = await openRelease(stack, recording);
+    const { folder } = stack;
+    for (const name of ["clean", "rolling", "handlers"]) {
+      await compareReply(admin, recording, `incarnation-get-${name}`, "incarnation.get", { name });
+    }
+    for (const kind of ["incarnation", "run", "push", "service"]) {
+      await compareReply(admin, recording, `${kind}-list`, `${kind}.list`);
+    }
+    const countEntries = async () => [
+      (await admin("incarnation.journal", { name: "rolling" })).total,
+      (await admin("incarnation.journal", { name: "handlers" })).total,
+      (await admin("push.journal")).total,
+    ];
+    assert.deepEqual(await countEntries(), [4, 4, 1]);
+
+    const git = await stack.commit("app", await sourcesOf(stack, recording, "app", "v1"), "v1");
+    await stack.commit("site", await sourcesOf(stack, recording, "site", "v1"), "v1");
+    await admin("service.update", { name: "app", git });
+    await admin("settings.update", { default_destiny_source: git.replace(/app$/, "{name}") });
+    // Both agents share this machine. Each file and log line names its host.
+    const archive = recording.url("hosts.tar.gz").pathname;
+    await runProgram("tar", ["-xzf", archive, "-C", folder, "--strip-components=2"]);
+    for (const sid of ["web1.lab.test", "web2.lab.test"]) await reconnect(stack, admin, fleet, sid);
+    // `rerun-last` would repeat the recorded input, which names a folder in /srv.
+    await admin("incarnation.unlock", { name: "rolling", reason: "repaired" });
+    const readLog = (name: string) =>
+      Deno.readTextFileSync(`${folder}/${name}/log`).replaceAll(".lab.test", "").trim().replaceAll(
+        "\n",
+        " ",
+      );
+    for (let round = 0; round < 2; round++) {
+      for (const name of ["rolling", "handlers"]) {
+        const input = { root: `${folder}/${name}`, release: "v2" };
+        const run = { name, scenario: "converge", reuse_input: true, input };
+        await succeeds({ sql }, (await admin("incarnation.run", run)).apply_id);
+        const { status, state } = await admin("incarnation.get", { name });
+        assert.deepEqual([status, state], ["ready", { release: "v2" }]);
+      }
+      const input = { root: `${folder}/push`, site: "shop", release: "v2" };
+      const push = { destiny: "site@v1", inventory: ["web1.lab.test"], input };
+      await succeeds({ sql }, (await admin("push.apply", push)).apply_id);
+      assert.deepEqual(["rolling", "handlers", "push"].map(readLog), [
+        "web2.restart web2.resume announce",
+        "web1.worker-b web1.worker-c web1.restart web1.resume web2.restart web2.resume announce",
+        "web1.publish-shop",
+      ]);
+      assert.deepEqual(await countEntries(), [0, 0, 0]);
+    }
+  },
+);

@@ -38,3 +38,48 @@ for (const [place, state] of [["home", []], ["state file", ["--state=state.json"
     },
   );
 }
+
+const WORK_OF_HOST = ["worker-a", "worker-b", "worker-c", "restart", "resume"];
+const JOURNALS = [
+  {
+    root: "root",
+    flag: "--state=state.json",
+    place: "--state=state.json",
+    work: ["web2.restart", "web2.resume", "web3.restart", "web3.resume"],
+  },
+  {
+    root: "root-private",
+    flag: "--name=private",
+    place: "--folder=app --name=private",
+    work: [
+      "web2.publish-blog",
+      ...[1, 2, 3].flatMap((n) => WORK_OF_HOST.map((e) => `web${n}.${e}`)),
+    ],
+  },
+];
+
+for (const { root, flag, place, work } of JOURNALS) {
+  recordingTest(
+    `the work that soulctl 0.5.0 left open with ${flag} is listed, and runs once`,
+    "data/released/33d53ab5/keeper/without-keeper",
+    async (recording) => {
+      using folder = openFolder();
+      const cwd = folder.at("copy");
+      cpSync(fileURLToPath(recording.url(".")), cwd, { recursive: true });
+      const env = { ...Deno.env.toObject(), XDG_STATE_HOME: `${cwd}/state-home` };
+      const soulctl = (words: string, ...more: string[]) =>
+        runProgram([...BATUTA, "soulctl", ...words.split(" "), ...more], { cwd, env });
+      const apply = async (...flags: string[]) =>
+        (await soulctl(
+          "apply app -I hosts.ini -i release=v2 -i",
+          `root=${cwd}/${root}`,
+          flag,
+          ...flags,
+        )).code;
+      assert.match((await soulctl(`journal list ${place}`)).stdout, /web2 +onchanges +failed/);
+      assert.deepEqual([await apply("--check"), await apply(), await apply("--check")], [3, 0, 0]);
+      const log = Deno.readTextFileSync(`${cwd}/${root}/log`).trim().split("\n");
+      assert.deepEqual(log.sort(), [...work, "announce"].sort());
+    },
+  );
+}

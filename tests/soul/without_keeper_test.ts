@@ -83,3 +83,26 @@ Deno.test("the example notice converges after each task has failed once", async 
   }
   strictEqual(await folder.sh("cat out/a/notice.txt out/b/notice.txt"), "Hi\nHi");
 });
+
+Deno.test("a private journal is closed for the host of one inventory", async () => {
+  using folder = openFolder();
+  const failing = "{module: core.cmd.shell, params: {cmd: ':'}, failed_when: true, serial: 1}";
+  writeFiles(folder.at("app"), scenario([failing]));
+  const soulctl = async (words: string) => {
+    const env = { ...Deno.env.toObject(), XDG_STATE_HOME: folder.at("state") };
+    const { stdout, stderr } = await runProgram([...BATUTA, "soulctl", ...words.split(" ")], {
+      cwd: folder.at("."),
+      env,
+    });
+    return stdout + stderr;
+  };
+  for (const site of ["staging", "production"]) {
+    writeFiles(folder.at("."), { [site]: `a ansible_connection=local ansible_host=${site}.test` });
+    await soulctl(`apply app go -I ${site}`);
+  }
+  match(await soulctl("journal close --folder app --host a"), /names several machines/);
+  match(await soulctl("journal close --folder app --host a -I staging"), /Nothing was run/);
+  const { items } = JSON.parse(await soulctl("journal list --folder app -o json"));
+  strictEqual(items.length, 1);
+  match(items[0].inventory, /production$/);
+});

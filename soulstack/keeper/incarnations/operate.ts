@@ -163,6 +163,7 @@ export async function rerunLast(
   actor: Actor,
   name: string,
   reason: string,
+  skipsOffline?: boolean,
 ): Promise<string> {
   const incarnation = await getIncarnation(fleet.sql, fleet.seal, name, ["error_locked"]);
   const { last_run } = incarnation;
@@ -181,7 +182,7 @@ export async function rerunLast(
   const order = await narrowRun(
     fleet,
     await buildRunSpec(fleet, incarnation, last.scenario, input),
-    selection,
+    { ...selection, skip_offline: skipsOffline ?? selection.skip_offline },
   );
   return await startRun(fleet, actor, "scenario", order, async (sql, run) => {
     await takeIncarnation(sql, fleet.seal, incarnation, run, "applying");

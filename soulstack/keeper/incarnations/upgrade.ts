@@ -29,7 +29,7 @@ async function requireEmptyJournal(sql: Queries, { service, name }: Incarnation)
   if (open === undefined) return;
   throw problem(
     "conflict",
-    `Cannot migrate the state of "${name}", because the journal has the open ${open}: first repeat that run, or run a scenario with --close-entries ID; if the branch has moved, upgrade to a commit before the migration for that`,
+    `Cannot migrate the state of "${name}", because the journal has the open ${open}: first repeat that run, or close the entry with "soulctl journal close"; if the branch has moved, upgrade to a commit before the migration for that`,
   );
 }
 

@@ -9,6 +9,7 @@ import { CHECK_DRIFT, START_DRIFT_CHECK } from "./drift.ts";
 import { ERRAND_OPERATIONS } from "./errands.ts";
 import { INCARNATION_OPERATIONS } from "./incarnations.ts";
 import { INSTALLATION_OPERATIONS } from "./installation.ts";
+import { JOURNAL_OPERATIONS } from "./journal.ts";
 import type { Operation } from "./operation.ts";
 import { OPERATOR_OPERATIONS } from "./operators.ts";
 import { PUSH_OPERATIONS } from "./push.ts";
@@ -29,6 +30,7 @@ export const OPERATIONS: readonly Operation[] = [
   START_DRIFT_CHECK,
   ...RUN_OPERATIONS,
   ...PUSH_OPERATIONS,
+  ...JOURNAL_OPERATIONS,
   ...ERRAND_OPERATIONS,
   ...VOYAGE_OPERATIONS,
   ...CADENCE_OPERATIONS,

@@ -37,6 +37,7 @@ import {
   TRAITS,
   VALUES,
 } from "./fields.ts";
+import { JOURNAL_ENTRY, readJournalPage } from "./journal_page.ts";
 import {
   changeMembers,
   checkFollowing,
@@ -95,6 +96,7 @@ const RUN_STARTED = z.object({
   incarnation: TEXT,
   apply_id: TEXT.optional().describe("Absent if no run was started."),
 });
+const FIRST_ENTRIES = { offset: 0, limit: 20 };
 const SCENARIO = TEXT.max(100);
 const SORT = TEXT.regex(
   /^(?:name|created_at|status|service|state\.[\w-]{1,100})$/,
@@ -188,10 +190,17 @@ export const INCARNATION_OPERATIONS = [
     right: "incarnation.get",
     summary: "Show an incarnation (service instance) with its state and hosts",
     input: { name: NAME },
-    reply: INCARNATION.extend(MEMBERS),
+    reply: INCARNATION.extend({
+      ...MEMBERS,
+      journal: z.array(JOURNAL_ENTRY.omit({ subjects: true })).describe(
+        `The first ${FIRST_ENTRIES.limit} open journal entries.`,
+      ),
+    }),
     run: async (call, { name }) => ({
       ...await requireIncarnation(call, name),
       ...await describeMembers(call, name),
+      journal:
+        (await readJournalPage(call.sql, FIRST_ENTRIES, call.sql`incarnation = ${name}`)).items,
     }),
   }),
   operation({
@@ -271,12 +280,12 @@ export const INCARNATION_OPERATIONS = [
     right: "incarnation.rerun-last",
     summary:
       "Repeat the failed run that locked an incarnation (service instance), with the same input",
-    input: { name: NAME, reason: REASON },
+    input: { name: NAME, reason: REASON, skip_offline: SELECTION.skip_offline },
     status: 202,
     reply: RUN_STARTED.extend({ scenario: TEXT }),
-    async run(call, { name, reason }) {
+    async run(call, { name, reason, skip_offline }) {
       await requireIncarnation(call, name);
-      const apply_id = await rerunLast(call.fleet, call.actor, name, reason);
+      const apply_id = await rerunLast(call.fleet, call.actor, name, reason, skip_offline);
       const [run] = await call.sql`select scenario from runs where apply_id = ${apply_id}`;
       return { incarnation: name, apply_id, ...run };
     },

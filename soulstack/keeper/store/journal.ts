@@ -3,6 +3,11 @@
 /** Stores the journal of each incarnation and pushed destiny, in the table `pending_tasks`. @module */
 
 import type { JournalEntry, OpenEntries } from "../../destiny/plan/journal_entry.ts";
+import {
+  type ListedEntry,
+  listedEntryOf,
+  selectToClose,
+} from "../../destiny/plan/journal_listing.ts";
 import { problem } from "../problem.ts";
 import type { Queries } from "./database.ts";
 import { jsonb } from "./records.ts";
@@ -40,7 +45,7 @@ export async function lockPushJournal(
   if (other === undefined) return;
   throw problem(
     "conflict",
-    `Push ${other.run} is still applying "${destiny}" to ${other.sid}: repeat this push when it has ended`,
+    `Push ${other.run} is still applying "${destiny}" to ${other.sid}: try again when it has ended`,
   );
 }
 
@@ -67,4 +72,26 @@ export async function storeJournal(
     select apply_id, sid, incarnation, service, tasks
     from runs, jsonb_to_recordset(${jsonb(sql, rows)}) as given(sid text, tasks jsonb)
     where apply_id = ${run}`;
+}
+
+/** Closes entries of one host, and returns them. The caller ensures that no run holds the journal. */
+export async function closeEntries(
+  sql: Queries,
+  service: string,
+  incarnation: string | null,
+  sid: string,
+  ids: readonly string[] | undefined,
+): Promise<ListedEntry[]> {
+  const rows = (await readJournal(sql, service, incarnation)).filter((row) => row.sid === sid);
+  const closed = selectToClose(sid, rows.flatMap(({ tasks }) => tasks), ids);
+  if (typeof closed === "string") throw problem("validation-failed", closed);
+  for (const { run, tasks } of rows) {
+    const open = tasks.filter((entry) => !closed.has(entry));
+    await (open.length > 0
+      ? sql`update pending_tasks set tasks = ${
+        jsonb(sql, open)
+      } where run = ${run} and sid = ${sid}`
+      : sql`delete from pending_tasks where run = ${run} and sid = ${sid}`);
+  }
+  return [...closed].map((entry) => listedEntryOf(sid, entry));
 }

@@ -10,8 +10,9 @@ import { Facts, Page } from "../../core/parts/page.tsx";
 import type { Column } from "../../core/parts/table.tsx";
 import { Code, Link } from "../../core/parts/text.tsx";
 import type { HostFacts, Run, Soul } from "../api/replies.ts";
-import { useQuery } from "../api/session.ts";
+import { useDenial, useQuery } from "../api/session.ts";
 import { Fetched, PagedTable } from "../parts/fetched.tsx";
+import { JournalCard } from "../parts/journal_card.tsx";
 import { Status } from "../parts/status.tsx";
 import { Chips, Values, When } from "../parts/values.tsx";
 import { runPath, titleOf } from "../runs/runs_table.tsx";
@@ -44,6 +45,7 @@ const ADVICE: Readonly<Record<string, string>> = {
 export function HostScreen({ params: [sid = ""] }: { params: readonly string[] }) {
   const route = path`/souls/${sid}`;
   const remote = useQuery<Soul>(route);
+  const denial = useDenial();
   const presence = remote.value && presenceOf(remote.value);
   return (
     <Page
@@ -56,6 +58,14 @@ export function HostScreen({ params: [sid = ""] }: { params: readonly string[] }
       <Fetched of={remote} what="this host">
         {(host) => (
           <Columns aside={<Registration host={host} />}>
+            {!denial("push.read") && (
+              <JournalCard
+                title="Journal of pushes"
+                route="/push-journal"
+                sid={sid}
+                closeDenial={denial("push.apply")}
+              />
+            )}
             <FactsCard route={route} />
             <Card title="Runs" flush>
               <PagedTable<HostRun>

@@ -15,6 +15,7 @@ import { Link, Text } from "../../core/parts/text.tsx";
 import type { IncarnationWithHosts, Json, Listing, RunStarted } from "../api/replies.ts";
 import { useDenial, useQuery } from "../api/session.ts";
 import { Fetched } from "../parts/fetched.tsx";
+import { JournalCard } from "../parts/journal_card.tsx";
 import { incarnationStatusOf, Status, toneOf } from "../parts/status.tsx";
 import { Refusal, useSubmission } from "../parts/submit.tsx";
 import { Chips, Values, When } from "../parts/values.tsx";
@@ -79,6 +80,9 @@ export function IncarnationScreen({ params: [name = ""] }: { params: readonly st
           <>
             <StatusNotice incarnation={incarnation} />
             <Columns aside={<Aside incarnation={incarnation} />}>
+              {!historyDenial && incarnation.status !== "applying" && (
+                <JournalCard title="Journal" route={`${route}/journal`} closeDenial={runDenial} />
+              )}
               <StateCard route={route} incarnation={incarnation} historyDenial={historyDenial} />
               {!historyDenial && (
                 <DriftCard
