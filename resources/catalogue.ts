@@ -37,7 +37,7 @@ import { RolloutWatch } from "./config/rollout_watch.ts";
 import { AutoRevertStatus, HealthGateFailure } from "./config/health_gate_failure.ts";
 import { ROTATION_TYPES } from "./rotation/catalogue.ts";
 import { EtcdBackup } from "./backup/etcd_backups.ts";
-import { MachineRestoreCheck, RestoreCheck } from "./backup/restore_check.ts";
+import { MachineRestoreCheck, RestoreCheck, ServerRestore } from "./backup/restore_check.ts";
 import { ENCRYPTION_TYPES } from "./encryption/catalogue.ts";
 import { BACKUP_TYPES } from "./backup/catalogue.ts";
 import { UNWRITTEN_BACKUP } from "./backup/unwritten.ts";
@@ -222,6 +222,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   ...RISK_TYPES,
   RestoreCheck,
   MachineRestoreCheck,
+  ServerRestore,
   ...NOTIFICATION_TYPES,
   ...STAGED_UPGRADE_TYPES,
   GitSource,

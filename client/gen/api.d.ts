@@ -247,6 +247,7 @@ export interface Resources {
   "securitystates.talos.dev": Schemas["SecurityStates.talos.dev"];
   "serverbackuprequests": Schemas["ServerBackupRequests.batuta.altlinux.org"];
   "serverbackupstatuses": Schemas["ServerBackupStatuses.batuta.altlinux.org"];
+  "serverrestores": Schemas["ServerRestores.batuta.altlinux.org"];
   "serviceaccountstatuses": Schemas["ServiceAccountStatuses.omni.sidero.dev"];
   "services.v1alpha1.talos.dev": Schemas["Services.v1alpha1.talos.dev"];
   "shareduuids": Schemas["SharedUUIDs.batuta.altlinux.org"];
@@ -642,6 +643,7 @@ export interface Schemas {
   "SecurityStates.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.runtime.SecurityStateSpec"]; protoSpec?: string; yamlSpec?: string };
   "ServerBackupRequests.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ServerBackupRequestSpec"]; protoSpec?: string; yamlSpec?: string };
   "ServerBackupStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ServerBackupStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ServerRestores.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ServerRestoreSpec"]; protoSpec?: string; yamlSpec?: string };
   "ServiceAccountStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ServiceAccountStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "Services.v1alpha1.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.v1alpha1.ServiceSpec"]; protoSpec?: string; yamlSpec?: string };
   "SharedUUIDs.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.SharedUUIDSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -741,7 +743,7 @@ export interface Schemas {
   "batuta.DeletedClusterSpec.Backup": { snapshot: string; createdAt?: string; size: string };
   "batuta.DetachReport": { blockers: string[]; notes: string[] };
   "batuta.DetachedMachineSpec": { cluster: string };
-  "batuta.DiskContent": { kind: "DATA" | "EMPTY" | "OPERATING_SYSTEM"; summary: string; formats: string[]; isArrayOfPartitions: boolean };
+  "batuta.DiskContent": { kind: "DATA" | "EMPTY" | "OPERATING_SYSTEM"; summary: string; formats: string[] };
   "batuta.DisruptionGrant": { machine: string; disruption: string; purpose: "DISRUPTION_PURPOSE_UNSPECIFIED" | "DISRUPTION_PURPOSE_REMOVAL" | "DISRUPTION_PURPOSE_REPAIR" | "DISRUPTION_PURPOSE_UPGRADE" | "DISRUPTION_PURPOSE_CONFIG" | "DISRUPTION_PURPOSE_REBOOT" | "DISRUPTION_PURPOSE_DRAIN" | "DISRUPTION_PURPOSE_CANARY"; since?: string; wasBroken: boolean };
   "batuta.DisruptionRequestSpec": { purpose: "DISRUPTION_PURPOSE_UNSPECIFIED" | "DISRUPTION_PURPOSE_REMOVAL" | "DISRUPTION_PURPOSE_REPAIR" | "DISRUPTION_PURPOSE_UPGRADE" | "DISRUPTION_PURPOSE_CONFIG" | "DISRUPTION_PURPOSE_REBOOT" | "DISRUPTION_PURPOSE_DRAIN" | "DISRUPTION_PURPOSE_CANARY"; ticket: string; boot: string; powerCycle: boolean; now: boolean; dataDisks: Schemas["batuta.DataDisk"][]; overridesLock: boolean; outOfService?: Schemas["batuta.OutOfService"] };
   "batuta.DisruptionWait": { machine: string; reason: string; reasonCode: string; mustYield: boolean };
@@ -787,7 +789,7 @@ export interface Schemas {
   "batuta.HistoryEvent": { id: string; timeMs: number; kind: string; reason: string; cluster: string; machine: string; text: string; isFailure: boolean; evidence: string[]; change: string; actor: string };
   "batuta.ImportCheck": { version: number; differences: string[]; reboots: boolean; error: string };
   "batuta.InstallDisk": { id: string; path: string; model: string; size: string; serial: string; content?: Schemas["batuta.DiskContent"] };
-  "batuta.InstallDiskChoice": { disk?: Schemas["batuta.InstallDisk"]; inputsSha256: string; isOnlyDisk: boolean; hasChanged: boolean; proposal: "NONE" | "OLD_SYSTEM" | "USED_MACHINE" | "FORMER_DATA_DISK"; usedDisks: Schemas["batuta.InstallDisk"][]; arrays: Schemas["batuta.InstallDisk"][]; wasWiped: boolean };
+  "batuta.InstallDiskChoice": { disk?: Schemas["batuta.InstallDisk"]; inputsSha256: string; isOnlyDisk: boolean; hasChanged: boolean; proposal: "NONE" | "OLD_SYSTEM" | "USED_MACHINE" | "FORMER_DATA_DISK"; usedDisks: Schemas["batuta.InstallDisk"][] };
   "batuta.IssuedToken": { token: string; info?: Schemas["batuta.TokenInfo"] };
   "batuta.JoinRefusalSpec": { reason: string; remoteAddress: string; lastSeen?: string; code: string; severity: string };
   "batuta.KMSRefusalSpec": { reason: string; boot: string };
@@ -843,7 +845,7 @@ export interface Schemas {
   "batuta.MachineProblemsSpec": { problems: Schemas["batuta.MachineProblem"][] };
   "batuta.MachineReadmissionSpec": { validFor?: string };
   "batuta.MachineRemoval": { step: "REMOVAL_STEP_NONE" | "REMOVAL_STEP_CORDON" | "REMOVAL_STEP_DRAIN" | "REMOVAL_STEP_ETCD" | "REMOVAL_STEP_RESET" | "REMOVAL_STEP_NODE" | "REMOVAL_STEP_END"; since?: string; resetInBoot?: string; resetAt?: string; resetBoots: number; isCleared: boolean };
-  "batuta.MachineRestoreCheckSpec": { answer: "NONE" | "MAINTENANCE" | "MEMBER" | "UNKNOWN_CLUSTER"; cluster: string; isControlPlane: boolean; etcdMemberId: string; error: string; allocation: string; readoptInto: string };
+  "batuta.MachineRestoreCheckSpec": { answer: "NONE" | "MAINTENANCE" | "MEMBER" | "UNKNOWN_CLUSTER" | "SILENT"; cluster: string; isControlPlane: boolean; etcdMemberId: string; error: string; allocation: string; readoptInto: string };
   "batuta.MachineRevocationSpec": { reason: string };
   "batuta.MachineSetAllocationSpec": { wanted: number; missing: number; reason: string; misfits: string[]; former: string[]; departureReason: string; departureReasonCode: string; unnamedSurplus?: number };
   "batuta.MachineSetSlotsSpec": { slots: Schemas["batuta.MachineSlot"][]; reason: string; lastNumber: string; changed: Schemas["batuta.MachineSlot"][]; reasonCode: string; reboots: string[] };
@@ -944,6 +946,7 @@ export interface Schemas {
   "batuta.ServerBackupRequestSpec": { request: string };
   "batuta.ServerBackupStatusSpec": { interval?: string; location: string; isRunning: boolean; error: string; warning: string; lastBackupTime?: string; lastBackupAttempt?: string; lastBackup: string; size: string; isOnStateDisk: boolean; request: string };
   "batuta.ServerDependency": { code: string; message: string; nextStep: string; commands: string[] };
+  "batuta.ServerRestoreSpec": { time?: string; machines: string[] };
   "batuta.SetSecretRequest": { cluster: string; name: string; value: string; force: boolean; restoreVersion: number };
   "batuta.SharedUUIDSpec": Record<string, never>;
   "batuta.SilenceRequest": { silence?: Schemas["batuta.NotificationSilenceSpec"]; seconds: number };

@@ -9,8 +9,9 @@ import {
   MachineRestoreCheckSpecSchema,
   RestoreCheckSpecSchema,
   type RestoredNames,
+  ServerRestoreSpecSchema,
 } from "../../proto/gen/batuta/durability_pb.ts";
-import { OF_CLUSTER, OF_MACHINE } from "../permissions.ts";
+import { OF_CLUSTER, OF_MACHINE, OF_SERVER } from "../permissions.ts";
 import type { Reason } from "../../lib/base/reason.ts";
 import { sh } from "../../lib/base/shell.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../labels.ts";
@@ -54,6 +55,16 @@ export const MachineRestoreCheck = defineResource({
   },
 });
 
+/** Exists while a restored server expects machines that its backup has never seen. */
+export const ServerRestore = defineResource({
+  type: "ServerRestores.batuta.altlinux.org",
+  namespace: "default",
+  schema: ServerRestoreSpecSchema,
+  writer: "server/restore/new_machines.ts",
+  permissions: OF_SERVER,
+  access: "readOnly",
+});
+
 /** Whether a machine runs in a cluster, but not as this MachineSetNode or ClusterMachine says. */
 export function isUnlisted(
   check: MachineRestoreCheckSpec | undefined,
@@ -84,6 +95,8 @@ export function whyNotAddable({ answer, cluster }: MachineRestoreCheckSpec): str
       return `runs in cluster "${cluster}", which it joined after the server's backup; take it back with "${sh`batuta ctl cluster readopt ${cluster}`}"`;
     case Answer.UNKNOWN_CLUSTER:
       return "runs in a cluster that the restored server does not know; adopt that cluster, or reset the machine";
+    case Answer.SILENT:
+      return 'has not answered since the server was restored from a backup; if it is in no cluster, run "batuta ctl provider uncordon" for it';
     default:
       return "has not answered since the server was restored from a backup, so the content of its disks is unknown; start and connect it first";
   }

@@ -7,6 +7,9 @@
  * Workers call trustd at the host of their cluster's endpoint, which is this server's tunnel
  * address. Without a certificate they never start their Talos API.
  *
+ * A restored server does not know the cluster of a machine that has yet to answer. It shows such a
+ * worker each cluster's certificate in turn, until the worker accepts one and sends its token.
+ *
  * @module
  */
 
@@ -17,9 +20,7 @@ import type { Logger } from "../../lib/base/log.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { SERVER_ADDRESS } from "../../link/addresses.ts";
 import { trustdService, type TrustPort } from "../../link/provision/trustd.ts";
-import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterSecret } from "../../resources/cluster/cluster_identity.ts";
-import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import type { CallObserver } from "../../lib/rpc/grpc/call_observer.ts";
 import { createRpcServer, type RpcServer } from "../../lib/rpc/server.ts";
 import type { IncomingStream, StreamListener } from "../../lib/rpc/stream/stream.ts";
@@ -32,7 +33,8 @@ import {
 } from "../../talos/config/secrets/certificates.ts";
 import { type CertificateAndKey, parseRequest } from "../../talos/config/secrets/pki.ts";
 import { peekResource } from "../../lib/cosi/typed.ts";
-import { machineAt } from "./machine_at.ts";
+import { clusterOfMachine, machineAt } from "./machine_at.ts";
+import { MachineRestoreCheck } from "../../resources/backup/restore_check.ts";
 
 export interface TrustdOptions {
   readonly state: StateCore;
@@ -51,6 +53,11 @@ interface OwnCertificate {
   readonly renewAtMs: number;
 }
 
+interface TrustedCluster {
+  readonly cluster: string;
+  readonly bundle: Bundle;
+}
+
 /** Serves workers until the listener is closed. */
 export async function serveTrustd(
   listener: StreamListener,
@@ -62,7 +69,17 @@ export async function serveTrustd(
     observer: options.observer,
   });
   const certificates = new Map<string, OwnCertificate>();
-  for await (const incoming of listener) void accept(incoming, server, certificates, options);
+  const attempts = new Map<string, number>();
+  const chooseCluster = (address: string): TrustedCluster => {
+    const clusters = clustersAt(options, address);
+    const attempt = attempts.get(address) ?? 0;
+    if (clusters.length > 1) attempts.set(address, attempt + 1);
+    else attempts.delete(address);
+    return clusters[attempt % clusters.length] ?? clusters[0];
+  };
+  for await (const incoming of listener) {
+    void accept(incoming, server, certificates, { ...options, chooseCluster });
+  }
   server.close();
 }
 
@@ -70,10 +87,10 @@ async function accept(
   incoming: IncomingStream,
   server: RpcServer,
   certificates: Map<string, OwnCertificate>,
-  options: TrustdOptions,
+  options: TrustdOptions & { readonly chooseCluster: (address: string) => TrustedCluster },
 ): Promise<void> {
   try {
-    const { cluster, bundle } = clusterAt(options, incoming.remoteAddress);
+    const { cluster, bundle } = options.chooseCluster(incoming.remoteAddress);
     const { crt: cert, key } = await ownCertificate(cluster, bundle, certificates, options);
     const stream = await wrapTlsServer(incoming.stream, { cert, key, alpn: ["h2"] });
     await server.handle({ ...incoming, stream });
@@ -116,8 +133,10 @@ function ownCertificate(
 function createTrustPort(options: TrustdOptions): TrustPort {
   return {
     issue: async ({ remoteAddress, token, request }) => {
-      const { bundle } = clusterAt(options, remoteAddress);
-      if (!isEqual(token.reveal(), bundle.trustdInfo.token)) {
+      const bundle = clustersAt(options, remoteAddress).find(({ bundle }) =>
+        isEqual(token.reveal(), bundle.trustdInfo.token)
+      )?.bundle;
+      if (bundle === undefined) {
         throw new CodedError(
           "unauthenticated",
           "Cannot issue certificate: the token is wrong (the worker's machine.token is not the trustd token of its cluster)",
@@ -131,23 +150,29 @@ function createTrustPort(options: TrustdOptions): TrustPort {
   };
 }
 
-function clusterAt(
+/** The clusters to which the caller may belong, the stored one first. */
+function clustersAt(
   { state, quarantinedMachineAt }: TrustdOptions,
   address: string,
-): { cluster: string; bundle: Bundle } {
+): [TrustedCluster, ...TrustedCluster[]] {
   // Include quarantined workers: without a certificate they have no API to prove their membership.
-  const id = machineAt(state, address) ?? quarantinedMachineAt(address);
-  const cluster = id === undefined
-    ? undefined
-    : peekResource(state, ClusterMachine, id)?.metadata.labels[LABEL_CLUSTER];
-  const secrets = cluster === undefined ? undefined : peekResource(state, ClusterSecret, cluster);
-  if (cluster === undefined || secrets === undefined) {
+  const admitted = machineAt(state, address);
+  const stored = clusterOfMachine(state, admitted ?? quarantinedMachineAt(address) ?? "");
+  const isUnknown = peekResource(state, MachineRestoreCheck, admitted ?? "")?.spec.cluster === "";
+  const possible = isUnknown
+    ? state.snapshot(ClusterSecret).map(({ metadata }) => metadata.id)
+    : [];
+  const [first, ...others] = [...new Set([stored ?? "", ...possible])].flatMap((cluster) => {
+    const secrets = peekResource(state, ClusterSecret, cluster);
+    return secrets ? { cluster, bundle: bundleOfSecrets(secrets.spec) } : [];
+  });
+  if (first === undefined) {
     throw new CodedError(
       "permissionDenied",
       "Cannot issue certificate: the caller's address belongs to no cluster machine (trustd identifies a machine by its SideroLink address)",
     );
   }
-  return { cluster, bundle: bundleOfSecrets(secrets.spec) };
+  return [first, ...others];
 }
 
 function isEqual(left: string, right: string): boolean {

@@ -34,7 +34,7 @@ import { editCheck, ownPause, recordDifferences, setPause } from "./check_store.
 import { findOtherCordons } from "./cordons.ts";
 import { findDifferences } from "./differences.ts";
 import { getMemberTarget, readBack, type RestoreCheckOptions } from "./read_back.ts";
-import { describeUnresolved, listUnlisted } from "./unresolved.ts";
+import { describeLeftEtcd, describeUnresolved, listUnlisted } from "./unresolved.ts";
 
 const ROUND_MS = 2_000;
 /** A check lasts as long as a machine is unreachable, and so may outlive its pause by days. */
@@ -82,7 +82,7 @@ export async function continueClusterCheck(
       nodes?.map(({ name }) => name),
       identities.map(({ spec }) => spec.nodename),
     );
-    updateUnresolved(state, id, spec);
+    updateUnresolved(state, id, spec, members ?? []);
   });
   for (const reason of new Set(after.differences).difference(new Set(before.differences))) {
     log.warn(
@@ -198,12 +198,20 @@ function compareNames(
   names.isListed ||= listed !== undefined;
 }
 
-function updateUnresolved(state: StateView, cluster: string, spec: RestoreCheckSpec): void {
+function updateUnresolved(
+  state: StateView,
+  cluster: string,
+  spec: RestoreCheckSpec,
+  members: readonly string[],
+): void {
   const unlisted = listUnlisted(state, cluster);
   spec.unlisted = unlisted.map(({ metadata }) => metadata.id);
   spec.hasUnlistedEtcdMember = unlisted.some(({ spec }) => spec.etcdMemberId !== 0n);
   const recorded = new Set(spec.differences).difference(new Set(spec.unresolved));
-  spec.unresolved = describeUnresolved(state, cluster, spec);
+  spec.unresolved = [
+    ...describeUnresolved(state, cluster, spec),
+    ...describeLeftEtcd(state, cluster, members),
+  ];
   spec.differences = [...recorded, ...spec.unresolved];
 }
 

@@ -12,8 +12,7 @@
 import { create } from "@bufbuild/protobuf";
 import { allocationKey } from "../../controllers/machines/inventory/static_machine.ts";
 import { targetOf } from "../../controllers/shared/talos_target.ts";
-import { allFinished } from "../../lib/base/awaitable.ts";
-import { codeOf, formatError } from "../../lib/base/errors.ts";
+import { formatError } from "../../lib/base/errors.ts";
 import { createKeyedLock } from "../../lib/base/keyed_lock.ts";
 import type { Resource } from "../../lib/cosi/resource.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
@@ -44,6 +43,9 @@ import { TalosConfig } from "../../resources/talos/talos_session.ts";
 import { editCheck } from "./check_store.ts";
 import type { RestoreCheckOptions } from "./read_back.ts";
 import { continueReadoption } from "./readoption.ts";
+import { isImporting } from "../../resources/cluster/adoption.ts";
+import { InfraMachineConfig } from "../../resources/provider/infra_machine.ts";
+import { isRefusal } from "../sessions/talos_cache.ts";
 
 type Found = Pick<
   MachineRestoreCheckSpec,
@@ -51,6 +53,8 @@ type Found = Pick<
 >;
 
 const READS_AT_ONCE = 64;
+/** The backup may show a boot of the machine that has ended, and never answers. */
+const CALL_MS = 10_000;
 const RETRY_MS = 2_000;
 const REREAD_MS = 30_000;
 /** A running machine reconnects within this time, even if the backup has another key of it. */
@@ -59,19 +63,7 @@ const RECONNECT_MS = 10 * 60_000;
 const NO_CLUSTER = { cluster: "", isControlPlane: false, etcdMemberId: 0n };
 const IN_MAINTENANCE: Found = { ...NO_CLUSTER, answer: Answer.MAINTENANCE };
 
-/** Starts the check of every machine that the restored state names. */
-export async function beginMachineChecks(state: StateCore): Promise<void> {
-  const named = [Link, Machine, MachineSetNode].flatMap((type) => state.snapshot(type));
-  await allFinished([...new Set(named.map(({ metadata }) => metadata.id))].map((id) => {
-    const node = peekResource(state, MachineSetNode, id)?.metadata;
-    return putResource(state, MachineRestoreCheck, {
-      id,
-      spec: { allocation: node ? allocationKey(node) : "" },
-    });
-  }));
-}
-
-/** Whether a machine has a check, or may be one that the backup has never seen. */
+/** Whether a machine has a check, or may own an unknown etcd member or Node. */
 export function needsCheck(state: StateView, id: string): boolean {
   if (peekResource(state, MachineRestoreCheck, id) !== undefined) return true;
   return state.snapshot(RestoreCheck).length > 0 &&
@@ -110,13 +102,36 @@ export function createMachineCheck(
       }
       return RETRY_MS;
     }
-    // A static provider switches free machines off, and lets none join that is not in maintenance mode.
     const mayBeSwitchedOff = LABEL_STATIC_MACHINE in (machine?.metadata.labels ?? {}) &&
       peekResource(state, ClusterMachine, id) === undefined;
-    if (check?.spec.answer !== Answer.NONE || !mayBeSwitchedOff) return;
-    const leftMs = startedMs + RECONNECT_MS - clock.nowMs();
-    return leftMs > 0 ? leftMs : await recordAnswer(state, id, IN_MAINTENANCE);
+    if (check === undefined || !mayBeSwitchedOff) return;
+    const leftMs = check.spec.answer === Answer.NONE ? startedMs + RECONNECT_MS - clock.nowMs() : 0;
+    return leftMs > 0 ? leftMs : void await leaveToUser(state, check);
   };
+}
+
+/**
+ * A static provider switches free machines off, and leaves them off during their check. Such a
+ * machine looks like a member that is down, so only a user can tell, by uncordoning or accepting it.
+ */
+async function leaveToUser(
+  state: StateCore,
+  check: Resource<typeof MachineRestoreCheck>,
+): Promise<void> {
+  const { metadata: { id }, spec } = check;
+  const config = peekResource(state, InfraMachineConfig, id);
+  if (spec.answer === Answer.NONE) {
+    if (config) {
+      await replaceResource(state, InfraMachineConfig, config, {
+        spec: { ...config.spec, cordoned: true },
+      });
+    }
+    await replaceResource(state, MachineRestoreCheck, check, {
+      spec: { ...spec, answer: Answer.SILENT },
+    });
+  } else if (spec.answer === Answer.SILENT && config?.spec.cordoned === false) {
+    await recordAnswer(state, id, IN_MAINTENANCE);
+  }
 }
 
 /** Whether the machine was removed from its set, or from the server, after the restore. */
@@ -125,6 +140,10 @@ function isObsolete(
   { metadata: { id }, spec }: Resource<typeof MachineRestoreCheck>,
 ): boolean {
   const node = peekResource(state, MachineSetNode, id)?.metadata;
+  // An adoption reads its machines itself.
+  if (isImporting(peekResource(state, Cluster, node?.labels[LABEL_CLUSTER] ?? "")?.metadata)) {
+    return true;
+  }
   if (spec.allocation !== "") return spec.allocation !== (node && allocationKey(node));
   return [node, peekResource(state, Link, id), peekResource(state, Machine, id)].every((each) =>
     !each
@@ -149,7 +168,7 @@ async function askMachine(
       talosConfig,
     });
     try {
-      const membership = await talos.readMembership(target, { signal });
+      const membership = await talos.readMembership(target, { signal, timeoutMs: CALL_MS });
       if (membership === undefined) return IN_MAINTENANCE;
       return { ...membership, answer: Answer.MEMBER, cluster: talosConfig?.metadata.id ?? "" };
     } catch (error) {
@@ -159,18 +178,16 @@ async function askMachine(
   return { ...NO_CLUSTER, answer: Answer.UNKNOWN_CLUSTER };
 }
 
-/** The channel reports a refused certificate as the cause of a failed connection. */
-function isRefusal(error: unknown): boolean {
-  return codeOf(error) === "unauthenticated" || error instanceof Error && isRefusal(error.cause);
-}
-
 async function recordAnswer(
   state: StateCore,
   id: string,
   found: Found,
 ): Promise<number | undefined> {
   const node = peekResource(state, MachineSetNode, id)?.metadata;
-  if (found.answer === Answer.MAINTENANCE && node === undefined) {
+  const earlier = peekResource(state, MachineRestoreCheck, id)?.spec;
+  const wasFree = node === undefined ||
+    earlier?.answer === Answer.NONE && earlier.allocation === "";
+  if (found.answer === Answer.MAINTENANCE && wasFree) {
     return void await removeResource(state, MachineRestoreCheck, id);
   }
   const spec = create(MachineRestoreCheck.schema, found);

@@ -33,11 +33,14 @@ import {
 import { editCheck, pauseForCheck, recordDifferences } from "./check_store.ts";
 import { continueClusterCheck } from "./cluster_checks.ts";
 import { findErasures, withdrawPermissions } from "./erasures.ts";
-import { beginMachineChecks, createMachineCheck, needsCheck } from "./machine_checks.ts";
+import { createMachineCheck, needsCheck } from "./machine_checks.ts";
 import type { RestoreCheckOptions } from "./read_back.ts";
+import { InfraMachineConfig } from "../../resources/provider/infra_machine.ts";
+import { beginMachineChecks, checkNewMachines } from "./new_machines.ts";
 
-/** The key of a machine starts with this. Any other key is a cluster's name. */
+/** The key of a machine starts with this. A key without a slash is a cluster's name. */
 const MACHINE_KEY = "machine/";
+const NEW_MACHINES_KEY = "machines/new";
 
 /** The user may have aborted a staged upgrade after the backup, so only the user can resume it. */
 async function pauseStagedUpgrades(state: StateCore): Promise<void> {
@@ -53,7 +56,7 @@ async function pauseStagedUpgrades(state: StateCore): Promise<void> {
 /** Starts the checks of all machines, and of every cluster that has some. Runs before the controllers start. */
 export async function beginRestoreChecks(state: StateCore, nowMs: number): Promise<void> {
   await pauseStagedUpgrades(state);
-  await beginMachineChecks(state);
+  await beginMachineChecks(state, nowMs);
   for (const { metadata } of listResources(state, Cluster)) {
     const { id, phase } = metadata;
     const machines = listResources(state, ClusterMachine, { [LABEL_CLUSTER]: id });
@@ -82,12 +85,15 @@ export function restoreCheckReconciler(options: RestoreCheckOptions): Reconciler
       [RestoreCheck, ({ id }) => [id]],
       [MachineRestoreCheck, keysOfMachine],
       [Machine, keysOfMachine],
-      [Link, keysOfMachine],
+      [Link, (link) => [NEW_MACHINES_KEY, ...keysOfMachine(link)]],
+      [InfraMachineConfig, keysOfMachine],
       [MachineSetNode, keysOfMachine],
       [ClusterMaintenance, ({ id }) => peekResource(state, RestoreCheck, id) ? [id] : []],
     ],
     reconcile: (key, signal) =>
-      key.startsWith(MACHINE_KEY)
+      key === NEW_MACHINES_KEY
+        ? checkNewMachines(state, options.clock.nowMs())
+        : key.startsWith(MACHINE_KEY)
         ? checkMachine(key.slice(MACHINE_KEY.length), signal)
         : continueClusterCheck(key, options, signal),
   };

@@ -14,7 +14,11 @@ import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses
 import { ClusterMachine, ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { desiredVersion, KubernetesRollout } from "../../resources/kubernetes/upgrade.ts";
-import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_STATIC_MACHINE,
+} from "../../resources/labels.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
@@ -33,6 +37,8 @@ import { TalosConfig } from "../../resources/talos/talos_session.ts";
 import { parseContract } from "../../talos/config/contract.ts";
 import { bundleToJson, generateBundle } from "../../talos/config/secrets/bundle.ts";
 import { editCheck } from "./check_store.ts";
+import { Link } from "../../resources/link/link.ts";
+import { InfraMachineConfig } from "../../resources/provider/infra_machine.ts";
 
 function configOf(kubernetes: string, ca = "old"): string {
   return `version: v1alpha1
@@ -103,11 +109,12 @@ async function restore(running: Running) {
   const pause = () => peekResource(state, ClusterMaintenance, "one")?.spec.pause?.reason;
   await beginRestoreChecks(state, Date.now());
   match(pause() ?? "", new RegExp(!isAutomatic && pausedFor || "restored from a backup"));
-  const runRound = async () => {
+  const runRound = async (elapsedMs = 0) => {
+    let nowMs = Date.now();
     const reconciler = restoreCheckReconciler({
       state,
       log,
-      clock: systemClock,
+      clock: { ...systemClock, nowMs: () => nowMs },
       kubernetes: {
         listNodes: () =>
           Promise.resolve((running.nodes ?? []).map((name) => readNode({ metadata: { name } }))),
@@ -129,7 +136,17 @@ async function restore(running: Running) {
           ),
       },
     });
-    for (const key of ["machine/m", "machine/switched-off", "one", "two"]) {
+    nowMs += elapsedMs;
+    for (
+      const key of [
+        "machines/new",
+        "machine/late",
+        "machine/m",
+        "machine/switched-off",
+        "one",
+        "two",
+      ]
+    ) {
       await reconciler.reconcile(key, new AbortController().signal, () => {});
     }
   };
@@ -259,4 +276,29 @@ Deno.test("the check of an unreachable member ends when a user has removed it", 
   await state.destroy(refOf(MachineSetNode, "m"));
   await runRound();
   deepStrictEqual(checked(), ["switched-off"]);
+});
+
+Deno.test("a machine that the backup never saw is reported, also after the check has ended", async () => {
+  const { state, runRound, check } = await restore({});
+  strictEqual(check, undefined);
+  await putResource(state, Link, { id: "late", spec: {} });
+  await putResource(state, Machine, { id: "late", spec: { connected: true } });
+  await runRound();
+  deepStrictEqual(peekResource(state, RestoreCheck, "one")?.spec.unlisted, ["late"]);
+});
+
+Deno.test("a control plane that has left etcd is reported", async () => {
+  match(String((await restore({ members: [2n] })).check?.differences), /m is no member of etcd/);
+});
+
+Deno.test("a silent machine of a static provider stays unknown until a user uncordons it", async () => {
+  const { state, runRound } = await restore({});
+  const id = "switched-off";
+  await putResource(state, Machine, { id, spec: {}, labels: { [LABEL_STATIC_MACHINE]: "" } });
+  for (const isHeld of [true, false]) {
+    await putResource(state, InfraMachineConfig, { id, spec: { cordoned: false } });
+    for (const _ of [1, 2]) await runRound(3_600_000);
+    strictEqual(peekResource(state, InfraMachineConfig, id)?.spec.cordoned, isHeld);
+    strictEqual(peekResource(state, MachineRestoreCheck, id) !== undefined, isHeld);
+  }
 });

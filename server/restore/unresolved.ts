@@ -13,10 +13,12 @@ import {
 import { isUnlisted, MachineRestoreCheck } from "../../resources/backup/restore_check.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
-import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { MachineInstallation } from "../../resources/machine/installation.ts";
 import { BackupReason } from "../../resources/reasons/backup.ts";
 import { removalCommandOf } from "./set_size.ts";
+import { memberHex } from "../../controllers/safety/etcd/survey.ts";
+import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
 
 /** The checks of the machines that run in a cluster without being listed in their role. */
 export function listUnlisted(
@@ -66,6 +68,25 @@ export function describeUnresolved(
     ...unknown,
     ...isEtcdMissing ? [BackupReason.EtcdNotFoundAfterRestore(cluster).message] : [],
   ];
+}
+
+/** Reports the control planes that still run, although a removal has taken them out of etcd. */
+export function describeLeftEtcd(
+  state: StateView,
+  cluster: string,
+  members: readonly string[],
+): string[] {
+  if (members.length === 0) return [];
+  const labels = { [LABEL_CLUSTER]: cluster, [LABEL_CONTROL_PLANE_ROLE]: "" };
+  return listResources(state, MachineSetNode, labels).flatMap(({ metadata: node }) => {
+    const { id, phase } = node;
+    if (phase !== "running" || peekResource(state, MachineRestoreCheck, id)) return [];
+    const member = peekResource(state, ClusterMachineIdentity, id)?.spec.etcdMemberId;
+    if (member === undefined || members.includes(memberHex(member))) return [];
+    return `control plane ${id} is no member of etcd: unless it is still joining, reboot it, or remove it with "${
+      removalCommandOf(state, node)
+    }"`;
+  });
 }
 
 function describeMember(state: StateView, cluster: string, node: Metadata): string | undefined {

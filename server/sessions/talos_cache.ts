@@ -221,7 +221,7 @@ function unknownOf({ boot }: TalosTarget): SessionHealth {
  * Whether the machine uses a different PKI: it rejected the server's certificate, or the server
  * rejected the machine's.
  */
-function isRefusal(error: unknown): boolean {
+export function isRefusal(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
   const code = codeOf(error);
   // The channel wraps a refusal as `unavailable`, and errors of the TLS library have only a text.

@@ -153,18 +153,13 @@ async function gatherProgress(
 
 function planMachineRequests(
   set: RequestSet,
-  { running, requests, machines, salt, secret, isSettling }: RequestsFacts,
+  { running, salt, secret, isSettling }: RequestsFacts,
 ): PlanMany<typeof MachineRequest> {
   const { $typeName: _, providerId, machineCount: size, ...fields } = set.spec;
   const spec = create(MachineRequest.schema, fields);
   const isOfMachineSet = set.metadata.owner !== "";
-  // A restored state lacks the request of a machine that was made after its backup.
-  const requested = new Set<string | undefined>(requests.map(({ metadata }) => metadata.id));
-  const withoutRequest = machines.filter(({ metadata: { labels } }) =>
-    labels[LABEL_REQUEST_IN_USE] === "" && !requested.has(labels[LABEL_MACHINE_REQUEST])
-  );
   // A removal that can be canceled keeps its request, while the machine set gets another machine.
-  const machineCount = Math.max(0, size - withoutRequest.length) +
+  const machineCount = size +
     running.filter(({ progress }) => isOfMachineSet && progress === "leaving").length;
   const useful = running.filter(({ request, progress }) => {
     if (progress === "released") return !isOfMachineSet;

@@ -21,7 +21,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/durability.proto.
  */
 export const file_batuta_durability: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvZHVyYWJpbGl0eS5wcm90bxIGYmF0dXRhIj8KE0Nsb2NrQ2hlY2twb2ludFNwZWMSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAi8QIKEFJlc3RvcmVDaGVja1NwZWMSDwoHcGVuZGluZxgBIAMoCRITCgtkaWZmZXJlbmNlcxgCIAMoCRISCgpvd25zX3BhdXNlGAMgASgIEjQKBmVycm9ycxgEIAMoCzIkLmJhdHV0YS5SZXN0b3JlQ2hlY2tTcGVjLkVycm9yc0VudHJ5EhIKCmlzX3Jlc3VtZWQYBSABKAgSEgoKdW5yZXNvbHZlZBgGIAMoCRIQCgh1bmxpc3RlZBgHIAMoCRIgChhoYXNfdW5saXN0ZWRfZXRjZF9tZW1iZXIYCCABKAgSKwoMZXRjZF9tZW1iZXJzGAkgASgLMhUuYmF0dXRhLlJlc3RvcmVkTmFtZXMSJAoFbm9kZXMYCiABKAsyFS5iYXR1dGEuUmVzdG9yZWROYW1lcxIPCgdjbHVzdGVyGAsgASgJGi0KC0Vycm9yc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiQgoNUmVzdG9yZWROYW1lcxINCgVrbm93bhgBIAMoCRIPCgd1bmtub3duGAIgAygJEhEKCWlzX2xpc3RlZBgDIAEoCCKTAgoXTWFjaGluZVJlc3RvcmVDaGVja1NwZWMSNgoGYW5zd2VyGAEgASgOMiYuYmF0dXRhLk1hY2hpbmVSZXN0b3JlQ2hlY2tTcGVjLkFuc3dlchIPCgdjbHVzdGVyGAIgASgJEhgKEGlzX2NvbnRyb2xfcGxhbmUYAyABKAgSFgoOZXRjZF9tZW1iZXJfaWQYBCABKAQSDQoFZXJyb3IYBSABKAkSEgoKYWxsb2NhdGlvbhgGIAEoCRIUCgxyZWFkb3B0X2ludG8YByABKAkiRAoGQW5zd2VyEggKBE5PTkUQABIPCgtNQUlOVEVOQU5DRRABEgoKBk1FTUJFUhACEhMKD1VOS05PV05fQ0xVU1RFUhADInoKEUV0Y2RCYWNrdXBLZXlTcGVjEg8KB2NsdXN0ZXIYASABKAkSFgoOZW5jcnlwdGlvbl9rZXkYAiABKAwSDwoHc2VjcmV0cxgDIAEoDBIrCgdkZWxldGVkGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCKcAgoSRGVsZXRlZENsdXN0ZXJTcGVjEg8KB2NsdXN0ZXIYASABKAkSKwoHZGVsZXRlZBgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKwoHZXhwaXJlcxgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMgoHYmFja3VwcxgEIAMoCzIhLmJhdHV0YS5EZWxldGVkQ2x1c3RlclNwZWMuQmFja3VwEg0KBWVycm9yGAUgASgJGlgKBkJhY2t1cBIQCghzbmFwc2hvdBgBIAEoCRIuCgpjcmVhdGVkX2F0GAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIMCgRzaXplGAMgASgEImMKE0FjbWVDZXJ0aWZpY2F0ZVNwZWMSEwoLYWNjb3VudF9rZXkYASABKAkSFQoNZGlyZWN0b3J5X3VybBgCIAEoCRITCgtjZXJ0aWZpY2F0ZRgDIAEoCRILCgNrZXkYBCABKAkiKgoXU2VydmVyQmFja3VwUmVxdWVzdFNwZWMSDwoHcmVxdWVzdBgBIAEoCSLIAgoWU2VydmVyQmFja3VwU3RhdHVzU3BlYxIrCghpbnRlcnZhbBgBIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIQCghsb2NhdGlvbhgCIAEoCRISCgppc19ydW5uaW5nGAMgASgIEg0KBWVycm9yGAQgASgJEg8KB3dhcm5pbmcYBSABKAkSNAoQbGFzdF9iYWNrdXBfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASNwoTbGFzdF9iYWNrdXBfYXR0ZW1wdBgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEwoLbGFzdF9iYWNrdXAYCCABKAkSDAoEc2l6ZRgJIAEoBBIYChBpc19vbl9zdGF0ZV9kaXNrGAogASgIEg8KB3JlcXVlc3QYCyABKAkikQIKEFNlcnZlckJhY2t1cFBhcnQSKwoEaGVhZBgBIAEoCzIdLmJhdHV0YS5TZXJ2ZXJCYWNrdXBQYXJ0LkhlYWQSEQoJcmVzb3VyY2VzGAIgAygMGiUKBEZpbGUSDAoEbmFtZRgBIAEoCRIPCgdjb250ZW50GAIgASgMGpUBCgRIZWFkEg8KB3ZlcnNpb24YASABKAkSFAoMc3RhdGVfZm9ybWF0GAIgASgNEg0KBWNvdW50GAMgASgNEhUKDWNvbmZpZ3VyYXRpb24YBCABKAkSLAoFZmlsZXMYBSADKAsyHS5iYXR1dGEuU2VydmVyQmFja3VwUGFydC5GaWxlEhIKCnN0YXRlX2tleXMYBiADKAxiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
+  fileDesc("ChdiYXR1dGEvZHVyYWJpbGl0eS5wcm90bxIGYmF0dXRhIj8KE0Nsb2NrQ2hlY2twb2ludFNwZWMSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAi8QIKEFJlc3RvcmVDaGVja1NwZWMSDwoHcGVuZGluZxgBIAMoCRITCgtkaWZmZXJlbmNlcxgCIAMoCRISCgpvd25zX3BhdXNlGAMgASgIEjQKBmVycm9ycxgEIAMoCzIkLmJhdHV0YS5SZXN0b3JlQ2hlY2tTcGVjLkVycm9yc0VudHJ5EhIKCmlzX3Jlc3VtZWQYBSABKAgSEgoKdW5yZXNvbHZlZBgGIAMoCRIQCgh1bmxpc3RlZBgHIAMoCRIgChhoYXNfdW5saXN0ZWRfZXRjZF9tZW1iZXIYCCABKAgSKwoMZXRjZF9tZW1iZXJzGAkgASgLMhUuYmF0dXRhLlJlc3RvcmVkTmFtZXMSJAoFbm9kZXMYCiABKAsyFS5iYXR1dGEuUmVzdG9yZWROYW1lcxIPCgdjbHVzdGVyGAsgASgJGi0KC0Vycm9yc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiQgoNUmVzdG9yZWROYW1lcxINCgVrbm93bhgBIAMoCRIPCgd1bmtub3duGAIgAygJEhEKCWlzX2xpc3RlZBgDIAEoCCJPChFTZXJ2ZXJSZXN0b3JlU3BlYxIoCgR0aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIQCghtYWNoaW5lcxgCIAMoCSKfAgoXTWFjaGluZVJlc3RvcmVDaGVja1NwZWMSNgoGYW5zd2VyGAEgASgOMiYuYmF0dXRhLk1hY2hpbmVSZXN0b3JlQ2hlY2tTcGVjLkFuc3dlchIPCgdjbHVzdGVyGAIgASgJEhgKEGlzX2NvbnRyb2xfcGxhbmUYAyABKAgSFgoOZXRjZF9tZW1iZXJfaWQYBCABKAQSDQoFZXJyb3IYBSABKAkSEgoKYWxsb2NhdGlvbhgGIAEoCRIUCgxyZWFkb3B0X2ludG8YByABKAkiUAoGQW5zd2VyEggKBE5PTkUQABIPCgtNQUlOVEVOQU5DRRABEgoKBk1FTUJFUhACEhMKD1VOS05PV05fQ0xVU1RFUhADEgoKBlNJTEVOVBAEInoKEUV0Y2RCYWNrdXBLZXlTcGVjEg8KB2NsdXN0ZXIYASABKAkSFgoOZW5jcnlwdGlvbl9rZXkYAiABKAwSDwoHc2VjcmV0cxgDIAEoDBIrCgdkZWxldGVkGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCKcAgoSRGVsZXRlZENsdXN0ZXJTcGVjEg8KB2NsdXN0ZXIYASABKAkSKwoHZGVsZXRlZBgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKwoHZXhwaXJlcxgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMgoHYmFja3VwcxgEIAMoCzIhLmJhdHV0YS5EZWxldGVkQ2x1c3RlclNwZWMuQmFja3VwEg0KBWVycm9yGAUgASgJGlgKBkJhY2t1cBIQCghzbmFwc2hvdBgBIAEoCRIuCgpjcmVhdGVkX2F0GAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIMCgRzaXplGAMgASgEImMKE0FjbWVDZXJ0aWZpY2F0ZVNwZWMSEwoLYWNjb3VudF9rZXkYASABKAkSFQoNZGlyZWN0b3J5X3VybBgCIAEoCRITCgtjZXJ0aWZpY2F0ZRgDIAEoCRILCgNrZXkYBCABKAkiKgoXU2VydmVyQmFja3VwUmVxdWVzdFNwZWMSDwoHcmVxdWVzdBgBIAEoCSLIAgoWU2VydmVyQmFja3VwU3RhdHVzU3BlYxIrCghpbnRlcnZhbBgBIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIQCghsb2NhdGlvbhgCIAEoCRISCgppc19ydW5uaW5nGAMgASgIEg0KBWVycm9yGAQgASgJEg8KB3dhcm5pbmcYBSABKAkSNAoQbGFzdF9iYWNrdXBfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASNwoTbGFzdF9iYWNrdXBfYXR0ZW1wdBgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEwoLbGFzdF9iYWNrdXAYCCABKAkSDAoEc2l6ZRgJIAEoBBIYChBpc19vbl9zdGF0ZV9kaXNrGAogASgIEg8KB3JlcXVlc3QYCyABKAkikQIKEFNlcnZlckJhY2t1cFBhcnQSKwoEaGVhZBgBIAEoCzIdLmJhdHV0YS5TZXJ2ZXJCYWNrdXBQYXJ0LkhlYWQSEQoJcmVzb3VyY2VzGAIgAygMGiUKBEZpbGUSDAoEbmFtZRgBIAEoCRIPCgdjb250ZW50GAIgASgMGpUBCgRIZWFkEg8KB3ZlcnNpb24YASABKAkSFAoMc3RhdGVfZm9ybWF0GAIgASgNEg0KBWNvdW50GAMgASgNEhUKDWNvbmZpZ3VyYXRpb24YBCABKAkSLAoFZmlsZXMYBSADKAsyHS5iYXR1dGEuU2VydmVyQmFja3VwUGFydC5GaWxlEhIKCnN0YXRlX2tleXMYBiADKAxiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
 
 /**
  * The last time that the server has confirmed.
@@ -169,6 +169,32 @@ export const RestoredNamesSchema: GenMessage<RestoredNames> = /*@__PURE__*/
   messageDesc(file_batuta_durability, 2);
 
 /**
+ * A recent restore of the server state.
+ *
+ * @generated from message batuta.ServerRestoreSpec
+ */
+export type ServerRestoreSpec = Message<"batuta.ServerRestoreSpec"> & {
+  /**
+   * @generated from field: google.protobuf.Timestamp time = 1;
+   */
+  time?: Timestamp | undefined;
+
+  /**
+   * The machines that have had a MachineRestoreCheck since.
+   *
+   * @generated from field: repeated string machines = 2;
+   */
+  machines: string[];
+};
+
+/**
+ * Describes the message batuta.ServerRestoreSpec.
+ * Use `create(ServerRestoreSpecSchema)` to create a new message.
+ */
+export const ServerRestoreSpecSchema: GenMessage<ServerRestoreSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_durability, 3);
+
+/**
  * The answer of a machine after a restore of the server state.
  *
  * @generated from message batuta.MachineRestoreCheckSpec
@@ -223,7 +249,7 @@ export type MachineRestoreCheckSpec = Message<"batuta.MachineRestoreCheckSpec"> 
  * Use `create(MachineRestoreCheckSpecSchema)` to create a new message.
  */
 export const MachineRestoreCheckSpecSchema: GenMessage<MachineRestoreCheckSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_durability, 3);
+  messageDesc(file_batuta_durability, 4);
 
 /**
  * @generated from enum batuta.MachineRestoreCheckSpec.Answer
@@ -256,13 +282,20 @@ export enum MachineRestoreCheckSpec_Answer {
    * @generated from enum value: UNKNOWN_CLUSTER = 3;
    */
   UNKNOWN_CLUSTER = 3,
+
+  /**
+   * It has stayed silent, and is cordoned at its static provider until a user uncordons it.
+   *
+   * @generated from enum value: SILENT = 4;
+   */
+  SILENT = 4,
 }
 
 /**
  * Describes the enum batuta.MachineRestoreCheckSpec.Answer.
  */
 export const MachineRestoreCheckSpec_AnswerSchema: GenEnum<MachineRestoreCheckSpec_Answer> = /*@__PURE__*/
-  enumDesc(file_batuta_durability, 3, 0);
+  enumDesc(file_batuta_durability, 4, 0);
 
 /**
  * Everything that is needed to restore the etcd backups of a cluster after its deletion.
@@ -300,7 +333,7 @@ export type EtcdBackupKeySpec = Message<"batuta.EtcdBackupKeySpec"> & {
  * Use `create(EtcdBackupKeySpecSchema)` to create a new message.
  */
 export const EtcdBackupKeySpecSchema: GenMessage<EtcdBackupKeySpec> = /*@__PURE__*/
-  messageDesc(file_batuta_durability, 4);
+  messageDesc(file_batuta_durability, 5);
 
 /**
  * A deleted cluster whose etcd backups can still be restored.
@@ -345,7 +378,7 @@ export type DeletedClusterSpec = Message<"batuta.DeletedClusterSpec"> & {
  * Use `create(DeletedClusterSpecSchema)` to create a new message.
  */
 export const DeletedClusterSpecSchema: GenMessage<DeletedClusterSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_durability, 5);
+  messageDesc(file_batuta_durability, 6);
 
 /**
  * @generated from message batuta.DeletedClusterSpec.Backup
@@ -372,7 +405,7 @@ export type DeletedClusterSpec_Backup = Message<"batuta.DeletedClusterSpec.Backu
  * Use `create(DeletedClusterSpec_BackupSchema)` to create a new message.
  */
 export const DeletedClusterSpec_BackupSchema: GenMessage<DeletedClusterSpec_Backup> = /*@__PURE__*/
-  messageDesc(file_batuta_durability, 5, 0);
+  messageDesc(file_batuta_durability, 6, 0);
 
 /**
  * The server's ACME account, and the certificate that it was last issued. All keys are in PEM.
@@ -410,7 +443,7 @@ export type AcmeCertificateSpec = Message<"batuta.AcmeCertificateSpec"> & {
  * Use `create(AcmeCertificateSpecSchema)` to create a new message.
  */
 export const AcmeCertificateSpecSchema: GenMessage<AcmeCertificateSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_durability, 6);
+  messageDesc(file_batuta_durability, 7);
 
 /**
  * Requests an immediate backup of the server.
@@ -431,7 +464,7 @@ export type ServerBackupRequestSpec = Message<"batuta.ServerBackupRequestSpec"> 
  * Use `create(ServerBackupRequestSpecSchema)` to create a new message.
  */
 export const ServerBackupRequestSpecSchema: GenMessage<ServerBackupRequestSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_durability, 7);
+  messageDesc(file_batuta_durability, 8);
 
 /**
  * The backups of the server's own state and configuration.
@@ -516,7 +549,7 @@ export type ServerBackupStatusSpec = Message<"batuta.ServerBackupStatusSpec"> & 
  * Use `create(ServerBackupStatusSpecSchema)` to create a new message.
  */
 export const ServerBackupStatusSpecSchema: GenMessage<ServerBackupStatusSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_durability, 8);
+  messageDesc(file_batuta_durability, 9);
 
 /**
  * A piece of the content of a server backup. Only the first piece has a head.
@@ -542,7 +575,7 @@ export type ServerBackupPart = Message<"batuta.ServerBackupPart"> & {
  * Use `create(ServerBackupPartSchema)` to create a new message.
  */
 export const ServerBackupPartSchema: GenMessage<ServerBackupPart> = /*@__PURE__*/
-  messageDesc(file_batuta_durability, 9);
+  messageDesc(file_batuta_durability, 10);
 
 /**
  * A file of the server's host.
@@ -568,7 +601,7 @@ export type ServerBackupPart_File = Message<"batuta.ServerBackupPart.File"> & {
  * Use `create(ServerBackupPart_FileSchema)` to create a new message.
  */
 export const ServerBackupPart_FileSchema: GenMessage<ServerBackupPart_File> = /*@__PURE__*/
-  messageDesc(file_batuta_durability, 9, 0);
+  messageDesc(file_batuta_durability, 10, 0);
 
 /**
  * @generated from message batuta.ServerBackupPart.Head
@@ -618,5 +651,5 @@ export type ServerBackupPart_Head = Message<"batuta.ServerBackupPart.Head"> & {
  * Use `create(ServerBackupPart_HeadSchema)` to create a new message.
  */
 export const ServerBackupPart_HeadSchema: GenMessage<ServerBackupPart_Head> = /*@__PURE__*/
-  messageDesc(file_batuta_durability, 9, 1);
+  messageDesc(file_batuta_durability, 10, 1);
 

@@ -34,6 +34,7 @@ import { findSet } from "../../../resources/cluster/set_names.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
+  LABEL_INFRA_PROVIDER_ID,
   LABEL_MACHINE_REQUEST_SET,
   LABEL_MACHINE_SET,
   LABEL_WORKER_ROLE,
@@ -159,9 +160,13 @@ function chooseSet(
     return findSet(sets, spec.cluster, request.set).metadata.id;
   }
   const labels = peekResource(state, MachineStatus, id)?.metadata.labels ?? {};
-  const matchesClass = (set: Resource<typeof MachineSet>): boolean =>
-    peekResource(state, MachineClass, allocationOf(set)?.name ?? "")?.spec.matchLabels
-      .some((selector) => labelsMatch([parseSelector(selector)], labels)) ?? false;
+  const matchesClass = (set: Resource<typeof MachineSet>): boolean => {
+    const { autoProvision, matchLabels = [] } =
+      peekResource(state, MachineClass, allocationOf(set)?.name ?? "")?.spec ?? {};
+    return autoProvision === undefined
+      ? matchLabels.some((selector) => labelsMatch([parseSelector(selector)], labels))
+      : autoProvision.providerId === labels[LABEL_INFRA_PROVIDER_ID];
+  };
   const usual = `${spec.cluster}-${spec.isControlPlane ? "control-planes" : "workers"}`;
   const chosen = sets.find(({ metadata }) => metadata.id === labels[LABEL_MACHINE_REQUEST_SET]) ??
     sets.find(matchesClass) ?? sets.find(({ metadata }) => metadata.id === usual) ?? sets[0];
