@@ -128,7 +128,8 @@ function checkPredictable(task: RenderedTask, { subject, steps }: Plan, { memory
 /** Records that a dry run skipped a task with unknown effects. Probes and removals are ignored. */
 export function recordUnknownEffects(task: RenderedTask, { memory }: Run): void {
   if (
-    task.changedVerdict === Verdict.NEVER || task.module === "core.http.probe" ||
+    task.changedVerdict === Verdict.NEVER ||
+    ["core.http.probe", "core.file.read"].includes(task.module) ||
     task.params?.read_only === true ||
     task.module.endsWith(".absent")
   ) return;
@@ -178,6 +179,7 @@ async function executeTask(
   }
   if (host.isDryRun && plan.steps.length > 0) host.memory.changingTask = task.name || task.module;
   const hasActed = plan.steps.length > 0 && !host.isDryRun;
+  if (hasActed || plan.steps.length === 0) await plan.verify?.();
   const left = hasActed && plan.subject !== undefined ? (await makePlan(host)).steps : [];
   if (left.length > 0) {
     throw failure(

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { strictEqual } from "node:assert/strict";
+import { match, strictEqual } from "node:assert/strict";
 import { converge, expect, refuse, type Target, task } from "../../soulstack/soul/testing.ts";
 import type { Cases } from "./container.ts";
 
@@ -97,6 +97,31 @@ export const SERVICE_CASES: Cases = {
     await refuse(host, task("service.running", { name }), /not_reached/, "changed");
     await converge(host, unitFile("Type=exec\nExecStart=/nowhere"));
     await refuse(host, task("service.running", { name }), /program_failed/, "changed");
+  },
+
+  async "core.service fails for a crash loop, and accepts the repaired service"(host) {
+    const [running, restarted] = [
+      task("service.running", { name }),
+      task("service.restarted", { name }),
+    ];
+    const script = (text: string) =>
+      unitFile(`ExecStart=/bin/sh -c '${text}'\nRestart=always\nStartLimitInterval=0`);
+    await host.sh("systemctl start systemd-journald");
+    await converge(host, script("echo no database; sleep 1; exit 1"));
+    const [restart, check] = await expect(host, "changed failed", [restarted, running]);
+    match(String(restart?.warnings), /does not stay up/);
+    match(String(check?.error?.message), /automatic restarts: \d+[^]*^no database$/m);
+    await expect(host, "failed", [task("service.restarted", { name, min_uptime: "5s" })]);
+    const repair = await expect(host, "changed changed ok", [
+      script("sleep 1000"),
+      restarted,
+      running,
+    ]);
+    const job = await expect(host, "changed changed", [
+      unitFile("Type=oneshot\nExecStart=/bin/true"),
+      restarted,
+    ]);
+    strictEqual([...repair, ...job].flatMap(({ warnings }) => warnings).join(), "");
   },
 
   async "core.service drives System V init scripts"(host) {

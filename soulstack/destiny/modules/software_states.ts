@@ -7,8 +7,8 @@
  * @module
  */
 
-import { FILE_NAME, matching, PATH, pathMatching, WORD } from "./forms.ts";
-import { type ModuleState, optional, preset, required } from "./module_state.ts";
+import { FILE_NAME, matching, parseDurationMs, PATH, pathMatching, WORD } from "./forms.ts";
+import { type Form, type ModuleState, optional, preset, required } from "./module_state.ts";
 
 // apt interprets a trailing "-" as "remove this package".
 const NAME = String.raw`\w[\w.+:-]*(?<!-)`;
@@ -36,6 +36,10 @@ const RELOADED_UNIT = {
     "When to run `systemctl daemon-reload`. A reload does not count as a change.",
     { enum: ["auto", "always", "never"] },
   ),
+};
+const UPTIME: Form = {
+  wanted: 'a duration, such as "30s"',
+  fits: (text) => parseDurationMs(text) !== undefined,
 };
 const REPOSITORY = {
   name: required("string", "Base name of the repository's file and key file.", { form: FILE_NAME }),
@@ -167,9 +171,14 @@ export const SOFTWARE_STATES = {
     result: ["backend", "path"],
   },
   "core.service.running": {
-    description: "A service runs.",
+    description: "A service runs. With systemd, a service in a crash loop fails the task.",
     params: {
       ...RELOADED_UNIT,
+      min_uptime: optional(
+        "string",
+        "With systemd, wait until the service has run for this long. By default `3s`, or `15s` after a crash; `0s` turns the check off.",
+        { form: UPTIME },
+      ),
       enabled: optional("boolean", "Start at boot; untouched by default."),
     },
     result: ["name", "active", "enabled"],
@@ -181,7 +190,14 @@ export const SOFTWARE_STATES = {
   },
   "core.service.restarted": {
     description: "Restarts a service. Always changed: use it with `onchanges`.",
-    params: RELOADED_UNIT,
+    params: {
+      ...RELOADED_UNIT,
+      min_uptime: optional(
+        "string",
+        "With systemd, fail unless the service then runs for this long. By default, a crash within `3s` is a warning; `0s` turns the check off.",
+        { form: UPTIME },
+      ),
+    },
     result: ["name"],
   },
   "core.service.reloaded": {

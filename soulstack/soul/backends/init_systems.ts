@@ -9,6 +9,8 @@
 import { failure } from "../host/failure.ts";
 import { type Host, runChecked, runUnchecked } from "../host/host.ts";
 import { findProgram } from "../host/programs.ts";
+import { processOf, showUnit } from "./systemd_process.ts";
+import type { UnitProcess } from "./unit_stability.ts";
 
 export interface Unit {
   /** `changing` means starting, stopping or crashed. */
@@ -20,6 +22,8 @@ export interface Unit {
   readonly boot: "enabled" | "disabled" | "partial" | "fixed" | "masked";
   /** The path of the unit file or init script. */
   readonly path: string;
+  /** Only systemd reports it. */
+  readonly process?: UnitProcess;
 }
 
 export type Verb =
@@ -72,15 +76,7 @@ function systemd(host: Host): InitSystem {
   };
   return {
     async find(name, reload) {
-      const shown = await runChecked(host, [
-        ...systemctl,
-        "show",
-        "-p",
-        "Id,ActiveState,LoadState,NeedDaemonReload,FragmentPath",
-        "--",
-        name,
-      ]);
-      const field = (key: string) => new RegExp(`^${key}=(.*)`, "m").exec(shown)?.[1] ?? "";
+      const field = await showUnit(host, name);
       const isUnknown = field("LoadState") === "not-found";
       const isStale = field("NeedDaemonReload") === "yes" || isUnknown && Deno.uid() === 0;
       if (!host.isDryRun && (reload === "always" || reload === "auto" && isStale)) {
@@ -95,6 +91,7 @@ function systemd(host: Host): InitSystem {
         activity,
         boot: boot === "indirect" ? await readIndirectBoot(field("Id")) : BOOTS[boot] ?? "disabled",
         path: field("FragmentPath"),
+        process: processOf(field),
       };
     },
     commands: (verb, name) =>

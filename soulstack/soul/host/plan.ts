@@ -33,6 +33,8 @@ export interface Plan {
   /** Empty if the host is already in the desired state. */
   readonly steps: readonly Step[];
   readonly result: JsonObject;
+  /** Fails if the state does not last. Runs after the steps, and in a dry run if there are none. */
+  readonly verify?: () => Promise<void>;
   /** Fields of the result that are known only after the steps. */
   readonly resultAfter?: () => JsonObject | Promise<JsonObject>;
   /**

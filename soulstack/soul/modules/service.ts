@@ -11,10 +11,12 @@ import { getInitSystem, type Unit, type Verb } from "../backends/init_systems.ts
 import { failure, missing, unpredictable } from "../host/failure.ts";
 import { type Host, runChecked } from "../host/host.ts";
 import type { Module, Plan, Step } from "../host/plan.ts";
+import { checkUptime } from "./service_uptime.ts";
 
 interface DesiredUnit {
   readonly name: string;
   readonly daemon_reload?: string;
+  readonly min_uptime?: string | undefined;
   readonly run?: "start" | "stop" | "restart" | "reload";
   readonly enabled?: boolean | undefined;
   readonly masked?: boolean;
@@ -100,10 +102,21 @@ async function planUnit(
     },
     foresee: () => host.memory.subjects.add(`service "${name}"`),
   }));
+  const { run, min_uptime: minUptime } = desired;
+  const isWatched = unit.process !== undefined && (run === "start" || run === "restart");
+  const verify = () =>
+    checkUptime(host, {
+      name,
+      minUptime,
+      // Released scripts may restart a service that only a later task makes work.
+      isRequired: run === "start" || minUptime !== undefined,
+      known: steps.length === 0 ? unit.process : undefined,
+    });
   // A restart or reload has no `subject`, because it is not a state that planning again could verify.
   return {
     steps,
     result: { name, ...resultOf(unit) },
+    ...isWatched && { verify },
     ...desired.run !== "restart" && desired.run !== "reload" && { subject: `service "${name}"` },
   };
 }
