@@ -7,6 +7,7 @@
  * @module
  */
 
+import { readLaterAssignments } from "../backends/sysctl_files.ts";
 import { failure, missing, unpredictable } from "../host/failure.ts";
 import { directorySteps, fileSteps } from "../host/file_steps.ts";
 import { describeExit, type Host, runUnchecked } from "../host/host.ts";
@@ -74,9 +75,25 @@ async function runningSteps(
   }];
 }
 
+function warnOfOverrides(
+  host: Host,
+  path: string,
+  settings: Readonly<Record<string, string>>,
+): void {
+  const findLater = readLaterAssignments(path);
+  for (const [name, value] of Object.entries(settings)) {
+    const later = findLater(name);
+    if (later === undefined || plain(later.value) === plain(value)) continue;
+    host.warnings.add(
+      `"${later.file}" sets ${name} to "${later.value}", which replaces "${value}" at the next boot or reload: remove that line`,
+    );
+  }
+}
+
 export const sysctlModule: Module<"sysctl"> = {
   async "core.sysctl.present"({ name, value, filename }, host) {
     const path = pathOf(filename ?? name.replace(/[./]/g, "-"));
+    warnOfOverrides(host, path, { [name]: value });
     const isAbout = (text: string) => text.split("=")[0]?.trim().replace(/^-/, "") === name;
     const content = editLines(host.files.read(path), (lines) => {
       const same = lines.find(({ text }) =>
@@ -96,6 +113,7 @@ export const sysctlModule: Module<"sysctl"> = {
 
   async "core.sysctl.applied"({ settings, filename, reload, ignore_failures }, host) {
     const path = pathOf(filename);
+    warnOfOverrides(host, path, settings);
     const sorted = Object.entries(settings).sort(([a], [b]) => a < b ? -1 : 1);
     const steps: Step[] = [];
     for (const [name, value] of reload === "never" ? [] : sorted) {
