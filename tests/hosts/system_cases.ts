@@ -8,6 +8,7 @@
  */
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import type { JsonObject } from "@bufbuild/protobuf";
 import { createAuthority, issue } from "../../lib/rpc/stream/testing_certificates.ts";
 import { converge, expect, refuse, task } from "../../soulstack/soul/testing.ts";
 import type { Cases } from "./container.ts";
@@ -18,6 +19,13 @@ tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
 tls.load_cert_chain("pem")
 server.socket = tls.wrap_socket(server.socket, server_side=True)
 server.serve_forever()`;
+
+/** Prints the addresses whose packets reach port 22. Nothing listens there, so they get a refusal. */
+const PORT_PROBE = `import socket
+for n in range(2, 6):
+  try: socket.create_connection(("192.0.2.1", 22), 1, (f"192.0.2.{n}", 0))
+  except ConnectionRefusedError: print(n)
+  except TimeoutError: pass`;
 
 export const SYSTEM_CASES: Cases = {
   async "facts name the system and the address of the default route"(host) {
@@ -145,6 +153,14 @@ export const SYSTEM_CASES: Cases = {
       task("sysctl.applied", { ...all, ignore_failures: true, reload: "always" }),
     );
     strictEqual(await host.sh(`sysctl -n ${name}`), "16");
+    await host.sh(`echo ${name}=32 >>/etc/sysctl.conf`);
+    const [overridden] = await expect(host, "ok", [
+      task("sysctl.applied", { ...all, ignore_failures: true }),
+    ]);
+    match(
+      String(overridden?.warnings),
+      /"\/etc\/sysctl.conf" sets net.ipv4.ip_default_ttl to "32"/,
+    );
   },
 
   async "core.firewall manages ufw rules without enabling ufw"(host) {
@@ -165,6 +181,29 @@ export const SYSTEM_CASES: Cases = {
     );
   },
 
+  async "core.firewall turns ufw on, and an address that is allowed later gets through"(host) {
+    await host.sh(`ip netns add client; ip link add eth0 type veth peer eth0 netns client
+      ip addr add 192.0.2.1/24 dev eth0; ip link set eth0 up; ip -n client link set eth0 up
+      for n in 2 3 4 5; do ip -n client addr add 192.0.2.$n/24 dev eth0; done`);
+    const admitted = () =>
+      host.sh(`nsenter --net=/run/netns/client python3 -c '${PORT_PROBE}' | xargs`);
+    const rule = (more: JsonObject) =>
+      converge(host, task("firewall.present", { port: 22, ...more }));
+    await refuse(host, task("firewall.enabled"), /lockout: No rule allows the SSH port 22/);
+    await rule({});
+    await converge(host, task("firewall.enabled"));
+    await rule({ source: "192.0.2.2" });
+    await rule({ action: "deny" });
+    await host.sh("ufw allow from 192.0.2.4 to any port 22 proto tcp comment late");
+    strictEqual(await admitted(), "2");
+    await rule({ source: "192.0.2.3" });
+    await rule({ source: "192.0.2.4" });
+    strictEqual(await admitted(), "2 3 4");
+    await rule({ interface: "eth0" });
+    await rule({ source: "192.0.2.3", action: "deny" });
+    strictEqual(await admitted(), "2 4 5");
+  },
+
   async "core.firewall manages firewalld rules"(host) {
     await host.sh("rm /usr/sbin/ufw");
     const ban = { port: 53, proto: "udp", action: "deny", source: "10.0.0.1", zone: "dmz" };
@@ -174,6 +213,10 @@ export const SYSTEM_CASES: Cases = {
       await host.sh("cat /etc/firewalld/zones/dmz.xml"),
       /port="8080".*address="10.0.0.1".*<drop/s,
     );
+    const range = { port: 90, last_port: 99 };
+    await converge(host, task("firewall.present", { ...range, source: "10.0.0.1" }));
+    const denial = await converge(host, task("firewall.present", { ...range, action: "deny" }));
+    match(String(denial.warnings), /90-99\/tcp also blocks the sources/);
     await converge(host, task("firewall.absent", ban));
   },
 

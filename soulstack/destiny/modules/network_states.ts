@@ -48,6 +48,10 @@ const CHECKOUT = {
 const OCTET = "(?:25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)";
 const RULE = {
   port: required("integer", "Port of this host.", { min: 1, max: 65_535 }),
+  last_port: optional("integer", "The end of a range that begins at `port`.", {
+    min: 1,
+    max: 65_535,
+  }),
   proto: preset("string", "tcp", "Protocol.", { enum: ["tcp", "udp"] }),
   action: preset("string", "allow", "What happens to a packet.", { enum: ["allow", "deny"] }),
   source: optional("string", "IPv4 address or network; any by default.", {
@@ -56,6 +60,13 @@ const RULE = {
       'an IPv4 address or network, such as "10.0.0.0/8"',
     ),
   }),
+  interface: optional(
+    "string",
+    "Incoming interface, which need not exist yet; refused with firewalld.",
+    {
+      form: matching(/^\w[\w.-]{0,14}$/, "the name of a network interface"),
+    },
+  ),
   zone: optional("string", "Zone of firewalld; refused with ufw.", { form: FILE_NAME }),
 };
 const RULE_RESULT = ["backend", "port", "proto", "action"] as const;
@@ -116,5 +127,17 @@ export const NETWORK_STATES = {
     description: "Removes a firewall rule.",
     params: RULE,
     result: RULE_RESULT,
+  },
+  "core.firewall.enabled": {
+    description:
+      "Turns ufw on, which by default denies incoming connections. Fails unless a rule allows SSH.",
+    params: {
+      ssh_ports: optional(
+        "integers",
+        "A rule must allow one of these TCP ports; by default those of sshd, or 22. `[]` turns the check off.",
+        { min: 1, max: 65_535 },
+      ),
+    },
+    result: ["backend"],
   },
 } as const satisfies Record<string, ModuleState>;

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Implements `core.firewall`, which adds and removes single ufw or firewalld rules. It never
- * enables a disabled firewall, because that could lock the operator out.
+ * Implements `core.firewall`, which adds and removes single ufw or firewalld rules. A rule never
+ * turns the firewall on, because that could lock the operator out.
  *
  * @module
  */
 
+import { isUfwEnabled, ufwEnableSteps, ufwRuleSteps } from "../backends/ufw.ts";
+import { networkOf } from "../backends/ufw_rules.ts";
 import { failure, missing } from "../host/failure.ts";
 import { describeExit, type Host, runChecked, runUnchecked } from "../host/host.ts";
 import { type Module, type Params, type Plan, programStep, type Step } from "../host/plan.ts";
@@ -16,50 +18,55 @@ type Rule = Params<"core.firewall.present">;
 
 const IS_OFF = "The firewall is off: its rules are stored and have no effect";
 
-/** Normalizes a network like ufw: clears the host bits, and omits `/32` from a single address. */
-function networkOf(source: string): string {
-  const [address = "", length = "32"] = source.split("/");
-  const octets = address.split(".").map((octet, index) =>
-    Number(octet) & 0xff00 >> Math.max(0, Math.min(8, Number(length) - 8 * index))
-  );
-  return length === "32" ? address : `${octets.join(".")}/${length}`;
+function portsOf({ port, last_port }: Rule): string {
+  return last_port === undefined ? String(port) : `${port}-${last_port}`;
 }
 
-function summaryOf({ action, port, proto, source }: Rule, isWanted: boolean): string {
-  return `${isWanted ? "add" : "remove"} the rule: ${action} ${port}/${proto} from ${
-    source ?? "anywhere"
-  }`;
+function describePackets(rule: Rule): string {
+  const device = rule.interface === undefined ? "" : ` on ${rule.interface}`;
+  return `${portsOf(rule)}/${rule.proto} from ${rule.source ?? "anywhere"}${device}`;
 }
 
-async function ufwSteps(rule: Rule, isWanted: boolean, host: Host): Promise<Step[]> {
-  const { action, port, proto, source, zone } = rule;
+function titleOf(rule: Rule): string {
+  return `${rule.action} ${describePackets(rule)}`;
+}
+
+function ufwSteps(rule: Rule, isWanted: boolean, host: Host): Promise<Step[]> {
+  const { zone } = rule;
   if (zone !== undefined) {
     throw failure(
       "invalid_params",
       `Parameter "zone" is for firewalld, and this host has ufw: got "${zone}"`,
     );
   }
-  const short = `${action} ${port}/${proto}`;
-  const text = source === undefined
-    ? short
-    : `${action} from ${source} to any port ${port} proto ${proto}`;
-  // `status` lists nothing while the firewall is off.
-  const added = (await runChecked(host, ["ufw", "show", "added"])).split("\n").map((line) =>
-    line.replace(/ comment .*/, "")
+  if (!isUfwEnabled(host)) host.warnings.add(IS_OFF);
+  return ufwRuleSteps(host, rule, { isWanted, title: titleOf(rule) });
+}
+
+/** firewalld applies all denials first, so a denied port has no exceptions. */
+async function warnOfDeniedPort(host: Host, rule: Rule, program: readonly string[]): Promise<void> {
+  const isException = rule.action === "allow" && rule.source !== undefined;
+  const isDenial = rule.action === "deny" && rule.source === undefined;
+  if (!isException && !isDenial) return;
+  const zone = rule.zone ? [`--zone=${rule.zone}`] : [];
+  const rules = await runChecked(host, [...program, ...zone, "--list-rich-rules"]);
+  const port = `port port="${portsOf(rule)}" protocol="${rule.proto}"`;
+  if (!rules.includes(isDenial ? `${port} accept` : `rule ${port} drop`)) return;
+  host.warnings.add(
+    `With firewalld, the denial of ${
+      portsOf(rule)
+    }/${rule.proto} also blocks the sources that other rules allow: remove the denial`,
   );
-  if (!/^ENABLED=["']?yes/mi.test(new TextDecoder().decode(host.files.read("/etc/ufw/ufw.conf")))) {
-    host.warnings.add(IS_OFF);
-  }
-  if (added.includes(`ufw ${source === "0.0.0.0/0" ? short : text}`) === isWanted) return [];
-  // The first matching rule wins, so a deny rule for one source must precede a general allow rule.
-  const isBan = action === "deny" && source !== undefined &&
-    !added.includes(`ufw ${text.replace("deny", "allow")}`);
-  const verb = !isWanted ? ["delete"] : isBan ? ["prepend"] : [];
-  return [programStep(host, summaryOf(rule, isWanted), ["ufw", ...verb, ...text.split(" ")])];
 }
 
 async function firewalldSteps(rule: Rule, isWanted: boolean, host: Host): Promise<Step[]> {
-  const { action, port, proto, source, zone } = rule;
+  const [{ action, proto, source, zone }, port] = [rule, portsOf(rule)];
+  if (rule.interface !== undefined) {
+    throw failure(
+      "invalid_params",
+      `Parameter "interface" is for ufw, and this host has firewalld: name the zone of "${rule.interface}"`,
+    );
+  }
   const from = source === undefined ? "" : ` family="ipv4" source address="${source}"`;
   const what = action === "allow" && source === undefined
     ? `port=${port}/${proto}`
@@ -72,6 +79,7 @@ async function firewalldSteps(rule: Rule, isWanted: boolean, host: Host): Promis
   const sets = isOn
     ? { running: ["firewall-cmd"], stored: ["firewall-cmd", "--permanent"] }
     : { stored: ["firewall-offline-cmd"] };
+  if (isWanted) await warnOfDeniedPort(host, rule, sets.stored);
   const steps: Step[] = [];
   for (const [set, program] of Object.entries(sets)) {
     const command = (
@@ -85,7 +93,7 @@ async function firewalldSteps(rule: Rule, isWanted: boolean, host: Host): Promis
     steps.push(
       programStep(
         host,
-        `${summaryOf(rule, isWanted)} (${set})`,
+        `${isWanted ? "add" : "remove"} the rule: ${titleOf(rule)} (${set})`,
         command(isWanted ? "add" : "remove"),
       ),
     );
@@ -93,15 +101,28 @@ async function firewalldSteps(rule: Rule, isWanted: boolean, host: Host): Promis
   return steps;
 }
 
+function getBackend(): "ufw" | "firewalld" {
+  if (findProgram("ufw")) return "ufw";
+  if (findProgram("firewall-cmd")) return "firewalld";
+  throw missing("no_backend", "Cannot find a firewall: install ufw or firewalld first");
+}
+
 async function planRule(given: Rule, isWanted: boolean, host: Host): Promise<Plan> {
-  const rule = { ...given, source: given.source && networkOf(given.source) };
-  const { port, proto, action, source = "anywhere" } = rule;
-  const backend = findProgram("ufw") ? "ufw" : findProgram("firewall-cmd") && "firewalld";
-  if (!backend) {
-    throw missing("no_backend", "Cannot find a firewall: install ufw or firewalld first");
+  const { port, last_port = port, proto, action, source } = given;
+  if (last_port < port) {
+    throw failure(
+      "invalid_params",
+      `Parameter "last_port" must be at least ${port}: got ${last_port}`,
+    );
   }
+  const rule = {
+    ...given,
+    source: source && networkOf(source),
+    last_port: last_port > port ? last_port : undefined,
+  };
+  const backend = getBackend();
   return {
-    subject: `rule for ${port}/${proto} from ${source}`,
+    subject: `rule for ${describePackets(rule)}`,
     steps: await (backend === "ufw" ? ufwSteps : firewalldSteps)(rule, isWanted, host),
     result: { backend, port, proto, action },
   };
@@ -110,4 +131,15 @@ async function planRule(given: Rule, isWanted: boolean, host: Host): Promise<Pla
 export const firewallModule: Module<"firewall"> = {
   "core.firewall.present": (rule, host) => planRule(rule, true, host),
   "core.firewall.absent": (rule, host) => planRule(rule, false, host),
+  async "core.firewall.enabled"({ ssh_ports }, host) {
+    const backend = getBackend();
+    if (backend !== "ufw") {
+      throw failure("no_backend", "This host has firewalld: turn it on with core.service.running");
+    }
+    return {
+      subject: "firewall",
+      steps: await ufwEnableSteps(host, ssh_ports),
+      result: { backend },
+    };
+  },
 };
