@@ -47,6 +47,21 @@ Deno.test("core.vault tasks read the file of secrets, and generate nothing", asy
   strictEqual(await folder.sh("cat out; ! grep -r marked state"), "marked-4711");
 });
 
+Deno.test("core.file.read brings a file to another host, and masks its content", async () => {
+  using folder = openFolder();
+  writeFiles(folder.at("."), { key: "marked-4711\n" });
+  writeFiles(
+    folder.at("app"),
+    scenario([
+      `{on: [web], module: core.file.read, register: key, params: {path: "${folder.at("key")}"}}`,
+      "{on: [web], module: core.debug.print, params: {read: '${ register.key }'}}",
+      write(folder.at("out"), "${ register.key.content }", "on: [web], delegate_to: a"),
+    ]),
+  );
+  doesNotMatch(await apply(folder, 0, "app go"), /marked|bWFya2Vk/);
+  await folder.sh("cmp key out");
+});
+
 Deno.test("a host that is left out keeps its facts and its journal entries", async () => {
   using folder = openFolder();
   const restart = `{cmd: 'test ! -e busy && touch restarted', cwd: "${folder.at(".")}"}`;

@@ -116,6 +116,12 @@ export const FILE_STATES = {
     },
     result: ["path", "target"],
   },
+  "core.file.read": {
+    description:
+      "Reads a file of up to 1 MiB for later tasks or the state, also in a dry run. `content` is null unless the file is UTF-8 text.",
+    params: { path, secret: preset("boolean", true, "Mask the content in the output of the run.") },
+    result: ["path", "content", "content_base64"],
+  },
   "core.file.absent": {
     description: "No file or symbolic link at this path.",
     params: { path },

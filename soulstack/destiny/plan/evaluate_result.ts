@@ -137,6 +137,9 @@ function resultOf(event: TaskEvent, { action, task, place, scope }: SentTask): R
     );
   }
   if (action.module === "core.vault.kv-read") scope.secrets.hide(fields["data"] ?? null);
+  if (action.module === "core.file.read" && task.params?.secret !== false) {
+    scope.secrets.hide([fields["content"] ?? "", fields["content_base64"] ?? ""]);
+  }
   const { code = "cancelled", message = "The task was cancelled" } = event.error ?? {};
   return {
     status,

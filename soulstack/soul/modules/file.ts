@@ -2,8 +2,10 @@
 
 /** Implements `core.file`, which manages whole files and symbolic links. @module */
 
+import { Buffer, isUtf8 } from "node:buffer";
 import { dirname, resolve } from "node:path";
 import { type FileStream, parseStream } from "../../destiny/modules/file_streams.ts";
+import { bytesOf, sizeOf } from "../host/disk.ts";
 import { failure } from "../host/failure.ts";
 import {
   digestOf,
@@ -17,6 +19,8 @@ import {
   resolveAttributes,
 } from "../host/file_steps.ts";
 import type { Module, Params } from "../host/plan.ts";
+
+const MAX_READ_MIB = 1;
 
 function givenContent(
   { content, content_base64, stream }: Params<"core.file.present">,
@@ -58,6 +62,21 @@ export const fileModule: Module<"file"> = {
     }
     const wanted = await resolveAttributes(host, { owner, group, mode: undefined });
     return { steps: linkSteps(host, path, target, wanted), result: { path, target } };
+  },
+
+  "core.file.read"({ path }, host) {
+    const { content } = host.files.get(path, "file");
+    if (sizeOf(content) > MAX_READ_MIB << 20) {
+      throw failure(
+        "too_large",
+        `Cannot read "${path}": it has ${
+          sizeOf(content)
+        } bytes, and the limit is ${MAX_READ_MIB} MiB`,
+      );
+    }
+    const bytes = Buffer.from(bytesOf(content));
+    const text = isUtf8(bytes) && !bytes.includes(0) ? bytes.toString() : null;
+    return { steps: [], result: { path, content: text, content_base64: bytes.toBase64() } };
   },
 
   "core.file.absent": ({ path }, host) => ({

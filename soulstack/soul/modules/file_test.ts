@@ -234,3 +234,16 @@ Deno.test("a diff shows no secret that is already in a file", async () => {
   const plain = "PasswordAuthentication yes\nproxy_pass http://app;\n";
   doesNotMatch(await diffOf("file.absent", {}, plain), /REDACTED/);
 });
+
+Deno.test("core.file.read returns text and bytes, up to its limit", async () => {
+  using host = openFolder();
+  await host.sh(String.raw`printf 'ä\r\n' >text; printf '\377' >binary; truncate -s 1048577 large`);
+  const read = (name: string) => task("file.read", { path: host.at(name) });
+  const events = await expect(host, "ok ok", [read("text"), read("binary")], true);
+  deepStrictEqual(
+    events.map(({ registerData }) => [registerData?.content, registerData?.content_base64]),
+    [["ä\r\n", "w6QNCg=="], [null, "/w=="]],
+  );
+  await refuse(host, read("large"), /limit is 1 MiB/);
+  await refuse(host, read("none"), /file_missing/);
+});
