@@ -8,7 +8,7 @@ import { sh } from "../../lib/base/shell.ts";
 import { HOST } from "../platform.ts";
 import { usageError } from "../usage.ts";
 import { askOnTerminal, isOnTerminal } from "./ask.ts";
-import { PORTS } from "./config_text.ts";
+import { PORTS, PROXY_PORTS } from "./config_text.ts";
 import { findKeyToKeep, requireNewServer, writeServerFiles } from "./files.ts";
 import { rememberServer } from "./known_servers.ts";
 import { type Layout, layoutOf } from "./layout.ts";
@@ -42,6 +42,14 @@ export function initCommand(): CommandUnknownOpts {
     .option("--no-acme", "use the server's built-in CA (the default)")
     .option("--acme-email <address>", "contact address of the ACME account; implies --acme")
     .option("--acme-directory <url>", "use this ACME CA instead of Let's Encrypt; implies --acme")
+    .option(
+      "--reverse-proxy",
+      `serve users through a proxy on this host, which terminates TLS on ports ${PROXY_PORTS.api} and ${PROXY_PORTS.kubernetes}`,
+    )
+    .option(
+      "--recovery-key <public-key>",
+      "encrypt backups for this age key, instead of creating a recovery key on this host",
+    )
     .option("--force", "replace an existing configuration; keys are never replaced")
     .option("-y, --yes", "accept the defaults instead of asking")
     .action((options) => init(options));
@@ -78,12 +86,19 @@ function remember({ config }: Layout): void {
 }
 
 function describeNextSteps(
-  { distribution, factory, acme }: Settings,
+  { distribution, factory, acme, reverseProxy }: Settings,
   layout: Layout,
   key: string | undefined,
 ): string[] {
   const port = (number: number, protocol: string, clients: string): string =>
     `  ${`${number}/${protocol}`.padEnd(10)} ${clients}`;
+  const forUsers = reverseProxy ? PROXY_PORTS : PORTS;
+  const forwarding = [
+    "Configure the reverse proxy to block /metrics, and to forward:",
+    port(PROXY_PORTS.api, "TCP", `to 127.0.0.1:${PROXY_PORTS.upstream}, as HTTP/2 without TLS`),
+    port(PROXY_PORTS.kubernetes, "TCP", `to 127.0.0.1:${PORTS.kubernetes}, as HTTP/1.1 with TLS`),
+    "",
+  ];
   return [
     `Machines run ${DISTRIBUTIONS[distribution].name}, with images from ${factory}.`,
     "That factory learns the join token of each image.",
@@ -98,9 +113,10 @@ function describeNextSteps(
     `The server backs up itself and the etcd of each cluster to ${layout.backups}.`,
     'That folder is lost with this host: choose S3 with "batuta ctl backup bucket" after you log in.',
     "",
+    ...reverseProxy ? forwarding : [],
     "Open these ports:",
-    port(PORTS.api, "TCP", "users: API and web interface"),
-    port(PORTS.kubernetes, "TCP", "users: kubectl"),
+    port(forUsers.api, "TCP", "users: API and web interface"),
+    port(forUsers.kubernetes, "TCP", "users: kubectl"),
     port(PORTS.join, "TCP", `machines: join requests, ${acme ? "with" : "without"} TLS`),
     port(PORTS.wireguard, "UDP", "machines: WireGuard"),
     ...acme ? [port(PORTS.acme, "TCP", "the ACME CA: validation of the DNS name")] : [],

@@ -14,9 +14,16 @@ import type { Settings } from "./settings.ts";
 /** The ports of a new server. */
 export const PORTS = { api: 8443, kubernetes: 8095, join: 8090, wireguard: 50180, acme: 80 };
 
+/** The ports of a reverse proxy, and the local port to which it forwards the API. */
+export const PROXY_PORTS = { api: 443, kubernetes: 6443, upstream: 8080 };
+
 /** A YAML scalar, quoted only if necessary. */
 function scalar(text: string): string {
   return /^(?:\/|[a-z][\w.-]*[:@])[\w./:@-]*\w$/.test(text) ? text : JSON.stringify(text);
+}
+
+function urlText({ domain }: Settings, port: number): string {
+  return scalar(`https://${formatHostPort({ host: domain, port })}`.replace(/:443$/, ""));
 }
 
 function acmeText({ acme }: Settings): string {
@@ -33,6 +40,32 @@ function acmeText({ acme }: Settings): string {
     ...acme.email === "" ? [] : [`  email: ${scalar(acme.email)}`],
     ...acme.directory === undefined ? [] : [`  directoryUrl: ${scalar(acme.directory)}`],
   ].join("\n");
+}
+
+function directApiText(settings: Settings, bindAddress: string): string {
+  return `# Users and programs connect here, with TLS and an account. kubectl uses port ${PORTS.kubernetes}.
+api:
+  bindAddress: ${bindAddress}
+  advertisedUrl: ${urlText(settings, PORTS.api)}
+auth:
+  enabled: true
+
+${acmeText(settings)}`;
+}
+
+function proxiedApiText(settings: Settings): string {
+  return `# A reverse proxy on this host terminates TLS for users. It must block /metrics.
+api:
+  bindAddress: 127.0.0.1:${PROXY_PORTS.upstream}
+  advertisedUrl: ${urlText(settings, PROXY_PORTS.api)}
+  tls:
+    enabled: false
+# The proxy forwards kubectl to https://127.0.0.1:${PORTS.kubernetes}.
+kubernetesProxy:
+  advertisedUrl: ${urlText(settings, PROXY_PORTS.kubernetes)}
+  externalTls: true
+auth:
+  enabled: true`;
 }
 
 function imagesText({ distribution, factory }: Settings): string {
@@ -97,14 +130,7 @@ siderolink:
 wireguard:
   advertisedEndpoint: ${scalar(at(PORTS.wireguard))}
 
-# Users and programs connect here, with TLS and an account. kubectl uses port ${PORTS.kubernetes}.
-api:
-  bindAddress: ${bind(PORTS.api)}
-  advertisedUrl: ${scalar(`https://${at(PORTS.api)}`)}
-auth:
-  enabled: true
-
-${acmeText(settings)}
+${settings.reverseProxy ? proxiedApiText(settings) : directApiText(settings, bind(PORTS.api))}
 
 state:
   kind: sqlite

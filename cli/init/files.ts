@@ -87,15 +87,32 @@ async function readStoredKeys(layout: Layout): Promise<string[]> {
   return await Promise.all([...new Set(identities)].map(identityToRecipient));
 }
 
+/** A mistyped key would otherwise fail only at the first backup. */
+async function requireValidKey(key: string): Promise<void> {
+  const { Encrypter } = await import("age-encryption");
+  try {
+    new Encrypter().addRecipient(key);
+  } catch {
+    throw new CodedError(
+      "invalidArgument",
+      `--recovery-key "${key}" is not a valid age key: copy it again`,
+    );
+  }
+}
+
 /**
  * The public recovery keys to configure, and the content of a new key file if one is needed. A
  * server backup has the secrets of all clusters, so a key of etcd backups gets no access to it.
  */
-async function chooseRecoveryKeys(layout: Layout, oldConfig: string) {
+async function chooseRecoveryKeys(layout: Layout, oldConfig: string, given: string | undefined) {
   // The private half of a configured key has usually been moved to another host.
   const { etcd, server } = recoveryKeysIn(oldConfig);
   const added = (await readStoredKeys(layout)).filter((key) => !etcd.includes(key));
   const keys = { etcd: [...etcd, ...added], server: [...server, ...added] };
+  if (given !== undefined) {
+    await requireValidKey(given);
+    for (const list of [keys.etcd, keys.server]) if (!list.includes(given)) list.push(given);
+  }
   if (keys.etcd.length > 0) return { keys, text: undefined };
   const { publicKey, text } = await createRecoveryKey();
   return { keys: { etcd: [publicKey], server: [publicKey] }, text };
@@ -130,7 +147,7 @@ function warnAboutJoinUrl(oldConfig: string, newConfig: string, layout: Layout):
 export async function writeServerFiles(settings: Settings, layout: Layout): Promise<string[]> {
   const { parseConfig } = await import("../../server/config/parse_config.ts");
   const oldConfig = readIfPresent(layout.config);
-  const recovery = await chooseRecoveryKeys(layout, oldConfig ?? "");
+  const recovery = await chooseRecoveryKeys(layout, oldConfig ?? "", settings.recoveryKey);
   const text = renderConfig(settings, layout, recovery.keys);
   parseConfig(text);
   Deno.mkdirSync(layout.directory, { recursive: true, mode: layout.isSystem ? 0o755 : 0o700 });
@@ -147,7 +164,9 @@ export async function writeServerFiles(settings: Settings, layout: Layout): Prom
     createFile(layout.stateKey, `${key}\n`, 0o600);
   }
   const lines = [`${hasKey ? "Kept" : "Created"} the state key ${layout.stateKey}`];
-  if (recovery.text === undefined) lines.push("Kept the recovery key");
+  if (settings.recoveryKey !== undefined) {
+    lines.push(`Added the recovery key ${settings.recoveryKey}`);
+  } else if (recovery.text === undefined) lines.push("Kept the recovery key");
   else {
     createFile(layout.recoveryKey, `${recovery.text}\n`, 0o600);
     lines.push(`Created the recovery key ${layout.recoveryKey}`);

@@ -9,7 +9,7 @@ import {
   strictEqual,
   throws,
 } from "node:assert/strict";
-import { identityToRecipient } from "age-encryption";
+import { generateIdentity, identityToRecipient } from "age-encryption";
 import { renderConfig } from "./config_text.ts";
 import { findKeyToKeep, requireNewServer, writeServerFiles } from "./files.ts";
 import { layoutOf } from "./layout.ts";
@@ -164,6 +164,38 @@ Deno.test("writeServerFiles() warns if a server with a state gets another join U
     Deno.writeTextFileSync(`${layout.data}/state.sqlite`, "");
     strictEqual(await warningOf({ distribution: "alt" }), undefined);
     match(await warningOf({ acme: true }) ?? "", /from grpc:\S+:8090 to https:\S+:8090/);
+  } finally {
+    await Deno.remove(layout.directory, { recursive: true });
+  }
+});
+
+Deno.test("--reverse-proxy keeps the API on loopback, with accounts", () => {
+  const { api, auth, kubernetesProxy, siderolink } = configOf({ reverseProxy: true });
+  deepStrictEqual(
+    [api.bindAddress.host, api.advertisedUrl, api.tls.enabled, auth.enabled],
+    ["127.0.0.1", `https://${DOMAIN}`, false, true],
+  );
+  deepStrictEqual([kubernetesProxy.advertisedUrl, kubernetesProxy.externalTls], [
+    `https://${DOMAIN}:6443`,
+    true,
+  ]);
+  strictEqual(siderolink.bindAddress.host, "0.0.0.0");
+  throws(() => configOf({ reverseProxy: true, acmeEmail: "a@b.example" }), /excludes the ACME/);
+});
+
+Deno.test("--recovery-key takes a valid public key, and creates no private one", async () => {
+  const layout = layoutOf(await Deno.makeTempDir());
+  const init = async (recoveryKey: string) =>
+    await writeServerFiles(chooseSettings({ domain: DOMAIN, recoveryKey }, undefined), layout);
+  try {
+    const identity = await generateIdentity();
+    const key = await identityToRecipient(identity);
+    await rejects(init(identity), /^(?!.*SECRET).*must be a public key/i);
+    await rejects(init(`age1${"q".repeat(58)}`), /not a valid age key/);
+    await init(` ${key}\r\n`);
+    const { etcdBackup, serverBackup } = parseConfig(Deno.readTextFileSync(layout.config));
+    deepStrictEqual([etcdBackup.recoveryKeys, serverBackup.recoveryKeys], [[key], [key]]);
+    throws(() => Deno.statSync(layout.recoveryKey), Deno.errors.NotFound);
   } finally {
     await Deno.remove(layout.directory, { recursive: true });
   }

@@ -14,6 +14,8 @@ export interface Flags {
   readonly acme?: boolean;
   readonly acmeEmail?: string;
   readonly acmeDirectory?: string;
+  readonly reverseProxy?: true;
+  readonly recoveryKey?: string;
 }
 
 /** The validated choices. */
@@ -24,6 +26,10 @@ export interface Settings {
   readonly factory: string;
   /** Absent if the built-in CA issues the certificate. */
   readonly acme: { readonly email: string; readonly directory: string | undefined } | undefined;
+  /** Set if a proxy on this host terminates TLS for users. */
+  readonly reverseProxy?: true;
+  /** The public half of a recovery key that was created elsewhere. */
+  readonly recoveryKey?: string;
 }
 
 /** Shows a question and returns the answer. */
@@ -53,6 +59,15 @@ function parseDistribution(text: string): DistributionId {
   const name = text.trim().toLowerCase() || "talos";
   if (name === "talos" || name === "alt") return name;
   throw invalid(`--distribution must be talos or alt: got ${JSON.stringify(text)}`);
+}
+
+function parseRecoveryKey(text: string): string {
+  const key = text.trim().toLowerCase();
+  if (/^age1[a-z0-9]{58,}$/.test(key)) return key;
+  // The value is not shown, because it may be the private key.
+  throw invalid(
+    '--recovery-key must be a public key, which begins with "age1": "batuta backup keygen" prints it in its first line',
+  );
 }
 
 function parseAgreement(text: string): boolean {
@@ -103,11 +118,25 @@ export function chooseSettings(flags: Flags, ask: Ask | undefined): Settings {
   );
   const factory = ownFactory ?? DISTRIBUTIONS[distribution].factory;
   const hasAcmeFlags = (flags.acmeEmail ?? flags.acmeDirectory) !== undefined;
+  const common = {
+    domain,
+    distribution,
+    factory,
+    ...flags.recoveryKey !== undefined && { recoveryKey: parseRecoveryKey(flags.recoveryKey) },
+  };
+  if (flags.reverseProxy) {
+    if (flags.acme ?? hasAcmeFlags) {
+      throw invalid(
+        "--reverse-proxy excludes the ACME options, because the proxy has the certificate",
+      );
+    }
+    return { ...common, acme: undefined, reverseProxy: true };
+  }
   const isPublicName = isIP(domain) === 0 && domain.includes(".");
   const usesAcme = flags.acme ??
     (hasAcmeFlags || isPublicName && choose(undefined, ACME_QUESTION, parseAgreement));
-  if (!usesAcme) return { domain, distribution, factory, acme: undefined };
+  if (!usesAcme) return { ...common, acme: undefined };
   const email = choose(flags.acmeEmail, "Email address for the CA (optional):", (text) => text);
   const acme = { email: email.trim(), directory: flags.acmeDirectory };
-  return { domain, distribution, factory, acme };
+  return { ...common, acme };
 }
