@@ -35,7 +35,8 @@ const EXAMPLES: readonly Example[] = [{
   use: ["ls /srv/hello/private | xargs", "password reloaded settings.conf"],
   drift: ["rm /srv/hello/public/index.html", /create .*index\.html/],
 }, {
-  name: "base-host",
+  name: "hardening",
+  tasks: tasksIn("hardening", "tasks/main.yml"),
   input: `ssh-keygen -q -t ed25519 -N '' -f /opt/key
     echo "admins: [{name: deploy, keys: ['$(cat /opt/key.pub)']}]"`,
   use: [

@@ -20,6 +20,7 @@ import { EXAMPLE_CASES } from "./example_cases.ts";
 import { PACKAGE_CASES } from "./package_cases.ts";
 import { PATCH_CASES } from "./patch_cases.ts";
 import { ROLLING_CASES } from "./rolling_cases.ts";
+import { SERVER_EXAMPLE_CASES } from "./server_example_cases.ts";
 import { SERVICE_CASES } from "./service_cases.ts";
 import { SSH_CASES } from "./ssh_cases.ts";
 import { SYSTEM_CASES } from "./system_cases.ts";
@@ -54,6 +55,7 @@ Deno.test("S40: modules on a Debian with systemd (needs root, namespaces and deb
       ...PACKAGE_CASES,
       ...USER_CASES,
       ...EXAMPLE_CASES,
+      ...SERVER_EXAMPLE_CASES,
       ...SSH_CASES,
       ...PATCH_CASES,
       ...ROLLING_CASES,

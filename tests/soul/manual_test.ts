@@ -49,9 +49,9 @@ Deno.test("the example service has no finding", () => {
 });
 
 Deno.test("the examples of real services have no finding", () => {
-  const folders = ["base-host", "nginx", "postgresql", "patch", "haproxy"].map((name) =>
-    join(ROOT, "docs/examples", name)
-  );
+  const folders = ["base-host", "nginx", "postgresql", "patch", "haproxy", "batuta-server"].map((
+    name,
+  ) => join(ROOT, "docs/examples", name));
   const { findings, services } = lint(readFolders(folders, []));
-  deepStrictEqual([findings, services.size], [[], 5]);
+  deepStrictEqual([findings, services.size], [[], 6]);
 });

@@ -7,3 +7,5 @@ state_schema:
   type: object
   properties:
     admins: { type: array, items: { type: string } }
+destiny:
+  - { name: hardening, ref: v1.0.0 }

@@ -1,0 +1,5 @@
+name: converge
+description: Applies a changed input or repairs drift; a drift check is its dry run
+extends: covenant
+tasks:
+  - include: setup.yml

@@ -1,0 +1,5 @@
+name: create
+create: true
+extends: covenant
+tasks:
+  - include: setup.yml
