@@ -133,7 +133,10 @@ export function placeRule(rule: UfwRule, stored: readonly StoredRule[]): Placeme
   }
   if (shadow === undefined) return { verb: [] };
   const ban = opposed.find(isBan);
-  return ban
-    ? { verb: [], shadow: ban }
-    : { verb: ["insert", String(shadow.number)], misplaced: twin };
+  const wouldPassBan = stored.filter((other) => other !== twin && other.number > shadow.number)
+    .filter(isBan).some((other) =>
+      covers(other, { ...rule, source: other.source }) && containsNetwork(rule.source, other.source)
+    );
+  if (ban || wouldPassBan) return { verb: [], shadow: ban ?? shadow };
+  return { verb: ["insert", String(shadow.number)], misplaced: twin };
 }

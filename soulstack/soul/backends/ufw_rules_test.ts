@@ -25,6 +25,7 @@ Deno.test("an allowed address goes before the denial of its port, but never befo
   deepStrictEqual(place("allow", HOST, tuple("deny"), tuple("allow", HOST)), ["insert 1", 2, 0]);
   deepStrictEqual(place("allow", HOST, tuple("allow", HOST), tuple("deny")), ["", 0, 0]);
   deepStrictEqual(place("allow", HOST, tuple("deny"), tuple("deny", "10.0.0.0/8")), ["", 0, 2]);
+  deepStrictEqual(place("allow", "10.0.0.0/8", tuple("deny"), tuple("deny", HOST)), ["", 0, 1]);
   const unrelated = [
     tuple("allow", ANYWHERE, "udp 137,138", "CIFS - in"),
     tuple("allow", ANYWHERE, "tcp 139,445", "CIFS - in"),
