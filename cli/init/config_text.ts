@@ -60,8 +60,9 @@ api:
   advertisedUrl: ${urlText(settings, PROXY_PORTS.api)}
   tls:
     enabled: false
-# The proxy forwards kubectl to https://127.0.0.1:${PORTS.kubernetes}.
+# The proxy forwards kubectl to this address, with TLS.
 kubernetesProxy:
+  bindAddress: 127.0.0.1:${PORTS.kubernetes}
   advertisedUrl: ${urlText(settings, PROXY_PORTS.kubernetes)}
   externalTls: true
 auth:
