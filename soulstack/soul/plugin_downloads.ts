@@ -17,6 +17,7 @@ export class PluginDownloads {
   readonly #ask: (request: Wanted) => void;
   #onChunk: ((chunk: PluginChunk) => void) | undefined;
   #repeatMs = REPEAT_MS;
+  readonly #closed = new AbortController();
 
   constructor(ask: (request: Wanted) => void) {
     this.#ask = ask;
@@ -26,10 +27,16 @@ export class PluginDownloads {
     this.#onChunk?.(chunk);
   }
 
+  /** Fails the current and all later downloads, because no part can arrive any more. */
+  close(): void {
+    this.#closed.abort(failure("transfer_failed", "The connection ended during a transfer"));
+  }
+
   async *read(plugin: Omit<Wanted, "offset">, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     this.#repeatMs = REPEAT_MS;
+    const stop = AbortSignal.any([signal, this.#closed.signal]);
     for (let offset = 0;;) {
-      const { data, isLast, error } = await this.#fetch({ ...plugin, offset }, signal);
+      const { data, isLast, error } = await this.#fetch({ ...plugin, offset }, stop);
       if (error && plugin.sha256.startsWith(FILE_DOWNLOAD)) {
         throw failure("transfer_failed", `Cannot receive the file: ${error}`);
       }
@@ -50,13 +57,14 @@ export class PluginDownloads {
       this.#repeatMs = Math.min(2 * this.#repeatMs, MAX_REPEAT_MS);
     };
     const timer = setInterval(() => this.#ask(wanted), this.#repeatMs);
-    signal.addEventListener("abort", reject);
+    const abort = () => reject(signal.reason);
+    signal.addEventListener("abort", abort);
     try {
       this.#ask(wanted);
       return await promise;
     } finally {
       clearInterval(timer);
-      signal.removeEventListener("abort", reject);
+      signal.removeEventListener("abort", abort);
     }
   }
 }

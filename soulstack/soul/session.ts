@@ -130,6 +130,7 @@ export async function runSession(
       ]);
     }
   } finally {
+    downloads.close();
     await queue;
   }
   return isSuccess && !signal.aborted;

@@ -2,6 +2,9 @@
 
 import { strictEqual } from "node:assert/strict";
 import { createHash } from "node:crypto";
+import { create } from "@bufbuild/protobuf";
+import { FromKeeperSchema, SoulprintFactsSchema } from "../../../proto/gen/soul/keeper_pb.ts";
+import { runSession } from "../session.ts";
 import { converge, expect, openFolder, refuse, task } from "../testing.ts";
 
 const BYTES = new Uint8Array(6 << 20).fill(7);
@@ -54,6 +57,28 @@ Deno.test("a transfer removes the partial file of a killed agent, but not that o
   resumed.resolve();
   await first;
   strictEqual(await slow.sh("ls -A"), "a\nb");
+});
+
+Deno.test("a session whose sender goes away ends its transfer, and removes the partial file", async () => {
+  using host = openFolder();
+  const tasks = [task("file.present", { path: host.at("f"), stream }, { timeout: "20s" })];
+  const asked = Promise.withResolvers<void>();
+  async function* messages() {
+    yield create(FromKeeperSchema, { payload: { case: "applyRequest", value: { tasks } } });
+    await asked.promise;
+  }
+  let code: string | undefined;
+  await runSession({
+    facts: create(SoulprintFactsSchema),
+    messages: messages(),
+    signal: new AbortController().signal,
+    send({ payload }) {
+      if (payload?.case === "pluginRequest") asked.resolve();
+      if (payload?.case === "taskEvent") code = payload.value.error?.code;
+    },
+  });
+  strictEqual(code, "file.transfer_failed");
+  strictEqual(await host.sh("ls -A"), "");
 });
 
 Deno.test("purge keeps the streamed files of a tree", async () => {
