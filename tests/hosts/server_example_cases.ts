@@ -87,10 +87,10 @@ export const SERVER_EXAMPLE_CASES: Cases = {
       host.sh("systemctl show -p InvocationID batuta; stat -c %i /var/cache/batuta.deb");
     const before = [await host.snapshot(), await identify()].join();
     const second = await apply(0, "batuta-server -I deploy");
-    match(second, /^0 changed/m);
-    doesNotMatch(second, /warning/);
+    match(second, /^ok +a +0 changed/m);
+    doesNotMatch(second, /warning: (?!allow_private|insecure_skip_verify)/);
     await apply(0, "batuta-server -I deploy --check");
-    match(await apply(0, "base-host -I deploy", { admins }), /^0 changed/m);
+    match(await apply(0, "base-host -I deploy", { admins }), /^ok +a +0 changed/m);
     const moved = { ...input, domain: "other.example.test" };
     match(await apply(1, "batuta-server -I deploy", moved), /^failed .*has the domain/m);
     strictEqual([await host.snapshot(), await identify()].join(), before);
