@@ -96,17 +96,26 @@ export function isGateOverdue(
   return gate === GateState.LOST || msSinceChange(status, nowMs) > limitMs;
 }
 
+/** Whether a change's reboot is still to come. Some machines keep their WireGuard key across one. */
+export function awaitsReboot(
+  status: Status,
+  { live, boot, nowMs }: Pick<ReturnFacts, "live" | "boot" | "nowMs">,
+): boolean {
+  const { preRebootBootId, isRebootUnsent } = status.spec;
+  const isBack = isBooted(live) && msSinceChange(status, nowMs) > ANNOUNCED_REBOOT_MS;
+  return preRebootBootId === boot && (isRebootUnsent || !isBack);
+}
+
 /** Returns the slot once the machine has passed the health gate, or has nothing to apply. */
 export function planReturn(status: Status, facts: ReturnFacts): Return {
   const { preRebootBootId, gate, returnedSlot } = status.spec;
-  const { live, boot, verdict, slotState: { slot } } = facts;
+  const { live, verdict, slotState: { slot } } = facts;
   // Each plan that still wants a slot requests it again.
   const changes = { slotRequest: SlotRequest.NONE, gate: GateState.NONE, preRebootBootId: "" };
   const atRest = { changes: { ...changes, returnedSlot: slot?.number ?? returnedSlot } };
   if (gate === GateState.NONE || wasSkippedByRollout(gate, facts)) return atRest;
   const elapsedMs = msSinceChange(status, facts.nowMs);
-  const isRebooting = preRebootBootId === boot && !status.spec.isRebootUnsent &&
-    !(isBooted(live) && elapsedMs > ANNOUNCED_REBOOT_MS);
+  const isRebooting = !status.spec.isRebootUnsent && awaitsReboot(status, facts);
   const isPassed = live !== undefined && !isRebooting && verdict?.isPassed === true;
   if (isPassed && verdict.awaited === undefined) return atRest;
   const isOverdue = isGateOverdue(status, facts);

@@ -25,6 +25,7 @@ import {
   type VerificationPlan,
   write,
 } from "./verification_facts.ts";
+import { awaitsReboot } from "./return_plan.ts";
 
 /** The steps after the configuration is applied. The health checks show that Talos has acted on it. */
 export function verify(
@@ -57,7 +58,7 @@ export function verify(
   // After a restore, the machine may run another configuration than its status says.
   const { restoreHold } = facts.slotState;
   if (restoreHold !== undefined) return pending(restoreHold.message, SLOW_POLL_MS);
-  if (spec.bootToEnd === boot || applied?.spec.preRebootBootId === boot) {
+  if (spec.bootToEnd === boot || applied !== undefined && awaitsReboot(applied, facts)) {
     return pending("the machine has not rebooted yet");
   }
   const run = `${spec.configSha256} ${boot}`;

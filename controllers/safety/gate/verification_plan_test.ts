@@ -24,6 +24,8 @@ import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { redactedText } from "../../config/config_text.ts";
 import { planCanaries } from "./cluster_canaries.ts";
 import { changedPeersOf, keyOf, openChanges } from "../probes/deferred.ts";
+import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { Rank, type VerificationFacts } from "./verification_facts.ts";
 import { planVerification } from "./verification_plan.ts";
 
@@ -306,4 +308,31 @@ Deno.test("a machine waits with the risk of its untested change, but not for a r
     startMachine({ canaries, isRollback: true }).settle(BASE, MIRROR),
   ].map((spec) => spec?.untestedHold);
   deepStrictEqual(holds, ["denied", "", ""]);
+});
+
+Deno.test("a canary that keeps its WireGuard key across a reboot is tested once it is back", () => {
+  const phaseAt = (nowMs: number, isRebootUnsent = false) => {
+    const facts: Partial<VerificationFacts> = {};
+    const { settle } = startMachine(facts);
+    settle(BASE, MIRROR);
+    const { metadata, spec } = fakeResource(ClusterMachineConfigStatus, "m", {
+      clusterMachineConfigSha256: createHash("sha256").update(MIRROR).digest("hex"),
+      redactedCurrentMachineConfig: redactedText(new TextEncoder().encode(MIRROR)),
+      gate: GateState.PENDING,
+      preRebootBootId: "boot-1",
+      isRebootUnsent,
+    });
+    Object.assign(facts, {
+      applied: { metadata: { ...metadata, updated: timestampFromMs(0) }, spec },
+      live: create(MachineStatusSpecSchema, {
+        stage: Stage.MACHINE_STAGE_RUNNING,
+        status: { ready: true },
+      }),
+      nowMs,
+    });
+    return settle(MIRROR, MIRROR)?.phase;
+  };
+  strictEqual(phaseAt(10_000), Phase.VERIFYING);
+  strictEqual(phaseAt(600_000, true), Phase.VERIFYING);
+  strictEqual(phaseAt(600_000), Phase.PASSED);
 });
