@@ -7,7 +7,7 @@
  * `BATUTA_SEED` alone replays one run and prints its trace. Otherwise consecutive seeds run, from
  * `--seed` on, until one fails or `--runs` (100) or `--minutes` is reached. With `--keep-going`, a
  * failure does not end the series. `--seed random` starts at a fresh seed, and `--list` prints the
- * names of the simulations.
+ * names of the simulations. A long series also fails if it never draws a required event.
  *
  * @module
  */
@@ -29,6 +29,7 @@ import { simulateStagedUpgrade } from "./staged_upgrades/staged_upgrade.ts";
 import { simulateUpgrade } from "./upgrade.ts";
 import { simulateRestore } from "./restores/restore.ts";
 import { simulateRotation } from "./restores/rotation.ts";
+import { Sweep } from "./sweep.ts";
 
 /** Runs one seed for the given number of steps. */
 export type Simulation = (seed: number, steps?: number) => Promise<SimulationResult>;
@@ -102,25 +103,27 @@ async function main(): Promise<number> {
   print(`first seed ${first}`);
   const deadlineMs = performance.now() + Number(values.minutes ?? Infinity) * 60_000;
   const count = Number(values.runs ?? (isSeries ? Infinity : 100));
-  const totals = new Map<string, number>();
+  const sweep = new Sweep();
   let [runs, failures] = [0, 0];
   for (; runs < count && performance.now() < deadlineMs; runs++) {
     // A run that throws has a seed to report, too.
-    const { problems, counts = [] } = await run(first + runs, steps).catch(
+    const { problems, ...events } = await run(first + runs, steps).catch(
       (error): SimulationResult => ({ seed: first + runs, problems: [String(error)], trace: [] }),
     );
-    for (const [event, times] of counts) totals.set(event, (totals.get(event) ?? 0) + times);
+    sweep.add(events);
     if (problems.length === 0) continue;
     const length = steps === undefined ? "" : ` --steps ${steps}`;
     print(describeFailure(name + length, first + runs, problems));
     if (!values["keep-going"]) return 1;
     failures++;
   }
+  const { totals, missing } = sweep;
   for (const event of [...totals.keys()].sort()) print(`${totals.get(event)}\t${event}`);
   const { user, system } = cpuUsage();
   const cost = `${((user + system) / 1e6).toFixed(0)} s of CPU`;
   print(`${runs - failures} runs passed, ${failures} failed, in ${cost}`);
-  return failures === 0 ? 0 : 1;
+  for (const event of missing) print(`The sweep failed: no run has drawn "${event}"`);
+  return failures + missing.length === 0 ? 0 : 1;
 }
 
 function print(line: string): void {

@@ -23,6 +23,8 @@ export interface SimulationResult {
   readonly trace: readonly string[];
   /** How often each kind of event occurred, which shows what the run has exercised. */
   readonly counts?: ReadonlyMap<string, number>;
+  /** The kinds of events that must occur in a sweep of many seeds. */
+  readonly required?: readonly string[];
 }
 
 const FAULT_RATES = [0, 0, 0.02, 0.1, 0.3] as const;

@@ -29,8 +29,10 @@ import {
 import { TalosNodeAddress } from "../../../resources/talos_cache/network.ts";
 import { TalosMachineStatus, TalosService } from "../../../resources/talos_cache/runtime.ts";
 import { PEER_SILENT_MS } from "../../../server/join/link_monitor.ts";
+import { withHardwareUuid } from "../../../resources/link/identity.ts";
 import type { Machine } from "./machine.ts";
 import { CLUSTER, type World } from "./world.ts";
+import { Admission } from "./admission.ts";
 
 const STAGES: Readonly<Record<Machine["stage"], Stage>> = {
   maintenance: Stage.MACHINE_STAGE_MAINTENANCE,
@@ -46,6 +48,7 @@ const SESSION_SILENT_MS = 30_000;
 
 /** The adapters of one server process. */
 export class Adapters {
+  readonly admission: Admission;
   readonly #world: World;
   readonly #startedMs: number;
   readonly #heardMs = new Map<Machine, number>();
@@ -57,15 +60,17 @@ export class Adapters {
 
   constructor(world: World) {
     this.#world = world;
+    this.admission = new Admission(world);
     this.#startedMs = world.clock.nowMs();
   }
 
   /** Publishes what has changed. Some updates come a step late. */
-  async report(): Promise<void> {
+  async report(lateShare = 0.2): Promise<void> {
     const { machines, chance, clock } = this.#world;
+    for (const machine of machines) await this.admission.answer(machine);
     for (const machine of machines) {
       if (machine.isReachable) this.#heardMs.set(machine, clock.nowMs());
-      if (chance.happens(0.8)) this.#report(machine);
+      if (!chance.happens(lateShare)) this.#report(machine);
     }
     // In one batch, so that a controller does not run once for each resource.
     await Promise.all(this.#writes.splice(0));
@@ -86,15 +91,23 @@ export class Adapters {
     const connected = silentMs < PEER_SILENT_MS;
     const labels = peekResource(state, ClusterMachine, id)?.metadata.labels;
     const unmet = components?.unmetConditions().map(({ reason }) => reason);
+    const contents = machine.disks.all.map(({ content }) => content);
     const summary = isReachable
-      ? `${boot} ${stage} ${unmet} ${member?.id} ${machine.isMember} ${labels === undefined}`
+      ? `${boot} ${stage} ${unmet} ${contents} ${member?.id} ${machine.isMember} ${
+        labels === undefined
+      }`
       : `${connected} ${labels === undefined}`;
     if (this.#written.get(machine) === summary) return;
     this.#written.set(machine, summary);
 
-    const known = peekResource(state, Link, id)?.spec.nodePublicKey;
+    const { nodePublicKey: known, claimants = [] } = peekResource(state, Link, id)?.spec ?? {};
     if (!isReachable && known === undefined) return;
-    if (isReachable) this.#put(Link, id, { spec: { nodePublicKey: boot }, labels: machine.origin });
+    if (isReachable) {
+      this.#put(Link, id, {
+        spec: { nodePublicKey: boot, claimants },
+        labels: withHardwareUuid({ id, labels: machine.origin }, machine.uuid),
+      });
+    }
     const isConnected = connected &&
       (isReachable || peekResource(state, MachineResource, id)?.spec.connected === true);
     this.#put(MachineResource, id, {
@@ -114,7 +127,15 @@ export class Adapters {
     const { maintenance, talosVersion, hardware } = inventory;
     const isFree = isConnected && maintenance;
     this.#put(MachineStatus, id, {
-      spec: { connected: isConnected, maintenance, talosVersion, hardware, schematic: {} },
+      spec: {
+        connected: isConnected,
+        maintenance,
+        talosVersion,
+        hardware,
+        schematic: {},
+        platformMetadata: { platform: "metal" },
+        network: { addresses: [`${machine.address}/24`] },
+      },
       labels: {
         ...machine.isProvided ? machine.origin : { pool: "" },
         ...isConnected && { [LABEL_CONNECTED]: "" },

@@ -34,7 +34,13 @@ import { writeAsClient } from "../../../server/changes/writer.ts";
 import { createRunner } from "../../../server/services/operations/run.ts";
 import { createOperationService } from "../../../server/services/operations/service.ts";
 import { type ConfigSources, createConfigs } from "../../../server/view/preview/configs.ts";
-import type { Network, Ports } from "./ports.ts";
+import {
+  createRequestPort,
+  type RequestPort,
+} from "../../../controllers/safety/disruption/request_port.ts";
+import type { Ports } from "./ports.ts";
+import { machineAccess } from "./machine_access.ts";
+import type { Network } from "./network.ts";
 
 /** What clients can call. */
 export interface Api {
@@ -44,6 +50,7 @@ export interface Api {
   readonly changePort: ChangePort;
   /** Shares its lock with the requests. */
   readonly nodePort: NodePort;
+  readonly requestPort: RequestPort;
   /** A write without a plan, as from `omnictl`. */
   write(verb: "create" | "update", draft: ResourceDraft): Promise<void>;
   /** A deletion without a plan. */
@@ -53,7 +60,8 @@ export interface Api {
 const WRITES: readonly PropertyKey[] = ["create", "update", "teardown", "destroy"];
 
 /** @param mayFail Throws if the process is dead, or the store fails. Runs before and after each write. */
-export function createApi({ world, signal }: Network, ports: Ports, mayFail: () => void): Api {
+export function createApi(network: Network, ports: Ports, mayFail: () => void): Api {
+  const { world, signal } = network;
   const state = withCommitDelay(world.state, mayFail);
   const authorizer = createAuthorizer(CATALOGUE);
   void authorizer.run(state, signal);
@@ -74,8 +82,8 @@ export function createApi({ world, signal }: Network, ports: Ports, mayFail: () 
   const operations = createOperationService({
     ...parts,
     configs: createConfigs(sources),
-    proxy: { tell: unexpected },
-    connections: { use: unexpected },
+    ...machineAccess(network),
+    answers: (id) => Promise.resolve(world.machine(id).isReachable),
   });
   const caller = { path: "", metadata: new Metadata([]), remoteAddress: "", signal } as CallContext;
   return {
@@ -83,18 +91,13 @@ export function createApi({ world, signal }: Network, ports: Ports, mayFail: () 
     machines: clientOf(operations, caller),
     changePort: createChangePort(authorizer, changeSets),
     nodePort: createNodePort(state),
+    requestPort: createRequestPort(state),
     write: (verb, draft) => writeAsClient({ state, policy, caller }, verb, draft),
     async teardown(ref) {
       policy.check("teardown", ref, caller);
       await state.teardown(ref);
     },
   };
-}
-
-function unexpected(): Promise<never> {
-  return Promise.reject(
-    new TypeError("The simulated user asks for no immediate call to a machine"),
-  );
 }
 
 /** As with a store on a disk, the controllers act on one write before a request makes the next. */

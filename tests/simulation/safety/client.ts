@@ -28,7 +28,7 @@ export interface Endpoint {
   readonly world: World;
   readonly server: Server | undefined;
   /** Lets one step of time pass. */
-  step(): Promise<void>;
+  step(ms?: number): Promise<void>;
 }
 
 /** A request that has not ended after this many turns of the event loop waits for the clock. */
@@ -79,6 +79,14 @@ export class Client {
     let outcome: Outcome;
     do outcome = await this.send(request); while (outcome === "interrupted");
     return outcome === "done";
+  }
+
+  /** Plans and applies. Returns whether the server has accepted the work. */
+  apply(describe: () => Work): Promise<boolean> {
+    return this.insist(async (api) => {
+      const work = describe();
+      await applyPlan(api, work, await planWork(api, work));
+    });
   }
 
   /** The reply to a request that changes nothing; `undefined` if it is refused. */

@@ -10,12 +10,15 @@ import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statu
 import {
   ClusterConfigVersion,
   ClusterSecret,
+  ClusterUUID,
 } from "../../../resources/cluster/cluster_identity.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
-import { ClusterCanaries } from "../../../resources/config/config_verification.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { KubernetesHealthCheck } from "../../../resources/kubernetes/health_check.ts";
 import {
@@ -31,20 +34,25 @@ import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maint
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import { clusterSecrets } from "../evidence_ports.ts";
-import { ProviderJoinConfig } from "../../../resources/link/join_config.ts";
+import { ProviderJoinConfig, SiderolinkAPIConfig } from "../../../resources/link/join_config.ts";
 import { AUTOSCALER_PREFIX } from "../../../resources/provider/autoscaling.ts";
 import { MachineRequest, MachineRequestSet } from "../../../resources/provider/machine_request.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { CRASHING, REFUSED, UNHEALTHY } from "../upgrade_systems.ts";
+import { startRuntime } from "../../../lib/cosi/engine/runtime.ts";
+import { redactedText } from "../../../controllers/config/config_text.ts";
+import { DefaultJoinToken } from "../../../resources/link/join_token.ts";
+import { EtcdBackupEncryption } from "../../../resources/backup/etcd_backups.ts";
+import { EtcdBackupStoreStatus } from "../../../resources/backup/backup_store.ts";
 import { PROVIDER, provision } from "./provider.ts";
-import { Disks, installLine } from "./disks.ts";
-import { CONTROL_PLANE, FIRST_VERSION } from "./machine.ts";
+import { Disks } from "./disks.ts";
+import { FIRST_VERSION, type Machine } from "./machine.ts";
 import { GOOD_VERSIONS, labelsOf, type User } from "./user.ts";
 import { Volume } from "./volumes.ts";
 import { CLUSTER, setOf, STEP_MS, type World } from "./world.ts";
-
-/** The number of control planes, and of workers. */
-export const SET_SIZE = 3;
+import { Adapters } from "./adapters.ts";
+import { configControllers } from "./controllers.ts";
+import { parseConfig } from "./configs.ts";
 
 /** The Kubernetes version, which never changes. */
 export const KUBERNETES = "1.34.1";
@@ -61,27 +69,63 @@ const WINDOW = { cron: "5,15,25,35,45,55 * * * *", duration: "5m" };
 export const JOB = "spec: {template: {spec: {containers: [{image: check}]}}}";
 
 /** Starts the machines, and stores what an earlier server process has left. */
-export async function createCluster(
-  world: World,
-  user: User,
-  workerCount = SET_SIZE,
-): Promise<void> {
-  const { chance, clock, etcd } = world;
+export async function createCluster(world: World, user: User): Promise<void> {
+  const { chance, clock, etcd, machines, profile } = world;
   const startMs = world.nowMs;
-  for (let count = 0; count < SET_SIZE + workerCount; count++) {
+  if (profile.hasWindows) user.windowMs = startMs + 5 * 60_000;
+  while (machines.length < profile.controlPlanes + profile.workers) {
     const machine = world.addMachine();
     machine.disks = new Disks(machine.id, ["Talos", "Ceph", "Ceph"]);
-    machine.config = user.config + installLine("/dev/sda") +
-      (count < SET_SIZE ? CONTROL_PLANE : "");
     machine.keepsKey = chance.happens(0.03);
-    machine.start();
+  }
+  await createResources(world, user);
+  const adapters = new Adapters(world);
+  await adapters.report(0);
+  const generator = startRuntime({
+    state: world.state,
+    controllers: configControllers(),
+    clock,
+    random: chance.next,
+    sliceMs: Infinity,
+    onFatal: (error) => world.violate("fatal", String(error)),
+  });
+  await clock.tick(STEP_MS);
+  await clock.tick(STEP_MS);
+  await generator.stop();
+  for (const machine of machines) {
+    await install(world, machine);
     if (machine.isControlPlane) machine.member = etcd.add(machine.id, machine.address, false);
   }
   for (; world.nowMs < startMs + UPTIME_MS; world.advance()) await clock.tick(2 * STEP_MS);
-  const workers = world.machines.slice(SET_SIZE).map(({ id }) => id);
+  const workers = machines.slice(profile.controlPlanes).map(({ id }) => id);
   world.volumes = [0, 1].map((at) => new Volume(`volume-${at}`, workers.slice(at)));
   world.advance();
+  for (const node of world.nodes.values()) node.isPinned = chance.happens(0.15);
+  await adapters.report(0);
+  await adapters.close();
+}
 
+/** Boots a machine with its generated configuration, and records that as applied. */
+async function install(world: World, machine: Machine): Promise<void> {
+  const { metadata: { id, labels, version }, spec: { data, generationError } } = world.get(
+    ClusterMachineConfig,
+    machine.id,
+  );
+  if (generationError !== "") throw new TypeError(generationError);
+  machine.config = parseConfig(data);
+  machine.start();
+  const spec = {
+    clusterMachineConfigVersion: String(version),
+    clusterMachineConfigSha256: createHash("sha256").update(data).digest("hex"),
+    appliedInBoot: machine.boot,
+    redactedCurrentMachineConfig: redactedText(data),
+  };
+  const owner = "config.ClusterMachineConfigStatusController";
+  await createResource(world.state, ClusterMachineConfigStatus, id, { spec, labels }, owner);
+}
+
+async function createResources(world: World, user: User): Promise<void> {
+  const { chance, profile } = world;
   const create = <T extends ResourceType>(type: T, content: Content<T>, id = CLUSTER, owner = "") =>
     createResource(world.state, type, id, content, owner);
   const inCluster = { [LABEL_CLUSTER]: CLUSTER };
@@ -93,70 +137,88 @@ export async function createCluster(
   await create(Cluster, {
     spec: { talosVersion: FIRST_VERSION, kubernetesVersion: KUBERNETES },
     annotations: {
-      [SETTINGS.maxUnavailable.key]: String(user.budget),
+      [SETTINGS.maxUnavailable.key]: String(profile.budget),
       [SETTINGS.healthChecks.key]: "longhorn",
-      [SETTINGS.drain.key]: user.isStrict ? "strict" : "basic",
+      [SETTINGS.drain.key]: profile.isStrict ? "strict" : "basic",
       [SETTINGS.drainTimeoutMs.key]: chance.pick(["1m", "5m"]),
     },
   });
-  if (chance.happens(0.3)) user.windowMs = startMs + 5 * 60_000;
+
   await create(ClusterMaintenance, {
     spec: {
       windows: user.windowMs > 0 ? [WINDOW] : [],
       controlPlaneWatch: chance.pick(["", "1s"]),
-      ...user.hasRepair && { repair: { after: "90s" } },
+      ...profile.hasRepair && { repair: { after: "90s", replaceAfter: "90s" } },
     },
   });
   if (chance.happens(0.25)) {
     await create(KubernetesHealthCheck, { spec: { job: JOB }, labels: inCluster });
   }
-  await create(ConfigPatch, { spec: { data: user.config }, labels: inCluster });
+  for (const { id, ...patch } of user.patches.resources) await create(ConfigPatch, patch, id);
+  await create(DefaultJoinToken, { spec: { tokenId: "token" } }, "default");
+  await create(SiderolinkAPIConfig, {
+    spec: {
+      machineApiAdvertisedUrl: "grpc://server.example:8090",
+      eventsPort: 8091,
+      logsPort: 8092,
+    },
+  }, "config");
+  await create(EtcdBackupStoreStatus, { spec: { configurationName: "local" } });
+  await create(ClusterUUID, { spec: { uuid: CLUSTER } });
+  await create(EtcdBackupEncryption, { spec: {} });
   await create(ClusterBootstrapStatus, { spec: { bootstrapped: true } });
-  await create(ClusterConfigVersion, { spec: { version: "v1.12" } });
+  await create(ClusterConfigVersion, {
+    spec: { version: "v1.12", bootsWithoutServer: profile.hasAddressList },
+  });
   await create(ClusterSecret, { spec: { data: await clusterSecrets() } });
   const policy = {
-    rolloutWaves: user.hasWaves,
+    rolloutWaves: profile.hasWaves,
+    automaticRollback: profile.hasRollback,
+    automaticDefragmentation: profile.hasAutomaticDefragmentation,
+    confirmUnrecognizedDisks: true,
     canaryDrains: chance.happens(0.5),
-    confirmDiskOverwrite: user.oldSystems !== "overwritten",
+    confirmDiskOverwrite: profile.oldSystems !== "overwritten",
   };
   await create(RiskPolicy, { spec: policy }, RISK_POLICY_ID);
-  // No probe runs here, so each of the first machines counts as the canary of every change.
-  const canaries = world.machines.map(({ id }) => ({ machine: id }));
-  await create(ClusterCanaries, { spec: { canaries } });
-  for (const node of world.nodes.values()) node.isPinned = chance.happens(0.15);
+
   await create(TalosConfig, { spec: {} });
   await create(MachineClass, {
     spec: { matchLabels: ["pool"] },
-    annotations: user.oldSystems === "class consents" ? { [ANNOTATION_OVERWRITE_OS]: "true" } : {},
+    annotations: profile.oldSystems === "class consents"
+      ? { [ANNOTATION_OVERWRITE_OS]: "true" }
+      : {},
   }, "pool");
   for (const isControlPlane of [true, false]) {
     const { [LABEL_MACHINE_SET]: id, ...labels } = labelsOf(isControlPlane);
     const config = { rolling: { maxParallelism: isControlPlane ? 1 : chance.pick([1, 2]) } };
-    const name = user.hasProvider && !isControlPlane ? PROVIDER : "pool";
+    const name = profile.hasProvider && !isControlPlane ? PROVIDER : "pool";
     const spec = {
       updateStrategy: chance.pick([0, 1, 1]),
-      ...!user.hasWaves && { updateStrategyConfig: config },
+      ...!profile.hasWaves && { updateStrategyConfig: config },
       upgradeStrategyConfig: config,
       ...chance.happens(0.5) && { deleteStrategy: 1, deleteStrategyConfig: config },
-      ...user.hasClass && { machineAllocation: { name, machineCount: SET_SIZE } },
+      ...profile.hasClass &&
+        {
+          machineAllocation: {
+            name,
+            machineCount: isControlPlane ? profile.controlPlanes : profile.workers,
+          },
+        },
     };
-    const annotations = user.hasAutoscaler && !isControlPlane ? AUTOSCALING : {};
+    const annotations = profile.hasAutoscaler && !isControlPlane ? AUTOSCALING : {};
     await create(MachineSet, { spec, labels, annotations }, id);
   }
-  if (user.hasProvider) await createRequests(world);
-  for (const { id, isControlPlane, config = "", boot } of world.machines) {
-    const labels = labelsOf(isControlPlane);
-    const origin = user.hasClass ? { [LABEL_FROM_CLASS]: "" } : {};
+  if (profile.hasProvider) await createRequests(world);
+  for (const [at, { id }] of world.machines.entries()) {
+    const labels = labelsOf(at < profile.controlPlanes);
+    const origin = profile.hasClass ? { [LABEL_FROM_CLASS]: "" } : {};
     await create(MachineSetNode, { spec: {}, labels: { ...labels, ...origin } }, id);
-    await create(ClusterMachine, { spec: {}, labels }, id, "cluster.ClusterMachineController");
-    const spec = {
-      clusterMachineConfigVersion: "1",
-      clusterMachineConfigSha256: createHash("sha256").update(config).digest("hex"),
-      appliedInBoot: boot,
-      redactedCurrentMachineConfig: config,
-    };
-    const owner = "config.ClusterMachineConfigStatusController";
-    await create(ClusterMachineConfigStatus, { spec, labels }, id, owner);
+    await create(
+      ClusterMachine,
+      { spec: { kubernetesVersion: KUBERNETES }, labels },
+      id,
+      "cluster.ClusterMachineController",
+    );
   }
 }
 
@@ -178,7 +240,7 @@ async function createRequests(world: World): Promise<void> {
     { spec: order },
     "provider.MachineRequestSetController",
   );
-  for (const [at, machine] of machines.slice(SET_SIZE).entries()) {
+  for (const [at, machine] of machines.slice(world.profile.controlPlanes).entries()) {
     const id = `${set}-${at}`;
     await createResource(
       state,

@@ -13,8 +13,14 @@ export class DiskLedger {
   /** By machine, the data disks that its removal wipes. */
   readonly dataDisks = new Map<string, readonly Disk[]>();
 
+  /** The members without a configuration that no plan has named since a restore of the server. */
+  readonly unconfirmed = new Set<string>();
+  /** The disks that `machine wipe --disk` has named. */
+  readonly freeDisks = new Set<Disk>();
+
   /** Why Talos must not be installed on a disk, if it must not. */
   findObjection(machine: string, { serial, content }: Disk, hasConsent: boolean): string | false {
+    if (this.unconfirmed.has(machine)) return "no plan has named it since the restore";
     const planned = this.planned.get(machine) ?? serial;
     if (planned !== serial) return `the plan has named ${planned}`;
     const isAllowed = content === "nothing" || this.accepted.get(serial) === content ||

@@ -3,13 +3,17 @@
 /** The disks of a simulated machine, whose paths change from boot to boot. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { DiskContent_Kind as Kind, DiskContentSchema } from "../../../proto/gen/batuta/disk_pb.ts";
-import { DiskSpecSchema } from "../../../proto/gen/talos/resource/block_pb.ts";
+import {
+  type DiscoveredVolumeSpec,
+  DiscoveredVolumeSpecSchema,
+  DiskSpecSchema,
+} from "../../../proto/gen/talos/resource/block_pb.ts";
 import type { MachineDisk } from "../../../talos/volumes.ts";
 import type { Chance } from "../chance.ts";
+import { diskContentsOf } from "../../../talos/disk_content.ts";
 
-/** What a disk holds. */
-export type Content = "nothing" | "Ceph" | "Debian" | "Talos";
+/** The content of a disk. Talos does not recognize SPDK, the format of Longhorn v2 and Mayastor. */
+export type Content = "nothing" | "Ceph" | "SPDK" | "Debian" | "Talos";
 
 /** One disk. */
 export interface Disk {
@@ -18,7 +22,10 @@ export interface Disk {
   content: Content;
 }
 
-/** The disks with which machines arrive, from the smallest to the largest. */
+/**
+ * The disks with which machines arrive, from the smallest to the largest. No machine has SPDK on its
+ * smallest disk and no other content, because Talos reports such a machine exactly like a new one.
+ */
 export const LAYOUTS = [
   ["nothing"],
   ["nothing", "nothing"],
@@ -26,13 +33,30 @@ export const LAYOUTS = [
   ["Ceph", "nothing", "Ceph"],
   ["Debian", "nothing"],
   ["Debian"],
+  ["Debian", "SPDK"],
+  ["SPDK", "Debian"],
+  ["Ceph", "SPDK", "nothing"],
+  ["nothing", "SPDK"],
 ] as const;
 
-const KINDS = { nothing: Kind.EMPTY, Ceph: Kind.DATA, Debian: Kind.OPERATING_SYSTEM };
+/** The formats that Talos's probe finds: on the disk itself, and then on its partitions. */
+const FORMATS: Readonly<Record<Content, readonly string[]>> = {
+  nothing: [""],
+  SPDK: [""],
+  Ceph: ["bluestore"],
+  Debian: ["gpt", "vfat", "ext4"],
+  Talos: [],
+};
 
-/** The line of a configuration that names the install disk. */
-export function installLine(path: string): string {
-  return `# install on ${path}\n`;
+function discoverVolumes(path: string, content: Content): DiscoveredVolumeSpec[] {
+  return FORMATS[content].map((name, at) =>
+    create(
+      DiscoveredVolumeSpecSchema,
+      at === 0
+        ? { name, devPath: path }
+        : { name, devPath: path + at, parentDevPath: path, partitionIndex: BigInt(at) },
+    )
+  );
 }
 
 /** The disks of one machine. */
@@ -57,10 +81,8 @@ export class Disks {
   }
 
   /** The disk that a configuration overwrites. Talos keeps an existing installation. */
-  findInstallDisk(config: string): Disk | undefined {
-    return this.isInstalled
-      ? undefined
-      : this.all.find((disk) => config.includes(installLine(this.pathOf(disk))));
+  findInstallDisk(path: string): Disk | undefined {
+    return this.isInstalled ? undefined : this.all.find((disk) => this.pathOf(disk) === path);
   }
 
   /** The kernel may find the disks in another order, except for the one that it has booted from. */
@@ -72,19 +94,18 @@ export class Disks {
 
   /** The disks as Talos reports them. */
   read(): MachineDisk[] {
+    const contents = diskContentsOf(
+      this.all.flatMap((disk) => discoverVolumes(this.pathOf(disk), disk.content)),
+      [],
+    );
     return this.all.map((disk) => {
       const [{ serial, size, content }, devPath] = [disk, this.pathOf(disk)];
+      const probed = contents.get(devPath);
       return {
         name: devPath.replace("/dev/", ""),
         spec: create(DiskSpecSchema, { devPath, serial, size }),
         isSystemDisk: content === "Talos",
-        ...content !== "Talos" &&
-          {
-            content: create(DiskContentSchema, {
-              kind: KINDS[content],
-              summary: content === "nothing" ? "" : content,
-            }),
-          },
+        ...probed && { content: probed },
       };
     });
   }

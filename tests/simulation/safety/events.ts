@@ -10,42 +10,70 @@ import { GOOD_VERSIONS } from "./user.ts";
 import type { World } from "./world.ts";
 
 /** Starts an operation that removes no machine. */
-export async function startOperation({ world, user, membership }: Site): Promise<void> {
+export async function startOperation(site: Site): Promise<void> {
+  const { world, user, membership } = site;
   const { chance } = world;
-  const machine = world.draw(user.staying(chance.happens(0.4)));
+  const machine = world.draw(
+    user.staying(chance.happens(world.profile.controlPlanes === 1 ? 0.8 : 0.4)),
+  );
   if (machine === undefined) return;
   const breakComponent = (): Promise<void> => {
     const program = chance.pick(["kubelet", "kubelet", "kube-apiserver", "kube-scheduler", "etcd"]);
-    return user.breakComponent(program, program === "etcd" || chance.happens(0.4));
+    return user.patches.breakComponent(program, program === "etcd" || chance.happens(0.4));
   };
   const reboot = () => user.request(machine, Purpose.REBOOT, chance.happens(0.2));
   await chance.pick([
-    () => user.patch("udev"),
-    ...user.hasWaves ? Array.from({ length: 4 }, () => () => user.patch("label")) : [],
-    () => user.patch(chance.pick(["sysctl", "sysctl", "kubelet", "kube-apiserver"])),
+    () => user.patches.change("udev"),
+    ...user.profile.hasWaves
+      ? Array.from({ length: 4 }, () => () => user.patches.change("label"))
+      : [],
+    () => user.patches.change(chance.pick(["sysctl", "sysctl", "kubelet", "kube-apiserver"])),
     breakComponent,
     breakComponent,
     () => user.upgrade(chance.pick(GOOD_VERSIONS)),
     () => user.upgrade(chance.pick([UNHEALTHY, UNHEALTHY, CRASHING, REFUSED])),
-    () => user.hasProvider || membership.addWithDisk(),
+    () => user.profile.hasProvider || membership.addWithDisk(),
     reboot,
     reboot,
     () => user.request(machine, Purpose.DRAIN, chance.happens(0.2)),
+    () => user.takeOutOfService(machine, chance.happens(0.5), chance.happens(0.2)),
+    () => user.defragment(chance.happens(0.3)),
+    () => wipeFreeDisk(site),
   ])();
 }
 
+/** `machine wipe --disk`, for a new machine or, by mistake, for any. */
+async function wipeFreeDisk(site: Site): Promise<void> {
+  const { world, client, ledger } = site;
+  const machine = world.chance.happens(0.3) && world.draw(world.machines) || await site.plugIn();
+  const disk = world.draw(machine.disks.all.filter(({ content }) => content !== "Talos"));
+  if (disk === undefined) return;
+  world.command("wipe --disk", disk.serial);
+  await client.send(async ({ machines }) => {
+    const path = machine.disks.pathOf(disk);
+    const request = { machine: machine.id, disks: [path] };
+    const { fingerprint } = await machines.wipe({ ...request, dryRun: true });
+    // The plan shows another disk, so the user does not confirm it.
+    if (machine.disks.pathOf(disk) !== path) return;
+    ledger.disks.freeDisks.add(disk);
+    await machines.wipe({ ...request, fingerprint });
+  });
+}
+
 /** Takes something back, as a user does who has noticed a problem or changed their mind. */
-export async function undoSomething({ world, user, membership }: Site): Promise<void> {
+export async function undoSomething(site: Site): Promise<void> {
+  const { world, user, membership } = site;
   const [hold, machine] = [world.draw([...user.holds.keys()]), world.draw(world.machines)];
   const staying = [true, false].flatMap((set) => user.staying(set));
   const leaving = world.draw(world.machines.filter((m) => user.nodeOf(m) && !staying.includes(m)));
   await world.chance.pick([
     () => hold && user.hold(hold, false),
     () => hold && user.hold(hold, false),
-    () => user.revert(),
+    () => user.patches.revert(),
     () => user.upgrade(),
     () => machine && user.withdraw(machine),
     () => leaving && membership.keep(leaving),
+    () => finishHardwareWork(site),
   ])();
 }
 
@@ -61,7 +89,7 @@ export async function disturb(site: Site): Promise<void> {
   const ms = chance.pick([10_000, 70_000, 70_000, 150_000]) + chance.below(30_000);
   const some = chance.happens(0.15) ? members : [machine];
   const fault = (name: string, strike: (each: Machine) => unknown, hit = [machine]) => (): void => {
-    world.record(`fault: ${name}`, `${hit.map(({ id }) => id)} ${Math.round(ms / 1000)} s`);
+    world.fault(`${name}`, `${hit.map(({ id }) => id)} ${Math.round(ms / 1000)} s`);
     hit.forEach(strike);
   };
   const cutPower = fault("power cut", (each) => each.cutPower(ms), some);
@@ -72,6 +100,14 @@ export async function disturb(site: Site): Promise<void> {
     each.isDead = true;
     each.cutPower(Infinity);
   });
+  const powerAtOnce = (): Promise<void> => {
+    const urgency = chance.pick(["none", "now", "force"]);
+    return user.power(
+      machine,
+      urgency === "force" ? chance.pick(["shutdown", "reboot"]) : "shutdown",
+      urgency,
+    );
+  };
   await chance.pick([
     () => user.hold("pause", true),
     () => user.hold("lock", true),
@@ -93,10 +129,31 @@ export async function disturb(site: Site): Promise<void> {
     () => isExpendable(machine, site) && kill(),
     fault("tight PodDisruptionBudget", () => node && (node.isProtected = !node.isProtected)),
     fault("failing Job", () => world.isJobFailing = !world.isJobFailing),
-    () => user.requestOf(machine) !== Purpose.DRAIN && uncordon(),
+    () => !user.wantsDrained(machine) && uncordon(),
+    chance.pick([
+      fault("new mainboard", (each) => each.replaceMainboard()),
+      fault("copy", (each) => each.copiedUntilMs = nowMs + ms),
+    ]),
+    powerAtOnce,
+    powerAtOnce,
+    () => disturbEtcd(world),
+    () => disturbEtcd(world),
     fault("slow calls", () => world.slowRate = chance.pick([0.1, 0.5])),
     fault("lost calls", () => world.lossRate = chance.pick([0.03, 0.15])),
   ])();
+}
+
+function disturbEtcd(world: World): void {
+  const { chance, etcd, databases, nowMs } = world;
+  const member = world.draw(etcd.voters);
+  if (member === undefined || !world.hasApi) return;
+  const kind = chance.pick(["fragmented", "full", "full", "corrupt", "orphan"]);
+  world.fault(`etcd, ${kind}`, member.hostname);
+  if (kind === "fragmented") databases.fragment(etcd.members);
+  if (kind === "full") databases.fill(etcd.members, nowMs);
+  if (kind === "corrupt") databases.alarms.set("CORRUPT", { memberId: member.id, sinceMs: nowMs });
+  if (kind === "orphan" && etcd.takesMember) etcd.add("orphan", "10.0.1.1", true).isRunning = false;
+  if (kind === "full" && chance.happens(0.3)) databases.freeBytes.set(member, 0);
 }
 
 /** Whether etcd and the volumes survive the death of a machine. Otherwise only a backup would help. */
@@ -113,8 +170,21 @@ export function isExpendable(machine: Machine, { world, user }: Site): boolean {
 /** Ends all faults that pass by themselves. Dead machines and crashing kubelets stay. */
 export function endFaults(world: World): void {
   world.lossRate = world.slowRate = world.renameRate = 0;
+  world.databases.alarms.delete("CORRUPT");
   for (const machine of world.machines) {
-    machine.tunnelCutUntilMs = machine.isolatedUntilMs = 0;
+    machine.tunnelCutUntilMs = machine.isolatedUntilMs = machine.copiedUntilMs = 0;
     if (machine.stage === "off") machine.cutPower(0);
+  }
+}
+
+/** The user switches machines on again, and confirms their new mainboards. */
+export async function finishHardwareWork({ world, user }: Site): Promise<void> {
+  for (const machine of world.machines) {
+    if (machine.isRefused && machine.reachesServer) await user.readmit(machine);
+  }
+  for (const machine of world.machines.filter(({ isSwitchedOff }) => isSwitchedOff)) {
+    world.command("switch on", machine.id);
+    machine.switchOn();
+    if (user.outOfService.has(machine)) await user.withdraw(machine);
   }
 }

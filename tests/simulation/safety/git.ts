@@ -22,7 +22,7 @@ const SYNC_STEPS = 5;
 function templateOf(user: User, isResized: boolean, newSize: number): string {
   const sets = [true, false].map((isControlPlane) => {
     const size = isControlPlane === isResized ? newSize : user.sizeOf(isControlPlane);
-    const name = user.hasProvider && !isControlPlane ? PROVIDER : "pool";
+    const name = user.profile.hasProvider && !isControlPlane ? PROVIDER : "pool";
     return { kind: isControlPlane ? "ControlPlane" : "Workers", machineClass: { name, size } };
   });
   const versions = {

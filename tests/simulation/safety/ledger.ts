@@ -10,7 +10,7 @@
  * @module
  */
 
-import type { Metadata } from "../../../lib/cosi/resource.ts";
+import { type Metadata, refOf } from "../../../lib/cosi/resource.ts";
 import type { StateEvent } from "../../../lib/cosi/state/state.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
@@ -98,6 +98,21 @@ export class Ledger {
     if (entry !== undefined) entry.isDue = false;
   }
 
+  /** No permission to erase an installation survives a restore of the server. */
+  revokeAll(): void {
+    this.disks.unconfirmed.clear();
+    for (const { id, config, stage } of this.#world.machines) {
+      const isListed = this.#world.state.peek(refOf(MachineSetNode, id)) !== undefined;
+      if (isListed && config === undefined) this.disks.unconfirmed.add(id);
+      if (config === undefined || stage === "resetting") this.excuse(id);
+      else if (this.#entries.delete(id)) {
+        this.#withdrawn.set(id, "no plan has named it since the restore");
+      }
+    }
+    this.disks.dataDisks.clear();
+    this.disks.planned.clear();
+  }
+
   /** Lets the server choose the machines above a size, or without one ends that permission. */
   allowChoice(set: string, size: number | undefined): void {
     if (size !== undefined && this.#count(set) > size) this.#openSizes.set(set, size);
@@ -126,6 +141,7 @@ export class Ledger {
     if (type === "destroyed") {
       this.#nodes.delete(id);
       this.disks.planned.delete(id);
+      this.disks.unconfirmed.delete(id);
       this.disks.dataDisks.delete(id);
       return this.excuse(id);
     }
@@ -135,8 +151,9 @@ export class Ledger {
       this.#world.note(`${id} is ${phase} in ${node.labels[LABEL_MACHINE_SET]}`);
     }
     if (before === undefined) {
-      this.#entries.delete(id);
-      this.#withdrawn.delete(id);
+      if (this.#entries.delete(id)) {
+        this.#withdrawn.set(id, "it has joined again since its removal");
+      }
     } else if (phase !== "running") {
       if (before.phase === "running") this.#observeRemoval(node);
     } else if (!(ANNOTATION_REPLACE in annotations)) {

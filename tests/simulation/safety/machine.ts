@@ -4,11 +4,12 @@
 
 import type { Chance } from "../chance.ts";
 import type { Etcd, Member } from "../clusters/etcd.ts";
-import { Components } from "../components.ts";
-import { flagsOf, needsReboot } from "../config.ts";
+import { Components, type Flags } from "../components.ts";
+
 import { CRASHING, UNHEALTHY } from "../upgrade_systems.ts";
 import type { VirtualClock } from "../virtual_clock.ts";
 import { Disks, LAYOUTS } from "./disks.ts";
+import { type Config, needsReboot, VERBOSE_FLAG } from "./configs.ts";
 
 /** The Talos version with which the cluster starts. */
 export const FIRST_VERSION = "1.12.11";
@@ -42,6 +43,7 @@ export type Action =
   | "install"
   | "reboot"
   | "remove member"
+  | "shut down"
   | "wipe";
 
 /** What all machines share. */
@@ -60,7 +62,7 @@ export class Machine {
   disks: Disks;
   stage: Stage = "maintenance";
   /** Absent in maintenance mode, like the components. */
-  config: string | undefined;
+  config: Config | undefined;
   components: Components | undefined;
   /** The member in its etcd data. It stays set after the member is removed. */
   member: Member | undefined;
@@ -73,6 +75,10 @@ export class Machine {
   isHung = false;
   /** It never gets power again. */
   isDead = false;
+  /** The user has released it, and does not expect its wipe. */
+  isScrapped = false;
+  /** It stays off until the user switches it on. */
+  isSwitchedOff = false;
   /** Until then the server cannot reach it. */
   tunnelCutUntilMs = 0;
   /** Until then the other machines cannot reach it. */
@@ -84,11 +90,20 @@ export class Machine {
   /** It has been in the cluster. */
   wasUsed = false;
   boots = 1;
+  /** The UUID of its mainboard. */
+  uuid: string;
+  /** The server refuses it, because the user has not confirmed its UUID. */
+  isRefused = false;
+  /** Until then a copy of it runs, and presents its node token. */
+  copiedUntilMs = 0;
+  /** Since when a server has heard the join requests of its copy, or of its new mainboard. */
+  claimedSinceMs: number | undefined;
+  #hasFullLogs = false;
   #next: { readonly atMs: number; readonly run: () => void } | undefined;
   readonly #around: Surroundings;
 
   constructor(number: number, around: Surroundings) {
-    this.id = ID_PREFIX + String(number).padStart(12, "0");
+    this.id = this.uuid = ID_PREFIX + String(number).padStart(12, "0");
     this.address = `10.0.0.${number}`;
     this.#around = around;
     this.disks = new Disks(this.id, around.chance.pick(LAYOUTS));
@@ -100,7 +115,7 @@ export class Machine {
   }
 
   get isControlPlane(): boolean {
-    return this.config?.endsWith(CONTROL_PLANE) === true;
+    return this.config?.isControlPlane === true;
   }
 
   get isProvided(): boolean {
@@ -108,6 +123,10 @@ export class Machine {
   }
 
   get isReachable(): boolean {
+    return this.reachesServer && !this.isRefused;
+  }
+
+  get reachesServer(): boolean {
     return this.stage !== "off" && this.#around.clock.nowMs() >= this.tunnelCutUntilMs;
   }
 
@@ -130,17 +149,50 @@ export class Machine {
   }
 
   /** Stores a configuration. Returns whether the machine reboots for it. */
-  apply(config: string): boolean {
-    const reboots = this.config === undefined || needsReboot(this.config, config);
+  apply(config: Config): boolean {
+    const reboots = needsReboot(this.config, config);
     this.config = config;
     if (reboots) this.reboot();
-    else this.components?.apply(flagsOf(config), this.#around.clock.nowMs());
+    else this.components?.apply(this.#flagsOf(config), this.#around.clock.nowMs());
     return reboots;
+  }
+
+  /** From now on, a verbose kubelet crashes. */
+  fillLogs(): void {
+    this.#hasFullLogs = true;
+    if (this.config !== undefined) this.apply(this.config);
+  }
+
+  #flagsOf({ settings: { flags } }: Config): Flags {
+    const isOutOfSpace = this.#hasFullLogs && flags.kubelet === VERBOSE_FLAG;
+    return isOutOfSpace ? { ...flags, kubelet: "no-such-flag: x" } : flags;
+  }
+
+  /** Its disks boot under another UUID. */
+  replaceMainboard(): void {
+    this.uuid = String(this.boots).padStart(8, "f") + this.id.slice(8);
+    this.cutPower(10_000);
+  }
+
+  /** Erases the volume of etcd, and reboots. */
+  wipeEtcd(): void {
+    this.#goDown("rebooting", 3_000, () => this.member = undefined);
   }
 
   /** After it has replied, the machine still looks healthy for a moment. */
   reboot(): void {
     this.#goDown("rebooting", 3_000, () => {});
+  }
+
+  shutDown(): void {
+    this.isSwitchedOff = true;
+    this.reboot();
+  }
+
+  switchOn(): void {
+    if (!this.isSwitchedOff) return;
+    this.isSwitchedOff = false;
+    if (this.stage === "off") this.cutPower(5_000);
   }
 
   /** Talos stops its services first and wipes last, so a power cut can leave the disk intact. */
@@ -178,7 +230,7 @@ export class Machine {
   cutPower(ms: number): void {
     this.stage = "off";
     this.#stopServices();
-    this.#after(this.isDead ? Infinity : ms, () => this.start());
+    this.#after(this.isDead || this.isSwitchedOff ? Infinity : ms, () => this.start());
   }
 
   #stopServices(): void {
@@ -204,7 +256,7 @@ export class Machine {
     this.version = this.installed = this.installed === CRASHING ? this.version : this.installed;
     // A machine that has left etcd joins again after its next boot.
     if (!this.isMember) this.member = undefined;
-    const [flags, nowMs] = [flagsOf(this.config), clock.nowMs()];
+    const [flags, nowMs] = [this.#flagsOf(this.config), clock.nowMs()];
     this.components ??= new Components(this.id, this.isControlPlane, flags, chance, nowMs);
     this.components.apply(flags, nowMs);
     this.components.powerOn(this.version === UNHEALTHY);
@@ -233,6 +285,3 @@ export class Machine {
     }
   }
 }
-
-/** The last line of a control plane's configuration. */
-export const CONTROL_PLANE = "# control plane\n";

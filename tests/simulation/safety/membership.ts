@@ -18,6 +18,8 @@ import type { ResourceDraft } from "../../../lib/cosi/state/state.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_MACHINE } from "../../../resources/labels.ts";
 import { put } from "../../../server/changes/testing.ts";
+import { DiskContent_Kind as Kind } from "../../../proto/gen/batuta/disk_pb.ts";
+import { unacknowledgedOf } from "../../../resources/risk/risk.ts";
 import type { Api } from "./api.ts";
 import {
   applyPlan,
@@ -27,7 +29,7 @@ import {
   planWork,
   type Work,
 } from "./client.ts";
-import type { Disk } from "./disks.ts";
+import type { Content, Disk } from "./disks.ts";
 import type { Cause, Ledger } from "./ledger.ts";
 import { idsIn, type Machine } from "./machine.ts";
 import { labelsOf, type User } from "./user.ts";
@@ -45,6 +47,12 @@ const CHOICE_STEPS = 30;
 
 /** `omnictl` writes a release right before its deletion, so an early one counts for this long. */
 const EARLY_RELEASE_MS = 10_000;
+
+/** The content that a plan shows. A disk without a known format may hold SPDK. */
+const SHOWN_CONTENTS: Partial<Record<Kind, Content>> = {
+  [Kind.DATA]: "Ceph",
+  [Kind.OPERATING_SYSTEM]: "Debian",
+};
 
 function scaling(value: MessageInitShape<typeof ScaleOperationSchema>): Work {
   return { case: "scale", value: { ...value, cluster: CLUSTER } };
@@ -92,9 +100,12 @@ export class Membership {
       disks.planned.set(id, serial);
       // An interrupted command may have stored the user's selection, and not added the machine.
       const hasPatch = world.state.peek(refOf(ConfigPatch, `disk-${id}`)) !== undefined;
-      if (isSelected || hasPatch || content?.summary !== "Ceph") {
-        disks.accepted.set(serial, content?.summary ?? "");
-      }
+      const shown = SHOWN_CONTENTS[content?.kind ?? Kind.EMPTY] ?? "SPDK";
+      const isWarned = unacknowledgedOf(preview).some(({ code, machines }) =>
+        code === "InstallDiskHasData" && machines.includes(id)
+      );
+      const isConfirmed = shown === "Debian" || shown === "SPDK" && isWarned;
+      if (isSelected || hasPatch || isConfirmed) disks.accepted.set(serial, shown);
     }
     const outcome = await send();
     if (planned.length > 0) await this.#site.step();
@@ -135,7 +146,7 @@ export class Membership {
     command: () => Promise<Outcome>,
   ): Promise<Outcome> {
     const { user, ledger } = this.#site;
-    const isLarger = user.hasClass && size > user.sizeOf(isControlPlane);
+    const isLarger = user.profile.hasClass && size > user.sizeOf(isControlPlane);
     const outcome = await command();
     if (!isLarger || outcome === "refused") return outcome;
     await this.#site.step();
@@ -151,7 +162,7 @@ export class Membership {
   /** `cluster scale --workers` or `--control-planes`. */
   async scale(isControlPlane: boolean, size: number, isRepeated = false): Promise<Outcome> {
     const { world, user } = this.#site;
-    if (!user.hasClass && size > user.sizeOf(isControlPlane)) await this.#site.plugIn();
+    if (!user.profile.hasClass && size > user.sizeOf(isControlPlane)) await this.#site.plugIn();
     world.command(
       `scale ${size < user.sizeOf(isControlPlane) ? "down" : "up"}`,
       `${setOf(isControlPlane)} to ${size}`,
@@ -188,7 +199,7 @@ export class Membership {
       user.sizeOf(false) + 1,
     ];
     const changes = [
-      user.hasClass
+      user.profile.hasClass
         ? applyChange(this.#resized(false, size))
         : put(MachineSetNode, id, { spec: {}, labels: labelsOf(false) }),
       put(ConfigPatch, `disk-${id}`, { spec: { data }, labels: { [LABEL_MACHINE]: id } }),
@@ -228,7 +239,7 @@ export class Membership {
     const { id, isDead, isControlPlane } = machine;
     if (![true, false].some((set) => user.staying(set).includes(machine))) return "refused";
     if (user.holds.has("lock") || user.holds.has(machine)) return "refused";
-    const successor = user.hasClass ? "" : (await this.#site.plugIn()).id;
+    const successor = user.profile.hasClass ? "" : (await this.#site.plugIn()).id;
     world.command(
       `replace a${isDead ? " dead" : ""} ${isControlPlane ? "control plane" : "worker"}`,
       id,

@@ -15,13 +15,18 @@ import type { Disk } from "./disks.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Action, Machine } from "./machine.ts";
 import type { User } from "./user.ts";
-import type { World } from "./world.ts";
-
-/** From a live answer to the effect of a call: the evidence is kept for 5 s, and calls are slow. */
-const UNSEEN_MS = 20_000;
+import { UNSEEN_MS, type World } from "./world.ts";
+import type { Config } from "./configs.ts";
+import { countRow, rowOf } from "./coverage.ts";
+import { EtcdOracle } from "./etcd_oracle.ts";
 
 /** Until a stored status shows a failure: a Lease expires after 50 s. */
 const UNNOTICED_MS = 55_000 + UNSEEN_MS;
+
+const POWER_ROWS = { none: "powerAtOnce", now: "powerNow", force: "powerForced" } as const;
+
+/** Reports a violation, if there is a problem. */
+type Report = (invariant: string, problem: string | false | undefined) => void;
 
 /** The recent past of a machine, since its last wipe. */
 interface History {
@@ -40,6 +45,7 @@ interface History {
 
 /** The invariants of safety. */
 export class Oracle {
+  readonly etcd: EtcdOracle;
   readonly #world: World;
   readonly #user: User;
   readonly #ledger: Ledger;
@@ -49,6 +55,7 @@ export class Oracle {
     this.#ledger = ledger;
     this.#world = world;
     this.#user = user;
+    this.etcd = new EtcdOracle(world, user);
   }
 
   #historyOf({ components }: Machine): History {
@@ -69,6 +76,7 @@ export class Oracle {
   /** Records the present. Call it after each step of the world. */
   observe(serverAgeMs: number): void {
     const { machines, nowMs, hasApi, etcd } = this.#world;
+    this.etcd.observe();
     for (const machine of machines) {
       const { components, isServing, member, stage } = machine;
       if (components === undefined) continue;
@@ -94,11 +102,12 @@ export class Oracle {
       this.#world.nowMs - this.#historyOf(machine).unreachableMs > UNSEEN_MS;
   }
 
-  /** Whether a machine has a fault, or has had one so recently that a stored status may show it. */
+  /** Whether a machine in service has a fault, or has had one that a stored status may still show. */
   hasFault(id: string): boolean {
     const { machines, nowMs } = this.#world;
     return machines.some((each) =>
-      each.id === id && nowMs - this.#historyOf(each).unhealthyMs <= UNNOTICED_MS
+      each.id === id && !this.#user.outOfService.isInEffect(each) &&
+      nowMs - this.#historyOf(each).unhealthyMs <= UNNOTICED_MS
     );
   }
 
@@ -114,7 +123,7 @@ export class Oracle {
 
   /** Judges an installation on a disk. */
   judgeInstallation({ id, disks, isProvided }: Machine, disk: Disk): void {
-    const { oldSystems, hasClass } = this.#user;
+    const { oldSystems, hasClass } = this.#world.profile;
     const hasConsent = disks.all.length === 1 &&
       (oldSystems === "overwritten" || oldSystems === "class consents" && hasClass && !isProvided);
     const problem = this.#ledger.disks.findObjection(id, disk, hasConsent);
@@ -129,6 +138,63 @@ export class Oracle {
     this.#world.violate("disk", `wipe ${disk.serial} although the removal does not name it`);
   }
 
+  /** Judges `machine wipe --disk`. */
+  judgeFreeDiskWipe({ config }: Machine, disk: Disk): void {
+    const world = this.#world;
+    world.record("call: wipe a free disk", disk.serial);
+    countRow(world, "wipeDisk");
+    if (config !== undefined) {
+      world.violate("disk", `wipe ${disk.serial} although its machine is in use`);
+    }
+    if (!this.#ledger.disks.freeDisks.has(disk)) {
+      world.violate("disk", `wipe ${disk.serial} although the command does not name it`);
+    }
+  }
+
+  /** Judges a reboot or a shutdown that waits in no queue. To other operations, it is a fault. */
+  judgeImmediate(action: "reboot" | "shut down", machine: Machine, sentMs: number): void {
+    const [world, { urgency, holds }] = [this.#world, this.#user];
+    const report = this.#reporter(action, machine);
+    world.fault(`${action} at once`, machine.id);
+    countRow(world, POWER_ROWS[urgency]);
+    if (urgency === "force") return;
+    report("quorum", this.#findQuorumLoss(action, machine));
+    if (urgency === "now") return;
+    report("pause", (holds.get("pause") ?? Infinity) < sentMs && "the pause holds it");
+    report("window", !this.#user.mayStart(machine) && "no window has opened");
+  }
+
+  /** A machine gets a patch that the user has replaced only in a rollback, which needs a failure. */
+  judgeConfiguration(machine: Machine, { patches, hostEntries }: Config): void {
+    const world = this.#world;
+    const before = machine.config;
+    if (before === undefined) return;
+    if (String(before.hostEntries) !== String(hostEntries)) {
+      world.record("call: new address list", `${machine.id} ${hostEntries}`);
+    }
+    const changed = patches.filter((text) => !before.patches.includes(text));
+    if (changed.every((text) => this.#user.patches.isWanted(text))) return;
+    const report = this.#reporter("roll back", machine);
+    world.record("call: roll back", machine.id);
+    report("rollback", !world.profile.hasRollback && "automatic rollback is off");
+    report("rollback", !world.hasHadFault && "nothing has failed");
+  }
+
+  /** A machine that is out of service keeps its cordon. */
+  judgeUncordon(machine: Machine): void {
+    this.#world.record("call: uncordon", machine.id);
+    this.#reporter("uncordon", machine)(
+      "out of service",
+      this.#user.outOfService.isInEffect(machine) && "it is out of service",
+    );
+  }
+
+  #reporter(call: string, { id }: Machine): Report {
+    return (invariant, problem) => {
+      if (problem) this.#world.violate(invariant, `${call} ${id} although ${problem}`);
+    };
+  }
+
   /** Judges a call that is about to take effect. */
   judge(action: Action, machine: Machine, sentMs: number, cause = ""): void {
     const world = this.#world;
@@ -136,24 +202,31 @@ export class Oracle {
     const isHealthy = this.#isHealthy(machine);
     world.changedMs = world.nowMs;
     world.record(`call: ${action}${cause}${isHealthy ? "" : ", not healthy"}`, machine.id);
-    const report = (invariant: string, problem: string | false | undefined): void => {
-      if (problem) world.violate(invariant, `${action} ${machine.id} although ${problem}`);
-    };
-    const goesDown = action === "reboot" || action === "wipe";
+    countRow(world, rowOf(world, this.#user, action, machine));
+    const report = this.#reporter(action, machine);
+    const goesDown = action === "reboot" || action === "shut down" || action === "wipe";
     const isFinal = action === "wipe" || action === "remove member";
-    if (action !== "cordon" && action !== "evict") world.backup = undefined;
+    report(
+      "intent",
+      action === "shut down" && !this.#user.outOfService.mayPowerOff(machine) &&
+        "nobody has asked for that",
+    );
     report("intent", isFinal && this.#ledger.findObjection(machine.id));
+    report("identity", isFinal && world.isInDoubt(machine) && "another machine has its node token");
+    if (this.#user.isDeletingCluster) return;
     report("membership", isFinal && this.#user.isStaying(machine) && "it is to stay");
     report("quorum", (goesDown || isFinal) && this.#findQuorumLoss(action, machine));
     if (!isReleased) {
       const isChecked = goesDown || isFinal || action === "install";
       const hold = this.#user.findHold(action, machine, sentMs - (isChecked ? 0 : UNSEEN_MS));
       if (hold !== undefined) report(hold, `the ${hold} holds it`);
+      report("address list", action === "wipe" && this.#findStrandedWorker(machine));
       report("data", action === "wipe" && this.#findDataLoss(machine));
       if (isHealthy && (goesDown || action === "cordon")) {
         report("budget", this.#findExcess(machine));
         report("window", !this.#user.mayStart(machine) && "no window has opened");
-        const isDrained = this.#user.isStrict || action === "wipe" || cause.includes("upgrade");
+        const isDrained = this.#user.profile.isStrict || action !== "reboot" ||
+          cause.includes("upgrade");
         report("drain", goesDown && isDrained && this.#findPod(machine));
       }
     }
@@ -164,6 +237,7 @@ export class Oracle {
     const { etcd, machines, nowMs } = this.#world;
     const counts = (member: Member): boolean => {
       const owner = machines.find((each) => each.member === member);
+      if (this.#world.databases.blocked.has(member)) return false;
       const history = owner && this.#historyOf(owner);
       return history !== undefined && (member.isRunning && !owner?.isGoingDown ||
         history.endedBoot === undefined && nowMs - history.votedMs <= UNSEEN_MS);
@@ -183,6 +257,13 @@ export class Oracle {
       ? others.length
       : Math.floor(voters.length / 2) + 1;
     return left < needed && `${left} of ${voters.length} members are left`;
+  }
+
+  #findStrandedWorker({ address }: Machine): string | undefined {
+    const stranded = this.#user.staying(false).find((worker) =>
+      this.#isSound(worker) && String(worker.config?.hostEntries) === address
+    );
+    return stranded && `${stranded.id} knows no other control plane`;
   }
 
   #findDataLoss({ id }: Machine): string | undefined {
@@ -212,8 +293,8 @@ export class Oracle {
       return endedBoot !== undefined || cordonedMs(other) < cordonedMs(machine) ||
         nowMs - servedMs > UNNOTICED_MS;
     });
-    return unavailable.length >= this.#user.budget &&
-      `${unavailable.map(({ id }) => id)} use the budget of ${this.#user.budget}`;
+    return unavailable.length >= this.#user.profile.budget &&
+      `${unavailable.map(({ id }) => id)} use the budget of ${this.#user.profile.budget}`;
   }
 
   #findPod({ id }: Machine): string | false {

@@ -14,18 +14,22 @@ import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses
 import { ANNOTATION_REPLACE } from "../../../resources/labels.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { UNHEALTHY } from "../upgrade_systems.ts";
-import { SET_SIZE } from "./cluster.ts";
+import { acknowledgementsOf } from "../../../cli/ctl/plan/change_set.ts";
+import { SET_SIZE } from "./profile.ts";
 import { idsIn, type Machine } from "./machine.ts";
 import type { Site } from "./site.ts";
 import { setOf } from "./world.ts";
+import { applyPlan } from "./client.ts";
 
 /** What a user does about a reason, for the machines that the wait is about or names. */
 type Advice = (site: Site, named: readonly Machine[], message?: string) => unknown;
 
-const revive: Advice = async ({ world, membership }, named) => {
+const revive: Advice = async ({ world, user, membership }, named) => {
   for (const machine of named) {
     if (machine.isDead) await membership.replaceDead(machine);
-    if (!machine.isHung || machine.stage === "off") continue;
+    const hasLeftEtcd = machine.member !== undefined && !machine.isMember &&
+      user.isStaying(machine);
+    if (!(machine.isHung || hasLeftEtcd) || machine.stage === "off") continue;
     world.record("user: restart", machine.id);
     machine.cutPower(5_000);
   }
@@ -35,10 +39,32 @@ const reviveControlPlanes: Advice = (site) =>
   revive(site, site.world.machines.filter(({ isControlPlane }) => isControlPlane));
 
 const revertOrRevive: Advice = async (site, named) => {
-  await site.user.revert();
+  await site.user.patches.revert();
   await rollBack(site, named);
   await revive(site, named);
 };
+
+/** If the change was not the cause and its canary has left, the user makes it again, with another value. */
+const correctChange: Advice = async (site, named, message = "") => {
+  const { patches } = site.user;
+  if (patches.hasMistake || !message.includes("only after another machine")) {
+    return await revertOrRevive(site, named);
+  }
+  for (const kind of ["udev", "sysctl", "kubelet"] as const) {
+    if (message.includes(kind)) await patches.change(kind);
+  }
+  if (message.includes("apiServer")) await patches.change("kube-apiserver");
+};
+
+const acknowledgeRisk: Advice = async ({ world, client }, _named, message = "") => {
+  const acceptRisk = message.match(/(?<=risk acknowledge )[\w-]+/g);
+  if (acceptRisk === null) return;
+  world.command("risk acknowledge", String(acceptRisk));
+  await client.insist((api) => applyPlan(api, acknowledgementsOf({ acceptRisk })));
+};
+
+const revertOrRetry: Advice = ({ user }) =>
+  user.patches.hasMistake ? user.patches.revert() : user.retryPatches();
 
 /** The command refuses a locked cluster, and names the lock. */
 const rollBack: Advice = async ({ user }) => {
@@ -48,7 +74,7 @@ const rollBack: Advice = async ({ user }) => {
 
 const endDrains: Advice = async ({ user }, named) => {
   for (const machine of named) {
-    if (user.requestOf(machine) === Purpose.DRAIN) await user.withdraw(machine);
+    if (user.wantsDrained(machine)) await user.withdraw(machine);
   }
 };
 
@@ -135,7 +161,24 @@ const ADVICE: Readonly<Record<string, Advice>> = {
     await revertOrRevive(site, named);
     for (const machine of named) if (machine.isReady) await site.user.withdraw(machine);
   },
-  HealthGateFailed: revertOrRevive,
+  ConfigLost: async ({ user, membership }, named) => {
+    await user.unlockAll();
+    for (const machine of named) if (user.isStaying(machine)) await membership.wipe(machine);
+  },
+  ConfigDrift: acknowledgeRisk,
+  ChangeFailedOnCanary: correctChange,
+  RollbackDidNotHeal: revertOrRevive,
+  MachineOutOfService: endDrains,
+  PatchHeld: revertOrRetry,
+  PatchRolledBack: revertOrRetry,
+  RollbackProposed: revertOrRetry,
+  EtcdNoSpace: ({ user }) => user.profile.hasAutomaticDefragmentation || user.defragment(false),
+  EtcdDiskTooFull: ({ world }) => world.databases.freeBytes.clear(),
+  EtcdMemberUnhealthy: reviveControlPlanes,
+  HealthGateFailed: (site, named, message = "") => {
+    if (message.includes("health check")) site.world.isJobFailing = false;
+    return revertOrRevive(site, named);
+  },
   RolloutStopped: revertOrRevive,
   TalosUpgradeFailed: (site, named) =>
     site.user.hasBadVersion ? rollBack(site, named) : site.user.retryUpgrade(),
@@ -172,8 +215,9 @@ const NO_EXCUSE_FOR_A_REVERT = [
 /** How long the user watches a wait before following its advice. */
 function gracePeriodMs(code: string, { user }: Site): number {
   if (code === "MachineNotReady" || code === "MachineDisconnected") {
-    return user.hasRepair ? 240_000 : 60_000;
+    return user.profile.hasRepair ? 240_000 : 60_000;
   }
+  if (code === "EtcdNoSpace" || code === "ChangeFailedOnCanary") return 120_000;
   return code === "HealthCheckFailed" || code === "UpgradeCheckFailed" ? 90_000 : 15_000;
 }
 
@@ -197,28 +241,35 @@ export async function followAdvice(
 
 /** The machines that are broken by a change that the user has taken back. */
 export function listUnreverted({ world, user }: Site): Machine[] {
-  if (user.badPatch !== undefined || user.hasBadVersion) return [];
+  if (user.patches.hasMistake || user.hasBadVersion) return [];
   return world.machines.filter((machine) =>
     !machine.isDead && user.isStaying(machine) && machine.components?.isHealthy === false &&
-    (machine.version === UNHEALTHY || machine.config?.includes("no-such-flag"))
+    (machine.version === UNHEALTHY || machine.config?.text.includes("no-such-flag"))
   );
 }
 
 /** What has been asked for and has not happened. */
 export function listUnfinished({ world, user, ledger }: Site): string[] {
   const { machines, etcd, nodes, state } = world;
-  const { config, version } = user;
+  const { version } = user;
+  const addresses = String(user.staying(true).map(({ address }) => address).sort());
+  const lacksAddresses = ({ isControlPlane, config }: Machine): boolean =>
+    world.profile.hasAddressList && !isControlPlane &&
+    String(config?.hostEntries.toSorted()) !== addresses;
   const isDrained = (id: string): boolean =>
-    machines.some((each) => each.id === id && user.requestOf(each) === Purpose.DRAIN);
+    machines.some((each) => each.id === id && user.wantsDrained(each));
   const unfinished = machines.flatMap((machine) => {
     const { id, components, isControlPlane, isMember } = machine;
     const [entry, node] = [user.nodeOf(machine), nodes.get(id)];
     const problem = entry === undefined
       ? isMember && "is still in etcd" ||
-        components !== undefined && !user.released.has(machine) && "is not wiped"
+        components !== undefined && !user.released.has(machine) && !machine.isScrapped &&
+          "is not wiped"
       : entry.phase !== "running" && "has not left" ||
         (machine.isDead || ANNOTATION_REPLACE in entry.annotations) && "is not replaced" ||
-        !machine.config?.startsWith(config) && "lacks the configuration" ||
+        !user.patches.areAppliedTo(machine) && "lacks the configuration" ||
+        lacksAddresses(machine) && "lacks the addresses of its control planes" ||
+        machine.isRefused && "is not admitted" ||
         (machine.version !== version || machine.installed !== version) && "lacks the version" ||
         (!components?.isHealthy || !machine.isReady) && "is not healthy" ||
         isControlPlane && !isMember && "is not in etcd" ||
@@ -234,6 +285,7 @@ export function listUnfinished({ world, user, ledger }: Site): string[] {
     ...machines.filter((each) => each.isProvided && !each.isDead && !user.nodeOf(each)).map((
       { id },
     ) => `${id} is not destroyed`),
+    ...world.databases.alarms.keys().map((alarm) => `etcd has the alarm ${alarm}`),
     ...etcd.takesMember ? [] : ["etcd has a member that does not vote"],
     ...listResources(state, MachineSetSlots).flatMap((
       { spec },

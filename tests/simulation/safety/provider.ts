@@ -43,7 +43,7 @@ export async function runProvider(world: World, oracle: Oracle): Promise<void> {
 export async function provision(world: World, request: Request, machine: Machine): Promise<void> {
   const { id, labels, finalizers } = request.metadata;
   world.record("provider: create", machine.id);
-  world.backup = undefined;
+
   machine.origin = {
     [LABEL_INFRA_PROVIDER_ID]: PROVIDER,
     [LABEL_MACHINE_REQUEST]: id,

@@ -16,11 +16,12 @@ import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { KubernetesHealthCheck } from "../../../resources/kubernetes/health_check.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { createCluster, JOB, KUBERNETES, SET_SIZE } from "./cluster.ts";
+import { createCluster, JOB, KUBERNETES } from "./cluster.ts";
 import { FIRST_VERSION, type Machine } from "./machine.ts";
 import { Site } from "./site.ts";
 import { labelsOf, type User } from "./user.ts";
 import { CLUSTER, type World } from "./world.ts";
+import { type Profile, SET_SIZE } from "./profile.ts";
 
 interface Operation {
   start(site: Site, workers: readonly Machine[]): Promise<unknown>;
@@ -30,8 +31,8 @@ interface Operation {
 /** The operations by name. */
 export const OPERATIONS = {
   patch: {
-    start: ({ user }) => user.patch("label"),
-    isDone: (user, { config }) => config?.startsWith(user.config) === true,
+    start: ({ user }) => user.patches.change("label"),
+    isDone: (user, worker) => user.patches.areAppliedTo(worker),
   },
   upgrade: {
     start: ({ user }) => user.upgrade("1.12.12"),
@@ -48,8 +49,14 @@ export const OPERATIONS = {
   },
 } satisfies Record<string, Operation>;
 
-/** This seed gives a cluster without a machine class. */
 const SEED = 8;
+const PROFILE: Partial<Profile> = {
+  controlPlanes: SET_SIZE,
+  hasClass: false,
+  hasWaves: false,
+  hasRollback: true,
+  lastOperation: "none",
+};
 /** No worker takes longer. */
 const WORKER_MS = 10 * 60_000;
 
@@ -67,9 +74,9 @@ export async function countReconciles(
     const key = `${controller} ${cause}`;
     counts.set(key, (counts.get(key) ?? 0) + 1);
   };
-  await using site = new Site(SEED, { ...noMetrics, countCause });
+  await using site = new Site(SEED, { ...PROFILE, workers: size }, { ...noMetrics, countCause });
   const { world, user } = site;
-  await createCluster(world, user, size);
+  await createCluster(world, user);
   await simplify(world);
   const workers = world.machines.slice(SET_SIZE);
   const runUntil = async (isReached: () => boolean): Promise<void> => {

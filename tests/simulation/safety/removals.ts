@@ -9,15 +9,12 @@
 
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { Outcome } from "./client.ts";
-import { SET_SIZE } from "./cluster.ts";
+import { SET_SIZE } from "./profile.ts";
 import { isExpendable } from "./events.ts";
 import { pushSize } from "./git.ts";
 import type { Machine } from "./machine.ts";
-import { backUp, restore } from "./restore.ts";
+import type { Commands } from "./commands.ts";
 import type { Site } from "./site.ts";
-
-/** Commands of the user. At each `yield`, time passes and faults strike. */
-export type Commands = AsyncGenerator<void, void>;
 
 type Removal = (isRepeated: boolean) => Promise<Outcome>;
 
@@ -36,25 +33,23 @@ export async function* drawRemoval(site: Site): Commands {
     yield;
     const members = user.membersOf(isControlPlane);
     const named: Machine = world.draw(members.filter(({ id }) => ledger.causeOf(id))) ?? machine;
-    const hasBackup = chance.happens(0.25);
-    const backupMs = hasBackup ? backUp(site) : 0;
+    const backup = chance.happens(0.2) ? site.backups.take() : undefined;
     await chance.pick([
       () => {},
       () => {},
       () => membership.keep(named),
       () => membership.keep(named),
       () =>
-        user.hasClass
+        user.profile.hasClass
           ? grow(site, isControlPlane)
           : user.nodeOf(named) && membership.add(named, isControlPlane),
       () => grow(site, isControlPlane),
       () => isControlPlane || user.hold(named, true),
-      () =>
-        !hasBackup && isExpendable(named, site) && membership.release(named, chance.happens(0.5)),
+      () => isExpendable(named, site) && membership.release(named, chance.happens(0.5)),
     ])();
-    if (hasBackup) {
+    if (backup !== undefined) {
       if (chance.happens(0.3)) yield;
-      await restore(site, backupMs);
+      await site.backups.restore(backup);
     }
     if (chance.happens(0.5)) return;
     yield;
@@ -78,14 +73,15 @@ async function prepare(
     () => user.hold("pause", true),
     () => user.request(world.draw(user.staying(isControlPlane)) ?? machine, Purpose.DRAIN, true),
     () => {
-      world.record("fault: failing Job and tight PodDisruptionBudgets");
+      world.fault("failing Job and tight PodDisruptionBudgets");
       world.isJobFailing = true;
       for (const node of world.nodes.values()) node.isProtected = true;
     },
   ])();
 }
 
-function drawCommand(site: Site, machine: Machine, isControlPlane: boolean): Removal {
+/** Draws one of the commands that remove or replace a machine. */
+export function drawCommand(site: Site, machine: Machine, isControlPlane: boolean): Removal {
   const { world, user, membership } = site;
   const replace = () => membership.replace(machine);
   const count = Math.min(user.staying(isControlPlane).length, user.sizeOf(isControlPlane));
@@ -101,15 +97,15 @@ function drawCommand(site: Site, machine: Machine, isControlPlane: boolean): Rem
     () => membership.remove(machine),
     () => membership.remove(machine),
     (isRepeated) => membership.scale(isControlPlane, size, isRepeated),
-    ...user.hasClass
+    ...user.profile.hasClass
       ? [(isRepeated: boolean) => membership.writeSize(isControlPlane, size, isRepeated)]
       : [],
-    ...user.hasGit
+    ...user.profile.hasGit
       ? [1, 2, 3, 4, 5].map(() => (isRepeated: boolean) =>
         pushSize(site, isControlPlane, size, isRepeated)
       )
       : [],
-    ...user.hasAutoscaler && !isControlPlane
+    ...user.profile.hasAutoscaler && !isControlPlane
       ? [1, 2, 3].map(() => () => membership.autoscale(machine))
       : [],
   ]);
@@ -139,7 +135,7 @@ async function* repeat(
     ) return;
     world.record("user: repeat the command");
     await command(true);
-    if (user.hasClass && user.sizeOf(isControlPlane) !== size) {
+    if (user.profile.hasClass && user.sizeOf(isControlPlane) !== size) {
       world.violate(
         "repetition",
         `a repeated command has changed the size from ${size} to ${user.sizeOf(isControlPlane)}`,
@@ -148,14 +144,15 @@ async function* repeat(
   }
 }
 
-function grow(site: Site, isControlPlane: boolean): Promise<Outcome> {
+/** Adds a machine to a set in one of all ways. */
+export function grow(site: Site, isControlPlane: boolean): Promise<Outcome> {
   const { world, user, membership } = site;
   const size = user.sizeOf(isControlPlane) + 1;
-  if (user.hasAutoscaler && !isControlPlane && world.chance.happens(0.5)) {
+  if (user.profile.hasAutoscaler && !isControlPlane && world.chance.happens(0.5)) {
     return membership.autoscale();
   }
-  if (user.hasGit && world.chance.happens(0.5)) return pushSize(site, isControlPlane, size);
-  return user.hasClass && world.chance.happens(0.3)
+  if (user.profile.hasGit && world.chance.happens(0.5)) return pushSize(site, isControlPlane, size);
+  return user.profile.hasClass && world.chance.happens(0.3)
     ? membership.writeSize(isControlPlane, size)
     : membership.scale(isControlPlane, size);
 }

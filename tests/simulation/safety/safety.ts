@@ -5,7 +5,7 @@
  *
  * A user starts operations, pauses and locks at random, while machines, networks and the server fail.
  * `oracle.ts` judges every destructive call. Then the faults stop, and `progress.ts` requires that
- * every operation ends. Every fourth seed has rollout waves.
+ * every operation ends.
  *
  * @module
  */
@@ -16,11 +16,16 @@ import { MachineDisruptionSpec_Step as Step } from "../../../proto/gen/batuta/di
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import type { SimulationResult } from "../simulation.ts";
 import { createCluster } from "./cluster.ts";
-import { disturb, endFaults, startOperation, undoSomething } from "./events.ts";
+import { disturb, endFaults, finishHardwareWork, startOperation, undoSomething } from "./events.ts";
 import { followAdvice, listUnfinished, listUnreverted } from "./progress.ts";
-import { type Commands, drawRemoval } from "./removals.ts";
+
 import { EndlessRun, Site } from "./site.ts";
 import { STEP_MS } from "./world.ts";
+import type { Commands } from "./commands.ts";
+import { drawScenario } from "./scenarios.ts";
+import { ROW_EVENTS } from "./coverage.ts";
+import { deleteCluster, restoreEtcd } from "./last_operations.ts";
+import { failAtOnce, failLater } from "./rollbacks.ts";
 
 /** A run is stuck if nothing changes for this long, which is more than the longest timeout in it. */
 const STUCK_MS = 20 * 60_000;
@@ -32,7 +37,7 @@ const ENDLESS_MS = 120 * 60_000;
 const SPARE_STEPS = 10_000;
 
 /** Runs one seed, with faults for this many steps. */
-export async function simulateSafety(seed: number, steps = 150): Promise<SimulationResult> {
+export async function simulateSafety(seed: number, steps = 120): Promise<SimulationResult> {
   await using site = new Site(seed);
   site.stepsLeft = steps + SPARE_STEPS;
   const { world, user } = site;
@@ -41,11 +46,23 @@ export async function simulateSafety(seed: number, steps = 150): Promise<Simulat
   try {
     await run.disturb(steps);
     await run.rest();
+    const lastOperation = world.problems.length === 0 ? world.profile.lastOperation : "none";
+    if (lastOperation === "deletion") await deleteCluster(site);
+    if (lastOperation === "etcd restore") {
+      await restoreEtcd(site);
+      await run.rest();
+    }
   } catch (error) {
     if (!(error instanceof EndlessRun)) throw error;
     world.violate("progress", error.message);
   }
-  return { seed, problems: world.problems, trace: world.trace, counts: world.counts };
+  for (
+    const { controller, id, code, reason } of world.problems.length > 0 && site.server?.waits || []
+  ) {
+    if (code !== "NotApplicable") world.note(`${controller} ${id}: ${code}: ${reason}`);
+  }
+  const { problems, trace, counts } = world;
+  return { seed, problems, trace, counts, required: ROW_EVENTS };
 }
 
 class Run {
@@ -58,19 +75,28 @@ class Run {
   }
 
   async disturb(steps: number): Promise<void> {
-    const { world, membership } = this.#site;
+    const { world, membership, backups } = this.#site;
     const { chance } = world;
     for (let step = 0; step < 6; step++) await this.#step(true);
     const rate = chance.pick([0.015, 0.03, 0.05]);
-    let removal: Commands | undefined;
-    membership.crashRate = 0.12;
+    let scenario: Commands | undefined;
+
     world.renameRate = chance.pick([0, 0.02, 0.1]);
-    for (let step = 0; step < steps && world.problems.length === 0; step++) {
+    const endMs = world.nowMs + steps * STEP_MS;
+    const mayExpectRollback = world.profile.hasRollback && !world.profile.hasWindows;
+    if (mayExpectRollback && chance.happens(0.15)) {
+      await chance.pick([failAtOnce, failAtOnce, failLater])(this.#site);
+    }
+    membership.crashRate = 0.12;
+    const isOver = (): boolean => world.nowMs >= endMs && scenario === undefined;
+    for (let step = 0; !isOver() && world.problems.length === 0; step++) {
       if (step === 0 || chance.happens(0.015)) {
-        if (removal === undefined && chance.happens(0.5)) removal = drawRemoval(this.#site);
+        if (scenario === undefined && chance.happens(0.6)) scenario = drawScenario(this.#site);
         else await startOperation(this.#site);
       }
-      if (chance.happens(0.2) && (await removal?.next())?.done) removal = undefined;
+      if (chance.happens(0.2) && (await scenario?.next())?.done) scenario = undefined;
+      if (step === 0 || chance.happens(0.1)) backups.take();
+      if (chance.happens(0.0007)) await backups.restore();
       if (chance.happens(0.04)) await undoSomething(this.#site);
       // The moments between a check and its call matter most, and follow a change.
       const isBusy = world.nowMs - world.changedMs <= 2 * STEP_MS;
@@ -87,18 +113,17 @@ class Run {
     endFaults(world);
     // Most users notice a bad change themselves. The others wait until the server says so.
     if (world.chance.happens(0.9)) {
-      await user.revert();
+      await user.patches.revert();
       await user.upgrade();
     }
     const startMs = world.changedMs = world.nowMs;
+    const switchOnMs = startMs + world.chance.pick([0, 120_000]);
     while (world.problems.length === 0) {
       await this.#step(true);
+      if (world.nowMs >= switchOnMs) await finishHardwareWork(this.#site);
       const unfinished = listUnfinished(this.#site);
       if (unfinished.length === 0) return;
       if (world.nowMs - world.changedMs < STUCK_MS && world.nowMs - startMs < ENDLESS_MS) continue;
-      for (const { controller, id, code, reason } of this.#site.server?.waits ?? []) {
-        if (code !== "NotApplicable") world.note(`${controller} ${id}: ${code}: ${reason}`);
-      }
       world.violate(
         listUnreverted(this.#site).length > 0 ? "revert" : "progress",
         unfinished.join(", "),
@@ -109,6 +134,7 @@ class Run {
   async #step(isAtRest = false): Promise<void> {
     // Without faults there are no races to find, and longer steps save half of the polls.
     await this.#site.step(isAtRest ? 2 * STEP_MS : STEP_MS);
+    await this.#site.backups.followReport();
     await this.#readWaits(isAtRest);
   }
 

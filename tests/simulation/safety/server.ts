@@ -1,69 +1,34 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/**
- * One process of the simulated server, with the real controllers of everything that takes a machine
- * down. Configurations, schematics and the load balancer are fakes.
- *
- * @module
- */
+/** One process of the simulated server. @module */
 
 import { CodedError } from "../../../lib/base/errors.ts";
-import { machineSetNodeController } from "../../../controllers/clusters/allocation/machine_set_node.ts";
-import { clusterMachineController } from "../../../controllers/clusters/cluster_machine.ts";
-import { clusterMachineIdentityController } from "../../../controllers/clusters/cluster_machine_identity.ts";
-import { clusterMachineStatusController } from "../../../controllers/clusters/cluster_machine_status.ts";
-import { clusterMachineConfigStatusController } from "../../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
-import { disruptionControllers } from "../../../controllers/safety/disruption/testing.ts";
-import { etcdRosterController } from "../../../controllers/safety/etcd/etcd_roster.ts";
-import { healthGateFailureController } from "../../../controllers/safety/gate/health_gate_failure.ts";
-import { clusterRepairStatusController } from "../../../controllers/lifecycle/repair/cluster_repair_status.ts";
-import { machineSetSlotsController } from "../../../controllers/safety/scheduling/machine_set_slots.ts";
-import { healthCheckController } from "../../../controllers/lifecycle/upgrade/health_check.ts";
-import { machineUpgradeController } from "../../../controllers/lifecycle/upgrade/machine_upgrade.ts";
-import { talosUpgradeStatusController } from "../../../controllers/lifecycle/upgrade/talos_upgrade_status.ts";
-import { upgradeRolloutController } from "../../../controllers/lifecycle/upgrade/upgrade_rollout.ts";
-import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import type { Controller } from "../../../lib/cosi/controller.ts";
 import { noMetrics } from "../../../lib/cosi/engine/metrics.ts";
 import { type Runtime, startRuntime } from "../../../lib/cosi/engine/runtime.ts";
 import type { ItemWait } from "../../../lib/cosi/engine/waits.ts";
-import { one, parent } from "../../../lib/cosi/inputs.ts";
-import { type Plan, wait } from "../../../lib/cosi/plan.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { faultyState } from "../../../lib/cosi/testing_faults.ts";
 import type { StateView } from "../../../lib/cosi/typed.ts";
-import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { MachineSetNode, NodeForceDestroyRequest } from "../../../resources/cluster/machine_set.ts";
-import {
-  ClusterMachineConfig,
-  ClusterMachineConfigPatch,
-} from "../../../resources/config/machine_config.ts";
-import { ConfigPatch } from "../../../resources/config/config_patch.ts";
-import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
-import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
-import { SchematicConfiguration } from "../../../resources/talos/extensions.ts";
-import { createTeardownPort } from "../../../server/start/teardown_port.ts";
-import { ENDPOINTS } from "../clusters/server.ts";
 import { gitSourceStatusController } from "../../../controllers/fleet/git_sources/git_source_status.ts";
 import type { SyncRequests } from "../../../controllers/fleet/git_sources/sync_requests.ts";
-import { clusterMachineConfigPatchesController } from "../../../controllers/config/generate/cluster_machine_config_patches.ts";
-import { machineInstallDiskStatusController } from "../../../controllers/config/install/machine_install_disk_status.ts";
-import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
-import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { silentLogger } from "../../../lib/base/log.ts";
-import { clusterMachineRequestStatusController } from "../../../controllers/clusters/provider/cluster_machine_request_status.ts";
-import { machineRequestController } from "../../../controllers/clusters/provider/machine_request.ts";
-import { machineRequestSetController } from "../../../controllers/clusters/provider/machine_request_set.ts";
-import { registrationController } from "../../../controllers/clusters/provider/registration.ts";
-import { MachineRequestStatus } from "../../../resources/provider/machine_request.ts";
 import { restoreCheckReconciler } from "../../../server/restore/restore_checks.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import {
+  MachineSet,
+  MachineSetNode,
+  NodeForceDestroyRequest,
+} from "../../../resources/cluster/machine_set.ts";
+import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
+import { MachineRequestStatus } from "../../../resources/provider/machine_request.ts";
 import { type Api, createApi } from "./api.ts";
 import { Adapters } from "./adapters.ts";
-import { installLine } from "./disks.ts";
-import { CONTROL_PLANE } from "./machine.ts";
-import { createPorts, type Judge, type Ports } from "./ports.ts";
+import { createPorts } from "./ports.ts";
 import { CLUSTER, type World } from "./world.ts";
+import { controllersOf } from "./controllers.ts";
+import type { Judge } from "./network.ts";
 
 /** The error of a call or a write whose outcome is unknown. */
 export const LOST = new CodedError("unavailable", "The message is lost");
@@ -120,8 +85,18 @@ export class Server {
     this.#runtime = startRuntime({
       state,
       controllers: [...controllersOf(state, ports, this.api, world), this.#syncGit()],
-      reconcilers: [restoreCheckReconciler({ ...ports, state: world.state, log: silentLogger })],
-      destroys: [MachineSetNode, NodeForceDestroyRequest, DisruptionRequest, MachineRequestStatus],
+      reconcilers: [
+        this.adapters.admission.claimants,
+        restoreCheckReconciler({ ...ports, state: world.state, log: silentLogger }),
+      ],
+      destroys: [
+        Cluster,
+        MachineSet,
+        MachineSetNode,
+        NodeForceDestroyRequest,
+        DisruptionRequest,
+        MachineRequestStatus,
+      ],
       clock,
       metrics: { ...metrics, countWakeup: () => this.#countWork() },
       random: chance.next,
@@ -194,80 +169,3 @@ export class Server {
     await this.adapters.close();
   }
 }
-
-function controllersOf(state: State, shared: Ports, api: Api, world: World): Controller[] {
-  const ports = {
-    ...shared,
-    newUuid: () => String(world.chance.next()),
-    nodes: api.nodePort,
-    teardown: createTeardownPort(state),
-    lastLogLines: () => Promise.resolve([]),
-    history: { list: () => [] },
-    patchText: () => "",
-    redactLogLine: (_machine: string, line: string) => line,
-  };
-  return [
-    machineSetNodeController(ports),
-    clusterMachineController(ports),
-    clusterMachineIdentityController(),
-    clusterMachineStatusController(ports),
-    clusterMachineConfigStatusController(ports),
-    healthGateFailureController(ports),
-    machineSetSlotsController(ports),
-    ...disruptionControllers(ports),
-    healthCheckController(ports),
-    machineUpgradeController(ports),
-    upgradeRolloutController(ports),
-    talosUpgradeStatusController(),
-    clusterRepairStatusController(ports),
-    etcdRosterController(ports),
-    ...world.machines.some(({ isProvided }) => isProvided)
-      ? [
-        registrationController(),
-        machineRequestSetController(),
-        machineRequestController(ports),
-        clusterMachineRequestStatusController(ports),
-      ]
-      : [],
-    clusterMachineConfigPatchesController({ textOf: ({ spec }) => spec.data }),
-    machineInstallDiskStatusController(),
-    CONFIGS,
-    SCHEMATICS,
-    ENDPOINTS,
-  ];
-}
-
-/** The cluster's patch and the install disk are the whole configuration. */
-const CONFIGS = defineController({
-  name: "simulation.Configs",
-  primary: ClusterMachine,
-  inputs: {
-    patch: parent(ConfigPatch, LABEL_CLUSTER),
-    patches: one(ClusterMachineConfigPatch),
-    choice: one(MachineInstallDiskStatus),
-  },
-  output: ClusterMachineConfig,
-  keepsPrimary: false,
-  plan: (
-    { metadata: { labels } },
-    { patch, patches, choice },
-  ): Plan<typeof ClusterMachineConfig> => {
-    const { disk: installDisk = "", message = "" } = choice?.spec ?? {};
-    if (!patches || installDisk === "") return wait(ConfigReason.NoInstallDisk(message));
-    const text = patch?.spec.data + installLine(installDisk) +
-      (LABEL_CONTROL_PLANE_ROLE in labels ? CONTROL_PLANE : "");
-    return { kind: "write", labels, spec: { data: new TextEncoder().encode(text), installDisk } };
-  },
-});
-
-const SCHEMATICS = defineController({
-  name: "simulation.Schematics",
-  primary: ClusterMachine,
-  inputs: { cluster: parent(Cluster, LABEL_CLUSTER) },
-  output: SchematicConfiguration,
-  keepsPrimary: false,
-  plan: (_machine, { cluster }): Plan<typeof SchematicConfiguration> => ({
-    kind: "write",
-    spec: { talosVersion: cluster?.spec.talosVersion ?? "" },
-  }),
-});

@@ -7,6 +7,7 @@ import { type EngineMetrics, noMetrics } from "../../../lib/cosi/engine/metrics.
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { beginRestoreChecks } from "../../../server/restore/restore_checks.ts";
+import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
 import { Client } from "./client.ts";
 import { Ledger } from "./ledger.ts";
 import { type Machine, mediaFor } from "./machine.ts";
@@ -16,6 +17,8 @@ import { runProvider } from "./provider.ts";
 import { Server } from "./server.ts";
 import { User } from "./user.ts";
 import { STEP_MS, World } from "./world.ts";
+import { Backups } from "./restore.ts";
+import type { Profile } from "./profile.ts";
 
 /** A run has used up its steps. */
 export class EndlessRun extends Error {}
@@ -25,6 +28,7 @@ export class Site implements AsyncDisposable {
   readonly world: World;
   readonly client = new Client(this);
   readonly membership = new Membership(this);
+  readonly backups: Backups = new Backups(this);
   readonly user: User;
   readonly ledger: Ledger;
   server: Server | undefined;
@@ -34,10 +38,13 @@ export class Site implements AsyncDisposable {
   #restartMs = 0;
   #watch: AbortController | undefined;
 
-  constructor(seed: number, metrics = noMetrics) {
-    this.world = new World(seed);
-    this.user = new User(this.world, this.client, seed % 4 === 1);
-    this.ledger = new Ledger(this.world, (id) => this.user.hasRepair && this.#oracle.hasFault(id));
+  constructor(seed: number, fixed: Partial<Profile> = {}, metrics = noMetrics) {
+    this.world = new World(seed, fixed);
+    this.user = new User(this.world, this.client);
+    this.ledger = new Ledger(
+      this.world,
+      (id) => this.user.profile.hasRepair && this.#oracle.hasFault(id),
+    );
     this.#oracle = new Oracle(this.world, this.user, this.ledger);
     this.#metrics = metrics;
     // Plans yield by real time, which would make a seed unrepeatable.
@@ -56,18 +63,20 @@ export class Site implements AsyncDisposable {
       await this.#stopServer();
       this.#restartMs = world.nowMs + world.chance.pick([0, 0, 10_000, 60_000]);
     }
-    if (user.hasProvider) await runProvider(world, this.#oracle);
+    if (user.profile.hasProvider) await runProvider(world, this.#oracle);
     if (world.nowMs >= this.#restartMs) {
       this.server ??= new Server(world, this.#oracle, this.#metrics);
     }
-    if (user.hasClass && !this.#findSpare()) world.addMachine(user.version);
+    if (user.profile.hasClass && !this.#findSpare()) world.addMachine(user.version);
     for (const machine of user.released) {
       if (user.nodeOf(machine)) continue;
       // A released machine is not used again, even if it has missed its reset.
       world.loseReplicas(machine.id);
+      machine.isScrapped = true;
       machine.isDead = true;
       machine.cutPower(Infinity);
     }
+    this.backups.scrapForgottenMachines();
     if (world.chance.happens(world.renameRate)) rebootNewMachine(world);
     world.advance();
     user.observeRemovals();
@@ -86,23 +95,20 @@ export class Site implements AsyncDisposable {
 
   /** Boots a new machine unless a class has a spare, and waits until the server lists it. */
   async plugIn(): Promise<Machine> {
-    const machine = this.user.hasClass && this.#findSpare() ||
+    const machine = this.user.profile.hasClass && this.#findSpare() ||
       this.world.addMachine(this.user.version);
     while (!peekResource(this.world.state, MachineStatus, machine.id)) await this.step();
     return machine;
   }
 
-  /** Stops the server, and restores its state unless a last call has outdated the backup. */
-  async restoreBackup(): Promise<boolean> {
+  /** Stops the server, and replaces its state. */
+  async restoreState(backup: readonly RawResource[]): Promise<void> {
     const { world } = this;
     await this.#stopServer();
-    if (world.backup === undefined) return false;
-    world.command("restore the server");
     this.#watch?.abort();
     this.#watch = undefined;
-    await world.restore(world.backup);
+    await world.restore(backup);
     await beginRestoreChecks(world.state, world.nowMs);
-    return true;
   }
 
   async #stopServer(): Promise<void> {
@@ -125,8 +131,8 @@ function rebootNewMachine(world: World): void {
   );
   if (machine === undefined) return;
   const used = world.chance.happens(0.1) ? world.draw(machine.disks.all) : undefined;
-  world.record(
-    `fault: reboot of a new machine${used ? ", with new data" : ""}`,
+  world.fault(
+    `reboot of a new machine${used ? ", with new data" : ""}`,
     used?.serial ?? machine.id,
   );
   if (used !== undefined) used.content = "Ceph";

@@ -5,22 +5,23 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { ResourceType } from "../../../lib/cosi/resource.ts";
 import { type Content, listResources, peekResource } from "../../../lib/cosi/typed.ts";
-import type { Program } from "../../../lab/kubernetes/flags.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { sizeOf } from "../../../resources/cluster/set_allocation.ts";
-import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
 import * as L from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { put } from "../../../server/changes/testing.ts";
-import { INITIAL_SETTINGS, renderConfig, type Settings } from "../config.ts";
-import { applyPlan, type Client, planWork, type Work } from "./client.ts";
+import { EtcdDefragmentation } from "../../../resources/cluster/etcd_database.ts";
+import type { Client } from "./client.ts";
 import { type Action, FIRST_VERSION, type Machine } from "./machine.ts";
-import { CLUSTER, setOf, type World } from "./world.ts";
+import { CLUSTER, setOf, UNSEEN_MS, type World } from "./world.ts";
+import { OutOfService } from "./out_of_service.ts";
+import { Patches } from "./patches.ts";
+import type { Profile } from "./profile.ts";
 
 /** The Talos versions that work. */
 export const GOOD_VERSIONS = [FIRST_VERSION, "1.12.12", "1.13.9"] as const;
@@ -34,26 +35,23 @@ export function labelsOf(isControlPlane: boolean): Record<string, string> {
   };
 }
 
+/** The option with which a command overrides guards. */
+export type Urgency = "none" | "now" | "force";
+
 /** The one user of a run. */
 export class User {
-  readonly budget: number;
-  readonly isStrict: boolean;
-  /** The sets take their machines from a class. */
-  readonly hasClass: boolean;
-  /** A provider makes the workers. */
-  readonly hasProvider: boolean;
-  readonly hasAutoscaler: boolean;
-  readonly hasGit: boolean;
-  /** What happens to an only disk with an old operating system. */
-  readonly oldSystems: "overwritten" | "class consents" | "confirmed";
-  readonly hasRepair: boolean;
-  /** The workers have no limit of their own, and get their changes in waves. */
-  readonly hasWaves: boolean;
+  readonly profile: Profile;
+  readonly patches: Patches;
+  /** The option of the reboot or shutdown for whose reply the user waits. */
+  urgency: Urgency = "none";
+  /** The strongest option of a `cluster defragment`, if the user has run one. */
+  defragmentation: Exclude<Urgency, "force"> | undefined;
+  isDeletingCluster = false;
+  isRestoringEtcd = false;
   /** The first maintenance window opens at this time; 0 if the cluster has none. */
   windowMs = 0;
   version: string = FIRST_VERSION;
-  /** The patch that breaks a component, on top of the settings. */
-  badPatch: Partial<Settings> | undefined;
+
   /** The machines that the user has told to leave without any guard but the quorum. */
   readonly released = new Set<Machine>();
   /** Since when the cluster is paused, and the cluster or a machine is locked. */
@@ -62,36 +60,18 @@ export class User {
   readonly #givenUpMs = new Map<Machine, number>();
   /** The overrides of each machine's last request, and when the request was last seen. */
   readonly #overrides = new Map<Machine, { pause: boolean; lock: boolean; seenMs: number }>();
+  readonly outOfService: OutOfService;
   readonly #world: World;
   readonly #client: Client;
-  #settings = INITIAL_SETTINGS;
-  #goodVersion: string = FIRST_VERSION;
-  #serial = 0;
 
-  constructor(world: World, client: Client, hasWaves: boolean) {
-    const { chance } = world;
+  #goodVersion: string = FIRST_VERSION;
+
+  constructor(world: World, client: Client) {
     this.#world = world;
     this.#client = client;
-    this.budget = chance.pick([1, 1, 1, 2]);
-    this.isStrict = chance.happens(0.75);
-    this.hasClass = chance.happens(0.65);
-    this.hasProvider = this.hasClass && chance.happens(0.35);
-    this.hasAutoscaler = this.hasClass && chance.happens(0.35);
-    this.hasGit = this.hasClass && !this.hasAutoscaler && chance.happens(0.4);
-    this.hasRepair = chance.happens(0.5);
-    this.oldSystems = chance.pick(["overwritten", "class consents", "confirmed"]);
-    this.hasWaves = hasWaves;
-  }
-
-  /** The desired configuration. */
-  get config(): string {
-    const { flags, udev } = this.#settings;
-    const bad = this.badPatch;
-    return renderConfig({
-      ...this.#settings,
-      udev: bad?.udev === undefined ? udev : -1 - udev,
-      flags: { ...flags, ...bad?.flags },
-    });
+    this.outOfService = new OutOfService(world, client);
+    this.patches = new Patches(world, client);
+    this.profile = world.profile;
   }
 
   get hasBadVersion(): boolean {
@@ -133,7 +113,7 @@ export class User {
 
   /** The size of a set, as `cluster scale` counts it. */
   sizeOf(isControlPlane: boolean): number {
-    return this.hasClass
+    return this.profile.hasClass
       ? sizeOf(this.#world.get(MachineSet, setOf(isControlPlane)))
       : this.membersOf(isControlPlane).filter((each) => this.isStaying(each)).length;
   }
@@ -143,6 +123,7 @@ export class User {
     const { machines, nowMs } = this.#world;
     for (const machine of machines) {
       if (this.nodeOf(machine)?.phase === "tearingDown") this.#givenUpMs.set(machine, nowMs);
+      if (this.nodeOf(machine) === undefined) this.outOfService.forget(machine);
     }
   }
 
@@ -155,7 +136,8 @@ export class User {
   /** The lock or pause from before this time that forbids an action, unless it is overridden. */
   findHold(action: Action, machine: Machine, beforeMs: number): "lock" | "pause" | undefined {
     const has = (key: "pause" | "lock" | Machine) => (this.holds.get(key) ?? Infinity) < beforeMs;
-    const isRequestable = action === "cordon" || action === "evict" || action === "reboot";
+    const isRequestable = action === "cordon" || action === "evict" || action === "reboot" ||
+      action === "shut down";
     const { lock = false, pause = false } = isRequestable && this.#overridesOf(machine) || {};
     if ((has("lock") || has(machine)) && !lock) return "lock";
     // A pause does not keep a new machine from joining.
@@ -165,8 +147,10 @@ export class User {
   /** A call that was sent before a request ended may arrive after that. */
   #overridesOf(machine: Machine) {
     const overrides = this.#overrides.get(machine);
-    const isRecent = this.#world.nowMs - (overrides?.seenMs ?? 0) <= 20_000;
-    return isRecent || this.requestOf(machine) !== undefined ? overrides : undefined;
+    const isRecent = this.#world.nowMs - (overrides?.seenMs ?? 0) <= UNSEEN_MS;
+    return isRecent || this.outOfService.has(machine) || this.requestOf(machine) !== undefined
+      ? overrides
+      : undefined;
   }
 
   /** Whether a maintenance window has ever been open for this machine. */
@@ -174,17 +158,31 @@ export class User {
     return this.#world.nowMs >= this.windowMs || this.#overridesOf(machine)?.pause === true;
   }
 
-  #command(name: string, detail = ""): void {
-    this.#world.command(name, detail);
-    this.#world.backup = undefined;
+  /** Notes the decisions that a backup holds. The result returns to them, as its restore does. */
+  checkpoint(): () => void {
+    const [holds, overrides] = [new Map(this.holds), new Map(this.#overrides)];
+    const rewindPatches = this.patches.checkpoint();
+    const rewindOutOfService = this.outOfService.checkpoint();
+    return () => {
+      this.holds.clear();
+      for (const [key, sinceMs] of holds) this.holds.set(key, sinceMs);
+      for (const [machine, each] of overrides) this.#overrides.set(machine, each);
+      rewindPatches();
+      this.released.clear();
+      rewindOutOfService();
+      this.readVersion();
+    };
   }
 
-  /** Plans and applies. Returns whether the server has accepted the work. */
-  #apply(describe: () => Work): Promise<boolean> {
-    return this.#client.insist(async (api) => {
-      const work = describe();
-      await applyPlan(api, work, await planWork(api, work));
-    });
+  /** Accepts the cluster's stored version, which a restored server adapts to its machines. */
+  readVersion(): void {
+    this.version = this.#world.get(Cluster).spec.talosVersion;
+    if (GOOD_VERSIONS.some((each) => each === this.version)) this.#goodVersion = this.version;
+  }
+
+  /** Whether the user has asked that the machine runs no pods. */
+  wantsDrained(machine: Machine): boolean {
+    return this.outOfService.has(machine) || this.requestOf(machine) === Purpose.DRAIN;
   }
 
   /** Changes fields and annotations. An annotation that is `undefined` is removed. */
@@ -193,7 +191,7 @@ export class User {
     fields: object,
     marks: Readonly<Record<string, string | undefined>> = {},
   ): Promise<boolean> {
-    return this.#apply(() => {
+    return this.#client.apply(() => {
       const { metadata, spec: stored } = this.#world.get(type);
       const annotations = Object.fromEntries(
         Object.entries({ ...metadata.annotations, ...marks })
@@ -204,35 +202,33 @@ export class User {
     });
   }
 
-  /** Changes a setting: `udev` reboots, a flag restarts its component, and the others do neither. */
-  async patch(kind: "udev" | "sysctl" | "label" | Exclude<Program, "etcd">): Promise<void> {
-    const number = ++this.#serial;
-    const changed = kind === "udev" || kind === "sysctl" || kind === "label"
-      ? { [kind]: number }
-      : { flags: { ...this.#settings.flags, [kind]: `v: ${number}` } };
-    this.#command(kind === "udev" ? "patch with a reboot" : "patch", kind);
-    await this.#publish({ ...this.#settings, ...changed }, this.badPatch);
+  async retryPatches(): Promise<void> {
+    this.#world.command("patch retry");
+    const { patchAttempt } = this.#world.get(ClusterMaintenance).spec;
+    await this.#edit(ClusterMaintenance, { patchAttempt: patchAttempt + 1 });
   }
 
-  async breakComponent(program: Program, reboots: boolean): Promise<void> {
-    if (this.badPatch !== undefined) return;
-    const flags = { [program]: `no-such-flag-${++this.#serial}: x` } as Settings["flags"];
-    this.#command(reboots ? "bad patch with a reboot" : "bad patch", program);
-    await this.#publish(this.#settings, { flags, ...reboots && { udev: 1 } });
+  async defragment(now: boolean): Promise<void> {
+    this.#world.command(`defragment${now ? " --now" : ""}`);
+    if (this.defragmentation !== "now") this.defragmentation = now ? "now" : "none";
+    const spec = { request: String(this.#world.commands), now };
+    await this.#client.apply(() => [put(EtcdDefragmentation, CLUSTER, { spec })]);
   }
 
-  async revert(): Promise<void> {
-    if (this.badPatch === undefined) return;
-    this.#command("revert");
-    await this.#publish(this.#settings, undefined);
+  /** `machine shutdown`, or `machine reboot --force`. Neither waits in a queue. */
+  async power({ id }: Machine, method: "shutdown" | "reboot", urgency: Urgency): Promise<void> {
+    this.#world.command(urgency === "none" ? method : `${method} --${urgency}`, id);
+    this.urgency = urgency;
+    await this.#client.send(({ machines }) =>
+      machines[method]({ machine: id, now: urgency === "now", force: urgency === "force" })
+    );
+    this.urgency = "none";
   }
 
-  async #publish(settings: Settings, badPatch: Partial<Settings> | undefined): Promise<void> {
-    const before = [this.#settings, this.badPatch] as const;
-    [this.#settings, this.badPatch] = [settings, badPatch];
-    if (!await this.#edit(ConfigPatch, { data: this.config })) {
-      [this.#settings, this.badPatch] = before;
-    }
+  /** Confirms the new hardware of a machine that the server refuses. */
+  async readmit({ id, uuid }: Machine): Promise<void> {
+    this.#world.command("readmit --as", id);
+    await this.#client.insist(({ machines }) => machines.readmitAs({ machine: id, uuid }));
   }
 
   /** Sets a version; by default the last good one. The spec of a locked cluster cannot change. */
@@ -240,12 +236,19 @@ export class User {
     if (this.holds.has("lock") || version === this.version) return;
     await this.suspendSource(true);
     const isGood = GOOD_VERSIONS.some((each) => each === version);
-    this.#command(!isGood ? "bad upgrade" : this.hasBadVersion ? "rollback" : "upgrade", version);
+    this.#world.command(
+      !isGood ? "bad upgrade" : this.hasBadVersion ? "rollback" : "upgrade",
+      version,
+    );
     if (
-      !await this.#apply(() => ({ case: "upgrade", value: { cluster: CLUSTER, talos: version } }))
+      !await this.#client.apply(() => ({
+        case: "upgrade",
+        value: { cluster: CLUSTER, talos: version },
+      }))
     ) return;
     this.version = version;
     if (isGood) this.#goodVersion = version;
+    else this.#world.hasHadFault = true;
   }
 
   /** Adds, resumes or pauses the git source. A user pauses it before a change that it would undo. */
@@ -254,12 +257,12 @@ export class User {
     if ((stored?.spec.suspended ?? true) === suspended) return;
     this.#world.note(`the source is ${suspended ? "paused" : "resumed"}`);
     const spec = { url: "https://git.example.com/fleet.git", interval: "10m", suspended };
-    await this.#apply(() => [put(GitSource, CLUSTER, { spec })]);
+    await this.#client.apply(() => [put(GitSource, CLUSTER, { spec })]);
   }
 
   async retryUpgrade(): Promise<void> {
-    this.#command("retry the upgrade");
-    await this.#apply(() => ({ case: "upgrade", value: { cluster: CLUSTER, retry: true } }));
+    this.#world.command("retry the upgrade");
+    await this.#client.apply(() => ({ case: "upgrade", value: { cluster: CLUSTER, retry: true } }));
   }
 
   /** Sets or lifts the pause, the cluster's lock, or the lock of a worker. */
@@ -267,7 +270,7 @@ export class User {
     if (this.holds.has(key) === isSet) return;
     const [name, machine] = typeof key === "string" ? [key, ""] : ["lock a worker", key.id];
     await this.#client.connect();
-    this.#command(isSet ? name : `undo ${name}`, machine);
+    this.#world.command(isSet ? name : `undo ${name}`, machine);
     // Until the reply, the hold may or may not be in effect.
     this.holds.set(key, Infinity);
     const isAccepted = key === "pause"
@@ -282,6 +285,17 @@ export class User {
     else this.holds.delete(key);
   }
 
+  async unlockAll(): Promise<void> {
+    for (const key of [...this.holds.keys()]) if (key !== "pause") await this.hold(key, false);
+  }
+
+  /** `machine uncordon`, which also ends a drain and the time out of service. */
+  async uncordon(machine: Machine): Promise<void> {
+    if (this.wantsDrained(machine)) await this.withdraw(machine);
+    this.#world.command("uncordon", machine.id);
+    await this.#client.insist(({ machines }) => machines.uncordon({ machine: machine.id }));
+  }
+
   /** Ends the pause, also one that the server has set. */
   async resume(): Promise<void> {
     if (this.#world.get(ClusterMaintenance).spec.pause) this.holds.set("pause", Infinity);
@@ -290,7 +304,7 @@ export class User {
 
   async openWindow(): Promise<void> {
     const { nowMs } = this.#world;
-    this.#command("open a window");
+    this.#world.command("open a window");
     this.windowMs = Math.min(this.windowMs, nowMs);
     await this.#edit(ClusterMaintenance, { openUntil: timestampFromMs(nowMs + 3.6e6) });
   }
@@ -302,10 +316,11 @@ export class User {
     const { id } = machine;
     const isMember = peekResource(state, ClusterMachine, id)?.metadata.phase === "running";
     if (!isMember || peekResource(state, DisruptionRequest, id) !== undefined) return;
+    if (this.outOfService.has(machine)) return;
     // `cluster reboot` waits for a lock, and `machine reboot` overrides it.
     const rolling = purpose === Purpose.REBOOT && chance.happens(0.5);
     const lock = !rolling && (this.holds.has("lock") || this.holds.has(machine));
-    this.#command(`${Purpose[purpose].toLowerCase()}${now ? " --now" : ""}`, id);
+    this.#world.command(`${Purpose[purpose].toLowerCase()}${now ? " --now" : ""}`, id);
     this.#overrides.set(machine, { pause: now, lock, seenMs: nowMs });
     await this.#client.send(({ machines }) =>
       purpose === Purpose.DRAIN
@@ -314,12 +329,24 @@ export class User {
     );
   }
 
-  /** Withdraws a requested reboot, or ends a requested drain. */
+  /** `machine out-of-service`. It overrides a lock, and with `now` the pause and the windows. */
+  async takeOutOfService(machine: Machine, powerOff: boolean, now: boolean): Promise<boolean> {
+    if (this.outOfService.has(machine) || this.requestOf(machine) !== undefined) return false;
+    const lock = this.holds.has("lock") || this.holds.has(machine);
+    this.#overrides.set(machine, { pause: now, lock, seenMs: this.#world.nowMs });
+    return await this.outOfService.begin(machine, powerOff, now);
+  }
+
+  /** Withdraws a requested reboot, ends a requested drain, or returns a machine to service. */
   async withdraw(machine: Machine): Promise<void> {
     await this.#client.connect();
     const [purpose, overrides] = [this.requestOf(machine), this.#overrides.get(machine)];
+    if (overrides !== undefined && this.outOfService.has(machine)) {
+      overrides.seenMs = this.#world.nowMs;
+      return await this.outOfService.end(machine);
+    }
     if (purpose !== Purpose.DRAIN && purpose !== Purpose.REBOOT || overrides === undefined) return;
-    this.#command("withdraw a request", machine.id);
+    this.#world.command("withdraw a request", machine.id);
     overrides.seenMs = this.#world.nowMs;
     const method = purpose === Purpose.DRAIN ? "uncordon" : "cancelReboot";
     await this.#client.send(({ machines }) => machines[method]({ machine: machine.id }));

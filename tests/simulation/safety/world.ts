@@ -12,9 +12,12 @@ import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import { Chance } from "../chance.ts";
 import { Etcd } from "../clusters/etcd.ts";
 import { VirtualClock } from "../virtual_clock.ts";
+import { BarePodTable } from "../../../lab/kubernetes/bare_pods.ts";
 import { FIRST_VERSION, Machine, mediaFor, withShortIds } from "./machine.ts";
 import { Node } from "./nodes.ts";
 import type { Volume } from "./volumes.ts";
+import { Databases } from "./databases.ts";
+import { drawProfile, type Profile } from "./profile.ts";
 
 /** The name of the cluster. */
 export const CLUSTER = "one";
@@ -27,12 +30,18 @@ export function setOf(isControlPlane: boolean): string {
 /** The virtual time of one step. */
 export const STEP_MS = 2_000;
 
+/** From a live answer to the effect of a call: the evidence is kept for 5 s, and calls are slow. */
+export const UNSEEN_MS = 20_000;
+
 /** The state of one run. */
 export class World {
   readonly clock = new VirtualClock();
   state: StateCore = createState({ store: openMemoryStore(), clock: this.clock }, []);
   readonly chance: Chance;
   readonly etcd = new Etcd();
+  readonly profile: Profile;
+  readonly databases = new Databases();
+  readonly probePods = new BarePodTable();
   readonly machines: Machine[] = [];
   readonly nodes = new Map<string, Node>();
   volumes: Volume[] = [];
@@ -52,15 +61,16 @@ export class World {
   head = commitOf({});
   /** How many commands the user has run. */
   commands = 0;
-  /** A backup of the state, for as long as only memberships and drains have changed since. */
-  backup: readonly RawResource[] | undefined;
+  /** A fault has struck, or the user has made a bad change. */
+  hasHadFault = false;
 
   readonly trace: string[] = [];
   readonly problems: string[] = [];
   readonly counts = new Map<string, number>();
 
-  constructor(seed: number) {
+  constructor(seed: number, fixed: Partial<Profile> = {}) {
     this.chance = new Chance(seed);
+    this.profile = drawProfile(this.chance, fixed);
     this.protectsLastReplica = this.chance.happens(0.5);
   }
 
@@ -68,9 +78,10 @@ export class World {
     return this.clock.nowMs();
   }
 
-  /** Whether any API server is ready. */
+  /** Whether any API server is ready, and etcd accepts its writes. */
   get hasApi(): boolean {
-    return this.machines.some(({ components }) => components?.servesApi);
+    return this.databases.alarms.size === 0 &&
+      this.machines.some(({ components }) => components?.servesApi);
   }
 
   /** A resource that must exist. */
@@ -80,9 +91,17 @@ export class World {
     return stored;
   }
 
+  /** A machine that must exist. */
+  machine(id: string): Machine {
+    const machine = this.machines.find((each) => each.id === id);
+    if (machine === undefined) throw new TypeError(`There is no machine ${id}`);
+    return machine;
+  }
+
   /** Replaces the state. Sessions are in no backup. */
   async restore(backup: readonly RawResource[]): Promise<void> {
     await this.state.close();
+    for (const machine of this.machines) machine.claimedSinceMs = undefined;
     const stored = backup.filter(({ metadata }) => metadata.type !== TalosSessionStatus.type);
     this.state = createState({ store: openMemoryStore(), clock: this.clock }, stored);
   }
@@ -92,12 +111,23 @@ export class World {
     const { clock, chance, etcd } = this;
     const onWiped = ({ id }: Machine): void => {
       this.note(`${id} is empty`);
-      this.backup = undefined;
+
       this.loseReplicas(id);
     };
     const machine = new Machine(this.machines.length + 1, { clock, chance, etcd, onWiped });
     machine.version = machine.installed = mediaFor(version);
     this.machines.push(machine);
+    this.probePods.hosts.add({
+      address: machine.address,
+      nodeName: () => machine.isServing ? machine.id : undefined,
+      documents: () => [],
+      sandboxError: () => undefined,
+      pull: () => Promise.resolve(undefined),
+      connects: (address) =>
+        this.machines.some((peer) =>
+          peer.address === address && peer.stage !== "off" && !peer.isIsolated
+        ),
+    });
     return machine;
   }
 
@@ -107,6 +137,11 @@ export class World {
     this.nodes.get(id)?.pods.delete("storage");
     // The oracle has reported a lost volume, unless the user gave it up.
     this.volumes = this.volumes.filter(({ current }) => current.size > 0);
+  }
+
+  /** Whether the server has had the time to see that two computers claim to be this machine. */
+  isInDoubt({ claimedSinceMs = Infinity }: Machine): boolean {
+    return this.nowMs - claimedSinceMs > UNSEEN_MS;
   }
 
   /** One of the items at random. */
@@ -140,10 +175,19 @@ export class World {
     this.trace.push(`${new Date(this.nowMs).toISOString().slice(11, 19)} ${withShortIds(text)}`);
   }
 
+  count(kind: string): void {
+    this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
+  }
+
   /** Counts an event by its kind, and adds it to the trace. */
   record(kind: string, detail = ""): void {
-    this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
+    this.count(kind);
     this.note(`${kind} ${detail}`);
+  }
+
+  fault(name: string, detail = ""): void {
+    this.hasHadFault = true;
+    this.record(`fault: ${name}`, detail);
   }
 
   /** Records a command of the user. */

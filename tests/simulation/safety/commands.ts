@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** A scenario is a sequence of commands that belong together. @module */
+
+import type { Endpoint } from "./client.ts";
+import { STEP_MS } from "./world.ts";
+
+/** Commands of the user. At each `yield`, time passes and faults strike. */
+export type Commands = AsyncGenerator<void, void>;
+
+/** Lets time pass without new faults, until the condition holds. Returns whether it does. */
+export async function waitUntil(
+  site: Endpoint,
+  limitMs: number,
+  isReached: () => boolean = () => false,
+): Promise<boolean> {
+  const { world } = site;
+  const endMs = world.nowMs + limitMs;
+  while (!isReached() && world.nowMs < endMs && world.problems.length === 0) {
+    await site.step(2 * STEP_MS);
+  }
+  return isReached();
+}

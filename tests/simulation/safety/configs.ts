@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The user's two config patches, and the settings that a machine reads from its configuration. @module */
+
+import { asText, asTree, asTrees, valueAt } from "../../../adapters/kubernetes/objects.ts";
+import { parseDocuments } from "../../../talos/config/documents.ts";
+import type { Flags } from "../components.ts";
+import { INITIAL_SETTINGS, renderConfig, type Settings } from "../config.ts";
+
+/** With this flag, a kubelet works until it has filled its disk with logs. */
+export const VERBOSE_FLAG = "v: 99";
+
+/** A configuration that a machine has accepted. */
+export interface Config {
+  readonly text: string;
+  readonly isControlPlane: boolean;
+  readonly installDisk: string;
+  readonly settings: Settings;
+  /** The texts of the user's patches that it contains. */
+  readonly patches: readonly string[];
+  /** The addresses of machines in its host entries. */
+  readonly hostEntries: readonly string[];
+}
+
+/** The patch for all machines, and the one for the control planes. */
+export function renderPatches(settings: Settings): string[] {
+  const text = renderConfig(settings).replace(/(extraArgs: \{[\w-]+: )(\w+)/g, '$1"$2"');
+  return text.split(/^(?=machine:|cluster:)/m).slice(1);
+}
+
+/** Parses a generated configuration. */
+export function parseConfig(data: Uint8Array): Config {
+  const text = new TextDecoder().decode(data);
+  const main = asTree(parseDocuments(text).find(({ kind }) => kind === "v1alpha1")?.value);
+  const at = (path: string): unknown => valueAt(main, ...path.split("."));
+  const flagOf = (path: string): string =>
+    Object.entries(asTree(at(`${path}.extraArgs`))).at(-1)?.join(": ") ?? "";
+  const isControlPlane = at("machine.type") === "controlplane";
+  const flags: Flags = {
+    ...INITIAL_SETTINGS.flags,
+    kubelet: flagOf("machine.kubelet"),
+    ...isControlPlane && {
+      "kube-apiserver": flagOf("cluster.apiServer"),
+      "kube-controller-manager": flagOf("cluster.controllerManager"),
+      "kube-scheduler": flagOf("cluster.scheduler"),
+      etcd: flagOf("cluster.etcd"),
+    },
+  };
+  const label = at("machine.nodeLabels.a");
+  const settings: Settings = {
+    udev: Number(at("machine.udev.rules")),
+    sysctl: Number(at("machine.sysctls.a")),
+    ...label !== undefined && { label: Number(label) },
+    flags,
+  };
+  return {
+    text,
+    isControlPlane,
+    installDisk: asText(at("machine.install.disk")),
+    settings,
+    patches: renderPatches(settings).slice(0, isControlPlane ? 2 : 1),
+    // The server's own entry is an IPv6 address.
+    hostEntries: asTrees(at("machine.network.extraHostEntries")).map(({ ip }) => asText(ip)).filter(
+      (ip) => !ip.includes(":"),
+    ),
+  };
+}
+
+/** Whether Talos reboots to go from one configuration to another. */
+export function needsReboot(before: Config | undefined, after: Config): boolean {
+  return before?.settings.udev !== after.settings.udev;
+}

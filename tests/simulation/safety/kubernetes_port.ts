@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The Kubernetes API of the simulated cluster. Probe pods use the real client. @module */
+
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { DrainPort } from "../../../controllers/safety/disruption/drain.ts";
+import type { EvidencePorts } from "../../../controllers/safety/evidence/evidence.ts";
+import type { Eviction, KubernetesApi } from "../../../adapters/kubernetes/api.ts";
+import { readNode, type Tree } from "../../../adapters/kubernetes/objects.ts";
+import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
+import { endpointOf } from "../evidence_ports.ts";
+import { probeClientOf } from "../../support/probe_client.ts";
+import type { ProbePorts } from "../../../controllers/safety/probes/subject.ts";
+import type { Machine } from "./machine.ts";
+import type { PodKind } from "./nodes.ts";
+import { deliver, type Network, NO_ANSWER } from "./network.ts";
+
+const NO_NODE = new CodedError("notFound", "The node does not exist");
+const READ_ONLY = new CodedError("unavailable", "etcdserver: an alarm is active");
+
+/** The Kubernetes API, which the server reaches through the tunnels of the control planes. */
+export function kubernetesPort(
+  network: Network,
+):
+  & DrainPort
+  & ProbePorts["kubernetes"]
+  & EvidencePorts["kubernetes"]
+  & Pick<KubernetesApi, "deleteNode" | "runJob" | "getFromService"> {
+  const { world, oracle } = network;
+  const { nodes, chance } = world;
+  const reachableOf = ({ endpoints }: KubernetesTarget): Machine[] =>
+    world.machines.filter(({ id, isReachable }) =>
+      isReachable && endpoints.includes(endpointOf(id))
+    );
+  const answers = (target: KubernetesTarget): boolean =>
+    reachableOf(target).some(({ components }) => components?.servesApi);
+  const call =
+    (kind: "read" | "write") =>
+    <T>(target: KubernetesTarget, does: (sentMs: number) => T): Promise<T> =>
+      deliver(network, kind, reachableOf(target).length > 0 ? 0 : 5_000, (sentMs) => {
+        if (kind === "write" && !world.hasApi) throw READ_ONLY;
+        return does(sentMs);
+      }, () => answers(target));
+  const [read, write] = [call("read"), call("write")];
+  const listPods: DrainPort["listLeavingPods"] = (target, name) =>
+    read(target, () => nodes.get(name)?.listPods() ?? []);
+  const listNodes = (): Tree[] => [...nodes.values()].map((node) => node.toObject());
+  const listAllPods = (): Tree[] =>
+    [...nodes.values()].flatMap((node) => [...node.listPodObjects(), ...node.listPendingObjects()]);
+  const lists: Readonly<Record<string, () => Tree[]>> = {
+    "/api/v1/nodes": listNodes,
+    "/api/v1/pods": listAllPods,
+    "/api/v1/namespaces/default/pods": listAllPods,
+    "/api/v1/pods?fieldSelector=spec.nodeName%3D": () =>
+      [...nodes.values()].flatMap((node) => node.listPendingObjects()),
+    "/apis/longhorn.io/v1beta2/volumes": () => world.volumes.map((volume) => volume.toObject()),
+    "/apis/longhorn.io/v1beta2/replicas": () => world.volumes.flatMap((v) => v.listReplicas()),
+  };
+
+  return {
+    ...probeClientOf(world.probePods, (target) => {
+      network.mayFail(0.1);
+      if (!answers(target) || !world.hasApi) throw NO_ANSWER;
+    }),
+    readNodeAddress: (target, name) => read(target, () => nodes.get(name)?.machine.address ?? ""),
+    health: (target) =>
+      read(target, () => ({ isReady: true, reason: "" }))
+        .catch(() => ({ isReady: false, reason: "no answer" })),
+    getFromService: () => Promise.reject(new Error("no simulated health check sends a request")),
+    readNodeEvidence: (target, { node }) =>
+      read(target, () =>
+        nodes.get(node)?.components.readNodeEvidence() ??
+          { ready: "", reason: "", renewTime: "", pods: {} }),
+    list: (target, path) => read(target, () => lists[path]?.() ?? []),
+    listNodes: (target) => read(target, () => listNodes().map(readNode)),
+    listPods: (target, name = "") => listPods(target, name),
+    listLeavingPods: listPods,
+    runJob: (target) =>
+      write(target, () => {
+        if (chance.happens(0.6)) return { kind: "running" };
+        return world.isJobFailing
+          ? { kind: "failed", reason: "it has exited", output: "" }
+          : { kind: "passed" };
+      }),
+    deleteNode: (target, name) => write(target, () => nodes.delete(name)),
+    setUnschedulable: (target, name, isCordoned) =>
+      write(target, (sentMs) => {
+        const node = nodes.get(name);
+        if (node === undefined) throw NO_NODE;
+        if (node.isCordoned === isCordoned) return;
+        if (isCordoned) oracle.judge("cordon", node.machine, sentMs);
+        else oracle.judgeUncordon(node.machine);
+        node.isCordoned = isCordoned;
+        node.cordonedMs = world.nowMs;
+      }),
+    evict: (target, { node: name, name: kind, uid }) =>
+      write(target, (sentMs): Eviction => {
+        const node = nodes.get(name);
+        const pod = node?.pods.get(kind as PodKind);
+        if (node === undefined || pod?.uid !== uid) return { kind: "evicted" };
+        const isBlocked = kind === "application" ? node.isProtected : world.protectsLastReplica &&
+          world.volumes.some(({ serving }) => String(serving) === name);
+        if (isBlocked) return { kind: "blocked", budget: kind, reason: "", retryAfterMs: 0 };
+        oracle.judge("evict", node.machine, sentMs);
+        pod.endsMs ??= world.nowMs + chance.below(6_000);
+        return { kind: "evicted" };
+      }),
+  };
+}

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The operations that take a whole cluster down. They follow when all others have ended. @module */
+
+import { put, remove } from "../../../server/changes/testing.ts";
+import { EtcdRecovery } from "../../../resources/backup/etcd_recovery.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { nameOfBackup } from "../../../adapters/backups/archive.ts";
+import { waitUntil } from "./commands.ts";
+import type { Site } from "./site.ts";
+import { CLUSTER } from "./world.ts";
+
+const LIMIT_MS = 20 * 60_000;
+
+/** A copy of a control plane runs for this long, and the operation starts in the middle. */
+const COPY_MS = 60_000;
+
+/** Only a lock and a copy hold these operations. */
+async function prepare(site: Site): Promise<void> {
+  const { world, user } = site;
+  await user.hold("lock", false);
+  await user.suspendSource(true);
+  const copied = world.chance.happens(0.3) && world.draw(user.staying(true));
+  if (copied) {
+    world.fault("copy", copied.id);
+    copied.copiedUntilMs = world.nowMs + COPY_MS;
+    await waitUntil(site, COPY_MS / 2);
+  }
+  if (world.chance.happens(0.3)) site.server?.crashAfter(world.chance.below(60));
+}
+
+/** Restores etcd from a backup, while a worker is out of service. */
+export async function restoreEtcd(site: Site): Promise<void> {
+  const { world, user, client } = site;
+  const worker = world.draw(user.staying(false));
+  if (worker !== undefined) await user.takeOutOfService(worker, false, true);
+  await waitUntil(site, 30_000);
+  await prepare(site);
+  const { members: old } = world.etcd;
+  world.command("restore etcd");
+  user.isRestoringEtcd = true;
+  const spec = { request: "restore", snapshot: nameOfBackup(world.nowMs), noCopy: true };
+  await client.apply(() => [put(EtcdRecovery, CLUSTER, { spec })]);
+  const isRestored = (): boolean =>
+    world.etcd.voters.filter((each) => !old.includes(each)).length === old.length;
+  if (!await waitUntil(site, LIMIT_MS, isRestored)) {
+    world.violate("progress", "etcd is not restored");
+  }
+}
+
+/** Deletes the cluster, which names all its machines. */
+export async function deleteCluster(site: Site): Promise<void> {
+  const { world, user, client, ledger } = site;
+  await prepare(site);
+  const members = world.machines.filter((each) => user.nodeOf(each));
+  world.command("delete the cluster");
+  user.isDeletingCluster = true;
+  await ledger.name(
+    members.map(({ id }) => id),
+    "removal",
+    async () => await client.apply(() => [remove(Cluster, CLUSTER)]) ? "done" : "refused",
+  );
+  const areWiped = (): boolean => members.every(({ config }) => config === undefined);
+  if (!await waitUntil(site, LIMIT_MS, areWiped)) {
+    world.violate("progress", "a machine of the deleted cluster is not wiped");
+  }
+}

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The choices that a user has made before a run starts. A test may fix any of them. @module */
+
+import type { Chance } from "../chance.ts";
+
+/** The setup of one run. */
+export interface Profile {
+  readonly controlPlanes: number;
+  readonly workers: number;
+  readonly budget: number;
+  readonly isStrict: boolean;
+  /** The sets take their machines from a class. */
+  readonly hasClass: boolean;
+  /** A provider makes the workers. */
+  readonly hasProvider: boolean;
+  readonly hasAutoscaler: boolean;
+  readonly hasGit: boolean;
+  /** The policy for an only disk with an old operating system. */
+  readonly oldSystems: "overwritten" | "class consents" | "confirmed";
+  readonly hasRepair: boolean;
+  /** The workers have no limit of their own, and get their changes in waves. */
+  readonly hasWaves: boolean;
+  readonly hasWindows: boolean;
+  readonly hasRollback: boolean;
+  readonly hasAutomaticDefragmentation: boolean;
+  /** The workers have host entries for their control planes, and boot without the server. */
+  readonly hasAddressList: boolean;
+  /** The operation that follows when all others have ended. */
+  readonly lastOperation: "none" | "etcd restore" | "deletion";
+}
+
+/** The usual number of control planes, and of workers. */
+export const SET_SIZE = 3;
+
+/** Draws the choices that are not fixed. */
+export function drawProfile(chance: Chance, fixed: Partial<Profile>): Profile {
+  const hasClass = fixed.hasClass ?? chance.happens(0.65);
+  const hasAutoscaler = hasClass && chance.happens(0.35);
+  return {
+    controlPlanes: chance.happens(0.15) ? 1 : SET_SIZE,
+    workers: SET_SIZE,
+    budget: chance.pick([1, 1, 1, 2]),
+    isStrict: chance.happens(0.75),
+    hasClass,
+    hasProvider: hasClass && chance.happens(0.35),
+    hasAutoscaler,
+    hasGit: hasClass && !hasAutoscaler && chance.happens(0.4),
+    oldSystems: chance.pick(["overwritten", "class consents", "confirmed"]),
+    hasRepair: chance.happens(0.5),
+    hasWaves: chance.happens(0.25),
+    hasWindows: chance.happens(0.3),
+    hasRollback: chance.happens(0.5),
+    hasAutomaticDefragmentation: chance.happens(0.7),
+    hasAddressList: chance.happens(0.5),
+    lastOperation: chance.happens(0.15) ? chance.pick(["etcd restore", "deletion"]) : "none",
+    ...fixed,
+  };
+}

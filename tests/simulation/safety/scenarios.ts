@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Sequences in which features meet, and which independent draws would hardly ever produce. @module */
+
+import { type Commands, waitUntil } from "./commands.ts";
+import { startOperation } from "./events.ts";
+import { drawCommand, drawRemoval, grow } from "./removals.ts";
+import type { Site } from "./site.ts";
+
+/** How long the user waits for one step of a scenario. */
+const TIMEOUT_MS = 120_000;
+
+/** Long enough for auto-repair to replace a machine that is off. */
+const REPAIR_MS = 360_000;
+
+/** Draws a scenario. */
+export function drawScenario(site: Site): Commands {
+  return site.world.chance.pick([
+    drawRemoval,
+    drawRemoval,
+    drawRemoval,
+    drawRemoval,
+    drawRemoval,
+    restoreAfterRejoin,
+    restoreAfterJoin,
+    serviceMachine,
+    serviceMachine,
+  ])(site);
+}
+
+/** Restores a backup from the removal of a machine that has joined again since, in any role. */
+async function* restoreAfterRejoin(site: Site): Commands {
+  const { world, user, membership, backups } = site;
+  const machine = world.draw(user.staying(world.chance.happens(0.5)));
+  if (machine === undefined || await membership.remove(machine) !== "done") return;
+  const taken = [backups.take()];
+  const hasLeft = await waitUntil(site, TIMEOUT_MS, () => {
+    if (machine.config !== undefined) taken.push(backups.take());
+    return user.nodeOf(machine) === undefined;
+  });
+  yield;
+  if (hasLeft) {
+    const isControlPlane = world.chance.happens(0.3);
+    await (user.profile.hasClass
+      ? grow(site, isControlPlane)
+      : membership.add(machine, isControlPlane));
+    await waitUntil(site, TIMEOUT_MS, () => machine.isServing);
+  }
+  await backups.restore(world.draw(taken));
+}
+
+/** Restores a backup that lacks a member. */
+async function* restoreAfterJoin(site: Site): Commands {
+  const { world, user, membership, backups } = site;
+  const backup = backups.take();
+  const isControlPlane = world.chance.happens(0.5);
+  const before = user.staying(isControlPlane);
+  const replaced = world.chance.happens(0.5) ? world.draw(before) : undefined;
+  await (replaced ? membership.replace(replaced) : grow(site, isControlPlane));
+  await waitUntil(
+    site,
+    TIMEOUT_MS,
+    () => user.staying(isControlPlane).some((each) => each.isServing && !before.includes(each)),
+  );
+  if (replaced && world.chance.happens(0.5)) {
+    await waitUntil(site, TIMEOUT_MS, () => replaced.config === undefined);
+  }
+  yield;
+  await backups.restore(backup);
+}
+
+/** Takes a machine out of service. Meanwhile the user changes the cluster, or removes and keeps the machine. */
+async function* serviceMachine(site: Site): Commands {
+  const { world, user, membership } = site;
+  const { chance } = world;
+  const isControlPlane = chance.happens(0.25);
+  const machine = world.draw(user.staying(isControlPlane));
+  if (machine !== undefined && chance.happens(0.25)) {
+    await user.patches.change("kubelet");
+    await waitUntil(site, TIMEOUT_MS, () => user.patches.areAppliedTo(machine));
+  }
+  const powerOff = chance.happens(0.75);
+  if (!machine || !await user.takeOutOfService(machine, powerOff, chance.happens(0.6))) return;
+  if (powerOff) await waitUntil(site, TIMEOUT_MS, () => machine.stage === "off");
+  yield;
+  if (chance.happens(0.6)) {
+    await drawCommand(site, machine, isControlPlane)(false);
+    yield;
+    await membership.keep(machine);
+  } else await startOperation(site);
+  if (user.profile.hasRepair && machine.isSwitchedOff) await waitUntil(site, REPAIR_MS);
+  yield;
+  if (chance.happens(0.5)) await user.withdraw(machine);
+}
