@@ -12,8 +12,10 @@ import {
   InfraMachineConfigSpec_AcceptanceStatus as Acceptance,
   type InfraMachineConfigSpecSchema,
 } from "../../proto/gen/omni/specs_pb.ts";
+import { MachineRestoreCheckSpec_Answer as Answer } from "../../proto/gen/batuta/durability_pb.ts";
+import { MachineRestoreCheck } from "../backup/restore_check.ts";
 import { ClusterMachine } from "../cluster/cluster_machine.ts";
-import { LABEL_CLUSTER } from "../labels.ts";
+import { ANNOTATION_STATUS_BEFORE_WIPE, LABEL_CLUSTER } from "../labels.ts";
 import {
   defineRules,
   hasChanged,
@@ -70,6 +72,39 @@ const checkAcceptance: Rule<typeof InfraMachineConfigSpecSchema> = (change, refu
   );
 };
 
+/** The answers to a restored server after which a machine may run in a cluster. */
+const MAY_BE_MEMBER: ReadonlySet<Answer | undefined> = new Set([
+  Answer.NONE,
+  Answer.MEMBER,
+  Answer.UNKNOWN_CLUSTER,
+]);
+
+function hasPendingWipe(id: string, { find }: RuleContext): boolean {
+  const machine = find(InfraMachine, id);
+  if (machine?.spec.acceptanceStatus !== Acceptance.ACCEPTED) return false;
+  return ANNOTATION_STATUS_BEFORE_WIPE in machine.metadata.annotations ||
+    !find(InfraMachineStatus, id)?.spec.readyToUse;
+}
+
+/** After a restore, only the cordon keeps a provider from repeating a wipe that its backup lacks. */
+const checkUncordon: Rule<typeof InfraMachineConfigSpecSchema> = (
+  { metadata: { id }, spec, stored },
+  refuse,
+  context,
+) => {
+  const isUncordoned = stored?.spec.cordoned === true && !spec.cordoned;
+  if (!isUncordoned || !hasPendingWipe(id, context)) return;
+  const check = context.find(MachineRestoreCheck, id)?.spec;
+  const mayBeMember = context.find(ClusterMachine, id) !== undefined ||
+    MAY_BE_MEMBER.has(check?.answer);
+  if (!mayBeMember) return;
+  refuse(
+    "spec.cordoned",
+    "must stay true while the machine may run in a cluster, because its provider has a wipe pending; " +
+      'remove it from its cluster first, or see "batuta ctl get machinerestorechecks"',
+  );
+};
+
 /** Rules of an InfraMachineConfig. */
 export const infraMachineConfigRules = defineRules({
   type: InfraMachineConfig,
@@ -85,7 +120,7 @@ export const infraMachineConfigRules = defineRules({
       );
     }
   })],
-  meaning: [checkIsStatic, checkAcceptance],
+  meaning: [checkIsStatic, checkAcceptance, onWrite(checkUncordon)],
 });
 
 /** Rules of an InfraMachineBMCConfig. */

@@ -142,7 +142,10 @@ function isObsolete(
   const node = peekResource(state, MachineSetNode, id)?.metadata;
   // An adoption reads its machines itself.
   if (isImporting(peekResource(state, Cluster, node?.labels[LABEL_CLUSTER] ?? "")?.metadata)) {
-    return true;
+    // Only the check keeps a static provider from wiping a machine that has left its former set.
+    const isStatic = LABEL_STATIC_MACHINE in
+      (peekResource(state, Machine, id)?.metadata.labels ?? {});
+    return !isStatic || peekResource(state, ClusterMachine, id) !== undefined;
   }
   if (spec.allocation !== "") return spec.allocation !== (node && allocationKey(node));
   return [node, peekResource(state, Link, id), peekResource(state, Machine, id)].every((each) =>
@@ -192,11 +195,13 @@ async function recordAnswer(
   }
   const spec = create(MachineRestoreCheck.schema, found);
   // The check of a machine that has moved outlasts its former membership.
-  if (node !== undefined && !isUnlisted(spec, node)) spec.allocation = allocationKey(node);
+  const hasMoved = isUnlisted(spec, node) || found.answer === Answer.UNKNOWN_CLUSTER;
+  if (node !== undefined && !hasMoved) spec.allocation = allocationKey(node);
   const labels = found.cluster === "" ? {} : { [LABEL_CLUSTER]: found.cluster };
   await putResource(state, MachineRestoreCheck, { id, spec, labels });
-  // The cluster's check may have ended while the machine was off.
-  if (peekResource(state, Cluster, found.cluster)?.metadata.phase === "running") {
+  // The cluster's check may have ended while the machine was off. An edit copies all its machines.
+  const needsEdit = hasMoved || peekResource(state, RestoreCheck, found.cluster) === undefined;
+  if (needsEdit && peekResource(state, Cluster, found.cluster)?.metadata.phase === "running") {
     await editCheck(state, found.cluster, (check) => {
       if (isUnlisted(spec, node) && !check.unlisted.includes(id)) check.unlisted.push(id);
     });

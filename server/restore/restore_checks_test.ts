@@ -15,6 +15,7 @@ import { ClusterMachine, ClusterMachineIdentity } from "../../resources/cluster/
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { desiredVersion, KubernetesRollout } from "../../resources/kubernetes/upgrade.ts";
 import {
+  ANNOTATION_IMPORT_IN_PROGRESS,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_STATIC_MACHINE,
@@ -301,4 +302,25 @@ Deno.test("a silent machine of a static provider stays unknown until a user unco
     strictEqual(peekResource(state, InfraMachineConfig, id)?.spec.cordoned, isHeld);
     strictEqual(peekResource(state, MachineRestoreCheck, id) !== undefined, isHeld);
   }
+});
+
+Deno.test("a released machine that runs in a newer cluster is kept from its provider until it is adopted", async () => {
+  const { state, runRound } = await restore({ cluster: "new" });
+  const isHeld = async (): Promise<boolean> => {
+    await runRound();
+    return peekResource(state, MachineRestoreCheck, "m") !== undefined;
+  };
+  await putResource(state, Machine, { id: "m", spec: {}, labels: { [LABEL_STATIC_MACHINE]: "" } });
+  for (const type of [ClusterMachine, MachineSetNode]) await state.destroy(refOf(type, "m"));
+  strictEqual(await isHeld(), true);
+  await putResource(state, Cluster, {
+    id: "new",
+    spec: {},
+    annotations: { [ANNOTATION_IMPORT_IN_PROGRESS]: "" },
+  });
+  const member = { id: "m", spec: {}, labels: { [LABEL_CLUSTER]: "new" } };
+  await putResource(state, MachineSetNode, member);
+  strictEqual(await isHeld(), true);
+  await putResource(state, ClusterMachine, member);
+  strictEqual(await isHeld(), false);
 });

@@ -157,13 +157,14 @@ function planInfraMachine(
 }
 
 /**
- * Acceptance causes a wipe, so a new acceptance is deferred while the machine is in a cluster.
+ * Acceptance causes a wipe, so a new acceptance is deferred while the machine may be in a cluster.
  * Earlier releases could store an acceptance for such a machine.
  */
-function acceptanceOf({ config, current, member }: Facts): Acceptance {
+function acceptanceOf({ config, current, member, restoreCheck }: Facts): Acceptance {
   const requested = config?.spec.acceptanceStatus ?? Acceptance.PENDING;
   const isNew = requested === Acceptance.ACCEPTED && current?.spec.acceptanceStatus !== requested;
-  return isNew && member !== undefined ? Acceptance.PENDING : requested;
+  const mayBeInCluster = member !== undefined || restoreCheck !== undefined;
+  return isNew && mayBeInCluster ? Acceptance.PENDING : requested;
 }
 
 /** Why the machine cannot be allocated to a cluster. */

@@ -120,3 +120,21 @@ Deno.test("a machine that moves to its real cluster after a restore is not wiped
   const { place, cordoned } = await told(harness);
   deepStrictEqual([place, cordoned], [["b", ""], false]);
 });
+
+Deno.test("an acceptance that is repeated after a restore wipes only a free machine", async () => {
+  const { PENDING } = InfraMachineConfigSpec_AcceptanceStatus;
+  for (const isReadopted of [true, false]) {
+    await using harness = await start();
+    await harness.create(MachineRestoreCheck, "m", {});
+    await harness.create(InfraMachineConfig, "m", ACCEPTED);
+    await told(harness);
+    if (isReadopted) {
+      await harness.create(ClusterMachine, "m", {}, { labels: { [LABEL_CLUSTER]: "a" } });
+    }
+    await harness.destroy(MachineRestoreCheck, "m");
+    strictEqual(
+      (await told(harness)).acceptanceStatus,
+      isReadopted ? PENDING : ACCEPTED.acceptanceStatus,
+    );
+  }
+});
