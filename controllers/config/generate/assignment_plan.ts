@@ -55,6 +55,7 @@ import { findRestoreHold } from "../../../resources/maintenance/hold.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { MachineRestoreCheckSpec_Answer as Answer } from "../../../proto/gen/batuta/durability_pb.ts";
+import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 
 type Member = Resource<typeof ClusterMachine>;
 type Spec = Content<typeof MachineAssignment>["spec"];
@@ -77,8 +78,10 @@ export function planAssignment(state: StateView, id: string): Spec | undefined {
   const isLeftOver = stored !== undefined && !currentAssignment(member.metadata, stored);
   if (isLeftOver && !isRunning && !isReset) return stored.spec;
   if (isLeftOver && !isRunning && missing.length === 0) return undefined;
+  // A machine that has moved since the server's backup got other values in its new place.
+  const isOutdated = isLeftOver && (!isRunning || isFoundAfterRestore(state, id));
   const variables = new Map(
-    isLeftOver && !isRunning ? [] : Object.entries(stored?.spec.variables ?? {}),
+    isOutdated ? [] : Object.entries(stored?.spec.variables ?? {}),
   );
   let reason: Reason | undefined;
   for (const name of member.metadata.phase === "running" ? missing : []) {
@@ -98,10 +101,14 @@ export function planAssignment(state: StateView, id: string): Spec | undefined {
   };
 }
 
+function isFoundAfterRestore(state: StateView, id: string): boolean {
+  return peekResource(state, MachineRestoreCheck, id)?.spec.answer === Answer.MEMBER;
+}
+
 function runsConfiguration(state: StateView, { metadata: { id, labels } }: Member): boolean {
   const status = peekResource(state, ClusterMachineConfigStatus, id)?.spec;
   return Boolean(status?.clusterMachineConfigSha256 || status?.applyingSha256) ||
-    peekResource(state, MachineRestoreCheck, id)?.spec.answer === Answer.MEMBER ||
+    isFoundAfterRestore(state, id) ||
     isImporting(peekResource(state, Cluster, labels[LABEL_CLUSTER] ?? "")?.metadata);
 }
 
@@ -123,7 +130,11 @@ function choose(state: StateView, member: Member, name: string, own: string[]): 
   if (runsConfiguration(state, member)) {
     const status = peekResource(state, MachineStatus, id)?.spec;
     const { hostname = "", addresses = [] } = !status?.maintenance && status?.network || {};
-    if (hostname === "") return MachineReason.WaitingForMachineData("host name and addresses");
+    const isFromBackup = isFoundAfterRestore(state, id) &&
+      !peekResource(state, TalosSessionStatus, id)?.spec.connected;
+    if (hostname === "" || isFromBackup) {
+      return MachineReason.WaitingForMachineData("host name and addresses");
+    }
     if (name === HOSTNAME) {
       return peekResource(state, ClusterMachineConfig, id)?.spec.hostname || hostname;
     }

@@ -14,7 +14,8 @@ import {
   peekResource,
   type StateView,
 } from "../../../lib/cosi/typed.ts";
-import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
+import { MachineRestoreCheckSpec_Answer as Answer } from "../../../proto/gen/batuta/durability_pb.ts";
+import { MachineRestoreCheck, RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
@@ -41,6 +42,7 @@ import {
 import { Link } from "../../../resources/link/link.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import { planAssignment } from "./assignment_plan.ts";
 
 const SOURCES = { [PATTERN]: "W-{nn}.example.org", [POOL]: "10.0.0.5-10.0.0.7/24" };
@@ -184,4 +186,16 @@ Deno.test("a machine keeps its values in another set, but not in a later stay", 
   const stored = fakeResource(MachineAssignment, "m", { cluster: "a", membership, variables });
   deepStrictEqual(currentAssignment(member("a-gpu", 11n), stored)?.variables, variables);
   strictEqual(currentAssignment(member("a-gpu", 1n), stored), undefined);
+});
+
+Deno.test("a machine that has moved since the backup keeps its new host name and address", () => {
+  const { join, put, report, assign } = createFleet();
+  const variables = { hostname: "cp-1", address: "10.0.0.5/24" };
+  put(MachineAssignment, "m", { spec: { cluster: "b", membership: "former", variables } });
+  report("m", { network: { hostname: "cp-1", addresses: ["10.0.0.5/24"] } });
+  put(MachineRestoreCheck, "m", { spec: { answer: Answer.MEMBER, cluster: "a" } });
+  match(join("m"), /host name and addresses/);
+  put(TalosSessionStatus, "m", { spec: { connected: true } });
+  report("m", { network: { hostname: "w-03", addresses: ["10.0.0.7/24"] } });
+  strictEqual(assign("m"), "w-03 10.0.0.7/24");
 });

@@ -69,7 +69,11 @@ import {
 import { HAS_HEALTH_CHECKS } from "../../safety/guards/policy.ts";
 import { listConnected } from "../../safety/etcd/survey.ts";
 import { findWorkersBehind, WORKER_SOURCES, type WorkersBehind } from "./workers_behind.ts";
-import { isUnlisted, MachineRestoreCheck } from "../../../resources/backup/restore_check.ts";
+import {
+  isUnlisted,
+  MachineRestoreCheck,
+  RestoreCheck,
+} from "../../../resources/backup/restore_check.ts";
 
 /** Inputs that are read only for machines that are being removed. */
 export const REMOVAL_INPUTS = {
@@ -285,6 +289,8 @@ async function findMembership(
       (await reader.find(ClusterMachineIdentity, metadata.id))?.spec.etcdMemberId ?? 0n
     ),
   );
+  // A machine that joined after the server's backup may have this one's former name and address.
+  const unknown = (await reader.find(RestoreCheck, cluster))?.spec.etcdMembers?.unknown ?? [];
   const etcd: EtcdMembership = {
     cluster,
     findAway: () => listActiveSlots(labels, reader),
@@ -292,7 +298,7 @@ async function findMembership(
     nodename: identity?.spec.nodename ?? "",
     addresses: identity?.spec.nodeIps ?? [],
     peers,
-    otherMemberIds,
+    otherMemberIds: [...otherMemberIds, ...unknown.map((hex) => BigInt(`0x${hex}`))],
   };
   return { etcd };
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { createWorld, type World } from "../../safety/disruption/testing_world.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
@@ -16,6 +16,8 @@ import {
   NodeForceDestroyRequest,
 } from "../../../resources/cluster/machine_set.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
+import { memberOf } from "./leave_etcd.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ANNOTATION_MAY_DRAIN } from "../../../resources/labels.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
@@ -122,4 +124,31 @@ Deno.test("etcd and the Nodes are given up only when every control plane leaves 
   deepStrictEqual([await kept("a"), await kept("a", RemovalStep.NODE)], ["", ""]);
   world.put(MachineSet, "s", { machineAllocation: { name: "class", machineCount: 1 } });
   strictEqual(await kept("a"), "etcd,node");
+});
+
+Deno.test("a removal leaves alone an etcd member that took its name after the server's backup", async () => {
+  const world = createWorld();
+  const successor = {
+    id: 0xabn,
+    hostname: "cp-1",
+    isLearner: false,
+    peerUrls: ["https://10.0.0.5:2380"],
+  };
+  for (
+    const [unknown, expected] of [["00000000000000ab", undefined], [
+      "00000000000000cd",
+      successor,
+    ]] as const
+  ) {
+    world.put(RestoreCheck, "c", {
+      isResumed: true,
+      etcdMembers: { isListed: true, unknown: [unknown] },
+    });
+    const { etcd } = await gather(world, "a", RemovalStep.ETCD);
+    ok(etcd);
+    strictEqual(
+      memberOf([successor], { ...etcd, nodename: "cp-1", addresses: ["10.0.0.5"] }),
+      expected,
+    );
+  }
 });

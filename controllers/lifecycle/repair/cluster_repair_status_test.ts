@@ -6,6 +6,7 @@ import { EtcdRecoveryStatusSpec_Phase as Recovery } from "../../../proto/gen/bat
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
 import { systemClock } from "../../../lib/base/clock.ts";
 import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
+import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   ClusterMachine,
@@ -116,7 +117,7 @@ Deno.test("a repair skips a reachable machine that a rollout has broken", async 
   });
 });
 
-Deno.test("a repair skips a machine that is out of service", async () => {
+Deno.test("a repair skips a machine that is out of service, or may be since a backup", async () => {
   const unasked = () => Promise.reject(new Error("Nothing is to be done"));
   await using harness = startHarness(clusterRepairStatusController({
     clock: systemClock,
@@ -139,6 +140,17 @@ Deno.test("a repair skips a machine that is out of service", async () => {
     deepStrictEqual(spec.cases.map(({ machine }) => machine), ["drained"]);
     match(spec.reason, /^out is not repaired: it is out of service/);
   });
+  await harness.create(RestoreCheck, "c", { pending: ["drained"], isResumed: true });
+  await harness.eventually(ClusterRepairStatus, "c", ({ spec }) => {
+    deepStrictEqual(spec.cases, []);
+    match(spec.reason, /^drained is not repaired: it has not been read since/);
+  });
+  await harness.update(RestoreCheck, "c", { pending: [], isResumed: true });
+  await harness.eventually(
+    ClusterRepairStatus,
+    "c",
+    ({ spec }) => deepStrictEqual(spec.cases.length, 1),
+  );
 });
 
 Deno.test("a rebooted machine that Talos reports ready must still pass the health gate", async () => {

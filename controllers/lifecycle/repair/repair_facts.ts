@@ -82,6 +82,8 @@ export const REPAIR_INPUTS = {
   finalCheck: FINAL_CHECK_SOURCES,
 };
 
+const UNREAD = "it has not been read since the server was restored from a backup";
+
 /** A machine of the cluster. */
 export interface RepairMember {
   readonly id: string;
@@ -154,6 +156,8 @@ export async function gatherRepairFacts(
   );
   const { slots, changed } = await readSlots(inputs.statuses, reader);
   const withCase = new Set(current.cases.map(({ machine }) => machine));
+  // A user may have taken such a machine out of service after the server's backup.
+  const unread = new Set(inputs.restore?.spec.pending);
   const members: RepairMember[] = [];
   for (const status of inputs.statuses) {
     const { id, labels, annotations } = status.metadata;
@@ -181,12 +185,13 @@ export async function gatherRepairFacts(
       skipReason: memberStateOf(status) === "outOfService"
         ? "it is out of service"
         : doubt?.message ?? findSkipReason(status, node, slot?.purpose) ??
+          (unread.has(id) ? UNREAD : undefined) ??
           (changed.has(id) && LABEL_CONNECTED in labels ? CHANGED : undefined),
       node: node?.metadata.phase === "running" ? node : undefined,
       isRemovalCancelable: isRemovalCancelable(node?.metadata),
       isConnected: LABEL_CONNECTED in labels,
       target: withCase.has(id) ? await findRebootable(status, reader) : undefined,
-      hasSlot: slot?.purpose === REPAIR_PURPOSE && !inputs.restore?.spec.pending.includes(id),
+      hasSlot: slot?.purpose === REPAIR_PURPOSE && !unread.has(id),
       isFromClass: LABEL_FROM_CLASS in (node?.metadata.labels ?? {}),
       replacement: !isAsked ? "none" : replaced.has(id) ? "begun" : "asked",
     });
