@@ -9,7 +9,6 @@
  * @module
  */
 
-import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { sh } from "../../lib/base/shell.ts";
 import {
@@ -17,6 +16,7 @@ import {
   redactedRunningText,
   redactedText,
 } from "../../controllers/config/config_text.ts";
+import { appliedTextSha256, hashText } from "../../controllers/config/config_hash.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { peekResource, replaceResource } from "../../lib/cosi/typed.ts";
 import {
@@ -53,17 +53,13 @@ export function findDifferences(state: StateCore, cluster: string, read: ReadBac
     ...findNewerTalos(state, cluster, read),
     ...findOlderTalos(state, cluster, read),
   ];
-  const sha256 = createHash("sha256").update(config).digest("hex");
+  const sha256 = hashText(config);
   const recorded = status.spec.redactedCurrentMachineConfig;
   const running = redactedText(new TextEncoder().encode(config));
-  if (sha256 === status.spec.clusterMachineConfigSha256 || isSame(recorded, running)) return found;
-  const casOf = (text: string) => caCertificatesOf(documentsOf(text) ?? []);
-  if (!isDeepStrictEqual(casOf(recorded), casOf(running))) {
-    // Not recorded as drift: applying the stored configuration would lock the machine out.
-    const text = `machine ${machine} uses a CA that was rotated after the backup: ` +
-      "do not resume the cluster; restore a newer backup";
-    return [...found, { text }];
-  }
+  if (sha256 === appliedTextSha256(status.spec) || isSame(recorded, running)) return found;
+  const rotation = findRotatedCa(machine, { recorded, running });
+  // Not recorded as drift: applying the stored configuration would lock the machine out.
+  if (rotation !== undefined) return [...found, rotation];
   return [...found, ...findNewerKubernetes(state, cluster, machine, { recorded, running }), {
     text: describeOtherConfig(machine),
     record: () => {
@@ -73,11 +69,23 @@ export function findDifferences(state: StateCore, cluster: string, read: ReadBac
           ...present.spec,
           clusterMachineConfigSha256: sha256,
           clusterMachineConfigVersion: "",
+          addressUpdate: undefined,
           redactedCurrentMachineConfig: running,
         },
       });
     },
   }];
+}
+
+function findRotatedCa(
+  machine: string,
+  { recorded, running }: { readonly recorded: string; readonly running: string },
+): Difference | undefined {
+  const casOf = (text: string) => caCertificatesOf(documentsOf(text) ?? []);
+  if (isDeepStrictEqual(casOf(recorded), casOf(running))) return undefined;
+  const text = `machine ${machine} uses a CA that was rotated after the backup: ` +
+    "do not resume the cluster; restore a newer backup";
+  return { text };
 }
 
 /** Compares parsed documents, because a machine may reformat the configuration that it received. */
@@ -119,6 +127,6 @@ function compareNewMember(state: StateCore, cluster: string, read: ReadBack): Di
     ...findNewerTalos(state, cluster, read),
     ...findOlderTalos(state, cluster, read),
     ...findNewerKubernetes(state, cluster, machine, texts),
-    ...isEqual ? [] : [{ text: describeOtherConfig(machine) }],
+    ...isEqual ? [] : [findRotatedCa(machine, texts) ?? { text: describeOtherConfig(machine) }],
   ];
 }

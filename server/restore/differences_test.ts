@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { hashText } from "../../controllers/config/config_hash.ts";
+import { isExpected } from "../../controllers/lifecycle/apply/drift.ts";
+import { createState, type StateCore } from "../../lib/cosi/state/core.ts";
+import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { peekResource, putResource } from "../../lib/cosi/typed.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../resources/config/machine_config.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
+import { findDifferences } from "./differences.ts";
+
+function configOf(controlPlane: string, ca = "old"): string {
+  return `version: v1alpha1
+machine:
+  type: worker
+  network:
+    extraHostEntries:
+      - ip: ${controlPlane}
+        aliases:
+          - control-plane.batuta.internal
+cluster:
+  ca:
+    crt: ${btoa(ca)}
+`;
+}
+
+/** Records the differences of the machine `m`, and returns their messages. */
+async function compare(state: StateCore, config: string): Promise<string[]> {
+  const talosVersion = "1.12.11";
+  await putResource(state, Cluster, { id: "one", spec: { talosVersion } });
+  const found = findDifferences(state, "one", {
+    machine: "m",
+    config,
+    talosVersion,
+    schematic: "",
+  });
+  for (const { record } of found) await record?.();
+  return found.map(({ text }) => text);
+}
+
+Deno.test("a worker that got its first addresses back after the backup has no drift", async () => {
+  const state = createState({ store: openMemoryStore() }, []);
+  const [first, inBackup] = [configOf("10.0.0.1"), configOf("10.0.0.2")];
+  await putResource(state, ClusterMachineConfigStatus, {
+    id: "m",
+    spec: {
+      clusterMachineConfigSha256: hashText(first),
+      redactedCurrentMachineConfig: inBackup,
+      addressUpdate: { configSha256: hashText(first), textSha256: hashText(inBackup) },
+    },
+  });
+  deepStrictEqual(await compare(state, inBackup), []);
+  strictEqual((await compare(state, first)).length, 1);
+  const status = peekResource(state, ClusterMachineConfigStatus, "m")?.spec;
+  ok(status && isExpected(status, hashText(first)));
+  match(status.redactedCurrentMachineConfig, /10\.0\.0\.1/);
+});
+
+Deno.test("a readopted machine with a newer CA warns against a resume", async () => {
+  const state = createState({ store: openMemoryStore() }, []);
+  const data = new TextEncoder().encode(configOf("10.0.0.1"));
+  await putResource(state, ClusterMachineConfig, { id: "m", spec: { data } });
+  await putResource(state, TalosSessionStatus, { id: "m", spec: { connected: true } });
+  match(String(await compare(state, configOf("10.0.0.1", "new"))), /rotated.*do not resume/);
+  match(String(await compare(state, configOf("10.0.0.2"))), /runs another configuration/);
+});
