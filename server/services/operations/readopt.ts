@@ -101,6 +101,13 @@ export function readopt(
       for (const placement of placements) await place(state, placement);
       for (const id of installs) await removeResource(state, MachineRestoreCheck, id);
       if (request.forgetMissing) await editCheck(state, cluster, forgetMissing);
+      authorizer.audit(call, authorizer.principalOf(call), {
+        type: "update",
+        resourceType: Cluster.type,
+        resourceId: cluster,
+        cluster,
+        details: { readoption: { effects } },
+      });
       return { effects, fingerprint, installs };
     }));
 }
