@@ -29,14 +29,21 @@ export function findOtherCordons(
           `run ${uncordon}, unless it is to stay cordoned`,
       }];
     }
-    if (cordons.get(nodename) !== false || stored === undefined || !isDrained) return [];
+    // The disruption controller may have noticed the lost cordon first, and waits to drain again.
+    const wasDrained = isDrained || step === Step.INSPECT && stored?.spec.hasSeenCordon === true;
+    if (cordons.get(nodename) !== false || stored === undefined || !wasDrained) return [];
     if (stored.spec.isUncordonedEarly) return [];
     return [{
       text: `machine ${id} was uncordoned after the backup, and resuming the cluster may drain ` +
         `it again: ${uncordon} ends a requested drain`,
       record: () => {
         const present = peekResource(state, MachineDisruption, id) ?? stored;
-        const spec = { ...present.spec, step: Step.INSPECT, isDrained: false };
+        const spec = {
+          ...present.spec,
+          step: Step.INSPECT,
+          isDrained: false,
+          hasSeenCordon: false,
+        };
         return replaceResource(state, MachineDisruption, present, { spec });
       },
     }];

@@ -41,3 +41,10 @@ Deno.test("a node that was uncordoned after the backup no longer counts as drain
   match(text, /machine m was uncordoned after the backup/);
   strictEqual(isDrained, false);
 });
+
+Deno.test("a node that returned to service is reported, also if its next drain is queued already", async () => {
+  const queued = { step: Step.INSPECT, cordoned: true, hasSeenCordon: true };
+  match((await compare(false, queued)).text, /machine m was uncordoned after the backup/);
+  strictEqual((await compare(false, { step: Step.INSPECT })).text, "");
+  strictEqual((await compare(false, { ...queued, step: Step.UNCORDON })).text, "");
+});
