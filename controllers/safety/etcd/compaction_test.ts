@@ -82,3 +82,15 @@ Deno.test("a routine defragmentation waits for a leaving machine, but not for a 
   loseMember(site, RemovalStep.RESET);
   strictEqual(await site.pass(150), "b c a");
 });
+
+Deno.test("a disk without room for the old revisions holds only the defragmentation", async () => {
+  const site = createSite();
+  site.hooks.freeBytes = GIB;
+  fillWithHistory(site);
+  strictEqual(await site.pass(100), "");
+  strictEqual(site.history.bytes, 0);
+  // The members report the freed pages.
+  site.etcd.inUse -= site.history.compactedBytes;
+  site.history.compactedBytes = 0;
+  strictEqual(await site.pass(100), "b c a disarm");
+});

@@ -148,8 +148,13 @@ function restMsOf(facts: RunFacts): number {
     : 0;
 }
 
-/** The member to defragment next; absent if none is left. */
+function isCompactionDue({ run }: Status, etcd: Databases): boolean {
+  return isOnlyFull(etcd) && run?.compaction === EtcdCompaction.NOT_TRIED;
+}
+
+/** The member to defragment next; absent if none is left, or a compaction comes first. */
 export function findNext(status: Status, members: Members): EtcdDatabase | undefined {
+  if (isCompactionDue(status, members)) return undefined;
   const { databases, alarms, leader } = members;
   const { isRequested = false, done = [], machine = "", compaction } = status.run ?? {};
   // All members have the same data, but one may have finished a compaction before the others.
@@ -198,7 +203,7 @@ export function planDefragmentation(facts: DefragmentationFacts): Defragmentatio
       retryAfterMs: RECHECK_MS,
     };
   }
-  if (isOnlyFull(members) && run.compaction === EtcdCompaction.NOT_TRIED) {
+  if (isCompactionDue(status, members)) {
     return step(status, run, "compacting etcd", 0, { kind: "compact" });
   }
   const next = findNext(status, members);

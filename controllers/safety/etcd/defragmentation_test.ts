@@ -96,7 +96,9 @@ Deno.test("each guard stops a run that has begun, and returns the API server", a
     match(found, reason);
     site.fill(0.3 * GIB);
     strictEqual(await site.pass(90), holdsRecovery ? "" : "b c a disarm", `${reason}`);
-    strictEqual(site.history.calls, holdsRecovery ? 0 : 3, `${reason}`);
+    // A compaction makes no copy of the database.
+    const lacksOnlySpace = site.hooks.freeBytes < GIB;
+    strictEqual(site.history.calls, holdsRecovery && !lacksOnlySpace ? 0 : 3, `${reason}`);
   }
 });
 
