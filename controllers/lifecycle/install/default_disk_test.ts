@@ -2,6 +2,9 @@
 
 import { match, rejects, strictEqual } from "node:assert/strict";
 import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineClass } from "../../../resources/machine/machine.ts";
+import { InfraProvider } from "../../../resources/provider/infra_provider.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { A, B, CEPH, createMachine, type Disk, EMPTY, SYSTEM } from "./testing_disks.ts";
 
@@ -156,4 +159,22 @@ Deno.test("a proposed disk needs no confirmation once it is wiped", async () => 
   await machine.report(OLD, OSD);
   await machine.report({ ...OLD, content: EMPTY }, OSD);
   await machine.check("/dev/sda", { ...OLD, content: EMPTY }, OSD);
+});
+
+Deno.test("a new machine of a class or provider installs unattended, also if it is allocated before its disks are read", async () => {
+  const unread = [LARGE, A].map((disk) => ({ ...disk, content: undefined }));
+  for (const source of [MachineClass, InfraProvider]) {
+    for (const early of [[LARGE, A], unread, []]) {
+      const machine = createMachine();
+      machine.put(RiskPolicy, DEFAULTS_06);
+      machine.put(MachineSet, { machineAllocation: { name: "p" } }, "s");
+      machine.put(source, {}, "p");
+      await machine.report(...early);
+      machine.join();
+      await machine.report(...early);
+      strictEqual(await machine.report(LARGE, A), "/dev/sdb");
+      strictEqual(await machine.hold(), undefined);
+      await machine.check("/dev/sdb", LARGE, A);
+    }
+  }
 });

@@ -13,6 +13,7 @@ import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import { redactParameters } from "../../../lib/base/redact.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import { derived, one, outside, parent, readInputs } from "../../../lib/cosi/inputs.ts";
+import { BlockedError } from "../../../lib/cosi/plan.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import {
@@ -122,13 +123,16 @@ export function machineInstallationController(
       await checkDisk();
       const destroyArray = async (path: string) =>
         await talos.destroyArray(await cleared(), path, { signal });
-      const installation = { ...action, afterPull: () => prepareDisk(checkDisk, destroyArray) };
+      const afterPull = async (): Promise<void> => {
+        await prepareDisk(checkDisk, destroyArray);
+        await cleared();
+      };
       const { failures = 0, error: earlier = "" } = facts.current?.spec ?? {};
       const failed = (words: string) =>
         afterFailure(failures, redactParameters(words), clock.nowMs());
       const permitted = await cleared();
       try {
-        const result = await talos.install(permitted, installation, { signal });
+        const result = await talos.install(permitted, { ...action, afterPull }, { signal });
         if (result.kind === "installed") {
           return { installed: true, systemDisk: action.disk, error: "" };
         }
@@ -137,6 +141,8 @@ export function machineInstallationController(
         return { error: earlier || redactParameters(result.words), wipedInBoot: target.boot };
       } catch (error) {
         if (signal.aborted || codeOf(error) === undefined) throw error;
+        // The next plan reports the lock.
+        if (error instanceof BlockedError) return {};
         return codeOf(error) === "failedPrecondition"
           ? { retryAt: timestampFromMs(clock.nowMs() + BUSY_POLL_MS) }
           : failed(formatError(error));

@@ -31,7 +31,7 @@ import { PENDING_DISK_RISKS } from "../../safety/risk/install_disk.ts";
 import { createDiskCheck, findDiskHold } from "./install_disk_check.ts";
 
 export const ID = "1d4f0c6e-0000-4000-8000-000000000001";
-const TARGET = { machineId: ID, address: "fdae::2", boot: "a" };
+export const TARGET = { machineId: ID, address: "fdae::2", boot: "a" };
 const LABELS = { [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "s", [LABEL_INFRA_PROVIDER_ID]: "p" };
 export const EMPTY = create(DiskContentSchema, { kind: Kind.EMPTY });
 export const CEPH = create(DiskContentSchema, { kind: Kind.DATA, summary: "Ceph bluestore" });
@@ -83,6 +83,8 @@ export function createMachine(talosVersion = "v1.14.0") {
   ok(controller.shape === "transform");
   return {
     put,
+    member,
+    reader,
     status: () => reader.find(MachineInstallDiskStatus, ID),
     join(patches: string[] = []) {
       put(MachineSetNode, {});
