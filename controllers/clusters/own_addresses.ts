@@ -13,6 +13,7 @@ import type { Metadata } from "../../lib/cosi/resource.ts";
 import { peekResource, type StateView } from "../../lib/cosi/typed.ts";
 import { canonicalAddress } from "../../lib/lang/ip.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { staysInCluster } from "../../resources/cluster/member_state.ts";
 import { hasRemovalStarted } from "../../resources/cluster/node_removal.ts";
 import { ClusterMachineConfig } from "../../resources/config/machine_config.ts";
 import { MachineStatus } from "../../resources/machine/machine.ts";
@@ -37,7 +38,8 @@ export function listOwnAddresses(
 ): OwnAddresses {
   const members = nodes.flatMap((node) => {
     const { id } = node;
-    const { ready = false, isRemoved } = peekResource(state, ClusterMachineStatus, id)?.spec ?? {};
+    const member = peekResource(state, ClusterMachineStatus, id);
+    const ready = member?.spec.ready ?? false;
     const known = Object.hasOwn(stored, id) ? stored[id] : undefined;
     const address = known !== undefined && !ready ? known : selectAddress(id, known, ready, state);
     return address === undefined ? [] : {
@@ -45,7 +47,7 @@ export function listOwnAddresses(
       address,
       ready,
       isListed: known !== undefined,
-      isLeaving: isRemoved === true || hasRemovalStarted(node),
+      isLeaving: member !== undefined && !staysInCluster(member) || hasRemovalStarted(node),
     };
   });
   const staying = members.filter(({ isLeaving }) => !isLeaving);

@@ -17,6 +17,7 @@ import { instantMs, type Metadata } from "../../../lib/cosi/resource.ts";
 import { ClusterEndpoint } from "../../../resources/cluster/cluster_endpoint.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_CONNECTED } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
@@ -73,7 +74,7 @@ export async function findWorkersBehind(
     }
     const status = await reader.find(ClusterMachineStatus, id);
     const canChange = status !== undefined && LABEL_CONNECTED in status.metadata.labels &&
-      !status.spec.isRemoved && spec.drift === undefined &&
+      staysInCluster(status) && spec.drift === undefined &&
       findMachineHold(maintenance, id, nowMs)?.kind !== "pause" &&
       machineLockOf((await reader.find(MachineSetNode, id))?.metadata) === undefined;
     if (canChange) machines.push(id);

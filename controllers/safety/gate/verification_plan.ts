@@ -133,11 +133,13 @@ function rankOf({ metadata: { id, labels } }: Member, facts: VerificationFacts):
   if (machineLock !== undefined) return 0;
   if (slot !== undefined) return facts.needsFix ? Rank.FailsWithSlot : Rank.HoldsSlot;
   if (live === undefined || facts.isRefused) return 0;
+  // A machine that is out of service runs no workloads, and its later failure would stop no rollout.
+  const isInService = !facts.slotState.isOutOfService;
   const merits = [
     findMachineHold(maintenance?.spec, id, nowMs) === undefined,
     !(LABEL_CONTROL_PLANE_ROLE in labels),
-    others.length === 0,
-    isTalosReady(live),
+    isInService && others.length === 0,
+    isInService && isTalosReady(live),
   ];
   return 1 + merits.reduce((sum, merit) => 2 * sum + Number(merit), 0);
 }

@@ -336,3 +336,17 @@ Deno.test("a canary that keeps its WireGuard key across a reboot is tested once 
   strictEqual(phaseAt(600_000, true), Phase.VERIFYING);
   strictEqual(phaseAt(600_000), Phase.PASSED);
 });
+
+Deno.test("a worker in service is a better canary than one out of service, which still is one", () => {
+  const free = {
+    slot: undefined,
+    joinsEtcd: false,
+    clusterLock: undefined,
+    machineLock: undefined,
+  };
+  const rankOf = (isOutOfService: boolean): number =>
+    startMachine({ slotState: { ...free, others: [], isOutOfService } })
+      .settle(BASE, MIRROR)?.canaryRank ?? 0;
+  ok(rankOf(false) > rankOf(true));
+  ok(rankOf(true) >= Rank.MayChangeNow);
+});

@@ -43,7 +43,7 @@ import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { TOLERABLE_CHECKS } from "../evidence/checks.ts";
 import { hasRemovalStarted } from "../../../resources/cluster/node_removal.ts";
 import { EngineReason } from "../../../lib/cosi/reasons.ts";
-import { isExemptFromChecks } from "../../../resources/cluster/member_state.ts";
+import { isExemptFromChecks, memberStateOf } from "../../../resources/cluster/member_state.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 
 /** The operation that uses a slot; empty for a configuration change. Stored. */
@@ -68,6 +68,7 @@ export interface SlotState {
   /** Set if the machine is locked, or is being removed. Rollouts continue without it. */
   readonly machineLock: Reason | undefined;
   readonly isLeaving?: boolean;
+  readonly isOutOfService?: boolean;
   /** It is out of service and down, so its failed checks blame no change. */
   readonly isExemptFromChecks?: boolean;
   /** Set after a state restore, while even a machine that holds a slot must not be changed. */
@@ -145,6 +146,7 @@ export function slotStateOf<T extends SlotUser>(statusType: T, purpose: SlotPurp
       clusterLock: clusterLockOf(cluster?.metadata),
       machineLock: isLeaving ? LEAVING : machineLockOf(node?.metadata),
       ...isLeaving && { isLeaving },
+      ...facts.member && memberStateOf(facts.member) === "outOfService" && { isOutOfService: true },
       ...isExemptFromChecks(facts.member) && { isExemptFromChecks: true },
       restoreHold: findRestoreHold(restore?.spec, maintenance?.spec, id),
     };
