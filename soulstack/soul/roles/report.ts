@@ -15,6 +15,9 @@ const SHOWN_LINES = 12;
 /** The limit for each of the diffs and the `debug` texts, so that the result fits into a message. */
 const MAX_TEXT_LENGTH = 1 << 19;
 
+const MISSING_COLLECTION =
+  "If Ansible cannot find a module, pin its collection in requirements.yml";
+
 export class RoleReport {
   readonly #role: string;
   readonly #host: Host;
@@ -75,6 +78,12 @@ export class RoleReport {
         ...lastLines({ stdout, stderr }, SHOWN_LINES),
       ].join("\n"),
     );
+    for (
+      const { name, error } of this.#failures.filter((each) => each.isHandler && each !== failed)
+    ) {
+      host.warnings.add(withoutCredentials(`The ${name} failed too: ${error?.message}`));
+    }
+    if (!this.#hasEnded && !host.signal.aborted) host.warnings.add(MISSING_COLLECTION);
     const result = { ...plan.result, stdout, stderr };
     if (host.isDryRun && failed) {
       if (this.#hasChanged) {
