@@ -75,6 +75,11 @@ Deno.test("Ansible's modules check, apply and fail like core modules (needs ansi
     doesNotMatch(stdout + stderr, /marked/);
     return stdout;
   };
+  const linted = await runProgram([...BATUTA, "soul-lint", folder.at("part")], {
+    env: Deno.env.toObject(),
+  });
+  strictEqual(linted.code, 1, linted.stderr);
+  match(linted.stdout, /error ansible_action_plugin: Module "ansible.builtin.copy"/);
   match(await apply(3, "--check"), /\+Grüße\ncannot tell +spy\n.*does not support check mode/);
   strictEqual(Deno.readTextFileSync(folder.at("file")), "one\n");
   const said = await apply(1, "--tags=all,faults");

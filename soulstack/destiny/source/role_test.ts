@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { TaskStatus } from "../../../proto/gen/soul/keeper_pb.ts";
 import { lint } from "../lint/lint.ts";
 import { Findings, startOf } from "../finding.ts";
 import { unpack } from "../modules/ansible_archive.ts";
@@ -139,4 +140,17 @@ Deno.test("an action plug-in as a module is refused before the first task of a r
   ) {
     strictEqual(refusalOf(task), "");
   }
+});
+
+Deno.test("an agent without roles is reported as too old", () => {
+  const what = lint(filesOf({})).destinies.get(".");
+  ok(what);
+  const error = {
+    code: "ansible.unknown_module",
+    message: 'Module "core.ansible.role" is unknown',
+  };
+  const { reports } = playOrder({ ...orderOf(scenario([])), what }, {
+    answer: () => ({ status: TaskStatus.FAILED, error }),
+  });
+  match(reports[0]?.faults[0]?.message ?? "", /too old for core.ansible.role: upgrade/);
 });
