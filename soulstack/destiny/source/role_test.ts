@@ -5,6 +5,7 @@ import { TaskStatus } from "../../../proto/gen/soul/keeper_pb.ts";
 import { lint } from "../lint/lint.ts";
 import { Findings, startOf } from "../finding.ts";
 import { unpack } from "../modules/ansible_archive.ts";
+import type { OpenEntries } from "../plan/journal_entry.ts";
 import { type Files, Sources } from "./sources.ts";
 import { isStaticFolder, StaticFile } from "./static_files.ts";
 import { orderOf, play, playOrder, refused, scenario, type Texts } from "../testing.ts";
@@ -153,4 +154,17 @@ Deno.test("an agent without roles is reported as too old", () => {
     answer: () => ({ status: TaskStatus.FAILED, error }),
   });
   match(reports[0]?.faults[0]?.message ?? "", /too old for core.ansible.role: upgrade/);
+});
+
+Deno.test("a failed role leaves its host unfinished, until it succeeds with corrected variables", () => {
+  const apply = (port: number, status: TaskStatus, journal: OpenEntries) => {
+    const what = lint(filesOf({}, `name: web, vars: {port: ${port}}`)).destinies.get(".");
+    ok(what);
+    return playOrder({ ...orderOf(scenario([])), what, journal }, {
+      answer: () => ({ status, changes: ["apply the role web"] }),
+    }).journal;
+  };
+  const failed = apply(0, TaskStatus.FAILED, new Map());
+  deepStrictEqual(failed.get("a")?.map(({ kind }) => kind), ["role"]);
+  deepStrictEqual(apply(80, TaskStatus.OK, failed).get("a") ?? [], []);
 });
