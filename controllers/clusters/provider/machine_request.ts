@@ -80,6 +80,8 @@ interface RequestProgress {
 
 interface RequestsFacts extends FactsOf<typeof INPUTS> {
   readonly running: readonly RequestProgress[];
+  /** Members without a request, which a restored server has taken back. They count for the size. */
+  readonly unrequested: number;
   readonly salt: string;
   /** A machine has just begun to leave, so the desired count may be about to decrease. */
   readonly isSettling: boolean;
@@ -98,6 +100,7 @@ export function machineRequestController(
     primaryLabel: LABEL_MACHINE_REQUEST_SET,
     gather: async (_set, reader, { inputs }) => ({
       running: await gatherProgress(inputs, reader),
+      unrequested: await countUnrequested(inputs, reader),
       salt: newUuid(),
       isSettling: inputs.machines.some(({ metadata: { labels, updated } }) =>
         (LABEL_RELEASED in labels || labels[LABEL_REQUEST_IN_USE] === "leaving") &&
@@ -106,6 +109,19 @@ export function machineRequestController(
     }),
     plan: (set, facts) => keepUnconfirmed(planMachineRequests(set, facts), facts.running),
   });
+}
+
+async function countUnrequested(
+  { requests, machines }: FactsOf<typeof INPUTS>,
+  reader: ReaderOf<typeof INPUTS>,
+): Promise<number> {
+  const requested = new Set(requests.map(({ metadata }) => metadata.id));
+  let count = 0;
+  for (const { metadata: { id, labels } } of machines) {
+    if (requested.has(labels[LABEL_MACHINE_REQUEST] ?? "")) continue;
+    if ((await reader.find(MachineSetNode, id))?.metadata.phase === "running") count++;
+  }
+  return count;
 }
 
 async function gatherProgress(
@@ -153,13 +169,13 @@ async function gatherProgress(
 
 function planMachineRequests(
   set: RequestSet,
-  { running, salt, secret, isSettling }: RequestsFacts,
+  { running, unrequested, salt, secret, isSettling }: RequestsFacts,
 ): PlanMany<typeof MachineRequest> {
   const { $typeName: _, providerId, machineCount: size, ...fields } = set.spec;
   const spec = create(MachineRequest.schema, fields);
   const isOfMachineSet = set.metadata.owner !== "";
   // A removal that can be canceled keeps its request, while the machine set gets another machine.
-  const machineCount = size +
+  const machineCount = Math.max(0, size - unrequested) +
     running.filter(({ progress }) => isOfMachineSet && progress === "leaving").length;
   const useful = running.filter(({ request, progress }) => {
     if (progress === "released") return !isOfMachineSet;

@@ -153,3 +153,15 @@ Deno.test("after a restore, a surplus machine is destroyed only when it has answ
   await harness.destroy(MachineRestoreCheck, joined);
   deepStrictEqual(await running(harness), [used]);
 });
+
+Deno.test("a member whose request is in no backup counts for the size", async () => {
+  await using run = await start();
+  const { harness, pending, joined, used } = run;
+  await harness.create(MachineSetNode, "member", {});
+  for (const id of ["member", "free"]) {
+    await harness.create(InfraMachineRegistration, id, {}, {
+      labels: { ...OF_SET, [LABEL_MACHINE_REQUEST]: `lost-${id}` },
+    });
+  }
+  deepStrictEqual(await running(harness), [pending, joined, used]);
+});
