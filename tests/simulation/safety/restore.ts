@@ -136,6 +136,8 @@ export class Backups {
   async #run(command: string, text: string): Promise<unknown> {
     const { world, user, membership } = this.#site;
     const [id = ""] = idsIn(command);
+    // The user prefers the stored version to the older one that a machine runs.
+    if (command.startsWith("cluster upgrade")) return;
     switch (id === "" ? command : command.replace(id, "MACHINE")) {
       case `cluster readopt ${CLUSTER}`:
         return await this.#readopt({});
