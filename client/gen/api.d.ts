@@ -743,7 +743,7 @@ export interface Schemas {
   "batuta.DeletedClusterSpec.Backup": { snapshot: string; createdAt?: string; size: string };
   "batuta.DetachReport": { blockers: string[]; notes: string[] };
   "batuta.DetachedMachineSpec": { cluster: string };
-  "batuta.DiskContent": { kind: "DATA" | "EMPTY" | "OPERATING_SYSTEM"; summary: string; formats: string[] };
+  "batuta.DiskContent": { kind: "DATA" | "EMPTY" | "OPERATING_SYSTEM"; summary: string; formats: string[]; isArrayOfPartitions: boolean };
   "batuta.DisruptionGrant": { machine: string; disruption: string; purpose: "DISRUPTION_PURPOSE_UNSPECIFIED" | "DISRUPTION_PURPOSE_REMOVAL" | "DISRUPTION_PURPOSE_REPAIR" | "DISRUPTION_PURPOSE_UPGRADE" | "DISRUPTION_PURPOSE_CONFIG" | "DISRUPTION_PURPOSE_REBOOT" | "DISRUPTION_PURPOSE_DRAIN" | "DISRUPTION_PURPOSE_CANARY"; since?: string; wasBroken: boolean };
   "batuta.DisruptionRequestSpec": { purpose: "DISRUPTION_PURPOSE_UNSPECIFIED" | "DISRUPTION_PURPOSE_REMOVAL" | "DISRUPTION_PURPOSE_REPAIR" | "DISRUPTION_PURPOSE_UPGRADE" | "DISRUPTION_PURPOSE_CONFIG" | "DISRUPTION_PURPOSE_REBOOT" | "DISRUPTION_PURPOSE_DRAIN" | "DISRUPTION_PURPOSE_CANARY"; ticket: string; boot: string; powerCycle: boolean; now: boolean; dataDisks: Schemas["batuta.DataDisk"][]; overridesLock: boolean; outOfService?: Schemas["batuta.OutOfService"] };
   "batuta.DisruptionWait": { machine: string; reason: string; reasonCode: string; mustYield: boolean };
@@ -789,7 +789,7 @@ export interface Schemas {
   "batuta.HistoryEvent": { id: string; timeMs: number; kind: string; reason: string; cluster: string; machine: string; text: string; isFailure: boolean; evidence: string[]; change: string; actor: string };
   "batuta.ImportCheck": { version: number; differences: string[]; reboots: boolean; error: string };
   "batuta.InstallDisk": { id: string; path: string; model: string; size: string; serial: string; content?: Schemas["batuta.DiskContent"] };
-  "batuta.InstallDiskChoice": { disk?: Schemas["batuta.InstallDisk"]; inputsSha256: string; isOnlyDisk: boolean; hasChanged: boolean; proposal: "NONE" | "OLD_SYSTEM" | "USED_MACHINE" | "FORMER_DATA_DISK"; usedDisks: Schemas["batuta.InstallDisk"][] };
+  "batuta.InstallDiskChoice": { disk?: Schemas["batuta.InstallDisk"]; inputsSha256: string; isOnlyDisk: boolean; hasChanged: boolean; proposal: "NONE" | "OLD_SYSTEM" | "USED_MACHINE" | "FORMER_DATA_DISK"; usedDisks: Schemas["batuta.InstallDisk"][]; arrays: Schemas["batuta.InstallDisk"][]; wasWiped: boolean };
   "batuta.IssuedToken": { token: string; info?: Schemas["batuta.TokenInfo"] };
   "batuta.JoinRefusalSpec": { reason: string; remoteAddress: string; lastSeen?: string; code: string; severity: string };
   "batuta.KMSRefusalSpec": { reason: string; boot: string };

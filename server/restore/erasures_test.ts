@@ -37,7 +37,7 @@ import { DisruptionRequest } from "../../resources/maintenance/disruption.ts";
 import { InfraMachine, InfraMachineConfig } from "../../resources/provider/infra_machine.ts";
 import { MachineRequest } from "../../resources/provider/machine_request.ts";
 import { RiskAcknowledgement } from "../../resources/risk/risk.ts";
-import { beginRestoreChecks } from "./restore_checks.ts";
+import { beginRestoreChecks, hasOlderRestoreCheck } from "./restore_checks.ts";
 
 const LABELS = { [LABEL_CLUSTER]: "one", [LABEL_MACHINE_SET]: "w" };
 
@@ -158,4 +158,26 @@ Deno.test("acknowledgements, maintenance tasks and a provider's pending wipes en
     true,
     false,
   ]);
+});
+
+Deno.test("an empty cluster with a class waits, because it may have got its machines since", async () => {
+  const { state, put, restore } = await createBackup();
+  for (const id of ["pooled", "listed"]) {
+    await put(Cluster, id, {});
+    const spec = id === "pooled" ? { machineAllocation: { name: "pool", machineCount: 1 } } : {};
+    await put(MachineSet, id, spec, { labels: { [LABEL_CLUSTER]: id } });
+  }
+  await restore();
+  match(String(peekResource(state, RestoreCheck, "pooled")?.spec.differences), /had no machines/);
+  strictEqual(peekResource(state, RestoreCheck, "listed"), undefined);
+});
+
+Deno.test("the check of an older release begins again once, unless its cluster was resumed", async () => {
+  const { state, put, restore } = await createBackup();
+  await put(RestoreCheck, "one", { pending: ["a"], isResumed: true });
+  strictEqual(hasOlderRestoreCheck(state), false);
+  await put(RestoreCheck, "one", { pending: ["a"] });
+  strictEqual(hasOlderRestoreCheck(state), true);
+  await restore();
+  strictEqual(hasOlderRestoreCheck(state), false);
 });

@@ -20,7 +20,8 @@ import { MachineRestoreCheck, RestoreCheck } from "../../resources/backup/restor
 import { isDetaching } from "../../resources/cluster/adoption.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
+import { allocationOf } from "../../resources/cluster/set_allocation.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import { Machine } from "../../resources/machine/machine.ts";
@@ -53,7 +54,22 @@ async function pauseStagedUpgrades(state: StateCore): Promise<void> {
   }
 }
 
-/** Starts the checks of all machines, and of every cluster that has some. Runs before the controllers start. */
+const WAS_EMPTY =
+  "the cluster had no machines at the time of the backup, and a resume lets it take " +
+  "new ones from its class: first connect and take back any machine that has joined it since";
+
+function takesFromClass(state: StateCore, cluster: string): boolean {
+  return listResources(state, MachineSet, { [LABEL_CLUSTER]: cluster }).some(allocationOf);
+}
+
+/** Whether a cluster is still paused by a restore under an older release, which canceled no erasure. */
+export function hasOlderRestoreCheck(state: StateCore): boolean {
+  return listResources(state, RestoreCheck).some(({ spec }) =>
+    spec.cluster === "" && !spec.isResumed
+  );
+}
+
+/** Starts the checks of all machines and clusters. Runs before the controllers start. */
 export async function beginRestoreChecks(state: StateCore, nowMs: number): Promise<void> {
   await pauseStagedUpgrades(state);
   await beginMachineChecks(state, nowMs);
@@ -61,13 +77,16 @@ export async function beginRestoreChecks(state: StateCore, nowMs: number): Promi
     const { id, phase } = metadata;
     const machines = listResources(state, ClusterMachine, { [LABEL_CLUSTER]: id });
     const isDetached = phase !== "running" && isDetaching(metadata);
-    if (isDetached || machines.length === 0) continue;
+    const mayBeCreatedTwice = phase === "running" && machines.length === 0 &&
+      takesFromClass(state, id);
+    if (isDetached || (machines.length === 0 && !mayBeCreatedTwice)) continue;
     await pauseForCheck(state, id, machines.map(({ metadata }) => metadata.id), nowMs);
     // The backup may have been taken during the check after an earlier restore.
     await editCheck(state, id, ({ etcdMembers, nodes }) => {
       for (const names of [etcdMembers, nodes]) if (names) names.isListed = false;
     });
     await recordDifferences(state, id, findErasures(state, metadata));
+    if (mayBeCreatedTwice) await recordDifferences(state, id, [{ text: WAS_EMPTY }]);
   }
   await withdrawPermissions(state);
 }

@@ -9,7 +9,11 @@
 import { existsSync } from "node:fs";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { readRestoreNotes, restoreMarkerOf } from "../../lib/cosi/store/backup/restore.ts";
-import { beginRestoreChecks, restoreCheckReconciler } from "../restore/restore_checks.ts";
+import {
+  beginRestoreChecks,
+  hasOlderRestoreCheck,
+  restoreCheckReconciler,
+} from "../restore/restore_checks.ts";
 import { applyRevocations } from "../restore/revocations.ts";
 import { type Context, startReconcilers, untilStored } from "./context.ts";
 import { stateFileOf } from "./store.ts";
@@ -43,12 +47,12 @@ export async function checkRestoredState(
   const file = stateFileOf(config);
   const marker = file && restoreMarkerOf(file.path);
   const isMarked = marker !== undefined && existsSync(marker);
-  if (isRestored || isMarked) {
+  if (isRestored || isMarked || hasOlderRestoreCheck(state)) {
     log.warn("state was restored", {
       reason:
         "each cluster is paused until the server has checked its machines against the restored state",
     });
-    if (!isMarked) {
+    if (isRestored && !isMarked) {
       log.warn("revocations after the backup are unknown", {
         reason: "revoke again the machines, join tokens, keys and accounts that were revoked " +
           "or deleted after the backup",

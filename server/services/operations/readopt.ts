@@ -133,8 +133,9 @@ function planReadoption(state: StateView, request: ReadoptRequest) {
     .map(({ metadata }) => metadata.id).filter((id) =>
       isChosen(id) && awaitsConfirmation(state, id)
     );
+  const members = listResources(state, MachineSetNode, { [LABEL_CLUSTER]: cluster });
   const [other] = named.difference(
-    new Set([...installs, ...unlisted.map(({ metadata }) => metadata.id)]),
+    new Set([...members, ...unlisted].map(({ metadata }) => metadata.id)),
   );
   if (other !== undefined) {
     throw refusalOf(
