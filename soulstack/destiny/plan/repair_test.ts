@@ -145,6 +145,12 @@ Deno.test("a version test that skips begun work stops the rolling update", () =>
   }
 });
 
+Deno.test("no task follows a rolling update that has skipped begun work", () => {
+  const files = service([rolling(...upgrade()), command("announce")]);
+  const { journal } = run(files, { fails: "c:start" });
+  strictEqual(run(files, { journal, current: "abc" }).outcome, "lock");
+});
+
 Deno.test("a rollback repairs the unfinished host first, and closes the work that it has done", () => {
   for (const verb of ["restart", "revert"]) {
     const files = service([rolling(write(), command("restart"))], [rolling(command(verb))]);
