@@ -229,3 +229,17 @@ Deno.test("a failed role leaves its host unfinished", () => {
   strictEqual(run(files, { journal, scenario: "rollback", omitted: ["b"] }).outcome, "lock");
   strictEqual(run(files, { journal }).open, "");
 });
+
+Deno.test("another task file of a role does not finish the failed role", () => {
+  const empty = new StaticFile(2, false, () => new TextEncoder().encode("[]"));
+  const role = (params: string) => [`{module: core.ansible.role, params: {name: web, ${params}}}`];
+  const files = {
+    ...service(role(""), role("tasks_from: status")),
+    "roles/web/tasks/main.yml": empty,
+    "roles/web/tasks/status.yml": empty,
+  };
+  const { journal, open } = run(files, { fails: "b:web" });
+  const status = run(files, { journal, scenario: "rollback" });
+  deepStrictEqual([status.end.kind, status.open], ["commit", open]);
+  strictEqual(run(files, { journal: status.journal }).open, "");
+});

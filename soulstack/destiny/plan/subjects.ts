@@ -27,7 +27,7 @@ export type ItemSubjects = ReadonlyMap<string, Subject>;
 
 const COMMAND_KEYS = ["cmd", "args", "env", "cwd", "chdir", "user", "stdin"];
 /** The first of these groups that a task has names its subject. */
-const NAMING_KEYS = [["path", "dest", "name"], ["url"], ["port"]];
+const NAMING_KEYS = [["path", "dest", "name", "tasks_from"], ["url"], ["port"]];
 const MAX_TEXT_LENGTH = 120;
 const MAX_CACHED_TEXTS = 10_000;
 
