@@ -104,8 +104,10 @@ export async function recordDifferences(
   differences: readonly Difference[],
 ): Promise<void> {
   if (differences.length === 0) return;
+  const all = differences.map(({ text }) => text);
+  const first = differences.filter(({ isListedFirst }) => isListedFirst).map(({ text }) => text);
   await editCheck(state, id, (spec) => {
-    spec.differences = [...new Set([...spec.differences, ...differences.map(({ text }) => text)])];
+    spec.differences = [...new Set([...first, ...spec.differences, ...all])];
   });
   for (const { record } of differences) await record?.();
 }

@@ -27,6 +27,8 @@ export function findOtherCordons(
       return [{
         text: `machine ${id} is cordoned, and the restored state records no drain of it: ` +
           `run ${uncordon}, unless it is to stay cordoned`,
+        // The budget does not count this node, and once its removal is repeated, the command is refused.
+        isListedFirst: true,
       }];
     }
     // The disruption controller may have noticed the lost cordon first, and waits to drain again.

@@ -8,6 +8,8 @@ import { MachineDisruptionSpec_Step as Step } from "../../proto/gen/batuta/disru
 import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
+import { RestoreCheck } from "../../resources/backup/restore_check.ts";
+import { recordDifferences } from "./check_store.ts";
 import { findOtherCordons } from "./cordons.ts";
 
 const DRAINED = { step: Step.READY, cordoned: true, isDrained: true };
@@ -34,6 +36,19 @@ Deno.test("a cordon that matches the restored state is no difference", async () 
 
 Deno.test("a node that was drained after the backup is reported", async () => {
   match((await compare(true)).text, /machine m is cordoned.*machine uncordon m/);
+});
+
+Deno.test("the report lists an unknown cordon before the removals to repeat", async () => {
+  const state = createState({ store: openMemoryStore() }, []);
+  const labels = { [LABEL_CLUSTER]: "c" };
+  await putResource(state, ClusterMachineIdentity, { id: "m", spec: { nodename: "n" }, labels });
+  const removal = "the removal of machine m is canceled";
+  await recordDifferences(state, "c", [{ text: removal }]);
+  const nodes = [{ name: "n", isUnschedulable: true }];
+  await recordDifferences(state, "c", findOtherCordons(state, "c", nodes));
+  const [first = "", ...others] = peekResource(state, RestoreCheck, "c")?.spec.differences ?? [];
+  match(first, /machine uncordon m/);
+  deepStrictEqual(others, [removal]);
 });
 
 Deno.test("a node that was uncordoned after the backup no longer counts as drained", async () => {

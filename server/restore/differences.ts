@@ -95,7 +95,7 @@ function isSame(left: string, right: string): boolean {
 }
 
 function describeOtherConfig(machine: string): string {
-  return `machine ${machine} runs another configuration than the restored state records, and resuming the cluster overwrites it: see "${sh`batuta ctl machine diff ${machine}`}", ` +
+  return `machine ${machine} runs another configuration than the restored state records, and resuming the cluster may overwrite it: see "${sh`batuta ctl machine diff ${machine}`}", ` +
     "and apply the changes that you want to keep again";
 }
 

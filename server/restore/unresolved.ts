@@ -50,7 +50,7 @@ export function describeUnresolved(
   const unlisted = listUnlisted(state, cluster).map(({ metadata: { id }, spec }) =>
     `machine ${id} joined as a ${
       spec.isControlPlane ? "control plane" : "worker"
-    } after the backup: "${readopt}" takes it back without a wipe or reboot`
+    } after the backup, or was released without a wipe: "${readopt}" takes it back without a wipe or reboot`
   );
   const ofMembers = listResources(state, MachineSetNode, { [LABEL_CLUSTER]: cluster })
     .flatMap(({ metadata }) => describeMember(state, cluster, metadata) ?? []);
