@@ -189,7 +189,7 @@ export class Membership {
 
   /** `apply` of a new worker and of the patch that selects its install disk, in any order. */
   async addWithDisk(): Promise<void> {
-    const { world, user } = this.#site;
+    const { world, user, ledger } = this.#site;
     const { id, disks } = await this.#site.plugIn();
     const disk = world.draw(disks.all);
     if (disk === undefined) return;
@@ -206,6 +206,9 @@ export class Membership {
     ];
     if (world.chance.happens(0.3)) changes.reverse();
     await this.resize(false, size, () => this.review(changes));
+    // The selection also holds if the set takes the machine later. Known formats still need a plan.
+    const isSelected = world.state.peek(refOf(ConfigPatch, `disk-${id}`)) !== undefined;
+    if (isSelected && disk.content === "SPDK") ledger.disks.accepted.set(disk.serial, "SPDK");
   }
 
   /** `machine wipe`, with `--data-disk` for these disks. */
