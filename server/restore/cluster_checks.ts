@@ -64,9 +64,10 @@ export async function continueClusterCheck(
     ? await Promise.all([listEtcdMembers(id, options, signal), listNodes(id, options, signal)])
     : [[], []];
   signal.throwIfAborted();
-  // After a resume, this server's own drains change the cordons.
-  if (compared.size > 0 && !before.isResumed) {
-    await recordDifferences(state, id, findOtherCordons(state, id, nodes ?? []));
+  if (nodes !== undefined && (compared.size > 0 || !before.nodes?.isListed)) {
+    // After a resume, this server uncordons nodes itself. It records its own cordons beforehand.
+    const comparable = nodes.filter(({ isUnschedulable }) => isUnschedulable || !before.isResumed);
+    await recordDifferences(state, id, findOtherCordons(state, id, comparable));
   }
   const after = await editCheck(state, id, (spec) => {
     spec.pending = listPending(state, id, spec.pending.filter((machine) => !compared.has(machine)));

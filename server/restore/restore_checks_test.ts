@@ -70,6 +70,8 @@ interface Running {
   readonly isAutomatic?: boolean;
   readonly wasBeingRemoved?: boolean;
   readonly nodes?: readonly string[];
+  readonly isCordoned?: boolean;
+  readonly isApiDown?: boolean;
   /** The cluster whose credentials it accepts; empty in maintenance mode. */
   readonly cluster?: string;
 }
@@ -96,7 +98,7 @@ async function restore(running: Running) {
   const image = { version: "1.12.11", talos: "1.12.11", schematic: "a".repeat(64) };
   await put(MachineUpgrade, "m", { installed: image, target: image });
   await put(SchematicConfiguration, "m", { schematicId: image.schematic, talosVersion: "1.12.11" });
-  await put(ClusterMachineIdentity, "m", { etcdMemberId: 1n });
+  await put(ClusterMachineIdentity, "m", { etcdMemberId: 1n, nodename: "node-m" });
   await put(ClusterMachineConfigStatus, "m", {
     clusterMachineConfigSha256: "stored",
     redactedCurrentMachineConfig: redactedText(new TextEncoder().encode(configOf("1.34.1"))),
@@ -110,15 +112,20 @@ async function restore(running: Running) {
   const pause = () => peekResource(state, ClusterMaintenance, "one")?.spec.pause?.reason;
   await beginRestoreChecks(state, Date.now());
   match(pause() ?? "", new RegExp(!isAutomatic && pausedFor || "restored from a backup"));
+  const warnings: unknown[] = [];
   const runRound = async (elapsedMs = 0) => {
     let nowMs = Date.now();
     const reconciler = restoreCheckReconciler({
       state,
-      log,
+      log: { ...log, warn: (_message, fields) => void warnings.push(fields?.["reason"]) },
       clock: { ...systemClock, nowMs: () => nowMs },
       kubernetes: {
-        listNodes: () =>
-          Promise.resolve((running.nodes ?? []).map((name) => readNode({ metadata: { name } }))),
+        listNodes: () => {
+          const { nodes = [], isCordoned = false, isApiDown } = running;
+          if (isApiDown) return Promise.reject(new CodedError("unavailable", "No answer"));
+          const spec = { unschedulable: isCordoned };
+          return Promise.resolve(nodes.map((name) => readNode({ metadata: { name }, spec })));
+        },
       },
       talos: {
         readMembership: ({ credentials }) => {
@@ -155,6 +162,7 @@ async function restore(running: Running) {
   return {
     state,
     runRound,
+    warnings,
     pause: pause(),
     check: peekResource(state, RestoreCheck, "one")?.spec,
     cluster: peekResource(state, Cluster, "one")?.spec,
@@ -179,6 +187,15 @@ Deno.test("a cluster stays paused while a machine cannot be read", async () => {
   const { pause, check } = await restore({ connected: false });
   match(pause ?? "", /being read/);
   match(check?.errors["m"] ?? "", /not connected/);
+});
+
+Deno.test("an unknown cordon is reported even if the API answers only after the pause", async () => {
+  const running = { nodes: ["node-m"], isCordoned: true, isApiDown: true };
+  const { pause, runRound, warnings } = await restore(running);
+  strictEqual(pause, undefined);
+  running.isApiDown = false;
+  await runRound();
+  match(warnings.join(), /machine m is cordoned/);
 });
 
 Deno.test("an etcd member that joined after the backup keeps the cluster paused", async () => {

@@ -13,7 +13,7 @@ import type { StateView } from "../../../lib/cosi/typed.ts";
 import { gitSourceStatusController } from "../../../controllers/fleet/git_sources/git_source_status.ts";
 import type { SyncRequests } from "../../../controllers/fleet/git_sources/sync_requests.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
-import { silentLogger } from "../../../lib/base/log.ts";
+import { type Logger, silentLogger } from "../../../lib/base/log.ts";
 import { restoreCheckReconciler } from "../../../server/restore/restore_checks.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
@@ -82,12 +82,16 @@ export class Server {
       this.#countWork();
       mayFail(0.1, true);
     });
+    const log: Logger = {
+      ...silentLogger,
+      warn: (_message, fields) => void world.unreadWarnings.push(String(fields?.["reason"])),
+    };
     this.#runtime = startRuntime({
       state,
       controllers: [...controllersOf(state, ports, this.api, world), this.#syncGit()],
       reconcilers: [
         this.adapters.admission.claimants,
-        restoreCheckReconciler({ ...ports, state: world.state, log: silentLogger }),
+        restoreCheckReconciler({ ...ports, state: world.state, log }),
       ],
       destroys: [
         Cluster,
