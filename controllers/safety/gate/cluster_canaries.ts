@@ -58,8 +58,8 @@ const INPUTS = {
 /** Limits the probe pods of unrelated changes. */
 const MAX_CANARIES = 8;
 
-/** A control plane waits this long, in ms, so that a worker with the same change can go first. */
-const WORKER_LEAD_MS = 3_000;
+/** A control plane or a replaced canary waits this long, in ms, so that another machine can go first. */
+const HEAD_START_MS = 3_000;
 
 export function clusterCanariesController({ clock }: { readonly clock: Clock }): Controller {
   return defineController({
@@ -96,7 +96,9 @@ export function planCanaries(facts: Facts): Plan<typeof ClusterCanaries> {
   );
   const untested = listUntestedChanges(open, passed, stillInconclusive, facts);
   const held = new Set(untested.filter(({ hold }) => hold !== "").map(({ changeId }) => changeId));
-  const isEarly = createEarlyRule(facts);
+  const precedesWorkers = createEarlyRule(facts);
+  const isEarly = (each: Verification): boolean =>
+    precedesWorkers(each) || wasJustReplaced(each, facts);
   // The machine that has the untested change is the first to get its correction.
   const isHeld = (each: Verification): boolean =>
     held.has(each.spec.changeId) &&
@@ -122,7 +124,7 @@ export function planCanaries(facts: Facts): Plan<typeof ClusterCanaries> {
       untested,
       watched,
     },
-    ...open.some(isEarly) && { retryAfterMs: WORKER_LEAD_MS },
+    ...open.some(isEarly) && { retryAfterMs: HEAD_START_MS },
   };
 }
 
@@ -156,8 +158,19 @@ function createEarlyRule(
   if (members.every(isControlPlane)) return () => false;
   return (one) =>
     isControlPlane(one) && entryOf(one, current?.spec.canaries) === undefined &&
-    Math.abs(nowMs - writtenMs(one.metadata)) < WORKER_LEAD_MS &&
+    Math.abs(nowMs - writtenMs(one.metadata)) < HEAD_START_MS &&
     !verifications.some((other) => !isControlPlane(other) && isSameChange(one, other));
+}
+
+/**
+ * A replaced canary still has its probe pods, and its slot lowers the rank of its successor. If it were
+ * selected again at once, the two would take and return slots in a busy loop.
+ */
+function wasJustReplaced(one: Verification, { current, nowMs }: Facts): boolean {
+  const { phase, hasObjects, canary } = one.spec;
+  const hasSuccessor = phase === Phase.WAITING_FOR_CANARY && canary !== "" &&
+    entryOf(one, current?.spec.canaries) === undefined;
+  return hasSuccessor && hasObjects && Math.abs(nowMs - writtenMs(one.metadata)) < HEAD_START_MS;
 }
 
 function isSameChange(one: Verification, other: Verification): boolean {

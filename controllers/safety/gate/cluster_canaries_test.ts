@@ -21,7 +21,7 @@ const FAILED = { phase: Phase.VERIFYING, canaryRank: Rank.FailsWithSlot, hasFail
 const ROLLED_BACK = { ...PASSED, changes: [{ ...CHANGE, after: "1" }] };
 
 /** Plans a cluster again and again. The names of control planes start with "c". */
-function startCluster(more: Partial<UntestedFacts> = {}) {
+function startCluster(more: Partial<UntestedFacts & { nowMs: number }> = {}) {
   let current = fakeResource(ClusterCanaries, "one", {});
   return (
     machines: Record<string, object>,
@@ -127,7 +127,10 @@ function riskIdOf(hold: string): string {
 }
 
 /** The outcome for "w2" after the canary "w1" has passed with these probes. */
-function afterCanary(probes: readonly object[], more: Partial<UntestedFacts> = {}): string {
+function afterCanary(
+  probes: readonly object[],
+  more: Partial<UntestedFacts & { nowMs: number }> = {},
+): string {
   const plan = startCluster(more);
   plan({ w1: {}, w2: {} });
   return plan({ w1: { ...PASSED, probes }, w2: {} });
@@ -210,4 +213,14 @@ Deno.test("skipping the probe that could not run ends the wait", () => {
     hold,
     "w2",
   ]);
+});
+
+Deno.test("a canary that has just been replaced does not displace its successor at once", () => {
+  const successor = { phase: Phase.WAITING_FOR_SLOT, canaryRank: Rank.BestWithoutSlot - 2 };
+  const replaced = { canary: "w2", hasObjects: true, canaryRank: Rank.HoldsSlot };
+  for (const [nowMs, expected] of [[0, "w2"], [5_000, "w1"]] as const) {
+    const plan = startCluster({ nowMs });
+    plan({ w2: successor });
+    deepStrictEqual(plan({ w1: replaced, w2: successor }), expected);
+  }
 });
