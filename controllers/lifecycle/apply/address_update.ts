@@ -84,7 +84,8 @@ function canTakeUpdate(status: Status, { stage, boot, isConnected }: AddressFact
   return isConnected && isUp && !mayBeTemporary;
 }
 
-function isIdle(plan: ConfigPlan, status: Status): boolean {
+/** Whether a plan neither calls the machine nor changes its status. */
+export function isIdle(plan: ConfigPlan, status: Status): boolean {
   if (plan.kind !== "write") return true;
   const { schema } = ClusterMachineConfigStatus;
   return plan.action === undefined && equals(schema, create(schema, plan.spec), status);

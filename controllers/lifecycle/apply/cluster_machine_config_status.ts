@@ -118,6 +118,7 @@ import {
 } from "../install/install_disk_check.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { type AddressFacts, updateAddresses, withAddressUpdate } from "./address_update.ts";
+import { withRestoreWait } from "./restore_wait.ts";
 import { CONTROL_PLANE_ADDRESSES } from "../../config/generate/worker_route.ts";
 import { wasInstalled } from "../../config/install/installation_plan.ts";
 
@@ -281,7 +282,11 @@ export function planClusterMachineConfigStatus(
   const next = isOver
     ? { ...plan, spec: { ...plan.spec, disruptionTicket: "", undrainedReason: "" } }
     : withdrawCanaryDrain(machine, facts, plan) ?? plan;
-  return withAddressUpdate(machine, facts, next);
+  return withRestoreWait(
+    withAddressUpdate(machine, facts, next),
+    facts.current,
+    facts.slotState.restoreHold,
+  );
 }
 
 /**
