@@ -11,6 +11,7 @@ import {
   ClusterMachineConfig,
   ClusterMachineConfigStatus,
 } from "../../resources/config/machine_config.ts";
+import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import { findDifferences } from "./differences.ts";
 
@@ -68,4 +69,26 @@ Deno.test("a readopted machine with a newer CA warns against a resume", async ()
   await putResource(state, TalosSessionStatus, { id: "m", spec: { connected: true } });
   match(String(await compare(state, configOf("10.0.0.1", "new"))), /rotated.*do not resume/);
   match(String(await compare(state, configOf("10.0.0.2"))), /runs another configuration/);
+});
+
+Deno.test("an adopted machine's newer Talos is reported only if the backup shows an older one", async () => {
+  const config = configOf("10.0.0.1");
+  for (
+    const [talosVersion, isReported] of [["v1.12.11", true], ["v1.13.9", false], [
+      "",
+      false,
+    ]] as const
+  ) {
+    const state = createState({ store: openMemoryStore() }, []);
+    await putResource(state, Cluster, { id: "one", spec: { talosVersion: "1.12.11" } });
+    await putResource(state, MachineUpgrade, { id: "m", spec: { adopted: true } });
+    const spec = { clusterMachineConfigSha256: hashText(config), talosVersion };
+    await putResource(state, ClusterMachineConfigStatus, { id: "m", spec });
+    const read = { machine: "m", config, talosVersion: "1.13.9", schematic: "" };
+    const found = findDifferences(state, "one", read);
+    strictEqual(
+      found.some(({ text }) => text.includes("was upgraded to Talos 1.13.9")),
+      isReported,
+    );
+  }
 });

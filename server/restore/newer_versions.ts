@@ -22,6 +22,7 @@ import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { talosOf } from "../../resources/talos/compatibility.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { COMPONENTS } from "../../talos/config/kubernetes_components.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import type { ReadBack } from "./read_back.ts";
 
 /** One way in which a cluster differs from the restored state. */
@@ -61,8 +62,11 @@ export function findNewerTalos(
   const desired = peekResource(state, Cluster, cluster)?.spec.talosVersion ?? "";
   const desiredOffer = offers.find(({ metadata }) => metadata.id === desired);
   if (compare(running, desiredOffer ? talosOf(desiredOffer) : desired) <= 0) return [];
-  // An adopted machine already ran a different version before the backup.
-  if (peekResource(state, MachineUpgrade, machine)?.spec.adopted) return [];
+  // An adopted machine may have run a different version before the backup.
+  const inBackup = peekResource(state, ClusterMachineConfigStatus, machine)?.spec.talosVersion ??
+    "";
+  const wasUpgraded = inBackup !== "" && compare(running, inBackup) > 0;
+  if (peekResource(state, MachineUpgrade, machine)?.spec.adopted && !wasUpgraded) return [];
   const found = `machine ${machine} was upgraded to Talos ${running} after the backup`;
   const matching = offers.filter((offer) => talosOf(offer) === running);
   const version = matching.length === 1 ? matching[0]?.metadata.id : undefined;
