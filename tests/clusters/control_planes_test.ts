@@ -12,6 +12,7 @@ import { EtcdAuditResult } from "../../resources/cluster/control_plane.ts";
 import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { MachineClass } from "../../resources/machine/machine.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterRepairStatus } from "../../resources/maintenance/cluster_repair_status.ts";
 import { createChannel } from "../../lib/rpc/channel.ts";
@@ -41,6 +42,13 @@ async function startControlPlanes(cleanup: AsyncDisposableStack) {
   for (const { uuid } of [...planes, spare]) await untilInventoried(state, uuid);
   await createCluster(state, planes.map(({ uuid }) => uuid));
   await within(DEADLINE_MS, "the cluster is ready", () => isReady(state));
+  // A machine whose reply to its first configuration was lost gets it again, in a rollout slot.
+  await within(DEADLINE_MS, "no control plane is being changed", async () => {
+    const members = await findResources(state, ClusterMachineStatus);
+    const sets = await findResources(state, MachineSetSlots);
+    return members.every(({ spec }) => spec.configUpToDate) &&
+      sets.every(({ spec }) => spec.slots.length === 0);
+  });
   const channel = createChannel({
     dial: (signal) => dialTcp({ hostname: "127.0.0.1", port, signal }),
     authority: `127.0.0.1:${port}`,
