@@ -31,7 +31,7 @@ import {
 export interface DiskKnowledge {
   /** The parts of the configuration that store data on a disk. */
   readonly uses: readonly DiskUse[];
-  /** The disk on which the server last saw Talos; empty if it never did. */
+  /** The disk on which the server last saw Talos, or else another operating system; may be empty. */
   readonly systemDiskId: string;
   /** The other disks at that time. */
   readonly dataDiskIds: readonly string[];

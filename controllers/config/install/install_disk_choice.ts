@@ -112,6 +112,16 @@ export function resolveInstallDisk(
 }
 
 /**
+ * The ID of the disk with an old operating system; empty if there is none. Once a user has wiped that
+ * disk, the machine looks new, although its other disks may hold data that Talos does not recognize.
+ */
+export function oldSystemDiskIdOf(disks: readonly CheckedDisk[]): string {
+  const { disk: path } = chooseInstallDisk(disks, undefined);
+  const disk = disks.find(({ devPath }) => devPath === path)?.disk;
+  return disk && hasOperatingSystem(disk) ? disk.id : "";
+}
+
+/**
  * The IDs of the system disk, and of the disks that could pass for blank or for an old operating
  * system once that disk has failed; `undefined` without a system disk.
  */

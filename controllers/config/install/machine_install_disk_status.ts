@@ -18,7 +18,12 @@ import {
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { canDestroyArrays } from "./raid_arrays.ts";
 import { checkDisks } from "./usable_disks.ts";
-import { DISK_CHOICE_INPUTS, findDiskRoles, resolveInstallDisk } from "./install_disk_choice.ts";
+import {
+  DISK_CHOICE_INPUTS,
+  findDiskRoles,
+  oldSystemDiskIdOf,
+  resolveInstallDisk,
+} from "./install_disk_choice.ts";
 import { chosenBy } from "./install_disk_selection.ts";
 import { wasConfigured } from "./installation_plan.ts";
 import { type FactsOf, one, quiet } from "../../../lib/cosi/inputs.ts";
@@ -76,7 +81,7 @@ export function planMachineInstallDiskStatus(
       message,
       choice,
       dataDiskIds,
-      systemDiskId,
+      systemDiskId: systemDiskId || oldSystemDiskIdOf(checked),
       disksWhenFree: hasSystem || patches ? [] : node ? current?.spec.disksWhenFree ?? [] : devices,
       disks,
       selectionHash: createHash("sha256").update(selection).digest("hex"),

@@ -178,3 +178,9 @@ Deno.test("a new machine of a class or provider installs unattended, also if it 
     }
   }
 });
+
+Deno.test("an old system's disk that was wiped before the plan is preferred to a smaller one", async () => {
+  const wiped = { ...OLD, content: EMPTY };
+  strictEqual(await outcomeOf([A, wiped], { earlier: [A, OLD] }), "/dev/sdb go go go");
+  strictEqual(await outcomeOf([A, wiped]), "/dev/sda go go go");
+});

@@ -76,12 +76,6 @@ export class Disks {
     return this.all.some(({ content }) => content === "Talos");
   }
 
-  /** Whether the machine looks new to Talos, although its smallest disk holds data. */
-  get hidesData(): boolean {
-    const [smallest, ...others] = this.all.toSorted((a, b) => Number(a.size - b.size));
-    return smallest?.content === "SPDK" && others.every(({ content }) => content === "nothing");
-  }
-
   pathOf(disk: Disk): string {
     return `/dev/sd${"abc"[this.all.indexOf(disk)]}`;
   }

@@ -3,8 +3,6 @@
 /** The random commands and faults of a run. @module */
 
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
-import { MachineInstallDiskConfig } from "../../../resources/machine/installation.ts";
-import { put } from "../../../server/changes/testing.ts";
 import { CRASHING, REFUSED, UNHEALTHY } from "../upgrade_systems.ts";
 import type { Machine } from "./machine.ts";
 import type { Site } from "./site.ts";
@@ -60,11 +58,6 @@ async function wipeFreeDisk(site: Site): Promise<void> {
     ledger.disks.freeDisks.add(disk);
     await machines.wipe({ ...request, fingerprint });
   });
-  if (disk.content !== "nothing" || !machine.disks.hidesData) return;
-  // The manual says to select the install disk of a used machine that shows no known format.
-  world.command("select the install disk", disk.serial);
-  const spec = { diskSelector: `disk.serial == "${disk.serial}"` };
-  await client.apply(() => [put(MachineInstallDiskConfig, machine.id, { spec })]);
 }
 
 /** Takes something back, as a user does who has noticed a problem or changed their mind. */
