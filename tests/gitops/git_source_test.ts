@@ -31,6 +31,7 @@ import { managerOf } from "../../resources/git_sources/managed.ts";
 import { createClient } from "../../lib/rpc/client.ts";
 import { grant } from "../../server/api/testing_auth_server.ts";
 import { put } from "../../server/changes/testing.ts";
+import { ownPause, setPause } from "../../server/restore/check_store.ts";
 import { planSync } from "../../resources/templates/change_set.ts";
 import { readExisting } from "../../resources/templates/existing.ts";
 import { loadTemplate } from "../../resources/templates/load.ts";
@@ -306,10 +307,12 @@ Deno.test("each sync has the account's current permissions, and waits after a st
   for (const suspended of [true, false]) await site.client.suspend({ name: "fleet", suspended });
   equal((await site.sync()).code, "GitAccountMissing");
 
-  await putResource(state, RestoreCheck, { id: "a", spec: {} });
+  await setPause(state, "a", ownPause("a", true));
+  await putResource(state, RestoreCheck, { id: "a", spec: { differences: ["a machine differs"] } });
   equal((await site.add({ account: email })).code, "GitHeldAfterRestore");
   equal(site.metadataOf(AccessPolicy, "access-policy"), undefined);
-  await removeResource(state, RestoreCheck, "a");
+  await setPause(state, "a", undefined);
+  await within(60_000, "the restore check ends", () => !peekResource(state, RestoreCheck, "a"));
   equal((await site.sync()).code, "");
   const renamed = await site.push({ "fleet/policy.yaml": null, "fleet/policy.yaml.old": policy });
   match(renamed.destructive.join(), /Deletes the access policy/);
