@@ -10,6 +10,7 @@ import { match, ok, rejects, strictEqual } from "node:assert/strict";
 import { changed, draft, KIND, ref } from "../../lib/cosi/state/conformance.ts";
 import { startEtcd } from "../../lib/cosi/store/etcd/child.ts";
 import { hasProgram } from "../support/lab_server.ts";
+import { within } from "../support/server_process.ts";
 import { startStateProcess } from "../support/state_process.ts";
 
 const MISSING_ETCD = hasProgram("etcd", "--version") ? "" : " (skipped: etcd is not installed)";
@@ -39,16 +40,19 @@ for (const signal of ["SIGKILL", "SIGSTOP"] as const) {
         await using first = startStateProcess([...args, "--name", "first"]);
         await first.ready(30_000);
         await using second = startStateProcess([...args, "--name", "second"]);
+        await within(60_000, "the second server is on standby", () =>
+          /on standby/.test(second.log()));
         const made = await first.state.create(draft("a"));
         await rejects(second.state.list(KIND), { code: "unavailable" });
         const start = performance.now();
         first.kill(signal);
         await second.ready(TAKEOVER_MS);
         console.log(`taken over after ${Math.round(performance.now() - start)} ms`);
-        match(second.log(), /on standby/);
         strictEqual((await second.state.get(ref("a"))).metadata.version, 1);
         const updated = await second.state.update(changed(made));
-        if (signal === "SIGKILL") return;
+        if (signal === "SIGKILL") {
+          return;
+        }
         const late = first.state.update(changed(made));
         const refused = rejects(late);
         first.kill("SIGCONT");
