@@ -34,8 +34,8 @@ export interface StepResult {
   readonly seconds: number;
 }
 
-/** The slowest check takes three minutes on two busy cores. */
-const CHECK_TIMEOUT_MS = 600_000;
+/** The slowest check takes three minutes of CPU, and shares the cores with other work. */
+const CHECK_TIMEOUT_MS = 1_800_000;
 
 const CHECKS: readonly Step[] = [
   // After a large change, TypeScript's incremental check takes over an hour.
