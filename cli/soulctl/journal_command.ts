@@ -7,7 +7,8 @@ import { collect } from "../repeated_option.ts";
 import { CONFIG, option, OUTPUT } from "./verb.ts";
 
 function parseHost(text: string, before: string | undefined): string {
-  if (before === undefined && /^[^\s,]+$/.test(text.trim())) return text.trim();
+  if (before !== undefined) throw new InvalidArgumentError("The option is repeated; give it once.");
+  if (/^[^\s,]+$/.test(text.trim())) return text.trim();
   throw new InvalidArgumentError("It must name exactly one host.");
 }
 
