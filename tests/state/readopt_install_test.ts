@@ -36,14 +36,15 @@ Deno.test("a pending installation waits for a new plan, and a later worker ends 
   );
   await run("resume one");
   const boots = [plane.bootId, late.bootId];
-  await run("readopt one --yes");
+  await run("readopt one --yes --wait");
+  match(await run("readopt one --dry-run"), /Nothing to do/);
   await until("the worker is compared", async () => (await check())?.pending.length === 0);
   strictEqual(pending.view().stage, "maintenance");
   match(
-    await run("readopt one --install --yes"),
+    await run("readopt one --install --yes --wait"),
     new RegExp(`${pending.uuid} installs Talos, which overwrites /dev/`),
   );
-  await site.untilSettled();
   ok(serves(pending));
+  await site.untilSettled();
   deepStrictEqual([plane.bootId, late.bootId], boots);
 });
