@@ -28,13 +28,13 @@ import {
 } from "./clusters/backup/server_backup_status.ts";
 import type { Retention } from "./clusters/backup/retention.ts";
 import type { BackupPorts } from "./clusters/backup/backup_target.ts";
-import { appliedPatchesController } from "./safety/rollback/applied_patches.ts";
-import { configRollbackController } from "./safety/rollback/config_rollback.ts";
-import { autoRevertStatusController } from "./safety/rollback/auto_revert_status.ts";
+import { appliedPatchesController } from "./rollout/rollback/applied_patches.ts";
+import { configRollbackController } from "./rollout/rollback/config_rollback.ts";
+import { autoRevertStatusController } from "./rollout/rollback/auto_revert_status.ts";
 import { machineProblemsController } from "./safety/problems/machine_problems.ts";
-import { machineDiagnosisController } from "./safety/gate/machine_diagnosis.ts";
-import { rolloutWatchController } from "./safety/gate/rollout_watch.ts";
-import { healthGateFailureController } from "./safety/gate/health_gate_failure.ts";
+import { machineDiagnosisController } from "./rollout/gate/machine_diagnosis.ts";
+import { rolloutWatchController } from "./rollout/gate/rollout_watch.ts";
+import { healthGateFailureController } from "./rollout/gate/health_gate_failure.ts";
 import {
   type GitSourcePorts,
   gitSourceStatusController,
@@ -133,14 +133,14 @@ import { nodeTokenController, type NodeTokenPort } from "./machines/link/node_to
 import { nodeTokenStatusController } from "./machines/link/node_token_status.ts";
 import { machineController } from "./machines/inventory/machine.ts";
 import { machineStatusController } from "./machines/inventory/machine_status.ts";
-import { clusterDisruptionsController } from "./safety/scheduling/cluster_disruptions.ts";
+import { clusterDisruptionsController } from "./rollout/scheduling/cluster_disruptions.ts";
 import {
   machineDisruptionController,
   type ProcedurePorts,
-} from "./safety/disruption/machine_disruption.ts";
+} from "./rollout/disruption/machine_disruption.ts";
 import { clusterRepairStatusController } from "./lifecycle/repair/cluster_repair_status.ts";
-import { machineSetConfigStatusController } from "./safety/scheduling/machine_set_config_status.ts";
-import { machineSetSlotsController } from "./safety/scheduling/machine_set_slots.ts";
+import { machineSetConfigStatusController } from "./rollout/scheduling/machine_set_config_status.ts";
+import { machineSetSlotsController } from "./rollout/scheduling/machine_set_slots.ts";
 import { clusterMachineRequestStatusController } from "./clusters/provider/cluster_machine_request_status.ts";
 import {
   combinedStatusController,
@@ -171,10 +171,10 @@ import { machineUpgradeStatusController } from "./lifecycle/upgrade/machine_upgr
 import { releaseStatusController } from "./fleet/release/release_status.ts";
 import { talosUpgradeStatusController } from "./lifecycle/upgrade/talos_upgrade_status.ts";
 import type { UpgradePorts } from "./lifecycle/upgrade/upgrade_calls.ts";
-import { clusterCanariesController } from "./safety/gate/cluster_canaries.ts";
-import { configVerificationController } from "./safety/gate/config_verification.ts";
-import { clusterProbeStatusController } from "./safety/gate/probe_status.ts";
-import { rebootVerificationController } from "./safety/gate/reboot_verification.ts";
+import { clusterCanariesController } from "./rollout/gate/cluster_canaries.ts";
+import { configVerificationController } from "./rollout/gate/config_verification.ts";
+import { clusterProbeStatusController } from "./rollout/gate/probe_status.ts";
+import { rebootVerificationController } from "./rollout/gate/reboot_verification.ts";
 import { upgradeRolloutController } from "./lifecycle/upgrade/upgrade_rollout.ts";
 import { clusterVolumeStatusController } from "./kubernetes/volume_status.ts";
 

@@ -62,6 +62,7 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     "machines/",
     "config/",
     "safety/",
+    "rollout/",
     "kubernetes/",
     "clusters/",
     "lifecycle/",
@@ -77,9 +78,15 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     ["etcd/", "config_risk/"],
     ["independence/"],
     ["risk/", "probes/", "problems/"],
+  ],
+  "controllers/rollout/": [
     ["gate/"],
+    ["observer/"],
+    ["verification/"],
+    ["records/"],
     ["scheduling/", "rollback/"],
     ["disruption/"],
+    [LOOSE],
   ],
   "soulstack/": [["destiny/"], ["soul/", "ssh/"], ["hosts/"], ["keeper/"]],
   "soulstack/keeper/": [

@@ -33,7 +33,7 @@ import { storedReason } from "../../resources/reasons/catalogue.ts";
 import { RolloutReason } from "../../resources/reasons/rollout.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
 import { clusterLockOf, machineLockOf } from "../safety/guards/slot_state.ts";
-import { listRebootFreeRequests } from "../safety/scheduling/reboot_free.ts";
+import { listRebootFreeRequests } from "../rollout/scheduling/reboot_free.ts";
 import { readMachineSettings } from "../shared/machine_settings.ts";
 
 /** The types whose changes can change the answer, by where they name their cluster. */

@@ -12,7 +12,7 @@ import { KubernetesStatus } from "../../resources/kubernetes/nodes.ts";
 import { ANNOTATION_CLUSTER_LOCKED } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterDnsStatus } from "../../resources/risk/independence.ts";
-import { createWorld, reconcile } from "../safety/disruption/testing_world.ts";
+import { createWorld, reconcile } from "../rollout/disruption/testing_world.ts";
 import { clusterDnsStatusController } from "./dns_status.ts";
 
 const READY = { conditions: [{ type: "Ready", status: "True" }] };

@@ -13,7 +13,7 @@ import type { AccessVerb } from "../../lib/cosi/remote/access_policy.ts";
 import type { Kind } from "../../lib/cosi/resource.ts";
 import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
 import { peekResource, type StateView } from "../../lib/cosi/typed.ts";
-import { parallelismOf } from "../../controllers/safety/scheduling/parallelism.ts";
+import { parallelismOf } from "../../controllers/rollout/scheduling/parallelism.ts";
 import { MachineSetSpec_UpdateStrategy as Strategy } from "../../proto/gen/omni/specs_pb.ts";
 import { isImporting } from "../../resources/cluster/adoption.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";

@@ -59,7 +59,7 @@ import { createTeardownPort } from "./teardown_port.ts";
 import { backupAdapters } from "./backups.ts";
 import { notificationPorts } from "./notifications.ts";
 import { deferring } from "../../lib/cosi/state/write_outage.ts";
-import { createRequestPort } from "../../controllers/safety/disruption/request_port.ts";
+import { createRequestPort } from "../../controllers/rollout/disruption/request_port.ts";
 
 /**
  * The engine finishes deletions, so a client need not wait for them. Join tokens are excluded: the

@@ -9,7 +9,7 @@ import type { KubernetesTarget } from "../../adapters/kubernetes/target.ts";
 import { parseContract } from "../../talos/config/contract.ts";
 import { bundleToJson, generateBundle } from "../../talos/config/secrets/bundle.ts";
 import type { Components } from "./components.ts";
-import { NOTHING_TO_DRAIN } from "../../controllers/safety/disruption/testing.ts";
+import { NOTHING_TO_DRAIN } from "../../controllers/rollout/disruption/testing.ts";
 
 const UNREACHABLE = new CodedError("unavailable", "No API server answers");
 

@@ -25,8 +25,8 @@ import {
 } from "../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
 import type { EvidencePorts } from "../../controllers/safety/evidence/evidence.ts";
 import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../controllers/safety/evidence/testing.ts";
-import type { EtcdPort } from "../../controllers/safety/scheduling/etcd_check.ts";
-import { machineSetSlotsController } from "../../controllers/safety/scheduling/machine_set_slots.ts";
+import type { EtcdPort } from "../../controllers/rollout/scheduling/etcd_check.ts";
+import { machineSetSlotsController } from "../../controllers/rollout/scheduling/machine_set_slots.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
@@ -38,8 +38,8 @@ import { Chance } from "./chance.ts";
 import { EMPTY_NODES, kubernetesEvidence } from "./evidence_ports.ts";
 import { FleetMachine, type LifeStage } from "./fleet_machine.ts";
 import { VirtualClock } from "./virtual_clock.ts";
-import { disruptionControllers } from "../../controllers/safety/disruption/testing.ts";
-import type { DrainPort } from "../../controllers/safety/disruption/drain.ts";
+import { disruptionControllers } from "../../controllers/rollout/disruption/testing.ts";
+import type { DrainPort } from "../../controllers/rollout/disruption/drain.ts";
 import { DisruptionRequest } from "../../resources/maintenance/disruption.ts";
 import { createTeardownPort } from "../../server/start/teardown_port.ts";
 

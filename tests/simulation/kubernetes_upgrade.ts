@@ -12,7 +12,7 @@
  */
 
 import { TOLERABLE_CHECKS } from "../../controllers/safety/evidence/checks.ts";
-import { createHealthGate } from "../../controllers/safety/gate/gate.ts";
+import { createHealthGate } from "../../controllers/rollout/gate/gate.ts";
 import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../controllers/safety/evidence/testing.ts";
 import { imagePullRequestController } from "../../controllers/kubernetes/upgrade/image_pull_request.ts";
 import { imagePullStatusController } from "../../controllers/kubernetes/upgrade/image_pull_status.ts";

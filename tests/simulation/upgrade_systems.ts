@@ -16,7 +16,7 @@ import type { TalosTarget } from "../../talos/target.ts";
 import type { UpgradeCallResult } from "../../talos/upgrade.ts";
 import type { Fleet } from "./fleet.ts";
 import { FleetMachine } from "./fleet_machine.ts";
-import type { DrainPort } from "../../controllers/safety/disruption/drain.ts";
+import type { DrainPort } from "../../controllers/rollout/disruption/drain.ts";
 
 /** Versions with which a machine rolls back, stays unhealthy, or fails to install. */
 export const [CRASHING, UNHEALTHY, REFUSED] = ["1.13.1", "1.13.2", "1.13.3"] as const;

@@ -58,7 +58,7 @@ import type { NodePort } from "./node_port.ts";
 import { replacementsOf } from "./replacements.ts";
 import { findSupply, type Supply } from "./supply.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
-import { createHealthGate, HEALTH_SOURCES, type HealthPorts } from "../../safety/gate/gate.ts";
+import { createHealthGate, HEALTH_SOURCES, type HealthPorts } from "../../rollout/gate/gate.ts";
 import { withHealth } from "./member_health.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { wasConfigured } from "../../config/install/installation_plan.ts";

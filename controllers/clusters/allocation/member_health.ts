@@ -4,7 +4,7 @@
 
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { type Check, mayServeApi } from "../../safety/evidence/checks.ts";
-import type { HealthGate, HealthReader } from "../../safety/gate/gate.ts";
+import type { HealthGate, HealthReader } from "../../rollout/gate/gate.ts";
 import { findUnobserved } from "../../shared/observed.ts";
 import type { SetMember } from "./members.ts";
 import { replacementsOf } from "./replacements.ts";

@@ -5,7 +5,7 @@ import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import type { Finding } from "../../safety/evidence/checks.ts";
-import type { HealthGate } from "../../safety/gate/gate.ts";
+import type { HealthGate } from "../../rollout/gate/gate.ts";
 import { withHealth } from "./member_health.ts";
 import { fakeMembers, fakeState } from "./testing.ts";
 

@@ -44,7 +44,7 @@ import {
   type HealthGate,
   type HealthPorts,
   WATCHED_MS,
-} from "../../safety/gate/gate.ts";
+} from "../../rollout/gate/gate.ts";
 import { findKubernetesDowngrade } from "../../safety/risk/downgrade.ts";
 import { findUntestedUpgrade, nameUpgrade } from "../../safety/risk/untested_upgrades.ts";
 import { ClusterProbeStatus } from "../../../resources/config/config_verification.ts";
@@ -53,7 +53,7 @@ import {
   type Recheck,
   RECHECK_SOURCES,
   recheckCluster,
-} from "../../safety/scheduling/cluster_recheck.ts";
+} from "../../rollout/scheduling/cluster_recheck.ts";
 import { clusterLockOf } from "../../safety/guards/slot_state.ts";
 import { type Member, MEMBER_INPUTS, readMembers } from "./members.ts";
 import { listMoves } from "./order.ts";

@@ -30,7 +30,7 @@ import {
 import { whyNoKubernetesStep } from "../../../resources/talos/compatibility.ts";
 import { COMPONENTS } from "../../../talos/config/kubernetes_components.ts";
 import { describeFindings } from "../../safety/evidence/checks.ts";
-import type { ClusterRegression } from "../../safety/scheduling/cluster_recheck.ts";
+import type { ClusterRegression } from "../../rollout/scheduling/cluster_recheck.ts";
 import type { Member } from "./members.ts";
 import { listCompanions, listMoves, minorOf, type Move, whyLeftOut } from "./order.ts";
 import { componentsOf } from "./desired_versions.ts";

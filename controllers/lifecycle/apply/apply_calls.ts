@@ -14,7 +14,7 @@ import {
 import { secretsHeaderOf } from "../../../talos/config/secret_values.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { isNodeChange } from "../../safety/guards/operation_ids.ts";
-import { UNCHECKED } from "../../safety/disruption/final_check.ts";
+import { UNCHECKED } from "../../rollout/disruption/final_check.ts";
 import { clear, type Refusals } from "../../safety/guards/guards.ts";
 import type { ApplyAction } from "../config_facts.ts";
 import type { ApplyFacts } from "./apply_steps.ts";

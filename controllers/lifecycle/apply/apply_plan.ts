@@ -41,12 +41,12 @@ import {
   nodeChangeIdOf,
 } from "../../safety/guards/operation_ids.ts";
 import { findChangeBlocker, mayRequestSlot } from "../../safety/guards/slot_state.ts";
-import { findWaveChange } from "../../safety/scheduling/wave_change.ts";
-import { revertsWave } from "../../safety/scheduling/waves.ts";
+import { findWaveChange } from "../../rollout/scheduling/wave_change.ts";
+import { revertsWave } from "../../rollout/scheduling/waves.ts";
 import { type ConfigAction, kept } from "../config_facts.ts";
 import { isRefused } from "../../config/last_change.ts";
 import { changesNetwork } from "../../../talos/config/effects/settings.ts";
-import { planReturn, wasSkippedByRollout } from "../../safety/gate/return_plan.ts";
+import { planReturn, wasSkippedByRollout } from "../../rollout/gate/return_plan.ts";
 import { planTrial, trialFailure } from "./trial_plan.ts";
 import { prepareCanary } from "./canary_drain_plan.ts";
 import { expecting } from "./drift.ts";

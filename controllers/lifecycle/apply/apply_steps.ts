@@ -19,15 +19,15 @@ import type { NodeChange } from "../../safety/config_risk/node_change.ts";
 import { summarize } from "../../safety/config_risk/summary.ts";
 import { isLocked, mayRequestSlot } from "../../safety/guards/slot_state.ts";
 import { type ConfigAction, type ConfigStatusFacts, kept } from "../config_facts.ts";
-import type { Admission } from "../../safety/gate/admission.ts";
+import type { Admission } from "../../rollout/gate/admission.ts";
 import { redactedText, secretHashesOf } from "../../config/config_text.ts";
 import { expecting } from "./drift.ts";
 import { changeOf } from "../../config/last_change.ts";
-import { isTalosReady, planReturn, type ReturnFacts } from "../../safety/gate/return_plan.ts";
+import { isTalosReady, planReturn, type ReturnFacts } from "../../rollout/gate/return_plan.ts";
 import type { TrialAnswer } from "./trial_plan.ts";
 import type { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import type { EtcdLoss } from "./etcd_loss.ts";
-import type { FinalCheck } from "../../safety/disruption/final_check.ts";
+import type { FinalCheck } from "../../rollout/disruption/final_check.ts";
 import { appliedTextSha256, hashConfig, nextAddressUpdate } from "../../config/config_hash.ts";
 
 /** The additional inputs of a configuration change. */

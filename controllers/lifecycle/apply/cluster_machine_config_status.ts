@@ -55,7 +55,7 @@ import {
   findConfigHold,
   findNodeChange,
 } from "../../safety/config_risk/machine_facts.ts";
-import type { EtcdPort } from "../../safety/scheduling/etcd_check.ts";
+import type { EtcdPort } from "../../rollout/scheduling/etcd_check.ts";
 import { CLUSTER_LOCK, SLOT_STATE } from "../../safety/guards/slot_state.ts";
 import { LIVE_STATUS } from "../../shared/live_status.ts";
 import { BOOT, TARGET } from "../../shared/talos_target.ts";
@@ -81,11 +81,11 @@ import {
   HEALTH_SOURCES,
   type HealthGate,
   type HealthPorts,
-} from "../../safety/gate/gate.ts";
+} from "../../rollout/gate/gate.ts";
 import { storedCondition } from "../../safety/evidence/condition.ts";
 import { changesNetwork } from "../../../talos/config/effects/settings.ts";
 import type { ProbeCalls } from "../../../talos/probes.ts";
-import { ADMISSION, withProbes } from "../../safety/gate/admission.ts";
+import { ADMISSION, withProbes } from "../../rollout/gate/admission.ts";
 import { type ImportFacts, planImport, readRunningConfig } from "./adoption_plan.ts";
 import {
   DRIFT_INPUTS,
@@ -108,7 +108,7 @@ import {
   type FinalCheckPorts,
   runFinalCheck,
   UNCHECKED,
-} from "../../safety/disruption/final_check.ts";
+} from "../../rollout/disruption/final_check.ts";
 import { applyInTryMode, isSilence, TRIAL_CALL_MS } from "./try_mode_calls.ts";
 import { apply, type ApplyPort, tryConfig } from "./apply_calls.ts";
 import {

@@ -27,7 +27,7 @@ import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import { TalosConfigHash } from "../../../resources/talos_cache/config.ts";
 import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
 import { insertSecrets } from "../../../talos/config/secret_values.ts";
-import { disruptionControllers } from "../../safety/disruption/testing.ts";
+import { disruptionControllers } from "../../rollout/disruption/testing.ts";
 import {
   createRunningMachine,
   fakeComponents,

@@ -23,7 +23,7 @@ import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import type { ConfigStatusFacts } from "../config_facts.ts";
 import { isEtcdMember } from "../../safety/etcd/etcd_health.ts";
-import type { ReturnFacts } from "../../safety/gate/return_plan.ts";
+import type { ReturnFacts } from "../../rollout/gate/return_plan.ts";
 import type { RestoreCheckSpec } from "../../../proto/gen/batuta/durability_pb.ts";
 import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";

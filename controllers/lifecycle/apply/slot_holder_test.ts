@@ -33,7 +33,7 @@ import {
   clusterMachineConfigStatusController,
   type ConfigStatusPorts,
 } from "./cluster_machine_config_status.ts";
-import { disruptionControllers } from "../../safety/disruption/testing.ts";
+import { disruptionControllers } from "../../rollout/disruption/testing.ts";
 import { ETCD_DOWN_MS } from "../../safety/timers.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";

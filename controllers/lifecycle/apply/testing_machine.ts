@@ -19,7 +19,7 @@ import {
   type ConfigPort,
 } from "./cluster_machine_config_status.ts";
 import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../safety/evidence/testing.ts";
-import { disruptionControllers } from "../../safety/disruption/testing.ts";
+import { disruptionControllers } from "../../rollout/disruption/testing.ts";
 
 export const ID = "1d4f0c6e-0000-4000-8000-000000000001";
 export const CONFIG = "version: v1alpha1\nmachine: {type: worker}\n";

@@ -9,12 +9,12 @@ import type { TalosApi } from "../../../talos/api.ts";
 import { MAIN_KIND } from "../../../talos/config/schema/schema.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { documentsOf } from "../../config/config_text.ts";
-import { setCordoned } from "../../safety/disruption/drain.ts";
+import { setCordoned } from "../../rollout/disruption/drain.ts";
 import { locateDataDisks } from "./data_disks.ts";
 import { leaveEtcd } from "./leave_etcd.ts";
 import type { RemovalAction } from "./removal_facts.ts";
 import { BlockedError } from "../../../lib/cosi/plan.ts";
-import type { FinalCheck } from "../../safety/disruption/final_check.ts";
+import type { FinalCheck } from "../../rollout/disruption/final_check.ts";
 
 /** The Talos and Kubernetes calls that a removal needs. */
 export interface RemovalPorts {

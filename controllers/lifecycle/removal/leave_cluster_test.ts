@@ -3,7 +3,7 @@
 import { deepStrictEqual, rejects } from "node:assert/strict";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { leaveCluster, type RemovalPorts } from "./leave_cluster.ts";
-import { fakeFinalCheck } from "../../safety/disruption/testing.ts";
+import { fakeFinalCheck } from "../../rollout/disruption/testing.ts";
 import { BlockedError } from "../../../lib/cosi/plan.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { fakeEtcd, fakeTarget } from "../../safety/etcd/testing.ts";

@@ -25,7 +25,7 @@ import {
 } from "../../safety/etcd/survey.ts";
 import type { EtcdMembership, LeaveEtcd } from "./removal_facts.ts";
 import { findQuorumRisk } from "../../safety/etcd/quorum.ts";
-import type { FinalCheck } from "../../safety/disruption/final_check.ts";
+import type { FinalCheck } from "../../rollout/disruption/final_check.ts";
 
 /** The Talos calls that remove an etcd member. */
 export type EtcdPort = SurveyPort & Pick<TalosApi, "etcdLeave" | "etcdRemoveMember">;

@@ -7,7 +7,7 @@ import { fakeEtcd, fakeMember, fakeTarget } from "../../safety/etcd/testing.ts";
 import { BlockedError } from "../../../lib/cosi/plan.ts";
 import { type EtcdPort, leaveEtcd, memberOf } from "./leave_etcd.ts";
 import type { EtcdMembership } from "./removal_facts.ts";
-import { fakeFinalCheck } from "../../safety/disruption/testing.ts";
+import { fakeFinalCheck } from "../../rollout/disruption/testing.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 
 function member(id: bigint, hostname: string, host: string): EtcdMember {

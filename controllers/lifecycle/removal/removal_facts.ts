@@ -60,12 +60,12 @@ import {
   type Intent,
   runFinalCheck,
   UNCHECKED,
-} from "../../safety/disruption/final_check.ts";
+} from "../../rollout/disruption/final_check.ts";
 import {
   findMachineNode,
   isStaying,
   type MachineNode,
-} from "../../safety/disruption/machine_node.ts";
+} from "../../rollout/disruption/machine_node.ts";
 import { HAS_HEALTH_CHECKS } from "../../safety/guards/policy.ts";
 import { listConnected } from "../../safety/etcd/survey.ts";
 import { findWorkersBehind, WORKER_SOURCES, type WorkersBehind } from "./workers_behind.ts";

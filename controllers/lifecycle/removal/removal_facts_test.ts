@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { createWorld, type World } from "../../safety/disruption/testing_world.ts";
+import { createWorld, type World } from "../../rollout/disruption/testing_world.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";

@@ -45,7 +45,7 @@ import {
   TAKES_EFFECT_MS,
 } from "../../safety/timers.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
-import { FINAL_CHECK_POLL_MS } from "../../safety/disruption/final_check.ts";
+import { FINAL_CHECK_POLL_MS } from "../../rollout/disruption/final_check.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { findWorkerWait } from "./workers_behind.ts";
 

@@ -5,7 +5,7 @@ import type { Reason } from "../../../lib/base/reason.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import { fakeFinalCheck } from "../../safety/disruption/testing.ts";
+import { fakeFinalCheck } from "../../rollout/disruption/testing.ts";
 import type { RemovalFacts } from "./removal_facts.ts";
 import { type Case, decide, DRAINED, DRAINING, ETCD, ID, NODE, walk } from "./testing.ts";
 

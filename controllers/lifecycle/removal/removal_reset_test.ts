@@ -8,7 +8,7 @@ import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { planRemoval } from "./removal_plan.ts";
-import { fakeFinalCheck } from "../../safety/disruption/testing.ts";
+import { fakeFinalCheck } from "../../rollout/disruption/testing.ts";
 
 const START_MS = Date.parse("2026-01-01T12:00:00Z");
 const RUNNING = Stage.MACHINE_STAGE_RUNNING;

@@ -8,7 +8,7 @@ import { DataDiskSchema } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import { fakeFinalCheck } from "../../safety/disruption/testing.ts";
+import { fakeFinalCheck } from "../../rollout/disruption/testing.ts";
 import { type Case, decide, DRAINING, ETCD, ID, NODE, planFor } from "./testing.ts";
 
 const AWAY = { isConnected: false, stage: undefined };

@@ -12,9 +12,9 @@ import { ClusterMachineConfigStatus } from "../../../resources/config/machine_co
 import type { ConfigStatusFacts } from "../config_facts.ts";
 import type { EtcdMembership, RemovalFacts } from "./removal_facts.ts";
 import { planRemoval } from "./removal_plan.ts";
-import type { MachineNode } from "../../safety/disruption/machine_node.ts";
+import type { MachineNode } from "../../rollout/disruption/machine_node.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
-import { fakeFinalCheck } from "../../safety/disruption/testing.ts";
+import { fakeFinalCheck } from "../../rollout/disruption/testing.ts";
 
 /** The machine that is being removed. */
 export const ID = "1d4f0c6e-0000-4000-8000-000000000001";

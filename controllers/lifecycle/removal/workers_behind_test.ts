@@ -11,7 +11,7 @@ import {
   LABEL_CONNECTED,
 } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { createWorld, type World } from "../../safety/disruption/testing_world.ts";
+import { createWorld, type World } from "../../rollout/disruption/testing_world.ts";
 import { type Case, decide, ETCD } from "./testing.ts";
 import { findWorkersBehind } from "./workers_behind.ts";
 

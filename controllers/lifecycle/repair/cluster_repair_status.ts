@@ -17,8 +17,8 @@ import type { TalosApi } from "../../../talos/api.ts";
 import type { NodePort } from "../../clusters/allocation/node_port.ts";
 import { gatherRepairFacts, REPAIR_INPUTS } from "./repair_facts.ts";
 import { planRepair, type RepairAction } from "./repair_plan.ts";
-import { createHealthGate } from "../../safety/gate/gate.ts";
-import { type FinalCheckPorts, UNCHECKED } from "../../safety/disruption/final_check.ts";
+import { createHealthGate } from "../../rollout/gate/gate.ts";
+import { type FinalCheckPorts, UNCHECKED } from "../../rollout/disruption/final_check.ts";
 
 /** The dependencies of auto-repair. */
 export interface RepairPorts {

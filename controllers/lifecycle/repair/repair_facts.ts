@@ -51,7 +51,7 @@ import type { TalosTarget } from "../../../talos/target.ts";
 import { clusterLockOf, machineLockOf } from "../../safety/guards/slot_state.ts";
 import { findTarget, OTHER_TARGETS } from "../../shared/talos_target.ts";
 import { EtcdRecoveryStatus, recoveryLockOf } from "../../../resources/backup/etcd_recovery.ts";
-import { HEALTH_SOURCES, type HealthGate } from "../../safety/gate/gate.ts";
+import { HEALTH_SOURCES, type HealthGate } from "../../rollout/gate/gate.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import {
@@ -60,7 +60,7 @@ import {
   type FinalCheckContext,
   type Intent,
   runFinalCheck,
-} from "../../safety/disruption/final_check.ts";
+} from "../../rollout/disruption/final_check.ts";
 import { decideCondition, readConditionEvidence } from "../../safety/evidence/condition.ts";
 import { isRemovalCancelable } from "../../../resources/cluster/node_removal.ts";
 import { memberStateOf, staysInCluster } from "../../../resources/cluster/member_state.ts";

@@ -31,7 +31,7 @@ import { OperationReason } from "../../../resources/reasons/operation.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import type { RepairFacts, RepairMember } from "./repair_facts.ts";
 import { findBlockingOperation, findOutage } from "./repair_limits.ts";
-import { HEALTH_POLL_MS } from "../../safety/gate/gate.ts";
+import { HEALTH_POLL_MS } from "../../rollout/gate/gate.ts";
 import { REPAIR_GATE_MS, REPAIR_REBOOT_MS } from "../../safety/timers.ts";
 
 /** The action on a machine. `keep` cancels a replacement. */

@@ -11,7 +11,7 @@ import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { needsSlot } from "../../../resources/maintenance/cluster_repair_status.ts";
 import type { RepairMember } from "./repair_facts.ts";
 import { planRepair } from "./repair_plan.ts";
-import { fakeFinalCheck } from "../../safety/disruption/testing.ts";
+import { fakeFinalCheck } from "../../rollout/disruption/testing.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 
 const UNHEALTHY = { notReadyReason: "kubelet not healthy" };

@@ -24,7 +24,7 @@ import {
 } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { PodRestartStatus, SecretRotation } from "../../../resources/rotation/rotation.ts";
-import { HEALTH_SOURCES, type HealthGate, type HealthPorts } from "../../safety/gate/gate.ts";
+import { HEALTH_SOURCES, type HealthGate, type HealthPorts } from "../../rollout/gate/gate.ts";
 import { machineLockOf } from "../../safety/guards/slot_state.ts";
 import { listNetworkProbes } from "../../safety/probes/network_tests.ts";
 import { lacksBaseline, withoutSkipped } from "../../safety/probes/results.ts";

@@ -31,7 +31,7 @@ import { findRestoreHold } from "../../../resources/maintenance/hold.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
 import { PodRestartStatus } from "../../../resources/rotation/rotation.ts";
 import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
-import { createHealthGate, HEALTH_POLL_MS } from "../../safety/gate/gate.ts";
+import { createHealthGate, HEALTH_POLL_MS } from "../../rollout/gate/gate.ts";
 import { findWriteBlocker } from "../../kubernetes/write_blocker.ts";
 import {
   isUntested,

@@ -48,17 +48,17 @@ import {
   installSourceOf,
   namesSchematic,
 } from "../../config/install/install_image.ts";
-import { createHealthGate, type GatedChange, HEALTH_SOURCES } from "../../safety/gate/gate.ts";
+import { createHealthGate, type GatedChange, HEALTH_SOURCES } from "../../rollout/gate/gate.ts";
 import { WRITTEN_NODE_TOKEN } from "../../machines/inventory/written_node_token.ts";
 import { PRESENT_STATUS } from "../../machines/inventory/present_status.ts";
-import type { NodeReference } from "../../safety/disruption/drain.ts";
+import type { NodeReference } from "../../rollout/disruption/drain.ts";
 import { hasOwnImage } from "../../safety/risk/image_change.ts";
 import { createSchematicReader } from "../../safety/risk/schematic_texts.ts";
 import { slotStateOf } from "../../safety/guards/slot_state.ts";
 import { LIVE_STATUS } from "../../shared/live_status.ts";
 import { TARGET } from "../../shared/talos_target.ts";
-import { withProbes } from "../../safety/gate/admission.ts";
-import { REBOOT_ADMISSION } from "../../safety/gate/reboot_plan.ts";
+import { withProbes } from "../../rollout/gate/admission.ts";
+import { REBOOT_ADMISSION } from "../../rollout/gate/reboot_plan.ts";
 import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
 import { rememberedTalos } from "../../config/image/earlier_images.ts";
 import { isTooOld, pinsEtcdImage, whyUnfit } from "./fitness.ts";
@@ -72,7 +72,7 @@ import {
   FINAL_CHECK_SOURCES,
   type FinalCheckPorts,
   runFinalCheck,
-} from "../../safety/disruption/final_check.ts";
+} from "../../rollout/disruption/final_check.ts";
 import { upgradeIdOf } from "../../safety/guards/operation_ids.ts";
 
 const INPUTS = {

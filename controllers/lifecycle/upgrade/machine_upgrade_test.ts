@@ -17,7 +17,7 @@ import { SchematicConfiguration } from "../../../resources/talos/extensions.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { machineUpgradeController } from "./machine_upgrade.ts";
 import type { UpgradePorts } from "./upgrade_calls.ts";
-import type { FinalCheckPorts } from "../../safety/disruption/final_check.ts";
+import type { FinalCheckPorts } from "../../rollout/disruption/final_check.ts";
 
 /**
  * A machine that an earlier release installed, from an image whose version differs from its Talos

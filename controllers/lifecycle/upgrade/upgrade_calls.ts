@@ -17,8 +17,8 @@ import type { MachineUpgradeSpec } from "../../../proto/gen/batuta/upgrade_pb.ts
 import { etcdDowngradeFor } from "../../../resources/talos/compatibility.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import type { UpgradeCalls, UpgradeParameters } from "../../../talos/upgrade.ts";
-import { isTalosReady } from "../../safety/gate/return_plan.ts";
-import { type NodeReference, setCordoned } from "../../safety/disruption/drain.ts";
+import { isTalosReady } from "../../rollout/gate/return_plan.ts";
+import { type NodeReference, setCordoned } from "../../rollout/disruption/drain.ts";
 import type { Image } from "../../config/image/system_image.ts";
 import {
   type Changes,
@@ -30,7 +30,7 @@ import {
 import { transition, type UpgradeEvent } from "./upgrade_states.ts";
 import { notInstalled } from "./upgrade_steps.ts";
 import { reportsEtcdDown } from "../../safety/evidence/condition.ts";
-import { UNCHECKED } from "../../safety/disruption/final_check.ts";
+import { UNCHECKED } from "../../rollout/disruption/final_check.ts";
 
 /** The external dependencies of an upgrade. */
 export interface UpgradePorts {

@@ -13,12 +13,12 @@ import type { MachineDisruptionSpec } from "../../../proto/gen/batuta/disruption
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import type { Message, MessageInitShape } from "@bufbuild/protobuf";
 import type { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
-import type { Verdict } from "../../safety/gate/stabilization.ts";
+import type { Verdict } from "../../rollout/gate/stabilization.ts";
 import type { Risk } from "../../safety/risk_decision.ts";
 import type { SlotState } from "../../safety/guards/slot_state.ts";
 import type { LiveStatus } from "../../shared/live_status.ts";
 import type { Image, ReportedImage } from "../../config/image/system_image.ts";
-import type { FinalCheck } from "../../safety/disruption/final_check.ts";
+import type { FinalCheck } from "../../rollout/disruption/final_check.ts";
 
 /** The inputs of an upgrade, in addition to the ClusterMachine. */
 export interface UpgradeFacts {

@@ -25,7 +25,7 @@ import { LABEL_CONTROL_PLANE_ROLE, LABEL_MACHINE_SET } from "../../../resources/
 import { isPending, type MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import { listed } from "../../shared/listed.ts";
-import { upgradeLimitOf } from "../../safety/scheduling/parallelism.ts";
+import { upgradeLimitOf } from "../../rollout/scheduling/parallelism.ts";
 type Upgrade = Resource<typeof MachineUpgrade>;
 
 /** The inputs of the upgrade order. */

@@ -28,7 +28,7 @@ import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.
 import type { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
-import { isTalosReady } from "../../safety/gate/return_plan.ts";
+import { isTalosReady } from "../../rollout/gate/return_plan.ts";
 import { storedRisk } from "../../safety/risk/pending_upgrades.ts";
 import { READ_AGAIN_MS } from "../../safety/risk/schematic_texts.ts";
 import {

@@ -26,7 +26,7 @@ import {
   MachineDisruptionSpec_Step as DisruptionStep,
   MachineDisruptionSpecSchema,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
-import { fakeFinalCheck } from "../../safety/disruption/testing.ts";
+import { fakeFinalCheck } from "../../rollout/disruption/testing.ts";
 
 const OLD = { version: "1.12.11", talos: "1.12.11", schematic: "a" };
 const NEW = { version: "1.13.9", talos: "1.13.9", schematic: "a" };

@@ -38,13 +38,13 @@ import {
   TalosUpgradeStatus,
   UpgradeRollout,
 } from "../../../resources/talos/talos_version.ts";
-import { createHealthGate, type HealthPorts } from "../../safety/gate/gate.ts";
+import { createHealthGate, type HealthPorts } from "../../rollout/gate/gate.ts";
 import {
   type ClusterRegression,
   type Recheck,
   RECHECK_SOURCES,
   recheckCluster,
-} from "../../safety/scheduling/cluster_recheck.ts";
+} from "../../rollout/scheduling/cluster_recheck.ts";
 import { clusterLockOf } from "../../safety/guards/slot_state.ts";
 import { findTarget, OTHER_TARGETS } from "../../shared/talos_target.ts";
 import { admissionKeyOf } from "./upgrade_facts.ts";

@@ -26,8 +26,8 @@ import {
   upgradeIdOf,
 } from "../../safety/guards/operation_ids.ts";
 import { isServing } from "../../safety/evidence/condition.ts";
-import { isTalosReady } from "../../safety/gate/return_plan.ts";
-import { HEALTH_POLL_MS } from "../../safety/gate/gate.ts";
+import { isTalosReady } from "../../rollout/gate/return_plan.ts";
+import { HEALTH_POLL_MS } from "../../rollout/gate/gate.ts";
 import { isLocked } from "../../safety/guards/slot_state.ts";
 import {
   identify,
@@ -57,7 +57,7 @@ import {
   UPGRADE_IGNORED_MS,
   YIELDED_MS,
 } from "../../safety/timers.ts";
-import { FINAL_CHECK_POLL_MS } from "../../safety/disruption/final_check.ts";
+import { FINAL_CHECK_POLL_MS } from "../../rollout/disruption/final_check.ts";
 
 /** Timeout of an etcd downgrade. @limit Rollouts */
 const ETCD_DOWNGRADE_TIMEOUT_MS = 2 * 60_000;

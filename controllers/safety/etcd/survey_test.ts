@@ -3,7 +3,7 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { createWorld } from "../disruption/testing_world.ts";
+import { createWorld } from "../../rollout/disruption/testing_world.ts";
 import { findVoter, listConnected, surveyEtcd } from "./survey.ts";
 import { fakeEtcd, fakeMember, fakeTarget } from "./testing.ts";
 

@@ -10,7 +10,7 @@ import { ANNOTATION_ETCD_HEALTH } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import type { EtcdAlarm } from "../../../talos/etcd_member.ts";
-import { createWorld, reconcile } from "../disruption/testing_world.ts";
+import { createWorld, reconcile } from "../../rollout/disruption/testing_world.ts";
 import { etcdDatabaseStatusController } from "./database_status.ts";
 import type { SurveyPort } from "./survey.ts";
 import { fakeMember } from "./testing.ts";

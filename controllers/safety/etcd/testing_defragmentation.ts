@@ -10,7 +10,7 @@ import {
   EtcdDefragmentationStatus,
 } from "../../../resources/cluster/etcd_database.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
-import { reconcile } from "../disruption/testing_world.ts";
+import { reconcile } from "../../rollout/disruption/testing_world.ts";
 import { etcdDefragmentationController } from "./defragmentation.ts";
 import { listUnavailable } from "./mutex.ts";
 import { createDatabases, GIB } from "./testing_databases.ts";

@@ -16,7 +16,7 @@ import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
-import { createWorld, type World } from "../disruption/testing_world.ts";
+import { createWorld, type World } from "../../rollout/disruption/testing_world.ts";
 import { BROKEN_MS, ETCD_DOWN_MS } from "../timers.ts";
 import {
   type ConditionEvidence,

@@ -4,7 +4,7 @@ import { deepStrictEqual, notDeepStrictEqual, rejects, strictEqual } from "node:
 import { create } from "@bufbuild/protobuf";
 import { OutcomeBaselineSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
-import { createWorld } from "../disruption/testing_world.ts";
+import { createWorld } from "../../rollout/disruption/testing_world.ts";
 import { fakeTarget } from "../etcd/testing.ts";
 import type { EtcdMemberStatus } from "../../../talos/etcd_member.ts";
 import { evaluate } from "./checks.ts";

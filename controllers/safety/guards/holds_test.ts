@@ -7,7 +7,7 @@ import { ANNOTATION_MACHINE_LOCKED } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { readHolds } from "./holds.ts";
-import { createWorld } from "../disruption/testing_world.ts";
+import { createWorld } from "../../rollout/disruption/testing_world.ts";
 
 const CLOSED = { windows: [{ cron: "0 2 1 6 *", duration: "1h" }] };
 const ANY_TIME = { ...CLOSED, repair: { outsideWindows: true } };

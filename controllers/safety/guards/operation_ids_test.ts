@@ -14,7 +14,7 @@ import {
 } from "../../../resources/maintenance/disruption.ts";
 import { findDisruptionWait, findYield, isReleased, listActiveSlots } from "./operation_ids.ts";
 import { clearRow } from "./guards.ts";
-import { createWorld } from "../disruption/testing_world.ts";
+import { createWorld } from "../../rollout/disruption/testing_world.ts";
 
 Deno.test("a disruption clears, yields and releases only for its own operation IDs", () => {
   const [DRAINING, QUEUED] = ["DrainingNode", "WaitingForDisruptionBudget"];

@@ -22,7 +22,7 @@ import {
   OPERATION_INPUTS,
   type OperationFacts,
 } from "./pending_operations.ts";
-import { createWorld } from "../disruption/testing_world.ts";
+import { createWorld } from "../../rollout/disruption/testing_world.ts";
 import { AWAY_MS, WIPE_REQUEST_MS } from "../timers.ts";
 
 type Facts = Partial<OperationFacts>;

@@ -13,7 +13,7 @@ import {
   ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_MAY_DRAIN,
 } from "../../../resources/labels.ts";
-import { createWorld, type World } from "../disruption/testing_world.ts";
+import { createWorld, type World } from "../../rollout/disruption/testing_world.ts";
 import { findChangeBlocker, mayRequestSlot, SLOT_STATE } from "./slot_state.ts";
 
 const SLOT = { machine: "w", number: 1n };

@@ -7,7 +7,7 @@ import {
   mayServeApi,
   servesApi,
 } from "../../../controllers/safety/evidence/checks.ts";
-import { createHealthGate } from "../../../controllers/safety/gate/gate.ts";
+import { createHealthGate } from "../../../controllers/rollout/gate/gate.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";

@@ -3,7 +3,7 @@
 /** Runs the health gate for machine operations. @module */
 
 import { TOLERABLE_CHECKS } from "../../../controllers/safety/evidence/checks.ts";
-import type { HealthGate } from "../../../controllers/safety/gate/gate.ts";
+import type { HealthGate } from "../../../controllers/rollout/gate/gate.ts";
 import type { Reader } from "../../../lib/cosi/reader.ts";
 import { refOf, type ResourceType } from "../../../lib/cosi/resource.ts";
 import { decoded, listResources, peekResource } from "../../../lib/cosi/typed.ts";

@@ -14,7 +14,7 @@ import type { StateCore } from "../../../lib/cosi/state/core.ts";
 import type { ResourceDraft } from "../../../lib/cosi/state/state.ts";
 import type { CallContext } from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
-import type { HealthPorts } from "../../../controllers/safety/gate/gate.ts";
+import type { HealthPorts } from "../../../controllers/rollout/gate/gate.ts";
 import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import { cancelsRemoval } from "../../../resources/cluster/node_removal.ts";

@@ -28,7 +28,7 @@ import {
   readDisruptionPolicy,
 } from "../../../controllers/safety/guards/policy.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
-import { readCordon } from "../../../controllers/safety/disruption/machine_node.ts";
+import { readCordon } from "../../../controllers/rollout/disruption/machine_node.ts";
 import type { ClearedMachine } from "./destructive_calls.ts";
 
 type Urgency = Pick<PowerRequest, "now" | "force">;

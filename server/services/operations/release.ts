@@ -14,7 +14,7 @@ import {
   decideCondition,
   readConditionEvidence,
 } from "../../../controllers/safety/evidence/condition.ts";
-import type { HealthPorts } from "../../../controllers/safety/gate/gate.ts";
+import type { HealthPorts } from "../../../controllers/rollout/gate/gate.ts";
 import type { ReaderOf } from "../../../lib/cosi/inputs.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import {

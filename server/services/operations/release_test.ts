@@ -11,7 +11,7 @@ import {
   LABEL_STATIC_MACHINE,
 } from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { createWorld } from "../../../controllers/safety/disruption/testing_world.ts";
+import { createWorld } from "../../../controllers/rollout/disruption/testing_world.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import { leftBehind, requireDead } from "./release.ts";
 

@@ -10,7 +10,7 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { sh } from "../../../lib/base/shell.ts";
 import { findKubernetesTarget } from "../../../controllers/shared/kubernetes_target.ts";
-import type { NodeReference } from "../../../controllers/safety/disruption/drain.ts";
+import type { NodeReference } from "../../../controllers/rollout/disruption/drain.ts";
 import {
   identifyDataDisks,
   isDataDisk,

@@ -11,7 +11,7 @@ import { parseMachineId } from "../../../lib/base/ids.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { retryOnConflict } from "../../../lib/base/retry.ts";
 import { withEtcdMutex } from "../../../controllers/safety/etcd/mutex.ts";
-import { createHealthGate } from "../../../controllers/safety/gate/gate.ts";
+import { createHealthGate } from "../../../controllers/rollout/gate/gate.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import {
   MachineOperationService,

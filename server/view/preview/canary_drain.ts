@@ -16,13 +16,13 @@ import {
   planCanaryPods,
   readClusterPods,
   workloadsOf,
-} from "../../../controllers/safety/disruption/canary_pods.ts";
+} from "../../../controllers/rollout/disruption/canary_pods.ts";
 import { runObjectChecks } from "../../../controllers/safety/evidence/health_checks.ts";
 import {
   BUDGET_INPUTS,
   gatherBudgetFacts,
-} from "../../../controllers/safety/scheduling/budget_facts.ts";
-import { assignBudgetSlots } from "../../../controllers/safety/scheduling/budget_plan.ts";
+} from "../../../controllers/rollout/scheduling/budget_facts.ts";
+import { assignBudgetSlots } from "../../../controllers/rollout/scheduling/budget_plan.ts";
 import { findKubernetesTarget } from "../../../controllers/shared/kubernetes_target.ts";
 import { readMachineSettings } from "../../../controllers/shared/machine_settings.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";

@@ -9,7 +9,7 @@ import {
   budgetObject,
   nodeObject,
   podObject,
-} from "../../../controllers/safety/disruption/testing_pods.ts";
+} from "../../../controllers/rollout/disruption/testing_pods.ts";
 import { describeCanaryDrain } from "./canary_drain.ts";
 
 Deno.test("the plan names the nodes that are not drained as a canary, and the pods that stay", () => {

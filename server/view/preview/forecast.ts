@@ -6,8 +6,8 @@
  * @module
  */
 
-import { limitOf } from "../../../controllers/safety/scheduling/machine_set_slots.ts";
-import { hasCanary } from "../../../controllers/safety/scheduling/parallelism.ts";
+import { limitOf } from "../../../controllers/rollout/scheduling/machine_set_slots.ts";
+import { hasCanary } from "../../../controllers/rollout/scheduling/parallelism.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import { Reboot, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { type Risk, RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
@@ -34,7 +34,7 @@ import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { predictCanaryDrains } from "./canary_drain.ts";
 import { predictRollbackRisks } from "./rollback.ts";
 import { predictDurations } from "./duration.ts";
-import { waveChangeOf } from "../../../controllers/safety/scheduling/wave_change.ts";
+import { waveChangeOf } from "../../../controllers/rollout/scheduling/wave_change.ts";
 import { predictDisruptions } from "./disruptions.ts";
 import { predictDomainLoss } from "./failure_domains.ts";
 import { predictEndpointRisks } from "./endpoint.ts";

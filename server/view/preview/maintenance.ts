@@ -8,7 +8,7 @@
  */
 
 import { IMAGE_SETTINGS, settingsKey } from "../../../controllers/config/image/image_settings.ts";
-import { upgradeLimitOf } from "../../../controllers/safety/scheduling/parallelism.ts";
+import { upgradeLimitOf } from "../../../controllers/rollout/scheduling/parallelism.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { isLowerVersion } from "../../../lib/lang/version.ts";

@@ -64,7 +64,7 @@ import { disruptionOf } from "./disruptions.ts";
 import { describeDisk } from "../../../resources/machine/disks.ts";
 import { isRemovalCancelable } from "../../../resources/cluster/node_removal.ts";
 import { membersOf, predictResize } from "./resize.ts";
-import { parallelismOf } from "../../../controllers/safety/scheduling/parallelism.ts";
+import { parallelismOf } from "../../../controllers/rollout/scheduling/parallelism.ts";
 
 /** Each address makes its own line in a plan. */
 const MAX_ADDRESSES = 10;

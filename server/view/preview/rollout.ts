@@ -29,12 +29,12 @@ import { findMachineHold } from "../../../resources/maintenance/hold.ts";
 import { counted, type Effect, type Member, paceOf, type PreviewContext } from "./context.ts";
 import { disruptionOf } from "./disruptions.ts";
 import { assumeTurnMs, type Work } from "./duration.ts";
-import { hasWaves } from "../../../controllers/safety/scheduling/parallelism.ts";
+import { hasWaves } from "../../../controllers/rollout/scheduling/parallelism.ts";
 import {
   countWaves,
   type WaveChange,
   waveLimit,
-} from "../../../controllers/safety/scheduling/waves.ts";
+} from "../../../controllers/rollout/scheduling/waves.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import type { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import { limitOf } from "../../../controllers/safety/scheduling/machine_set_slots.ts";
+import { limitOf } from "../../../controllers/rollout/scheduling/machine_set_slots.ts";
 import { listResources } from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";

@@ -7,15 +7,15 @@
  * @module
  */
 
-import { limitOf } from "../../../controllers/safety/scheduling/machine_set_slots.ts";
+import { limitOf } from "../../../controllers/rollout/scheduling/machine_set_slots.ts";
 import {
   hasCanary,
   hasWaves,
   upgradeLimitOf,
-} from "../../../controllers/safety/scheduling/parallelism.ts";
+} from "../../../controllers/rollout/scheduling/parallelism.ts";
 import { clusterLockOf, machineLockOf } from "../../../controllers/safety/guards/slot_state.ts";
-import { findWaveChange } from "../../../controllers/safety/scheduling/wave_change.ts";
-import { countWaves, waveLimit } from "../../../controllers/safety/scheduling/waves.ts";
+import { findWaveChange } from "../../../controllers/rollout/scheduling/wave_change.ts";
+import { countWaves, waveLimit } from "../../../controllers/rollout/scheduling/waves.ts";
 import { instantMs, type LiveView, type Resource } from "../../../lib/cosi/resource.ts";
 import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";

@@ -19,7 +19,7 @@ import { machineSetStatusController } from "../../../controllers/clusters/machin
 import { clusterMachineConfigStatusController } from "../../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
 import { etcdAuditResultController } from "../../../controllers/safety/etcd/etcd_audit_result.ts";
 import { etcdRosterController } from "../../../controllers/safety/etcd/etcd_roster.ts";
-import { machineSetSlotsController } from "../../../controllers/safety/scheduling/machine_set_slots.ts";
+import { machineSetSlotsController } from "../../../controllers/rollout/scheduling/machine_set_slots.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import { type Runtime, startRuntime } from "../../../lib/cosi/engine/runtime.ts";
 import { many, parent } from "../../../lib/cosi/inputs.ts";
@@ -50,7 +50,7 @@ import { createTeardownPort } from "../../../server/start/teardown_port.ts";
 import { EMPTY_NODES, endpointOf, kubernetesEvidence } from "../evidence_ports.ts";
 import type { Site, SitePort } from "./site.ts";
 import { NO_BACKUPS } from "../../../controllers/clusters/backup/testing.ts";
-import { disruptionControllers } from "../../../controllers/safety/disruption/testing.ts";
+import { disruptionControllers } from "../../../controllers/rollout/disruption/testing.ts";
 
 const LOST = new CodedError("unavailable", "No answer");
 

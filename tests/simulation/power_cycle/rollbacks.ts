@@ -3,10 +3,10 @@
 /** The controllers of the automatic rollback, for a simulated cluster without logs and history. @module */
 
 import type { InstallImageSource } from "../../../controllers/config/install/install_image.ts";
-import type { HealthPorts } from "../../../controllers/safety/gate/gate.ts";
-import { rolloutWatchController } from "../../../controllers/safety/gate/rollout_watch.ts";
-import { appliedPatchesController } from "../../../controllers/safety/rollback/applied_patches.ts";
-import { configRollbackController } from "../../../controllers/safety/rollback/config_rollback.ts";
+import type { HealthPorts } from "../../../controllers/rollout/gate/gate.ts";
+import { rolloutWatchController } from "../../../controllers/rollout/gate/rollout_watch.ts";
+import { appliedPatchesController } from "../../../controllers/rollout/rollback/applied_patches.ts";
+import { configRollbackController } from "../../../controllers/rollout/rollback/config_rollback.ts";
 import type { Controller } from "../../../lib/cosi/controller.ts";
 
 /** Without the controller of HealthGateFailures, so that only the watch can cause a rollback. */

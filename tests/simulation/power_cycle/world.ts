@@ -18,12 +18,12 @@ import { clusterMachineConfigPatchesController } from "../../../controllers/conf
 import { machineJoinConfigController } from "../../../controllers/config/generate/machine_join_config.ts";
 import { clusterRiskStatusController } from "../../../controllers/safety/risk/cluster_risk_status.ts";
 import { machineVolumeStatusController } from "../../../controllers/safety/risk/machine_volume_status.ts";
-import { machineSetSlotsController } from "../../../controllers/safety/scheduling/machine_set_slots.ts";
+import { machineSetSlotsController } from "../../../controllers/rollout/scheduling/machine_set_slots.ts";
 import { machineUpgradeController } from "../../../controllers/lifecycle/upgrade/machine_upgrade.ts";
 import { upgradeRolloutController } from "../../../controllers/lifecycle/upgrade/upgrade_rollout.ts";
-import { clusterCanariesController } from "../../../controllers/safety/gate/cluster_canaries.ts";
-import { configVerificationController } from "../../../controllers/safety/gate/config_verification.ts";
-import { rebootVerificationController } from "../../../controllers/safety/gate/reboot_verification.ts";
+import { clusterCanariesController } from "../../../controllers/rollout/gate/cluster_canaries.ts";
+import { configVerificationController } from "../../../controllers/rollout/gate/config_verification.ts";
+import { rebootVerificationController } from "../../../controllers/rollout/gate/reboot_verification.ts";
 import { type Runtime, startRuntime } from "../../../lib/cosi/engine/runtime.ts";
 import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
 import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
@@ -48,7 +48,7 @@ import { VirtualClock } from "../virtual_clock.ts";
 import { Machine } from "./machine.ts";
 import { rollbackControllers } from "./rollbacks.ts";
 import { Nodes } from "./ports.ts";
-import { disruptionControllers } from "../../../controllers/safety/disruption/testing.ts";
+import { disruptionControllers } from "../../../controllers/rollout/disruption/testing.ts";
 
 /** The name of the cluster. */
 export const CLUSTER = "one";

@@ -37,7 +37,7 @@ import { type ConfigSources, createConfigs } from "../../../server/view/preview/
 import {
   createRequestPort,
   type RequestPort,
-} from "../../../controllers/safety/disruption/request_port.ts";
+} from "../../../controllers/rollout/disruption/request_port.ts";
 import type { Ports } from "./ports.ts";
 import { machineAccess } from "./machine_access.ts";
 import type { Network } from "./network.ts";

@@ -3,7 +3,7 @@
 /** The Kubernetes API of the simulated cluster. Probe pods use the real client. @module */
 
 import { CodedError } from "../../../lib/base/errors.ts";
-import type { DrainPort } from "../../../controllers/safety/disruption/drain.ts";
+import type { DrainPort } from "../../../controllers/rollout/disruption/drain.ts";
 import type { EvidencePorts } from "../../../controllers/safety/evidence/evidence.ts";
 import type { Eviction, KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import { readNode, type Tree } from "../../../adapters/kubernetes/objects.ts";

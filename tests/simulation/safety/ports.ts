@@ -12,7 +12,7 @@ import type { UpgradeCallResult, UpgradeCalls } from "../../../talos/upgrade.ts"
 import { REFUSED } from "../upgrade_systems.ts";
 import type { ReadBackPorts } from "../../../server/restore/read_back.ts";
 import type { InstallImageSource } from "../../../controllers/config/install/install_image.ts";
-import type { ProcedurePorts } from "../../../controllers/safety/disruption/machine_disruption.ts";
+import type { ProcedurePorts } from "../../../controllers/rollout/disruption/machine_disruption.ts";
 import type { ProbeCalls } from "../../../talos/probes.ts";
 import { digestOf, PAUSE_IMAGE } from "../../../lab/images/workload_images.ts";
 import type { BackupPorts } from "../../../controllers/clusters/backup/backup_target.ts";

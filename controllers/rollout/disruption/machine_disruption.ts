@@ -1,0 +1,374 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Takes each machine through the steps of `procedure_plan.ts`. Every call is idempotent, and its
+ * error is stored instead of being thrown, so that timeouts keep running.
+ *
+ * @module
+ */
+
+import { create } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { redactParameters } from "../../../lib/base/redact.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import {
+  every,
+  type FactsOf,
+  first,
+  type GatherOptions,
+  group,
+  outside,
+  partitioned,
+  quiet,
+  type ReaderOf,
+  readInputs,
+  unread,
+} from "../../../lib/cosi/inputs.ts";
+import { type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
+import {
+  DisruptionPurpose as Purpose,
+  MachineDisruptionSpec_Step as Step,
+  SentShutdownSchema,
+} from "../../../proto/gen/batuta/disruption_pb.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { drainModeOf } from "../../../resources/cluster/disruption_budget.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
+import {
+  ClusterDisruptions,
+  DisruptionRequest,
+  MachineDisruption,
+} from "../../../resources/maintenance/disruption.ts";
+import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
+import { RiskPolicy } from "../../../resources/risk/risk.ts";
+import type { TalosApi } from "../../../talos/api.ts";
+import type { ClearedTarget } from "../../../talos/target.ts";
+import type { TeardownPort } from "../../shared/teardown_port.ts";
+import { markUnavailable, withEtcdMutex } from "../../safety/etcd/mutex.ts";
+import {
+  createHealthGate,
+  HEALTH_SOURCES,
+  type HealthGate,
+  type HealthPorts,
+} from "../gate/gate.ts";
+import type { EtcdPort } from "../scheduling/etcd_check.ts";
+import { LIVE_STATUS } from "../../shared/live_status.ts";
+import { OBSERVED } from "../../shared/observed.ts";
+import { TARGET } from "../../shared/talos_target.ts";
+import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
+import { type Admission, withProbes } from "../gate/admission.ts";
+import { REBOOT_ADMISSION } from "../gate/reboot_plan.ts";
+import {
+  findNeededDrain,
+  listPendingOperations,
+  OPERATION_INPUTS,
+} from "../../safety/guards/pending_operations.ts";
+import { type DrainPort, drainRound, setCordoned } from "./drain.ts";
+import { drainCanary, hasStartingPods, inspectCanary } from "./canary_drain.ts";
+import { awaitsOnlyWorkloads, GATE_INPUTS, hasStrandedPods, isBack } from "./early_uncordon.ts";
+import { planDisruption, WITHOUT_NODE } from "./procedure_plan.ts";
+import type { RequestPort } from "./request_port.ts";
+import { AWAY_MS } from "../../safety/timers.ts";
+import {
+  CONDITION_INPUTS,
+  hasWorkingKubelet,
+  readConditionEvidence,
+} from "../../safety/evidence/condition.ts";
+import { HOLD_INPUTS, readHolds } from "../../safety/guards/holds.ts";
+import { HAS_HEALTH_CHECKS } from "../../safety/guards/policy.ts";
+import { BlockedError } from "../../../lib/cosi/plan.ts";
+import { findMachineNode, type MachineNode, readCordon } from "./machine_node.ts";
+import { FINAL_CHECK_SOURCES, runFinalCheck } from "./final_check.ts";
+import {
+  type Changes,
+  enter,
+  type ProcedureAction,
+  type ProcedureFacts,
+} from "./procedure_facts.ts";
+
+/** The external dependencies of the procedure. */
+export interface ProcedurePorts extends HealthPorts {
+  readonly talos: HealthPorts["talos"] & EtcdPort & Pick<TalosApi, "reboot">;
+  readonly kubernetes: HealthPorts["kubernetes"] & DrainPort;
+  readonly teardown: TeardownPort;
+  readonly requests: RequestPort;
+  /** Powers a machine off, and tells its provider to leave it off. */
+  readonly shutDown: (target: ClearedTarget, signal: AbortSignal) => Promise<void>;
+  readonly clock: Pick<Clock, "nowMs">;
+}
+
+/** These inputs are read only for a machine that is being disrupted. */
+const DETAILS = {
+  probes: REBOOT_ADMISSION,
+  budget: partitioned(ClusterDisruptions, LABEL_CLUSTER, (spec) => ({
+    own: [...spec?.grants ?? [], ...spec?.waits ?? []].map((each) => [each.machine, each] as const),
+  })),
+  live: LIVE_STATUS,
+  condition: unread(group(CONDITION_INPUTS)),
+  holds: unread(group(HOLD_INPUTS)),
+  gate: unread(quiet(group(GATE_INPUTS))),
+  hasChecks: HAS_HEALTH_CHECKS,
+  isObserved: OBSERVED,
+  settings: quiet(MACHINE_SETTINGS),
+  policy: quiet(first(every(RiskPolicy))),
+  target: quiet(TARGET),
+  recovery: HOLD_INPUTS.recovery,
+};
+
+const INPUTS = {
+  ...OPERATION_INPUTS,
+  details: unread(group(DETAILS)),
+  health: HEALTH_SOURCES,
+  finalCheck: FINAL_CHECK_SOURCES,
+};
+
+type Member = Resource<typeof ClusterMachine>;
+type Reader = ReaderOf<typeof INPUTS>;
+type Inputs = FactsOf<typeof INPUTS> & { readonly nowMs: number };
+type Facts = Awaited<ReturnType<typeof gatherFacts>>;
+
+/** By machine, the boot that has been told to reboot or to shut down. */
+type Reboots = Map<string, string>;
+
+/** The maximum length of a stored error, in characters. */
+const MAX_ERROR_LENGTH = 1_000;
+
+/** High, so that a slow eviction on one node does not delay other machines. */
+const CONCURRENCY = 256;
+
+export function machineDisruptionController(ports: ProcedurePorts): Controller {
+  const gate = createHealthGate(ports);
+  const reboots: Reboots = new Map();
+  return defineController({
+    name: "disruption.MachineDisruptionController",
+    primary: ClusterMachine,
+    inputs: { ...INPUTS, nowMs: outside(() => ports.clock.nowMs()) },
+    output: MachineDisruption,
+    plansTeardown: true,
+    // A removal starts its disruption in the teardown, and keeps the machine until it is done.
+    joinsTeardown: true,
+    concurrency: CONCURRENCY,
+    gather: async (machine, reader, { inputs, signal }) => {
+      const { id } = machine.metadata;
+      if (reboots.get(id) !== inputs.boot) reboots.delete(id);
+      const isIdle = inputs.current === undefined && inputs.request === undefined &&
+        listPendingOperations(machine, inputs).length === 0;
+      return {
+        found: isIdle
+          ? undefined
+          : await gatherFacts(ports, gate, machine, reader, { inputs, signal }),
+      };
+    },
+    plan: (machine, { found }) =>
+      found === undefined
+        ? { kind: "destroy", reason: "no operation takes the machine down" }
+        : planDisruption(machine, found),
+    act: async (machine, action, { facts: { found }, signal }) => {
+      try {
+        return found && await makeCall({ ...ports, reboots }, machine, action, found, signal);
+      } catch (error) {
+        if (codeOf(error) === undefined || signal.aborted) throw error;
+        if (action.call === "deleteRequest" || action.call === "updateRequest") throw error;
+        if (error instanceof BlockedError) return blockerOf(error.reason);
+        return blockerOf(DisruptionReason.DisruptionCallFailed(formatError(error)));
+      }
+    },
+  });
+}
+
+async function gatherFacts(
+  ports: ProcedurePorts,
+  gate: HealthGate,
+  machine: Member,
+  reader: Reader,
+  { inputs, signal }: Omit<GatherOptions<typeof INPUTS>, "inputs"> & { readonly inputs: Inputs },
+) {
+  const { id } = machine.metadata;
+  const details = await readInputs(DETAILS, machine, reader);
+  const { live, isObserved, settings, policy, hasChecks } = details;
+  const found = await findMachineNode(machine, reader);
+  const node = found?.isShared ? undefined : found;
+  const operations = listPendingOperations(machine, inputs);
+  const purpose = operations[0]?.purpose ?? Purpose.UNSPECIFIED;
+  // No fix reaches an unreachable machine, so its Lease matters only to a removal.
+  const needsEvidence = live
+    ? operations.length > 0
+    : purpose === Purpose.REMOVAL && !inputs.isConnected;
+  const evidence = needsEvidence
+    ? await readConditionEvidence(ports, machine, reader, signal)
+    : { live };
+  const { nowMs, current } = inputs;
+  const ended = hasChecks && operations.length === 0 && node && current &&
+    { kubernetes: ports.kubernetes, node, record: current.spec, nowMs, signal };
+  return {
+    ...inputs,
+    ...await checkReboot(gate, id, { ...inputs, probes: details.probes }, reader, signal),
+    baselineWait: details.probes.baselineWait,
+    budget: details.budget?.spec,
+    settings,
+    node,
+    target: details.target,
+    drainMode: drainModeOf(settings, policy),
+    hasNode: node !== undefined,
+    hasChecks,
+    hasStartingPods: ended ? await hasStartingPods(ended) : false,
+    evidence: isObserved ? evidence : undefined,
+    cordon: await readCordon(ports.kubernetes, node, findNeededDrain(operations, inputs), signal),
+    ...inputs.request?.spec.purpose === Purpose.DRAIN && {
+      requestedCordon: await readCordon(ports.kubernetes, node, current?.spec ?? {}, signal),
+      ...details.recovery?.spec.phase && { etcdRestoredMs: writtenMs(details.recovery.metadata) },
+    },
+    cordonUse: node && hasWorkingKubelet(live) && isBack(id, operations, inputs)
+      ? await judgeCordon({ ...ports, gate }, machine, { ...inputs, node }, reader, signal)
+      : undefined,
+    holds: await readHolds(machine, purpose, reader, inputs.nowMs),
+    reader,
+  };
+}
+
+/** Whether the cordon of a machine that is back still protects pods, or holds them or the gate up. */
+async function judgeCordon(
+  { kubernetes, gate }: ProcedurePorts & { readonly gate: HealthGate },
+  machine: Member,
+  inputs: Inputs & { readonly node: MachineNode },
+  reader: Reader,
+  signal: AbortSignal,
+): Promise<ProcedureFacts["cordonUse"]> {
+  const { id, labels } = machine.metadata;
+  const record = inputs.current?.spec;
+  if (!record?.cordoned || record.step !== Step.READY) return undefined;
+  const isHarmful = record.isUncordonedEarly ||
+    await hasStrandedPods(kubernetes, inputs.node, record, signal) ||
+    await awaitsOnlyWorkloads(
+      { id, isControlPlane: LABEL_CONTROL_PLANE_ROLE in labels },
+      { ...inputs, ...await readInputs(GATE_INPUTS, machine, reader) },
+      () => gate.inspect(id, reader, signal),
+    );
+  return isHarmful ? "harmful" : "useful";
+}
+
+/** The health of a machine before and after its requested reboot. */
+async function checkReboot(
+  gate: HealthGate,
+  id: string,
+  { current, request, boot, probes }: Inputs & { readonly probes: Admission },
+  reader: Reader,
+  signal: AbortSignal,
+) {
+  if (current?.spec.step !== Step.READY || request?.spec.purpose !== Purpose.REBOOT) return {};
+  const { reboot } = current.spec;
+  if (reboot?.ticket !== request.spec.ticket) {
+    const { findings, outcomes } = await gate.baseline(id, reader, signal);
+    return { failing: findings.map(({ check }) => check), baseline: outcomes };
+  }
+  if (reboot.boot === boot) return {};
+  const change = { ...reboot, change: reboot.ticket };
+  return { verdict: withProbes(await gate.check(id, change, reader, signal), probes) };
+}
+
+function blockerOf(reason: Reason | undefined): Changes {
+  const { message = "", code = "" } = reason ?? {};
+  return { blocker: redactParameters(message).slice(0, MAX_ERROR_LENGTH), blockerCode: code };
+}
+
+async function makeCall(
+  ports: ProcedurePorts & { readonly reboots: Reboots },
+  machine: Member,
+  { call, record, drain, request }: ProcedureAction,
+  facts: Facts,
+  signal: AbortSignal,
+): Promise<Changes> {
+  const { kubernetes, teardown, clock } = ports;
+  const { node, settings } = facts;
+  if (call === "deleteRequest") {
+    await teardown.tearDown(DisruptionRequest, [machine.metadata.id], { signal });
+    return {};
+  }
+  if (call === "updateRequest") {
+    if (facts.request && request) await ports.requests.update(facts.request, request);
+    return {};
+  }
+  if (call === "reboot") {
+    await takeDown(ports, machine, call, facts, signal);
+    const sent = timestampFromMs(clock.nowMs());
+    return { ...blockerOf(undefined), reboot: record.reboot && { ...record.reboot, sent } };
+  }
+  if (call === "shutdown") {
+    await takeDown(ports, machine, call, facts, signal);
+    const [ticket, time] = [facts.request?.spec.ticket ?? "", timestampFromMs(clock.nowMs())];
+    const shutdown = create(SentShutdownSchema, { ticket, time });
+    return { ...blockerOf(undefined), reason: "", reasonCode: "", shutdown };
+  }
+  if (node === undefined) return {};
+  if (record.purpose === Purpose.CANARY && call !== "uncordon") {
+    const canary = { kubernetes, node, record, nowMs: clock.nowMs(), signal };
+    return call === "inspect"
+      ? await inspectCanary(canary, settings.drainPodSelector)
+      : await drainCanary(canary);
+  }
+  switch (call) {
+    case "inspect": {
+      const nodes = await kubernetes.listNodes(node.cluster, { signal });
+      const found = nodes.find(({ name }) => name === node.name);
+      if (found === undefined) return { ...enter(Step.READY, clock.nowMs()), ...WITHOUT_NODE };
+      // A node that a user has cordoned stays cordoned afterwards.
+      const cordoned = record.cordoned || !found.isUnschedulable;
+      return { ...enter(Step.DRAIN, clock.nowMs()), cordoned, isOnlyNode: nodes.length === 1 };
+    }
+    case "drain": {
+      const { isStrict = true, onlyEvicts = false } = drain ?? {};
+      // A shutdown also ends the pods that the drain leaves.
+      const owners = new Set(record.owners);
+      const listLeavingPods: DrainPort["listLeavingPods"] = async (...request) => {
+        const present = await kubernetes.listLeavingPods(...request);
+        for (const { controller } of present) if (controller !== "") owners.add(controller);
+        return present.filter((pod) => !(onlyEvicts && pod.isTerminating));
+      };
+      const { pods, isDone, blocker } = await drainRound({ ...kubernetes, listLeavingPods }, {
+        node,
+        isStrict,
+        isOnlyNode: record.isOnlyNode,
+        podSelector: settings.drainPodSelector,
+        pods: record.hasListedPods ? record.pods : undefined,
+        nowMs: clock.nowMs(),
+      }, signal);
+      const changes = isDone
+        ? { ...enter(Step.READY, clock.nowMs()), isDrained: true }
+        : { pods: [...pods], hasListedPods: true, ...blockerOf(blocker) };
+      return { ...changes, owners: [...owners] };
+    }
+    case "uncordon":
+      await setCordoned(kubernetes, node, false, signal);
+      return { cordoned: false };
+  }
+}
+
+/** Sends the call. A control plane counts as unavailable even if its request is withdrawn now. */
+async function takeDown(
+  ports: ProcedurePorts & { readonly reboots: Reboots },
+  machine: Member,
+  operation: "reboot" | "shutdown",
+  { target, request, settings, reader }: Facts,
+  signal: AbortSignal,
+): Promise<void> {
+  const { talos, clock, reboots } = ports;
+  const { id, labels } = machine.metadata;
+  if (!target || !request) throw new CodedError("unavailable", "The machine is unreachable");
+  const { ticket: operationId, purpose, powerCycle } = request.spec;
+  const isControlPlane = LABEL_CONTROL_PLANE_ROLE in labels;
+  const send = async (): Promise<void> => {
+    const intent = { operation, purpose, operationId };
+    const check = await runFinalCheck(machine, intent, { ports, reader, signal });
+    const cleared = await check.clear(target, signal);
+    const untilMs = clock.nowMs() + AWAY_MS;
+    reboots.set(id, target.boot);
+    const isPending = () => reboots.get(id) === target.boot && clock.nowMs() < untilMs;
+    if (isControlPlane) markUnavailable(talos, { machine: id, isPending });
+    if (operation === "shutdown") return await ports.shutDown(cleared, signal);
+    const isPowerCycle = powerCycle || settings.rebootMode === "powercycle";
+    await talos.reboot(cleared, { signal, isPowerCycle });
+  };
+  await (isControlPlane ? withEtcdMutex(talos, labels[LABEL_CLUSTER] ?? "", send) : send());
+}

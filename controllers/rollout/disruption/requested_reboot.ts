@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Plans a requested reboot: when it holds its rollout slot, and its steps after the drain. @module */
+
+import { create } from "@bufbuild/protobuf";
+import { instantMs } from "../../../lib/cosi/resource.ts";
+import {
+  DisruptionPurpose as Purpose,
+  MachineDisruptionSpec_Step as Step,
+  RebootSlot,
+  RequestedRebootSchema,
+} from "../../../proto/gen/batuta/disruption_pb.ts";
+import { storedReason } from "../../../resources/reasons/catalogue.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
+import { asGuarded, findRefusal } from "../../safety/guards/guards.ts";
+import type { PendingOperation } from "../../safety/guards/pending_operations.ts";
+import { CALL_RETRY_MS, type Move, type Situation } from "./procedure_facts.ts";
+import { LOST_MS, YIELD_MS } from "../../safety/timers.ts";
+import { MachineUpgradeSpec_Step as UpgradeStep } from "../../../proto/gen/batuta/upgrade_pb.ts";
+import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
+import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
+import { HEALTH_POLL_MS } from "../gate/gate.ts";
+
+const { MachineLocked, WaitingForHealthyMachine, WaitingForRolloutSlot } = RolloutReason;
+/** The reasons of a machine set in which a change waits for a slot. */
+const CHANGE_WAITS: readonly string[] = [WaitingForRolloutSlot.code, WaitingForHealthyMachine.code];
+
+/** A returned slot is not used again, because the set may be assigning it to another machine. */
+export function decideRebootSlot(situation: Situation): RebootSlot {
+  const { id, record, operations, slots } = situation;
+  const reboot = operations.find(({ purpose }) => purpose === Purpose.REBOOT);
+  if (reboot === undefined) return RebootSlot.UNSPECIFIED;
+  if (mustReturn(reboot, situation)) return RebootSlot.RETURNED;
+  if (!slots?.spec.reboots.includes(id)) return RebootSlot.REQUESTED;
+  const isOwn = [RebootSlot.REQUESTED, RebootSlot.HELD].includes(record.rebootSlot);
+  return isOwn ? RebootSlot.HELD : RebootSlot.RETURNED;
+}
+
+function mustReturn(
+  { operationId, isSent }: PendingOperation,
+  { record, holds, slots, evidence, nowMs }: Situation,
+): boolean {
+  const { step, reboot, reasonCode } = record;
+  const elapsedMs = nowMs - instantMs(isSent && reboot?.sent || record.since);
+  if (isSent && step === Step.READY) {
+    return elapsedMs > LOST_MS || holds.lock?.code === MachineLocked.code;
+  }
+  if (holds.lock || step === Step.QUEUED && findRefusal(asGuarded(record), holds)) return true;
+  const mayYield = record.rebootSlot === RebootSlot.HELD && record.purpose === Purpose.REBOOT &&
+    !record.isBroken;
+  if (!mayYield || !CHANGE_WAITS.includes(slots?.spec.reasonCode ?? "")) return false;
+  // The call may have succeeded although its response was lost.
+  if (step === Step.READY && reboot?.ticket === operationId) return elapsedMs > LOST_MS;
+  const isStalled = step === Step.QUEUED || evidence?.live === undefined ||
+    storedReason(reasonCode, "").severity !== "progress";
+  return isStalled && elapsedMs >= YIELD_MS;
+}
+
+/** Carries out a requested reboot. Its boot is stored first, so a later boot gets no second call. */
+export function planReboot(situation: Situation): Move {
+  const { record, operations, boot, upgrade, verdict, nowMs } = situation;
+  const { operationId } = operations.find(({ purpose }) => purpose === Purpose.REBOOT) ?? {};
+  if (operationId === undefined) return {};
+  const { RebootInProgress, RebootStalled } = DisruptionReason;
+  const isReachable = situation.evidence?.live !== undefined;
+  const progress = record.reboot?.ticket === operationId ? record.reboot : undefined;
+  if (progress === undefined || progress.boot === boot && progress.sent === undefined) {
+    if (record.purpose === Purpose.UPGRADE && upgrade?.spec.step !== UpgradeStep.RECOVER) {
+      return { waiting: RebootInProgress("the Talos upgrade of the machine goes first") };
+    }
+    if (record.rebootSlot !== RebootSlot.HELD) {
+      return { waiting: WaitingForRolloutSlot() };
+    }
+    if (!isReachable) return { waiting: RebootInProgress("the machine is unreachable") };
+    const waiting = RebootInProgress("requesting a reboot");
+    if (progress === undefined) {
+      if (situation.baselineWait !== undefined) return { waiting: situation.baselineWait };
+      const tolerated = [...situation.failing ?? []];
+      const changes = {
+        reboot: create(RequestedRebootSchema, {
+          ticket: operationId,
+          boot,
+          tolerated,
+          baseline: situation.baseline,
+        }),
+      };
+      return { changes, waiting, retryAfterMs: 0 };
+    }
+    return {
+      call: "reboot",
+      waiting: record.blocker ? storedReason(record.blockerCode, record.blocker) : waiting,
+      retryAfterMs: CALL_RETRY_MS,
+    };
+  }
+  if (progress.boot === boot && situation.evidence !== undefined && !isReachable) {
+    // Some machines keep their WireGuard key, so going down is the only sign of their reboot.
+    const waiting = RebootInProgress("the machine is rebooting");
+    return { changes: { reboot: { ...progress, boot: "" } }, waiting, retryAfterMs: 0 };
+  }
+  // A machine that still waits for its first configuration has no health gate to pass.
+  const isUnconfigured = progress.boot !== boot &&
+    !situation.config?.spec.clusterMachineConfigSha256 &&
+    situation.evidence?.live?.stage === Stage.MACHINE_STAGE_MAINTENANCE;
+  if (verdict?.isPassed || isUnconfigured) return { call: "deleteRequest", retryAfterMs: 0 };
+  const finding = verdict?.reason ?? "the machine is rebooting";
+  const isLate = nowMs - instantMs(progress.sent ?? record.since) > LOST_MS;
+  return isLate
+    ? { waiting: RebootStalled(finding) }
+    : { waiting: RebootInProgress(finding), retryAfterMs: HEALTH_POLL_MS };
+}

@@ -1,0 +1,253 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Selects the one machine of a cluster that gets a change first, across all machine sets.
+ *
+ * A canary that holds a rollout slot is never replaced, unless it is locked or removed. A change that
+ * breaks it therefore reaches no other machine, and is then tried only on a worker.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../../lib/base/clock.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { derived, type FactsOf, many, one, outside, quiet } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import { type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
+import {
+  ConfigVerificationSpec_Phase as Phase,
+  Probe_Result as Result,
+} from "../../../proto/gen/batuta/verification_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import {
+  ClusterMachine,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
+import {
+  ClusterCanaries,
+  ConfigVerification,
+} from "../../../resources/config/config_verification.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
+import { keyOf, openChanges, overlaps, targetOf } from "../../safety/probes/deferred.ts";
+import { isWaived } from "../../safety/probes/results.ts";
+import { CNI_FAILURE, CONFIRMS_UNTESTED, SKIPPED_PROBES } from "../../safety/risk/untested.ts";
+import { CLUSTER_ACCEPTANCE } from "../../safety/risk_decision.ts";
+import { type Inconclusive, judgeEvidence, listUntestedChanges } from "./untested_changes.ts";
+import { Rank } from "./verification_facts.ts";
+
+type Verification = Resource<typeof ConfigVerification>;
+type Entry = Inconclusive & { readonly regression?: string };
+type Facts = FactsOf<typeof INPUTS> & { readonly nowMs: number };
+
+const INPUTS = {
+  members: quiet(many(ClusterMachine, LABEL_CLUSTER)),
+  verifications: many(ConfigVerification, LABEL_CLUSTER),
+  current: one(ClusterCanaries),
+  acceptance: CLUSTER_ACCEPTANCE,
+  confirmsUntested: CONFIRMS_UNTESTED,
+  cniFailure: CNI_FAILURE,
+  skipped: SKIPPED_PROBES,
+  hasReadyNode: quiet(
+    derived(
+      { all: many(ClusterMachineStatus, LABEL_CLUSTER) },
+      ({ all }) => all.some(({ spec }) => spec.ready),
+    ),
+  ),
+};
+
+/** Limits the probe pods of unrelated changes. */
+const MAX_CANARIES = 8;
+
+/** A control plane or a replaced canary waits this long, in ms, so that another machine can go first. */
+const HEAD_START_MS = 3_000;
+
+export function clusterCanariesController({ clock }: { readonly clock: Clock }): Controller {
+  return defineController({
+    name: "verification.ClusterCanariesController",
+    primary: Cluster,
+    inputs: { ...INPUTS, nowMs: outside(() => clock.nowMs()) },
+    output: ClusterCanaries,
+    keepsPrimary: false,
+    plan: (_cluster, facts) => planCanaries(facts),
+  });
+}
+
+/** Records what the canaries have passed, and gives each other change a canary. */
+export function planCanaries(facts: Facts): Plan<typeof ClusterCanaries> {
+  const { verifications, current } = facts;
+  const open = verifications.filter(({ spec }) => spec.phase !== Phase.PASSED);
+  const wanted = new Set(open.flatMap(keysOf));
+  if (wanted.size === 0) return { kind: "destroy", reason: "no change needs a canary" };
+  const { proven, inconclusive } = judgeCanaries(facts);
+  const failing = verifications.filter(({ spec }) => spec.hasFailed && spec.regression !== "");
+  const passed = new Set([...current?.spec.passed ?? [], ...proven]).intersection(wanted)
+    .difference(new Set(failing.flatMap(keysOf)));
+  const targets = new Set(wanted.values().map(targetOf));
+  const failed = keepChanges(
+    listFailures(facts),
+    (key, { regression }) =>
+      targets.has(targetOf(key)) && (Boolean(regression) || !passed.has(key)),
+  );
+  // One patch can give each machine another value, so a hold concerns the setting.
+  const unproven = [...wanted.difference(passed)];
+  const stillInconclusive = keepChanges(
+    inconclusive.filter(({ untested }) => !isWaived(untested, facts.skipped)),
+    (key, { untested }) => untested ? overlaps([key], unproven) : unproven.includes(key),
+  );
+  const untested = listUntestedChanges(open, passed, stillInconclusive, facts);
+  const held = new Set(untested.filter(({ hold }) => hold !== "").map(({ changeId }) => changeId));
+  const precedesWorkers = createEarlyRule(facts);
+  const isEarly = (each: Verification): boolean =>
+    precedesWorkers(each) || wasJustReplaced(each, facts);
+  // The machine that has the untested change is the first to get its correction.
+  const isHeld = (each: Verification): boolean =>
+    held.has(each.spec.changeId) &&
+    !stillInconclusive.some(({ machine, changes }) =>
+      machine === each.metadata.id && overlaps(changes, keysOf(each))
+    );
+  const candidates = open.filter((each) => !isEarly(each) && !isHeld(each));
+  // A paused rollout keeps no pods running.
+  const due = [
+    ...new Set(open.filter(({ spec }) => spec.canaryRank >= Rank.MayChangeNow).flatMap(keysOf)),
+  ];
+  const watched = verifications.filter((each) =>
+    each.spec.phase === Phase.PASSED && each.spec.slot !== undefined &&
+    overlaps(keysOf(each), each.spec.hasFailed ? [...wanted] : due)
+  ).map(({ metadata }) => metadata.id).slice(0, MAX_CANARIES);
+  return {
+    kind: "write",
+    spec: {
+      canaries: selectCanaries(candidates, passed, failed, facts),
+      passed: [...passed].sort(),
+      failed,
+      inconclusive: stillInconclusive,
+      untested,
+      watched,
+    },
+    ...open.some(isEarly) && { retryAfterMs: HEAD_START_MS },
+  };
+}
+
+function keysOf({ spec }: Verification): string[] {
+  return openChanges(spec).map(keyOf);
+}
+
+function isControlPlane({ metadata }: Pick<Verification, "metadata">): boolean {
+  return LABEL_CONTROL_PLANE_ROLE in metadata.labels;
+}
+
+function entryOf({ metadata }: Verification, entries: readonly Entry[] = []): Entry | undefined {
+  return entries.find(({ machine }) => machine === metadata.id);
+}
+
+function keepChanges(
+  entries: readonly Entry[],
+  keeps: (key: string, entry: Entry) => boolean,
+): Entry[] {
+  return entries.map((entry) => ({
+    ...entry,
+    changes: entry.changes.filter((key) => keeps(key, entry)),
+  }))
+    .filter(({ changes }) => changes.length > 0);
+}
+
+/** The workers' configurations may be generated a moment after those of the control planes. */
+function createEarlyRule(
+  { members, verifications, current, nowMs }: Facts,
+): (one: Verification) => boolean {
+  if (members.every(isControlPlane)) return () => false;
+  return (one) =>
+    isControlPlane(one) && entryOf(one, current?.spec.canaries) === undefined &&
+    Math.abs(nowMs - writtenMs(one.metadata)) < HEAD_START_MS &&
+    !verifications.some((other) => !isControlPlane(other) && isSameChange(one, other));
+}
+
+/**
+ * A replaced canary still has its probe pods, and its slot lowers the rank of its successor. If it were
+ * selected again at once, the two would take and return slots in a busy loop.
+ */
+function wasJustReplaced(one: Verification, { current, nowMs }: Facts): boolean {
+  const { phase, hasObjects, canary } = one.spec;
+  const hasSuccessor = phase === Phase.WAITING_FOR_CANARY && canary !== "" &&
+    entryOf(one, current?.spec.canaries) === undefined;
+  return hasSuccessor && hasObjects && Math.abs(nowMs - writtenMs(one.metadata)) < HEAD_START_MS;
+}
+
+function isSameChange(one: Verification, other: Verification): boolean {
+  const targets = keysOf(one).map(targetOf);
+  return keysOf(other).some((key) => targets.includes(targetOf(key)));
+}
+
+/**
+ * What the canaries that have just passed show. One proves nothing without its reboot, or with a
+ * probe that had no baseline and failed. Neither does one that could start no pod, such as a full
+ * node, nor one that has failed first: any new pod may have repaired it.
+ */
+function judgeCanaries(facts: Facts): { proven: string[]; inconclusive: Inconclusive[] } {
+  const { verifications, current } = facts;
+  const proven: string[] = [];
+  let inconclusive: Inconclusive[] = [...current?.spec.inconclusive ?? []];
+  for (const each of verifications) {
+    const { phase, probes, bootToEnd } = each.spec;
+    const entry = entryOf(each, current?.spec.canaries);
+    const hasUnknown = probes.some(({ baseline, result }) =>
+      baseline !== Result.FAILED && result !== Result.PASSED
+    );
+    if (entry === undefined || phase !== Phase.PASSED || hasUnknown) continue;
+    const failed = entryOf(each, current?.spec.failed)?.changes ?? [];
+    const changes = openChanges(each.spec).filter(({ needsReboot }) =>
+      !needsReboot || bootToEnd !== ""
+    )
+      .map(keyOf).filter((key) => entry.changes.includes(key) && !failed.includes(key));
+    const judged = judgeEvidence(each, changes, inconclusive, facts);
+    proven.push(...judged.proven);
+    inconclusive = judged.inconclusive;
+  }
+  return { proven, inconclusive };
+}
+
+/** A failure outlasts the machine's lock, removal or rollback, and ends when it passes the change. */
+function listFailures({ verifications, current }: Facts): Entry[] {
+  const failures = new Map<string, Entry>(
+    current?.spec.failed.map(({ machine, changes }) => [machine, { machine, changes }]),
+  );
+  for (const each of verifications) {
+    const { metadata: { id: machine }, spec: { phase, hasFailed, regression } } = each;
+    const isFailing = hasFailed || regression !== "";
+    if (!isFailing && (phase !== Phase.PASSED || !failures.has(machine))) continue;
+    const [earlier, own] = [new Set(failures.get(machine)?.changes), new Set(keysOf(each))];
+    const changes = [...isFailing ? earlier.union(own) : earlier.difference(own)];
+    failures.set(machine, { machine, changes, regression });
+  }
+  return [...failures.values()];
+}
+
+function selectCanaries(
+  open: readonly Verification[],
+  passed: ReadonlySet<string>,
+  failed: readonly Entry[],
+  { current }: Facts,
+): Entry[] {
+  const scoreOf = (each: Verification): number =>
+    entryOf(each, current?.spec.canaries) || each.spec.regression !== ""
+      ? 2 * each.spec.canaryRank + 1
+      : 2 * Math.min(each.spec.canaryRank, Rank.BestWithoutSlot);
+  const candidates = open.filter(({ spec }) => spec.canaryRank > 0).sort((a, b) =>
+    scoreOf(b) - scoreOf(a)
+  );
+  const canaries: Entry[] = [];
+  for (const each of candidates) {
+    const changes = openChanges(each.spec).filter(({ isOrdered }) => !isOrdered).map(keyOf).filter((
+      key,
+    ) => !passed.has(key));
+    const sharing = (entries: readonly Entry[]): Entry[] =>
+      entries.filter((entry) => overlaps(entry.changes, changes));
+    const failures = isControlPlane(each) ? sharing(failed) : [];
+    const isSpared = failures.length > 0 && entryOf(each, failures) === undefined &&
+      each.spec.phase !== Phase.VERIFYING;
+    // Machines with different values need a canary each, but never at the same time.
+    if (changes.length === 0 || isSpared || sharing(canaries).length > 0) continue;
+    if (canaries.push({ machine: each.metadata.id, changes }) >= MAX_CANARIES) break;
+  }
+  return canaries;
+}

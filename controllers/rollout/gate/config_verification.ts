@@ -1,0 +1,315 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Tests the configuration changes of a machine with probes. The controller that applies the
+ * configuration waits for the result (`admission.ts`).
+ *
+ * @module
+ */
+
+import type { Clock } from "../../../lib/base/clock.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import {
+  derived,
+  every,
+  type FactsOf,
+  first,
+  type Found,
+  type GatherOptions,
+  one,
+  parent,
+  quiet,
+  type ReaderOf,
+} from "../../../lib/cosi/inputs.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import {
+  ConfigVerificationSpec_Phase as Phase,
+  type Probe,
+  Probe_Result as Result,
+} from "../../../proto/gen/batuta/verification_pb.ts";
+import {
+  ClusterMachine,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
+import {
+  ClusterCanaries,
+  ConfigVerification,
+} from "../../../resources/config/config_verification.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
+  LABEL_NODE_NAME,
+} from "../../../resources/labels.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
+import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
+import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
+import { isKubernetesUpgrading, KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
+import { MachineStatus } from "../../../resources/machine/machine.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { RiskPolicy } from "../../../resources/risk/risk.ts";
+import { documentsOf } from "../../config/config_text.ts";
+import { type Check, describeFindings, regressions } from "../../safety/evidence/checks.ts";
+import { storedCondition } from "../../safety/evidence/condition.ts";
+import { createHealthGate, HEALTH_SOURCES, type HealthGate, type HealthPorts } from "./gate.ts";
+import { CONFIG_RISK_SOURCES, findConfigHold } from "../../safety/config_risk/machine_facts.ts";
+import { SLOT_STATE } from "../../safety/guards/slot_state.ts";
+import { LIVE_STATUS, type LiveStatus } from "../../shared/live_status.ts";
+import { BOOT } from "../../shared/talos_target.ts";
+import { changedPeersOf, isDispensable, isFirstOfSet } from "../../safety/probes/deferred.ts";
+import { listJobProbes } from "../../safety/probes/job_probes.ts";
+import {
+  listFollowerProbes,
+  listNetworkProbes,
+  unreadyNetwork,
+} from "../../safety/probes/network_tests.ts";
+import { listProbes } from "../../safety/probes/probes.ts";
+import { progressOf } from "./progress.ts";
+import { hasFailed, withoutSkipped, WORKLOAD_PORT } from "../../safety/probes/results.ts";
+import { createProbeRunner } from "../../safety/probes/runner.ts";
+import {
+  findSubject,
+  type ProbePorts,
+  type ProbeSubject,
+  SUBJECT_SOURCES,
+} from "../../safety/probes/subject.ts";
+import type { VerificationAction, VerificationFacts } from "./verification_facts.ts";
+import { planVerification } from "./verification_plan.ts";
+import { isExemptFromChecks } from "../../../resources/cluster/member_state.ts";
+
+/** The external dependencies of this controller. */
+export type VerificationPorts = HealthPorts & ProbePorts & { readonly clock: Clock };
+
+type Member = Resource<typeof ClusterMachine>;
+
+const INPUTS = {
+  config: one(ClusterMachineConfig),
+  applied: one(ClusterMachineConfigStatus),
+  current: one(ConfigVerification),
+  canaries: parent(ClusterCanaries, LABEL_CLUSTER),
+  maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
+  slotState: SLOT_STATE,
+  live: LIVE_STATUS,
+  boot: BOOT,
+  failedSha256: derived({ own: one(HealthGateFailure) }, ({ own }) => own?.spec.configSha256),
+  isRollback: derived(
+    { own: one(ConfigRollback) },
+    ({ own }) => own?.spec.restored !== undefined && !own.spec.isComplete,
+  ),
+  isFirstOfSet: quiet(
+    derived(
+      { ofSet: parent(MachineSetSlots, LABEL_MACHINE_SET) },
+      ({ ofSet }, { metadata }) => isFirstOfSet(metadata.id, ofSet?.spec),
+    ),
+  ),
+  isKubernetesUpgrading: quiet(
+    derived(
+      { rollout: parent(KubernetesRollout, LABEL_CLUSTER) },
+      ({ rollout }) => isKubernetesUpgrading(rollout?.spec),
+    ),
+  ),
+  talosVersion: quiet(
+    derived({ own: one(MachineStatus) }, ({ own }) => own?.spec.talosVersion ?? ""),
+  ),
+  hasCanaryReboots: quiet(
+    derived({ policy: first(every(RiskPolicy)) }, ({ policy }) => !!policy?.spec.canaryReboots),
+  ),
+  health: HEALTH_SOURCES,
+  risks: CONFIG_RISK_SOURCES,
+  status: quiet(one(ClusterMachineStatus)),
+  subject: SUBJECT_SOURCES,
+};
+
+const KUBELET_CHECKS: readonly Check[] = ["talos-api", "kubelet", "node-lease"];
+
+export function configVerificationController(ports: VerificationPorts): Controller {
+  const gate = createHealthGate(ports);
+  const runner = createProbeRunner(ports, "config");
+  return defineController({
+    name: "verification.ConfigVerificationController",
+    primary: ClusterMachine,
+    inputs: INPUTS,
+    output: ConfigVerification,
+    gather: async (machine, reader, options) => {
+      const isNeeded = progressOf(options.inputs).isNeeded;
+      const health: Health = isNeeded ? await checkHealth(gate, machine, reader, options) : {};
+      const holdsSlot = isNeeded && options.inputs.slotState.slot !== undefined;
+      const [status, nowMs] = [options.inputs.status, ports.clock.nowMs()];
+      return {
+        ...health,
+        needsFix: health.hasFailedChange || isBroken(status, options.inputs.live, nowMs),
+        isRefused: isNeeded && !holdsSlot && await isRefused(machine, options.inputs, reader),
+        isDispensable: holdsSlot && await mayRebootForTest(machine, reader),
+        changedPeers: holdsSlot ? await findChangedPeers(machine, reader) : [],
+        findSubject: () => findSubject(machine, reader),
+        nowMs,
+      };
+    },
+    plan: planVerification,
+    act: async (_machine, action, { facts, signal }) => {
+      const subject = await facts.findSubject();
+      if (action.kind === "cleanUp") return { hasObjects: !await runner.cleanUp(subject, signal) };
+      if (subject === undefined) return {};
+      if (action.kind === "list") {
+        // An earlier test may have left pods that predate another change.
+        const isNew = action.probes.length === 0 && facts.current?.spec.hasObjects;
+        if (isNew) await runner.cleanUp(subject, signal);
+        return {
+          probes: [...action.probes, ...await list(ports, action, facts, { ...subject, signal })],
+        };
+      }
+      return facts.live === undefined ? {} : { probes: await runner.run(action, subject, signal) };
+    },
+    finalize: async ({ metadata }, { facts, signal }) => {
+      if (runner.hasRun(metadata.id)) await runner.cleanUp(await facts.findSubject(), signal);
+    },
+  });
+}
+
+type Health = Pick<VerificationFacts, "verdict" | "hasKubelet" | "regression"> & {
+  readonly hasFailedChange?: boolean;
+};
+
+/** Whether the machine's last change has failed, and the gate's verdict once it has the new one. */
+export async function checkHealth(
+  gate: HealthGate,
+  { metadata: { id } }: Member,
+  reader: ReaderOf<typeof INPUTS>,
+  { inputs, signal }: GatherOptions<typeof INPUTS>,
+): Promise<Health> {
+  const { current, live, slotState: { slot, stoppedSlot } } = inputs;
+  const { isApplied, isSettling, sha256 } = progressOf(inputs);
+  const { phase, probes = [], configSha256 } = current?.spec ?? {};
+  const running = inputs.applied?.spec.clusterMachineConfigSha256;
+  const hasFailedChange = isSettling &&
+    (probes.some(hasFailed) || live !== undefined && inputs.failedSha256 === running);
+  if (live === undefined) return { hasFailedChange };
+  if (isApplied && phase === Phase.PASSED && inputs.canaries?.spec.watched.includes(id)) {
+    if (inputs.slotState.isExemptFromChecks) return {};
+    const change = { ...current?.spec.slot, change: `${sha256} passed` };
+    const { findings, isSettled } = await gate.recheck(id, change, reader, signal);
+    const text = describeFindings(findings.filter(({ isInconclusive }) => !isInconclusive));
+    return text === "" ? {} : { regression: { text, isSettled } };
+  }
+  if (isApplied) {
+    if (phase === Phase.PASSED || !isSettling) return {};
+    const change = { ...slot, change: sha256 };
+    const { verdict, findings } = await gate.assess(id, change, reader, signal);
+    const hasKubelet = findings.every(({ check }) => !KUBELET_CHECKS.includes(check));
+    return { hasFailedChange, verdict, hasKubelet };
+  }
+  const isPrepared = phase === Phase.VERIFYING && configSha256 === sha256;
+  if (hasFailedChange || isPrepared) return { hasFailedChange };
+  // A stopped rollout gives slots only to the machines that it broke, so no canary could get one.
+  const last = isSettling ? { tolerated: [...slot?.tolerated ?? [], "node"] } : stoppedSlot;
+  if (last === undefined) return {};
+  if (stoppedSlot?.baseline !== undefined) {
+    // Outcomes, such as disk pressure, exist only in comparison with the slot's baseline.
+    const change = { ...stoppedSlot, change: "stopped" };
+    const { findings } = await gate.assess(id, change, reader, signal);
+    if (findings.some((each) => each.item !== undefined && !each.isInconclusive)) {
+      return { hasFailedChange: true };
+    }
+  }
+  const { findings, isSettled } = await gate.baseline(id, reader, signal);
+  const own = regressions(findings, last.tolerated).filter(({ check }) => check !== "talos-api");
+  return { hasFailedChange: isSettled && own.length > 0 };
+}
+
+/** Without a CNI every machine counts as broken, but each change still needs its canary. */
+export function isBroken(
+  status: Found<typeof ClusterMachineStatus>,
+  live: LiveStatus | undefined,
+  nowMs: number,
+): boolean {
+  if (status === undefined || live === undefined) return false;
+  const unmet = live.status?.unmetConditions.map(({ name }) => name).join();
+  return unmet !== "nodeReady" && storedCondition(status.spec, nowMs) === "broken";
+}
+
+/** The others must not wait for a canary that cannot get the change. */
+async function isRefused(
+  machine: Member,
+  { config, applied, current, canaries, boot }: FactsOf<typeof INPUTS>,
+  reader: ReaderOf<typeof INPUTS>,
+): Promise<boolean> {
+  const isCanary = canaries?.spec.canaries.some((each) => each.machine === machine.metadata.id);
+  if (!isCanary && current?.spec.canaryRank !== 0) return false;
+  const { lastConfigError, clusterMachineConfigVersion } = applied?.spec ?? {};
+  if (lastConfigError && clusterMachineConfigVersion === String(config?.metadata.version)) {
+    return true;
+  }
+  const hold = await findConfigHold(machine, { config, current: applied, boot }, reader);
+  return hold !== undefined && hold.severity !== "progress";
+}
+
+async function findChangedPeers(
+  { metadata: { id, labels } }: Member,
+  reader: ReaderOf<typeof INPUTS>,
+): Promise<string[]> {
+  const set = await reader.find(MachineSetSlots, labels[LABEL_MACHINE_SET] ?? "");
+  const statuses = await Promise.all(
+    changedPeersOf(id, set?.spec).map((peer) => reader.find(ClusterMachineStatus, peer)),
+  );
+  return statuses.filter((status) => !isExemptFromChecks(status)).flatMap((status) =>
+    status?.metadata.labels[LABEL_NODE_NAME] || []
+  );
+}
+
+async function mayRebootForTest(
+  { metadata }: Member,
+  reader: ReaderOf<typeof INPUTS>,
+): Promise<boolean> {
+  const labels = {
+    [LABEL_CLUSTER]: metadata.labels[LABEL_CLUSTER] ?? "",
+    [LABEL_CONTROL_PLANE_ROLE]: "",
+  };
+  return !(LABEL_CONTROL_PLANE_ROLE in metadata.labels) ||
+    isDispensable(true, await reader.list(ClusterMachineStatus, { labels }));
+}
+
+/** The new probes of a change. It does not wait for pods that the node is known not to start. */
+async function list(
+  ports: ProbePorts,
+  { kinds, baseline, changedPeers, probes: listed }: Extract<VerificationAction, { kind: "list" }>,
+  { config, slotState, maintenance }: FactsOf<typeof INPUTS>,
+  subject: ProbeSubject & { readonly signal: AbortSignal },
+): Promise<Probe[]> {
+  const { tolerated = [] } = slotState.slot ?? {};
+  const isSilent = baseline === Result.PENDING && tolerated.includes("node-lease");
+  const desired = documentsOf(new TextDecoder().decode(config?.spec.data)) ?? [];
+  const onHost = await listProbes(
+    ports,
+    kinds.filter((kind) => kind !== "container" || !isSilent),
+    desired,
+    subject,
+  );
+  const inPods = !kinds.includes("network")
+    ? []
+    : changedPeers !== undefined
+    ? tolerated.length > 0
+      ? []
+      : await listFollowerProbes(ports, subject, changedPeers, subject.signal)
+    : baseline === Result.UNKNOWN || isSilent || tolerated.includes("node")
+    ? [unreadyNetwork("the change")]
+    : await listNetworkProbes(ports, subject, subject.signal);
+  // The change of an unhealthy machine may be its fix, and must not wait for a Job.
+  const hasJobs = kinds.includes("container") && baseline === Result.PENDING &&
+    tolerated.length === 0;
+  return withoutSkipped(
+    [
+      ...onHost.map((probe) => ({ ...probe, baseline })),
+      ...hasJobs ? listJobProbes(subject) : [],
+      ...inPods.filter((probe) =>
+        !listed.some(({ test, target, peer }) =>
+          test === WORKLOAD_PORT && target === probe.target && !peer === !probe.peer
+        )
+      ),
+    ],
+    maintenance?.spec.skippedProbes,
+  );
+}

@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import type { Tree } from "../../../adapters/kubernetes/objects.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import type { OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
+import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
+import { createWorld } from "../disruption/testing_world.ts";
+import { findLastingFault, trackFaults } from "../../safety/evidence/lasting_faults.ts";
+import { fakeComponents, liveStatus } from "../../safety/evidence/testing.ts";
+import { SUSPECT_MS } from "../../safety/timers.ts";
+import { createHealthGate, type HealthPorts, observe } from "./gate.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+
+const CONDITION = "[{name: app, apiVersion: v1, resource: pods, condition: object.isUp}]";
+const QUERY =
+  '[{name: app, service: "m/prometheus:9090", query: "rate(errors[2m])", condition: value < 1}]';
+const { signal } = new AbortController();
+
+/** The worker `w` in a cluster whose checks all follow `app.state`. */
+function start(checks: string | undefined) {
+  const world = createWorld();
+  const setChecks = (text?: string) =>
+    world.put(Cluster, "c", {}, { [SETTINGS.healthChecks.key]: text });
+  setChecks(checks);
+  const app = { state: "up" as "up" | "down" | "silent", calls: 0, status: {} as Tree };
+  const answer = <T>(value: T): Promise<T> => {
+    app.calls++;
+    return app.state === "silent"
+      ? Promise.reject(new CodedError("unavailable", "No answer"))
+      : Promise.resolve(value);
+  };
+  const outcomes = { diagnostics: [], controllers: [], nodeSettings: [], staleAddresses: [] };
+  const ports: HealthPorts = {
+    ...world.ports,
+    talos: {
+      ...world.ports.talos,
+      readComponents: () => Promise.resolve({ ...fakeComponents(false), outcomes }),
+    },
+    kubernetes: {
+      ...world.ports.kubernetes,
+      list: (_target, path) =>
+        path === "/api/v1/pods"
+          ? answer([{ isUp: app.state === "up", status: app.status }])
+          : Promise.resolve([]),
+      getFromService: () => {
+        const data = { resultType: "scalar", result: [0, app.state === "up" ? "0" : "7"] };
+        const text = JSON.stringify({ status: "success", data });
+        return answer({ status: 200, text, isFromApiServer: false });
+      },
+    },
+  };
+  const gate = createHealthGate(ports);
+  const wait = (seconds: number) => world.nowMs += seconds * 1_000;
+  const configure = (id = "w") =>
+    world.put(ClusterMachineConfigStatus, id, { lastChange: { time: timestampFromMs(wait(1)) } });
+  /** Takes the baseline, and applies a change after which the application has this state. */
+  const change = async (state: typeof app.state, id = "w"): Promise<OutcomeBaseline> => {
+    wait(5);
+    const { outcomes } = await gate.baseline(id, world.reader, signal);
+    ok(outcomes);
+    configure(id);
+    app.state = state;
+    return outcomes;
+  };
+  const observeAfter = async (seconds: number, baseline: OutcomeBaseline, id = "w") => {
+    wait(seconds);
+    return (await observe(ports, id, world.reader, signal, baseline)).observation;
+  };
+  const judge = async (...request: Parameters<typeof observeAfter>): Promise<string> => {
+    const { findings: [finding], awaited } = await observeAfter(...request);
+    if (finding) return `${finding.isInconclusive ? "held" : "failed"}: ${finding.message}`;
+    return awaited === undefined ? "passed" : `awaited: ${awaited}`;
+  };
+  const drain = (machine: string, purpose = DisruptionPurpose.CONFIG) =>
+    world.put(ClusterDisruptions, "c", {
+      grants: [{ machine, purpose, since: timestampFromMs(world.nowMs) }],
+    });
+  const uncordon = (lastMachine: string) =>
+    world.put(ClusterDisruptions, "c", {
+      grants: [],
+      lastMachine,
+      lastMachineUntil: timestampFromMs(world.nowMs + SUSPECT_MS),
+    });
+  return { world, app, gate, setChecks, configure, change, observeAfter, judge, drain, uncordon };
+}
+
+Deno.test("a check that passed before and keeps failing is a lasting fault", async () => {
+  const { world, gate, change, observeAfter } = start(CONDITION);
+  const baseline = await change("down");
+  let faults = trackFaults(new Map(), [], {}, 0);
+  for (let count = 0; count < 12; count++) {
+    faults = trackFaults(faults, (await observeAfter(3, baseline)).findings, {}, world.nowMs);
+    ok(!(await gate.check("w", { change: "1", baseline }, world.reader, signal)).isPassed);
+  }
+  match(findLastingFault(faults, false)?.message ?? "", /^health check "app" fails: the condition/);
+});
+
+Deno.test("no answer holds a change until the check answers or is removed", async () => {
+  const { app, setChecks, change, judge } = start(CONDITION);
+  const baseline = await change("silent");
+  match(await judge(1, baseline), /^held: .* no answer.*cluster set c --health-checks/);
+  app.state = "up";
+  strictEqual(await judge(3, baseline), "passed");
+  app.state = "silent";
+  setChecks(undefined);
+  strictEqual(await judge(3, baseline), "passed");
+});
+
+Deno.test("a check that failed before does not judge, and one without an answer only holds", async () => {
+  const { world, app, change, judge } = start(CONDITION);
+  app.state = "down";
+  strictEqual(await judge(1, await change("down")), "passed");
+  app.state = "silent";
+  match(await judge(1, await change("down")), /^held: health check "app" fails/);
+  // The change may be the fix of an unhealthy machine.
+  app.state = "silent";
+  world.put(TalosMachineStatus, "w", liveStatus(false));
+  const ofUnhealthy = await change("silent");
+  world.put(TalosMachineStatus, "w", liveStatus(true));
+  strictEqual(await judge(1, ofUnhealthy), "passed");
+});
+
+Deno.test("a check that another change has broken lets a fix pass, and then holds the rollout", async () => {
+  const { world, change, judge } = start(CONDITION);
+  const first = { machine: "x", baseline: await change("down", "x") };
+  world.put(MachineSet, "s", {});
+  world.put(MachineSetSlots, "s", { slots: [first] });
+  const baseline = await change("down");
+  world.put(MachineSetSlots, "s", { slots: [first, { machine: "w", baseline }] });
+  strictEqual(await judge(3, baseline), "passed");
+  world.put(MachineSetSlots, "s", { slots: [] });
+  match(await judge(3, baseline), /^held: /);
+});
+
+Deno.test("a check is judged after the uncordon and a time to recover", async () => {
+  const { world, gate, change, judge, drain, uncordon } = start(CONDITION);
+  const baseline = await change("down");
+  drain("w");
+  match(await judge(600, baseline), /^awaited: .* while the machine is drained/);
+  const check = () => gate.check("w", { change: "1", baseline }, world.reader, signal);
+  await check();
+  world.nowMs += 60_000;
+  const { isPassed, awaited } = await check();
+  ok(isPassed && awaited, "the gate does not keep the node cordoned for the check");
+  uncordon("w");
+  match(await judge(50, baseline), /^awaited: .* may still recover/);
+  match(await judge(15, baseline), /^failed: /);
+});
+
+Deno.test("storage has half an hour after the reboot of any machine, and an old drain excuses nothing", async () => {
+  const { app, change, judge, drain, uncordon } = start(CONDITION);
+  const baseline = await change("down");
+  uncordon("x");
+  match(await judge(29 * 60, baseline), /^awaited: /);
+  match(await judge(61, baseline), /^failed: /);
+  app.state = "up";
+  drain("x", DisruptionPurpose.DRAIN);
+  match(await judge(1, await change("down")), /^failed: /);
+});
+
+Deno.test("a query passes only when its range follows the change, and fails at once", async () => {
+  const { app, configure, change, judge } = start(QUERY);
+  const baseline = await change("up");
+  match(await judge(110, baseline), /^awaited: .* samples from after the change/);
+  strictEqual(await judge(11, baseline), "passed");
+  const bad = await change("down");
+  match(await judge(1, bad), /^failed: .* the value 7$/);
+  // The range still has the errors from before the rollback.
+  configure();
+  match(await judge(60, bad), /^awaited: .* edit the check/);
+  strictEqual(app.state, "down");
+  match(await judge(61, bad), /^failed: /);
+});
+
+Deno.test("a status from before the change neither passes nor fails", async () => {
+  const { world, app, change, judge } = start(
+    '[{name: app, apiVersion: v1, resource: pods, condition: "timestamp(object.status.at) >= since"}]',
+  );
+  app.status = { at: new Date(world.nowMs).toISOString() };
+  const baseline = await change("up");
+  match(await judge(60, baseline), /^awaited: .* a status from after the change.* edit the check/);
+  app.status = { at: new Date(world.nowMs).toISOString() };
+  strictEqual(await judge(1, baseline), "passed");
+});
+
+Deno.test("machines share a run, but none from before their change", async () => {
+  const { world, app, change, judge } = start(CONDITION);
+  const baseline = await change("up");
+  app.calls = 0;
+  await Promise.all([judge(0, baseline), judge(0, baseline, "x"), judge(0, baseline)]);
+  strictEqual(app.calls, 1);
+  world.nowMs += 10;
+  world.put(ClusterMachineConfigStatus, "x", {
+    lastChange: { time: timestampFromMs(world.nowMs) },
+  });
+  app.state = "down";
+  match(await judge(0, baseline, "x"), /^failed: /);
+});
+
+Deno.test("a cluster without checks makes no call and stores nothing", async () => {
+  const { app, change, judge } = start(undefined);
+  const baseline = await change("down");
+  deepStrictEqual([await judge(1, baseline), baseline.healthChecks, app.calls], [
+    "passed",
+    undefined,
+    0,
+  ]);
+});
+
+Deno.test("a check that fails when a drained machine is switched off blames no change", async () => {
+  const { world, change, judge, drain } = start(CONDITION);
+  const switchOffAt = (ms: number) =>
+    world.put(ClusterMachineStatus, "x", { outOfService: {}, silentSince: timestampFromMs(ms) });
+  drain("x", DisruptionPurpose.DRAIN);
+  const baseline = await change("down");
+  switchOffAt(world.nowMs);
+  match(await judge(600, baseline), /^awaited: .* while x is drained or down/);
+  switchOffAt(world.nowMs - 86_400_000);
+  match(await judge(1, baseline), /^failed: /);
+});

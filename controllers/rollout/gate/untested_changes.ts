@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Decides what follows when no probe pod could test a change on its canary.
+ *
+ * The canary keeps the change and returns its slot, and no other machine gets the change until a
+ * user accepts that. The next machine is then a canary again, so it is tested if pods run there.
+ *
+ * @module
+ */
+
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import type { Canary, Probe, UntestedChange } from "../../../proto/gen/batuta/verification_pb.ts";
+import type { ConfigVerification } from "../../../resources/config/config_verification.ts";
+import { nameSettings } from "../../../talos/config/effects/warnings.ts";
+import { keyOf, openChanges, overlaps } from "../../safety/probes/deferred.ts";
+import { findUntested } from "../../safety/probes/results.ts";
+import { isAcceptedUntested, untestedRisk } from "../../safety/risk/untested.ts";
+import { type Acceptance, findRiskHold } from "../../safety/risk_decision.ts";
+
+type Verification = Resource<typeof ConfigVerification>;
+
+/** A canary that could not test some changes. */
+export type Inconclusive = Pick<Canary, "machine" | "changes"> & {
+  readonly untested?: Probe | undefined;
+};
+
+/** What decides about the untested changes of a cluster. */
+export interface UntestedFacts {
+  readonly acceptance: Acceptance;
+  /** The server's `risks.confirmUntestedChanges`. */
+  readonly confirmsUntested: boolean;
+  readonly hasReadyNode: boolean;
+  /** What a change of the CNI has broken. Meanwhile the probes can test no change of a machine. */
+  readonly cniFailure?: string | undefined;
+}
+
+/** On a server that asks for no acceptance, a change goes ahead after this many canaries. */
+const MAX_INCONCLUSIVE = 3;
+
+/**
+ * Whether the other machines may get the changes that a canary has passed, and the inconclusive
+ * canaries from now on.
+ *
+ * @param changes The keys of those changes.
+ */
+export function judgeEvidence(
+  { metadata: { id: machine }, spec: { probes, changeId } }: Verification,
+  changes: string[],
+  earlier: readonly Inconclusive[],
+  { acceptance, confirmsUntested, hasReadyNode }: UntestedFacts,
+): { proven: string[]; inconclusive: Inconclusive[] } {
+  const gap = findUntested(probes);
+  if (gap === undefined) {
+    const inconclusive = earlier.map((entry) => ({
+      ...entry,
+      changes: entry.changes.filter((key) => !overlaps([key], changes)),
+    }));
+    return { proven: changes, inconclusive };
+  }
+  // A machine that was broken before says nothing about the others, and one of them goes next.
+  const holds = confirmsUntested && !gap.wasUnready && changeId !== "";
+  const inconclusive = [...earlier, { machine, changes, untested: holds ? gap : undefined }];
+  const mayProceed = (key: string): boolean =>
+    confirmsUntested && changeId !== ""
+      ? gap.wasUnready ? !hasReadyNode : isAcceptedUntested(changeId, acceptance)
+      : inconclusive.filter((entry) => entry.changes.includes(key)).length >= MAX_INCONCLUSIVE;
+  return { proven: changes.filter(mayProceed), inconclusive };
+}
+
+/**
+ * The changes that wait for their acceptance. Those that have it are listed too, because an
+ * acknowledgement lasts only while its risk is pending.
+ *
+ * @param open The machines that have not passed yet.
+ * @param passed The keys of the changes that need no further canary.
+ */
+export function listUntestedChanges(
+  open: readonly Verification[],
+  passed: ReadonlySet<string>,
+  inconclusive: readonly Inconclusive[],
+  { acceptance, confirmsUntested, cniFailure }: UntestedFacts,
+): Omit<UntestedChange, "$typeName">[] {
+  if (!confirmsUntested) return [];
+  const byChange = Map.groupBy(open, ({ spec }) => spec.changeId);
+  byChange.delete("");
+  return [...byChange].flatMap(([changeId, machines]) => {
+    // The canary itself may take a correction or a revert.
+    const cause = inconclusive.find(({ machine, changes, untested }) =>
+      untested && machines.some(({ metadata, spec }) =>
+        metadata.id !== machine &&
+        overlaps(changes, openChanges(spec).map(keyOf).filter((key) => !passed.has(key)))
+      )
+    );
+    if (cause === undefined && !cniFailure && !isAcceptedUntested(changeId, acceptance)) return [];
+    const subject = `the change of ${nameSettings(machines[0]?.spec.changes ?? [])}`;
+    const message = cniFailure
+      ? `no pod can test ${subject}, because a change of the CNI has failed: ${cniFailure}`
+      : cause === undefined
+      ? `${subject} may reach all machines untested`
+      : `no pod could test ${subject} on ${cause.machine}: ${cause.untested?.message}`;
+    const hold = findRiskHold([untestedRisk(changeId, message)], acceptance)?.message ?? "";
+    return { changeId, message, hold };
+  });
+}

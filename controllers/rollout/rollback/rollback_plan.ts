@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Decides whether a machine that a patch has broken gets its earlier patches back.
+ *
+ * A rollback changes only one input of the generator, so secrets and versions stay current, and the
+ * result is applied like any other change. The desired patches are not edited.
+ *
+ * @module
+ */
+
+import { create } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import type { Found } from "../../../lib/cosi/inputs.ts";
+import type { Plan, Write } from "../../../lib/cosi/plan.ts";
+import { instantMs, refOf, type Resource } from "../../../lib/cosi/resource.ts";
+import type { KubernetesPod } from "../../../adapters/kubernetes/objects.ts";
+import { GateState, TrialStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import {
+  type ConfigRollbackSpec,
+  type HealthGateFailureSpec,
+  HealthGateFailureSpec_Evidence as Evidence,
+} from "../../../proto/gen/batuta/incident_pb.ts";
+import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import type { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
+import {
+  changedPatches,
+  ConfigRollback,
+  isStillDesired,
+  toPatchSet,
+} from "../../../resources/config/config_rollback.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
+import { isRetried } from "../../../resources/config/patch_versions.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
+import { isRefused } from "../../config/last_change.ts";
+import type { Risk } from "../../safety/risk_decision.ts";
+import { type FailedChange, findLateFailure, isCleared, type LateFacts } from "./late_rollback.ts";
+import { isProven, isUndoDue, UNDO_POLL_MS, type UndoFacts } from "./undo.ts";
+
+/** The risks of the configuration that the earlier patches generate now, or why they generate none. */
+export type Candidate = { readonly risks: readonly Risk[]; readonly reboots?: boolean } | {
+  readonly error: string;
+};
+
+/** The inputs of the plan. */
+export interface RollbackFacts extends UndoFacts, LateFacts {
+  readonly current: Found<typeof ConfigRollback>;
+  readonly config: Found<typeof ClusterMachineConfig>;
+  readonly failure: Found<typeof HealthGateFailure>;
+  /** Generated only for a failure. */
+  readonly candidate?: Candidate | undefined;
+  /** The pods of the node. Listed only after a rollback, and absent if that has failed. */
+  readonly pods?: readonly KubernetesPod[] | undefined;
+}
+
+type Machine = Resource<typeof ClusterMachine>;
+
+const PODS_POLL_MS = 30_000;
+const PROPOSAL_POLL_MS = 60_000;
+
+/** Plans the ConfigRollback of a machine. */
+export function planRollback(machine: Machine, facts: RollbackFacts): Plan<typeof ConfigRollback> {
+  const { current, desired, maintenance, watch } = facts;
+  const { id, labels } = machine.metadata;
+  const { patchAttempt: attempt = 0, networkTrial = "" } = maintenance?.spec ?? {};
+  if (current?.spec.restored !== undefined) {
+    if (isCleared(id, current.spec.failure, watch?.spec.failure)) {
+      return { kind: "destroy", reason: "the rollback has not healed the machine" };
+    }
+    return isRetried(current.spec, maintenance?.spec) ||
+        desired !== undefined && !isStillDesired(current.spec, desired)
+      ? { kind: "destroy", reason: "the patches were changed or retried", retryAfterMs: 0 }
+      : follow(machine, { ...current.spec, attempt }, facts);
+  }
+  const change = findFailedChange(id, facts);
+  if (change === undefined) {
+    return { kind: "destroy", reason: "no patch has failed on the machine" };
+  }
+  const { failure, before, after: failed, isLate } = change;
+  const blocker = findSkipReason(change, facts);
+  const skipReason = blocker ??
+    (isUndoDue(failure, facts)
+      ? ""
+      : facts.isHeld
+      ? "the cluster is paused or locked, or the machine is locked"
+      : "the server has just started, and checks the machine again");
+  const spec = create(ConfigRollback.schema, { failure, attempt, networkTrial, failed, isLate });
+  if (skipReason === "") return follow(machine, { ...spec, restored: before }, facts);
+  if (!isLate) return { kind: "write", labels, spec: { skipReason }, retryAfterMs: UNDO_POLL_MS };
+  // The machine holds no slot, so only this record stops the rollout and reports the failure.
+  const reason = RolloutReason.RollbackProposed(failure.summary, failure.detail, skipReason);
+  return {
+    kind: "write",
+    labels,
+    spec: { ...spec, skipReason, proposed: before },
+    waiting: { ...reason, sinceMs: instantMs(failure.since) },
+    blockers: changedPatches(before, failed).map((patch) => refOf(ConfigPatch, patch)),
+    retryAfterMs: blocker === undefined ? UNDO_POLL_MS : PROPOSAL_POLL_MS,
+  };
+}
+
+/** A failed change. In the health gate, the patches before it may be unknown. */
+type Change = Omit<FailedChange, "before"> & {
+  readonly before: FailedChange["before"] | undefined;
+  readonly isLate: boolean;
+};
+
+/** The change that has failed in the machine's health gate, or else after it. */
+export function findFailedChange(id: string, facts: RollbackFacts): Change | undefined {
+  const { applied, desired } = facts;
+  const failure = findFailure(facts);
+  if (failure && desired) {
+    return { failure, before: applied?.spec.passed, after: toPatchSet(desired), isLate: false };
+  }
+  const late = findLateFailure(id, facts);
+  return late && { ...late, isLate: true };
+}
+
+/** The failure of the desired patches. Newer patches may be the fix, so they get their turn first. */
+function findFailure(facts: RollbackFacts): HealthGateFailureSpec | undefined {
+  const { status, config, applied, desired, failure } = facts;
+  if (!status || !config || !applied || !desired) return undefined;
+  const { trial, lastConfigError, applyingSha256, clusterMachineConfigSha256 } = status.spec;
+  if (applied.spec.configSha256 !== clusterMachineConfigSha256) return undefined;
+  if (trial?.step === TrialStep.UNDONE && isRefused(status, config)) {
+    return instantMs(desired.metadata.updated) > instantMs(trial.since)
+      ? undefined
+      : create(HealthGateFailure.schema, {
+        configSha256: applyingSha256,
+        evidence: Evidence.PROBE,
+        summary: "try mode failed",
+        detail: lastConfigError,
+        since: trial.since,
+        detected: timestampFromMs(facts.nowMs),
+      });
+  }
+  const { pending = toPatchSet(desired) } = applied.spec;
+  const isCurrent = failure?.spec.configSha256 === clusterMachineConfigSha256 &&
+    status.spec.gate !== GateState.NONE &&
+    changedPatches(pending, toPatchSet(desired)).length === 0;
+  return isCurrent && isProven(failure.spec) ? failure.spec : undefined;
+}
+
+function findSkipReason(
+  { before, after, isLate }: Change,
+  { applied, candidate }: RollbackFacts,
+): string | undefined {
+  if (!before || !candidate) return "the machine's earlier patches are not known";
+  if (changedPatches(before, after).length === 0) return "no patch has changed";
+  if ("error" in candidate) return `the earlier patches are no longer valid: ${candidate.error}`;
+  if (isLate && (candidate.reboots || applied?.spec.hasRebooted)) return "it needs a reboot";
+  const [risk] = candidate.risks;
+  return risk && `the rollback has a risk: ${risk.reason.message}`;
+}
+
+function follow(
+  { metadata: { labels } }: Machine,
+  stored: ConfigRollbackSpec,
+  { status, pods }: RollbackFacts,
+): Write<typeof ConfigRollback> {
+  const { summary = "", detail = "", since, configSha256 } = stored.failure ?? {};
+  const { gate, clusterMachineConfigSha256: running, lastChange } = status?.spec ?? {};
+  // Kubernetes truncates creation times to seconds.
+  const fromMs = Number(since?.seconds ?? 0n) * 1000;
+  const toMs = running === configSha256 ? Infinity : instantMs(lastChange?.time);
+  const created = pods?.filter(({ createdMs, phase, isStatic, isTerminating }) =>
+    createdMs >= fromMs && createdMs <= toMs && phase === "Running" && !isStatic && !isTerminating
+  ).map(({ namespace, name }) => `${namespace}/${name}`);
+  const isComplete = stored.isComplete || gate === GateState.NONE && running !== configSha256;
+  const spec = { ...stored, isComplete, pods: created ?? stored.pods };
+  const reason = RolloutReason.PatchRolledBack(summary, detail, isComplete, spec.pods);
+  return {
+    kind: "write",
+    labels,
+    spec,
+    waiting: { ...reason, sinceMs: instantMs(since) },
+    ...(!pods || spec.pods.length > 0) && { retryAfterMs: PODS_POLL_MS },
+  };
+}

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The controller that assigns budget slots. It alone decides which machines of a cluster may be
+ * down now, whatever their machine set and operation (`budget_plan.ts`).
+ *
+ * @module
+ */
+
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { settingsOf } from "../../../resources/cluster/settings.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
+import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
+import { assignBudgetSlots } from "./budget_plan.ts";
+import { lacksSamples } from "../../safety/evidence/check_outcomes.ts";
+import { listHealthChecks } from "../../safety/evidence/check_syntax.ts";
+import { type CheckCalls, runHealthChecks } from "../../safety/evidence/health_checks.ts";
+import { BUDGET_INPUTS, type BudgetPorts, gatherBudgetFacts } from "./budget_facts.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
+import { SUSPECT_MS } from "../../safety/timers.ts";
+
+/** The interval at which a waiting machine is reconsidered, and a failed check repeated, in ms. */
+const POLL_MS = 3_000;
+
+export function clusterDisruptionsController(
+  ports: BudgetPorts & { readonly kubernetes: CheckCalls },
+): Controller {
+  // Only a failure is remembered, so that every budget slot follows a new run.
+  const failures = new Map<string, { readonly failure: string; readonly atMs: number }>();
+  return defineController({
+    name: "disruption.ClusterDisruptionsController",
+    primary: Cluster,
+    inputs: BUDGET_INPUTS,
+    output: ClusterDisruptions,
+    keepsPrimary: false,
+    gather: async (cluster, reader, { inputs, signal }) => {
+      const { id } = cluster.metadata;
+      const facts = await gatherBudgetFacts(ports, cluster, inputs, reader, signal);
+      const text = settingsOf(cluster.metadata).healthChecks;
+      const last = failures.get(id);
+      failures.delete(id);
+      const decision = text === undefined ? undefined : assignBudgetSlots(facts);
+      if (text === undefined || !decision?.needsChecks) return { facts };
+      // An upgrade or a reboot ends before a query has samples from after it, so the next one waits.
+      const { grants = [], lastMachineUntil } = facts.current ?? {};
+      const hasReturned = grants.some(({ disruption }) =>
+        !decision.spec.grants.some((kept) => kept.disruption === disruption)
+      );
+      const until = hasReturned ? decision.spec.lastMachineUntil : lastMachineUntil;
+      const backMs = facts.nowMs - (instantMs(until) - SUSPECT_MS);
+      if (listHealthChecks(text).some((check) => lacksSamples(check, backMs))) return { facts };
+      const isRecent = last !== undefined && Math.abs(facts.nowMs - last.atMs) < POLL_MS / 2;
+      const target = await findKubernetesTarget(id, reader);
+      const failure = isRecent
+        ? last.failure
+        : await runHealthChecks(ports.kubernetes, target, text, signal, {
+          nowMs: facts.nowMs,
+          sinceMs: Math.max(0, instantMs(decision.spec.lastMachineUntil) - SUSPECT_MS),
+        });
+      if (failure !== undefined) failures.set(id, isRecent ? last : { failure, atMs: facts.nowMs });
+      const objectChecks = failure === undefined ? "passed" as const : { failure };
+      return { facts: { ...facts, objectChecks } };
+    },
+    plan: ({ metadata: { id } }, { facts }): Plan<typeof ClusterDisruptions> => {
+      const { spec } = assignBudgetSlots(facts);
+      if (facts.candidates.length === 0 && spec.lastMachine === "") {
+        return { kind: "destroy", reason: "no machine is taken down" };
+      }
+      const retryAfterMs = spec.waits.length > 0 ? POLL_MS : 20 * POLL_MS;
+      return { kind: "write", labels: { [LABEL_CLUSTER]: id }, spec, retryAfterMs };
+    },
+  });
+}

@@ -1,0 +1,293 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Decides which machines of a set may be changed now.
+ *
+ * A machine holds one rollout slot from before its first call until it has passed the health gate.
+ * Only the controller that changes the machine returns the slot, by its number, and makes no call under
+ * that number afterwards. So a free slot is really free, even across a crash of the server.
+ *
+ * @module
+ */
+
+import { create } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { messageOf, type Reason } from "../../../lib/base/reason.ts";
+import type { Write } from "../../../lib/cosi/plan.ts";
+import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import {
+  type MachineSetSlotsSpec,
+  type MachineSlot,
+  MachineSlotSchema,
+} from "../../../proto/gen/batuta/rollout_pb.ts";
+import type { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
+import { EtcdReason } from "../../../resources/reasons/etcd.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
+import type { TalosTarget } from "../../../talos/target.ts";
+import { OPERATOR_TIMEOUT_MS } from "../../safety/etcd/overdue.ts";
+import { describeFindings } from "../../safety/evidence/checks.ts";
+import { admitByCanary } from "./canary.ts";
+import {
+  apiDependents,
+  assignReboots,
+  busyMachines,
+  candidatesOf,
+  findStop,
+  queueOf,
+  RECENT,
+  type Regression,
+  type SlotFacts,
+  type SlotMember,
+} from "./slot_queue.ts";
+import { isFinishingOnTime } from "./waves.ts";
+import { toleratedOf } from "../../safety/guards/slot_state.ts";
+
+/** The action that checks etcd before a slot is assigned or released. */
+export interface EtcdCheck {
+  readonly kind: "returned" | "leaves";
+  readonly machine: string;
+  /** Talos reports the machine as ready, so its etcd member has quorum. */
+  readonly isReady?: boolean;
+  readonly peers: readonly TalosTarget[];
+  /** The slots to keep if the check fails. */
+  readonly slots: readonly MachineSlot[];
+}
+
+type SlotPlan = Write<typeof MachineSetSlots, EtcdCheck>;
+
+/** The interval between two etcd checks, in ms. */
+const ASK_AGAIN_MS = 1_000;
+/** The interval between two health checks while machines wait, in ms. */
+const RECHECK_MS = 5_000;
+/** The interval at which a wave is checked for its end, because events reach a large set late, in ms. */
+const WAVE_END_MS = 500;
+/** The interval at which an interrupted rollout is checked for its end, in ms. */
+const IDLE_MS = 30_000;
+
+/** Releases returned slots, and assigns free slots. */
+export function planSlots(facts: SlotFacts): SlotPlan {
+  const { current: { reason }, etcd, hold, nowMs, changedMs = nowMs } = facts;
+  const ended = listEnded(facts);
+  const reboots = assignReboots(facts);
+  // A change gets a slot only after the slots of the reboots are stored.
+  if (reboots.join() !== (facts.current.reboots ?? []).join()) {
+    return { ...write(facts, { reboots }), retryAfterMs: 0 };
+  }
+  const plan = {
+    ...reboots.length < (facts.reboots?.length ?? 0) && { retryAfterMs: RECHECK_MS },
+    ...ended.length === 0 ? assignSlots(facts) : releaseSlots(ended, facts),
+  };
+  const isOverdue = etcd !== undefined && hold === undefined && reason !== "" &&
+    messageOf(plan.waiting) === reason && nowMs - changedMs >= OPERATOR_TIMEOUT_MS;
+  return isOverdue ? { ...plan, waiting: RolloutReason.ControlPlaneRolloutStalled(reason) } : plan;
+}
+
+/** The slots that were returned, or whose machines leave the cluster. etcd is asked about one at a time. */
+export function listEnded(facts: SlotFacts): MachineSlot[] {
+  const members = new Map(facts.members.map((member) => [member.id, member]));
+  return facts.current.slots.filter(({ machine, number }) => {
+    const member = members.get(machine);
+    return member === undefined || member.isLeaving || member.returned === number;
+  }).slice(0, facts.etcd === undefined ? Infinity : 1);
+}
+
+/** Baselines are large, so only the canaries, the first and the last few machines keep theirs. */
+function trimBaselines(changed: readonly MachineSlot[]): MachineSlot[] {
+  return changed.map((slot, at) => {
+    const { baseline: _, ...trimmed } = slot;
+    return slot.isCanary || at === 0 || at >= changed.length - RECENT ? slot : trimmed;
+  });
+}
+
+/**
+ * Releases the ended slots of a wave that goes on. They end one after another, so a reconcile of its
+ * own for each would rewrite all slots each time, and keep the wave from filling.
+ */
+export function withWaveReleased(facts: SlotFacts): SlotFacts {
+  const ended = listEnded(facts);
+  const goesOn = facts.current.slots.some((slot) => slot.wave && !ended.includes(slot));
+  if (ended.length === 0 || facts.etcd !== undefined || !goesOn) return facts;
+  const { slots, changed } = release(ended, facts);
+  return { ...facts, current: { ...facts.current, slots, changed } };
+}
+
+function release(ended: readonly MachineSlot[], facts: SlotFacts) {
+  const { slots, changed = [] } = facts.current;
+  // A machine that is disconnected now returned its slot unused.
+  const present = new Set(
+    facts.members.filter(({ isConnected, isLeaving }) => isConnected && !isLeaving)
+      .map(({ id }) => id),
+  );
+  const returned = ended.filter(({ machine }) => present.has(machine));
+  const used = returned.filter(({ purpose }) => purpose !== "repair");
+  const machines = new Set(used.map(({ machine }) => machine));
+  return {
+    returned,
+    slots: slots.filter((slot) => !ended.includes(slot)),
+    changed: trimBaselines([...changed.filter(({ machine }) => !machines.has(machine)), ...used]),
+  };
+}
+
+function releaseSlots(ended: readonly MachineSlot[], facts: SlotFacts): SlotPlan {
+  const { current: { slots, reason }, members, etcd } = facts;
+  const { returned: [slot], ...released } = release(ended, facts);
+  const plan = write(facts, released);
+  // The etcd member of a machine that was unhealthy before, or waits for a fix, need not be healthy.
+  if (
+    etcd === undefined || !slot?.wasWell ||
+    members.find(({ id }) => id === slot.machine)?.slotRequest === SlotRequest.UNHEALTHY
+  ) {
+    return { ...plan, retryAfterMs: 0 };
+  }
+  return {
+    ...plan,
+    action: { kind: "returned", machine: slot.machine, peers: etcd, slots },
+    ...(reason === "" ? {} : { waiting: etcdWait(reason, facts) }),
+    retryAfterMs: ASK_AGAIN_MS,
+  };
+}
+
+function assignSlots(facts: SlotFacts): SlotPlan {
+  const { current: { slots, reason, lastNumber }, etcd, baselines } = facts;
+  const queue = queueOf(facts);
+  if (queue.length === 0) return idle(facts);
+  const checked = candidatesOf(facts).filter(({ id }) => baselines?.has(id) ?? true);
+  const candidates = admitByCanary(checked, facts);
+  const [head] = candidates;
+  if (head === undefined) return blocked(queue, facts);
+  const next = candidates.filter((member) => hasBaseline(member, facts));
+  const [first] = next;
+  if (first === undefined) return waitForBaseline(head.id, facts);
+  const assigned = next.map((member, index) =>
+    slotFor(member, lastNumber + BigInt(index + 1), facts)
+  );
+  const plan = write(facts, {
+    slots: [...slots, ...assigned],
+    reason: "",
+    lastNumber: lastNumber + BigInt(assigned.length),
+  });
+  if (etcd === undefined) return next.length < queue.length ? { ...plan, retryAfterMs: 0 } : plan;
+  const dependents = apiDependents(first.id, facts);
+  // An API server that has only just failed may be restarting.
+  const restarting = dependents.find((id) => facts.unsettled?.includes(id));
+  if (restarting !== undefined) return waitForBaseline(restarting, facts);
+  if (dependents.length > 0) {
+    return waitFor(RolloutReason.LastHealthyApiServer(first.id, dependents), facts);
+  }
+  const isReady = first.slotRequest === SlotRequest.HEALTHY &&
+    !baselines?.get(first.id)?.some(({ check, isInconclusive }) =>
+      check === "etcd" && !isInconclusive
+    );
+  return {
+    ...plan,
+    action: { kind: "leaves", machine: first.id, isReady, peers: etcd, slots },
+    waiting: etcdWait(
+      reason || `checking whether etcd keeps its quorum without ${first.id}`,
+      facts,
+    ),
+    retryAfterMs: ASK_AGAIN_MS,
+  };
+}
+
+function waitForBaseline(id: string, facts: SlotFacts): SlotPlan {
+  const finding = describeFindings(facts.baselines?.get(id) ?? []);
+  const waiting = RolloutReason.WaitingForHealthBaseline(id, finding);
+  return { ...waitFor(waiting, facts), retryAfterMs: ASK_AGAIN_MS };
+}
+
+/** A repair needs no baseline, and a machine that this rollout has changed keeps its earlier one. */
+function hasBaseline({ id, purpose }: SlotMember, { unsettled, current }: SlotFacts): boolean {
+  return !unsettled?.includes(id) || purpose === "repair" ||
+    (current.changed ?? []).some(({ machine }) => machine === id);
+}
+
+/**
+ * The plan when no machine waits. Clears the list of changed machines once the rollout has ended.
+ */
+function idle(facts: SlotFacts): SlotPlan {
+  const { slots, changed = [] } = facts.current;
+  if (slots.length > 0 || changed.length === 0) return write(facts, { reason: "" });
+  const kept = changed.filter(({ purpose }) =>
+    facts.isOngoing || facts.isClusterUpgrading && purpose === "upgrade"
+  );
+  const plan = write(facts, { reason: "", changed: kept });
+  return kept.length > 0 ? { ...plan, retryAfterMs: IDLE_MS } : plan;
+}
+
+function blocked(queue: readonly SlotMember[], facts: SlotFacts): SlotPlan {
+  const { hold, regressions = [] } = facts;
+  if (hold !== undefined && !queue.some(({ isExempt }) => isExempt)) {
+    return { ...waitFor(hold.blocker, facts), retryAfterMs: hold.retryAfterMs };
+  }
+  const stop = findStop(facts);
+  // After a restart of the server every failure looks recent.
+  const wasStopped = facts.current.reasonCode === RolloutReason.RolloutStopped.code;
+  if (stop !== undefined && (!stop.isRecent || wasStopped)) {
+    return waitFor(RolloutReason.RolloutStopped(describe(stop)), facts);
+  }
+  const unhealthy = stop ?? regressions[0];
+  if (unhealthy !== undefined) {
+    return waitFor(RolloutReason.WaitingForHealthyMachine(describe(unhealthy)), facts);
+  }
+  const plan = waitFor(RolloutReason.WaitingForRolloutSlot(busyMachines(facts)), facts);
+  return isFinishingOnTime(facts) ? { ...plan, retryAfterMs: WAVE_END_MS } : plan;
+}
+
+function describe({ machine, change, findings }: Regression): string {
+  return `${machine} is unhealthy after ${change}: ${describeFindings(findings)}`;
+}
+
+function waitFor(waiting: Reason, facts: SlotFacts): SlotPlan {
+  return {
+    ...write(facts, { reason: waiting.message, reasonCode: waiting.code }),
+    waiting,
+    retryAfterMs: RECHECK_MS,
+  };
+}
+
+/** The reason for waiting on etcd. The stored reason code is the result of the last etcd check. */
+function etcdWait(message: string, { current }: SlotFacts): Reason {
+  return current.reasonCode === EtcdReason.EtcdQuorumAtRisk.code
+    ? EtcdReason.EtcdQuorumAtRisk(message)
+    : EtcdReason.WaitingForEtcd(message);
+}
+
+function slotFor(
+  { id, slotRequest, purpose = "", marks }: SlotMember,
+  number: bigint,
+  { baselines, outcomes, regressions, unsettled, current, nowMs }: SlotFacts,
+): MachineSlot {
+  const baseline = baselines?.get(id);
+  const earlier = current.changed?.find(({ machine }) => machine === id);
+  // A check that an earlier change of this rollout broke must not be tolerated for the next change.
+  const tolerated = (baseline ?? []).map(({ check }) => check)
+    .filter((check) => check !== "talos-api" && (!earlier || toleratedOf(earlier).includes(check)));
+  const isKnown = baseline?.every(({ check }) => check !== "talos-api") ?? false;
+  const before = isKnown
+    ? { tolerated, wasWell: tolerated.length === 0 }
+    : earlier ?? { tolerated, wasWell: slotRequest === SlotRequest.HEALTHY };
+  const isWorse = unsettled?.includes(id) || regressions?.some(({ machine }) => machine === id);
+  return create(MachineSlotSchema, {
+    machine: id,
+    purpose,
+    number,
+    tolerated: before.tolerated,
+    wasWell: before.wasWell,
+    baseline: isWorse && earlier?.baseline
+      // The health checks may pass only when all changed machines have got the fix.
+      ? { ...earlier.baseline, healthChecks: (outcomes?.get(id) ?? earlier.baseline).healthChecks }
+      : outcomes?.get(id) ?? earlier?.baseline,
+    since: timestampFromMs(nowMs),
+    ...marks,
+  });
+}
+
+function write(
+  { current: { slots, changed = [], reboots = [], reason, reasonCode = "", lastNumber } }:
+    SlotFacts,
+  changes: Partial<Omit<MachineSetSlotsSpec, "$typeName" | "$unknown">>,
+): SlotPlan {
+  const lists = { slots: [...slots], changed: [...changed], reboots: [...reboots] };
+  const spec = { ...lists, reason, lastNumber, ...changes };
+  return { kind: "write", spec: spec.reason === "" ? spec : { reasonCode, ...spec } };
+}

@@ -1,0 +1,221 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The machines of a set that wait for a rollout slot, and the order in which they get one. @module */
+
+import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import type { MachineSlot, OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
+import type { Hold } from "../../../resources/maintenance/hold.ts";
+import type { TalosTarget } from "../../../talos/target.ts";
+import { type Finding, servesApi } from "../../safety/evidence/checks.ts";
+import type { SlotPurpose } from "../../safety/guards/slot_state.ts";
+import { revertsWave, selectWave, type WaveMember } from "./waves.ts";
+
+/** How many of the last changed machines are checked even though their status is ready. */
+export const RECENT = 5;
+
+/** The state of one machine of the set. */
+export interface SlotMember extends WaveMember {
+  /**
+   * Set if the machine requests a slot: `well` if Talos reports it as ready, otherwise `unwell`.
+   * Absent if it requests none, for example while it is unreachable or locked.
+   */
+  readonly slotRequest: SlotRequest | undefined;
+  /** The operation that the slot is requested for; absent for a configuration change. */
+  readonly purpose?: SlotPurpose;
+  /** The machine is exempt from the current pause or closed maintenance window. */
+  readonly isExempt?: boolean;
+  /** The number of the slot that it returned last. */
+  readonly returned: bigint | undefined;
+  /** The machine did not come back after a change, and the rollout continues without it. */
+  readonly isSkipped: boolean;
+  /** By `evidence/condition.ts`. */
+  readonly isBroken?: boolean;
+  /** It has never been ready in this cluster. */
+  readonly isNew?: boolean;
+  /** It waits for the disruption budget, and may be waiting for the fix of another machine. */
+  readonly isWaiting?: boolean;
+  /** Its change needs no reboot, and a machine whose change does has returned its slot. */
+  readonly goesFirst?: boolean;
+  /** The newest version that the machine may have received. */
+  readonly sentVersion?: number;
+}
+
+/** A machine that fails a health check that it passed before its change. */
+export interface Regression {
+  readonly machine: string;
+  /** Names the change, for example `the Talos upgrade to v1.13.9`. */
+  readonly change: string;
+  readonly findings: readonly Finding[];
+  /** The failure may be a normal restart, of this machine's components or of an API server. */
+  readonly isRecent?: boolean;
+}
+
+/** The inputs of the slot plan. */
+export interface SlotFacts {
+  readonly members: readonly SlotMember[];
+  readonly current: {
+    readonly slots: readonly MachineSlot[];
+    readonly changed?: readonly MachineSlot[];
+    readonly reboots?: readonly string[];
+    readonly reason: string;
+    readonly reasonCode?: string;
+    readonly lastNumber: bigint;
+  };
+  /** How many machines may be down at once. */
+  readonly limit: number;
+  /** A configuration change goes to one machine before the others get it. */
+  readonly hasCanary?: boolean;
+  /** The disruption budget that the user has set. */
+  readonly maxUnavailable?: number | undefined;
+  /** The limit for upgrades; `limit` when absent. */
+  readonly upgradeLimit?: number;
+  /** The requested reboots that ask for a slot or hold one, oldest first. */
+  readonly reboots?: readonly Pick<SlotMember, "id" | "isBroken">[];
+  /** The limit for them; `limit` when absent. */
+  readonly rebootLimit?: number;
+  /** The machines with etcd members; absent for workers, and before etcd was bootstrapped. */
+  readonly etcd: readonly TalosTarget[] | undefined;
+  /** A pause or a closed maintenance window: slots are returned, but none is assigned. */
+  readonly hold?: Hold | undefined;
+  /** More machines will request a slot for the same rollout, although none does now. */
+  readonly isOngoing?: boolean;
+  /** A Talos upgrade continues in some set, which rechecks the upgraded machines of this one. */
+  readonly isClusterUpgrading?: boolean;
+  /** The failed checks of machines that may be next. Only these machines get a slot. */
+  readonly baselines?: ReadonlyMap<string, readonly Finding[]>;
+  /** What works on the machines in `baselines`. */
+  readonly outcomes?: ReadonlyMap<string, OutcomeBaseline | undefined>;
+  /** The machines in `baselines` whose failures are too recent to be tolerated. */
+  readonly unsettled?: readonly string[];
+  /** The regressions of machines that hold a slot or were already changed. */
+  readonly regressions?: readonly Regression[];
+  /** When the slots or their reason last changed. */
+  readonly changedMs?: number | undefined;
+  readonly nowMs: number;
+}
+
+/** The machines that request a slot and have none. The most broken machine is first. */
+export function queueOf(facts: SlotFacts): SlotMember[] {
+  const holders = new Set(facts.current.slots.map(({ machine }) => machine));
+  const regressed = new Set(facts.regressions?.map(({ machine }) => machine));
+  const rankOf = ({ id, slotRequest, goesFirst }: SlotMember): number => {
+    const findings = facts.baselines?.get(id) ?? [];
+    return [
+      regressed.has(id),
+      findings.some(({ check }) => check === "etcd"),
+      findings.some(({ check }) => check === "kube-apiserver-readyz"),
+      slotRequest === SlotRequest.UNHEALTHY,
+      goesFirst,
+      true,
+    ].indexOf(true);
+  };
+  return facts.members.filter(({ id, slotRequest }) =>
+    slotRequest !== undefined && !holders.has(id)
+  )
+    .map((member) => ({ member, rank: rankOf(member) }))
+    .sort((a, b) => a.rank - b.rank).map(({ member }) => member);
+}
+
+/** The machines that count against the limit. */
+export function busyMachines(
+  { members, current: { slots, reboots = [] }, etcd }: SlotFacts,
+): string[] {
+  const gone = new Set(members.filter(({ isSkipped }) => isSkipped).map(({ id }) => id));
+  const held = slots.map(({ machine }) => machine).filter((machine) => !gone.has(machine));
+  // A control plane that leaves takes its etcd member with it.
+  const leaving = etcd === undefined
+    ? []
+    : members.filter(({ isLeaving, isConnected, isWaiting }) =>
+      isLeaving && isConnected && !isWaiting
+    );
+  return [...new Set([...held, ...reboots, ...leaving.map(({ id }) => id)])];
+}
+
+/** The first machine that passed the health gate in this rollout and has become unhealthy since. */
+export function findStop({ regressions, current }: SlotFacts): Regression | undefined {
+  return regressions?.find(({ machine }) => !current.slots.some((s) => s.machine === machine));
+}
+
+/** A worker that has never been ready may have joined with the same fault, and has no pods to lose. */
+function failedToJoin({ isBroken, isNew }: SlotMember, { etcd }: SlotFacts): boolean {
+  return Boolean(isBroken && isNew) && etcd === undefined;
+}
+
+/** The queue without the machines that a pause, a window or a stopped rollout holds. */
+function allowedOf(facts: SlotFacts): SlotMember[] {
+  const regressed = new Set(facts.regressions?.map(({ machine }) => machine));
+  const isStopped = findStop(facts) !== undefined;
+  // A stopped rollout changes only the machines that it broke: the change may be their fix.
+  const mayNeedFix = (member: SlotMember) =>
+    regressed.has(member.id) || member.purpose === "repair" || failedToJoin(member, facts);
+  return queueOf(facts).filter((member) =>
+    (facts.hold === undefined || member.isExempt) && (!isStopped || mayNeedFix(member))
+  );
+}
+
+/**
+ * The machines that hold a slot for a requested reboot from now on. Changes go first, because one may
+ * fix what blocks the reboots. A machine that is broken or holds a slot is down already.
+ */
+export function assignReboots(facts: SlotFacts): string[] {
+  const { reboots = [], limit, rebootLimit = limit } = facts;
+  if (reboots.length === 0) return [];
+  const busy = new Set(busyMachines(facts));
+  const room = allowedOf(facts).length === 0 ? rebootLimit : 0;
+  for (const { id, isBroken } of reboots) if (isBroken) busy.add(id);
+  for (const { id } of reboots) if (busy.size < room) busy.add(id);
+  return reboots.map(({ id }) => id).filter((id) => busy.has(id)).sort();
+}
+
+/** The machines that may get a slot now, in order, before etcd is asked. */
+export function candidatesOf(facts: SlotFacts): SlotMember[] {
+  const { members, current: { reboots = [], ...current } } = facts;
+  const allowed = allowedOf(facts);
+  const next = selectNext(allowed, facts);
+  if (next.length > 0) return next;
+  // A reboot or a removal may be unable to finish without a fix. The etcd mutex guards the quorum.
+  const fixes = allowed.filter(({ id, isBroken }) => isBroken || reboots.includes(id));
+  const staying = members.filter(({ isLeaving }) => !isLeaving);
+  const isBlocked = reboots.length > 0 || staying.length < members.length;
+  return isBlocked ? selectNext(fixes, { ...facts, members: staying, current }) : [];
+}
+
+function selectNext(allowed: readonly SlotMember[], facts: SlotFacts): SlotMember[] {
+  const { current: { slots }, limit, upgradeLimit = limit, etcd } = facts;
+  const regressions = new Map(facts.regressions?.map((each) => [each.machine, each.findings]));
+  // The machines that a wave has broken are down anyway.
+  const reverted = allowed.filter(({ id, isBroken, findChange }) =>
+    isBroken && regressions.has(id) &&
+    revertsWave(findChange?.(), facts.current.changed?.find(({ machine }) => machine === id))
+  );
+  if (reverted.length > 0) return reverted;
+  // Where upgrades and other changes meet in a set, the stricter strategy applies.
+  const limits = [...slots, ...allowed].map(({ purpose }) =>
+    purpose === "upgrade" ? upgradeLimit : limit
+  );
+  const busy = busyMachines(facts);
+  const free = Math.max(0, Math.min(...new Set(limits)) - busy.length);
+  const isWave = (member: SlotMember | undefined) => member?.findChange?.() !== undefined;
+  const next = isWave(allowed[0])
+    ? selectWave(allowed, busy, facts)
+    : allowed.slice(0, etcd === undefined ? free : Math.min(free, 1))
+      .filter((member) => !isWave(member));
+  if (next.length > 0) return next;
+  // No slot is free, but a machine whose kubelet or etcd this rollout broke still gets one: it is
+  // down anyway, and the slot holder may be unable to recover before it does.
+  const vital = etcd === undefined ? "kubelet" : "etcd";
+  return allowed.filter((member) =>
+    member.isBroken && regressions.get(member.id)?.some(({ check }) => check === vital) ||
+    regressions.size > 0 && failedToJoin(member, facts)
+  ).slice(0, 1);
+}
+
+/** The other etcd members whose API server is down, if no API server but this machine's is up. */
+export function apiDependents(id: string, { baselines, members }: SlotFacts): string[] {
+  if (baselines === undefined || !servesApi(baselines.get(id) ?? [])) return [];
+  // The quorum check covers the machines whose etcd is down.
+  const others = members.filter((other) => other.id !== id && !other.isLeaving).filter((other) =>
+    baselines.get(other.id)?.every(({ check }) => check !== "etcd" && check !== "talos-api")
+  ).map((other) => other.id);
+  return others.some((other) => servesApi(baselines.get(other) ?? [])) ? [] : others;
+}
