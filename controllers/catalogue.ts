@@ -140,7 +140,7 @@ import {
 } from "./rollout/disruption/machine_disruption.ts";
 import { clusterRepairStatusController } from "./lifecycle/repair/cluster_repair_status.ts";
 import { machineSetConfigStatusController } from "./rollout/scheduling/machine_set_config_status.ts";
-import { machineSetSlotsController } from "./rollout/scheduling/machine_set_slots.ts";
+import { machineSetSlotsController } from "./rollout/scheduler.ts";
 import { clusterMachineRequestStatusController } from "./clusters/provider/cluster_machine_request_status.ts";
 import {
   combinedStatusController,

@@ -26,7 +26,7 @@ import {
 import type { EvidencePorts } from "../../controllers/safety/evidence/evidence.ts";
 import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../controllers/safety/evidence/testing.ts";
 import type { EtcdPort } from "../../controllers/rollout/scheduling/etcd_check.ts";
-import { machineSetSlotsController } from "../../controllers/rollout/scheduling/machine_set_slots.ts";
+import { machineSetSlotsController } from "../../controllers/rollout/scheduler.ts";
 import { RuntimeMachineStage as Stage } from "../../proto/gen/talos/resource/enums_pb.ts";
 import { LABEL_CACHED_MACHINE } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";

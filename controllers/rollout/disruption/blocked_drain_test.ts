@@ -8,7 +8,7 @@ import {
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { BLOCKED, planFor } from "./testing_procedure.ts";
 import { createWorld } from "./testing_world.ts";
-import { machineSetSlotsController } from "../scheduling/machine_set_slots.ts";
+import { machineSetSlotsController } from "../scheduler.ts";
 import {
   ClusterMachineConfig,
   ClusterMachineConfigStatus,

@@ -37,7 +37,7 @@ import {
 } from "../../safety/evidence/testing.ts";
 import { kubernetesRolloutController } from "../../kubernetes/upgrade/rollout.ts";
 import { upgradeRolloutController } from "../../lifecycle/upgrade/upgrade_rollout.ts";
-import { machineSetSlotsController } from "./machine_set_slots.ts";
+import { machineSetSlotsController } from "../scheduler.ts";
 
 const SETS = { a: "one", b: "two" } as const;
 const UPGRADED = { machine: "a", purpose: "upgrade", wasWell: true };

@@ -42,3 +42,11 @@ export function hasWaves(
 export function upgradeLimitOf({ metadata, spec }: Resource<typeof MachineSet>): number {
   return isControlPlane(metadata) ? 1 : spec.upgradeStrategyConfig?.rolling?.maxParallelism || 1;
 }
+
+/**
+ * How many machines may be unavailable at once. Control planes have no limit before the bootstrap.
+ */
+export function limitOf({ metadata, spec }: Resource<typeof MachineSet>, hasEtcd: boolean): number {
+  if (isControlPlane(metadata)) return hasEtcd ? 1 : Number.POSITIVE_INFINITY;
+  return parallelismOf(spec.updateStrategy, spec.updateStrategyConfig) ?? Number.POSITIVE_INFINITY;
+}

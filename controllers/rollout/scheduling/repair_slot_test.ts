@@ -19,7 +19,7 @@ import {
   HEALTHY_KUBERNETES,
   HEALTHY_TALOS,
 } from "../../safety/evidence/testing.ts";
-import { machineSetSlotsController } from "./machine_set_slots.ts";
+import { machineSetSlotsController } from "../scheduler.ts";
 
 const labels = { [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "s", [LABEL_CONNECTED]: "" };
 

@@ -36,7 +36,7 @@ import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
 import { createWorld, gather, reconcile, type World } from "../disruption/testing_world.ts";
 import { liveStatus } from "../../safety/evidence/testing.ts";
-import { machineSetSlotsController } from "./machine_set_slots.ts";
+import { machineSetSlotsController } from "../scheduler.ts";
 import type { SlotFacts, SlotMember } from "./slot_queue.ts";
 
 const { HEALTHY, UNHEALTHY } = SlotRequest;

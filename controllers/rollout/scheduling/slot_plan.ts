@@ -29,18 +29,18 @@ import { describeFindings } from "../../safety/evidence/checks.ts";
 import { admitByCanary } from "./canary.ts";
 import {
   apiDependents,
-  assignReboots,
   busyMachines,
   candidatesOf,
   findStop,
   queueOf,
-  RECENT,
   type Regression,
   type SlotFacts,
   type SlotMember,
+  trimBaselines,
 } from "./slot_queue.ts";
 import { isFinishingOnTime } from "./waves.ts";
 import { toleratedOf } from "../../safety/guards/slot_state.ts";
+import { assignReboots } from "./reboot_slots.ts";
 
 /** The action that checks etcd before a slot is assigned or released. */
 export interface EtcdCheck {
@@ -74,6 +74,7 @@ export function planSlots(facts: SlotFacts): SlotPlan {
     return { ...write(facts, { reboots }), retryAfterMs: 0 };
   }
   const plan = {
+    ...(facts.current.rebooted ?? []).length > 0 && { retryAfterMs: IDLE_MS },
     ...reboots.length < (facts.reboots?.length ?? 0) && { retryAfterMs: RECHECK_MS },
     ...ended.length === 0 ? assignSlots(facts) : releaseSlots(ended, facts),
   };
@@ -89,14 +90,6 @@ export function listEnded(facts: SlotFacts): MachineSlot[] {
     const member = members.get(machine);
     return member === undefined || member.isLeaving || member.returned === number;
   }).slice(0, facts.etcd === undefined ? Infinity : 1);
-}
-
-/** Baselines are large, so only the canaries, the first and the last few machines keep theirs. */
-function trimBaselines(changed: readonly MachineSlot[]): MachineSlot[] {
-  return changed.map((slot, at) => {
-    const { baseline: _, ...trimmed } = slot;
-    return slot.isCanary || at === 0 || at >= changed.length - RECENT ? slot : trimmed;
-  });
 }
 
 /**
@@ -150,7 +143,10 @@ function releaseSlots(ended: readonly MachineSlot[], facts: SlotFacts): SlotPlan
 function assignSlots(facts: SlotFacts): SlotPlan {
   const { current: { slots, reason, lastNumber }, etcd, baselines } = facts;
   const queue = queueOf(facts);
-  if (queue.length === 0) return idle(facts);
+  if (queue.length === 0) {
+    const [failed] = facts.failedReboots ?? [];
+    return failed === undefined ? idle(facts) : stopped(failed, facts);
+  }
   const checked = candidatesOf(facts).filter(({ id }) => baselines?.has(id) ?? true);
   const candidates = admitByCanary(checked, facts);
   const [head] = candidates;
@@ -211,7 +207,8 @@ function idle(facts: SlotFacts): SlotPlan {
     facts.isOngoing || facts.isClusterUpgrading && purpose === "upgrade"
   );
   const plan = write(facts, { reason: "", changed: kept });
-  return kept.length > 0 ? { ...plan, retryAfterMs: IDLE_MS } : plan;
+  const retryAfterMs = facts.reboots?.length ? RECHECK_MS : IDLE_MS;
+  return kept.length > 0 ? { ...plan, retryAfterMs } : plan;
 }
 
 function blocked(queue: readonly SlotMember[], facts: SlotFacts): SlotPlan {
@@ -220,17 +217,20 @@ function blocked(queue: readonly SlotMember[], facts: SlotFacts): SlotPlan {
     return { ...waitFor(hold.blocker, facts), retryAfterMs: hold.retryAfterMs };
   }
   const stop = findStop(facts);
-  // After a restart of the server every failure looks recent.
-  const wasStopped = facts.current.reasonCode === RolloutReason.RolloutStopped.code;
-  if (stop !== undefined && (!stop.isRecent || wasStopped)) {
-    return waitFor(RolloutReason.RolloutStopped(describe(stop)), facts);
-  }
-  const unhealthy = stop ?? regressions[0];
+  if (stop !== undefined) return stopped(stop, facts);
+  const [unhealthy] = regressions;
   if (unhealthy !== undefined) {
     return waitFor(RolloutReason.WaitingForHealthyMachine(describe(unhealthy)), facts);
   }
   const plan = waitFor(RolloutReason.WaitingForRolloutSlot(busyMachines(facts)), facts);
   return isFinishingOnTime(facts) ? { ...plan, retryAfterMs: WAVE_END_MS } : plan;
+}
+
+function stopped(stop: Regression, facts: SlotFacts): SlotPlan {
+  const { RolloutStopped, WaitingForHealthyMachine } = RolloutReason;
+  // After a restart of the server every failure looks recent.
+  const mayBeRestart = stop.isRecent && facts.current.reasonCode !== RolloutStopped.code;
+  return waitFor((mayBeRestart ? WaitingForHealthyMachine : RolloutStopped)(describe(stop)), facts);
 }
 
 function describe({ machine, change, findings }: Regression): string {
@@ -283,11 +283,17 @@ function slotFor(
 }
 
 function write(
-  { current: { slots, changed = [], reboots = [], reason, reasonCode = "", lastNumber } }:
-    SlotFacts,
+  { current }: SlotFacts,
   changes: Partial<Omit<MachineSetSlotsSpec, "$typeName" | "$unknown">>,
 ): SlotPlan {
-  const lists = { slots: [...slots], changed: [...changed], reboots: [...reboots] };
+  const { slots, changed = [], reboots = [], rebooted = [], reason, reasonCode = "", lastNumber } =
+    current;
+  const lists = {
+    slots: [...slots],
+    changed: [...changed],
+    reboots: [...reboots],
+    rebooted: [...rebooted],
+  };
   const spec = { ...lists, reason, lastNumber, ...changes };
   return { kind: "write", spec: spec.reason === "" ? spec : { reasonCode, ...spec } };
 }

@@ -139,7 +139,7 @@ Deno.test("planSlots() asks for an operator when a control plane stays down, and
   const current = { ...FACTS.current, slots: held("a"), changed: [], reason, reasonCode };
   const members = [member("a"), member("b", WANTS)];
   const plan = planSlots({ ...FACTS, members, current, etcd: ETCD, changedMs: 0, nowMs: 1e10 });
-  deepStrictEqual(plan.kind === "write" && plan.spec, { ...current, reboots: [] });
+  deepStrictEqual(plan.kind === "write" && plan.spec, { ...current, reboots: [], rebooted: [] });
   match(
     messageOf(plan.kind === "write" ? plan.waiting : undefined),
     /^needs a person.*a must finish.*replace/,
@@ -309,6 +309,14 @@ const REBOOT_CASES: Readonly<Record<string, readonly [Partial<SlotFacts>, string
   ],
   "follow the changes in the queue": [PATCHED, ""],
   "pass the changes that a pause holds": [{ ...PATCHED, hold: PAUSE }, "c"],
+  "stop while a rebooted machine is unhealthy": [
+    { failedReboots: [{ machine: "a", change: "", findings: [] }] },
+    "",
+  ],
+  "still go to that machine": [
+    { failedReboots: [{ machine: "b", change: "", findings: [] }] },
+    "b",
+  ],
   "pass a stopped rollout": [
     { ...PATCHED, regressions: [{ machine: "b", change: "", findings: [] }] },
     "c",

@@ -9,14 +9,12 @@ import type { TalosTarget } from "../../../talos/target.ts";
 import { type Finding, servesApi } from "../../safety/evidence/checks.ts";
 import type { SlotPurpose } from "../../safety/guards/slot_state.ts";
 import { revertsWave, selectWave, type WaveMember } from "./waves.ts";
-
-/** How many of the last changed machines are checked even though their status is ready. */
-export const RECENT = 5;
+import { RECENT } from "../observer/recheck.ts";
 
 /** The state of one machine of the set. */
 export interface SlotMember extends WaveMember {
   /**
-   * Set if the machine requests a slot: `well` if Talos reports it as ready, otherwise `unwell`.
+   * Set if the machine requests a slot: `HEALTHY` if Talos reports it as ready.
    * Absent if it requests none, for example while it is unreachable or locked.
    */
   readonly slotRequest: SlotRequest | undefined;
@@ -57,6 +55,7 @@ export interface SlotFacts {
     readonly slots: readonly MachineSlot[];
     readonly changed?: readonly MachineSlot[];
     readonly reboots?: readonly string[];
+    readonly rebooted?: readonly MachineSlot[];
     readonly reason: string;
     readonly reasonCode?: string;
     readonly lastNumber: bigint;
@@ -89,6 +88,8 @@ export interface SlotFacts {
   readonly unsettled?: readonly string[];
   /** The regressions of machines that hold a slot or were already changed. */
   readonly regressions?: readonly Regression[];
+  /** The machines of the cluster that are unhealthy after their reboot. They stop only reboots. */
+  readonly failedReboots?: readonly Regression[];
   /** When the slots or their reason last changed. */
   readonly changedMs?: number | undefined;
   readonly nowMs: number;
@@ -142,7 +143,7 @@ function failedToJoin({ isBroken, isNew }: SlotMember, { etcd }: SlotFacts): boo
 }
 
 /** The queue without the machines that a pause, a window or a stopped rollout holds. */
-function allowedOf(facts: SlotFacts): SlotMember[] {
+export function allowedOf(facts: SlotFacts): SlotMember[] {
   const regressed = new Set(facts.regressions?.map(({ machine }) => machine));
   const isStopped = findStop(facts) !== undefined;
   // A stopped rollout changes only the machines that it broke: the change may be their fix.
@@ -151,20 +152,6 @@ function allowedOf(facts: SlotFacts): SlotMember[] {
   return queueOf(facts).filter((member) =>
     (facts.hold === undefined || member.isExempt) && (!isStopped || mayNeedFix(member))
   );
-}
-
-/**
- * The machines that hold a slot for a requested reboot from now on. Changes go first, because one may
- * fix what blocks the reboots. A machine that is broken or holds a slot is down already.
- */
-export function assignReboots(facts: SlotFacts): string[] {
-  const { reboots = [], limit, rebootLimit = limit } = facts;
-  if (reboots.length === 0) return [];
-  const busy = new Set(busyMachines(facts));
-  const room = allowedOf(facts).length === 0 ? rebootLimit : 0;
-  for (const { id, isBroken } of reboots) if (isBroken) busy.add(id);
-  for (const { id } of reboots) if (busy.size < room) busy.add(id);
-  return reboots.map(({ id }) => id).filter((id) => busy.has(id)).sort();
 }
 
 /** The machines that may get a slot now, in order, before etcd is asked. */
@@ -218,4 +205,12 @@ export function apiDependents(id: string, { baselines, members }: SlotFacts): st
     baselines.get(other.id)?.every(({ check }) => check !== "etcd" && check !== "talos-api")
   ).map((other) => other.id);
   return others.some((other) => servesApi(baselines.get(other) ?? [])) ? [] : others;
+}
+
+/** Baselines are large, so only the canaries, the first and the last few machines keep theirs. */
+export function trimBaselines(changed: readonly MachineSlot[]): MachineSlot[] {
+  return changed.map((slot, at) => {
+    const { baseline: _, ...trimmed } = slot;
+    return slot.isCanary || at === 0 || at >= changed.length - RECENT ? slot : trimmed;
+  });
 }

@@ -6,8 +6,7 @@
  * @module
  */
 
-import { limitOf } from "../../../controllers/rollout/scheduling/machine_set_slots.ts";
-import { hasCanary } from "../../../controllers/rollout/scheduling/parallelism.ts";
+import { hasCanary, limitOf } from "../../../controllers/rollout/scheduling/parallelism.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import { Reboot, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { type Risk, RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import { limitOf } from "../../../controllers/rollout/scheduling/machine_set_slots.ts";
 import { listResources } from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
@@ -16,6 +15,7 @@ import { createOverlay } from "../../api/overlay.ts";
 import { derive } from "./context.ts";
 import { predictDurations } from "./duration.ts";
 import { predictRollout, type RolloutAction } from "./rollout.ts";
+import { limitOf } from "../../../controllers/rollout/scheduling/parallelism.ts";
 
 /** The sentences of a change to 100 workers, on a server with waves. */
 async function describe(action: Partial<RolloutAction>, maxParallelism = 0): Promise<string[]> {

@@ -7,10 +7,10 @@
  * @module
  */
 
-import { limitOf } from "../../../controllers/rollout/scheduling/machine_set_slots.ts";
 import {
   hasCanary,
   hasWaves,
+  limitOf,
   upgradeLimitOf,
 } from "../../../controllers/rollout/scheduling/parallelism.ts";
 import { clusterLockOf, machineLockOf } from "../../../controllers/safety/guards/slot_state.ts";

@@ -19,7 +19,7 @@ import { machineSetStatusController } from "../../../controllers/clusters/machin
 import { clusterMachineConfigStatusController } from "../../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
 import { etcdAuditResultController } from "../../../controllers/safety/etcd/etcd_audit_result.ts";
 import { etcdRosterController } from "../../../controllers/safety/etcd/etcd_roster.ts";
-import { machineSetSlotsController } from "../../../controllers/rollout/scheduling/machine_set_slots.ts";
+import { machineSetSlotsController } from "../../../controllers/rollout/scheduler.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import { type Runtime, startRuntime } from "../../../lib/cosi/engine/runtime.ts";
 import { many, parent } from "../../../lib/cosi/inputs.ts";

@@ -18,7 +18,7 @@ import { clusterMachineConfigPatchesController } from "../../../controllers/conf
 import { machineJoinConfigController } from "../../../controllers/config/generate/machine_join_config.ts";
 import { clusterRiskStatusController } from "../../../controllers/safety/risk/cluster_risk_status.ts";
 import { machineVolumeStatusController } from "../../../controllers/safety/risk/machine_volume_status.ts";
-import { machineSetSlotsController } from "../../../controllers/rollout/scheduling/machine_set_slots.ts";
+import { machineSetSlotsController } from "../../../controllers/rollout/scheduler.ts";
 import { machineUpgradeController } from "../../../controllers/lifecycle/upgrade/machine_upgrade.ts";
 import { upgradeRolloutController } from "../../../controllers/lifecycle/upgrade/upgrade_rollout.ts";
 import { clusterCanariesController } from "../../../controllers/rollout/gate/cluster_canaries.ts";

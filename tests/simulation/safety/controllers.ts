@@ -10,7 +10,7 @@ import { clusterMachineConfigStatusController } from "../../../controllers/lifec
 import { etcdRosterController } from "../../../controllers/safety/etcd/etcd_roster.ts";
 import { healthGateFailureController } from "../../../controllers/rollout/gate/health_gate_failure.ts";
 import { clusterRepairStatusController } from "../../../controllers/lifecycle/repair/cluster_repair_status.ts";
-import { machineSetSlotsController } from "../../../controllers/rollout/scheduling/machine_set_slots.ts";
+import { machineSetSlotsController } from "../../../controllers/rollout/scheduler.ts";
 import { healthCheckController } from "../../../controllers/lifecycle/upgrade/health_check.ts";
 import { machineUpgradeController } from "../../../controllers/lifecycle/upgrade/machine_upgrade.ts";
 import { talosUpgradeStatusController } from "../../../controllers/lifecycle/upgrade/talos_upgrade_status.ts";

@@ -1,31 +1,31 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { systemClock } from "../../../lib/base/clock.ts";
-import { formatError } from "../../../lib/base/errors.ts";
-import { startHarness } from "../../../lib/cosi/testing.ts";
-import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
-import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import { systemClock } from "../../lib/base/clock.ts";
+import { formatError } from "../../lib/base/errors.ts";
+import { startHarness } from "../../lib/cosi/testing.ts";
+import { SlotRequest } from "../../proto/gen/batuta/controller_state_pb.ts";
+import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
+import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
+import { MachineSet } from "../../resources/cluster/machine_set.ts";
+import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
+import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import {
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
-} from "../../../resources/labels.ts";
-import { Machine } from "../../../resources/machine/machine.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { fakeEtcd, fakeTarget } from "../../safety/etcd/testing.ts";
-import { leaveEtcd } from "../../lifecycle/removal/leave_etcd.ts";
-import { machineSetSlotsController } from "./machine_set_slots.ts";
+} from "../../resources/labels.ts";
+import { Machine } from "../../resources/machine/machine.ts";
+import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { fakeEtcd, fakeTarget } from "../safety/etcd/testing.ts";
+import { leaveEtcd } from "../lifecycle/removal/leave_etcd.ts";
+import { machineSetSlotsController } from "./scheduler.ts";
 import {
   createRunningMachine,
   HEALTHY_KUBERNETES,
   HEALTHY_TALOS,
-} from "../../safety/evidence/testing.ts";
-import { fakeFinalCheck } from "../disruption/testing.ts";
+} from "../safety/evidence/testing.ts";
+import { fakeFinalCheck } from "./disruption/testing.ts";
 
 Deno.test("a removal counts a member as unavailable once its slot is assigned, even if not stored", async () => {
   const talos = { ...HEALTHY_TALOS, ...fakeEtcd("a b c d e!") };

@@ -29,7 +29,7 @@ import {
   fakeComponents,
   HEALTHY_KUBERNETES,
 } from "../../safety/evidence/testing.ts";
-import { machineSetSlotsController } from "./machine_set_slots.ts";
+import { machineSetSlotsController } from "../scheduler.ts";
 import type { SlotFields } from "../../safety/guards/slot_state.ts";
 
 const LABELS = { [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "s", [LABEL_CONNECTED]: "" };

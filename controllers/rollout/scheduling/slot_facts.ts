@@ -1,136 +1,37 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/**
- * The controller that assigns rollout slots. It alone decides which machines of a set may change
- * now.
- *
- * A machine requests and returns a slot through fields of its ClusterMachineConfigStatus, its
- * MachineUpgrade or, for a requested reboot, its MachineDisruption. Any new operation that disrupts
- * machines must be added here, and must check that it holds a slot before each call.
- *
- * @module
- */
+/** Reads which machines of a set request a rollout slot or return one, and the set's limits. @module */
 
-import type { Clock } from "../../../lib/base/clock.ts";
-import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
-import {
-  every,
-  type FactsOf,
-  first,
-  type Identified,
-  many,
-  one,
-  parent,
-  quiet,
-  type ReaderOf,
-} from "../../../lib/cosi/inputs.ts";
-import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
-import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import {
   DisruptionPurpose,
   MachineDisruptionSpec_Step as Step,
   RebootSlot,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
-import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
+import { hasCanary, hasWaves, limitOf, upgradeLimitOf } from "./parallelism.ts";
+import { listRebootFreeRequests, needsRebootStill } from "./reboot_free.ts";
+import { byId, findById, type SlotInputs, type SlotReader } from "./slot_inputs.ts";
+import { type SlotFacts, type SlotMember } from "./slot_queue.ts";
+import { findWaveChange } from "./wave_change.ts";
+import { listConnected } from "../../safety/etcd/survey.ts";
+import { storedCondition } from "../../safety/evidence/condition.ts";
+import { machineLockOf } from "../../safety/guards/slot_state.ts";
+import { type Clock } from "../../../lib/base/clock.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
+import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { disruptionBudgetOf, limitOfSet } from "../../../resources/cluster/disruption_budget.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
-import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
-import { settingsOf } from "../../../resources/cluster/settings.ts";
-import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
-import {
-  ANNOTATION_WAS_READY,
-  LABEL_CLUSTER,
-  LABEL_CONNECTED,
-  LABEL_MACHINE_SET,
-} from "../../../resources/labels.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import {
-  ClusterRepairStatus,
-  needsSlot,
-  REPAIR_PURPOSE,
-} from "../../../resources/maintenance/cluster_repair_status.ts";
-import {
-  ClusterDisruptions,
-  MachineDisruption,
-} from "../../../resources/maintenance/disruption.ts";
-import { findHold, findMachineHold, findRepairHold } from "../../../resources/maintenance/hold.ts";
-import { OTHER_TARGETS } from "../../shared/talos_target.ts";
-import { checkEtcd, type EtcdPort } from "./etcd_check.ts";
-import { hasCanary, hasWaves, parallelismOf, upgradeLimitOf } from "./parallelism.ts";
-import { createHealthGate, HEALTH_SOURCES, type HealthPorts } from "../gate/gate.ts";
-import { findById, MEMBER_INPUTS, withHealth } from "./slot_health.ts";
-import { type EtcdCheck, planSlots, withWaveReleased } from "./slot_plan.ts";
-import { withYieldedRepair } from "./repair_slot.ts";
-import type { SlotFacts, SlotMember } from "./slot_queue.ts";
-import { markUnavailable, withEtcdMutex } from "../../safety/etcd/mutex.ts";
-import { machineLockOf } from "../../safety/guards/slot_state.ts";
-import { listConnected } from "../../safety/etcd/survey.ts";
-import { listRebootFreeRequests, needsRebootStill } from "./reboot_free.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
-import { storedCondition } from "../../safety/evidence/condition.ts";
-import { RiskPolicy } from "../../../resources/risk/risk.ts";
-import { findWaveChange } from "./wave_change.ts";
+import { settingsOf } from "../../../resources/cluster/settings.ts";
+import { ANNOTATION_WAS_READY, LABEL_CONNECTED } from "../../../resources/labels.ts";
+import { needsSlot, REPAIR_PURPOSE } from "../../../resources/maintenance/cluster_repair_status.ts";
+import { findHold, findMachineHold, findRepairHold } from "../../../resources/maintenance/hold.ts";
 
-const INPUTS = {
-  machines: many(ClusterMachine, LABEL_MACHINE_SET),
-  ...MEMBER_INPUTS,
-  configs: quiet(many(ClusterMachineConfig, LABEL_MACHINE_SET)),
-  bootstrap: parent(ClusterBootstrapStatus, LABEL_CLUSTER),
-  maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
-  repairs: parent(ClusterRepairStatus, LABEL_CLUSTER),
-  disruptions: many(MachineDisruption, LABEL_MACHINE_SET),
-  budget: quiet(parent(ClusterDisruptions, LABEL_CLUSTER)),
-  policy: first(every(RiskPolicy)),
-  stored: one(MachineSetSlots),
-  health: HEALTH_SOURCES,
-  peers: OTHER_TARGETS,
-};
-
-type Inputs = FactsOf<typeof INPUTS>;
-
-export function machineSetSlotsController(
-  ports: HealthPorts & { readonly talos: EtcdPort; readonly clock: Clock },
-): Controller {
-  const { talos, clock } = ports;
-  const gate = createHealthGate(ports);
-  // For each set, an assigned slot that may not be stored yet. By the set's next reconciliation the
-  // slot is either stored or lost.
-  const assigned = new Map<string, EtcdCheck>();
-  return defineController({
-    name: "rollout.MachineSetSlotsController",
-    primary: MachineSet,
-    inputs: INPUTS,
-    output: MachineSetSlots,
-    gather: async (set, reader, { inputs, signal }) => {
-      assigned.delete(set.metadata.id);
-      const facts = await gatherSlotFacts(set, inputs, reader, clock);
-      const yielded = await withYieldedRepair(facts, inputs.repairs, reader);
-      return await withHealth(withWaveReleased(yielded), inputs, { gate, reader, signal });
-    },
-    plan: (_set, facts) => planSlots(facts),
-    act: ({ metadata: { id, labels } }, question, options) =>
-      withEtcdMutex(talos, labels[LABEL_CLUSTER] ?? "", async () => {
-        const refusal = await checkEtcd(talos, question, options);
-        if (refusal !== undefined) {
-          const { lastNumber, changed = [] } = options.facts.current;
-          return { ...refusal, lastNumber, changed: [...changed] };
-        }
-        assigned.set(id, question);
-        markUnavailable(talos, {
-          machine: question.machine,
-          isPending: () => assigned.get(id) === question,
-        });
-      }),
-    finalize: ({ metadata }) => Promise.resolve(void assigned.delete(metadata.id)),
-  });
-}
-
-async function gatherSlotFacts(
+/** The facts that need no health check. */
+export async function readSlotFacts(
   set: Resource<typeof MachineSet>,
-  inputs: Inputs,
-  reader: ReaderOf<typeof INPUTS>,
+  inputs: SlotInputs,
+  reader: SlotReader,
   clock: Clock,
 ): Promise<SlotFacts> {
   const { stored } = inputs;
@@ -155,7 +56,7 @@ async function gatherSlotFacts(
 /** As many workers reboot at once as the disruption budget allows. */
 function rebootsOf(
   set: Resource<typeof MachineSet>,
-  { disruptions, cluster, policy }: Inputs,
+  { disruptions, cluster, policy }: SlotInputs,
 ): Pick<SlotFacts, "reboots" | "rebootLimit"> {
   const budget = disruptionBudgetOf(settingsOf(cluster?.metadata), policy, false);
   return {
@@ -174,7 +75,7 @@ function rebootsOf(
  * Another worker must be ready with that change, or with the configuration that has replaced it.
  */
 function createSkipRule(
-  { statuses, summaries, stored }: Inputs,
+  { statuses, summaries, stored }: SlotInputs,
 ): (machine: string) => boolean {
   const ready = byId(summaries.filter(({ spec }) => spec.ready && spec.configUpToDate));
   if (stored?.spec.changed.some(({ machine }) => ready.has(machine))) return () => true;
@@ -184,20 +85,16 @@ function createSkipRule(
 }
 
 /** A machine that has moved here still has the numbers that it returned to its former set. */
-function lastNumberOf({ stored, statuses, upgrades }: Inputs): bigint {
+function lastNumberOf({ stored, statuses, upgrades }: SlotInputs): bigint {
   return [...statuses, ...upgrades].reduce(
     (last, { spec: { returnedSlot = 0n } }) => returnedSlot > last ? returnedSlot : last,
     stored?.spec.lastNumber ?? 0n,
   );
 }
 
-function byId<R extends Identified>(resources: readonly R[]): Map<string, R> {
-  return new Map(resources.map((each) => [each.metadata.id, each]));
-}
-
 function listMembers(
   set: Resource<typeof MachineSet>,
-  inputs: Inputs,
+  inputs: SlotInputs,
   hasEtcd: boolean,
   nowMs: number,
 ): SlotMember[] {
@@ -260,7 +157,7 @@ function listMembers(
  * A repair holds its slot for as long as its case needs one. While its machine still serves and is
  * not drained, a change goes first: the repair's guards may wait for that fix.
  */
-function withRepair(member: SlotMember, inputs: Inputs, nowMs: number): SlotMember {
+function withRepair(member: SlotMember, inputs: SlotInputs, nowMs: number): SlotMember {
   const { maintenance, repairs, stored, summaries, disruptions } = inputs;
   const yields = () =>
     findById(summaries, member.id)?.spec.degradedSince &&
@@ -276,12 +173,4 @@ function withRepair(member: SlotMember, inputs: Inputs, nowMs: number): SlotMemb
   if (open?.step !== "queued" || member.isLeaving) return member;
   const isExempt = findRepairHold(maintenance?.spec, nowMs) === undefined;
   return { ...member, slotRequest: SlotRequest.UNHEALTHY, purpose: REPAIR_PURPOSE, isExempt };
-}
-
-/**
- * How many machines may be unavailable at once. Control planes have no limit before the bootstrap.
- */
-export function limitOf({ metadata, spec }: Resource<typeof MachineSet>, hasEtcd: boolean): number {
-  if (isControlPlane(metadata)) return hasEtcd ? 1 : Number.POSITIVE_INFINITY;
-  return parallelismOf(spec.updateStrategy, spec.updateStrategyConfig) ?? Number.POSITIVE_INFINITY;
 }

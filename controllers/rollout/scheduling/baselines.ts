@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Records the health of the machines that get a rollout slot next. @module */
+
+import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
+import { selectForBaseline } from "./canary.ts";
+import { type Checking, findById, type SlotInputs } from "./slot_inputs.ts";
+import { candidatesOf, type SlotFacts } from "./slot_queue.ts";
+import { ETCD_DOWN_MS } from "../../safety/timers.ts";
+import { writtenMs } from "../../../lib/cosi/resource.ts";
+
+/** How many machines are checked in one reconciliation. */
+const BATCH = 32;
+
+/** Adds the baselines. The number of checks does not grow with the set. */
+export async function withBaselines(
+  facts: SlotFacts,
+  members: SlotInputs,
+  checking: Checking,
+): Promise<SlotFacts> {
+  const candidates = candidatesOf(facts);
+  // The order of control planes, and whether one may go down, depends on the health of all.
+  const next = facts.etcd !== undefined && candidates.length > 0
+    ? facts.members
+    : selectForBaseline(candidates, facts);
+  const { gate, reader, signal } = checking;
+  const baselines = await Promise.all(
+    next.slice(0, BATCH).map(async ({ id }) => ({
+      id,
+      ...await gate.baseline(id, reader, signal),
+    })),
+  );
+  return {
+    ...facts,
+    baselines: new Map(baselines.map(({ id, findings }) => [id, findings])),
+    outcomes: new Map(baselines.map(({ id, outcomes }) => [id, outcomes])),
+    unsettled: baselines.filter(({ id, findings, isSettled }) =>
+      !isSettled || findings.some(({ check }) => check === "etcd") && isStarting(id, facts, members)
+    ).map(({ id }) => id),
+  };
+}
+
+/** etcd may start later than a short stabilization period ends, and must not be tolerated then. */
+function isStarting(id: string, { etcd, nowMs }: SlotFacts, { summaries }: SlotInputs): boolean {
+  const status = findById(summaries, id);
+  return etcd !== undefined && status?.spec.stage === Stage.BOOTING &&
+    Math.abs(nowMs - writtenMs(status.metadata)) < ETCD_DOWN_MS;
+}

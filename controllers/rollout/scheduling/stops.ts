@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Finds the changed machines that stop a rollout, because they are unhealthy. @module */
+
+import { describeLastChange } from "../../config/last_change.ts";
+import { type FailedSlot, findRegressions } from "../observer/recheck.ts";
+import { assignReboots } from "./reboot_slots.ts";
+import {
+  byId,
+  type Checking,
+  findById,
+  listLocked,
+  SLOT_INPUTS,
+  type SlotInputs,
+  type SlotReader,
+} from "./slot_inputs.ts";
+import { candidatesOf, type Regression, type SlotFacts } from "./slot_queue.ts";
+import { readInputs } from "../../../lib/cosi/inputs.ts";
+import { type Resource } from "../../../lib/cosi/resource.ts";
+import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import { RebootSlot } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { type MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
+import { MachineUpgradeSpec_Standing as UpgradeState } from "../../../proto/gen/batuta/upgrade_pb.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
+import { isExemptFromChecks } from "../../../resources/cluster/member_state.ts";
+import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { isPending } from "../../../resources/machine/machine_upgrade.ts";
+import { REPAIR_PURPOSE } from "../../../resources/maintenance/cluster_repair_status.ts";
+
+/** Adds the unhealthy machines that this set has changed, or is changing. */
+export async function withRegressions(
+  facts: SlotFacts,
+  inputs: SlotInputs,
+  checking: Checking,
+): Promise<SlotFacts> {
+  const { current: { slots, changed = [] }, nowMs } = facts;
+  const holders = new Set(slots.map(({ machine }) => machine));
+  const summaries = byId(inputs.summaries);
+  const isObsolete = createObsoleteUpgradeRule(facts, inputs);
+  const failed = await findRegressions({
+    changed: listAccountable(changed, inputs).filter((slot) =>
+      !holders.has(slot.machine) && !isObsolete(slot)
+    ),
+    holders: slots.filter(({ machine, purpose }) =>
+      purpose !== REPAIR_PURPOSE && !isExemptFromChecks(summaries.get(machine))
+    ),
+    isDecisive: candidatesOf(facts).length > 0,
+    nowMs,
+  }, checking);
+  return { ...facts, regressions: failed.map((each) => regressionOf(each, inputs)) };
+}
+
+/** Adds the machines of the cluster that are unhealthy after their reboot, if another reboot waits. */
+export async function withFailedReboots(
+  facts: SlotFacts,
+  set: Resource<typeof MachineSet>,
+  inputs: SlotInputs,
+  checking: Checking,
+): Promise<SlotFacts> {
+  const { current: { reboots: holders = [] }, reboots = [], nowMs } = facts;
+  if (reboots.every(({ id }) => holders.includes(id))) return facts;
+  const isDecisive = assignReboots(facts).some((id) => !holders.includes(id));
+  const sets = [inputs, ...await readOtherSets(set, checking.reader)];
+  const failed = await Promise.all(sets.map(async (each) => {
+    const { rebooted = [] } = (each === inputs ? facts.current : each.stored?.spec) ?? {};
+    const disruptions = byId(each.disruptions);
+    const changed = listAccountable(rebooted, each)
+      .filter(({ machine }) => disruptions.get(machine)?.spec.rebootSlot !== RebootSlot.HELD);
+    const found = await findRegressions({ changed, holders: [], isDecisive, nowMs }, checking);
+    return found.map((failure) => regressionOf(failure, each));
+  }));
+  return { ...facts, failedReboots: failed.flat() };
+}
+
+/** The other sets of the cluster that take part in a rollout. */
+async function readOtherSets(
+  { metadata }: Resource<typeof MachineSet>,
+  reader: SlotReader,
+): Promise<SlotInputs[]> {
+  const labels = { [LABEL_CLUSTER]: metadata.labels[LABEL_CLUSTER] ?? "" };
+  const found: SlotInputs[] = [];
+  for (const set of await reader.list(MachineSet, { labels })) {
+    if (set.metadata.id === metadata.id) continue;
+    const stored = await reader.find(MachineSetSlots, set.metadata.id);
+    if (stored?.spec.rebooted.length) found.push(await readInputs(SLOT_INPUTS, set, reader));
+  }
+  return found;
+}
+
+/** A machine that a user has locked, removed or taken out of service stops no rollout. */
+function listAccountable(slots: readonly MachineSlot[], inputs: SlotInputs): MachineSlot[] {
+  const [machines, nodes, summaries] = [
+    byId(inputs.machines),
+    byId(inputs.nodes),
+    byId(inputs.summaries),
+  ];
+  const locked = listLocked(inputs);
+  return slots.filter(({ machine }) => {
+    const member = machines.get(machine);
+    const isStaying = member !== undefined &&
+      !isBeingRemoved(member.metadata, nodes.get(machine)?.metadata);
+    return isStaying && !locked.has(machine) && !isExemptFromChecks(summaries.get(machine));
+  });
+}
+
+/** Decides whether a machine's Talos upgrade no longer concerns the changes that wait in its set. */
+function createObsoleteUpgradeRule(
+  { members }: SlotFacts,
+  inputs: SlotInputs,
+): (slot: MachineSlot) => boolean {
+  const upgrades = byId(inputs.upgrades);
+  const isAnyDue = inputs.upgrades.some(({ spec }) => spec.standing === UpgradeState.DUE);
+  const requests = new Set(
+    members.filter(({ purpose }) => purpose === "upgrade").map(({ slotRequest }) => slotRequest),
+  );
+  return ({ machine, purpose }) => {
+    if (purpose !== "upgrade") return false;
+    const upgrade = upgrades.get(machine)?.spec;
+    // A set that has finished its upgrade keeps the entry only for the other sets.
+    if (!isAnyDue) return upgrade === undefined || !isPending(upgrade);
+    if (upgrade?.standing !== UpgradeState.DUE) return false;
+    // A rollback or another version must not be stopped by the machines that it may fix. An
+    // unready machine is first in the upgrade order, so it still stops the ready machines.
+    if (requests.has(SlotRequest.UNHEALTHY)) return true;
+    return requests.has(SlotRequest.HEALTHY) && !upgrade.ill;
+  };
+}
+
+function regressionOf({ slot, findings, isRecent }: FailedSlot, inputs: SlotInputs): Regression {
+  return { machine: slot.machine, change: describeChange(slot, inputs), findings, isRecent };
+}
+
+function describeChange(
+  { machine, purpose }: MachineSlot,
+  { upgrades, statuses }: SlotInputs,
+): string {
+  switch (purpose) {
+    case "upgrade":
+      return `the Talos upgrade to ${findById(upgrades, machine)?.spec.target?.version}`;
+    case "reboot":
+      return "its reboot";
+    default:
+      return describeLastChange(findById(statuses, machine));
+  }
+}
