@@ -12,7 +12,6 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { sh } from "../../../lib/base/shell.ts";
 import type { Plan, Write } from "../../../lib/cosi/plan.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import {
@@ -23,7 +22,6 @@ import {
   RebootSlot,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import type { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
@@ -34,13 +32,7 @@ import {
   type PendingOperation,
 } from "../../safety/guards/pending_operations.ts";
 import { observeCanary, planCanaryDrain } from "./canary_drain.ts";
-import {
-  hasLostCordon,
-  isOffAfterDrain,
-  observeCordon,
-  planRequestEnd,
-  planShutdown,
-} from "./out_of_service.ts";
+import { hasLostCordon, observeCordon, planRequestEnd, planShutdown } from "./out_of_service.ts";
 import { withEarlyUncordon } from "./early_uncordon.ts";
 import { CORRECTION_DRAIN_MS, NO_API_MS } from "../../safety/timers.ts";
 import { applies, asGuarded, findRefusal } from "../../safety/guards/guards.ts";
@@ -49,7 +41,6 @@ import { decideCondition, hasWorkingKubelet } from "../../safety/evidence/condit
 import {
   CALL_RETRY_MS,
   type Changes,
-  type DrainRules,
   enter,
   type Move,
   type ProcedureAction,
@@ -62,6 +53,7 @@ import {
   lacksRolloutSlot,
 } from "../../safety/guards/operation_ids.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
+import { drainRulesOf, endOfDrain } from "./drain_rules.ts";
 
 type Member = Resource<typeof ClusterMachine>;
 
@@ -304,46 +296,6 @@ function continueDrain(situation: Situation): Move {
     )
     : storedReason(record.blockerCode, `draining the node: ${record.blocker}`);
   return { call, drain: drainRulesOf(situation), waiting, retryAfterMs: CALL_RETRY_MS };
-}
-
-/** The pods of a broken machine may never terminate, but a refused eviction still holds its wipe. */
-function drainRulesOf(situation: Situation): DrainRules {
-  const { record, drainMode, hasChecks } = situation;
-  const isRemoval = record.purpose === Purpose.REMOVAL;
-  const onlyEvicts = isRemoval ? record.isBroken : isOffAfterDrain(situation);
-  return { onlyEvicts, isStrict: (drainMode !== "basic" || isRemoval && hasChecks) && !onlyEvicts };
-}
-
-type Ending = "block" | "proceed";
-
-/** What a drain does when it times out and when it finds no Kubernetes API, and how to force it. */
-function endOfDrain(
-  { id, record, settings, drainMode, cluster, hasChecks, evidence }: Situation,
-): { readonly onTimeout: Ending; readonly withoutApi: Ending; readonly advice: string } {
-  const { rebootAnyway } = settings;
-  switch (record.purpose) {
-    case Purpose.REMOVAL: {
-      // When all control planes leave, the last ones lose the API. The quorum guards any others.
-      const isApiGone = record.isBroken && evidence?.controlPlane !== undefined && !hasChecks;
-      const ending = drainMode === "strict" || hasChecks ? "block" : "proceed";
-      const advice = `wipe it with its pods' data with "${sh`batuta ctl machine release ${id}`}"`;
-      return { onTimeout: ending, withoutApi: isApiGone ? "proceed" : ending, advice };
-    }
-    case Purpose.UPGRADE: {
-      const isForced = rebootAnyway === "always" || rebootAnyway === cluster?.spec.talosVersion;
-      const advice = 'stop the pods with "batuta ctl cluster upgrade --reboot-anyway"';
-      return { onTimeout: isForced ? "proceed" : "block", withoutApi: "block", advice };
-    }
-    case Purpose.DRAIN: {
-      const advice = `end the drain with "${sh`batuta ctl machine uncordon ${id}`}"`;
-      return { onTimeout: "block", withoutApi: "block", advice };
-    }
-    default: {
-      const onTimeout = rebootAnyway === "always" ? "proceed" : "block";
-      const advice = `stop the pods with the annotation "${SETTINGS.rebootAnyway.key}: always"`;
-      return { onTimeout, withoutApi: drainMode === "strict" ? "block" : "proceed", advice };
-    }
-  }
 }
 
 function planRelease(

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** How strict the drain of each operation is, and how it ends if it cannot finish. @module */
+
+import { isOffAfterDrain } from "./out_of_service.ts";
+import { type DrainRules, type Situation } from "./procedure_facts.ts";
+import { sh } from "../../../lib/base/shell.ts";
+import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
+
+/** The pods of a broken machine may never terminate, but a refused eviction still holds its wipe. */
+export function drainRulesOf(situation: Situation): DrainRules {
+  const { record, drainMode, hasChecks } = situation;
+  const isRemoval = record.purpose === Purpose.REMOVAL;
+  const onlyEvicts = isRemoval ? record.isBroken : isOffAfterDrain(situation);
+  return { onlyEvicts, isStrict: (drainMode !== "basic" || isRemoval && hasChecks) && !onlyEvicts };
+}
+
+type Ending = "block" | "proceed";
+
+/** What a drain does when it times out and when it finds no Kubernetes API, and how to force it. */
+export function endOfDrain(
+  { id, record, settings, drainMode, cluster, hasChecks, evidence }: Situation,
+): { readonly onTimeout: Ending; readonly withoutApi: Ending; readonly advice: string } {
+  const { rebootAnyway } = settings;
+  switch (record.purpose) {
+    case Purpose.REMOVAL: {
+      // When all control planes leave, the last ones lose the API. The quorum guards any others.
+      const isApiGone = record.isBroken && evidence?.controlPlane !== undefined && !hasChecks;
+      const ending = drainMode === "strict" || hasChecks ? "block" : "proceed";
+      const advice = `wipe it with its pods' data with "${sh`batuta ctl machine release ${id}`}"`;
+      return { onTimeout: ending, withoutApi: isApiGone ? "proceed" : ending, advice };
+    }
+    case Purpose.UPGRADE: {
+      const isForced = rebootAnyway === "always" || rebootAnyway === cluster?.spec.talosVersion;
+      const advice = 'stop the pods with "batuta ctl cluster upgrade --reboot-anyway"';
+      return { onTimeout: isForced ? "proceed" : "block", withoutApi: "block", advice };
+    }
+    case Purpose.DRAIN: {
+      const advice = `end the drain with "${sh`batuta ctl machine uncordon ${id}`}"`;
+      return { onTimeout: "block", withoutApi: "block", advice };
+    }
+    default: {
+      const onTimeout = rebootAnyway === "always" ? "proceed" : "block";
+      const advice = `stop the pods with the annotation "${SETTINGS.rebootAnyway.key}: always"`;
+      return { onTimeout, withoutApi: drainMode === "strict" ? "block" : "proceed", advice };
+    }
+  }
+}
