@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reads the rollouts of machines from their MachineRolloutStatus. @module */
+
+import { instantMs } from "../../lib/cosi/resource.ts";
+import {
+  type MachineRollout,
+  MachineRollout_Phase as Phase,
+  type MachineRolloutStatusSpec,
+  MachineRolloutStatusSpec_Availability as Availability,
+  type RolloutChange,
+  RolloutChange_Kind as Kind,
+} from "../../proto/gen/batuta/rollout_record_pb.ts";
+
+/** Names a rollout by its change. A cluster has at most one unfinished rollout with a key. */
+export type RolloutKey = string;
+
+/** The operation whose slot brings a change to a machine. */
+export type RolloutOperation = "config" | "upgrade" | "reboot";
+
+type Status = MachineRolloutStatusSpec | undefined;
+
+const PENDING: readonly Phase[] = [Phase.QUEUED, Phase.APPLYING, Phase.ROLLING_BACK];
+
+/** The key of a change. */
+export function keyOfChange(change: RolloutChange | undefined): RolloutKey {
+  const { kind = Kind.CONFIG, subject = "", revision = "" } = change ?? {};
+  return `${Kind[kind]}/${subject}@${revision}`;
+}
+
+/** The operation that carries a rollout out. */
+export function operationOf({ change }: MachineRollout): RolloutOperation {
+  if (change?.kind === Kind.REBOOT) return "reboot";
+  return change?.kind === Kind.TALOS || change?.kind === Kind.IMAGE ? "upgrade" : "config";
+}
+
+/** Whether the machine has got its earlier patches back, or is getting them. */
+export function isRolledBack({ phase }: Pick<MachineRollout, "phase">): boolean {
+  return phase === Phase.ROLLING_BACK || phase === Phase.ROLLED_BACK;
+}
+
+/** A rollback has a key of its own, so that the failure which it undoes does not stop it. */
+function scheduledKeyOf(rollout: MachineRollout): RolloutKey {
+  return `${isRolledBack(rollout) ? "rollback/" : ""}${keyOfChange(rollout.change)}`;
+}
+
+function listOf(status: Status, operation?: RolloutOperation): MachineRollout[] {
+  const all = status?.rollouts ?? [];
+  return operation === undefined ? all : all.filter((each) => operationOf(each) === operation);
+}
+
+/** The rollouts that have yet to change a machine. A held patch is not among them. */
+export function queuedRollouts(status: Status, operation?: RolloutOperation): RolloutKey[] {
+  return listOf(status, operation)
+    .filter(({ phase, isSuperseded, isHeld }) =>
+      PENDING.includes(phase) && !isSuperseded && !isHeld
+    )
+    .map(scheduledKeyOf);
+}
+
+/** The rollouts that a machine has received last, even if they are no longer desired. */
+export function lastRollouts(status: Status, operation?: RolloutOperation): RolloutKey[] {
+  const all = listOf(status, operation).filter(({ received }) => received !== undefined);
+  const lastMs = Math.max(...all.map(({ received }) => instantMs(received)));
+  return all.filter(({ received }) => instantMs(received) === lastMs).map(scheduledKeyOf);
+}
+
+/** The rollouts that still have a reachable, unlocked machine to change. */
+export function rolloutsUnderWay(statuses: readonly Status[]): Set<RolloutKey> {
+  const available = statuses.filter((status) => status?.availability === Availability.AVAILABLE);
+  return new Set(available.flatMap((status) => queuedRollouts(status)));
+}
