@@ -33,8 +33,8 @@ import { configRollbackController } from "./rollout/rollback/config_rollback.ts"
 import { autoRevertStatusController } from "./rollout/rollback/auto_revert_status.ts";
 import { machineProblemsController } from "./safety/problems/machine_problems.ts";
 import { machineDiagnosisController } from "./rollout/gate/machine_diagnosis.ts";
-import { rolloutWatchController } from "./rollout/gate/rollout_watch.ts";
-import { healthGateFailureController } from "./rollout/gate/health_gate_failure.ts";
+import { rolloutWatchController } from "./rollout/observer/rollout_watch.ts";
+import { healthGateFailureController } from "./rollout/observer/health_gate_failure.ts";
 import {
   type GitSourcePorts,
   gitSourceStatusController,
@@ -171,10 +171,10 @@ import { machineUpgradeStatusController } from "./lifecycle/upgrade/machine_upgr
 import { releaseStatusController } from "./fleet/release/release_status.ts";
 import { talosUpgradeStatusController } from "./lifecycle/upgrade/talos_upgrade_status.ts";
 import type { UpgradePorts } from "./lifecycle/upgrade/upgrade_calls.ts";
-import { clusterCanariesController } from "./rollout/gate/cluster_canaries.ts";
-import { configVerificationController } from "./rollout/gate/config_verification.ts";
-import { clusterProbeStatusController } from "./rollout/gate/probe_status.ts";
-import { rebootVerificationController } from "./rollout/gate/reboot_verification.ts";
+import { clusterCanariesController } from "./rollout/verification/cluster_canaries.ts";
+import { configVerificationController } from "./rollout/verification/config_verification.ts";
+import { clusterProbeStatusController } from "./rollout/verification/probe_status.ts";
+import { rebootVerificationController } from "./rollout/verification/reboot_verification.ts";
 import { upgradeRolloutController } from "./lifecycle/upgrade/upgrade_rollout.ts";
 import { clusterVolumeStatusController } from "./kubernetes/volume_status.ts";
 

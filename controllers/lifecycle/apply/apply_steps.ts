@@ -19,7 +19,7 @@ import type { NodeChange } from "../../safety/config_risk/node_change.ts";
 import { summarize } from "../../safety/config_risk/summary.ts";
 import { isLocked, mayRequestSlot } from "../../safety/guards/slot_state.ts";
 import { type ConfigAction, type ConfigStatusFacts, kept } from "../config_facts.ts";
-import type { Admission } from "../../rollout/gate/admission.ts";
+import type { Admission } from "../../rollout/verification/admission.ts";
 import { redactedText, secretHashesOf } from "../../config/config_text.ts";
 import { expecting } from "./drift.ts";
 import { changeOf } from "../../config/last_change.ts";

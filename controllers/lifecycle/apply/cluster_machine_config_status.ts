@@ -85,7 +85,7 @@ import {
 import { storedCondition } from "../../safety/evidence/condition.ts";
 import { changesNetwork } from "../../../talos/config/effects/settings.ts";
 import type { ProbeCalls } from "../../../talos/probes.ts";
-import { ADMISSION, withProbes } from "../../rollout/gate/admission.ts";
+import { ADMISSION, withProbes } from "../../rollout/verification/admission.ts";
 import { type ImportFacts, planImport, readRunningConfig } from "./adoption_plan.ts";
 import {
   DRIFT_INPUTS,

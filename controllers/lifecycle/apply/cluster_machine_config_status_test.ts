@@ -33,7 +33,7 @@ import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../safety/evidence/testing
 import {
   configVerificationController,
   type VerificationPorts,
-} from "../../rollout/gate/config_verification.ts";
+} from "../../rollout/verification/config_verification.ts";
 import { createMachine, enterStage, ID, startFixture } from "./testing_machine.ts";
 
 const CONTROLLER = "config.ClusterMachineConfigStatusController";

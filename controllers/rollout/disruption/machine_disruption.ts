@@ -58,8 +58,8 @@ import { LIVE_STATUS } from "../../shared/live_status.ts";
 import { OBSERVED } from "../../shared/observed.ts";
 import { TARGET } from "../../shared/talos_target.ts";
 import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
-import { type Admission, withProbes } from "../gate/admission.ts";
-import { REBOOT_ADMISSION } from "../gate/reboot_plan.ts";
+import { type Admission, withProbes } from "../verification/admission.ts";
+import { REBOOT_ADMISSION } from "../verification/reboot_plan.ts";
 import {
   findNeededDrain,
   listPendingOperations,

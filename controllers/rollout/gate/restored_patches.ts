@@ -8,7 +8,9 @@ import type {
   HealthGateFailureSpec,
 } from "../../../proto/gen/batuta/incident_pb.ts";
 import { changedPatches } from "../../../resources/config/config_rollback.ts";
-import { RECOVERY_MS } from "./watch_symptoms.ts";
+
+/** After a rollback or a revert, an application has this long to recover. @limit Rollouts */
+const APPLICATION_RECOVERY_MS = 180_000;
 
 /** A machine in the health gate. */
 export interface RestoredFacts {
@@ -23,6 +25,6 @@ export interface RestoredFacts {
 export function hasHadGoodPatches({ failure, patches, changedMs, nowMs }: RestoredFacts): boolean {
   const { pending, passed } = patches ?? {};
   if (!failure?.patches.length || pending === undefined || passed === undefined) return false;
-  return instantMs(failure.since) < changedMs && nowMs - changedMs >= RECOVERY_MS &&
+  return instantMs(failure.since) < changedMs && nowMs - changedMs >= APPLICATION_RECOVERY_MS &&
     changedPatches(passed, pending).length === 0;
 }

@@ -14,7 +14,7 @@ import {
   appliesTo,
   settingsIn,
   settingsOfDiff,
-} from "../../../controllers/rollout/gate/suspects.ts";
+} from "../../../controllers/rollout/observer/suspects.ts";
 import { type Metadata, refOf, type Resource } from "../../../lib/cosi/resource.ts";
 import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import type { ControllerWaitSpec } from "../../../proto/gen/batuta/engine_pb.ts";

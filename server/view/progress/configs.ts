@@ -9,7 +9,7 @@
  * @module
  */
 
-import { appliesTo } from "../../../controllers/rollout/gate/suspects.ts";
+import { appliesTo } from "../../../controllers/rollout/observer/suspects.ts";
 import { machineLockOf } from "../../../controllers/safety/guards/slot_state.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import {

@@ -3,7 +3,7 @@
 /** The status of each config patch of a cluster. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { appliesTo } from "../../../controllers/rollout/gate/suspects.ts";
+import { appliesTo } from "../../../controllers/rollout/observer/suspects.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import type { Metadata } from "../../../lib/cosi/resource.ts";
 import {

@@ -4,7 +4,7 @@
 
 import type { InstallImageSource } from "../../../controllers/config/install/install_image.ts";
 import type { HealthPorts } from "../../../controllers/rollout/gate/gate.ts";
-import { rolloutWatchController } from "../../../controllers/rollout/gate/rollout_watch.ts";
+import { rolloutWatchController } from "../../../controllers/rollout/observer/rollout_watch.ts";
 import { appliedPatchesController } from "../../../controllers/rollout/rollback/applied_patches.ts";
 import { configRollbackController } from "../../../controllers/rollout/rollback/config_rollback.ts";
 import type { Controller } from "../../../lib/cosi/controller.ts";

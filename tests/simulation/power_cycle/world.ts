@@ -21,9 +21,9 @@ import { machineVolumeStatusController } from "../../../controllers/safety/risk/
 import { machineSetSlotsController } from "../../../controllers/rollout/scheduler.ts";
 import { machineUpgradeController } from "../../../controllers/lifecycle/upgrade/machine_upgrade.ts";
 import { upgradeRolloutController } from "../../../controllers/lifecycle/upgrade/upgrade_rollout.ts";
-import { clusterCanariesController } from "../../../controllers/rollout/gate/cluster_canaries.ts";
-import { configVerificationController } from "../../../controllers/rollout/gate/config_verification.ts";
-import { rebootVerificationController } from "../../../controllers/rollout/gate/reboot_verification.ts";
+import { clusterCanariesController } from "../../../controllers/rollout/verification/cluster_canaries.ts";
+import { configVerificationController } from "../../../controllers/rollout/verification/config_verification.ts";
+import { rebootVerificationController } from "../../../controllers/rollout/verification/reboot_verification.ts";
 import { type Runtime, startRuntime } from "../../../lib/cosi/engine/runtime.ts";
 import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
 import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";

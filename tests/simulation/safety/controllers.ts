@@ -8,7 +8,7 @@ import { clusterMachineIdentityController } from "../../../controllers/clusters/
 import { clusterMachineStatusController } from "../../../controllers/clusters/cluster_machine_status.ts";
 import { clusterMachineConfigStatusController } from "../../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
 import { etcdRosterController } from "../../../controllers/safety/etcd/etcd_roster.ts";
-import { healthGateFailureController } from "../../../controllers/rollout/gate/health_gate_failure.ts";
+import { healthGateFailureController } from "../../../controllers/rollout/observer/health_gate_failure.ts";
 import { clusterRepairStatusController } from "../../../controllers/lifecycle/repair/cluster_repair_status.ts";
 import { machineSetSlotsController } from "../../../controllers/rollout/scheduler.ts";
 import { healthCheckController } from "../../../controllers/lifecycle/upgrade/health_check.ts";
@@ -33,13 +33,13 @@ import { machineRequestSetController } from "../../../controllers/clusters/provi
 import { registrationController } from "../../../controllers/clusters/provider/registration.ts";
 import { machineDisruptionController } from "../../../controllers/rollout/disruption/machine_disruption.ts";
 import { clusterDisruptionsController } from "../../../controllers/rollout/scheduling/cluster_disruptions.ts";
-import { clusterCanariesController } from "../../../controllers/rollout/gate/cluster_canaries.ts";
-import { configVerificationController } from "../../../controllers/rollout/gate/config_verification.ts";
-import { rebootVerificationController } from "../../../controllers/rollout/gate/reboot_verification.ts";
+import { clusterCanariesController } from "../../../controllers/rollout/verification/cluster_canaries.ts";
+import { configVerificationController } from "../../../controllers/rollout/verification/config_verification.ts";
+import { rebootVerificationController } from "../../../controllers/rollout/verification/reboot_verification.ts";
 import { etcdDatabaseStatusController } from "../../../controllers/safety/etcd/database_status.ts";
 import { etcdDefragmentationController } from "../../../controllers/safety/etcd/defragmentation.ts";
 import { appliedPatchesController } from "../../../controllers/rollout/rollback/applied_patches.ts";
-import { rolloutWatchController } from "../../../controllers/rollout/gate/rollout_watch.ts";
+import { rolloutWatchController } from "../../../controllers/rollout/observer/rollout_watch.ts";
 import { configRollbackController } from "../../../controllers/rollout/rollback/config_rollback.ts";
 import { etcdRecoveryStatusController } from "../../../controllers/clusters/backup/etcd_recovery_status.ts";
 import { machineSetStatusController } from "../../../controllers/clusters/machine_set_status.ts";

@@ -24,14 +24,14 @@ import { HealthGateFailure } from "../../../resources/config/health_gate_failure
 import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE } from "../../../resources/labels.ts";
 import type { HistoryPort } from "../../shared/change_port.ts";
-import { HEALTH_SOURCES, type HealthPorts, observe, WATCHED_MS } from "./gate.ts";
+import { HEALTH_SOURCES, type HealthPorts, observe, WATCHED_MS } from "../gate/gate.ts";
 import { SLOT_STATE } from "../../safety/guards/slot_state.ts";
 import { LIVE_STATUS } from "../../shared/live_status.ts";
 import { BOOT, TARGET } from "../../shared/talos_target.ts";
 import { advanceWatch, type Diagnosis, isInGate, planFailure, type Watch } from "./failure_plan.ts";
 import { type LogPorts, orNothing, readExcerpt } from "../../safety/evidence/component_log.ts";
 import { findSuspects } from "./suspects.ts";
-import { isGateSuspended } from "./return_plan.ts";
+import { isGateSuspended } from "../gate/return_plan.ts";
 
 /** The external dependencies of this controller. */
 export interface FailurePorts extends HealthPorts, LogPorts {

@@ -22,7 +22,7 @@ import { findMachineHold } from "../../../resources/maintenance/hold.ts";
 import { changeIdOf, hashOf } from "../../safety/probes/deferred.ts";
 import { reopen } from "../../safety/probes/results.ts";
 import { type Progress, progressOf } from "./progress.ts";
-import { isTalosReady } from "./return_plan.ts";
+import { isTalosReady } from "../gate/return_plan.ts";
 import { verify, watch } from "./verification_after.ts";
 import { isTestedByReboot, kindsOf, prepare } from "./verification_before.ts";
 import {

@@ -17,7 +17,7 @@ import { ConfigVerification } from "../../../resources/config/config_verificatio
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { nameSettings } from "../../../talos/config/effects/warnings.ts";
-import type { Verdict } from "./stabilization.ts";
+import type { Verdict } from "../gate/stabilization.ts";
 import { BOOT } from "../../shared/talos_target.ts";
 import { progressOf } from "./progress.ts";
 import { hasFailed, isOpen } from "../../safety/probes/results.ts";

@@ -15,7 +15,7 @@ import {
   withoutSkipped,
 } from "../../safety/probes/results.ts";
 import { IS_DUE, nextRunMs } from "../../safety/probes/runner.ts";
-import { HEALTH_POLL_MS } from "./gate.ts";
+import { HEALTH_POLL_MS } from "../gate/gate.ts";
 import {
   isCanary,
   type Member,
@@ -25,7 +25,7 @@ import {
   type VerificationPlan,
   write,
 } from "./verification_facts.ts";
-import { awaitsReboot } from "./return_plan.ts";
+import { awaitsReboot } from "../gate/return_plan.ts";
 
 /** The steps after the configuration is applied. The health checks show that Talos has acted on it. */
 export function verify(

@@ -20,7 +20,7 @@ import type { LiveStatus } from "../../shared/live_status.ts";
 import type { SlotState } from "../../safety/guards/slot_state.ts";
 import type { ProbeAction } from "../../safety/probes/runner.ts";
 import type { VerificationInputs } from "./progress.ts";
-import type { Verdict } from "./stabilization.ts";
+import type { Verdict } from "../gate/stabilization.ts";
 
 export type Spec = SpecOf<typeof ConfigVerification>;
 export type Member = Resource<typeof ClusterMachine>;

@@ -19,7 +19,7 @@ import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/
 import type { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import type { ConfigVerification } from "../../../resources/config/config_verification.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
-import { isGateOverdue } from "./return_plan.ts";
+import { isGateOverdue } from "../gate/return_plan.ts";
 import {
   type Check,
   type Observation,

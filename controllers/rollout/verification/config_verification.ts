@@ -55,7 +55,12 @@ import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { documentsOf } from "../../config/config_text.ts";
 import { type Check, describeFindings, regressions } from "../../safety/evidence/checks.ts";
 import { storedCondition } from "../../safety/evidence/condition.ts";
-import { createHealthGate, HEALTH_SOURCES, type HealthGate, type HealthPorts } from "./gate.ts";
+import {
+  createHealthGate,
+  HEALTH_SOURCES,
+  type HealthGate,
+  type HealthPorts,
+} from "../gate/gate.ts";
 import { CONFIG_RISK_SOURCES, findConfigHold } from "../../safety/config_risk/machine_facts.ts";
 import { SLOT_STATE } from "../../safety/guards/slot_state.ts";
 import { LIVE_STATUS, type LiveStatus } from "../../shared/live_status.ts";

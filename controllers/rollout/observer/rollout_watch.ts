@@ -50,7 +50,7 @@ import type { HistoryPort } from "../../shared/change_port.ts";
 import { BOOT } from "../../shared/talos_target.ts";
 import { baselineOf } from "../../safety/evidence/outcomes.ts";
 import { toleratedOf } from "../../safety/guards/slot_state.ts";
-import { HEALTH_SOURCES, type HealthPorts, observe, WATCHED_MS } from "./gate.ts";
+import { HEALTH_SOURCES, type HealthPorts, observe, WATCHED_MS } from "../gate/gate.ts";
 import { findSuspects } from "./suspects.ts";
 import { planWatch, WATCH_POLL_MS, type WatchFacts } from "./watch_plan.ts";
 import {

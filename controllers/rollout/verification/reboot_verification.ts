@@ -12,7 +12,7 @@ import { RebootVerification } from "../../../resources/config/config_verificatio
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { isTalosReady } from "./return_plan.ts";
+import { isTalosReady } from "../gate/return_plan.ts";
 import { LIVE_STATUS } from "../../shared/live_status.ts";
 import { isFirstOfSet } from "../../safety/probes/deferred.ts";
 import { listNetworkProbes } from "../../safety/probes/network_tests.ts";
