@@ -22,6 +22,11 @@ export interface ObservedCluster {
   readonly pods: readonly ObservedPod[];
 }
 
+/** A cluster whose nodes and static pods cannot be read. */
+export interface UnobservedCluster {
+  readonly error: string;
+}
+
 type CacheUpdate<V> =
   | { readonly kind: "observed"; readonly id: string; readonly value: V }
   | { readonly kind: "gone"; readonly id: string };
@@ -59,7 +64,7 @@ export class ClusterWatches {
   constructor(options: ObserverOptions) {
     const tell = (id: string): void => {
       const value = this.look(id);
-      if (typeof value !== "string") this.statusUpdates.put({ kind: "observed", id, value });
+      if ("nodes" in value) this.statusUpdates.put({ kind: "observed", id, value });
     };
     this.#nodes = new Observer(NODES, options, tell);
     this.#pods = new Observer(STATIC_PODS, options, tell);
@@ -98,11 +103,11 @@ export class ClusterWatches {
   }
 
   /** The cached nodes and static pods, or the reason why they are unavailable. */
-  look(id: string): ObservedCluster | string {
+  look(id: string): ObservedCluster | UnobservedCluster {
     const [nodes, pods] = [this.#nodes.list(id), this.#pods.list(id)];
     if (nodes !== undefined && pods !== undefined) return { nodes, pods };
-    return this.#nodes.problemOf(id) || this.#pods.problemOf(id) ||
-      "the Kubernetes API is not ready";
+    const problem = this.#nodes.problemOf(id) || this.#pods.problemOf(id);
+    return { error: problem || "the Kubernetes API is not ready" };
   }
 
   /** A cached node; `undefined` also while the watch is broken. */

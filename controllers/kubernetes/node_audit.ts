@@ -15,7 +15,11 @@ import { type FactsOf, one, outside, quiet } from "../../lib/cosi/inputs.ts";
 import { type Plan, wait } from "../../lib/cosi/plan.ts";
 import type { Resource } from "../../lib/cosi/resource.ts";
 import type { KubernetesApi } from "../../adapters/kubernetes/api.ts";
-import type { ClusterWatches, ObservedCluster } from "../../adapters/kubernetes/cluster_watches.ts";
+import type {
+  ClusterWatches,
+  ObservedCluster,
+  UnobservedCluster,
+} from "../../adapters/kubernetes/cluster_watches.ts";
 import type { KubernetesTarget } from "../../adapters/kubernetes/target.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import {
@@ -43,7 +47,7 @@ const INPUTS = {
 
 interface AuditFacts extends FactsOf<typeof INPUTS> {
   readonly restore?: Resource<typeof RestoreCheck> | undefined;
-  readonly seen: Pick<ObservedCluster, "nodes"> | string;
+  readonly seen: Pick<ObservedCluster, "nodes"> | UnobservedCluster;
   readonly target: KubernetesTarget | undefined;
   readonly nowMs: number;
 }
@@ -101,7 +105,7 @@ export function planNodeAudit(
     .filter((name) => !isUnknownSinceRestore(facts.restore?.spec.nodes, name));
   // A joining or leaving machine has no recorded node name, so any Node could belong to it.
   if (orphans.length === 0 || machines !== spec.nodes.length) return kept;
-  if (typeof seen === "string") return wait(ClusterReason.KubernetesAPINotReady(seen), REQUEUE);
+  if ("error" in seen) return wait(ClusterReason.KubernetesAPINotReady(seen.error), REQUEUE);
   const nodes = seen.nodes
     .filter(({ name, silentSinceMs = nowMs }) =>
       nowMs - silentSinceMs >= SILENCE_MS && orphans.includes(name)

@@ -74,7 +74,7 @@ export function rolloutTaintReconciler(state: StateView, ports: RolloutTaintPort
       if (sinceMs < PASS_MS) return PASS_MS - sinceMs;
       lastPassMs.set(cluster, nowMs);
       const seen = watches.look(cluster);
-      if (typeof seen === "string") return PASS_MS;
+      if ("error" in seen) return PASS_MS;
       // The pods of an only node have nowhere else to go.
       const waiting = seen.nodes.length < 2 ? new Set() : listAwaitingDrain(state, cluster, nowMs);
       const wrong = seen.nodes

@@ -53,6 +53,17 @@ export function componentsOfStep({ component, furtherComponents }: Step): string
   return [component, ...furtherComponents];
 }
 
+/** The machines of a step: one control plane, or workers. Some may still wait for a rollout slot. */
+export function machinesOfStep(step: Step | undefined): string[] {
+  return step === undefined ? [] : [step.machine, ...step.furtherMachines];
+}
+
+/** The step for only some of its machines; `undefined` if none is left. */
+export function narrowStep(step: Step, keeps: (machine: string) => boolean): Step | undefined {
+  const [machine, ...furtherMachines] = machinesOfStep(step).filter(keeps);
+  return machine === undefined ? undefined : { ...step, machine, furtherMachines };
+}
+
 /** Whether any machine has been assigned the target version. */
 export function hasBegun({ components, target }: KubernetesRolloutSpec): boolean {
   return Object.values(components).some(({ machines, version }) =>

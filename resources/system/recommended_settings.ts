@@ -94,6 +94,11 @@ export const RECOMMENDED_SETTINGS: readonly RecommendedSetting[] = [{
   since: "0.5",
   effect: "A change that needs no reboot reaches one worker first, then the others in waves.",
 }, {
+  key: "risks.parallelKubeletUpgrades",
+  value: true,
+  since: "0.6",
+  effect: "A Kubernetes upgrade reaches one worker first, then the others by their set's strategy.",
+}, {
   key: "risks.stagedGitUpgrades",
   value: true,
   since: "0.5",

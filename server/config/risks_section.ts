@@ -76,6 +76,11 @@ export const RISKS = section({
     "Gives a change that needs no reboot to one worker, then to waves that double while no " +
       "machine fails. It applies to worker sets without a `maxParallelism`.",
   ),
+  parallelKubeletUpgrades: flag(
+    false,
+    "After the first worker of a Kubernetes upgrade, the others follow the `updateStrategy` of " +
+      "their sets. Otherwise one worker of the cluster is upgraded at a time.",
+  ),
   bootWithoutServer: flag(
     false,
     "Configures new clusters to boot without the server and without a time server. An existing " +

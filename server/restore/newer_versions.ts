@@ -16,7 +16,11 @@ import { versionOfImage } from "../../lib/lang/version.ts";
 import { KubernetesRolloutSpec_ComponentSchema as ComponentSchema } from "../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
-import { desiredVersion, KubernetesRollout } from "../../resources/kubernetes/upgrade.ts";
+import {
+  desiredVersion,
+  KubernetesRollout,
+  narrowStep,
+} from "../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { talosOf } from "../../resources/talos/compatibility.ts";
@@ -123,7 +127,7 @@ export function findNewerKubernetes(
       spec.components[component].machines[machine] = version;
       spec.knownVersions = [...new Set([...spec.knownVersions, spec.version, version])];
     }
-    if (spec.step?.machine === machine) delete spec.step;
+    spec.step &&= narrowStep(spec.step, (id) => id !== machine);
     // Kubelets are upgraded last, so the oldest kubelet is the version that the cluster has reached.
     const [oldest = ""] = listResources(state, ClusterMachine, { [LABEL_CLUSTER]: cluster })
       .map(({ metadata }) => desiredVersion(spec, "kubelet", metadata.id)).sort(compare);

@@ -29,7 +29,7 @@ export function steadyControlPlanes(
       if (clock.nowMs() - (usedMs.get(cluster) ?? -Infinity) < PROXY_UNUSED_AFTER_MS) return false;
       usedMs.delete(cluster);
       const observed = watches.look(cluster);
-      if (typeof observed === "string") return false;
+      if ("error" in observed) return false;
       const servers = observed.pods.filter(({ app }) => app === "kube-apiserver");
       const isSteady = servers.length === count &&
         servers.every((pod) =>

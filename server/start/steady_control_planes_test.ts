@@ -9,7 +9,8 @@ const POD: ObservedPod = { node: "a", app: "kube-apiserver", version: "1.34.1", 
 Deno.test("control planes are steady only on unchanged, healthy watches, without a proxy client", () => {
   const world = { nowMs: 0, pods: [POD] as ObservedPod[] | string, isNodeReady: true };
   const planes = steadyControlPlanes({
-    look: () => typeof world.pods === "string" ? world.pods : { nodes: [], pods: world.pods },
+    look: () =>
+      typeof world.pods === "string" ? { error: world.pods } : { nodes: [], pods: world.pods },
     findNode: (_id, name) => (
       { name, version: "", isReady: world.isNodeReady, silentSinceMs: undefined, skipsAudit: false }
     ),

@@ -22,6 +22,7 @@ import { type Runtime, startRuntime } from "../../lib/cosi/engine/runtime.ts";
 import { openState, type StateCore } from "../../lib/cosi/state/core.ts";
 import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
 import { peekResource, putResource } from "../../lib/cosi/typed.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses.ts";
 import { KubernetesRollout } from "../../resources/kubernetes/upgrade.ts";
@@ -72,12 +73,14 @@ class Life {
   }
 
   async begin(): Promise<void> {
+    const policy = { parallelKubeletUpgrades: this.chance.happens(0.5) };
+    await putResource(this.state, RiskPolicy, { id: RISK_POLICY_ID, spec: policy });
     await putResource(this.state, ClusterBootstrapStatus, {
       id: CLUSTER,
       spec: { bootstrapped: true },
     });
     for (let planes = this.chance.pick([1, 3]); planes > 0; planes--) await this.#join(true);
-    for (let workers = 2; workers > 0; workers--) await this.#join(false);
+    for (let workers = 4; workers > 0; workers--) await this.#join(false);
     await this.#want(FIRST);
   }
 
@@ -109,7 +112,7 @@ class Life {
         silentSinceMs: undefined,
         skipsAudit: false,
       }));
-      return this.#isBlind ? "no answer" : { nodes, pods: parts };
+      return this.#isBlind ? { error: "no answer" } : { nodes, pods: parts };
     };
     const pullImage = (_: unknown, image: string) =>
       image.endsWith(".9") ? Promise.reject(new Error("not found")) : Promise.resolve();

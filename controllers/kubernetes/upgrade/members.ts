@@ -13,8 +13,12 @@ import {
   readInputs,
   unread,
 } from "../../../lib/cosi/inputs.ts";
-import type { Resource } from "../../../lib/cosi/resource.ts";
-import type { ObservedCluster } from "../../../adapters/kubernetes/cluster_watches.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
+import type {
+  ObservedCluster,
+  UnobservedCluster,
+} from "../../../adapters/kubernetes/cluster_watches.ts";
 import type { KubernetesRolloutSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import {
   ClusterMachine,
@@ -33,6 +37,7 @@ import {
   LABEL_MACHINE_SET,
   LABEL_NODE_NAME,
 } from "../../../resources/labels.ts";
+import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { parseDocuments } from "../../../talos/config/documents.ts";
 import { COMPONENTS, settingsOf } from "../../../talos/config/kubernetes_components.ts";
 import type { Finding } from "../../safety/evidence/checks.ts";
@@ -58,9 +63,11 @@ export interface Member {
   readonly hasConfig: boolean;
   /** The machine has not passed the health gate since its last configuration change. */
   readonly isSettling: boolean;
+  /** When the status of its configuration last changed. */
+  readonly changedMs: number;
   readonly configError: string;
   /** Why machines of its set wait for a rollout slot. */
-  readonly queueReason: string;
+  readonly queueReason: Reason | undefined;
   /** The components that its configuration disables. */
   readonly disabled: readonly string[];
   /** The running components by name. kube-proxy is never included. */
@@ -89,11 +96,11 @@ export const MEMBER_INPUTS = {
 export async function readMembers(
   cluster: string,
   rollout: KubernetesRolloutSpec,
-  seen: ObservedCluster | string,
+  seen: ObservedCluster | UnobservedCluster,
   reader: ReaderOf<typeof MEMBER_INPUTS>,
 ): Promise<Member[]> {
   const running = new Map<string, Record<string, Running>>();
-  if (typeof seen !== "string") {
+  if ("nodes" in seen) {
     for (const kubelet of seen.nodes) running.set(kubelet.name, { kubelet });
     for (const pod of seen.pods) {
       running.set(pod.node, { ...running.get(pod.node), [pod.app]: pod });
@@ -131,7 +138,10 @@ function memberOf(
       isDeepStrictEqual(config?.spec.components, desiredComponents(rollout, id, isControlPlane)),
     isSettling: Boolean(applied?.spec.gate),
     configError,
-    queueReason: slots?.spec.reason ?? "",
+    changedMs: applied === undefined ? 0 : writtenMs(applied.metadata),
+    queueReason: slots?.spec.reason
+      ? storedReason(slots.spec.reasonCode, slots.spec.reason)
+      : undefined,
   };
 }
 
@@ -139,4 +149,14 @@ function absenceOf({ node, status }: FactsOf<typeof OF_MACHINE>): Member["absenc
   if (node?.metadata.phase !== "running") return "leaving";
   if (machineLockOf(node.metadata) !== undefined) return "locked";
   return status?.metadata.labels[LABEL_CONNECTED] === undefined ? "offline" : undefined;
+}
+
+/** Whether the node is known to be unready, for another reason than a missing CNI. */
+export function isFailing({ running: { kubelet } }: Member): boolean {
+  return kubelet !== undefined && !kubelet.isReady && !kubelet.lacksCni;
+}
+
+/** Whether the machine has passed the health gate with its desired versions, and still works. */
+export function hasPassed(member: Member): boolean {
+  return member.hasConfig && !member.isSettling && !isFailing(member);
 }

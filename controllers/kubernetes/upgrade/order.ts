@@ -9,10 +9,11 @@
  * @module
  */
 
+import type { Reason } from "../../../lib/base/reason.ts";
 import { parseVersion } from "../../../lib/lang/version.ts";
 import type { KubernetesRolloutSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import { type Component, COMPONENTS } from "../../../talos/config/kubernetes_components.ts";
-import type { Member } from "./members.ts";
+import { hasPassed, isFailing, type Member } from "./members.ts";
 import { desiredVersion } from "../../../resources/kubernetes/upgrade.ts";
 import { componentsOf } from "./desired_versions.ts";
 
@@ -57,6 +58,44 @@ export function listMoves(rollout: KubernetesRolloutSpec, members: readonly Memb
   );
   const goesDown = ({ from }: Move): boolean => byVersion(from, target) > 0;
   return [...moves.filter(goesDown).reverse(), ...moves.filter((move) => !goesDown(move))];
+}
+
+/** The facts that select the machines of the next step. */
+export interface OrderFacts {
+  readonly members: readonly Member[];
+  /** Why the upgrade must not begin on a machine now. */
+  readonly holdOf: (machine: string) => Reason | undefined;
+  /** Workers follow the strategies of their sets, instead of going one at a time. */
+  readonly hasParallelWorkers: boolean;
+}
+
+/** The moves of the next step. The first one is held or absent only if no other can replace it. */
+export function selectMoves(
+  rollout: KubernetesRolloutSpec,
+  moves: readonly Move[],
+  { members, holdOf, hasParallelWorkers }: OrderFacts,
+): Move[] {
+  const [first] = moves;
+  if (first === undefined) return [];
+  const { isControlPlane } = first.member;
+  const isDowngrade = ({ from }: Move): boolean => byVersion(from, rollout.target) > 0;
+  const isInterchangeable = (move: Move): boolean =>
+    move.component === first.component && move.member.isControlPlane === isControlPlane &&
+    isDowngrade(move) === isDowngrade(first);
+  const available = moves.filter(isInterchangeable)
+    .filter(({ member }) => member.absence === undefined && holdOf(member.id) === undefined);
+  // The version may be the fix of a worker that stops the rollout of its set.
+  const failing = isControlPlane ? undefined : available.find(({ member }) => isFailing(member));
+  const next = failing ?? available[0];
+  if (next === undefined) return [first];
+  if (isControlPlane || !hasParallelWorkers) return [next];
+  const isTested = rollout.isReverting || members.some((member) => provesKubelet(member, rollout));
+  return isTested ? available.filter(({ from }) => from === next.from) : [next];
+}
+
+function provesKubelet(member: Member, { target }: KubernetesRolloutSpec): boolean {
+  const isPresentWorker = !member.isControlPlane && member.absence === undefined;
+  return isPresentWorker && member.running.kubelet?.version === target && hasPassed(member);
 }
 
 /**

@@ -12,7 +12,14 @@ import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../../lib/base/clock.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
-import { type FactsOf, one, outside, type ReaderOf } from "../../../lib/cosi/inputs.ts";
+import {
+  every,
+  type FactsOf,
+  first,
+  one,
+  outside,
+  type ReaderOf,
+} from "../../../lib/cosi/inputs.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
@@ -35,8 +42,9 @@ import {
 import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { findHold } from "../../../resources/maintenance/hold.ts";
+import { findMachineHold } from "../../../resources/maintenance/hold.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
+import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { ClusterSecretsRotationStatus } from "../../../resources/rotation/rotation.ts";
 import { isTalosUpgrading, TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import {
@@ -59,6 +67,7 @@ import { type Member, MEMBER_INPUTS, readMembers } from "./members.ts";
 import { listMoves } from "./order.ts";
 import { CHECK_INPUTS, checkUpgrade } from "./pre_checks.ts";
 import { advanceRollout, type RolloutFacts } from "./rollout_plan.ts";
+import { listAwaited } from "./step_progress.ts";
 
 const INPUTS = {
   ...MEMBER_INPUTS,
@@ -74,6 +83,7 @@ const INPUTS = {
   pullStatus: one(ImagePullStatus),
   recheck: RECHECK_SOURCES,
   acceptance: CLUSTER_ACCEPTANCE,
+  policy: first(every(RiskPolicy)),
   probeStatus: one(ClusterProbeStatus),
 };
 
@@ -114,7 +124,7 @@ export function kubernetesRolloutController(
         before,
         members,
         regression: recheck && await recheckCluster(recheck, { gate, reader, signal }),
-        apiError: typeof seen === "string" ? seen : undefined,
+        apiError: seen !== undefined && "error" in seen ? seen.error : undefined,
         reader,
       };
     },
@@ -143,8 +153,9 @@ export function kubernetesRolloutController(
 }
 
 function isStepOpen({ step }: Rollout, members: readonly Member[]): boolean {
-  return members.some(({ id, absence, hasConfig, isSettling }) =>
-    id === step?.machine && absence === undefined && (!hasConfig || isSettling)
+  if (step === undefined) return false;
+  return listAwaited(step, members).some(({ absence, hasConfig, isSettling }) =>
+    absence === undefined && (!hasConfig || isSettling)
   );
 }
 
@@ -226,15 +237,16 @@ function planKubernetesRollout(
       facts.probeStatus?.spec,
     ),
   ];
-  const hold = clusterLockOf(cluster.metadata) ?? recoveryLockOf(facts.recovery) ??
-    findRiskHold(risks, facts.acceptance) ??
-    findHold(facts.maintenance?.spec, nowMs)?.blocker;
-  const { rollout, needsChecks } = advanceRollout(before, {
+  const blocker = clusterLockOf(cluster.metadata) ?? recoveryLockOf(facts.recovery) ??
+    findRiskHold(risks, facts.acceptance);
+  const { rollout, needsChecks, hold } = advanceRollout(before, {
     wanted,
     members,
     apiError,
     nowMs,
-    hold: hold?.message,
+    holdOf: (machine) =>
+      blocker ?? findMachineHold(facts.maintenance?.spec, machine, nowMs)?.blocker,
+    hasParallelWorkers: facts.policy?.spec.parallelKubeletUpgrades === true,
     blockingOperation: findBlockingOperation(cluster, facts),
     pulled: pulledOf(facts),
     regression: facts.regression,
@@ -253,12 +265,12 @@ function planKubernetesRollout(
 }
 
 function reasonOf(
-  { activity, error, step }: ReturnType<typeof advanceRollout>["rollout"],
+  { activity, error }: ReturnType<typeof advanceRollout>["rollout"],
   hold: Reason | undefined,
   message: string,
 ): Reason {
   if (error !== "") return OperationReason.KubernetesUpgradeFailed(message);
-  if (hold !== undefined && step === undefined) return { ...hold, message };
+  if (hold !== undefined) return { ...hold, message };
   return activity === ""
     ? OperationReason.KubernetesUpgradeBlocked(message)
     : OperationReason.KubernetesUpgradeInProgress(message);

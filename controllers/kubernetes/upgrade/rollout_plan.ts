@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Plans a Kubernetes upgrade, one machine at a time. An API server has a step of its own, and the
- * other components of a machine share one.
+ * Plans the steps of a Kubernetes upgrade. An API server has a step of its own, and the other
+ * components of a machine share one. After the first worker, all others may share one step.
  *
  * The plan only sets desired versions. Machines get them through the normal configuration rollout.
  * The next step is stored only after the cluster reports the previous one, so the server can
@@ -13,6 +13,7 @@
  */
 
 import { clone, create } from "@bufbuild/protobuf";
+import type { Reason } from "../../../lib/base/reason.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import {
   type KubernetesRolloutSpec as Rollout,
@@ -26,78 +27,75 @@ import {
   componentsOfStep,
   desiredVersion,
   hasBegun,
+  machinesOfStep,
+  narrowStep,
 } from "../../../resources/kubernetes/upgrade.ts";
 import { whyNoKubernetesStep } from "../../../resources/talos/compatibility.ts";
 import { COMPONENTS } from "../../../talos/config/kubernetes_components.ts";
-import { describeFindings } from "../../safety/evidence/checks.ts";
 import type { ClusterRegression } from "../../rollout/scheduling/cluster_recheck.ts";
-import type { Member } from "./members.ts";
-import { listCompanions, listMoves, minorOf, type Move, whyLeftOut } from "./order.ts";
+import { hasPassed, type Member } from "./members.ts";
+import { listCompanions, listMoves, minorOf, type Move, selectMoves, whyLeftOut } from "./order.ts";
+import {
+  APPLYING,
+  describeStep,
+  describeUnavailable,
+  followStep,
+  type Progress,
+  type StepFacts,
+  whyUnhealthy,
+} from "./step_progress.ts";
 import { componentsOf } from "./desired_versions.ts";
 
 /** The inputs of the next step, besides the stored rollout. */
-export interface RolloutFacts {
+export interface RolloutFacts extends StepFacts {
   readonly wanted: string;
-  readonly members: readonly Member[];
-  /** Why the Kubernetes API cannot be read. */
-  readonly apiError: string | undefined;
-  /** Why no step may start: a lock, a restore, a pause or a closed maintenance window. */
-  readonly hold: string | undefined;
   /** Another operation that must finish before the upgrade starts. */
   readonly blockingOperation: string | undefined;
   /** The progress of pre-pulling images. */
   readonly pulled: ImagePullStatusSpec | undefined;
   /** Set if a worker is next, and an upgraded machine of another set has become unhealthy. */
   readonly regression?: ClusterRegression | undefined;
-  readonly nowMs: number;
 }
 
-/** The status texts of the upgrade. */
-type Progress = Partial<Pick<Rollout, "activity" | "reason" | "error">> & {
-  readonly needsChecks?: true;
-};
-
-/**
- * A Kubernetes upgrade fails if a component is unready for this long. It keeps waiting for the
- * component.
- *
- * @limit Rollouts
- */
-const STEP_MS = 5 * 60_000;
 const CHECK_AGAIN_MS = 30_000;
 
 /** Advances the rollout by one reconciliation, and says whether the pre-flight checks must run. */
 export function advanceRollout(
   before: Rollout,
   facts: RolloutFacts,
-): { readonly rollout: Rollout; readonly needsChecks: boolean } {
+): { readonly rollout: Rollout; readonly needsChecks: boolean; readonly hold: Reason | undefined } {
   const rollout = clone(RolloutSchema, before);
-  const { needsChecks = false, ...progress } = advance(rollout, facts);
-  return { rollout: { ...rollout, activity: "", reason: "", error: "", ...progress }, needsChecks };
+  const { needsChecks = false, hold, ...progress } = advance(rollout, facts);
+  return {
+    rollout: { ...rollout, activity: "", reason: "", error: "", ...progress },
+    needsChecks,
+    hold,
+  };
 }
 
 function advance(rollout: Rollout, facts: RolloutFacts): Progress {
-  const { wanted, members, apiError, hold } = facts;
+  const { wanted, members, apiError } = facts;
   const error = whyNoKubernetesStep(rollout.version, wanted);
   if (error !== undefined) {
     rollout.target = wanted;
     return { activity: "pre-checks", error };
   }
-  if (rollout.target !== wanted) return changeTarget(rollout, wanted);
+  if (rollout.target !== wanted) return changeTarget(rollout, facts);
   const going = rollout.step && followStep(rollout, rollout.step, facts);
   if (going !== undefined) return going;
   delete rollout.step;
   const moves = listMoves(rollout, members);
-  const [move] = moves;
+  const [move, ...further] = selectMoves(rollout, moves, facts);
   const isUnderWay = rollout.version !== wanted || rollout.isReverting;
   // Without the Kubernetes API, every worker would look unready and be skipped.
   if (apiError !== undefined && isUnderWay && (!rollout.isReverting || move !== undefined)) {
     return { activity: "waiting", reason: apiError };
   }
   if (move === undefined) return finish(rollout, members);
+  const hold = facts.holdOf(move.member.id);
   // A skipped machine that waits to catch up must not block other operations.
   if (hold !== undefined && !isUnderWay) {
-    return { reason: `${move.member.name} is behind: ${hold}` };
+    return { reason: `${move.member.name} is behind: ${hold.message}`, hold };
   }
   const preparing = rollout.isReverting ? undefined : prepare(rollout, moves, facts);
   if (preparing !== undefined) return preparing;
@@ -105,13 +103,15 @@ function advance(rollout: Rollout, facts: RolloutFacts): Progress {
   const furtherComponents = listCompanions(move, moves);
   const step = create(StepSchema, {
     machine: member.id,
+    furtherMachines: further.map((each) => each.member.id),
     component,
     furtherComponents,
     from,
     to: wanted,
   });
-  const activity = describe(step, member);
-  const blocker = hold ?? whyNotNow(rollout, move, members);
+  const activity = describeStep(step, member);
+  if (hold !== undefined) return { activity, reason: describeHold(hold, move, moves, facts), hold };
+  const blocker = whyNotNow(rollout, move, members);
   if (blocker !== undefined) return { activity, reason: blocker };
   const { regression } = facts;
   if (regression?.isSettled) {
@@ -121,23 +121,38 @@ function advance(rollout: Rollout, facts: RolloutFacts): Progress {
   if (regression !== undefined) return { activity, reason: regression.message };
   moveDefaults(rollout, moves, members);
   startStep(rollout, step);
-  return { activity, reason: "applying the machine configuration" };
+  return { activity, reason: APPLYING };
 }
 
-function describe(step: Step, { name }: Member): string {
-  return `${componentsOfStep(step).join(", ")} on ${name} to ${step.to}`;
+function describeHold(
+  hold: Reason,
+  next: Move,
+  moves: readonly Move[],
+  { holdOf }: RolloutFacts,
+): string {
+  const exempt = moves.find(({ member }) => holdOf(member.id) === undefined)?.member;
+  if (exempt === undefined) return hold.message;
+  const order = `${next.component} on ${next.member.name} must change first`;
+  return `${hold.message}; ${exempt.name} is exempt, but ${order}`;
 }
 
 /**
  * Changes the target version. The current step is rolled back at once, because it may have failed.
+ * The workers that have passed a shared step keep their version until their next turn.
  */
-function changeTarget(rollout: Rollout, wanted: string): Progress {
+function changeTarget(rollout: Rollout, { wanted, members }: RolloutFacts): Progress {
   const { step } = rollout;
   rollout.target = wanted;
   rollout.isReverting = wanted === rollout.version;
   delete rollout.preparation;
-  if (step !== undefined && !step.isUndo && step.to !== rollout.version && step.to !== wanted) {
-    startStep(rollout, { ...step, from: step.to, to: step.from, appliedMs: 0, isUndo: true });
+  if (step !== undefined && !step.isUndo && ![rollout.version, wanted].includes(step.to)) {
+    const passed = new Set(members.filter(hasPassed).map(({ id }) => id));
+    const open = step.furtherMachines.length === 0
+      ? step
+      : narrowStep(step, (id) => !passed.has(id));
+    delete rollout.step;
+    const fresh = { appliedMs: 0, hold: "", holdCode: "" };
+    if (open) startStep(rollout, { ...open, ...fresh, from: step.to, to: step.from, isUndo: true });
   }
   return { activity: rollout.isReverting ? "reverting" : "pre-checks" };
 }
@@ -146,95 +161,10 @@ function startStep(rollout: Rollout, step: Step): void {
   const { version } = rollout;
   for (const component of componentsOfStep(step)) {
     const told = rollout.components[component] ??= create(ComponentSchema, { version });
-    told.machines[step.machine] = step.to;
+    for (const machine of machinesOfStep(step)) told.machines[machine] = step.to;
   }
   rollout.knownVersions = [...new Set([...rollout.knownVersions, version, step.to])];
   rollout.step = step;
-}
-
-/** What the step still waits for; `undefined` when it is complete. */
-function followStep(rollout: Rollout, step: Step, facts: RolloutFacts): Progress | undefined {
-  const { members, apiError, hold, nowMs } = facts;
-  const member = members.find(({ id }) => id === step.machine);
-  if (member === undefined) return undefined;
-  const { name, absence, isControlPlane, configError } = member;
-  const mayBeAhead = minorOf(step.from) > minorOf(step.to);
-  if (absence !== undefined && !isControlPlane && !mayBeAhead) return undefined;
-  const activity = describe(step, member);
-  if (configError !== "") {
-    return { activity, error: `${name} cannot take its configuration: ${configError}` };
-  }
-  if (!member.hasConfig) {
-    const reason = describeUnavailable(member) ?? hold ??
-      (member.queueReason || "applying the machine configuration");
-    return { activity, reason };
-  }
-  step.appliedMs ||= nowMs;
-  const lack = apiError ?? whyStepIncomplete(step, member, rollout.isReverting);
-  if (lack === undefined) return undefined;
-  if (nowMs - step.appliedMs < STEP_MS) return { activity, reason: lack };
-  const advice = rollout.version === rollout.target
-    ? ""
-    : `, or set the version back to ${rollout.version}`;
-  const components = componentsOfStep(step);
-  const failing = components.find((each) =>
-    whyNotRunning(each, step.to, member) ?? whyUnhealthy(member, [each])
-  );
-  return {
-    activity,
-    error: `${
-      failing ?? components.join(", ")
-    } on ${name} is not healthy after 5 minutes: ${lack}; fix it${advice}`,
-  };
-}
-
-function whyStepIncomplete(step: Step, member: Member, isReverting: boolean): string | undefined {
-  const components = componentsOfStep(step);
-  for (const component of components) {
-    const lack = whyNotRunning(component, step.to, member, components.length > 1);
-    if (lack !== undefined) return lack;
-  }
-  // A worker that is unhealthy for another reason must not block a rollback.
-  if (isReverting && !member.isControlPlane) return undefined;
-  if (!member.isSettling) return whyUnhealthy(member, components);
-  return describeFindings(member.findings ?? []) ||
-    "the machine has not passed the health gate yet";
-}
-
-function whyNotRunning(
-  component: string,
-  version: string,
-  { disabled, running }: Member,
-  isNamed = false,
-): string | undefined {
-  // The kube-proxy DaemonSet changes only when the user syncs the bootstrap manifests.
-  if (component === "kube-proxy" || disabled.includes(component)) return undefined;
-  const found = running[component]?.version;
-  if (found === undefined) {
-    return `the Kubernetes API does not list ${isNamed ? component : "the component"} yet`;
-  }
-  return found === version ? undefined : `${isNamed ? component : "it"} still runs ${found}`;
-}
-
-/** What the health gate finds wrong with these components of a machine. */
-function whyUnhealthy({ findings }: Member, components: readonly string[]): string | undefined {
-  if (findings === undefined) return "the machine has not been checked yet";
-  return describeFindings(
-    findings.filter(({ check }) => check === "talos-api" || components.includes(check)),
-  ) || undefined;
-}
-
-function describeUnavailable({ name, absence, isControlPlane }: Member): string | undefined {
-  if (absence === undefined) return undefined;
-  const rule = isControlPlane
-    ? "an upgrade cannot skip a control plane"
-    : "its kubelet must not be newer than the API servers";
-  const advice = {
-    leaving: "",
-    locked: ": unlock it",
-    offline: ": bring it back or remove it from the cluster",
-  };
-  return `${name} is ${absence}, and ${rule}${advice[absence]}`;
 }
 
 function whyNotNow(rollout: Rollout, move: Move, members: readonly Member[]): string | undefined {

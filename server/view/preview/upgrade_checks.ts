@@ -47,7 +47,7 @@ export async function predictUpgradeChecks(context: PreviewContext): Promise<Eff
       ...plain,
       find: (type, id) => pause().then(() => plain.find(type, id)),
     };
-    const members = await readMembers(ref.id, rollout, "", reader);
+    const members = await readMembers(ref.id, rollout, { nodes: [], pods: [] }, reader);
     const { problems } = await checkUpgrade({
       cluster: ref.id,
       rollout: { ...rollout, target },
