@@ -44,7 +44,7 @@ export async function simulateKubernetesUpgrade(
   const state = await openState({ store: openMemoryStore(), clock });
   const life = new Life(state, clock, new Chance(seed));
   try {
-    await life.begin();
+    await life.begin(seed % 2 === 0);
     for (let step = 0; step < steps; step++) {
       await life.disturb();
       await life.pass();
@@ -72,15 +72,15 @@ class Life {
     return peekResource(this.state, KubernetesRollout, CLUSTER)?.spec;
   }
 
-  async begin(): Promise<void> {
-    const policy = { parallelKubeletUpgrades: this.chance.happens(0.5) };
+  async begin(isParallel: boolean): Promise<void> {
+    const policy = { parallelKubeletUpgrades: isParallel };
     await putResource(this.state, RiskPolicy, { id: RISK_POLICY_ID, spec: policy });
     await putResource(this.state, ClusterBootstrapStatus, {
       id: CLUSTER,
       spec: { bootstrapped: true },
     });
     for (let planes = this.chance.pick([1, 3]); planes > 0; planes--) await this.#join(true);
-    for (let workers = 4; workers > 0; workers--) await this.#join(false);
+    for (let workers = isParallel ? 4 : 2; workers > 0; workers--) await this.#join(false);
     await this.#want(FIRST);
   }
 

@@ -8,7 +8,11 @@
  */
 
 import { IMAGE_SETTINGS, settingsKey } from "../../../controllers/config/image/image_settings.ts";
-import { upgradeLimitOf } from "../../../controllers/rollout/scheduling/parallelism.ts";
+import {
+  hasCanary,
+  limitOf,
+  upgradeLimitOf,
+} from "../../../controllers/rollout/scheduling/parallelism.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { isLowerVersion } from "../../../lib/lang/version.ts";
@@ -35,11 +39,12 @@ import {
   stayingIn,
 } from "./context.ts";
 import { predictExtensionChanges } from "./extension_changes.ts";
-import { predictRollout, whyHeld } from "./rollout.ts";
+import { predictRollout, type RolloutAction, whyHeld } from "./rollout.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { describeAbsentMember } from "../../../resources/rotation/absent_members.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 
 /** Predicts the effects of upgrades, etcd restores, CA rotations and unlocks. */
 export async function predictMaintenanceEffects(context: PreviewContext): Promise<Effect[]> {
@@ -136,6 +141,7 @@ async function predictUpgradeEffects(context: PreviewContext, cluster: string): 
       {
         weight: Weight.RESTART,
         work: "kubernetes",
+        ...kubernetesPace(context),
         words: (machines) =>
           `Restarts Kubernetes as version ${to.kubernetesVersion}${
             noteOn("kubernetesVersion")
@@ -177,4 +183,15 @@ function predictRestoreEffects(context: PreviewContext, cluster: string): Effect
     }],
     ...asked.noCopy ? [{ ref, text: "No copy of the present etcd is saved first." }] : [],
   ];
+}
+
+function kubernetesPace(
+  { after }: PreviewContext,
+): Pick<RolloutAction, "limitOf" | "hasCanary" | "changeOf"> {
+  if (!peekResource(after, RiskPolicy, RISK_POLICY_ID)?.spec.parallelKubeletUpgrades) return {};
+  return {
+    limitOf: (set) => limitOf(set, true),
+    hasCanary,
+    changeOf: () => ({ key: "kubelet", isInert: false }),
+  };
 }

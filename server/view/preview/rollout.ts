@@ -93,9 +93,11 @@ export async function predictRollout(
     const limit = disruption ? disruption.atOnce : limitOf?.(set);
     const { pace, turns } = predictWaves(after, set, own, action) ??
       predictTurns(set, own, limit, action);
+    const isUpgrade = work === "kubernetes" || work === "upgrade";
+    const precedesOtherSets = isUpgrade && (isControlPlane(set.metadata) || limitOf === undefined);
     const duration = work && {
       ms: turns * assumeTurnMs(after, ref.id, work, isControlPlane(set.metadata)),
-      isInSequence: work === "kubernetes" || work === "upgrade" && isControlPlane(set.metadata) ||
+      isInSequence: precedesOtherSets ||
         Number.isFinite(disruption ? disruption.limit : Infinity),
     };
     predicted.push({
