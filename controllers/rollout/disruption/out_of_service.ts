@@ -59,6 +59,16 @@ export function observeCordon(stored: MachineDisruptionSpec, facts: ProcedureFac
   return isSeen ? { hasSeenCordon: true } : {};
 }
 
+/**
+ * The deletion of a cluster ends all its operations, but returns no machine to service. So the server
+ * gives up the cordon of a machine that is out of service, and does not lift it.
+ */
+export function abandonCordon({ cluster, request }: ProcedureFacts): Changes {
+  const isClusterDeleted = cluster?.metadata.phase !== "running";
+  const staysOutOfService = outOfServiceOf(request)?.isReturning === false;
+  return isClusterDeleted && staysOutOfService ? { cordoned: false } : {};
+}
+
 /** Whether a requested drain must be repeated. After a plain drain, a user may lift the cordon. */
 export function hasLostCordon(
   { record, request, requestedCordon, etcdRestoredMs = -Infinity }: Situation,

@@ -7,6 +7,7 @@ import {
   DisruptionPurpose as Purpose,
   MachineDisruptionSpec_Step as Step,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
@@ -147,6 +148,16 @@ Deno.test("the state out of service ends when the machine has left", async () =>
     (await site.world.reader.find(DisruptionRequest, "w"))?.metadata.phase,
     "tearingDown",
   );
+});
+
+Deno.test("the deletion of its cluster uncordons a machine only if it was returned to service", async () => {
+  for (const isReturning of [false, true]) {
+    const site = await startSwitchedOff();
+    takeOut(site, "w", { isReturning });
+    site.world.edit(Cluster, "c", { phase: "tearingDown" });
+    await site.run();
+    deepStrictEqual(site.calls, isReturning ? ["uncordon"] : []);
+  }
 });
 
 Deno.test("a return to service keeps the data disks of a queued removal", async () => {

@@ -32,7 +32,13 @@ import {
   type PendingOperation,
 } from "../../safety/guards/pending_operations.ts";
 import { observeCanary, planCanaryDrain } from "./canary_drain.ts";
-import { hasLostCordon, observeCordon, planRequestEnd, planShutdown } from "./out_of_service.ts";
+import {
+  abandonCordon,
+  hasLostCordon,
+  observeCordon,
+  planRequestEnd,
+  planShutdown,
+} from "./out_of_service.ts";
 import { withEarlyUncordon } from "./early_uncordon.ts";
 import { CORRECTION_DRAIN_MS, NO_API_MS } from "../../safety/timers.ts";
 import { applies, asGuarded, findRefusal } from "../../safety/guards/guards.ts";
@@ -72,7 +78,10 @@ export function planDisruption(
   facts: ProcedureFacts,
 ): Plan<typeof MachineDisruption, ProcedureAction> {
   const { current } = facts;
-  const stored = current?.spec ?? create(MachineDisruptionSpecSchema, { step: Step.UNCORDON });
+  const stored = {
+    ...current?.spec ?? create(MachineDisruptionSpecSchema, { step: Step.UNCORDON }),
+    ...abandonCordon(facts),
+  };
   const requestEnd = planRequestEnd(machine, facts);
   if (requestEnd !== undefined) return write(machine, stored, { ...requestEnd, retryAfterMs: 0 });
   const operations = listPendingOperations(machine, facts);
