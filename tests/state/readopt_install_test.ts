@@ -41,9 +41,10 @@ Deno.test("a pending installation waits for a new plan, and a later worker ends 
   await until("the worker is compared", async () => (await check())?.pending.length === 0);
   strictEqual(pending.view().stage, "maintenance");
   match(
-    await run("readopt one --install --yes --wait"),
+    await run("readopt one --install --yes"),
     new RegExp(`${pending.uuid} installs Talos, which overwrites /dev/`),
   );
+  match(await run("readopt one --install --yes --wait"), /Nothing to do/);
   ok(serves(pending));
   await site.untilSettled();
   deepStrictEqual([plane.bootId, late.bootId], boots);

@@ -4,7 +4,7 @@
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { collect } from "../../repeated_option.ts";
-import { dryRunOption, yesOption } from "../options.ts";
+import { dryRunOption, serverCommand, yesOption } from "../options.ts";
 import { waitingCommand } from "../wait_options.ts";
 
 /** The command `adopt`. */
@@ -48,10 +48,9 @@ export function adoptCommand(): CommandUnknownOpts {
 
 /** The command `readopt`. */
 export function readoptCommand(): CommandUnknownOpts {
-  return waitingCommand(
+  return serverCommand(
     "readopt",
     "after a server restore, take back the machines that joined since the backup",
-    { wait: undefined, until: "the machines are taken back or installed", timeout: "30m" },
   )
     .argument("<cluster>", "name of the cluster")
     .argument("[machines...]", "take back only these machines")

@@ -4,49 +4,18 @@
 
 import { CodedError } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
-import type { State } from "../../../lib/cosi/state/state.ts";
-import { findResource, findResources } from "../../../lib/cosi/typed.ts";
 import { createClient } from "../../../lib/rpc/client.ts";
-import {
-  MachineOperationService,
-  type ReadoptRequest,
-} from "../../../proto/gen/batuta/operations_pb.ts";
-import { MachineRestoreCheck } from "../../../resources/backup/restore_check.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
 import { confirm, type ConfirmOptions, willAsk } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
-import { waitFor } from "../live_view.ts";
 import { resolveMachines } from "../machine/name.ts";
-import { readTimeout } from "../usage.ts";
+import { subjects } from "../rollout/subjects.ts";
 
 interface ReadoptOptions extends ConnectOptions, ConfirmOptions {
   readonly set?: string;
   readonly install?: boolean;
   readonly forgetMissing?: boolean;
   readonly dryRun?: boolean;
-  readonly wait?: boolean | undefined;
-  readonly timeout: string;
-}
-
-/** The server deletes a machine's check once it has compared the machine as a member. */
-async function waitForMachines(
-  state: State,
-  { cluster, machines }: Pick<ReadoptRequest, "cluster" | "machines">,
-  installs: readonly string[],
-  untilMs: number,
-): Promise<boolean> {
-  const checks = (await findResources(state, MachineRestoreCheck)).filter(({ metadata, spec }) =>
-    spec.cluster === cluster && (machines.length === 0 || machines.includes(metadata.id))
-  );
-  return await waitFor(state, untilMs, async (watched) => {
-    for (const { metadata } of checks) {
-      if (await findResource(watched, MachineRestoreCheck, metadata.id)) return false;
-    }
-    for (const id of installs) {
-      if (!(await findResource(watched, ClusterMachineStatus, id))?.spec.ready) return false;
-    }
-    return true;
-  });
 }
 
 /** Shows the server's plan, and confirms it. */
@@ -55,7 +24,7 @@ export function runClusterReadopt(
   words: readonly string[],
   options: ReadoptOptions,
 ): Promise<void> {
-  const timeoutMs = readTimeout(options.timeout);
+  subjects.clusters.add(cluster);
   return withState(options, async (state, channel) => {
     const operations = createClient(MachineOperationService, channel);
     const { set = "", install = false, forgetMissing = false } = options;
@@ -63,6 +32,7 @@ export function runClusterReadopt(
       state,
       words.flatMap((word) => word.split(/[\s,]+/)).filter(Boolean),
     );
+    for (const id of machines) subjects.machines.add(id);
     const request = { cluster, machines, set, install, forgetMissing };
     const { effects, fingerprint } = await operations.readopt({ ...request, dryRun: true });
     const check = sh`batuta ctl get restorechecks ${cluster} -o yaml`;
@@ -81,13 +51,7 @@ export function runClusterReadopt(
       );
     }
     confirm({ effects, question: `Change the machines of cluster ${cluster}?` }, options);
-    const { installs } = await operations.readopt({ ...request, fingerprint });
-    if (options.wait && !await waitForMachines(state, request, installs, Date.now() + timeoutMs)) {
-      throw new CodedError(
-        "deadlineExceeded",
-        `The machines of cluster "${cluster}" are not taken back or installed after ${options.timeout}. The server continues; see "${check}"`,
-      );
-    }
+    await operations.readopt({ ...request, fingerprint });
     console.log(`Confirmed. If the cluster stays paused, see "${check}"`);
   });
 }

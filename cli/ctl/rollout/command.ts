@@ -33,6 +33,7 @@ const AFTERMATHS: Readonly<Record<string, Aftermath>> = {
   "cluster contract": "rollouts",
   "cluster endpoint": "rollouts",
   "cluster images": "rollouts",
+  "cluster readopt": "readoption",
   "cluster release": "all",
   "cluster resume": "all",
   "cluster set": "all",
@@ -71,6 +72,7 @@ const UNTIL: Readonly<Record<Aftermath, string>> = {
   rollouts: "the change is rolled out; fail as soon as a person is needed",
   all: "the change is rolled out; fail as soon as a person is needed",
   powerOff: "the machine is off",
+  readoption: "the machines are taken back or installed",
   stages: "the staged upgrade ends, stops or needs an approval",
 };
 

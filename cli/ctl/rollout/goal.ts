@@ -14,7 +14,7 @@ import { findStopped, type Goal, isCurrent, MEMBERSHIP_GRACE_MS } from "./follow
 export type Scope = "rollouts" | "all";
 
 /** What the server does after a command has returned. */
-export type Aftermath = Scope | "powerOff" | "stages";
+export type Aftermath = Scope | "powerOff" | "readoption" | "stages";
 
 /** The watch after a rollout is not awaited, nor are the manifests that a user may apply. */
 export function settledGoal(scope: Scope, untilMs: number): Required<Goal> {

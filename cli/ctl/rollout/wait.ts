@@ -26,6 +26,7 @@ import { firstFrame, waitFor } from "../live_view.ts";
 import { isData, type OutputOptions } from "../output/formats.ts";
 import { checkEnding, createLogDisplay, followRollout, type Goal, isCurrent } from "./follow.ts";
 import { type Aftermath, describeSettled, settledGoal } from "./goal.ts";
+import { untilReadopted } from "./readoption.ts";
 import { subjects } from "./subjects.ts";
 
 /** How often the clusters are looked at that are not being followed yet, and how many at once. */
@@ -157,6 +158,7 @@ export function waitAfter(
 ): Promise<void> {
   return withState(options, async (state, channel) => {
     if (aftermath === "powerOff") return await untilPoweredOff(state, untilMs);
+    if (aftermath === "readoption") return await untilReadopted(state, subjects, untilMs);
     for (const source of subjects.sources) await untilStagesEnd(channel, source, untilMs);
     const isQuiet = options.output !== undefined && isData(options.output);
     const goal = settledGoal(aftermath, untilMs);
