@@ -181,6 +181,7 @@ export interface Resources {
   "machinerequeststatuses": Schemas["MachineRequestStatuses.omni.sidero.dev"];
   "machinerestorechecks": Schemas["MachineRestoreChecks.batuta.altlinux.org"];
   "machinerevocations": Schemas["MachineRevocations.batuta.altlinux.org"];
+  "machinerolloutstatuses": Schemas["MachineRolloutStatuses.batuta.altlinux.org"];
   "machines": Schemas["Machines.omni.sidero.dev"];
   "machinesetallocations": Schemas["MachineSetAllocations.batuta.altlinux.org"];
   "machinesetconfigstatuses": Schemas["MachineSetConfigStatuses.omni.sidero.dev"];
@@ -236,6 +237,7 @@ export interface Resources {
   "restorechecks": Schemas["RestoreChecks.batuta.altlinux.org"];
   "riskacknowledgements": Schemas["RiskAcknowledgements.batuta.altlinux.org"];
   "riskpolicies": Schemas["RiskPolicies.batuta.altlinux.org"];
+  "rollouts": Schemas["Rollouts.batuta.altlinux.org"];
   "rolloutwatches": Schemas["RolloutWatches.batuta.altlinux.org"];
   "rotatekubernetescas": Schemas["RotateKubernetesCAs.omni.sidero.dev"];
   "rotatetaloscas": Schemas["RotateTalosCAs.omni.sidero.dev"];
@@ -574,6 +576,7 @@ export interface Schemas {
   "MachineRequests.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineRequestSpec"]; protoSpec?: string; yamlSpec?: string };
   "MachineRestoreChecks.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineRestoreCheckSpec"]; protoSpec?: string; yamlSpec?: string };
   "MachineRevocations.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineRevocationSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineRolloutStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineRolloutStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "MachineSetAllocations.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineSetAllocationSpec"]; protoSpec?: string; yamlSpec?: string };
   "MachineSetConfigStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineSetConfigStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "MachineSetDestroyStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.DestroyStatusSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -633,6 +636,7 @@ export interface Schemas {
   "RiskAcknowledgements.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.RiskAcknowledgementSpec"]; protoSpec?: string; yamlSpec?: string };
   "RiskPolicies.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.RiskPolicySpec"]; protoSpec?: string; yamlSpec?: string };
   "RolloutWatches.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.RolloutWatchSpec"]; protoSpec?: string; yamlSpec?: string };
+  "Rollouts.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.RolloutSpec"]; protoSpec?: string; yamlSpec?: string };
   "RotateKubernetesCAs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.RotateKubernetesCASpec"]; protoSpec?: string; yamlSpec?: string };
   "RotateTalosCAs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.RotateTalosCASpec"]; protoSpec?: string; yamlSpec?: string };
   "RouteStatuses.net.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.network.RouteStatusSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -847,8 +851,10 @@ export interface Schemas {
   "batuta.MachineRemoval": { step: "REMOVAL_STEP_NONE" | "REMOVAL_STEP_CORDON" | "REMOVAL_STEP_DRAIN" | "REMOVAL_STEP_ETCD" | "REMOVAL_STEP_RESET" | "REMOVAL_STEP_NODE" | "REMOVAL_STEP_END"; since?: string; resetInBoot?: string; resetAt?: string; resetBoots: number; isCleared: boolean };
   "batuta.MachineRestoreCheckSpec": { answer: "NONE" | "MAINTENANCE" | "MEMBER" | "UNKNOWN_CLUSTER" | "SILENT"; cluster: string; isControlPlane: boolean; etcdMemberId: string; error: string; allocation: string; readoptInto: string };
   "batuta.MachineRevocationSpec": { reason: string };
+  "batuta.MachineRollout": { change?: Schemas["batuta.RolloutChange"]; phase: "QUEUED" | "APPLYING" | "VERIFYING" | "PASSED" | "UNCHANGED" | "REJECTED" | "FAILED" | "DEGRADED" | "ROLLING_BACK" | "ROLLED_BACK"; queued?: string; received?: string; isSuperseded: boolean; isHeld: boolean; isCanary: boolean; previousRevision?: string; configSha256: string; target: string };
+  "batuta.MachineRolloutStatusSpec": { rollouts: Schemas["batuta.MachineRollout"][]; availability: "AVAILABLE" | "UNREACHABLE" | "LOCKED" | "OUT_OF_SERVICE"; desired: Schemas["batuta.RolloutChange"][]; appliedSha256: string };
   "batuta.MachineSetAllocationSpec": { wanted: number; missing: number; reason: string; misfits: string[]; former: string[]; departureReason: string; departureReasonCode: string; unnamedSurplus?: number };
-  "batuta.MachineSetSlotsSpec": { slots: Schemas["batuta.MachineSlot"][]; reason: string; lastNumber: string; changed: Schemas["batuta.MachineSlot"][]; reasonCode: string; reboots: string[] };
+  "batuta.MachineSetSlotsSpec": { slots: Schemas["batuta.MachineSlot"][]; reason: string; lastNumber: string; changed: Schemas["batuta.MachineSlot"][]; reasonCode: string; reboots: string[]; rebooted: Schemas["batuta.MachineSlot"][] };
   "batuta.MachineSlot": { machine: string; wasWell: boolean; since?: string; number: string; purpose: string; tolerated: string[]; isCanary: boolean; configVersion: string; baseline?: Schemas["batuta.OutcomeBaseline"]; wave?: Schemas["batuta.SlotWave"] };
   "batuta.MachineUpgradeSpec": { standing: "NEW" | "CURRENT" | "CHECKING" | "UNFIT" | "DUE" | "AWAY" | "LOCKED" | "UPGRADING" | "FAILED"; step: "NONE" | "INSPECT" | "DRAIN" | "INSTALL" | "REBOOT" | "RETURN" | "RECOVER" | "RELEASE" | "PREPARE_ETCD"; since?: string; installed?: Schemas["batuta.SystemImage"]; target?: Schemas["batuta.SystemImage"]; adopted: boolean; boot: string; ill: boolean; cordoned: boolean; hasFallback: boolean; rounds: number; status: string; obstacle: string; retryAt?: string; error: string; failure: string; attempt: string; log: string[]; drainingPods: string[]; cancelsEtcdDowngrade: boolean; reasonCode: string; unhealthyImage?: Schemas["batuta.SystemImage"]; needsReinstall: boolean; imageRisks: Schemas["batuta.MachineUpgradeSpec.ImageRisk"][]; slotRequest: "SLOT_REQUEST_NONE" | "SLOT_REQUEST_HEALTHY" | "SLOT_REQUEST_UNHEALTHY"; returnedSlot?: string; gate: "GATE_STATE_NONE" | "GATE_STATE_PENDING" | "GATE_STATE_SKIPPED" | "GATE_STATE_LOST"; earlierImages: Schemas["batuta.SystemImage"][]; hasPulledAhead: boolean };
   "batuta.MachineUpgradeSpec.ImageRisk": { code: string; message: string; advice: string; isCertain: boolean; isStrict: boolean; change: string };
@@ -890,7 +896,7 @@ export interface Schemas {
   "batuta.OutOfServiceStatus": { hadFailed: boolean };
   "batuta.OutcomeBaseline": { checks: string[]; healthChecks?: Schemas["batuta.HealthCheckBaseline"]; faults: string[]; nodeName: string; nameSettings: string; daemonSets: string[]; pods: string[]; admission: string; owners: string[]; applications: string[]; scheduling?: Schemas["batuta.SchedulingBaseline"] };
   "batuta.OutdatedPod": { namespace: string; name: string; uid: string; workload: string; ready: number };
-  "batuta.OwnAddresses": { byMachine: Record<string, string> };
+  "batuta.OwnAddresses": { byMachine: Record<string, string>; bypassesRollouts: boolean };
   "batuta.OwnersReply": { warnings: string[] };
   "batuta.PastChange": { number: string; timeMs: number; actor: string; verb: string; type: string; id: string; cluster: string; before?: Schemas["batuta.PastChange.Content"]; after?: Schemas["batuta.PastChange.Content"] };
   "batuta.PastChange.Content": { labels: Record<string, string>; annotations: Record<string, string>; protoSpec: string; yamlSpec: string };
@@ -935,6 +941,10 @@ export interface Schemas {
   "batuta.RiskAcknowledgementSpec": { comment: string };
   "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; canaryDrains: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; automaticDefragmentation: boolean; confirmDisruptions: boolean; rolloutWaves: boolean; confirmDiskOverwrite: boolean; confirmUnrecognizedDisks: boolean; defaults: string; missingSettings: string[]; strictSettings: boolean; bootWithoutServer: boolean; confirmUntestedChanges: boolean };
   "batuta.RolloutBlocker": { kind: "RECONCILE" | "CONFIG" | "UPGRADE" | "HEALTH_GATE" | "MANIFESTS" | "CA_ROTATION" | "READINESS" | "REMOVAL"; id: string; message: string; isFailure: boolean };
+  "batuta.RolloutCause": { type: string; id: string; name: string; verb: string; number: string; author: string; timeMs: number; manager: string; labels: Record<string, string> };
+  "batuta.RolloutChange": { kind: "CONFIG" | "PATCH" | "SECRET" | "SETTINGS" | "TALOS" | "IMAGE" | "KUBERNETES" | "REBOOT" | "ROTATION"; subject: string; revision: string };
+  "batuta.RolloutSpec": { id: string; change?: Schemas["batuta.RolloutChange"]; cause?: Schemas["batuta.RolloutCause"]; outcome: "PROGRESSING" | "FAILED" | "ROLLED_BACK" | "SUCCEEDED" | "PARTIAL" | "SUPERSEDED"; started?: string; ended?: string; machines: Schemas["batuta.RolloutSpec.Machine"][] };
+  "batuta.RolloutSpec.Machine": { id: string; phase: "QUEUED" | "APPLYING" | "VERIFYING" | "PASSED" | "UNCHANGED" | "REJECTED" | "FAILED" | "DEGRADED" | "ROLLING_BACK" | "ROLLED_BACK"; hasReceived: boolean };
   "batuta.RolloutWatchSpec": { machines: Schemas["batuta.WatchedMachine"][]; failure?: Schemas["batuta.LateFailure"] };
   "batuta.RunRequest": { scale?: Schemas["batuta.ScaleOperation"]; upgrade?: Schemas["batuta.UpgradeOperation"]; revert?: Schemas["batuta.RevertOperation"]; dryRun: boolean; fingerprint: string; acceptRisks: string[] };
   "batuta.ScaleOperation": { cluster: string; set: string; controlPlanes?: number; workers?: number; selector: string; add: string[]; remove: string[]; move: string[]; createSet: boolean; machineClass: string; takeAll: boolean; autoscaleBy?: number };

@@ -2,6 +2,7 @@
 
 /** Lists the addresses of a cluster's control planes: in the tunnel, and their own. @module */
 
+import { isDeepStrictEqual } from "node:util";
 import { type Controller, defineController } from "../../lib/cosi/controller.ts";
 import type { Plan } from "../../lib/cosi/plan.ts";
 import {
@@ -45,11 +46,13 @@ const INPUTS = {
     reported: unread(many(MachineStatus, LABEL_CLUSTER)),
     state: onDemand(...OWN_ADDRESS_SOURCES),
   }, ({ version, current, move, nodes, state }) => {
-    const stored = current?.spec.ownAddresses?.byMachine;
+    const stored = current?.spec.ownAddresses;
     // The list outlasts the setting, because workers use it until they are reconfigured.
     if (stored === undefined && !version?.spec.bootsWithoutServer) return undefined;
-    const known = { ...move?.spec.pinned?.ownAddresses, ...stored };
-    return listOwnAddresses(nodes.map(({ metadata }) => metadata), known, state);
+    const known = { ...move?.spec.pinned?.ownAddresses, ...stored?.byMachine };
+    const byMachine = listOwnAddresses(nodes.map(({ metadata }) => metadata), known, state);
+    const hasChanged = !isDeepStrictEqual(byMachine, { ...stored?.byMachine });
+    return { byMachine, bypassesRollouts: hasChanged || stored?.bypassesRollouts === true };
   }),
 };
 
@@ -83,7 +86,7 @@ export function planClusterEndpoint(
     kind: "write",
     spec: {
       managementAddresses: addresses.filter((address) => address !== ""),
-      ...ownAddresses && { ownAddresses: { byMachine: ownAddresses } },
+      ...ownAddresses && { ownAddresses },
     },
   };
 }

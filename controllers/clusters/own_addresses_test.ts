@@ -124,3 +124,18 @@ Deno.test("a cluster takes the server's default only at its creation, unless it 
   strictEqual(decide(true, true, { [key]: "false" }), false);
   strictEqual(decide(true, undefined, { [ANNOTATION_IMPORT_IN_PROGRESS]: "" }), false);
 });
+
+Deno.test("a list of 0.5.0 bypasses rollouts only after its next change", async () => {
+  await using h = await start();
+  const bypassesAfterRestart = async (): Promise<boolean | undefined> => {
+    await h.restart();
+    await h.settled();
+    return (await h.find(ClusterEndpoint, "c"))?.spec.ownAddresses?.bypassesRollouts;
+  };
+  await join(h, "a", ["192.0.2.1/24"]);
+  strictEqual(await bypassesAfterRestart(), true);
+  await h.update(ClusterEndpoint, "c", { ownAddresses: { byMachine: { a: "192.0.2.1" } } });
+  strictEqual(await bypassesAfterRestart(), false);
+  await join(h, "b", ["192.0.2.2/24"]);
+  strictEqual(await bypassesAfterRestart(), true);
+});

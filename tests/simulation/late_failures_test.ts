@@ -173,7 +173,7 @@ async function useHostEntries({ world, until, isSettled }: Awaited<ReturnType<ty
     world.nodes.machines.slice(3).every(({ active }) => active.text.includes(text));
   const moveTo = async (c1: string): Promise<void> => {
     await world.put(ClusterEndpoint, CLUSTER, {
-      spec: { ownAddresses: { byMachine: { c1 } } },
+      spec: { ownAddresses: { byMachine: { c1 }, bypassesRollouts: true } },
     });
     await until(`the address ${c1}`, () => workersHave(`ip: ${c1}`));
   };

@@ -15,17 +15,25 @@ import { create, equals } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { CodedError } from "../../../lib/base/errors.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
+import { derived, parent, quiet } from "../../../lib/cosi/inputs.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
 import type { Resource, SpecOf } from "../../../lib/cosi/resource.ts";
-import { TrialStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import { GateState, TrialStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
+import { ClusterEndpoint } from "../../../resources/cluster/cluster_endpoint.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { findMachineHold } from "../../../resources/maintenance/hold.ts";
 import { encodeConfig, loadConfig } from "../../../talos/config/config_load.ts";
 import { addressesInText, withAddresses } from "../../../talos/config/generate/worker_endpoint.ts";
 import { secretsHeaderOf } from "../../../talos/config/secret_values.ts";
-import { findAddressUpdate, hashText, nextAddressUpdate } from "../../config/config_hash.ts";
+import {
+  findAddressUpdate,
+  hashText,
+  nextAddressUpdate,
+  wasAppliedLast,
+} from "../../config/config_hash.ts";
 import { type AddressAction, type ConfigAction, kept } from "../config_facts.ts";
 import type { ApplyPort } from "./apply_calls.ts";
 import type { ApplyFacts } from "./apply_steps.ts";
@@ -38,10 +46,17 @@ type ConfigPlan = Plan<typeof ClusterMachineConfigStatus, ConfigAction>;
 /** The controller's own write causes no reconcile, so the update follows it after this time. */
 const REQUEUE_MS = 1_000;
 
+/** The input for whether the cluster's address list has not changed since 0.5.0 stored it. */
+export const HAS_LEGACY_ADDRESSES = derived(
+  { endpoint: quiet(parent(ClusterEndpoint, LABEL_CLUSTER)) },
+  ({ endpoint }) => endpoint?.spec.ownAddresses?.bypassesRollouts === false,
+);
+
 /** The inputs of an address update. */
 export interface AddressFacts extends ApplyFacts, ImportFacts {
   /** The addresses that the cluster's workers should have. */
   readonly controlPlanes?: readonly string[] | undefined;
+  readonly hasLegacyAddresses?: boolean;
 }
 
 /** Adds the update to a plan that only waits, so that a failing update delays no other step. */
@@ -54,6 +69,8 @@ export function withAddressUpdate(
   if (!current || !target || !addresses || plan.kind === "destroy") return plan;
   const status = current.spec;
   if (!isDue(status, addresses) || isBeingImported(facts)) return plan;
+  // 0.5.0 has held this list back, and a server upgrade alone changes no machine.
+  if (facts.hasLegacyAddresses && hasUnfinishedChange(status, facts)) return plan;
   if (!isIdle(plan, status)) {
     return { ...plan, retryAfterMs: Math.min(plan.retryAfterMs ?? Infinity, REQUEUE_MS) };
   }
@@ -71,6 +88,11 @@ function isDue(status: Status, addresses: readonly string[]): boolean {
   const listed = addressesInText(status.redactedCurrentMachineConfig);
   const isUnconfirmed = Boolean(findAddressUpdate(status)?.sendingSha256);
   return listed !== undefined && (isUnconfirmed || !isDeepStrictEqual(listed, addresses));
+}
+
+function hasUnfinishedChange(status: Status, { config }: AddressFacts): boolean {
+  const isApplied = config !== undefined && wasAppliedLast(config.spec.data, status);
+  return !isApplied || status.gate !== GateState.NONE;
 }
 
 /** Applying the active configuration would confirm a tried one, and discard one that awaits a reboot. */

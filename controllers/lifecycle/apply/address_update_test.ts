@@ -256,3 +256,11 @@ Deno.test("the first host entries and their removal wait for a slot", async () =
     deepStrictEqual([await reconcile(worker, to), worker.applies], ["WaitingForRolloutSlot", 0]);
   }
 });
+
+Deno.test("addresses that 0.5.0 has held behind a patch wait until that patch is gone", async () => {
+  const worker = createWorker();
+  await reconcile(worker, PATCHED, { hasLegacyAddresses: true });
+  strictEqual(worker.applies, 0);
+  await reconcile(worker, NEW, { hasLegacyAddresses: true });
+  strictEqual(worker.text, NEW);
+});

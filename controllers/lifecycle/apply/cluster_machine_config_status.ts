@@ -117,7 +117,12 @@ import {
   INSTALL_DISK_SOURCES,
 } from "../install/install_disk_check.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
-import { type AddressFacts, updateAddresses, withAddressUpdate } from "./address_update.ts";
+import {
+  type AddressFacts,
+  HAS_LEGACY_ADDRESSES,
+  updateAddresses,
+  withAddressUpdate,
+} from "./address_update.ts";
 import { withRestoreWait } from "./restore_wait.ts";
 import { CONTROL_PLANE_ADDRESSES } from "../../config/generate/worker_route.ts";
 import { wasInstalled } from "../../config/install/installation_plan.ts";
@@ -143,6 +148,7 @@ const INPUTS = {
   config: one(ClusterMachineConfig),
   current: one(ClusterMachineConfigStatus),
   controlPlanes: CONTROL_PLANE_ADDRESSES,
+  hasLegacyAddresses: HAS_LEGACY_ADDRESSES,
   status: PRESENT_STATUS,
   cluster: derived({ found: parent(Cluster, LABEL_CLUSTER) }, ({ found }) => found?.metadata),
   installation: one(MachineInstallation),
