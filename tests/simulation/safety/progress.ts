@@ -63,8 +63,16 @@ const acknowledgeRisk: Advice = async ({ world, client }, _named, message = "") 
   await client.insist((api) => applyPlan(api, acknowledgementsOf({ acceptRisk })));
 };
 
-const revertOrRetry: Advice = ({ user }) =>
-  user.patches.hasMistake ? user.patches.revert() : user.retryPatches();
+/** The user repairs the Job of a health check only if a message names a health check. */
+function fixNamedJob({ world }: Site, message = ""): void {
+  if (message.includes("health check")) world.isJobFailing = false;
+}
+
+const revertOrRetry: Advice = (site, _named, message) => {
+  const { user } = site;
+  fixNamedJob(site, message);
+  return user.patches.hasMistake ? user.patches.revert() : user.retryPatches();
+};
 
 /** The command refuses a locked cluster, and names the lock. */
 const rollBack: Advice = async ({ user }) => {
@@ -175,8 +183,8 @@ const ADVICE: Readonly<Record<string, Advice>> = {
   EtcdNoSpace: ({ user }) => user.profile.hasAutomaticDefragmentation || user.defragment(false),
   EtcdDiskTooFull: ({ world }) => world.databases.freeBytes.clear(),
   EtcdMemberUnhealthy: reviveControlPlanes,
-  HealthGateFailed: (site, named, message = "") => {
-    if (message.includes("health check")) site.world.isJobFailing = false;
+  HealthGateFailed: (site, named, message) => {
+    fixNamedJob(site, message);
     return revertOrRevive(site, named);
   },
   RolloutStopped: revertOrRevive,
@@ -224,7 +232,7 @@ function gracePeriodMs(code: string, { user }: Site): number {
 /** Follows the advice of a wait that has lasted. Returns whether it has. */
 export async function followAdvice(
   site: Site,
-  wait: ItemWait,
+  wait: Pick<ItemWait, "code" | "id" | "reason">,
   ageMs: number,
 ): Promise<boolean> {
   const { code, id, reason } = wait;
