@@ -21,7 +21,8 @@ import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { SERVER_ENVIRONMENT } from "../lib/base/environment.ts";
 import { SEED } from "../lib/base/testing_seed.ts";
-import { type Job, planJobs, runJobs } from "./test_jobs.ts";
+import { sampleIdle } from "./test_idle.ts";
+import { type Job, listUnmeasured, planJobs, runJobs } from "./test_jobs.ts";
 import { beginTestRun } from "./test_leftovers.ts";
 import { countTotals, parseReport, type TestCase, type Totals } from "./test_report.ts";
 import { describeTestFile, isInTiers, parseTier, type TestFile, type Tier } from "./test_tiers.ts";
@@ -32,6 +33,9 @@ const DEADLINE_MS = { required: 1_200_000, full: 7_200_000 };
 
 /** Three for each core, because files with servers mostly wait for timers and peers. */
 const WORKERS = Math.min(3 * navigator.hardwareConcurrency, 16);
+
+/** Without `--jobs`, this many more files run while the cores are idle. */
+const SPARE_WORKERS = 4;
 
 const DURATIONS = join(ROOT, "tests/durations.json");
 
@@ -53,7 +57,8 @@ const SLOW_COUNT = 40;
 
 interface Options {
   readonly tiers: readonly Tier[] | undefined;
-  readonly workers: number;
+  /** The limit that the user has set. */
+  readonly workers: number | undefined;
   readonly seed: number;
   readonly flags: ReadonlySet<string>;
   readonly targets: readonly string[];
@@ -74,14 +79,14 @@ function parseArguments(args: readonly string[]): Options {
   const targets = args.filter((arg) => !arg.startsWith("-"));
   const tiers = (value("tier") ?? (targets.length === 0 ? "quick" : undefined))
     ?.split(",").map((name) => parseTier(name.trim(), "--tier"));
-  const workers = value("jobs") ?? Deno.env.get("DENO_JOBS") ?? String(WORKERS);
-  if (!/^[1-9]\d*$/.test(workers)) {
+  const workers = value("jobs") ?? Deno.env.get("DENO_JOBS");
+  if (workers !== undefined && !/^[1-9]\d*$/.test(workers)) {
     throw new Error(`--jobs and DENO_JOBS must be a number from 1, got "${workers}"`);
   }
   const isFresh = tiers?.includes("full") && !Deno.env.has("BATUTA_SEED");
   return {
     tiers,
-    workers: Number(workers),
+    workers: workers === undefined ? undefined : Number(workers),
     seed: isFresh ? Math.floor(Math.random() * 2 ** 30) : SEED,
     flags: new Set(args.filter((arg) => own.test(arg))),
     targets,
@@ -196,9 +201,10 @@ function interrupted(): AbortSignal {
   return stop.signal;
 }
 
-/** Keeps the durations of the files that still exist, and adds those of this run. */
+/** Keeps the durations of the files that still exist, and adds those that have passed. */
 function saveDurations(known: Record<string, number>, results: readonly JobResult[]): void {
-  const measured = [...Map.groupBy(results, ({ job }) => job.key)].map(([key, jobs]) => {
+  const passed = results.filter(({ failed }) => failed === 0);
+  const measured = [...Map.groupBy(passed, ({ job }) => job.key)].map(([key, jobs]) => {
     const longest = Math.max(...jobs.map(({ job, seconds }) => seconds / job.files.length));
     return [key, Math.ceil(10 * longest) / 10] as const;
   });
@@ -206,6 +212,15 @@ function saveDurations(known: Record<string, number>, results: readonly JobResul
     .filter(([name]) => existsSync(resolve(ROOT, name)))
     .sort(([a], [b]) => a.localeCompare(b, "en"));
   Deno.writeTextFileSync(DURATIONS, `${JSON.stringify(Object.fromEntries(entries), null, 2)}\n`);
+}
+
+function reportUnmeasured(paths: readonly string[]): void {
+  if (paths.length === 0) return;
+  console.log(
+    `warning: tests/durations.json lacks these files; run them with --save-durations: ${
+      paths.join(" ")
+    }`,
+  );
 }
 
 /** Prints the end of the output, and returns the number of failures. */
@@ -245,10 +260,12 @@ async function runTests(args: readonly string[]): Promise<number> {
   const stop = interrupted();
   const results = (await runJobs(
     jobs,
-    options.workers,
+    options.workers ?? WORKERS,
     async (job) => stop.aborted ? [] : [await runJob(job, options, jobs.length === 1, stop)],
+    options.workers === undefined ? { count: SPARE_WORKERS, sampleIdle } : undefined,
   )).flat();
   if (options.flags.has("--save-durations")) saveDurations(durations, results);
+  else if (jobs.length > 1) reportUnmeasured(listUnmeasured(files, durations));
   return summarize(results, !stop.aborted, options) > 0 ? 1 : 0;
 }
 

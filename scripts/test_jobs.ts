@@ -20,7 +20,7 @@ export interface Job {
 const FILES_PER_GROUP = 32;
 
 /** The assumed durations of files that have not been measured, in seconds. */
-const GUESS = { unit: 0.5, other: 40 };
+const GUESS = { unit: 0.5, required: 40, long: 200 };
 
 function isUnit({ path, locks }: TestFile): boolean {
   return !/^(?:tests|\.\.)?\//.test(path) && locks.length === 0;
@@ -35,7 +35,19 @@ export function estimateSeconds(
   file: TestFile,
   durations: Readonly<Record<string, number>>,
 ): number {
-  return durations[keyOf(file)] ?? (isUnit(file) ? GUESS.unit : GUESS.other);
+  const isLong = file.tier === "full" || file.tier === "release";
+  const guess = isLong ? GUESS.long : GUESS.required;
+  return durations[keyOf(file)] ?? (isUnit(file) ? GUESS.unit : guess);
+}
+
+/** The files in `tests/` without a recorded duration. A long one may start last, and delay the end. */
+export function listUnmeasured(
+  files: readonly TestFile[],
+  durations: Readonly<Record<string, number>>,
+): string[] {
+  return files.map(({ path }) => path).filter((path) =>
+    path.startsWith("tests/") && !(path in durations)
+  );
 }
 
 /**
@@ -91,20 +103,31 @@ function parseLock(lock: string): { name: string; limit: number } {
   return { name, limit: limit === "shared" ? Infinity : Number(limit) };
 }
 
-/** Runs the jobs in their order, at most `workers` at once. A job whose lock is held lets others pass. */
+/** Further workers, each of which starts a job only after a sample has found idle cores. */
+export interface SpareWorkers {
+  readonly count: number;
+  readonly sampleIdle: () => Promise<boolean>;
+}
+
+/** Runs the jobs in their order, `workers` at once. A job whose lock is held lets others pass. */
 export async function runJobs<Result>(
   jobs: readonly Job[],
   workers: number,
   run: (job: Job) => Promise<Result>,
+  spare?: SpareWorkers,
 ): Promise<Result[]> {
   const waiting = new Set(jobs);
   const running = new Map<Job, Promise<void>>();
   const results: Result[] = [];
   while (waiting.size > 0 || running.size > 0) {
     const next = [...waiting].find((job) => !mustWait(job, [...running.keys()]));
-    if (next === undefined || running.size >= workers) {
+    if (next === undefined || running.size >= workers + (spare?.count ?? 0)) {
       await Promise.race(running.values());
       continue;
+    }
+    if (spare !== undefined && running.size >= workers) {
+      const isIdle = await Promise.race([...running.values(), spare.sampleIdle()]);
+      if (isIdle !== true) continue;
     }
     waiting.delete(next);
     running.set(

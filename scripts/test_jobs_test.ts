@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import { type Job, planJobs, runJobs } from "./test_jobs.ts";
+import { type Job, listUnmeasured, planJobs, runJobs } from "./test_jobs.ts";
 import type { TestFile } from "./test_tiers.ts";
 
 function file(path: string, ...locks: string[]): TestFile {
@@ -56,4 +56,30 @@ Deno.test("runJobs() runs no more holders of a lock than its limit, and lets oth
   gate.resolve();
   await done;
   deepStrictEqual(started, ["a", "b", "d", "c"]);
+});
+
+Deno.test("runJobs() uses a spare worker only after an idle sample, and no more than it has", async () => {
+  const jobs = [..."abcd"].map((name): Job => ({ name, files: [], key: name, locks: [] }));
+  const samples = [false, true, false, true, true];
+  const events: string[] = [];
+  const gate = Promise.withResolvers<void>();
+  const sampleIdle = (): Promise<boolean> => {
+    const isIdle = samples.shift() ?? true;
+    events.push(isIdle ? "idle" : "busy");
+    return Promise.resolve(isIdle);
+  };
+  await runJobs(jobs, 1, async ({ name }) => {
+    events.push(name);
+    if (name === "c") gate.resolve();
+    await gate.promise;
+    events.push("end");
+  }, { count: 2, sampleIdle });
+  deepStrictEqual(events.slice(0, 8), ["a", "busy", "idle", "b", "busy", "idle", "c", "end"]);
+});
+
+Deno.test("a file without a duration is listed, and starts early if its tier is long", () => {
+  const files: TestFile[] = [file("base/a"), file("tests/b"), { ...file("tests/c"), tier: "full" }];
+  const durations = { "tests/b": 100 };
+  deepStrictEqual(listUnmeasured(files, durations), ["tests/c"]);
+  deepStrictEqual(planJobs(files, durations)[0]?.name, "tests/c");
 });
