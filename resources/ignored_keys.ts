@@ -44,6 +44,7 @@ const USER_ANNOTATIONS: Readonly<Record<string, readonly string[]>> = {
   KubernetesManifestGroup: [
     declared.ANNOTATION_DRY_RUN,
     declared.ANNOTATION_RETRY_HOOKS,
+    declared.ANNOTATION_OVERWRITE,
     declared.ANNOTATION_SECRETS,
   ],
   MachineClass: [declared.ANNOTATION_OVERWRITE_OS],

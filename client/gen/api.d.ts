@@ -799,7 +799,7 @@ export interface Schemas {
   "batuta.KMSRefusalSpec": { reason: string; boot: string };
   "batuta.KMSStatusSpec": { endpoint: string; problem: string; assumeInstallerJoins: boolean };
   "batuta.KubernetesEvent": { uid: string; warning: boolean; reason: string; message: string; kind: string; namespace: string; name: string; node: string; count: number; lastSeenMs: number };
-  "batuta.KubernetesManifestGroupStatusSpec": { sha256: string; syncedMs: number; objects: Schemas["batuta.KubernetesManifestGroupStatusSpec.Item"][]; error: string; appliedSha256: string; kept: string[] };
+  "batuta.KubernetesManifestGroupStatusSpec": { sha256: string; syncedMs: number; objects: Schemas["batuta.KubernetesManifestGroupStatusSpec.Item"][]; error: string; appliedSha256: string; kept: string[]; released: Record<string, string> };
   "batuta.KubernetesManifestGroupStatusSpec.Item": { group: string; kind: string; namespace: string; name: string; state: string; diff: string; error: string; isKept: boolean };
   "batuta.KubernetesReleaseListSpec": { source: string; versions: string[]; listedMs: number; error: string };
   "batuta.KubernetesReleaseSpec": { withdrawn: boolean };
@@ -807,7 +807,7 @@ export interface Schemas {
   "batuta.KubernetesRolloutSpec.Component": { version: string; machines: Record<string, string> };
   "batuta.KubernetesRolloutSpec.Preparation": { checkedMs: number; problems: string[]; pulls: Schemas["batuta.KubernetesRolloutSpec.Pull"][] };
   "batuta.KubernetesRolloutSpec.Pull": { machine: string; images: string[] };
-  "batuta.KubernetesRolloutSpec.Step": { machine: string; component: string; from: string; to: string; appliedMs: number; isUndo: boolean; furtherComponents: string[] };
+  "batuta.KubernetesRolloutSpec.Step": { machine: string; component: string; from: string; to: string; appliedMs: number; isUndo: boolean; furtherComponents: string[]; furtherMachines: string[]; hold: string; holdCode: string };
   "batuta.KubernetesServicesSpec": { services: Schemas["batuta.KubernetesServicesSpec.Service"][] };
   "batuta.KubernetesServicesSpec.Service": { namespace: string; name: string; annotations: Record<string, string>; ports: string[] };
   "batuta.KubernetesSessionSpec": { endpoints: string[]; withServices: boolean };
@@ -939,7 +939,7 @@ export interface Schemas {
   "batuta.RevokeTokenRequest": { id: string };
   "batuta.Risk": { id: string; cluster: string; code: string; message: string; advice: string; verdict: "RISK_VERDICT_WARNING" | "RISK_VERDICT_ACKNOWLEDGED" | "RISK_VERDICT_UNACKNOWLEDGED" | "RISK_VERDICT_REFUSED"; machines: string[]; count: number; isExisting: boolean };
   "batuta.RiskAcknowledgementSpec": { comment: string };
-  "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; canaryDrains: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; automaticDefragmentation: boolean; confirmDisruptions: boolean; rolloutWaves: boolean; confirmDiskOverwrite: boolean; confirmUnrecognizedDisks: boolean; defaults: string; missingSettings: string[]; strictSettings: boolean; bootWithoutServer: boolean; confirmUntestedChanges: boolean };
+  "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; canaryDrains: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; automaticDefragmentation: boolean; confirmDisruptions: boolean; rolloutWaves: boolean; parallelKubeletUpgrades: boolean; confirmDiskOverwrite: boolean; confirmUnrecognizedDisks: boolean; defaults: string; missingSettings: string[]; strictSettings: boolean; bootWithoutServer: boolean; confirmUntestedChanges: boolean };
   "batuta.RolloutBlocker": { kind: "RECONCILE" | "CONFIG" | "UPGRADE" | "HEALTH_GATE" | "MANIFESTS" | "CA_ROTATION" | "READINESS" | "REMOVAL"; id: string; message: string; isFailure: boolean };
   "batuta.RolloutCause": { type: string; id: string; name: string; verb: string; number: string; author: string; timeMs: number; manager: string; labels: Record<string, string> };
   "batuta.RolloutChange": { kind: "CONFIG" | "PATCH" | "SECRET" | "SETTINGS" | "TALOS" | "IMAGE" | "KUBERNETES" | "REBOOT" | "ROTATION"; subject: string; revision: string };
@@ -1098,8 +1098,8 @@ export interface Schemas {
   "management.KubeconfigRequest": { serviceAccount: boolean; serviceAccountTtl?: string; serviceAccountUser: string; serviceAccountGroups: string[]; grantType: string; breakGlass: boolean; oidcCacheBaseDir: string; oidcCacheIsolation: boolean };
   "management.KubeconfigResponse": { kubeconfig: string };
   "management.KubernetesSSAOptions": { inventoryPolicy: "MUST_MATCH" | "ADOPT_IF_NO_INVENTORY" | "ADOPT_ALL"; reconcileTimeout?: string; forceConflicts: boolean; noPrune: boolean };
-  "management.KubernetesSyncManifestRequest": { dryRun: boolean; ssa?: Schemas["management.KubernetesSSAOptions"]; deleteData: string[] };
-  "management.KubernetesSyncManifestResponse": { responseType: "UNKNOWN" | "MANIFEST" | "ROLLOUT"; path: string; object: string; diff: string; skipped: boolean; keptFor: string };
+  "management.KubernetesSyncManifestRequest": { dryRun: boolean; ssa?: Schemas["management.KubernetesSSAOptions"]; deleteData: string[]; overwrite: string[] };
+  "management.KubernetesSyncManifestResponse": { responseType: "UNKNOWN" | "MANIFEST" | "ROLLOUT"; path: string; object: string; diff: string; skipped: boolean; keptFor: string; managedBy: string };
   "management.KubernetesUpgradePreChecksRequest": { newVersion: string };
   "management.KubernetesUpgradePreChecksResponse": { ok: boolean; reason: string };
   "management.ListServiceAccountsResponse": { serviceAccounts: Schemas["management.ListServiceAccountsResponse.ServiceAccount"][] };

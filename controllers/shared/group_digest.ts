@@ -4,7 +4,7 @@
 
 import { createHash } from "node:crypto";
 import type { KubernetesManifestGroupStatusSpec } from "../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
-import { isDryRun, type ManifestGroup } from "../../resources/kubernetes/manifests.ts";
+import { isDryRun, type ManifestGroup, overwrites } from "../../resources/kubernetes/manifests.ts";
 import { ANNOTATION_RETRY_HOOKS } from "../../resources/labels.ts";
 
 /** A hash of the group, followed by the versions of its secrets. A change requires another sync. */
@@ -14,7 +14,8 @@ export function digestOfGroup(
 ): string {
   const { metadata: { phase, annotations }, spec: { mode, data, compressedData } } = group;
   const hash = createHash("sha256").update(`${phase} ${mode} ${isDryRun(group)} `).update(data)
-    .update(compressedData).update(annotations[ANNOTATION_RETRY_HOOKS] ?? "").digest("hex");
+    .update(compressedData).update(annotations[ANNOTATION_RETRY_HOOKS] ?? "")
+    .update(overwrites(group) ? "overwrite" : "").digest("hex");
   return [hash, ...[...secrets].map(([name, { version }]) => `${name}@${version}`)].join(" ");
 }
 

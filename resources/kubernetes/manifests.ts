@@ -10,7 +10,7 @@ import {
 } from "../../proto/gen/omni/specs_pb.ts";
 import { writable } from "../access.ts";
 import { readBy } from "../field_policy.ts";
-import { ANNOTATION_DRY_RUN } from "../labels.ts";
+import { ANNOTATION_DRY_RUN, ANNOTATION_OVERWRITE } from "../labels.ts";
 import { OF_CLUSTER, SECRET_IN_CLUSTER } from "../permissions.ts";
 import { KubernetesManifestGroupStatusSpecSchema } from "../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 
@@ -83,4 +83,9 @@ export const KubernetesUpgradeManifestStatus = defineResource({
 /** The ID of the group of `--cni`. No template generates it, so the sync of a template that lacks the CNI keeps the group. */
 export function cniGroupIdOf(cluster: string): string {
   return `cni-${cluster}`;
+}
+
+/** Whether a group also applies the objects that other tools manage. */
+export function overwrites({ metadata }: Pick<ManifestGroup, "metadata">): boolean {
+  return metadata.annotations[ANNOTATION_OVERWRITE]?.trim().toLowerCase() === "true";
 }

@@ -48,7 +48,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     EtcdRestoreWaitingForMachines EvictionRefused HardwareChanged KubernetesUpgradeBlocked
     GitFetchFailed GitHeldAfterRestore GitSyncInterrupted
     LastHealthyApiServer MachineDisconnected MachineLocked MachineNotAccepted MachineNotJoined
-    MachinePoweredOff ManifestsDryRun NodeTokenLost NotEnoughMachines OutsideMaintenanceWindow
+    MachinePoweredOff ManifestsDryRun ManifestsReleased NodeTokenLost NotEnoughMachines OutsideMaintenanceWindow
     ProviderDisconnected ProviderError ProviderMachineCordoned ProviderNeverConnected
     ClusterManagedElsewhere StagedUpgradeAborted StagedUpgradePaused StagedUpgradeWaitsForCluster
     StagedChangeStopped

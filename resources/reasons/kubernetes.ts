@@ -45,6 +45,14 @@ export const KubernetesReason = defineReasons({
     description: "The manifest group is in dry-run mode, so its changes are not applied.",
     nextStep: "Review the manifest changes, then turn off the dry run.",
   },
+  ManifestsReleased: {
+    severity: "blocked",
+    message: (objects: string) => `not applied, because other tools manage them: ${objects}`,
+    description:
+      "Another tool, such as Flux, Argo CD or Helm, has taken over objects of a manifest group.",
+    nextStep:
+      'Remove the objects from the group; they stay in the cluster. To take them back, annotate the group with batuta.altlinux.org/overwrite: "true".',
+  },
   ManifestsBeingDeleted: {
     severity: "progress",
     message: (objects: string) => `the cluster is still deleting ${objects}`,

@@ -7,6 +7,7 @@
  * An object is added to the inventory before it is applied, and removed from it after its deletion.
  * Only objects that this inventory owns are pruned, and only after all others were applied. Every
  * caller has the same policy, {@linkcode whyKept}. A kept object is reported and leaves the inventory.
+ * An object that another tool has taken over is released: it is neither applied nor pruned.
  *
  * @module
  */
@@ -33,9 +34,16 @@ import {
 } from "./inventory.ts";
 import type { ApplyOptions, ObjectClient, ObjectRef } from "./object_client.ts";
 import { objectForDiff } from "./diff_object.ts";
+import {
+  type Applier,
+  findOtherManager,
+  isManagedElsewhere,
+  withoutDeploymentTools,
+} from "./field_managers.ts";
+import { retryOnConflict } from "../../../lib/base/retry.ts";
 
 /** How a set is applied. */
-export interface SyncOptions extends ApplyOptions {
+export interface SyncOptions extends ApplyOptions, Applier {
   /** The name of the inventory. */
   readonly inventory: string;
   /** Which existing objects are adopted although this inventory does not own them. */
@@ -49,6 +57,8 @@ export interface SyncOptions extends ApplyOptions {
   readonly unlisted?: readonly ObjectRef[];
   /** Whether the user has agreed to lose the data of a leftover. By default, nobody has. */
   readonly mayLoseData?: (ref: ObjectRef) => boolean;
+  /** Whether the user has agreed to take an object back from another tool. By default, nobody has. */
+  readonly mayOverwrite?: (ref: ObjectRef) => boolean;
   /** Only creates missing objects. Updates nothing and adds nothing to the inventory. */
   readonly onlyCreates?: boolean;
   /** Whether another set contains the object, in which case it is released instead of deleted. */
@@ -70,6 +80,8 @@ export interface ObjectOutcome {
   readonly error?: string;
   /** Why a leftover is not deleted. Its change is `none`. */
   readonly keptFor?: keyof typeof KEPT_FOR;
+  /** The field manager to which an object of the set is released. Its change is `none`. */
+  readonly managedBy?: string;
   /** The state of a Helm hook that is due. */
   readonly hook?: "pending" | "running" | "failed";
   /** The rest of the set waits for this object, and has no outcome. */
@@ -172,6 +184,10 @@ export async function applyOne(
 ): Promise<ObjectOutcome> {
   const live = await client.find(ref);
   if (live !== undefined && options.onlyCreates) return { ref, change: "none" };
+  const managedBy = live && findOtherManager(live, ref.object, options);
+  if (managedBy !== undefined && !options.mayOverwrite?.(ref)) {
+    return { ref, change: "none", managedBy };
+  }
   if (live !== undefined) await checkOwner(client, ref, live, options);
   const metadata = asTree(ref.object.metadata);
   const annotations = {
@@ -189,8 +205,18 @@ export async function applyOne(
     if (options.isDryRun && isPrepared && codeOf(error) === "notFound") return object;
     throw error;
   });
+  if (managedBy !== undefined && !options.isDryRun) await takeBack(client, ref, options);
   const [before, after] = [live && objectForDiff(live), objectForDiff(result, live)];
   return { ref, change: isDeepStrictEqual(before, after) ? "none" : "applied", before, after };
+}
+
+/** A forced apply leaves equal fields with their managers, so the next sync would release again. */
+async function takeBack(client: ObjectClient, ref: ObjectRef, options: SyncOptions): Promise<void> {
+  // The workload's controller writes its status at the same time.
+  await retryOnConflict(async () => {
+    const object = withoutDeploymentTools(await client.find(ref) ?? {});
+    if (object !== undefined) await client.replace(ref, object, options.fieldManager);
+  });
 }
 
 /** Throws `conflict` unless the set may change an existing object. */
@@ -224,15 +250,16 @@ export async function checkOwner(
 function whyKept(
   leftover: Manifest,
   staying: readonly ObjectRef[],
-  { mayLoseData, fieldManager }: SyncOptions,
+  options: SyncOptions,
 ): ObjectOutcome["keptFor"] {
+  const { mayLoseData, fieldManager } = options;
   if (hasKeepPolicy(leftover.object)) return "helm";
   // A user may have replaced the object with one of the same name.
   const isForeign = ownerOf(leftover.object) === "" &&
     asTrees(valueAt(leftover.object, "metadata", "managedFields")).some((
       { manager, subresource },
     ) => manager !== fieldManager && asText(subresource) !== "status");
-  if (isForeign) return "foreign";
+  if (isForeign || isManagedElsewhere(leftover.object, options)) return "foreign";
   // Deleting a namespace or a CRD also deletes all objects in it.
   const isNeeded = leftover.kind === "Namespace"
     ? UNDELETABLE_NAMESPACES.includes(leftover.name) ||

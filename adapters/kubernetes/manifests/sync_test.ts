@@ -113,3 +113,20 @@ Deno.test("pruning keeps an object outside the inventory if another tool has wri
     "untouched",
   ]);
 });
+
+Deno.test("a sync neither applies nor prunes an object of a deployment tool", async () => {
+  const writers = {
+    flux: { manager: "kustomize-controller" },
+    injected: { manager: "cert-manager-cainjector" },
+    observed: { manager: "helm-controller", subresource: "status" },
+  };
+  const annotations = { [OWNER]: OPTIONS.inventory };
+  const stored = new Map(
+    Object.entries(writers).map(([name, entry]) => [
+      objectKey({ group: "", kind: "Secret", namespace: "default", name }),
+      { metadata: { name, namespace: "default", annotations, managedFields: [entry] } },
+    ]),
+  );
+  const objects = Object.keys(writers).map((name) => objectOf("Secret", name));
+  deepStrictEqual(await prune(objects, {}, stored), ["flux kept: foreign", "injected", "observed"]);
+});

@@ -117,6 +117,7 @@ function manifestsCommand(): CommandUnknownOpts {
   )
     .option("--apply", "apply the manifest changes and wait for the new pods")
     .option("--delete-data", "also prune Namespaces, CRDs, volumes and claims; asks first")
+    .option("--overwrite", "also apply objects that Flux, Argo CD or Helm manage; asks first")
     .action(async (cluster, options) =>
       (await import("./manifests.ts")).runClusterManifests(cluster, options)
     );

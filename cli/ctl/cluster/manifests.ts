@@ -17,13 +17,20 @@ import { print } from "../output/print.ts";
 interface ManifestOptions extends ConnectOptions, ConfirmOptions, OutputOptions {
   readonly apply?: boolean;
   readonly deleteData?: boolean;
+  readonly overwrite?: boolean;
 }
 
 const REASONS: Readonly<Record<string, string>> = KEPT_FOR;
 
-function sync(channel: Channel, cluster: string, dryRun: boolean, deleteData: string[] = []) {
+/** The paths of the objects for which the user has lifted a protection. */
+interface Consent {
+  readonly deleteData?: string[];
+  readonly overwrite?: string[];
+}
+
+function sync(channel: Channel, cluster: string, dryRun: boolean, consent: Consent = {}) {
   return createClient(ManagementService, channel)
-    .kubernetesSyncManifests({ dryRun, deleteData }, { metadata: { context: cluster } });
+    .kubernetesSyncManifests({ dryRun, ...consent }, { metadata: { context: cluster } });
 }
 
 /** The objects whose data the sync may delete. On a terminal, the user agrees to this list. */
@@ -36,13 +43,29 @@ async function chooseDeletions(
   // A namespace is needed while it has a claim that is kept, and holds data when that goes too.
   const paths = (await Array.fromAsync(sync(channel, cluster, true)))
     .filter(({ keptFor }) => keptFor === "data" || keptFor === "inUse").map(({ path }) => path);
-  const deleted = (await Array.fromAsync(sync(channel, cluster, true, paths)))
+  const deleted = (await Array.fromAsync(sync(channel, cluster, true, { deleteData: paths })))
     .filter(({ path, skipped }) => !skipped && paths.includes(path)).map(({ path }) => path);
   if (options.apply && deleted.length > 0) {
     const effects = deleted.map((path) => `Deletes ${path}, with the data in it.`);
     confirm({ effects, question: `Delete data in cluster ${cluster}?`, name: "delete" }, options);
   }
   return deleted;
+}
+
+/** The objects that the sync takes back from other tools. On a terminal, the user agrees to them. */
+async function chooseOverwrites(
+  channel: Channel,
+  cluster: string,
+  options: ManifestOptions,
+): Promise<string[]> {
+  if (!options.overwrite) return [];
+  const released = (await Array.fromAsync(sync(channel, cluster, true)))
+    .filter(({ managedBy }) => managedBy !== "");
+  if (options.apply && released.length > 0) {
+    const effects = released.map(({ path, managedBy }) => `Takes ${path} from ${managedBy}.`);
+    confirm({ effects, question: `Overwrite these objects in cluster ${cluster}?` }, options);
+  }
+  return released.map(({ path }) => path);
 }
 
 /** Prints the differences and the objects that pruning keeps, and applies them when asked. */
@@ -52,17 +75,18 @@ export async function runClusterManifests(
 ): Promise<void> {
   const { apply: applied = false } = options;
   await withState(options, async (_state, channel) => {
-    const replies = sync(
-      channel,
-      cluster,
-      !applied,
-      await chooseDeletions(channel, cluster, options),
-    );
+    const replies = sync(channel, cluster, !applied, {
+      deleteData: await chooseDeletions(channel, cluster, options),
+      overwrite: await chooseOverwrites(channel, cluster, options),
+    });
     const say = (text: string) => isData(options.output) || console.log(text);
-    const [changes, kept] = [[], []] as [object[], object[]];
-    for await (const { responseType, path, diff, skipped, keptFor } of replies) {
+    const [changes, kept, released]: [object[], object[], object[]] = [[], [], []];
+    for await (const { responseType, path, diff, skipped, keptFor, managedBy } of replies) {
       if (responseType === ResponseType.ROLLOUT) say(`waiting for the pods of ${oneLine(path)}`);
-      else if (keptFor !== "") {
+      else if (managedBy !== "") {
+        released.push({ path, managedBy });
+        say(oneLine(`skipped ${path}: ${managedBy} has taken it over`));
+      } else if (keptFor !== "") {
         kept.push({ path, reason: keptFor });
         const advice = keptFor !== "data"
           ? ""
@@ -78,10 +102,18 @@ export async function runClusterManifests(
     }
     const objects = changes.length === 1 ? "1 object" : `${changes.length} objects`;
     const outcome = applied ? "changed" : "would change; add --apply to apply the changes";
+    const all = released.length > 0 ? "all other" : "all";
     print(
       options.output,
-      { cluster, applied, changes, ...kept.length > 0 && { kept } },
-      () => changes.length ? `${objects} ${outcome}\n` : "all bootstrap manifests are up to date\n",
+      {
+        cluster,
+        applied,
+        changes,
+        ...kept.length > 0 && { kept },
+        ...released.length > 0 && { released },
+      },
+      () =>
+        changes.length ? `${objects} ${outcome}\n` : `${all} bootstrap manifests are up to date\n`,
     );
   });
 }

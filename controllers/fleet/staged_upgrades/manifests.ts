@@ -88,7 +88,8 @@ async function advanceSync(sync: Sync, call: Call): Promise<Sync> {
   if (error !== undefined) return { ...sync, error };
   const appliedMs = sync.appliedMs || call.clock.nowMs();
   // Unchanged objects are awaited too: an earlier attempt may have applied them.
-  for (const { ref } of outcomes.filter(({ ref }) => /^(?:Deployment|DaemonSet)$/.test(ref.kind))) {
+  const own = outcomes.filter(({ managedBy }) => managedBy === undefined);
+  for (const { ref } of own.filter(({ ref }) => /^(?:Deployment|DaemonSet)$/.test(ref.kind))) {
     if (await manifests.isRolledOut(target, ref, signal)) continue;
     return { ...sync, appliedMs, rollingOut: formatObjectName(ref) };
   }

@@ -44,6 +44,7 @@ import {
 import {
   isDryRun,
   type ManifestGroup,
+  overwrites,
   withoutPosition,
 } from "../../../resources/kubernetes/manifests.ts";
 import { ANNOTATION_RETRY_HOOKS } from "../../../resources/labels.ts";
@@ -63,6 +64,8 @@ export interface GroupPass {
   readonly previous: Item[];
   /** The objects that earlier syncs have kept. */
   readonly kept?: readonly string[];
+  /** The objects that the last sync has released, with their field managers. */
+  readonly released?: Readonly<Record<string, string>> | undefined;
   /** Whether an earlier sync has applied all of the current content. */
   readonly wasApplied?: boolean;
   /** All groups of the cluster. */
@@ -112,29 +115,41 @@ function releaseOf(
   };
 }
 
+/** Masks the errors and diffs of one status, and limits their total size. */
+interface StatusTexts {
+  cut(text: string): string;
+  diffOf(outcome: ObjectOutcome): string;
+}
+
+function createStatusTexts(values: readonly string[], usesSecrets: boolean): StatusTexts {
+  let room = MAX_SHOWN;
+  const cut = (text: string) =>
+    text === "" ? "" : (room -= text.length) >= 0 ? maskValues(text, values) : "(too much to show)";
+  // A diff could wrap or encode a value in ways that masking does not know.
+  const diffOf = (outcome: ObjectOutcome) =>
+    usesSecrets && outcome.change !== "none" ? NO_DIFF : cut(differenceOf(outcome));
+  return { cut, diffOf };
+}
+
 /** Runs a sync. After a failure the result still lists the objects that were processed. */
 export async function syncManifestGroup(
   group: ManifestGroup,
   pass: GroupPass,
   ports: GroupPorts,
   signal: AbortSignal,
-): Promise<{ objects: Item[]; kept: string[]; error: string }> {
+): Promise<{ objects: Item[]; kept: string[]; released: Record<string, string>; error: string }> {
   const { id, phase } = group.metadata;
   const onlyCreates = group.spec.mode === Mode.ONE_TIME;
   const onlyShows = isDryRun(group) && phase === "running";
   const previous = new Map(pass.previous.map((item) => [objectKey(item), item]));
   const items = new Map<string, Item>();
   let kept = [...pass.kept ?? []];
+  const released: Record<string, string> = {};
   const others = pass.groups.filter(({ metadata }) => metadata.id !== id);
   let elsewhere: Set<string> | undefined;
-  let room = MAX_SHOWN;
   const values = valuesOf(pass.secrets);
-  const cut = (text: string) =>
-    text === "" ? "" : (room -= text.length) >= 0 ? maskValues(text, values) : "(too much to show)";
   const { found } = selectSecrets(group.metadata, pass.secrets);
-  // A diff could wrap or encode a value in ways that masking does not know.
-  const diffOf = (outcome: ObjectOutcome) =>
-    found.size > 0 && outcome.change !== "none" ? NO_DIFF : cut(differenceOf(outcome));
+  const texts = createStatusTexts(values, found.size > 0);
   try {
     const declared = phase === "running" ? parseManifests(ports.manifestText(group)) : [];
     const due = declared.filter((manifest) => {
@@ -150,6 +165,8 @@ export async function syncManifestGroup(
       isDryRun: onlyShows,
       isForced: true,
       adopts: "unowned",
+      succeedsInstallers: true,
+      mayOverwrite: () => overwrites(group),
       onlyCreates,
       leftovers: onlyCreates || isDryRun(group) && !onlyShows ? "release" : "delete",
       isWantedElsewhere: (ref) =>
@@ -164,18 +181,26 @@ export async function syncManifestGroup(
       for (const [key, item] of outcome.holdsSet ? previous : []) {
         if (item.state === "applied" || item.state === "deleting") items.set(key, item);
       }
+      if (outcome.holdsSet) Object.assign(released, pass.released);
       const name = `${formatObjectName(outcome.ref)} `;
       kept = kept.filter((line) => !line.startsWith(name));
       if (outcome.keptFor !== undefined) {
         kept = [...kept, name + KEPT_FOR[outcome.keptFor]].slice(-MAX_KEPT);
+      } else if (outcome.managedBy !== undefined) {
+        released[formatObjectName(outcome.ref)] = outcome.managedBy;
       } else if (outcome.change !== "deleted") {
-        items.set(objectKey(outcome.ref), itemOf(outcome, onlyShows, { cut, diffOf }));
+        items.set(objectKey(outcome.ref), itemOf(outcome, onlyShows, texts));
       }
     }
-    return { objects: [...items.values()], kept, error: "" };
+    return { objects: [...items.values()], kept, released, error: "" };
   } catch (error) {
     const objects = [...new Map([...previous, ...items]).values()];
-    return { objects, kept, error: maskValues(formatError(error), values) };
+    return {
+      objects,
+      kept,
+      released: { ...pass.released, ...released },
+      error: maskValues(formatError(error), values),
+    };
   }
 }
 
@@ -199,7 +224,7 @@ function withSecrets(
 function itemOf(
   outcome: ObjectOutcome,
   onlyShows: boolean,
-  { cut, diffOf }: { cut(text: string): string; diffOf(outcome: ObjectOutcome): string },
+  { cut, diffOf }: StatusTexts,
 ): Item {
   const { ref: { group, kind, namespace, name }, change, hook, error = "" } = outcome;
   const isPending = error !== "" || onlyShows && change !== "none";

@@ -30,3 +30,11 @@ export function failureOfGroup(
     ? undefined
     : `the cluster refuses ${listedNames(refused)}: ${detailsOf(group)}`;
 }
+
+/** Names the objects that other tools have taken over; `undefined` if there are none. */
+export function describeReleased(
+  released: Readonly<Record<string, string>> = {},
+): string | undefined {
+  const names = Object.entries(released).map(([name, manager]) => `${name} (${manager})`);
+  return names.length === 0 ? undefined : listedNames(names);
+}

@@ -43,8 +43,10 @@ import { ACCEPTANCE, findRiskHold, type Risk } from "../../safety/risk_decision.
 import { findWriteBlocker } from "../write_blocker.ts";
 import { type GroupPass, type GroupPorts, syncManifestGroup } from "./group_pass.ts";
 import { digestOfGroup, isStatusOf } from "../../shared/group_digest.ts";
-import { detailsOf, failureOfGroup } from "./group_progress.ts";
+import { describeReleased, detailsOf, failureOfGroup } from "./group_progress.ts";
 import { appliedBeforeMove, isMoving } from "./moved_group.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import type { SpecOf } from "../../../lib/cosi/resource.ts";
 
 const INPUTS = {
   ...KUBERNETES_TARGET_INPUTS,
@@ -147,6 +149,14 @@ export function planManifestGroup(group: ManifestGroup, facts: GroupFacts): Grou
   });
 }
 
+/** A group that skips objects must not look fully applied. */
+function waitOfReleased(
+  { released }: SpecOf<typeof KubernetesManifestGroupStatus>,
+): { waiting?: Reason } {
+  const objects = describeReleased(released);
+  return objects === undefined ? {} : { waiting: KubernetesReason.ManifestsReleased(objects) };
+}
+
 function planPass(group: ManifestGroup, facts: GroupFacts): GroupPlan {
   const { cluster, balancer, current, target, groups, secrets, nowMs } = facts;
   const name = group.metadata.labels[LABEL_CLUSTER] ?? "";
@@ -181,7 +191,7 @@ function planPass(group: ManifestGroup, facts: GroupFacts): GroupPlan {
       : Math.min(hook ? HOOK_POLL_MS : 60_000, Math.max(1_000, ageOf(group, spec.syncedMs) / 4));
     const retryAfterMs = spec.syncedMs + pauseMs - nowMs;
     if (retryAfterMs > 0) {
-      if (isDone) return { kind: "write", labels, spec, retryAfterMs };
+      if (isDone) return { kind: "write", labels, spec, retryAfterMs, ...waitOfReleased(spec) };
       const reason = isDryRun(group)
         ? KubernetesReason.ManifestsDryRun(listedNames(open), detailsOf(group))
         : hook
@@ -205,7 +215,8 @@ function planPass(group: ManifestGroup, facts: GroupFacts): GroupPlan {
   const isWhole = current?.spec.error === "" && previous.every(({ state }) => state === "applied");
   const appliedSha256 = isWhole ? current.spec.sha256 : current?.spec.appliedSha256 ?? "";
   const [kept, wasApplied] = [current?.spec.kept ?? [], appliedSha256 === sha256];
-  const action = { target, groups, secrets, previous, kept, wasApplied };
+  const released = current?.spec.released;
+  const action = { target, groups, secrets, previous, kept, released, wasApplied };
   return (isDryRun(group) ? undefined : findWriteBlocker(facts)) ??
     { kind: "write", labels, spec: { sha256, appliedSha256 }, action, retryAfterMs: 0 };
 }

@@ -124,11 +124,15 @@ export async function preCheck(
   return problems;
 }
 
-function syncOptionsOf({ dryRun, ssa, deleteData }: KubernetesSyncManifestRequest): SyncOptions {
+function syncOptionsOf(
+  { dryRun, ssa, deleteData, overwrite }: KubernetesSyncManifestRequest,
+): SyncOptions {
+  const takesAll = ssa?.forceConflicts === true && ADOPTIONS[ssa.inventoryPolicy] === "all";
   return {
     ...BOOTSTRAP_DRY_RUN,
     isDryRun: dryRun,
     mayLoseData: (ref) => deleteData.includes(pathOf({ ref })),
+    mayOverwrite: (ref) => takesAll || overwrite.includes(pathOf({ ref })),
     ...(ssa &&
       {
         isForced: ssa.forceConflicts,
@@ -174,7 +178,7 @@ async function* sync(
   const how = { ...syncOptionsOf(request), unlisted };
   for await (const result of manifests.sync(target, wanted, how, signal)) {
     const outcome = withoutSecretValues(result, values);
-    const { ref, change, error, before, after, keptFor = "" } = outcome;
+    const { ref, change, error, before, after, keptFor = "", managedBy = "" } = outcome;
     if (error !== undefined) errors.push(error);
     // Nothing is deleted after a failure, so do not send deletions, which the client would print as
     // done.
@@ -187,6 +191,7 @@ async function* sync(
       diff: differenceOf(outcome),
       skipped: change === "none",
       keptFor,
+      managedBy,
     };
   }
   if (errors.length > 0) throw new CodedError("failedPrecondition", errors.slice(0, 5).join("; "));

@@ -10,10 +10,12 @@ import {
   KubernetesManifestGroup,
   KubernetesManifestGroupStatus,
   type ManifestGroup,
+  overwrites,
 } from "../../../resources/kubernetes/manifests.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { changesToTypes, type Effect, type PreviewContext } from "./context.ts";
 import type { PredictedRisk } from "./risks.ts";
+import { describeReleased } from "../../../controllers/kubernetes/manifests/group_progress.ts";
 
 /** A warning that names the objects of each group, and the risks among them. */
 export async function predictPruning(
@@ -28,10 +30,16 @@ export async function predictPruning(
     const cluster = stored?.metadata.labels[LABEL_CLUSTER] ?? "";
     // The objects of a deleted cluster go with it.
     if (!stored || after.peek(refOf(Cluster, cluster))?.metadata.phase !== "running") continue;
+    const group = peekResource(after, KubernetesManifestGroup, ref.id);
+    const status = peekResource(before, KubernetesManifestGroupStatus, ref.id);
+    const released = describeReleased(status?.spec.released);
+    if (released !== undefined) {
+      const verb = group && overwrites(group) ? "Overwrites" : "Neither changes nor deletes";
+      effects.push({ ref, text: `${verb} the objects that other tools manage: ${released}.` });
+    }
     const pruning = findPruning(
-      peekResource(after, KubernetesManifestGroup, ref.id) ??
-        { ...stored, metadata: { ...stored.metadata, phase: "tearingDown" } },
-      peekResource(before, KubernetesManifestGroupStatus, ref.id),
+      group ?? { ...stored, metadata: { ...stored.metadata, phase: "tearingDown" } },
+      status,
       listResources(after, KubernetesManifestGroup, { [LABEL_CLUSTER]: cluster }),
       textOf,
     );
