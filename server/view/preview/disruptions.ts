@@ -31,6 +31,7 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { counted, type Effect, type PreviewContext, readerOf } from "./context.ts";
 import { warnOfPodBudgets } from "./pod_budgets.ts";
 import { warnOfUsedBudget } from "./used_budget.ts";
+import { adviseAddingPresets } from "../../../controllers/safety/evidence/check_changes.ts";
 
 type Disruption = NonNullable<Effect["disruption"]>;
 
@@ -155,7 +156,8 @@ async function suggestPresets(
 ): Promise<Words[]> {
   const target = kubernetes && await findKubernetesTarget(cluster, readerOf(before));
   if (kubernetes === undefined || target === undefined) return [];
-  const checks = listHealthChecks(readDisruptionPolicy(after, cluster).settings.healthChecks);
+  const { healthChecks } = readDisruptionPolicy(after, cluster).settings;
+  const checks = listHealthChecks(healthChecks);
   const missing = HEALTH_CHECK_PRESETS.filter(({ apiVersion }) =>
     checks.filter(isObjectCheck).every((check) => check.apiVersion !== apiVersion)
   );
@@ -171,8 +173,7 @@ async function suggestPresets(
   }));
   const names = found.flat().join(",");
   return names === "" ? [] : [{
-    text:
-      `No health check waits for ${found.flat().join(" and ")}, whose CRDs ${cluster} has; add ` +
-      `the preset with ${command(cluster, `--health-checks ${names}`)}.`,
+    text: `No health check waits for ${found.flat().join(" and ")}, whose CRDs ${cluster} has; ` +
+      `${adviseAddingPresets(cluster, healthChecks, found.flat())}.`,
   }];
 }

@@ -45,6 +45,7 @@ import { predictInstallDisks } from "./install_disks.ts";
 import { predictWipedStorage } from "./wiped_storage.ts";
 import { predictUnconfiguredExtensions } from "./extension_configs.ts";
 import { predictEndpointRemovals } from "./endpoint_removal.ts";
+import { predictRemovedChecks } from "./health_checks.ts";
 
 type Answered = Difference & DryRunResult;
 
@@ -183,6 +184,7 @@ async function predictConsequences(
     ...await predictCanaryDrains(context, answered, all),
     ...await predictRollbackRisks(context, answered),
     ...await predictDisruptions(context, all),
+    ...predictRemovedChecks(context),
     ...predictDurations(all),
     ...await predictWipedStorage(context, moves),
   ];
