@@ -177,6 +177,7 @@ import { clusterProbeStatusController } from "./rollout/verification/probe_statu
 import { rebootVerificationController } from "./rollout/verification/reboot_verification.ts";
 import { upgradeRolloutController } from "./lifecycle/upgrade/upgrade_rollout.ts";
 import { clusterVolumeStatusController } from "./kubernetes/volume_status.ts";
+import { recordControllers } from "./rollout/records/controllers.ts";
 
 /** The external dependencies of the controllers. */
 export interface Adapters
@@ -324,6 +325,7 @@ function rolloutControllers(adapters: Adapters): Controller[] {
   return [
     clusterRepairStatusController(adapters),
     machineSetSlotsController(adapters),
+    ...recordControllers(adapters),
     clusterDisruptionsController(adapters),
     machineDisruptionController(adapters),
     clusterProbeStatusController(),

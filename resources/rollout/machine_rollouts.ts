@@ -39,6 +39,21 @@ export function isRolledBack({ phase }: Pick<MachineRollout, "phase">): boolean 
   return phase === Phase.ROLLING_BACK || phase === Phase.ROLLED_BACK;
 }
 
+/** Whether the machine has the change, and is healthy with it. */
+export function isDone({ phase }: Pick<MachineRollout, "phase">): boolean {
+  return phase === Phase.PASSED || phase === Phase.UNCHANGED;
+}
+
+/** Whether the change is still desired, and the machine is not done. */
+export function isUnfinished(rollout: MachineRollout): boolean {
+  return !rollout.isSuperseded && !isDone(rollout);
+}
+
+/** Whether the machine has got the change, and is unhealthy with it. */
+export function isFailing({ phase }: Pick<MachineRollout, "phase">): boolean {
+  return phase === Phase.FAILED || phase === Phase.DEGRADED;
+}
+
 /** A rollback has a key of its own, so that the failure which it undoes does not stop it. */
 function scheduledKeyOf(rollout: MachineRollout): RolloutKey {
   return `${isRolledBack(rollout) ? "rollback/" : ""}${keyOfChange(rollout.change)}`;

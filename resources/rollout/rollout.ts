@@ -17,7 +17,7 @@ export const Rollout = defineResource({
   type: "Rollouts.batuta.altlinux.org",
   namespace: "default",
   schema: RolloutSpecSchema,
-  writer: "nobody",
+  writer: "controller",
   permissions: PERMISSIONS,
   access: "readOnly",
 });
@@ -27,7 +27,7 @@ export const MachineRolloutStatus = defineResource({
   type: "MachineRolloutStatuses.batuta.altlinux.org",
   namespace: "default",
   schema: MachineRolloutStatusSpecSchema,
-  writer: "nobody",
+  writer: "controller",
   permissions: PERMISSIONS,
   access: "readOnly",
 });

@@ -42,6 +42,7 @@ import { disruptionControllers } from "../../controllers/rollout/disruption/test
 import type { DrainPort } from "../../controllers/rollout/disruption/drain.ts";
 import { DisruptionRequest } from "../../resources/maintenance/disruption.ts";
 import { createTeardownPort } from "../../server/start/teardown_port.ts";
+import { recordControllers } from "../../controllers/rollout/records/controllers.ts";
 
 const STAGES: Readonly<Record<LifeStage, Stage>> = {
   running: Stage.MACHINE_STAGE_RUNNING,
@@ -238,6 +239,7 @@ export class Fleet {
       destroys: [DisruptionRequest],
       controllers: [
         machineSetSlotsController(ports),
+        ...recordControllers({ clock: ports.clock, history: { list: () => [] } }),
         ...disruptionControllers({ ...ports, teardown: createTeardownPort(state) }),
         clusterMachineConfigStatusController(ports),
         clusterMachineStatusController(ports),

@@ -51,6 +51,7 @@ import { EMPTY_NODES, endpointOf, kubernetesEvidence } from "../evidence_ports.t
 import type { Site, SitePort } from "./site.ts";
 import { NO_BACKUPS } from "../../../controllers/clusters/backup/testing.ts";
 import { disruptionControllers } from "../../../controllers/rollout/disruption/testing.ts";
+import { recordControllers } from "../../../controllers/rollout/records/controllers.ts";
 
 const LOST = new CodedError("unavailable", "No answer");
 
@@ -148,6 +149,7 @@ function controllersOf(
     clusterMachineController(ports),
     clusterMachineConfigStatusController(ports),
     machineSetSlotsController(ports),
+    ...recordControllers({ clock: ports.clock, history: { list: () => [] } }),
     ...disruptionControllers(ports),
     clusterBootstrapStatusController({ ...ports, ...NO_BACKUPS }),
     clusterMachineIdentityController(),

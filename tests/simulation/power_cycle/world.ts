@@ -49,6 +49,7 @@ import { Machine } from "./machine.ts";
 import { rollbackControllers } from "./rollbacks.ts";
 import { Nodes } from "./ports.ts";
 import { disruptionControllers } from "../../../controllers/rollout/disruption/testing.ts";
+import { recordControllers } from "../../../controllers/rollout/records/controllers.ts";
 
 /** The name of the cluster. */
 export const CLUSTER = "one";
@@ -177,6 +178,7 @@ export class World {
         configVerificationController(ports),
         clusterCanariesController(ports),
         machineSetSlotsController(ports),
+        ...recordControllers({ clock: ports.clock, history: { list: () => [] } }),
         ...disruptionControllers(ports),
         clusterMachineConfigStatusController(ports),
         clusterMachineStatusController(ports),

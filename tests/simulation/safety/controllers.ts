@@ -54,6 +54,7 @@ import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { Api } from "./api.ts";
 import { INSTALL_IMAGES, type Ports } from "./ports.ts";
 import type { World } from "./world.ts";
+import { recordControllers } from "../../../controllers/rollout/records/controllers.ts";
 
 /** The controllers of everything that changes a machine or takes it down. */
 export function controllersOf(state: State, shared: Ports, api: Api, world: World): Controller[] {
@@ -78,6 +79,7 @@ export function controllersOf(state: State, shared: Ports, api: Api, world: Worl
     clusterMachineConfigStatusController(ports),
     healthGateFailureController(ports),
     machineSetSlotsController(ports),
+    ...recordControllers(ports),
     clusterDisruptionsController(ports),
     machineDisruptionController(ports),
     healthCheckController(ports),
