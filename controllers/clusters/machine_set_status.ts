@@ -36,11 +36,12 @@ import {
 import { isPending, MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { awaitingGate } from "../safety/guards/awaiting_gate.ts";
-import { clusterLockOf, machineLockOf } from "../safety/guards/slot_state.ts";
+import { machineLockOf } from "../safety/guards/slot_state.ts";
 import { allocationOf, countedNodes, sizeOf } from "../../resources/cluster/set_allocation.ts";
 import { listed } from "../shared/listed.ts";
 import type { TeardownPort } from "../shared/teardown_port.ts";
 import { staysInCluster } from "../../resources/cluster/member_state.ts";
+import { findHold } from "../../resources/maintenance/hold.ts";
 
 const INPUTS = {
   nodes: many(MachineSetNode, LABEL_MACHINE_SET),
@@ -83,7 +84,7 @@ function membersOf(
   { metadata: { id } }: Resource<typeof MachineSet>,
   { nodes, clusterMachines, pending, upgrades, cluster, slots, applied }: FactsOf<typeof INPUTS>,
 ) {
-  const isClusterLocked = clusterLockOf(cluster?.metadata) !== undefined;
+  const isClusterLocked = findHold({ cluster: cluster?.metadata }, "modify") !== undefined;
   const locked = new Set(
     nodes.filter(({ metadata }) => isClusterLocked || machineLockOf(metadata) !== undefined)
       .map(({ metadata }) => metadata.id),

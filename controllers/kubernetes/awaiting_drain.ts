@@ -13,7 +13,7 @@ import {
   MachineUpgradeSpec_Standing as UpgradeState,
   MachineUpgradeSpec_Step as UpgradeStep,
 } from "../../proto/gen/batuta/upgrade_pb.ts";
-import { EtcdRecoveryStatus, recoveryLockOf } from "../../resources/backup/etcd_recovery.ts";
+import { EtcdRecoveryStatus } from "../../resources/backup/etcd_recovery.ts";
 import { isDetaching } from "../../resources/cluster/adoption.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
@@ -32,9 +32,10 @@ import { findHold } from "../../resources/maintenance/hold.ts";
 import { storedReason } from "../../resources/reasons/catalogue.ts";
 import { RolloutReason } from "../../resources/reasons/rollout.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
-import { clusterLockOf, machineLockOf } from "../safety/guards/slot_state.ts";
+import { machineLockOf } from "../safety/guards/slot_state.ts";
 import { listRebootFreeRequests } from "../rollout/scheduling/reboot_free.ts";
 import { readMachineSettings } from "../shared/machine_settings.ts";
+import { peekHolds } from "../shared/holds.ts";
 
 /** The types whose changes can change the answer, by where they name their cluster. */
 export const AWAITING_DRAIN_SOURCES = {
@@ -57,9 +58,7 @@ const UNHEALTHY_MS = 5 * 60_000;
 function isHeld(state: StateView, id: string, nowMs: number): boolean {
   const cluster = peekResource(state, Cluster, id)?.metadata;
   if (cluster?.phase !== "running" || isDetaching(cluster)) return true;
-  const hold = clusterLockOf(cluster) ??
-    recoveryLockOf(peekResource(state, EtcdRecoveryStatus, id)) ??
-    findHold(peekResource(state, ClusterMaintenance, id)?.spec, nowMs);
+  const hold = findHold(peekHolds(state, id), "startOperation", { nowMs });
   // The other sets may wait for one whose rollout has stopped.
   return hold !== undefined ||
     listResources(state, MachineSet, { [LABEL_CLUSTER]: id }).some(({ metadata }) =>

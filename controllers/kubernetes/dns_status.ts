@@ -21,13 +21,13 @@ import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { KubernetesStatus } from "../../resources/kubernetes/nodes.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
-import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import { ClusterDnsStatus } from "../../resources/risk/independence.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../shared/kubernetes_target.ts";
 import { type DnsPlacement, readDnsPlacement } from "./dns_placement.ts";
 import { findWriteBlocker } from "./write_blocker.ts";
 import { GateState } from "../../proto/gen/batuta/controller_state_pb.ts";
+import { CLUSTER_HOLDS } from "../shared/holds.ts";
 
 /** The server spreads the CoreDNS replicas only for this long after a cluster's creation. @limit Clusters */
 const NEW_CLUSTER_MS = 24 * 3_600_000;
@@ -52,7 +52,7 @@ const INPUTS = {
   current: quiet(one(ClusterDnsStatus)),
   bootstrap: one(ClusterBootstrapStatus),
   nodes: narrowed(KubernetesStatus, hasSeveralNodes),
-  maintenance: quiet(one(ClusterMaintenance)),
+  holds: quiet(CLUSTER_HOLDS),
   disruptions: quiet(many(MachineDisruption, LABEL_CLUSTER)),
   configs: quiet(many(ClusterMachineConfigStatus, LABEL_CLUSTER)),
 };
@@ -71,7 +71,7 @@ export function clusterDnsStatusController({ kubernetes, clock }: {
     gather: async (cluster, reader, { inputs, signal }) => {
       const nowMs = clock.nowMs();
       const target = await findKubernetesTarget(cluster.metadata.id, reader);
-      const knownNode = maySpread(cluster, { ...inputs, nowMs })
+      const knownNode = maySpread({ ...inputs, nowMs })
         ? undefined
         : inputs.current?.spec.sharedNode;
       const placement: DnsPlacement = target && hasSeveralNodes(inputs.nodes?.spec)
@@ -93,17 +93,17 @@ function ageMsOf({ bootstrap, nowMs }: Facts): number {
   return createdAt ? Math.abs(nowMs - instantMs(createdAt)) : Infinity;
 }
 
-function maySpread(cluster: Resource<typeof Cluster>, facts: Facts): boolean {
+function maySpread(facts: Facts): boolean {
   const isDue = ageMsOf(facts) < NEW_CLUSTER_MS && !facts.current?.spec.wasSpread;
   // A change of a machine could take the remaining replica away.
   const isChanging = facts.disruptions.length > 0 ||
     facts.configs.some(({ spec }) => spec.gate === GateState.PENDING);
-  return isDue && !isChanging && findWriteBlocker({ ...facts, cluster }) === undefined;
+  return isDue && !isChanging && findWriteBlocker(facts) === undefined;
 }
 
 /** The action is the pod to evict. */
 function planDnsStatus(
-  cluster: Resource<typeof Cluster>,
+  _cluster: Resource<typeof Cluster>,
   facts: Facts & { readonly placement: DnsPlacement },
 ): Plan<typeof ClusterDnsStatus, KubernetesPod> {
   const { current, placement } = facts;
@@ -121,7 +121,7 @@ function planDnsStatus(
   const isChosen = evicted.includes(pod.uid);
   const hasAttempt = isChosen || evicted.length < MAX_EVICTIONS;
   // If this replica is ready, all are, so another one keeps answering.
-  const isSpreading = pod.isReady && hasAttempt && maySpread(cluster, facts);
+  const isSpreading = pod.isReady && hasAttempt && maySpread(facts);
   const spec = { sharedNode: pod.node, pod: pod.name, isSpreading, wasSpread, evicted };
   if (!isSpreading) return { ...write, spec };
   return isChosen

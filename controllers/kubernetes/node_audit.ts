@@ -28,18 +28,18 @@ import {
   KubernetesStatus,
 } from "../../resources/kubernetes/nodes.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
-import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { KubernetesReason } from "../../resources/reasons/kubernetes.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../shared/kubernetes_target.ts";
 import { MACHINES_LEFT } from "../shared/release.ts";
 import { findWriteBlocker } from "./write_blocker.ts";
 import { isUnknownSinceRestore, RestoreCheck } from "../../resources/backup/restore_check.ts";
+import { CLUSTER_HOLDS } from "../shared/holds.ts";
 
 const INPUTS = {
   ...KUBERNETES_TARGET_INPUTS,
   cluster: one(Cluster),
-  maintenance: one(ClusterMaintenance),
+  holds: CLUSTER_HOLDS,
   machines: MACHINES_LEFT,
   status: one(KubernetesStatus),
   current: quiet(one(KubernetesNodeAuditResult)),

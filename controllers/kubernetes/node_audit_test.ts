@@ -19,7 +19,7 @@ Deno.test("a restored server deletes only the silent Nodes that it knows", () =>
   }));
   const plan = planNodeAudit(fakeResource(ClusterKubernetesNodes, "one", {}), {
     cluster: fakeResource(Cluster, "one", {}),
-    maintenance: undefined,
+    holds: {},
     current: undefined,
     machines: 0,
     status: fakeResource(KubernetesStatus, "one", {

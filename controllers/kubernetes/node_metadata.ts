@@ -17,7 +17,6 @@ import {
   type FactsOf,
   group,
   one,
-  parent,
   quiet,
   type ReaderOf,
   readInputs,
@@ -30,8 +29,6 @@ import type {
   NodeMetadataCalls,
 } from "../../adapters/kubernetes/node_metadata.ts";
 import type { KubernetesTarget } from "../../adapters/kubernetes/target.ts";
-import { RestoreCheck } from "../../resources/backup/restore_check.ts";
-import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine, ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import {
@@ -40,9 +37,8 @@ import {
 } from "../../resources/config/machine_config.ts";
 import { NodeMetadataStatus } from "../../resources/kubernetes/nodes.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
-import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
-import { findMachineHold, findRestoreHold } from "../../resources/maintenance/hold.ts";
+import { findHold } from "../../resources/maintenance/hold.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { parseDocuments } from "../../talos/config/documents.ts";
 import {
@@ -56,9 +52,9 @@ import { isHidden } from "../safety/config_risk/fields.ts";
 import { appliedOf, isApplied } from "../safety/config_risk/machine_facts.ts";
 import { summarizeRedacted } from "../safety/config_risk/summary.ts";
 import { ACCEPTANCE } from "../safety/risk_decision.ts";
-import { clusterLockOf, machineLockOf } from "../safety/guards/slot_state.ts";
 import { type NodeMetadataFacts, planNodeMetadata } from "./node_metadata_plan.ts";
 import { findWriteBlocker } from "./write_blocker.ts";
+import { HOLDS } from "../shared/holds.ts";
 
 interface Ports {
   readonly kubernetes: NodeMetadataCalls;
@@ -72,9 +68,7 @@ const DETAILS = {
   disruption: one(MachineDisruption),
   config: quiet(one(ClusterMachineConfig)),
   setNode: quiet(one(MachineSetNode)),
-  cluster: quiet(parent(Cluster, LABEL_CLUSTER)),
-  maintenance: quiet(parent(ClusterMaintenance, LABEL_CLUSTER)),
-  restore: quiet(parent(RestoreCheck, LABEL_CLUSTER)),
+  holds: quiet(HOLDS),
 };
 
 const INPUTS = {
@@ -138,8 +132,8 @@ async function gatherFacts(
   if (textsOf(shown).length + owned.labels.length + owned.taints.length === 0) return undefined;
 
   const details = { ...await readInputs(DETAILS, machine, reader), nowMs: clock.nowMs() };
-  const { identity, config, restore, maintenance, setNode, nowMs } = details;
-  const restoreHold = findRestoreHold(restore?.spec, maintenance?.spec, id);
+  const { identity, config, holds, setNode, nowMs } = details;
+  const restoreHold = findHold(holds, "trustState", { machine: id })?.blocker;
   if (restoreHold !== undefined) return wait(restoreHold, REQUEUE);
   const pending = (what: string): Wait => wait(ClusterReason.WaitingForDependency(what), REQUEUE);
   const hasSecrets = textsOf(shown).some(isHidden);
@@ -166,8 +160,8 @@ async function gatherFacts(
       disruption: details.disruption?.spec,
       // A change that the machine has received is completed, also during a pause.
       writeBlocker: gate ? undefined : findWriteBlocker(details)?.reason,
-      drainBlocker: clusterLockOf(details.cluster?.metadata) ?? machineLockOf(setNode?.metadata) ??
-        findMachineHold(maintenance?.spec, id, nowMs)?.blocker,
+      drainBlocker: findHold(holds, "start", { nowMs, machine: id, node: setNode?.metadata })
+        ?.blocker,
     };
   } catch (error) {
     if (codeOf(error) !== "unavailable") throw error;

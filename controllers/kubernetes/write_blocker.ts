@@ -7,23 +7,13 @@
  * @module
  */
 
-import type { Found } from "../../lib/cosi/inputs.ts";
 import { type Wait, wait } from "../../lib/cosi/plan.ts";
-import type { Cluster } from "../../resources/cluster/cluster.ts";
-import type { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { findHold } from "../../resources/maintenance/hold.ts";
-import { clusterLockOf } from "../safety/guards/slot_state.ts";
+import { findHold, type HoldState } from "../../resources/maintenance/hold.ts";
 
 /** The wait for a lock or a pause; `undefined` without either. */
-export function findWriteBlocker({ cluster, maintenance, nowMs }: {
-  readonly cluster: Found<typeof Cluster>;
-  readonly maintenance: Found<typeof ClusterMaintenance>;
-  readonly nowMs: number;
-}): Wait | undefined {
-  const lock = clusterLockOf(cluster?.metadata);
-  if (lock !== undefined) return wait(lock);
-  const hold = findHold(maintenance?.spec, nowMs);
-  return hold?.kind === "pause"
-    ? wait(hold.blocker, { retryAfterMs: hold.retryAfterMs })
-    : undefined;
+export function findWriteBlocker(
+  { holds, nowMs }: { readonly holds: HoldState; readonly nowMs: number },
+): Wait | undefined {
+  const hold = findHold(holds, "writeKubernetes", { nowMs });
+  return hold && wait(hold.blocker, { retryAfterMs: hold.retryAfterMs });
 }

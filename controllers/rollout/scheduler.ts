@@ -52,7 +52,7 @@ async function schedule(
   if (queue.length === 0) facts = await withRolloutEnd(facts, inputs, reader);
 
   // A held set needs no health check, unless a machine is exempt.
-  const isChangeDue = queue.some(({ isExempt }) => facts.hold === undefined || isExempt);
+  const isChangeDue = queue.some(({ hold }) => hold === undefined);
 
   // Stop while a changed machine is unhealthy. Only the broken machines then get a slot.
   if (isChangeDue) facts = await withRegressions(facts, inputs, checking);

@@ -11,8 +11,6 @@ import {
 import { writable } from "../access.ts";
 import { readBy } from "../field_policy.ts";
 import { OF_CLUSTER } from "../permissions.ts";
-import type { Reason } from "../../lib/base/reason.ts";
-import { BackupReason } from "../reasons/backup.ts";
 
 const reader = readBy("backup.EtcdRecoveryStatusController");
 
@@ -57,13 +55,6 @@ export const EtcdRecoveryStatus = defineResource({
 export function isRecovering(status: Resource<typeof EtcdRecoveryStatus> | undefined): boolean {
   const phase = status?.spec.phase;
   return phase === Phase.SAVING || phase === Phase.WIPING || phase === Phase.RESTORING;
-}
-
-/** The reason that blocks other operations on the cluster's machines during a restore, if any. */
-export function recoveryLockOf(
-  status: Resource<typeof EtcdRecoveryStatus> | undefined,
-): Reason | undefined {
-  return isRecovering(status) ? BackupReason.EtcdRestoreInProgress() : undefined;
 }
 
 /** The backups that restores made of the data that they replaced, oldest first. */

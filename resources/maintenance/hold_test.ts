@@ -43,7 +43,9 @@ const CASES: readonly [string, MessageInitShape<typeof Schema>, string, string][
 
 for (const [name, spec, now, expected] of CASES) {
   Deno.test(`findHold() is correct ${name}`, () => {
-    const hold = findHold(create(Schema, spec), Date.parse(now));
+    const hold = findHold({ maintenance: create(Schema, spec) }, "request", {
+      nowMs: Date.parse(now),
+    });
     const until = hold?.untilMs === undefined ? "" : ` ${printTime(hold.untilMs)}`;
     assert.equal(`${hold?.kind ?? "open"}${until}`, expected);
     assert.ok(hold === undefined || hold.retryAfterMs > 0);

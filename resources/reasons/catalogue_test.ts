@@ -145,11 +145,16 @@ Deno.test("every code has a next step, which is an instruction if action is requ
 
 Deno.test("the note of a pause does not change its severity", () => {
   const pause = { reason: "Cannot reboot during the audit" };
-  deepStrictEqual(findHold(create(ClusterMaintenanceSpecSchema, { pause }), 0)?.blocker, {
-    code: "ClusterPaused",
-    severity: "blocked",
-    message: "the cluster is paused: Cannot reboot during the audit",
-  });
+  deepStrictEqual(
+    findHold({ maintenance: create(ClusterMaintenanceSpecSchema, { pause }) }, "request", {
+      nowMs: 0,
+    })?.blocker,
+    {
+      code: "ClusterPaused",
+      severity: "blocked",
+      message: "the cluster is paused: Cannot reboot during the audit",
+    },
+  );
 });
 
 Deno.test("every code is declared once and is documented", () => {

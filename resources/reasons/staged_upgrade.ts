@@ -62,10 +62,11 @@ export const StagedUpgradeReason = defineReasons({
   },
   StagedChangeStopped: {
     severity: "blocked",
-    message: (upgrade: string) =>
-      `the change is held, because staged upgrade ${upgrade} has failed in another cluster`,
-    description: "The machine's cluster was in the middle of a staged change when that failed " +
-      "elsewhere. No further machine gets a new configuration.",
+    message: (upgrade: string, isPaused: boolean) =>
+      `the change is held, because staged upgrade ${upgrade} ` +
+      (isPaused ? "is paused" : "has failed in another cluster"),
+    description: "The machine's cluster was in the middle of a staged upgrade when that was " +
+      "paused, or failed elsewhere. No further machine gets its change.",
     nextStep: "Revert the staged upgrade, or resume it. Aborting it also ends the hold.",
     command: "batuta ctl fleet status",
   },

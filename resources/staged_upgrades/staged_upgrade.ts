@@ -41,7 +41,7 @@ export const StagedManifestSync = defineResource({
   ephemeral: true,
 });
 
-/** Exists while the failed StagedUpgradeConfig with the same ID holds the rollouts that it has started. */
+/** Exists while the paused or failed StagedUpgradeConfig with the same ID holds the rollouts that it has started. */
 export const StagedStop = defineResource({
   type: "StagedStops.batuta.altlinux.org",
   namespace: "default",

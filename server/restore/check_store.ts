@@ -83,7 +83,9 @@ export async function pauseForCheck(
   nowMs: number,
 ): Promise<void> {
   const maintenance = peekResource(state, ClusterMaintenance, id)?.spec;
-  const earlier = findHold(maintenance, nowMs)?.kind === "pause" ? maintenance?.pause : undefined;
+  const earlier = findHold({ maintenance }, "request", { nowMs })?.kind === "pause"
+    ? maintenance?.pause
+    : undefined;
   const ownsPause = earlier?.isAutomatic ?? true;
   // A user's pause keeps its reason, but loses its end time and its exceptions.
   const userPause = { reason: earlier?.reason ?? "", isAutomatic: false };

@@ -53,7 +53,8 @@ export async function continueClusterCheck(
     return void await removeResource(state, RestoreCheck, id);
   }
   const before = await editCheck(state, id, (spec) => {
-    const hold = findHold(peekResource(state, ClusterMaintenance, id)?.spec, clock.nowMs());
+    const maintenance = peekResource(state, ClusterMaintenance, id)?.spec;
+    const hold = findHold({ maintenance }, "request", { nowMs: clock.nowMs() });
     spec.isResumed ||= hold?.kind !== "pause";
     spec.pending = listPending(state, id, spec.pending);
   });

@@ -23,7 +23,7 @@ import {
 import { Machine } from "../../resources/machine/machine.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { findRestoreHold } from "../../resources/maintenance/hold.ts";
+import { findHold } from "../../resources/maintenance/hold.ts";
 import { SchematicConfiguration } from "../../resources/talos/extensions.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import type { TalosVersionReply } from "../../talos/api.ts";
@@ -241,7 +241,9 @@ Deno.test("a pause that follows a resume is an ordinary pause, although a machin
       await runRound();
       const check = peekResource(state, RestoreCheck, "one")?.spec;
       const maintenance = peekResource(state, ClusterMaintenance, "one")?.spec;
-      return ["m", "read"].map((machine) => findRestoreHold(check, maintenance, machine)?.code);
+      return ["m", "read"].map((machine) =>
+        findHold({ restore: check, maintenance }, "trustState", { machine })?.blocker.code
+      );
     };
     const paused = { pause: { reason: "audit" } };
     deepStrictEqual(await holdsAfter(paused), ["WaitingForRestoreCheck", "ClusterPaused"]);
@@ -272,8 +274,11 @@ Deno.test("a machine that has moved to another cluster is reported by both, and 
   const { state, check } = await restore({ cluster: "two" });
   const other = peekResource(state, RestoreCheck, "two")?.spec;
   for (const each of [check, other]) match(String(each?.differences), /cluster readopt two/);
-  strictEqual(findRestoreHold(check, undefined, "m")?.code, "WaitingForRestoreCheck");
-  strictEqual(findRestoreHold(other, undefined, "any")?.code, "MembersNotReadopted");
+  strictEqual(
+    findHold({ restore: check }, "trustState", { machine: "m" })?.blocker.code,
+    "WaitingForRestoreCheck",
+  );
+  strictEqual(findHold({ restore: other }, "trustState")?.blocker.code, "MembersNotReadopted");
 });
 
 Deno.test("a member that was reset, or runs in an unknown cluster, is reported", async () => {

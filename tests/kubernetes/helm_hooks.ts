@@ -101,7 +101,7 @@ export class TestGroup {
   #plan(nowMs: number, others: readonly ManifestGroup[] = []) {
     return planManifestGroup(this.group, {
       cluster: fakeResource(Cluster, "c", {}),
-      maintenance: undefined,
+      holds: {},
       balancer: fakeResource(LoadBalancerStatus, "c", { healthy: true }),
       target: this.cluster.target,
       groups: [this.group, ...others],

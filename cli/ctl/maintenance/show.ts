@@ -82,7 +82,7 @@ export async function describeMaintenance(
   spec: Spec,
 ): Promise<Description> {
   const nowMs = Date.now();
-  const hold = findHold(spec, nowMs);
+  const hold = findHold({ maintenance: spec }, "request", { nowMs });
   const { members, nameOf } = await readMembers(state, cluster);
   const sets = await findResources(state, MachineSet, selectionOf({ [LABEL_CLUSTER]: cluster }));
   const slots = await Promise.all(

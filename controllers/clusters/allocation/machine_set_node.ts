@@ -19,8 +19,6 @@ import {
   unread,
 } from "../../../lib/cosi/inputs.ts";
 import { instantMs, type Metadata, type Resource } from "../../../lib/cosi/resource.ts";
-import { EtcdRecoveryStatus, recoveryLockOf } from "../../../resources/backup/etcd_recovery.ts";
-import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import {
@@ -40,10 +38,8 @@ import {
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
 import { MachineClass, MachineStatus } from "../../../resources/machine/machine.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { findHold, findRestoreHold } from "../../../resources/maintenance/hold.ts";
+import { findHold, type HoldState } from "../../../resources/maintenance/hold.ts";
 import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
-import { clusterLockOf } from "../../safety/guards/slot_state.ts";
 import { readDomains } from "../../shared/failure_domains.ts";
 import { OBSERVED_SOURCES } from "../../shared/observed.ts";
 import {
@@ -65,13 +61,13 @@ import { wasConfigured } from "../../config/install/installation_plan.ts";
 import { isRemovalCancelable } from "../../../resources/cluster/node_removal.ts";
 import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
-import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
 import {
   ENDPOINT_REMOVAL_SOURCES,
   readEndpointRemovals,
 } from "../../safety/risk/endpoint_removal.ts";
 import { ACCEPTANCE, findRiskHold } from "../../safety/risk_decision.ts";
+import { HOLDS } from "../../shared/holds.ts";
 
 const INPUTS = {
   classes: unread(every(MachineClass)),
@@ -81,10 +77,7 @@ const INPUTS = {
   inventories: unread(many(MachineStatus, LABEL_MACHINE_SET)),
   provided: unread(many(MachineStatus, LABEL_MACHINE_REQUEST_SET)),
   version: unread(parent(ClusterConfigVersion, LABEL_CLUSTER)),
-  cluster: parent(Cluster, LABEL_CLUSTER),
-  maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
-  restore: parent(RestoreCheck, LABEL_CLUSTER),
-  recovery: parent(EtcdRecoveryStatus, LABEL_CLUSTER),
+  holds: HOLDS,
   bootstrap: parent(ClusterBootstrapStatus, LABEL_CLUSTER),
   removals: lookup(ClusterMachineConfigStatus, NodeForceDestroyRequest),
   endpoint: ENDPOINT_REMOVAL_SOURCES,
@@ -142,7 +135,7 @@ async function gatherAllocationFacts(
   reader: ReaderOf<typeof INPUTS>,
   { clock, nodes: port, settleMs = SETTLE_MS }: AllocationPorts,
 ): Promise<AllocationFacts> {
-  const { nodes, machines, statuses, cluster, bootstrap, current } = inputs;
+  const { nodes, machines, statuses, bootstrap, current } = inputs;
   const risks = await readEndpointRemovals(nodes.map(({ metadata }) => metadata), reader);
   const listed = setMembersOf(nodes, machines, statuses, clock.nowMs()).map((member) => {
     const risk = risks.get(member.id);
@@ -152,8 +145,7 @@ async function gatherAllocationFacts(
     listed,
     await readDomains(reader, set.metadata.labels[LABEL_CLUSTER] ?? "", listed),
   );
-  const lock = clusterLockOf(cluster?.metadata) ?? recoveryLockOf(inputs.recovery) ??
-    findRestoreLock(inputs);
+  const lock = findAllocationHold(set, inputs.holds);
   const demand = await findDemand(set, reader);
   const count = lock === undefined ? countMissing(set, members) : 0;
   const writtenMs = await lastWrittenMs(set, members, reader);
@@ -181,7 +173,7 @@ async function gatherAllocationFacts(
     taken,
     unsettledMs,
     nowMs,
-    hold: findHold(inputs.maintenance?.spec, nowMs),
+    hold: findHold(inputs.holds, "request", { nowMs }),
     misfits: demand === undefined ? [] : await listMisfits(demand, reader),
     hasEtcd: bootstrap?.spec.bootstrapped === true,
     starter: bootstrap?.spec.bootstrapped === false ? bootstrap.spec.etcdMachines[0] : undefined,
@@ -189,10 +181,14 @@ async function gatherAllocationFacts(
 }
 
 /** A vacancy in a restored state may belong to a machine that has joined since the backup. */
-function findRestoreLock({ restore, maintenance }: FactsOf<typeof INPUTS>): Reason | undefined {
-  return restore?.spec.unlisted.length
-    ? BackupReason.MembersNotReadopted(restore.metadata.id, restore.spec.unlisted)
-    : findRestoreHold(restore?.spec, maintenance?.spec, "");
+function findAllocationHold(
+  { metadata }: Resource<typeof MachineSet>,
+  holds: HoldState,
+): Reason | undefined {
+  const { unlisted = [] } = holds.restore ?? {};
+  return unlisted.length > 0
+    ? BackupReason.MembersNotReadopted(metadata.labels[LABEL_CLUSTER] ?? "", unlisted)
+    : findHold(holds, "allocate")?.blocker;
 }
 
 async function readRemovals(

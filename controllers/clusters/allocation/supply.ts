@@ -27,7 +27,6 @@ import {
 } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.ts";
-import { clusterLockOf } from "../../safety/guards/slot_state.ts";
 import { readDomains } from "../../shared/failure_domains.ts";
 import {
   type CandidateReader,
@@ -36,6 +35,7 @@ import {
   listFitting,
   whyNotFree,
 } from "./candidates.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
 
 type Status = Resource<typeof MachineStatus>;
 
@@ -175,7 +175,7 @@ async function findReserved(
     const demand = count === 0 ? undefined : await findDemand(other, reader);
     if (demand === undefined || demand.isProvided) continue;
     const cluster = await reader.find(Cluster, labels[LABEL_CLUSTER] ?? "");
-    if (clusterLockOf(cluster?.metadata) !== undefined) continue;
+    if (findHold({ cluster: cluster?.metadata }, "modify") !== undefined) continue;
     const spread = await readSpread(other, reader);
     const key = spread ? id : `${demand.version} ${allocationOf(other)?.name}`;
     claims.set(key, { demand, spread, count: count + (claims.get(key)?.count ?? 0) });

@@ -49,9 +49,9 @@ import {
 } from "../../../resources/provider/machine_request.ts";
 import { ProviderReason } from "../../../resources/reasons/provider.ts";
 import type { TeardownPort } from "../../shared/teardown_port.ts";
-import { clusterLockOf, machineLockOf } from "../../safety/guards/slot_state.ts";
 import { InfraMachineRegistration } from "../../../resources/provider/infra_machine.ts";
 import { InfraProviderCombinedStatus } from "../../../resources/provider/infra_provider.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
 
 /** Requeue interval while a machine leaves its cluster, in ms. */
 const REQUEUE_MS = 3_000;
@@ -164,7 +164,7 @@ export function planClusterMachineRequestStatus(
     const waiting = ProviderReason.ProviderDoesNotOwnMachine(machineId, providerId);
     return { ...written, waiting, retryAfterMs: REQUEUE_MS };
   }
-  const lock = clusterLockOf(home?.metadata) ?? machineLockOf(node?.metadata);
+  const lock = findHold({ cluster: home?.metadata }, "modify", { node: node?.metadata })?.blocker;
   if (lock !== undefined && node?.metadata.phase === "running") {
     return { ...written, waiting: lock, retryAfterMs: REQUEUE_MS };
   }

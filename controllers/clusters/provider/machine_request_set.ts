@@ -37,9 +37,9 @@ import {
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ProviderReason } from "../../../resources/reasons/provider.ts";
 import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
-import { clusterLockOf } from "../../safety/guards/slot_state.ts";
 import { membershipLabels } from "../../machines/inventory/provider_labels.ts";
 import { MachineSetAllocation } from "../../../resources/cluster/machine_set_statuses.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
 
 const INPUTS = {
   classes: unread(every(MachineClass)),
@@ -101,7 +101,7 @@ function planMachineRequestSet(
   }
   const wanted = Math.min(allocation?.spec.wanted ?? 0, MAX_REQUESTS);
   const machineCount = cluster.metadata.phase === "running" ? wanted : 0;
-  const lock = clusterLockOf(cluster.metadata);
+  const lock = findHold({ cluster: cluster.metadata }, "modify")?.blocker;
   if (lock !== undefined && machineCount !== current?.spec.machineCount) return wait(lock);
   const { $typeName: _, ...fields } = order;
   return {

@@ -20,7 +20,7 @@ import {
   type StateView,
 } from "../../../lib/cosi/typed.ts";
 import { addressesOf, parseAddressPool, placeInPool } from "../../../lib/lang/address_pool.ts";
-import { MachineRestoreCheck, RestoreCheck } from "../../../resources/backup/restore_check.ts";
+import { MachineRestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { isImporting } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
@@ -50,12 +50,12 @@ import {
 import { Link } from "../../../resources/link/link.ts";
 import { namesOfMachine, plainName } from "../../../resources/machine/machine_names.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { findRestoreHold } from "../../../resources/maintenance/hold.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { MachineRestoreCheckSpec_Answer as Answer } from "../../../proto/gen/batuta/durability_pb.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
+import { peekHolds } from "../../shared/holds.ts";
 
 type Member = Resource<typeof ClusterMachine>;
 type Spec = Content<typeof MachineAssignment>["spec"];
@@ -144,9 +144,8 @@ function choose(state: StateView, member: Member, name: string, own: string[]): 
     if (kept !== undefined) return kept;
   }
   // The restored state does not know the values that were assigned after its backup.
-  const check = peekResource(state, RestoreCheck, cluster)?.spec;
-  const hold = findRestoreHold(check, peekResource(state, ClusterMaintenance, cluster)?.spec, id);
-  if (hold !== undefined) return hold;
+  const hold = findHold(peekHolds(state, cluster), "trustState", { machine: id });
+  if (hold !== undefined) return hold.blocker;
   const taken = takenBesides(state, member).union(new Set(own.map(keyOf)));
   if (name !== HOSTNAME) {
     return addressesOf(pool).find((each) => !taken.has(keyOf(each))) ??

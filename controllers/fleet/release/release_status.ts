@@ -23,7 +23,6 @@ import {
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { draftOf } from "../../../lib/cosi/typed.ts";
 import { KubernetesUpgradeStatusSpec_Phase as Phase } from "../../../proto/gen/omni/specs_pb.ts";
-import { EtcdRecoveryStatus, recoveryLockOf } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import {
@@ -31,7 +30,6 @@ import {
   KubernetesVersion,
 } from "../../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { releaseDelayOf } from "../../../resources/release/channel.ts";
 import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
@@ -44,8 +42,8 @@ import {
   TalosUpgradeStatus,
 } from "../../../resources/talos/talos_version.ts";
 import type { ChangePort } from "../../shared/change_port.ts";
-import { clusterLockOf } from "../../safety/guards/slot_state.ts";
 import { type ChannelUpgrade, planRelease } from "./release_plan.ts";
+import { CLUSTER_HOLDS } from "../../shared/holds.ts";
 
 /** The dependencies of release channels. */
 export interface ReleasePorts {
@@ -56,11 +54,10 @@ export interface ReleasePorts {
 /** The inputs that are read only for a cluster with a channel. */
 const PRECONDITIONS = {
   status: one(ClusterStatus),
-  maintenance: one(ClusterMaintenance),
+  holds: CLUSTER_HOLDS,
   talos: one(TalosUpgradeStatus),
   kubernetes: one(KubernetesUpgradeStatus),
   rotation: one(ClusterSecretsRotationStatus),
-  recovery: one(EtcdRecoveryStatus),
   acknowledgements: unread(many(RiskAcknowledgement, LABEL_CLUSTER)),
   // Each step of a staged upgrade would requeue every cluster. A blocked channel checks again later.
   staged: quiet(every(StagedUpgrade)),
@@ -68,9 +65,9 @@ const PRECONDITIONS = {
 
 function findBlocker(
   cluster: Resource<typeof Cluster>,
-  { status, talos, kubernetes, rotation, recovery }: FactsOf<typeof PRECONDITIONS>,
+  { status, talos, kubernetes, rotation, holds }: FactsOf<typeof PRECONDITIONS>,
 ): string | undefined {
-  const lock = clusterLockOf(cluster.metadata) ?? recoveryLockOf(recovery);
+  const lock = findHold(holds, "modify")?.blocker;
   if (lock !== undefined) return lock.message;
   const isUpgrading = isTalosUpgrading(cluster, talos) || kubernetes?.spec.phase !== Phase.Done ||
     kubernetes.spec.lastUpgradeVersion !== cluster.spec.kubernetesVersion;
@@ -100,7 +97,7 @@ export function releaseStatusController({ clock, changes }: ReleasePorts): Contr
         blocker: read && findBlocker(cluster, read),
         stagedUpgrade: read?.staged.find(({ spec }) => ownsCluster(spec, cluster.metadata.id))
           ?.metadata.id,
-        hold: findHold(read?.maintenance?.spec, nowMs),
+        hold: read && findHold(read.holds, "startOperation", { nowMs }),
       };
     },
     plan: (cluster, facts) => planRelease(cluster, facts),

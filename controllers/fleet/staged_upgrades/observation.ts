@@ -4,7 +4,7 @@
 
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { describeOwner, versionOwnerOf } from "../../../resources/cluster/field_owner.ts";
-import { clusterLockOf, machineLockOf } from "../../safety/guards/slot_state.ts";
+import { machineLockOf } from "../../safety/guards/slot_state.ts";
 import {
   type LiveView,
   type Resource,
@@ -20,7 +20,6 @@ import {
 } from "../../../proto/gen/omni/specs_pb.ts";
 import { EtcdBackupStatus, EtcdManualBackup } from "../../../resources/backup/etcd_backups.ts";
 import { EtcdBackupStoreStatus } from "../../../resources/backup/backup_store.ts";
-import { EtcdRecoveryStatus, recoveryLockOf } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
@@ -44,8 +43,7 @@ import {
   ANNOTATION_OUT_OF_SYNC,
   LABEL_CLUSTER,
 } from "../../../resources/labels.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { findHold } from "../../../resources/maintenance/hold.ts";
+import { type Hold, listHolds } from "../../../resources/maintenance/hold.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
@@ -66,12 +64,14 @@ import {
   memberStateOf,
 } from "../../../resources/cluster/member_state.ts";
 import { EtcdDatabaseStatus, refusesWrites } from "../../../resources/cluster/etcd_database.ts";
+import { HOLD_TYPES, peekHolds } from "../../shared/holds.ts";
 
 /** The types that {@linkcode observeCluster} reads. */
 export const OBSERVED_TYPES = [
+  ...HOLD_TYPES,
   ...[Cluster, ClusterStatus, ClusterMachineStatus, MachineSetNode],
-  ...[EtcdDatabaseStatus, ClusterMaintenance, ClusterSecretsRotationStatus],
-  ...[EtcdBackupStatus, EtcdBackupStoreStatus, EtcdManualBackup, EtcdRecoveryStatus],
+  ...[EtcdDatabaseStatus, ClusterSecretsRotationStatus],
+  ...[EtcdBackupStatus, EtcdBackupStoreStatus, EtcdManualBackup],
   ...[GitSource, GitSourceStatus],
   ...[KubernetesHealthCheck, KubernetesHealthCheckStatus],
   ...[KubernetesRollout, KubernetesUpgradeManifestStatus, KubernetesUpgradeStatus],
@@ -160,6 +160,7 @@ export function observeCluster(
   const { healthChecks } = settingsOf(cluster.metadata);
   const source = sourceOfManager(managerOf(cluster.metadata) ?? "") ?? "";
   const delegate = delegateOf(peekResource(state, GitSourceStatus, source)?.spec, name);
+  const holds = () => listHolds(peekHolds(state, name), "startOperation", { nowMs });
   const owner = versionOwnerOf(cluster.metadata, upgrade, delegate);
   return {
     versions: cluster.spec,
@@ -167,14 +168,13 @@ export function observeCluster(
     isFromTemplate: ANNOTATION_FROM_TEMPLATE in cluster.metadata.annotations,
     notReady: whyNotReady(state, name),
     hold: () =>
-      (clusterLockOf(cluster.metadata) ?? recoveryLockOf(find(EtcdRecoveryStatus)) ??
-        findHold(find(ClusterMaintenance)?.spec, nowMs)?.blocker)?.message ??
+      holds()[0]?.blocker.message ??
         (find(ClusterSecretsRotationStatus)?.spec.phase ? "a CA rotation is running" : undefined) ??
         describeLockedMachines(state, name) ?? describeOutOfService(state, name, isPlannedAbsence),
     isHeldByUser() {
-      const hold = findHold(find(ClusterMaintenance)?.spec, nowMs);
-      return hold !== undefined && hold.untilMs === undefined ||
-        (clusterLockOf(cluster.metadata) ?? describeLockedMachines(state, name)) !== undefined;
+      const needsUser = ({ kind, untilMs }: Hold) =>
+        kind !== "etcdRestore" && untilMs === undefined;
+      return holds().some(needsUser) || describeLockedMachines(state, name) !== undefined;
     },
     sourceHold: () => describeStoppedSource(state, source),
     upgrade: () =>

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Publishes the clusters that were in the middle of a staged change when it failed elsewhere. Their
- * machines watch this resource, because the status of a staged upgrade changes too often.
+ * Publishes the clusters that were in the middle of a staged upgrade when it was paused, or failed
+ * elsewhere. Their machines watch this resource, because the upgrade's status changes too often.
  *
  * @module
  */
@@ -11,7 +11,11 @@ import { type Controller, defineController } from "../../../lib/cosi/controller.
 import { one } from "../../../lib/cosi/inputs.ts";
 import {
   StagedCluster_State as State,
+  type StagedStopSpec_Change,
+  type StagedUpgradeSpec,
   StagedUpgradeSpec_Phase as Phase,
+  StagedUpgradeStep_Kind as Kind,
+  type StagedWritesSpec,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import {
   isInterrupted,
@@ -19,24 +23,53 @@ import {
   StagedUpgrade,
 } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { StagedUpgradeConfig } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
+import { writesByCluster } from "./writes.ts";
 import { clustersIn } from "../../../resources/staged_upgrades/summary.ts";
+import { StagedWrites } from "../../../resources/staged_upgrades/staged_writes.ts";
+import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 
 export function stagedStopController(): Controller {
   return defineController({
     name: "upgrade.StagedStopController",
     primary: StagedUpgradeConfig,
-    inputs: { status: one(StagedUpgrade) },
+    inputs: { status: one(StagedUpgrade), writes: one(StagedWrites) },
     output: StagedStop,
     keepsPrimary: false,
     isEager: true,
-    plan: (_config, { status }) => {
-      const spec = status?.spec.phase === Phase.FAILED ? status.spec : undefined;
-      const repairs = spec?.settings?.change?.repairs ?? [];
-      const clusters = (spec ? clustersIn(spec, State.UPGRADING) : []).filter(isInterrupted)
-        .map(({ name }) => name).filter((name) => !repairs.includes(name));
+    plan: (_config, { status, writes }) => {
+      const changes = status ? listStoppedChanges(status.spec, writes?.spec) : {};
+      const clusters = Object.keys(changes);
+      const isPaused = status?.spec.phase === Phase.PAUSED;
       return clusters.length > 0
-        ? { kind: "write", spec: { clusters } }
+        ? { kind: "write", spec: { clusters, changes, isPaused } }
         : { kind: "destroy", reason: "the staged upgrade holds no rollout" };
     },
   });
+}
+
+type Change = Partial<Omit<StagedStopSpec_Change, "$typeName" | "$unknown">>;
+
+function listStoppedChanges(
+  spec: StagedUpgradeSpec,
+  stored: StagedWritesSpec | undefined,
+): Record<string, Change> {
+  if (spec.phase !== Phase.PAUSED && spec.phase !== Phase.FAILED) return {};
+  const { change } = spec.settings ?? {};
+  const writes = writesByCluster(change, stored);
+  const changes: Record<string, Change> = {};
+  for (const cluster of clustersIn(spec, State.UPGRADING)) {
+    const { name, writtenMs } = cluster;
+    // Only a user stops the fix of an earlier failure.
+    if (spec.phase === Phase.FAILED && change?.repairs.includes(name)) continue;
+    const step = cluster.steps[cluster.step];
+    if (change !== undefined && isInterrupted(cluster)) {
+      const { id = "", before, after = before } = writes.get(name)?.write ?? {};
+      const machineSet = after?.labels[LABEL_MACHINE_SET] ?? "";
+      changes[name] = { writtenMs, machineSet, patch: change.patch === "" ? "" : id };
+    } else if (step?.kind === Kind.VERSIONS && cluster.stepStartedMs > 0) {
+      const { talosVersion, kubernetesVersion } = step;
+      changes[name] = { talosVersion, kubernetesVersion };
+    }
+  }
+  return changes;
 }

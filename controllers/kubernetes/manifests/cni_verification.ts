@@ -8,7 +8,6 @@ import { type Controller, defineController } from "../../../lib/cosi/controller.
 import { type FactsOf, one, parent, type ReaderOf } from "../../../lib/cosi/inputs.ts";
 import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import { type Tree, valueAt } from "../../../adapters/kubernetes/objects.ts";
-import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { CniVerification } from "../../../resources/config/config_verification.ts";
 import {
@@ -26,6 +25,7 @@ import { CONFIRMS_UNTESTED } from "../../safety/risk/untested.ts";
 import { findWriteBlocker } from "../write_blocker.ts";
 import { planCniVerification } from "./cni_plan.ts";
 import type { GroupPorts } from "./group_pass.ts";
+import { HOLDS } from "../../shared/holds.ts";
 
 type Ports = ProbePorts & Pick<GroupPorts, "manifestText"> & {
   readonly kubernetes: Pick<KubernetesApi, "list">;
@@ -35,7 +35,7 @@ type Ports = ProbePorts & Pick<GroupPorts, "manifestText"> & {
 const INPUTS = {
   current: one(CniVerification),
   synced: one(KubernetesManifestGroupStatus),
-  cluster: parent(Cluster, LABEL_CLUSTER),
+  holds: HOLDS,
   maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
   confirmsUntested: CONFIRMS_UNTESTED,
   subject: SUBJECT_SOURCES,

@@ -26,7 +26,6 @@ import {
   type ManifestGroup,
 } from "../../../resources/kubernetes/manifests.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
@@ -47,11 +46,12 @@ import { describeReleased, detailsOf, failureOfGroup } from "./group_progress.ts
 import { appliedBeforeMove, isMoving } from "./moved_group.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import type { SpecOf } from "../../../lib/cosi/resource.ts";
+import { HOLDS } from "../../shared/holds.ts";
 
 const INPUTS = {
   ...KUBERNETES_TARGET_INPUTS,
   cluster: parent(Cluster, LABEL_CLUSTER),
-  maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
+  holds: HOLDS,
   balancer: parent(LoadBalancerStatus, LABEL_CLUSTER),
   groups: quiet(siblings(KubernetesManifestGroup, LABEL_CLUSTER)),
   statuses: quiet(siblings(KubernetesManifestGroupStatus, LABEL_CLUSTER)),

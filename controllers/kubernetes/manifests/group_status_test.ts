@@ -26,7 +26,7 @@ function status(id: string) {
 const FACTS = {
   kubernetes: undefined,
   cluster: fakeResource(Cluster, "c", {}),
-  maintenance: undefined,
+  holds: {},
   balancer: undefined,
   target: undefined,
   secrets: [],

@@ -24,8 +24,8 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
 import type { KubernetesAdapters } from "../adapters.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findWriteBlocker } from "../write_blocker.ts";
+import { CLUSTER_HOLDS } from "../../shared/holds.ts";
 
 const NAME = "batuta-service-exposer";
 
@@ -94,13 +94,13 @@ export function exposerController(
     inputs: {
       ...KUBERNETES_TARGET_INPUTS,
       cluster: one(Cluster),
-      maintenance: one(ClusterMaintenance),
+      holds: CLUSTER_HOLDS,
       balancer: one(LoadBalancerStatus),
       services: many(ExposedService, LABEL_CLUSTER),
     },
     output: ClusterWorkloadProxyStatus,
-    gather: async ({ metadata }, reader, { inputs: { balancer, cluster, maintenance } }) => ({
-      standstill: findWriteBlocker({ cluster, maintenance, nowMs: clock.nowMs() }),
+    gather: async ({ metadata }, reader, { inputs: { balancer, holds } }) => ({
+      standstill: findWriteBlocker({ holds, nowMs: clock.nowMs() }),
       target: balancer?.spec.healthy ? await findKubernetesTarget(metadata.id, reader) : undefined,
     }),
     plan: (

@@ -29,7 +29,6 @@ import {
   KubernetesRolloutSpec_PreparationSchema as PreparationSchema,
   KubernetesRolloutSpecSchema as RolloutSchema,
 } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
-import { EtcdRecoveryStatus, recoveryLockOf } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
@@ -41,8 +40,7 @@ import {
 } from "../../../resources/kubernetes/upgrade.ts";
 import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { findMachineHold } from "../../../resources/maintenance/hold.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { ClusterSecretsRotationStatus } from "../../../resources/rotation/rotation.ts";
@@ -62,12 +60,12 @@ import {
   RECHECK_SOURCES,
   recheckCluster,
 } from "../../rollout/scheduling/cluster_recheck.ts";
-import { clusterLockOf } from "../../safety/guards/slot_state.ts";
 import { type Member, MEMBER_INPUTS, readMembers } from "./members.ts";
 import { listMoves } from "./order.ts";
 import { CHECK_INPUTS, checkUpgrade } from "./pre_checks.ts";
 import { advanceRollout, type RolloutFacts } from "./rollout_plan.ts";
 import { listAwaited } from "./step_progress.ts";
+import { CLUSTER_HOLDS } from "../../shared/holds.ts";
 
 const INPUTS = {
   ...MEMBER_INPUTS,
@@ -75,10 +73,9 @@ const INPUTS = {
   current: one(KubernetesRollout),
   status: one(KubernetesStatus),
   bootstrap: one(ClusterBootstrapStatus),
-  maintenance: one(ClusterMaintenance),
+  holds: CLUSTER_HOLDS,
   talos: one(TalosUpgradeStatus),
   rotation: one(ClusterSecretsRotationStatus),
-  recovery: one(EtcdRecoveryStatus),
   pullRequest: one(ImagePullRequest),
   pullStatus: one(ImagePullStatus),
   recheck: RECHECK_SOURCES,
@@ -237,15 +234,15 @@ function planKubernetesRollout(
       facts.probeStatus?.spec,
     ),
   ];
-  const blocker = clusterLockOf(cluster.metadata) ?? recoveryLockOf(facts.recovery) ??
-    findRiskHold(risks, facts.acceptance);
+  const change = { kind: "kubernetes", version: wanted } as const;
+  const blocker = findRiskHold(risks, facts.acceptance);
   const { rollout, needsChecks, hold } = advanceRollout(before, {
     wanted,
     members,
     apiError,
     nowMs,
     holdOf: (machine) =>
-      blocker ?? findMachineHold(facts.maintenance?.spec, machine, nowMs)?.blocker,
+      blocker ?? findHold(facts.holds, "startOperation", { nowMs, machine, change })?.blocker,
     hasParallelWorkers: facts.policy?.spec.parallelKubeletUpgrades === true,
     blockingOperation: findBlockingOperation(cluster, facts),
     pulled: pulledOf(facts),

@@ -24,7 +24,7 @@ import { ClusterEndpoint } from "../../../resources/cluster/cluster_endpoint.ts"
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
-import { findMachineHold } from "../../../resources/maintenance/hold.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
 import { encodeConfig, loadConfig } from "../../../talos/config/config_load.ts";
 import { addressesInText, withAddresses } from "../../../talos/config/generate/worker_endpoint.ts";
 import { secretsHeaderOf } from "../../../talos/config/secret_values.ts";
@@ -75,7 +75,7 @@ export function withAddressUpdate(
     return { ...plan, retryAfterMs: Math.min(plan.retryAfterMs ?? Infinity, REQUEUE_MS) };
   }
   if (!canTakeUpdate(status, facts)) return plan;
-  const hold = findHold(machine.metadata.id, facts);
+  const hold = findWait(machine.metadata.id, facts);
   if (hold !== undefined) return plan.kind === "wait" ? plan : { ...hold, ...plan };
   return {
     ...plan.kind === "wait" ? { ...kept(machine, current), waiting: plan.reason } : plan,
@@ -114,16 +114,14 @@ export function isIdle(plan: ConfigPlan, status: Status): boolean {
 }
 
 /** A lock or a pause holds the update, and a closed maintenance window does not. */
-function findHold(
+function findWait(
   id: string,
-  { slotState, maintenance, nowMs }: AddressFacts,
+  { slotState, nowMs }: AddressFacts,
 ): { readonly waiting: Reason; readonly retryAfterMs?: number } | undefined {
   const lock = slotState.clusterLock ?? slotState.machineLock ?? slotState.restoreHold;
   if (lock !== undefined) return { waiting: lock };
-  const hold = findMachineHold(maintenance?.spec, id, nowMs);
-  return hold?.kind === "pause"
-    ? { waiting: hold.blocker, retryAfterMs: hold.retryAfterMs }
-    : undefined;
+  const hold = findHold(slotState.holds ?? {}, "continue", { nowMs, machine: id });
+  return hold && { waiting: hold.blocker, retryAfterMs: hold.retryAfterMs };
 }
 
 /** Takes the next step of an update, and returns the fields that record it. */

@@ -131,7 +131,12 @@ async function reconcile(
 }
 
 function maintenanceOf(spec: SpecInit<typeof ClusterMaintenance>): Partial<Facts> {
-  return { maintenance: fakeResource(ClusterMaintenance, "c", spec) };
+  return {
+    slotState: {
+      ...NO_SLOT,
+      holds: { maintenance: fakeResource(ClusterMaintenance, "c", spec).spec },
+    },
+  };
 }
 
 Deno.test("new control plane addresses need no slot, no health gate and no open window", async () => {

@@ -28,7 +28,7 @@ import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
-import { findMachineHold } from "../../../resources/maintenance/hold.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
 import { trialMsOf } from "../../../resources/maintenance/timings.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
@@ -146,10 +146,10 @@ function planWithSlot(
 /** Why a running machine gets no change now. A slot outlasts a maintenance window, but not a pause. */
 export function findApplyBlocker(
   { metadata: { id } }: Resource<typeof ClusterMachine>,
-  { slotState, maintenance, nowMs }: Pick<ApplyFacts, "slotState" | "maintenance" | "nowMs">,
+  { slotState, nowMs }: Pick<ApplyFacts, "slotState" | "nowMs">,
 ): Reason | undefined {
-  const hold = slotState.slot && findMachineHold(maintenance?.spec, id, nowMs);
-  return findChangeBlocker(slotState) ?? (hold?.kind === "pause" ? hold.blocker : undefined);
+  return findChangeBlocker(slotState) ??
+    findHold(slotState.holds ?? {}, "continue", { nowMs, machine: id })?.blocker;
 }
 
 /** Whether the slot was assigned for an earlier configuration, which a canary had passed. */

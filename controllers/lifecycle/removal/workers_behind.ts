@@ -12,7 +12,7 @@
 
 import type { Reason } from "../../../lib/base/reason.ts";
 import { listedNames } from "../../../lib/base/words.ts";
-import { lookup, type ReaderOf } from "../../../lib/cosi/inputs.ts";
+import { lookup, type ReaderOf, readInputs } from "../../../lib/cosi/inputs.ts";
 import { instantMs, type Metadata } from "../../../lib/cosi/resource.ts";
 import { ClusterEndpoint } from "../../../resources/cluster/cluster_endpoint.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
@@ -20,11 +20,10 @@ import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_CONNECTED } from "../../../resources/labels.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { findMachineHold } from "../../../resources/maintenance/hold.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import { routeInText } from "../../../talos/config/generate/worker_endpoint.ts";
-import { machineLockOf } from "../../safety/guards/slot_state.ts";
+import { HOLD_TYPES, HOLDS } from "../../shared/holds.ts";
 
 /** A leaving control plane waits this long for the next worker to drop its address. @limit Rollouts */
 const STALLED_MS = 120_000;
@@ -37,7 +36,7 @@ export const WORKER_SOURCES = lookup(
   ClusterEndpoint,
   ClusterMachineConfigStatus,
   ClusterMachineStatus,
-  ClusterMaintenance,
+  ...HOLD_TYPES,
   MachineSetNode,
 );
 
@@ -58,7 +57,11 @@ export async function findWorkersBehind(
   const listed = (await reader.find(ClusterEndpoint, cluster))?.spec.ownAddresses?.byMachine ?? {};
   const others = Object.entries(listed).flatMap(([id, address]) => id === leaving ? [] : address);
   if (others.length === 0) return undefined;
-  const maintenance = (await reader.find(ClusterMaintenance, cluster))?.spec;
+  const { holds } = await readInputs(
+    { holds: HOLDS },
+    { metadata: { id: leaving, labels } },
+    reader,
+  );
   const ofCluster = { labels: { [LABEL_CLUSTER]: cluster } };
   const machines: string[] = [];
   let progressMs = 0;
@@ -73,10 +76,10 @@ export async function findWorkersBehind(
       continue;
     }
     const status = await reader.find(ClusterMachineStatus, id);
+    const node = (await reader.find(MachineSetNode, id))?.metadata;
     const canChange = status !== undefined && LABEL_CONNECTED in status.metadata.labels &&
       staysInCluster(status) && spec.drift === undefined &&
-      findMachineHold(maintenance, id, nowMs)?.kind !== "pause" &&
-      machineLockOf((await reader.find(MachineSetNode, id))?.metadata) === undefined;
+      findHold(holds, "continue", { nowMs, machine: id, node }) === undefined;
     if (canChange) machines.push(id);
   }
   return machines.length === 0 ? undefined : { machines, progressMs };

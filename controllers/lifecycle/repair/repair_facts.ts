@@ -3,7 +3,6 @@
 /** Reads the state of a cluster's machines that auto-repair depends on. @module */
 
 import {
-  type FactsOf,
   lookup,
   many,
   one,
@@ -15,8 +14,6 @@ import {
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { ClusterRepairStatusSpec } from "../../../proto/gen/batuta/maintenance_pb.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
-import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
-import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { EtcdDatabaseStatus, refusesWrites } from "../../../resources/cluster/etcd_database.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
@@ -48,9 +45,8 @@ import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { repairIdOf } from "../../safety/guards/operation_ids.ts";
 import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
-import { clusterLockOf, machineLockOf } from "../../safety/guards/slot_state.ts";
+import { machineLockOf } from "../../safety/guards/slot_state.ts";
 import { findTarget, OTHER_TARGETS } from "../../shared/talos_target.ts";
-import { EtcdRecoveryStatus, recoveryLockOf } from "../../../resources/backup/etcd_recovery.ts";
 import { HEALTH_SOURCES, type HealthGate } from "../../rollout/gate/gate.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
@@ -64,14 +60,14 @@ import {
 import { decideCondition, readConditionEvidence } from "../../safety/evidence/condition.ts";
 import { isRemovalCancelable } from "../../../resources/cluster/node_removal.ts";
 import { memberStateOf, staysInCluster } from "../../../resources/cluster/member_state.ts";
+import { findHold, type HoldState } from "../../../resources/maintenance/hold.ts";
+import { CLUSTER_HOLDS } from "../../shared/holds.ts";
 
 /** The inputs that are read only for clusters with a repair rule. */
 export const REPAIR_INPUTS = {
-  cluster: one(Cluster),
+  holds: CLUSTER_HOLDS,
   statuses: many(ClusterMachineStatus, LABEL_CLUSTER),
   nodes: many(MachineSetNode, LABEL_CLUSTER),
-  recovery: one(EtcdRecoveryStatus),
-  restore: one(RestoreCheck),
   etcd: one(EtcdDatabaseStatus),
   stored: one(ClusterRepairStatus),
   slots: lookup(MachineSetSlots, MachineDisruption, Link),
@@ -120,8 +116,8 @@ export interface RepairMember {
 export interface RepairFacts {
   readonly members: readonly RepairMember[];
   readonly current: Pick<ClusterRepairStatusSpec, "cases" | "events">;
-  /** Why the cluster must not be changed: a lock, a restore or its deletion. */
-  readonly lock: string | undefined;
+  /** Why the cluster must not be changed: a hold or its deletion. */
+  readonly hold: string | undefined;
   readonly hasEtcdAlarm?: boolean;
   readonly nowMs: number;
   /**
@@ -157,7 +153,7 @@ export async function gatherRepairFacts(
   const { slots, changed } = await readSlots(inputs.statuses, reader);
   const withCase = new Set(current.cases.map(({ machine }) => machine));
   // A user may have taken such a machine out of service after the server's backup.
-  const unread = new Set(inputs.restore?.spec.pending);
+  const unread = new Set(inputs.holds.restore?.pending);
   const members: RepairMember[] = [];
   for (const status of inputs.statuses) {
     const { id, labels, annotations } = status.metadata;
@@ -196,7 +192,12 @@ export async function gatherRepairFacts(
       replacement: !isAsked ? "none" : replaced.has(id) ? "begun" : "asked",
     });
   }
-  return { members, current, lock: lockOf(inputs), hasEtcdAlarm: refusesWrites(inputs.etcd) };
+  return {
+    members,
+    current,
+    hold: describeHold(inputs.holds, ports.clock.nowMs()),
+    hasEtcdAlarm: refusesWrites(inputs.etcd),
+  };
 }
 
 async function isStalled(id: string, reader: Reader): Promise<boolean> {
@@ -218,9 +219,9 @@ async function checkReboot(status: Status, slot: MachineSlot, context: FinalChec
   };
 }
 
-function lockOf({ cluster, recovery }: FactsOf<typeof REPAIR_INPUTS>): string | undefined {
-  if (cluster?.metadata.phase !== "running") return "the cluster is being removed";
-  return (clusterLockOf(cluster.metadata) ?? recoveryLockOf(recovery))?.message;
+function describeHold(holds: HoldState, nowMs: number): string | undefined {
+  if (holds.cluster?.phase !== "running") return "the cluster is being removed";
+  return findHold(holds, "repair", { nowMs })?.blocker.message;
 }
 
 /** Each machine's slot, and the healthy machines that an open rollout has changed. */

@@ -25,7 +25,6 @@ import type {
   ClusterRepairStatus,
   RepairStep,
 } from "../../../resources/maintenance/cluster_repair_status.ts";
-import { findRepairHold } from "../../../resources/maintenance/hold.ts";
 import { findMs } from "../../../resources/maintenance/timings.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
@@ -195,7 +194,7 @@ export function planRepair(
     { id },
   ) => create(RepairCaseSchema, { machine: id, step: "watched", since: timestampFromMs(nowMs) }));
   const cases = [...current.cases, ...opened];
-  const hold = facts.lock ?? outage ?? findRepairHold(maintenance, nowMs)?.blocker.message;
+  const hold = outage ?? facts.hold;
   const byId = new Map(members.map((member) => [member.id, member]));
   const waits: RepairCase[] = [];
   const reasons: Reason[] = [];

@@ -13,6 +13,7 @@ import type { RepairMember } from "./repair_facts.ts";
 import { planRepair } from "./repair_plan.ts";
 import { fakeFinalCheck } from "../../rollout/disruption/testing.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
 
 const UNHEALTHY = { notReadyReason: "kubelet not healthy" };
 const DEAD = { notReadyReason: "not connected", target: undefined, isConnected: false };
@@ -69,7 +70,10 @@ class RepairScenario {
     const { current, startedMs } = this;
     const holders = current.cases.filter(needsSlot).map(({ machine }) => machine);
     const members = this.#members.map((one) => ({ ...one, hasSlot: holders.includes(one.id) }));
-    const facts = { members, current, lock: undefined, nowMs: this.#minute * 60_000, startedMs };
+    const nowMs = this.#minute * 60_000;
+    const hold = findHold({ maintenance: create(Schema, this.#spec) }, "repair", { nowMs })?.blocker
+      .message;
+    const facts = { members, current, hold, nowMs, startedMs };
     const { spec, action } = planRepair(create(Schema, this.#spec), facts);
     if (action !== undefined) {
       const id = action.kind === "reboot" ? action.target.machineId : action.node.metadata.id;
@@ -190,7 +194,7 @@ Deno.test("planRepair() reports no recovery while a rebooted machine has not pas
 Deno.test("planRepair() looks at a skipped machine again without an event", () => {
   const members = [memberOf("c1"), { ...memberOf("w1"), ...UNHEALTHY, skipReason: "a rollout" }];
   const current = { cases: [], events: [] };
-  const facts = { members, current, lock: undefined, nowMs: 0, startedMs: 0 };
+  const facts = { members, current, hold: undefined, nowMs: 0, startedMs: 0 };
   assert.equal(planRepair(create(Schema, { repair }), facts).retryAfterMs, 30_000);
 });
 

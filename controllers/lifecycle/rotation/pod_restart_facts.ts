@@ -14,7 +14,6 @@ import {
   PodRestartStatusSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/rotation_pb.ts";
 import type { Probe } from "../../../proto/gen/batuta/verification_pb.ts";
-import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
@@ -37,6 +36,7 @@ import {
 import { type RestartFacts, type RestartMember, selectRestart } from "./restart_plan.ts";
 import { rotationOf } from "../../shared/rotation_steps.ts";
 import { listOldPods, listRestarts, type OldPod, readSystemPods } from "./system_pods.ts";
+import { CLUSTER_HOLDS } from "../../shared/holds.ts";
 
 /** The external dependencies of the restarts. */
 export type PodRestartPorts = HealthPorts & ProbePorts & {
@@ -49,7 +49,7 @@ export const INPUTS = {
   stored: one(SecretRotation),
   current: quiet(one(PodRestartStatus)),
   maintenance: one(ClusterMaintenance),
-  restore: one(RestoreCheck),
+  holds: CLUSTER_HOLDS,
   members: lookup(ClusterMachineStatus, MachineSetNode),
   health: HEALTH_SOURCES,
   subjects: SUBJECT_SOURCES,

@@ -27,7 +27,7 @@ import {
 } from "../../../proto/gen/batuta/rotation_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { findRestoreHold } from "../../../resources/maintenance/hold.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
 import { PodRestartStatus } from "../../../resources/rotation/rotation.ts";
 import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
@@ -71,7 +71,7 @@ export function podRestartStatusController(ports: PodRestartPorts): Controller {
         ? spec.oldPodCount > 0 && nowMs - instantMs(spec.switched) < REPORT_MS
         : spec?.phase === Phase.RESTARTING || inputs.stored?.spec.awaitsPods;
       const hold = isDue && spec?.phase !== Phase.DONE
-        ? findRestartHold({ ...inputs, cluster, nowMs })
+        ? findRestartHold({ ...inputs, nowMs })
         : undefined;
       const target = isDue && !hold
         ? await findKubernetesTarget(cluster.metadata.id, reader)
@@ -105,11 +105,10 @@ export function podRestartStatusController(ports: PodRestartPorts): Controller {
 function findRestartHold(
   facts: FactsOf<typeof INPUTS> & Parameters<typeof findWriteBlocker>[0],
 ): Wait | undefined {
-  const { stored, restore, maintenance } = facts;
+  const { stored, holds } = facts;
   if (stored?.spec.rotationStep !== RotationStep.ISSUE_FIRST) return findWriteBlocker(facts);
-  const [pending = ""] = restore?.spec.pending ?? [];
-  const restoring = findRestoreHold(restore?.spec, maintenance?.spec, pending);
-  return restoring ? wait(restoring) : findWriteBlocker({ ...facts, maintenance: undefined });
+  const hold = findHold(holds, "finishRotation", { machine: holds.restore?.pending[0] });
+  return hold && wait(hold.blocker);
 }
 
 /** The stored status, or a new one if a later rotation waits for it. */

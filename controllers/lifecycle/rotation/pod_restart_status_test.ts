@@ -21,11 +21,7 @@ import { podRestartStatusController } from "./pod_restart_status.ts";
 /** The phase that the restarts reach in a paused cluster without pods. */
 async function phaseOf(rotationStep: RotationStep, also?: "locked" | "restored") {
   const kubernetes = { list: () => Promise.resolve([]), readPodCa: () => Promise.resolve("") };
-  await using harness = startHarness(
-    clusterSecretsController({ clock: systemClock }),
-    // The cast is safe: a cluster without machines gets no other calls.
-    podRestartStatusController({ clock: systemClock, kubernetes } as never),
-  );
+  await using harness = startHarness(clusterSecretsController({ clock: systemClock }));
   const annotations: Record<string, string> = also === "locked"
     ? { [ANNOTATION_CLUSTER_LOCKED]: "" }
     : {};
@@ -35,6 +31,9 @@ async function phaseOf(rotationStep: RotationStep, also?: "locked" | "restored")
   await harness.create(RestoreCheck, "c", { isResumed: also !== "restored" });
   await harness.create(Cluster, "c", {}, { annotations });
   await harness.eventually(ClusterSecret, "c");
+  // The rotation has no certificates, so it must not reach the secrets.
+  // The cast is safe: a cluster without machines gets no other calls.
+  await harness.restart(podRestartStatusController({ clock: systemClock, kubernetes } as never));
   await harness.create(SecretRotation, "c", { rotationStep, awaitsPods: true });
   await harness.settled();
   return (await harness.find(PodRestartStatus, "c"))?.spec.phase ?? 0;

@@ -45,7 +45,6 @@ import {
 } from "../../../talos/config/secrets/bundle.ts";
 import { CA_LIFETIME_MS, createCa } from "../../../talos/config/secrets/pki.ts";
 import type { TeardownPort } from "../../shared/teardown_port.ts";
-import { clusterLockOf } from "../../safety/guards/slot_state.ts";
 import { BLOCKER_SOURCES, findBlockers, type VerificationPorts } from "./blockers.ts";
 import {
   CLOCK_LEEWAY_MS,
@@ -54,14 +53,13 @@ import {
   stepsOf,
   storedPair,
 } from "../../shared/rotation_steps.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { isTalosUpgrading, TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
-import { EtcdRecoveryStatus, recoveryLockOf } from "../../../resources/backup/etcd_recovery.ts";
 import { validityOf } from "../../../lib/base/clock.ts";
 import { describeAbsentMember } from "../../../resources/rotation/absent_members.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { CLUSTER_HOLDS } from "../../shared/holds.ts";
 
 const INPUTS = {
   os: one(RotateTalosCA),
@@ -70,10 +68,9 @@ const INPUTS = {
   shown: one(ClusterSecretsRotationStatus),
   secrets: one(ClusterSecret),
   bootstrap: one(ClusterBootstrapStatus),
-  maintenance: one(ClusterMaintenance),
+  holds: CLUSTER_HOLDS,
   talos: one(TalosUpgradeStatus),
   rollout: one(KubernetesRollout),
-  recovery: one(EtcdRecoveryStatus),
   taint: one(ClusterTaint),
   pods: one(PodRestartStatus),
   sources: BLOCKER_SOURCES,
@@ -154,7 +151,9 @@ function planSecretRotation(cluster: Resource<typeof Cluster>, facts: RotationFa
     // The restarts go on during a pause, and may stall for a reason of their own.
     const isRestarting = awaitsPods && step.name === RotationStep.ISSUE_FIRST &&
       facts.pods?.spec.phase === PodPhase.RESTARTING;
-    const waiting = (isRestarting ? clusterLockOf(cluster.metadata) : whyHeld(cluster, facts)) ??
+    const waiting = findHold(facts.holds, isRestarting ? "finishRotation" : "startOperation", {
+      nowMs: facts.nowMs,
+    })?.blocker ??
       { ...first, message };
     const isStill = waiting.message === current.spec.blockers &&
       facts.nowMs - writtenMs(current.metadata) > SLOW_REQUEUE_MS;
@@ -250,13 +249,5 @@ function whyNotYet(
     return queued("waiting for the Kubernetes upgrade to finish");
   }
   if (facts.absence !== undefined) return OperationReason.CARotationBlocked(facts.absence);
-  return recoveryLockOf(facts.recovery) ?? whyHeld(cluster, facts);
-}
-
-/** The lock, pause or closed maintenance window that blocks all rollouts of the cluster. */
-function whyHeld(
-  { metadata }: Resource<typeof Cluster>,
-  { maintenance, nowMs }: RotationFacts,
-): Reason | undefined {
-  return clusterLockOf(metadata) ?? findHold(maintenance?.spec, nowMs)?.blocker;
+  return findHold(facts.holds, "startOperation", { nowMs: facts.nowMs })?.blocker;
 }

@@ -16,7 +16,6 @@ import type { Resource } from "../../../lib/cosi/resource.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { disruptionBudgetOf } from "../../../resources/cluster/disruption_budget.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
-import { EtcdRecoveryStatus, recoveryLockOf } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
@@ -28,8 +27,7 @@ import { KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { isPending, MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { findHold } from "../../../resources/maintenance/hold.ts";
+import { findHold, type Hold } from "../../../resources/maintenance/hold.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import { ClusterSecretsRotationStatus } from "../../../resources/rotation/rotation.ts";
@@ -45,19 +43,18 @@ import {
   RECHECK_SOURCES,
   recheckCluster,
 } from "../../rollout/scheduling/cluster_recheck.ts";
-import { clusterLockOf } from "../../safety/guards/slot_state.ts";
 import { findTarget, OTHER_TARGETS } from "../../shared/talos_target.ts";
 import { admissionKeyOf } from "./upgrade_facts.ts";
 import { hasEtcd, listUpNext, type Order, orderUpgrades } from "./upgrade_order.ts";
+import { CLUSTER_HOLDS } from "../../shared/holds.ts";
 
 const INPUTS = {
   machines: many(MachineUpgrade, LABEL_CLUSTER),
   sets: many(MachineSet, LABEL_CLUSTER),
   status: quiet(one(TalosUpgradeStatus)),
   bootstrap: one(ClusterBootstrapStatus),
-  maintenance: one(ClusterMaintenance),
+  holds: CLUSTER_HOLDS,
   rotation: one(ClusterSecretsRotationStatus),
-  recovery: one(EtcdRecoveryStatus),
   kubernetes: one(KubernetesRollout),
   checks: many(KubernetesHealthCheck, LABEL_CLUSTER),
   policy: first(every(RiskPolicy)),
@@ -131,7 +128,7 @@ export function upgradeRolloutController(
 function recheckOf(cluster: Resource<typeof Cluster>, facts: RolloutFacts): Recheck | undefined {
   const { order: { next }, machines, isReverting, nowMs } = facts;
   if (isReverting || next.length === 0 || next.some(hasEtcd)) return undefined;
-  if (findBlocker(cluster, facts) !== undefined) return undefined;
+  if (findBlocker(facts) !== undefined) return undefined;
   const { talosVersion } = cluster.spec;
   const upgraded = new Set(
     machines.filter(({ spec }) =>
@@ -147,9 +144,12 @@ function recheckOf(cluster: Resource<typeof Cluster>, facts: RolloutFacts): Rech
   };
 }
 
-function findBlocker(cluster: Resource<typeof Cluster>, facts: RolloutFacts): Reason | undefined {
-  return facts.order.reason ?? clusterLockOf(cluster.metadata) ??
-    findHold(facts.maintenance?.spec, facts.nowMs)?.blocker ?? whyBusy(facts);
+function findUpgradeHold({ holds, nowMs }: RolloutFacts): Hold | undefined {
+  return findHold(holds, "startOperation", { nowMs });
+}
+
+function findBlocker(facts: RolloutFacts): Reason | undefined {
+  return facts.order.reason ?? findUpgradeHold(facts)?.blocker ?? whyBusy(facts);
 }
 
 function whyRegressed({ regression }: RolloutFacts): Reason | undefined {
@@ -173,13 +173,13 @@ function planUpgradeRollout(
   cluster: Resource<typeof Cluster>,
   facts: RolloutFacts,
 ): Plan<typeof UpgradeRollout> {
-  const { machines, order, sets, nowMs } = facts;
+  const { machines, order, sets } = facts;
   const { talosVersion } = cluster.spec;
   if (!machines.some(({ spec }) => isPending(spec, talosVersion))) {
     return { kind: "destroy", reason: "no machine needs a Talos upgrade" };
   }
-  const hold = findHold(facts.maintenance?.spec, nowMs);
-  const blocker = findBlocker(cluster, facts) ?? whyRegressed(facts);
+  const hold = findUpgradeHold(facts);
+  const blocker = findBlocker(facts) ?? whyRegressed(facts);
   const admitted = blocker === undefined ? order.next : fixesOf(talosVersion, facts);
   const reason = blocker ?? whyWaiting(facts);
   const quotas = sets.map(({ metadata: { id } }) =>
@@ -198,17 +198,17 @@ function planUpgradeRollout(
       heldByCode: reason?.code ?? "",
     },
     // A maintenance window opens and closes without a watch event.
-    ...(facts.maintenance === undefined ? {} : { retryAfterMs: hold?.retryAfterMs ?? 60_000 }),
+    ...(facts.holds.maintenance === undefined
+      ? {}
+      : { retryAfterMs: hold?.retryAfterMs ?? 60_000 }),
     ...(facts.isRechecked ? { retryAfterMs: RECHECK_MS } : {}),
   };
 }
 
 function whyBusy(
-  { bootstrap, rotation, kubernetes, machines, order, isReverting, recovery }: RolloutFacts,
+  { bootstrap, rotation, kubernetes, machines, order, isReverting }: RolloutFacts,
 ): Reason | undefined {
   const busy = UpgradeReason.UpgradeWaitsForOtherOperation;
-  const restore = recoveryLockOf(recovery);
-  if (restore !== undefined) return busy(messageOf(restore));
   if (bootstrap?.spec.bootstrapped !== true) return busy("etcd is not bootstrapped yet");
   // Wait while the API server of that control plane may be down, unless that machine is next: it
   // may need the new Talos version.

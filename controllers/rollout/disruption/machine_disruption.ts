@@ -21,6 +21,7 @@ import {
   type GatherOptions,
   group,
   outside,
+  parent,
   partitioned,
   quiet,
   type ReaderOf,
@@ -87,6 +88,7 @@ import {
   type ProcedureAction,
   type ProcedureFacts,
 } from "./procedure_facts.ts";
+import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
 
 /** The external dependencies of the procedure. */
 export interface ProcedurePorts extends HealthPorts {
@@ -114,7 +116,7 @@ const DETAILS = {
   settings: quiet(MACHINE_SETTINGS),
   policy: quiet(first(every(RiskPolicy))),
   target: quiet(TARGET),
-  recovery: HOLD_INPUTS.recovery,
+  recovery: parent(EtcdRecoveryStatus, LABEL_CLUSTER),
 };
 
 const INPUTS = {

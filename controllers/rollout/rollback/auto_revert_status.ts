@@ -29,7 +29,6 @@ import {
   HealthGateFailure,
 } from "../../../resources/config/health_gate_failure.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { isAs, revertOf } from "../../shared/revert.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
@@ -37,7 +36,7 @@ import { changeMessageOf } from "../../../resources/templates/change_messages.ts
 import { type ChangePort, type HistoryPort, SERVER_IDENTITY } from "../../shared/change_port.ts";
 import { machineLockOf } from "../../safety/guards/slot_state.ts";
 import { planAutoRevert, type RevertAction } from "./auto_revert_plan.ts";
-import { isUndoHeld } from "./undo.ts";
+import { CLUSTER_HOLDS } from "../../shared/holds.ts";
 
 /** The external dependencies of this controller. */
 export interface RevertPorts {
@@ -68,12 +67,12 @@ export function autoRevertStatusController(ports: RevertPorts): Controller {
           ...open,
         ],
       ),
-      maintenance: quiet(one(ClusterMaintenance)),
+      holds: quiet(CLUSTER_HOLDS),
       others: lookup(ClusterMachineConfigStatus, MachineSetNode, ConfigPatch),
       patches: lookup(AppliedPatches, ClusterMachineConfigPatch),
     },
     output: AutoRevertStatus,
-    gather: async ({ metadata }, reader, { inputs: { current, failures, maintenance } }) => {
+    gather: async ({ metadata }, reader, { inputs: { current, failures, holds } }) => {
       const isNeeded = failures.length > 0 && settingsOf(metadata).autoRevertMs !== undefined;
       const [query, nowMs] = [{ labels: { [LABEL_CLUSTER]: metadata.id } }, ports.clock.nowMs()];
       const nodes = isNeeded ? await reader.list(MachineSetNode, query) : [];
@@ -93,7 +92,7 @@ export function autoRevertStatusController(ports: RevertPorts): Controller {
         locked: new Set(
           nodes.flatMap(({ metadata }) => machineLockOf(metadata) ? metadata.id : []),
         ),
-        isHeld: isUndoHeld(metadata, findHold(maintenance?.spec, nowMs)),
+        isHeld: findHold(holds, "undo", { nowMs }) !== undefined,
         patch: pending && await reader.find(ConfigPatch, pending.id),
         startedMs,
         nowMs,

@@ -21,7 +21,6 @@ import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import { GateState } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import type { PatchSet } from "../../../proto/gen/batuta/incident_pb.ts";
-import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   ClusterMachine,
   ClusterMachineIdentity,
@@ -39,7 +38,7 @@ import {
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { findMachineHold } from "../../../resources/maintenance/hold.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
 import { CONFIG_INPUTS, planClusterMachineConfig } from "../../config/generate/config_plan.ts";
@@ -47,7 +46,6 @@ import { WANTED_PATCHES } from "../../config/generate/held_patches.ts";
 import type { InstallImageSource } from "../../config/install/install_image.ts";
 import { CONFIG_RISK_SOURCES, readConfigRisks } from "../../safety/config_risk/machine_facts.ts";
 import { findChanges } from "../../safety/probes/deferred.ts";
-import { machineLockOf } from "../../safety/guards/slot_state.ts";
 import { LATE_VERDICT, mayReboot } from "./late_rollback.ts";
 import {
   type Candidate,
@@ -55,7 +53,7 @@ import {
   planRollback,
   type RollbackFacts,
 } from "./rollback_plan.ts";
-import { isUndoHeld } from "./undo.ts";
+import { HOLDS } from "../../shared/holds.ts";
 
 /** The external dependencies of this controller. */
 export interface RollbackPorts {
@@ -74,7 +72,7 @@ const INPUTS = {
   watch: LATE_VERDICT,
   policy: unread(quiet(every(RiskPolicy))),
   maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
-  cluster: quiet(parent(Cluster, LABEL_CLUSTER)),
+  holds: quiet(HOLDS),
   node: quiet(one(MachineSetNode)),
   identity: lookup(ClusterMachineIdentity),
   sources: unread(quiet(group(CONFIG_INPUTS))),
@@ -93,10 +91,10 @@ export function configRollbackController(ports: RollbackPorts): Controller {
     inputs: INPUTS,
     output: ConfigRollback,
     gather: async (machine, reader, { inputs, signal }) => {
-      const { cluster, node, maintenance, current, status } = inputs;
+      const { holds, node, current, status } = inputs;
       const nowMs = ports.clock.nowMs();
-      const hold = findMachineHold(maintenance?.spec, machine.metadata.id, nowMs);
-      const isHeld = isUndoHeld(cluster?.metadata, hold) || !!machineLockOf(node?.metadata);
+      const subject = { nowMs, machine: machine.metadata.id, node: node?.metadata };
+      const isHeld = findHold(holds, "undo", subject) !== undefined;
       const facts = { ...inputs, isHeld, startedMs, nowMs };
       const earlier = !current?.spec.restored &&
         findFailedChange(machine.metadata.id, facts)?.before;

@@ -2,13 +2,11 @@
 
 /** When the server may undo a change by itself, by a rollback or by an automatic revert. @module */
 
-import { instantMs, type Metadata } from "../../../lib/cosi/resource.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import {
   type HealthGateFailureSpec,
   HealthGateFailureSpec_Evidence as Evidence,
 } from "../../../proto/gen/batuta/incident_pb.ts";
-import type { Hold } from "../../../resources/maintenance/hold.ts";
-import { clusterLockOf } from "../../safety/guards/slot_state.ts";
 
 /** The state of the cluster and the server. */
 export interface UndoFacts {
@@ -22,11 +20,6 @@ export interface UndoFacts {
 export const UNDO_POLL_MS = 5_000;
 /** After a server start, a machine has this long to show that it has recovered, in ms. */
 const OBSERVE_MS = 60_000;
-
-/** A pause or a lock stops an undo. A maintenance window that has closed meanwhile does not. */
-export function isUndoHeld(cluster: Metadata | undefined, hold: Hold | undefined): boolean {
-  return clusterLockOf(cluster) !== undefined || hold?.kind === "pause";
-}
 
 /** Whether a machine fails now, on evidence. A timeout proves nothing about the change. */
 export function isProven({ configSha256, evidence }: HealthGateFailureSpec): boolean {

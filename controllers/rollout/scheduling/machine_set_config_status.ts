@@ -19,7 +19,7 @@ import {
 } from "../../../resources/cluster/machine_set_statuses.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { clusterLockOf } from "../../safety/guards/slot_state.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
 
 const INPUTS = {
   cluster: parent(Cluster, LABEL_CLUSTER),
@@ -45,7 +45,7 @@ export function planMachineSetConfigStatus(
   { metadata, spec }: Resource<typeof MachineSet>,
   { cluster, slots }: SetConfigFacts,
 ): Plan<typeof MachineSetConfigStatus> {
-  const isLocked = clusterLockOf(cluster?.metadata) !== undefined;
+  const isLocked = findHold({ cluster: cluster?.metadata }, "modify") !== undefined;
   // Control planes are always updated one at a time.
   const strategy = isControlPlane(metadata)
     ? { updateStrategy: Strategy.Rolling, updateStrategyConfig: { rolling: { maxParallelism: 1 } } }

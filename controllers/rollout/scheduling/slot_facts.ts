@@ -25,7 +25,7 @@ import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { ANNOTATION_WAS_READY, LABEL_CONNECTED } from "../../../resources/labels.ts";
 import { needsSlot, REPAIR_PURPOSE } from "../../../resources/maintenance/cluster_repair_status.ts";
-import { findHold, findMachineHold, findRepairHold } from "../../../resources/maintenance/hold.ts";
+import { findHold, type HeldChange, type Hold } from "../../../resources/maintenance/hold.ts";
 
 /** The facts that need no health check. */
 export async function readSlotFacts(
@@ -48,7 +48,6 @@ export async function readSlotFacts(
     ...rebootsOf(set, inputs),
     etcd,
     changedMs: stored && instantMs(stored.metadata.updated ?? stored.metadata.created),
-    hold: findHold(inputs.maintenance?.spec, clock.nowMs()),
     nowMs: clock.nowMs(),
   };
 }
@@ -111,8 +110,7 @@ function listMembers(
     hasYielded ? listRebootFreeRequests(inputs.statuses, inputs.configs) : [],
   );
   const maySkip = createSkipRule(inputs);
-  const maintenance = inputs.maintenance?.spec;
-  return inputs.machines.map(({ metadata }) => {
+  const members = inputs.machines.map(({ metadata }): SlotMember => {
     const { id } = metadata;
     const [config, upgrade] = [statuses.get(id)?.spec, upgrades.get(id)?.spec];
     const [summary, node] = [summaries.get(id), nodes.get(id)?.metadata];
@@ -122,47 +120,73 @@ function listMembers(
     const sentVersion = config?.applyingSha256
       ? configVersion
       : config?.clusterMachineConfigVersion;
-    const member = withRepair(
-      {
-        id,
-        // The upgrade goes first: the configuration may need the new Talos version.
-        slotRequest: isLeaving
-          ? undefined
-          : upgrade?.slotRequest || config?.slotRequest || undefined,
-        purpose: upgrade?.slotRequest ? "upgrade" : "",
-        returned,
-        isLeaving,
-        isSkipped: gate === GateState.SKIPPED || gate === GateState.LOST && !hasEtcd && maySkip(id),
-        isConnected: LABEL_CONNECTED in (summary?.metadata.labels ?? {}),
-        isNew: !(ANNOTATION_WAS_READY in (summary?.metadata.annotations ?? {})),
-        isBroken: summary !== undefined && storedCondition(summary.spec, nowMs) === "broken",
-        isExempt: maintenance?.pause?.except.includes(id) === true &&
-          !findMachineHold(maintenance, id, nowMs),
-        isWaiting: waiting.has(id),
-        goesFirst: rebootFree.has(id),
-        configVersion,
-        sentVersion: Number(sentVersion ?? 0),
-        isUpToDate: config?.clusterMachineConfigVersion === configVersion &&
-          !config.lastConfigError && !config.applyingSha256 && !machineLockOf(node),
-      },
-      inputs,
-      nowMs,
-    );
+    return {
+      id,
+      ...requestOf(
+        { config, upgrade },
+        (change) => findHold(inputs.holds, "start", { nowMs, machine: id, change }),
+      ),
+      ...isLeaving && { slotRequest: undefined },
+      returned,
+      isLeaving,
+      isSkipped: gate === GateState.SKIPPED || gate === GateState.LOST && !hasEtcd && maySkip(id),
+      isConnected: LABEL_CONNECTED in (summary?.metadata.labels ?? {}),
+      isNew: !(ANNOTATION_WAS_READY in (summary?.metadata.annotations ?? {})),
+      isBroken: summary !== undefined && storedCondition(summary.spec, nowMs) === "broken",
+      isWaiting: waiting.has(id),
+      goesFirst: rebootFree.has(id),
+      configVersion,
+      sentVersion: Number(sentVersion ?? 0),
+      isUpToDate: config?.clusterMachineConfigVersion === configVersion &&
+        !config.lastConfigError && !config.applyingSha256 && !machineLockOf(node),
+    };
+  });
+  const isChangeDue = members.some(({ slotRequest, hold }) => slotRequest && hold === undefined);
+  return members.map((each) => {
+    const { id } = each;
+    const member = withRepair(each, inputs, { nowMs, isChangeDue });
     const findChange = () => findWaveChange(configs.get(id), statuses.get(id));
     return hasWaves(set, inputs.policy) && !member.purpose ? { ...member, findChange } : member;
   });
+}
+
+/** The upgrade goes first, unless it alone is held: the configuration may need the new Talos version. */
+function requestOf(
+  { config, upgrade }: {
+    readonly config: SlotInputs["statuses"][number]["spec"] | undefined;
+    readonly upgrade: SlotInputs["upgrades"][number]["spec"] | undefined;
+  },
+  holdOf: (change?: HeldChange) => Hold | undefined,
+): Pick<SlotMember, "slotRequest" | "purpose" | "hold"> {
+  const ofConfig = {
+    slotRequest: config?.slotRequest || undefined,
+    purpose: "",
+    hold: holdOf(),
+  } as const;
+  if (!upgrade?.slotRequest) return ofConfig;
+  const version = upgrade.target?.version;
+  const isNewVersion = version !== undefined && version !== upgrade.installed?.version;
+  const hold = isNewVersion ? holdOf({ kind: "talos", version }) : ofConfig.hold;
+  const mayConfigure = ofConfig.slotRequest !== undefined && ofConfig.hold === undefined;
+  return hold && mayConfigure
+    ? ofConfig
+    : { slotRequest: upgrade.slotRequest, purpose: "upgrade", hold };
 }
 
 /**
  * A repair holds its slot for as long as its case needs one. While its machine still serves and is
  * not drained, a change goes first: the repair's guards may wait for that fix.
  */
-function withRepair(member: SlotMember, inputs: SlotInputs, nowMs: number): SlotMember {
-  const { maintenance, repairs, stored, summaries, disruptions } = inputs;
+function withRepair(
+  member: SlotMember,
+  inputs: SlotInputs,
+  { nowMs, isChangeDue }: { readonly nowMs: number; readonly isChangeDue: boolean },
+): SlotMember {
+  const { holds, repairs, stored, summaries, disruptions } = inputs;
   const yields = () =>
     findById(summaries, member.id)?.spec.degradedSince &&
     findById(disruptions, member.id)?.spec.step !== Step.READY &&
-    [...inputs.statuses, ...inputs.upgrades].some(({ spec }) => spec.slotRequest);
+    isChangeDue;
   const open = repairs?.spec.cases.find((each) =>
     each.machine === member.id && needsSlot(each) && !yields()
   );
@@ -171,6 +195,6 @@ function withRepair(member: SlotMember, inputs: SlotInputs, nowMs: number): Slot
     return { ...member, returned: open === undefined ? slot.number : undefined };
   }
   if (open?.step !== "queued" || member.isLeaving) return member;
-  const isExempt = findRepairHold(maintenance?.spec, nowMs) === undefined;
-  return { ...member, slotRequest: SlotRequest.UNHEALTHY, purpose: REPAIR_PURPOSE, isExempt };
+  const hold = findHold(holds, "repair", { nowMs });
+  return { ...member, slotRequest: SlotRequest.UNHEALTHY, purpose: REPAIR_PURPOSE, hold };
 }

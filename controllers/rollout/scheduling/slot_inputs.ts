@@ -33,13 +33,13 @@ import {
 import { KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repair_status.ts";
 import {
   ClusterDisruptions,
   MachineDisruption,
 } from "../../../resources/maintenance/disruption.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
+import { HOLDS } from "../../shared/holds.ts";
 
 /** The inputs of the scheduler. */
 export const SLOT_INPUTS = {
@@ -54,7 +54,7 @@ export const SLOT_INPUTS = {
   cluster: quiet(parent(Cluster, LABEL_CLUSTER)),
   configs: quiet(many(ClusterMachineConfig, LABEL_MACHINE_SET)),
   bootstrap: parent(ClusterBootstrapStatus, LABEL_CLUSTER),
-  maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
+  holds: HOLDS,
   repairs: parent(ClusterRepairStatus, LABEL_CLUSTER),
   disruptions: many(MachineDisruption, LABEL_MACHINE_SET),
   budget: quiet(parent(ClusterDisruptions, LABEL_CLUSTER)),

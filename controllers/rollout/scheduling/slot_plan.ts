@@ -66,7 +66,7 @@ const IDLE_MS = 30_000;
 
 /** Releases returned slots, and assigns free slots. */
 export function planSlots(facts: SlotFacts): SlotPlan {
-  const { current: { reason }, etcd, hold, nowMs, changedMs = nowMs } = facts;
+  const { current: { reason }, etcd, members, nowMs, changedMs = nowMs } = facts;
   const ended = listEnded(facts);
   const reboots = assignReboots(facts);
   // A change gets a slot only after the slots of the reboots are stored.
@@ -78,7 +78,8 @@ export function planSlots(facts: SlotFacts): SlotPlan {
     ...reboots.length < (facts.reboots?.length ?? 0) && { retryAfterMs: RECHECK_MS },
     ...ended.length === 0 ? assignSlots(facts) : releaseSlots(ended, facts),
   };
-  const isOverdue = etcd !== undefined && hold === undefined && reason !== "" &&
+  const isHeld = members.some(({ hold }) => hold !== undefined);
+  const isOverdue = etcd !== undefined && !isHeld && reason !== "" &&
     messageOf(plan.waiting) === reason && nowMs - changedMs >= OPERATOR_TIMEOUT_MS;
   return isOverdue ? { ...plan, waiting: RolloutReason.ControlPlaneRolloutStalled(reason) } : plan;
 }
@@ -212,8 +213,9 @@ function idle(facts: SlotFacts): SlotPlan {
 }
 
 function blocked(queue: readonly SlotMember[], facts: SlotFacts): SlotPlan {
-  const { hold, regressions = [] } = facts;
-  if (hold !== undefined && !queue.some(({ isExempt }) => isExempt)) {
+  const { regressions = [] } = facts;
+  const hold = queue[0]?.hold;
+  if (hold !== undefined && queue.every((member) => member.hold !== undefined)) {
     return { ...waitFor(hold.blocker, facts), retryAfterMs: hold.retryAfterMs };
   }
   const stop = findStop(facts);

@@ -123,10 +123,10 @@ Deno.test("planSlots() releases slots during a hold, and assigns none", () => {
     untilMs: undefined,
     retryAfterMs: 9,
   } as const;
-  const members = [member("a", BACK), member("b", WANTS)];
+  const members = [member("a", { ...BACK, hold }), member("b", { ...WANTS, hold })];
   const current = { ...FACTS.current, slots: held("a") };
-  deepStrictEqual(planned({ hold, members, current }).holders, []);
-  deepStrictEqual(planned({ hold, members }), {
+  deepStrictEqual(planned({ members, current }).holders, []);
+  deepStrictEqual(planned({ members }), {
     holders: [],
     reason: "the cluster is paused",
     asks: undefined,
@@ -308,7 +308,10 @@ const REBOOT_CASES: Readonly<Record<string, readonly [Partial<SlotFacts>, string
     "b",
   ],
   "follow the changes in the queue": [PATCHED, ""],
-  "pass the changes that a pause holds": [{ ...PATCHED, hold: PAUSE }, "c"],
+  "pass the changes that a pause holds": [
+    { members: [member("a", { ...WANTS, hold: PAUSE })] },
+    "c",
+  ],
   "stop while a rebooted machine is unhealthy": [
     { failedReboots: [{ machine: "a", change: "", findings: [] }] },
     "",

@@ -20,8 +20,8 @@ export interface SlotMember extends WaveMember {
   readonly slotRequest: SlotRequest | undefined;
   /** The operation that the slot is requested for; absent for a configuration change. */
   readonly purpose?: SlotPurpose;
-  /** The machine is exempt from the current pause or closed maintenance window. */
-  readonly isExempt?: boolean;
+  /** The machine can return its slot, but gets none. */
+  readonly hold?: Hold | undefined;
   /** The number of the slot that it returned last. */
   readonly returned: bigint | undefined;
   /** The machine did not come back after a change, and the rollout continues without it. */
@@ -74,8 +74,6 @@ export interface SlotFacts {
   readonly rebootLimit?: number;
   /** The machines with etcd members; absent for workers, and before etcd was bootstrapped. */
   readonly etcd: readonly TalosTarget[] | undefined;
-  /** A pause or a closed maintenance window: slots are returned, but none is assigned. */
-  readonly hold?: Hold | undefined;
   /** More machines will request a slot for the same rollout, although none does now. */
   readonly isOngoing?: boolean;
   /** A Talos upgrade continues in some set, which rechecks the upgraded machines of this one. */
@@ -150,7 +148,7 @@ export function allowedOf(facts: SlotFacts): SlotMember[] {
   const mayNeedFix = (member: SlotMember) =>
     regressed.has(member.id) || member.purpose === "repair" || failedToJoin(member, facts);
   return queueOf(facts).filter((member) =>
-    (facts.hold === undefined || member.isExempt) && (!isStopped || mayNeedFix(member))
+    member.hold === undefined && (!isStopped || mayNeedFix(member))
   );
 }
 

@@ -18,7 +18,7 @@ import {
   DeferredChangeSchema,
 } from "../../../proto/gen/batuta/verification_pb.ts";
 import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
-import { findMachineHold } from "../../../resources/maintenance/hold.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
 import { changeIdOf, hashOf } from "../../safety/probes/deferred.ts";
 import { reopen } from "../../safety/probes/results.ts";
 import { type Progress, progressOf } from "./progress.ts";
@@ -129,14 +129,14 @@ function mergeChanges(
 
 /** In order of weight: it may change now, it is a worker, its set has a free slot, it is ready. */
 function rankOf({ metadata: { id, labels } }: Member, facts: VerificationFacts): number {
-  const { slotState: { slot, others, machineLock }, live, maintenance, nowMs } = facts;
+  const { slotState: { slot, others, machineLock, holds = {} }, live, nowMs } = facts;
   if (machineLock !== undefined) return 0;
   if (slot !== undefined) return facts.needsFix ? Rank.FailsWithSlot : Rank.HoldsSlot;
   if (live === undefined || facts.isRefused) return 0;
   // A machine that is out of service runs no workloads, and its later failure would stop no rollout.
   const isInService = !facts.slotState.isOutOfService;
   const merits = [
-    findMachineHold(maintenance?.spec, id, nowMs) === undefined,
+    findHold(holds, "start", { nowMs, machine: id }) === undefined,
     !(LABEL_CONTROL_PLANE_ROLE in labels),
     isInService && others.length === 0,
     isInService && isTalosReady(live),

@@ -3,7 +3,7 @@
 /** Keeps a change that was rolled back on one machine from the rest of its cluster and of a fleet. @module */
 
 import type { Reason } from "../../../lib/base/reason.ts";
-import { derived, every, type FactsOf, one, quiet, siblings } from "../../../lib/cosi/inputs.ts";
+import { derived, type FactsOf, one, quiet, siblings } from "../../../lib/cosi/inputs.ts";
 import {
   ClusterMachineConfig,
   ClusterMachineConfigPatch,
@@ -16,10 +16,11 @@ import {
   heldPatches,
   toPatchSet,
 } from "../../../resources/config/config_rollback.ts";
-import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
-import { StagedStop } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
+import { HOLDS } from "../../shared/holds.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 
 const INPUTS = {
   rollbacks: siblings(ConfigRollback, LABEL_CLUSTER),
@@ -46,24 +47,25 @@ export function findRollbackHold(
 }
 
 const STOP_INPUTS = {
-  stops: every(StagedStop),
+  holds: HOLDS,
   status: quiet(one(ClusterMachineConfigStatus)),
   rollback: quiet(one(ConfigRollback)),
 };
 
 /** Holds the running machines of a stopped staged change, except those that need a correction. */
 export function findStagedHold(
-  cluster: string | undefined,
-  { stops, status, rollback }: FactsOf<typeof STOP_INPUTS>,
+  machineSet: string | undefined,
+  { holds, status, rollback }: FactsOf<typeof STOP_INPUTS>,
 ): Reason | undefined {
   if (!status?.spec.clusterMachineConfigSha256 || status.spec.gate || rollback) return undefined;
-  const stop = stops.find(({ spec }) => spec.clusters.includes(cluster ?? ""));
-  return stop && StagedUpgradeReason.StagedChangeStopped(stop.metadata.id);
+  const lastChangeMs = instantMs(status.spec.lastChange?.time);
+  const change = { kind: "config", patches: undefined, machineSet, lastChangeMs } as const;
+  return findHold(holds, "includeChange", { change })?.blocker;
 }
 
 /** The input for a ClusterMachine. */
 export const ROLLBACK_HOLD = derived(
   { ...INPUTS, ...STOP_INPUTS },
   (facts, { metadata: { id, labels } }) =>
-    findRollbackHold(id, facts) ?? findStagedHold(labels[LABEL_CLUSTER], facts),
+    findRollbackHold(id, facts) ?? findStagedHold(labels[LABEL_MACHINE_SET], facts),
 );

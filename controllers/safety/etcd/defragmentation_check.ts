@@ -27,7 +27,6 @@ import { memberStateOf } from "../../../resources/cluster/member_state.ts";
 import { ClusterSecretsRotationStatus } from "../../../resources/rotation/rotation.ts";
 import { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import { findRestoreHold } from "../../../resources/maintenance/hold.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import type { ClearedTarget, TalosTarget } from "../../../talos/target.ts";
@@ -120,13 +119,13 @@ async function readAllHolds(
   { run }: Status,
   { reader, clock }: CheckContext,
 ): Promise<Holds> {
-  const all = await Promise.all(controlPlanes.map(async (machine): Promise<Holds> => {
-    const holds = await readHolds(machine, DisruptionPurpose.REMOVAL, reader, clock.nowMs());
-    if (!run?.now) return holds;
-    const { restore, maintenance } = await readInputs(HOLD_INPUTS, machine, reader);
-    const pause = findRestoreHold(restore?.spec, maintenance?.spec, machine.metadata.id);
-    return { ...holds, pause, window: undefined };
-  }));
+  const all = await Promise.all(
+    controlPlanes.map((machine) =>
+      readHolds(machine, DisruptionPurpose.REMOVAL, reader, clock.nowMs(), {
+        now: run?.now === true,
+      })
+    ),
+  );
   const first = (guard: keyof Holds) => all.find((holds) => holds[guard])?.[guard];
   return {
     lock: first("lock"),

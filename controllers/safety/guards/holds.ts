@@ -1,30 +1,18 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Evaluates the guards that users set: locks, pauses, restores and maintenance windows. @module */
+/** Reads the holds of a disruption as the refusals of their guards. @module */
 
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
-import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { clusterLockOf, machineLockOf } from "./slot_state.ts";
-import { type Labelled, one, parent, type ReaderOf, readInputs } from "../../../lib/cosi/inputs.ts";
-import {
-  findMachineHold,
-  findRepairHold,
-  findRestoreHold,
-} from "../../../resources/maintenance/hold.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { type Labelled, one, type ReaderOf, readInputs } from "../../../lib/cosi/inputs.ts";
+import { type HoldKind, listHolds, type Overrides } from "../../../resources/maintenance/hold.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
-import { EtcdRecoveryStatus, recoveryLockOf } from "../../../resources/backup/etcd_recovery.ts";
-import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import type { Refusals } from "./guards.ts";
+import { HOLDS } from "../../shared/holds.ts";
 
 /** The inputs, for a machine or a machine set. */
 export const HOLD_INPUTS = {
-  cluster: parent(Cluster, LABEL_CLUSTER),
-  maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
-  restore: parent(RestoreCheck, LABEL_CLUSTER),
-  recovery: parent(EtcdRecoveryStatus, LABEL_CLUSTER),
+  holds: HOLDS,
   setNode: one(MachineSetNode),
   request: one(DisruptionRequest),
 };
@@ -32,15 +20,26 @@ export const HOLD_INPUTS = {
 /** The refusals of these guards. */
 export type Holds = Refusals<"lock" | "pause" | "restore" | "window">;
 
+const GUARD_OF: Record<HoldKind, keyof Holds> = {
+  clusterLock: "lock",
+  machineLock: "lock",
+  stateRestore: "pause",
+  etcdRestore: "restore",
+  pause: "pause",
+  window: "window",
+  stagedStop: "pause",
+};
+
 /** Reads the present holds. The overrides of a request count only for its own purpose. */
 export async function readHolds(
   subject: Labelled,
   purpose: Purpose,
   reader: ReaderOf<typeof HOLD_INPUTS>,
   nowMs: number,
+  overrides?: Overrides,
 ): Promise<Holds> {
   const { id } = subject.metadata;
-  const { cluster, maintenance, restore, recovery, setNode, request } = await readInputs(
+  const { holds, setNode, request } = await readInputs(
     HOLD_INPUTS,
     subject,
     reader,
@@ -48,16 +47,18 @@ export async function readHolds(
   const own = request?.spec.purpose === purpose && purpose !== Purpose.REMOVAL
     ? request.spec
     : undefined;
-  const hold = purpose === Purpose.REPAIR
-    ? findRepairHold(maintenance?.spec, nowMs)
-    : findMachineHold(own?.now ? undefined : maintenance?.spec, id, nowMs);
+  const found = listHolds(holds, purpose === Purpose.REPAIR ? "repair" : "disrupt", {
+    nowMs,
+    machine: id,
+    node: setNode?.metadata,
+    overrides: overrides ?? own,
+  });
+  const refusalOf = (guard: keyof Holds) =>
+    found.find(({ kind }) => GUARD_OF[kind] === guard)?.blocker;
   return {
-    lock: own?.overridesLock
-      ? undefined
-      : clusterLockOf(cluster?.metadata) ?? machineLockOf(setNode?.metadata),
-    pause: findRestoreHold(restore?.spec, maintenance?.spec, id) ??
-      (hold?.kind === "pause" ? hold.blocker : undefined),
-    restore: recoveryLockOf(recovery),
-    window: hold?.kind === "window" ? hold.blocker : undefined,
+    lock: refusalOf("lock"),
+    pause: refusalOf("pause"),
+    restore: refusalOf("restore"),
+    window: refusalOf("window"),
   };
 }

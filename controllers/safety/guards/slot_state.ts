@@ -22,22 +22,18 @@ import {
 } from "../../../lib/cosi/inputs.ts";
 import type { Metadata, SpecOf } from "../../../lib/cosi/resource.ts";
 import type { MachineSetSlotsSpec, MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
-import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import {
-  ANNOTATION_CLUSTER_LOCKED,
-  ANNOTATION_MACHINE_LOCKED,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
 import type { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { findRestoreHold } from "../../../resources/maintenance/hold.ts";
+import { findHold, type HoldState } from "../../../resources/maintenance/hold.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { TOLERABLE_CHECKS } from "../evidence/checks.ts";
@@ -45,6 +41,7 @@ import { hasRemovalStarted } from "../../../resources/cluster/node_removal.ts";
 import { EngineReason } from "../../../lib/cosi/reasons.ts";
 import { isExemptFromChecks, memberStateOf } from "../../../resources/cluster/member_state.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { HOLDS } from "../../shared/holds.ts";
 
 /** The operation that uses a slot; empty for a configuration change. Stored. */
 export type SlotPurpose = "" | "upgrade" | "repair";
@@ -73,6 +70,8 @@ export interface SlotState {
   readonly isExemptFromChecks?: boolean;
   /** Set after a state restore, while even a machine that holds a slot must not be changed. */
   readonly restoreHold?: Reason | undefined;
+  /** For the holds that depend on the time. */
+  readonly holds?: HoldState;
 }
 
 const LEAVING = EngineReason.NotApplicable("the machine is leaving its cluster");
@@ -102,7 +101,7 @@ export const SET_SLOTS = partitioned(MachineSetSlots, LABEL_MACHINE_SET, (spec) 
 /** The input for the lock of a machine's cluster. */
 export const CLUSTER_LOCK = derived(
   { cluster: parent(Cluster, LABEL_CLUSTER) },
-  ({ cluster }) => clusterLockOf(cluster?.metadata),
+  ({ cluster }) => findHold({ cluster: cluster?.metadata }, "modify")?.blocker,
 );
 
 /** The input for a ClusterMachine's configuration changes. */
@@ -116,16 +115,14 @@ export type SlotFields = Pick<SpecOf<SlotUser>, "slotRequest" | "returnedSlot" |
 /** The input for one purpose, whose slots are requested and returned in `statusType`. */
 export function slotStateOf<T extends SlotUser>(statusType: T, purpose: SlotPurpose) {
   return derived({
-    cluster: parent(Cluster, LABEL_CLUSTER),
+    holds: HOLDS,
     ofSet: SET_SLOTS,
     node: one(MachineSetNode),
     member: quiet(one(ClusterMachineStatus)),
     status: one(statusType) as Input<T, Found<SlotUser>>,
     bootstrap: quiet(parent(ClusterBootstrapStatus, LABEL_CLUSTER)),
-    restore: parent(RestoreCheck, LABEL_CLUSTER),
-    maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
   }, (facts, { metadata: { id, labels } }): SlotState => {
-    const { cluster, ofSet, node, status, bootstrap, restore, maintenance } = facts;
+    const { holds, ofSet, node, status, bootstrap } = facts;
     const returned = status?.spec.returnedSlot;
     const { slots = [], changed = [], reasonCode = "" } = ofSet?.spec ?? {};
     const isControlPlane = LABEL_CONTROL_PLANE_ROLE in labels;
@@ -138,17 +135,19 @@ export function slotStateOf<T extends SlotUser>(statusType: T, purpose: SlotPurp
     const isLeaving = hasRemovalStarted(node?.metadata);
     return {
       ...last && { stoppedSlot: { ...last, tolerated: toleratedOf(last) } },
-      joinsEtcd: isControlPlane && cluster !== undefined && bootstrap?.spec.bootstrapped === true,
+      joinsEtcd: isControlPlane && holds.cluster !== undefined &&
+        bootstrap?.spec.bootstrapped === true,
       slot: slot && { ...slot, tolerated: toleratedOf(slot) },
       others: slots.map(({ machine }) => machine).filter((machine) => machine !== id),
       ...slot?.wave && { isOldest: slot === slots[0] },
       blocker: blockerOf(ofSet?.spec),
-      clusterLock: clusterLockOf(cluster?.metadata),
+      clusterLock: findHold(holds, "modify")?.blocker,
       machineLock: isLeaving ? LEAVING : machineLockOf(node?.metadata),
       ...isLeaving && { isLeaving },
       ...facts.member && memberStateOf(facts.member) === "outOfService" && { isOutOfService: true },
       ...isExemptFromChecks(facts.member) && { isExemptFromChecks: true },
-      restoreHold: findRestoreHold(restore?.spec, maintenance?.spec, id),
+      restoreHold: findHold(holds, "trustState", { machine: id })?.blocker,
+      holds,
     };
   });
 }
@@ -161,20 +160,9 @@ export function toleratedOf({ wasWell, tolerated }: MachineSlot): string[] {
   return wasWell || tolerated.length > 0 ? tolerated : [...TOLERABLE_CHECKS];
 }
 
-/** The reason for a locked cluster; absent if the cluster is not locked. */
-export function clusterLockOf(cluster: Metadata | undefined): Reason | undefined {
-  return hasAnnotation(cluster, ANNOTATION_CLUSTER_LOCKED)
-    ? RolloutReason.ClusterLocked()
-    : undefined;
-}
-
 /** The reason for a locked machine; absent if the machine is not locked. */
 export function machineLockOf(node: Metadata | undefined): Reason | undefined {
-  return hasAnnotation(node, ANNOTATION_MACHINE_LOCKED) ? RolloutReason.MachineLocked() : undefined;
-}
-
-function hasAnnotation(metadata: Metadata | undefined, annotation: string): boolean {
-  return metadata !== undefined && Object.hasOwn(metadata.annotations, annotation);
+  return findHold({}, "modify", { node })?.blocker;
 }
 
 /** Whether the machine or its cluster is locked. */

@@ -23,7 +23,6 @@ import {
 } from "../../../controllers/kubernetes/manifests/difference.ts";
 import { readMembers } from "../../../controllers/kubernetes/upgrade/members.ts";
 import { checkUpgrade } from "../../../controllers/kubernetes/upgrade/pre_checks.ts";
-import { clusterLockOf } from "../../../controllers/safety/guards/slot_state.ts";
 import type { Reader } from "../../../lib/cosi/reader.ts";
 import type { ResourceType } from "../../../lib/cosi/resource.ts";
 import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
@@ -44,6 +43,7 @@ import type { CallContext } from "../../../lib/rpc/grpc/service.ts";
 import type { KubernetesCalls } from "../../../talos/kubernetes_calls.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import type { ManagementHandlers } from "../../api/management.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
 
 export interface KubernetesUpgradeOptions {
   readonly authorizer: Authorizer;
@@ -155,7 +155,7 @@ async function* sync(
     const isMoving = rollout.isReverting || rollout.version !== cluster.spec.kubernetesVersion;
     const obstacle = isMoving
       ? "its Kubernetes upgrade must first finish or be rolled back"
-      : clusterLockOf(cluster.metadata)?.message;
+      : findHold({ cluster: cluster.metadata }, "modify")?.blocker.message;
     if (obstacle) {
       throw new CodedError(
         "failedPrecondition",

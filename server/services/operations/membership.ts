@@ -27,7 +27,6 @@ import {
   LABEL_STATIC_MACHINE,
 } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { type Operation, refusal, writeFor } from "./operation.ts";
 import { findRequest, requestDataWipe, withdrawDataWipe } from "./requests.ts";
@@ -53,6 +52,7 @@ import { describeClaim, findIdentityDoubt } from "../../../resources/link/identi
 import { Link } from "../../../resources/link/link.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
 import { describeEndpointRemoval } from "../../view/preview/endpoint_removal.ts";
+import { peekHolds } from "../../../controllers/shared/holds.ts";
 
 type Node = Resource<typeof MachineSetNode>;
 
@@ -282,7 +282,7 @@ function describeRemoval({ state, id, cluster }: Operation, node: Node): string 
 }
 
 function describeHold({ state, clock, id, cluster = "" }: Operation): string[] {
-  const hold = findHold(peekResource(state, ClusterMaintenance, cluster)?.spec, clock.nowMs());
+  const hold = findHold(peekHolds(state, cluster), "request", { nowMs: clock.nowMs() });
   return [hold?.blocker, findIdentityDoubt(peekResource(state, Link, id))]
     .flatMap((reason) => reason ? `it may have to wait before it leaves: ${reason.message}` : []);
 }

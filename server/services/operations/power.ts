@@ -12,8 +12,7 @@ import { withEtcdMutex } from "../../../controllers/safety/etcd/mutex.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import type { PowerRequest } from "../../../proto/gen/batuta/operations_pb.ts";
 import { Machine, MachineStatus } from "../../../resources/machine/machine.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { findMachineHold } from "../../../resources/maintenance/hold.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
 import { InfraMachineConfig } from "../../../resources/provider/infra_machine.ts";
 import { switchOn } from "./provider_power.ts";
 import { clearMachine, type Operation, refusal } from "./operation.ts";
@@ -30,6 +29,7 @@ import {
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { readCordon } from "../../../controllers/rollout/disruption/machine_node.ts";
 import type { ClearedMachine } from "./destructive_calls.ts";
+import { peekHolds } from "../../../controllers/shared/holds.ts";
 
 type Urgency = Pick<PowerRequest, "now" | "force">;
 type Send = (machine: ClearedMachine) => Promise<void>;
@@ -148,8 +148,11 @@ async function takeDown(
   const anyway = (why: string | undefined, flag: string) =>
     why && `${why}; "${sh`batuta ctl machine ${command} ${id} ${flag}`}" overrides this check`;
   const check = (risk?: string): ClearedMachine => {
-    const maintenance = peekResource(state, ClusterMaintenance, cluster)?.spec;
-    const hold = anyway(findMachineHold(maintenance, id, clock.nowMs())?.blocker.message, "--now");
+    const found = findHold(peekHolds(state, cluster), "request", {
+      nowMs: clock.nowMs(),
+      machine: id,
+    });
+    const hold = anyway(found?.blocker.message, "--now");
     const row = force ? "powerForced" : now ? "powerNow" : "powerAtOnce";
     const quorum = anyway(risk, "--force");
     return clearMachine(operation, row, { pause: hold, window: hold, quorum });

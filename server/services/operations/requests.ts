@@ -29,16 +29,14 @@ import {
 } from "../../../resources/cluster/cluster_machine.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
-import { findMachineHold } from "../../../resources/maintenance/hold.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
 import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import { type Operation, refusal, writeFor } from "./operation.ts";
-import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { clusterLockOf, machineLockOf } from "../../../controllers/safety/guards/slot_state.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
 import { describeDisk } from "../../../resources/machine/disks.ts";
+import { peekHolds } from "../../../controllers/shared/holds.ts";
 
 type RequestFields = Pick<
   MessageInitShape<typeof DisruptionRequest.schema>,
@@ -89,11 +87,9 @@ export async function putRequest(
     ticket: crypto.randomUUID(),
     boot: peekResource(state, Link, id)?.spec.nodePublicKey ?? "",
   };
-  const overridesLock = Boolean(
-    clusterLockOf(peekResource(state, Cluster, cluster)?.metadata) ??
-      machineLockOf(peekResource(state, MachineSetNode, id)?.metadata),
-  );
-  const isRemovalQueued = peekResource(state, MachineSetNode, id)?.metadata.phase === "tearingDown";
+  const node = peekResource(state, MachineSetNode, id)?.metadata;
+  const overridesLock = findHold(peekHolds(state, cluster), "modify", { node }) !== undefined;
+  const isRemovalQueued = node?.phase === "tearingDown";
   const dataDisks = isRemovalQueued && fields.outOfService ? stored?.spec.dataDisks ?? [] : [];
   const spec = { overridesLock, dataDisks, ...fields, purpose, ticket, boot };
   const metadata = stored?.metadata ?? newMetadata(DisruptionRequest, id);
@@ -217,8 +213,11 @@ export async function checkDrain(
 ): Promise<string> {
   const { state, clock, id, cluster = "" } = operation;
   const { name } = await findNode(operation);
-  const maintenance = peekResource(state, ClusterMaintenance, cluster)?.spec;
-  const hold = now ? undefined : findMachineHold(maintenance, id, clock.nowMs());
+  const hold = findHold(peekHolds(state, cluster), "request", {
+    nowMs: clock.nowMs(),
+    machine: id,
+    overrides: { now },
+  });
   if (hold !== undefined) {
     const words = sh`batuta ctl machine ${subcommand} ${id} --now`;
     const command = subcommand === "drain" ? words : `${words} --reason TEXT`;

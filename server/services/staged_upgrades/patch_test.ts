@@ -41,6 +41,7 @@ import { StagedUpgradeConfig } from "../../../resources/staged_upgrades/staged_u
 import { phaseWordOf, stateWordOf } from "../../../resources/staged_upgrades/summary.ts";
 import { Probe_Result as Result } from "../../../proto/gen/batuta/verification_pb.ts";
 import { START_MS, startFleet } from "./testing_fleet.ts";
+import { peekHolds } from "../../../controllers/shared/holds.ts";
 
 const [OLD, NEW, FIX] = [100, 200, 201].map((pods) =>
   `machine: {kubelet: {extraConfig: {maxPods: ${pods}}}}`
@@ -146,10 +147,16 @@ Deno.test("a late rollback in the canary stops the next cluster halfway, and a r
     ok(found);
     const status = {
       ...found,
-      spec: { ...found.spec, clusterMachineConfigSha256: "1", gate: 0, ...spec },
+      spec: {
+        ...found.spec,
+        clusterMachineConfigSha256: "1",
+        gate: 0,
+        lastChange: undefined,
+        ...spec,
+      },
     };
-    const stops = listResources(state, StagedStop);
-    return findStagedHold(cluster, { stops, status, rollback: undefined })?.code;
+    const holds = peekHolds(state, cluster);
+    return findStagedHold(undefined, { holds, status, rollback: undefined })?.code;
   };
   strictEqual(holdOf("b", {}), "StagedChangeStopped");
   for (const exempt of [{ gate: GateState.PENDING }, { clusterMachineConfigSha256: "" }]) {

@@ -24,9 +24,8 @@ import { JoinRefusal } from "../../../resources/link/admission.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { findIdentityDoubt } from "../../../resources/link/identity.ts";
 import { Machine, MachineStatus } from "../../../resources/machine/machine.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
-import { findMachineHold } from "../../../resources/maintenance/hold.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
@@ -45,6 +44,7 @@ import { declinedFinder, type DeclinedSource } from "./declined.ts";
 import { type ExplainReader, MAX_DEPENDENTS, Walk } from "./walk.ts";
 import { explainLasting, listAffected } from "./lasting.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
+import { peekHolds } from "../../../controllers/shared/holds.ts";
 
 /** The resources of one machine; all have its UUID as their ID. */
 const MACHINE_PARTS = [ClusterMachine, MachineSetNode, MachineStatus, Machine, Link];
@@ -175,8 +175,8 @@ export class Explainer {
 
   /** A pause also blocks changes that have no wait at the machine yet, such as a queued upgrade. */
   #findPause({ id, cluster, state, cause }: Row): Reason | undefined {
-    const spec = peekResource(this.#reader, ClusterMaintenance, cluster)?.spec;
-    const hold = spec && findMachineHold(spec, id, this.#reader.nowMs);
+    const { nowMs } = this.#reader;
+    const hold = findHold(peekHolds(this.#reader, cluster), "request", { nowMs, machine: id });
     const hasChange = state === MachineState.CHANGING || state === MachineState.RUNNING &&
         cause !== undefined && cause.code !== DisruptionReason.MachineDrained.code;
     return hold?.kind === "pause" || hasChange ? hold?.blocker : undefined;

@@ -41,7 +41,6 @@ import {
 import { MachineAssignment } from "../../../resources/config/machine_assignment.ts";
 import { MachineClass, MachineStatus } from "../../../resources/machine/machine.ts";
 import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import type { Configs } from "./configs.ts";
 import { relabel } from "./relabelling.ts";
@@ -65,6 +64,7 @@ import { describeDisk } from "../../../resources/machine/disks.ts";
 import { isRemovalCancelable } from "../../../resources/cluster/node_removal.ts";
 import { membersOf, predictResize } from "./resize.ts";
 import { parallelismOf } from "../../../controllers/rollout/scheduling/parallelism.ts";
+import { peekHolds } from "../../../controllers/shared/holds.ts";
 
 /** Each address makes its own line in a plan. */
 const MAX_ADDRESSES = 10;
@@ -326,7 +326,7 @@ function whyNoDeparture(
   const facts = {
     nowMs,
     hasEtcd: peekResource(before, ClusterBootstrapStatus, cluster)?.spec.bootstrapped === true,
-    hold: findHold(peekResource(after, ClusterMaintenance, cluster)?.spec, nowMs),
+    hold: findHold(peekHolds(after, cluster), "request", { nowMs }),
   };
   let members = [
     ...membersOf(after, set, nowMs),

@@ -9,7 +9,6 @@
 
 import { etcdFaultOf, isEtcdMember } from "../../../controllers/safety/etcd/etcd_health.ts";
 import { canSpareOne } from "../../../controllers/safety/etcd/quorum.ts";
-import { clusterLockOf, machineLockOf } from "../../../controllers/safety/guards/slot_state.ts";
 import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
 import {
   listResources,
@@ -24,8 +23,7 @@ import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_s
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { LABEL_CLUSTER, LABEL_CONNECTED, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { findMachineHold } from "../../../resources/maintenance/hold.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
 import { counted, type Effect, type Member, paceOf, type PreviewContext } from "./context.ts";
 import { disruptionOf } from "./disruptions.ts";
 import { assumeTurnMs, type Work } from "./duration.ts";
@@ -37,6 +35,7 @@ import {
 } from "../../../controllers/rollout/scheduling/waves.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import type { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { peekHolds } from "../../../controllers/shared/holds.ts";
 
 /** The action that a rollout performs on members. */
 export interface RolloutAction {
@@ -61,10 +60,9 @@ export function whyHeld(
   nowMs: number,
 ): string | undefined {
   const cluster = labels[LABEL_CLUSTER] ?? "";
-  const blocker = clusterLockOf(state.peek(refOf(Cluster, cluster))?.metadata) ??
-    machineLockOf(state.peek(refOf(MachineSetNode, id))?.metadata) ??
-    findMachineHold(peekResource(state, ClusterMaintenance, cluster)?.spec, id, nowMs)?.blocker;
-  return blocker?.message;
+  const node = state.peek(refOf(MachineSetNode, id))?.metadata;
+  return findHold(peekHolds(state, cluster), "start", { nowMs, machine: id, node })?.blocker
+    .message;
 }
 
 /** One effect for each machine set, control planes first, with its warnings. */

@@ -13,7 +13,7 @@ import {
   limitOf,
   upgradeLimitOf,
 } from "../../../controllers/rollout/scheduling/parallelism.ts";
-import { clusterLockOf, machineLockOf } from "../../../controllers/safety/guards/slot_state.ts";
+import { machineLockOf } from "../../../controllers/safety/guards/slot_state.ts";
 import { findWaveChange } from "../../../controllers/rollout/scheduling/wave_change.ts";
 import { countWaves, waveLimit } from "../../../controllers/rollout/scheduling/waves.ts";
 import { instantMs, type LiveView, type Resource } from "../../../lib/cosi/resource.ts";
@@ -32,7 +32,6 @@ import {
 import { desiredVersion, KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
 import { LABEL_CONNECTED, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { isPending, MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
@@ -42,6 +41,7 @@ import { assumeTurnMs, SHORTEST_ESTIMATE_MS, totalMsOf, type Work } from "../pre
 import { isControlPlane } from "./operation.ts";
 import { listOpenReboots } from "./reboots.ts";
 import { staysInCluster } from "../../../resources/cluster/member_state.ts";
+import { peekHolds } from "../../../controllers/shared/holds.ts";
 
 /** The state from which the time left is derived. */
 export interface TimeFacts {
@@ -63,8 +63,7 @@ interface SetFacts extends TimeFacts {
 /** The seconds left, in whole minutes; 0 if the rollouts are about to end, or are held. */
 export function estimateSecondsLeft(facts: TimeFacts): number {
   const { state, cluster: { metadata }, view, nowMs } = facts;
-  const maintenance = peekResource(state, ClusterMaintenance, metadata.id)?.spec;
-  if (clusterLockOf(metadata) ?? findHold(maintenance, nowMs)) return 0;
+  if (findHold(peekHolds(state, metadata.id), "start", { nowMs })) return 0;
   const present = view(ClusterMachineStatus).values().filter(({ metadata: { id, labels }, spec }) =>
     LABEL_CONNECTED in labels && staysInCluster({ spec }) &&
     machineLockOf(view(MachineSetNode).get(id)?.metadata) === undefined

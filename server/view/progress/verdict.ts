@@ -3,10 +3,8 @@
 /** Sums an operation up: the order of its machines, its phase, its blocker and its headline. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { clusterLockOf } from "../../../controllers/safety/guards/slot_state.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { listedNames } from "../../../lib/base/words.ts";
-import { peekResource } from "../../../lib/cosi/typed.ts";
 import type {
   Operation,
   Operation_Machine as MachineProgress,
@@ -14,7 +12,6 @@ import type {
 import { type Obstacle, ObstacleSchema } from "../../../proto/gen/batuta/view_pb.ts";
 import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
 import { withHostNames } from "../../../resources/machine/host_names.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
@@ -33,6 +30,7 @@ import { addChecks } from "./checks.ts";
 import { subjectOfChanges } from "./configs.ts";
 import { codesOf } from "./faults.ts";
 import type { ProgressFacts } from "./operation.ts";
+import { peekHolds } from "../../../controllers/shared/holds.ts";
 
 /** A user's decisions. They are read from the cluster, because a wait for them may not exist yet. */
 const HOLDS = codesOf(
@@ -146,13 +144,11 @@ function findVerdict(
     const phase = isRolledBack(failed) ? "rolled-back" : "failed";
     return { phase, obstacle: findFailure(failed, faults), needsPerson: true };
   }
-  const lock = clusterLockOf(metadata);
-  const hold = findHold(peekResource(state, ClusterMaintenance, metadata.id)?.spec, nowMs);
-  const held = lock ?? hold?.blocker;
+  const hold = findHold(peekHolds(state, metadata.id), "start", { nowMs });
   const obstacle = findBlocker(operation, faults);
-  if (held && isRollout(kind) && !machines.some(isActive) && !obstacle?.needsPerson) {
-    const needsPerson = lock !== undefined || hold?.untilMs === undefined;
-    return { phase: "paused", obstacle: blockerOf(held), needsPerson };
+  if (hold && isRollout(kind) && !machines.some(isActive) && !obstacle?.needsPerson) {
+    const needsPerson = hold.untilMs === undefined;
+    return { phase: "paused", obstacle: blockerOf(hold.blocker), needsPerson };
   }
   if (obstacle === undefined) return { phase: "progressing", needsPerson: false };
   const { code, needsPerson } = obstacle;

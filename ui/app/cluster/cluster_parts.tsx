@@ -43,10 +43,13 @@ export function Readiness({ isReady }: { readonly isReady: boolean | undefined }
 export function useDisruptionBlock(id: string): Hold | undefined {
   const { value } = useExisting(ClusterMaintenance, id);
   const [round, setRound] = useState(0);
-  const hold = useMemo(() => findHold(value?.spec, Date.now()), [
-    value,
-    round,
-  ]);
+  const hold = useMemo(
+    () => findHold({ maintenance: value?.spec }, "request", { nowMs: Date.now() }),
+    [
+      value,
+      round,
+    ],
+  );
   useEffect(() => {
     const timer = setTimeout(() => setRound(round + 1), hold?.retryAfterMs ?? 30_000);
     return () => clearTimeout(timer);

@@ -24,7 +24,7 @@ import { parseDurationField } from "./duration_field.ts";
 type Edit = (fields: Omit<Spec, "$typeName" | "$unknown">) => MessageInitShape<typeof Schema>;
 
 function effectOf(spec: Spec): string {
-  return findHold(spec, Date.now()) === undefined
+  return findHold({ maintenance: spec }, "request", { nowMs: Date.now() }) === undefined
     ? "Pending upgrades, configuration changes and removals can start immediately."
     : "New upgrades and configuration changes will wait. Operations already running on a machine finish.";
 }

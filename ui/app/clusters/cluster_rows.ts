@@ -106,7 +106,10 @@ export function useClusterRows(): Remote<readonly ClusterRow[]> {
     const statusOf = new Map(statuses.map((one) => [one.metadata.id, one]));
     const tasksOf = Map.groupBy(tasks ?? [], ({ spec }) => spec.resourceId);
     const paused = new Set(
-      maintenances?.filter(({ spec }) => spec.pause && findHold(spec, Date.now())?.kind === "pause")
+      maintenances?.filter(({ spec }) =>
+        spec.pause &&
+        findHold({ maintenance: spec }, "request", { nowMs: Date.now() })?.kind === "pause"
+      )
         .map(({ metadata }) => metadata.id),
     );
     const outdated = new Set(
