@@ -22,8 +22,20 @@ export type Flags = Readonly<Record<Program, string>>;
 /** From a fetched manifest to the start of its container. */
 const CREATION_MS = 4_000;
 
-interface Manifest {
+/** The settings besides its flag for whose change Talos restarts a component. */
+export interface Setup {
+  readonly images: Readonly<Partial<Record<Program, string>>>;
+  /** Identifies the issuing and the accepted Kubernetes CAs. */
+  readonly authorities: string;
+}
+
+interface Definition {
   readonly flag: string;
+  readonly image: string;
+  readonly authorities: string;
+}
+
+interface Manifest extends Definition {
   readonly version: number;
 }
 
@@ -40,7 +52,7 @@ interface Boot {
   readonly etcdHealthyMs: number;
   /** The operating system keeps the kubelet from starting. */
   isDefective: boolean;
-  kubelet: { readonly flag: string; readonly specMs: number; readonly startedMs: number };
+  kubelet: Definition & { readonly specMs: number; readonly startedMs: number };
   readonly manifests: Map<PodName, Manifest>;
   readonly pods: Map<PodName, Pod>;
   readonly statuses: Map<PodName, { readonly isReady: boolean; readonly reason: string }>;
@@ -63,17 +75,21 @@ export function isFatal(program: Program, flag: string): boolean {
 
 /** The components of one machine. Time passes only by {@linkcode Components.advance}. */
 export class Components {
+  /** The kubelet keeps running, but fails its health check. */
+  failsHealthCheck = false;
   readonly #node: string;
   readonly #isControlPlane: boolean;
   readonly #chance: Chance;
   #nowMs: number;
   #flags: Flags;
+  #setup: Setup = { images: {}, authorities: "" };
   /** When Talos's controllers react to the flags. */
   #reconcileMs = 0;
   #boot: Boot | undefined;
   #hasQuorum = true;
   /** What the Kubernetes API stores. It outlives a reboot. */
   readonly #mirrorPods: Record<string, MirrorPod> = {};
+  #postedKubeletImage = "";
   #leaseRenewedMs = -Infinity;
   #isNodeReady = false;
 
@@ -87,14 +103,14 @@ export class Components {
   }
 
   powerOn(isDefective = false): void {
-    const [nowMs, { kubelet, etcd }] = [this.#nowMs, this.#flags];
+    const [nowMs, { etcd }] = [this.#nowMs, this.#flags];
     const startedMs = nowMs + 500 + this.#chance.below(4_000);
     const etcdMs = nowMs + REAL_MS.etcdFirstHealthCheck + this.#chance.below(4_000);
     this.#boot = {
       startedMs: nowMs,
       etcdHealthyMs: !this.#isControlPlane ? nowMs : isFatal("etcd", etcd) ? Infinity : etcdMs,
       isDefective,
-      kubelet: { flag: kubelet, specMs: nowMs, startedMs },
+      kubelet: { ...this.#define("kubelet"), specMs: nowMs, startedMs },
       manifests: new Map(),
       pods: new Map(),
       statuses: new Map(),
@@ -113,7 +129,8 @@ export class Components {
   }
 
   /** Applies the flags of a new configuration. Talos reacts shortly after it has replied. */
-  apply(flags: Flags, nowMs: number): void {
+  apply(flags: Flags, nowMs: number, setup = this.#setup): void {
+    this.#setup = setup;
     this.#flags = flags;
     this.#reconcileMs = nowMs + this.#chance.below(REAL_MS.reconcile);
   }
@@ -131,19 +148,28 @@ export class Components {
     if (cluster.hasApi) this.#isNodeReady = nowMs - this.#leaseRenewedMs < REAL_MS.nodeGrace;
   }
 
+  #define(program: Program): Definition {
+    const { images, authorities } = this.#setup;
+    return { flag: this.#flags[program], image: images[program] ?? program, authorities };
+  }
+
+  #isCurrent(program: Program, running: Definition | undefined): boolean {
+    const { flag, image, authorities } = this.#define(program);
+    return running?.flag === flag && running.image === image && running.authorities === authorities;
+  }
+
   #reconcile(boot: Boot): void {
-    const [nowMs, flags] = [this.#nowMs, this.#flags];
-    if (boot.kubelet.flag !== flags.kubelet) {
+    const nowMs = this.#nowMs;
+    if (!this.#isCurrent("kubelet", boot.kubelet)) {
       const startedMs = nowMs + REAL_MS.serviceStop;
-      boot.kubelet = { flag: flags.kubelet, specMs: nowMs, startedMs };
+      boot.kubelet = { ...this.#define("kubelet"), specMs: nowMs, startedMs };
       boot.nextPodPollMs = startedMs;
     }
     if (!this.#isControlPlane || !this.isEtcdHealthy) return;
     for (const name of CONTROL_PLANE_PODS) {
-      const { flag, version = 0 } = boot.manifests.get(name) ?? {};
-      if (flag !== flags[name]) {
-        boot.manifests.set(name, { flag: flags[name], version: version + 1 });
-      }
+      const manifest = boot.manifests.get(name);
+      if (this.#isCurrent(name, manifest)) continue;
+      boot.manifests.set(name, { ...this.#define(name), version: (manifest?.version ?? 0) + 1 });
     }
   }
 
@@ -166,13 +192,19 @@ export class Components {
   }
 
   #post(boot: Boot): void {
+    this.#postedKubeletImage = boot.kubelet.image;
     if (this.#nowMs - this.#leaseRenewedMs >= REAL_MS.nodeLeaseRenewal) {
       this.#leaseRenewedMs = this.#nowMs;
     }
     for (const [name, pod] of boot.pods) {
       const { isReady, restarts } = this.#statusOf(name, pod);
       const instance = `${pod.startedMs} ${restarts}`;
-      this.#mirrorPods[name] = { image: name, annotations: versionsOf(pod), isReady, instance };
+      this.#mirrorPods[name] = {
+        image: pod.image,
+        annotations: versionsOf(pod),
+        isReady,
+        instance,
+      };
     }
   }
 
@@ -205,7 +237,9 @@ export class Components {
     const ageMs = this.#nowMs - firstMs;
     const isUnknown = ageMs < REAL_MS.kubeletFirstHealthCheck;
     if (ageMs < 0) return undefined;
-    if (!this.#isKubeletCrashing) return { startedMs: firstMs, isHealthy: !isUnknown, isUnknown };
+    if (!this.#isKubeletCrashing) {
+      return { startedMs: firstMs, isHealthy: !isUnknown && !this.failsHealthCheck, isUnknown };
+    }
     const runMs = ageMs % (REAL_MS.crash + REAL_MS.serviceRestart);
     const startedMs = this.#nowMs - runMs;
     return runMs < REAL_MS.crash ? { startedMs, isHealthy: false, isUnknown } : undefined;
@@ -270,7 +304,7 @@ export class Components {
       staticPods: [...boot?.manifests ?? []].map(([name, manifest]) => (
         {
           name,
-          image: name,
+          image: manifest.image,
           versions: versionsOf(manifest),
           isRendered: true,
           status: boot?.statuses.get(name),
@@ -292,6 +326,11 @@ export class Components {
   /** Whether Kubernetes shows the node as ready. */
   get isNodeReady(): boolean {
     return this.#isNodeReady;
+  }
+
+  /** The image of the kubelet that has last reported to Kubernetes. */
+  get postedKubeletImage(): string {
+    return this.#postedKubeletImage;
   }
 
   /** The objects that the Kubernetes API serves. */

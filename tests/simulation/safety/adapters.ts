@@ -122,9 +122,10 @@ export class Adapters {
       hardware: { blockdevices },
       maintenance: stage === "maintenance",
       talosVersion: `v${version}`,
+      schematic: { fullId: machine.schematic },
     };
     const inventory = isReachable ? seen : peekResource(state, MachineStatus, id)?.spec ?? seen;
-    const { maintenance, talosVersion, hardware } = inventory;
+    const { maintenance, talosVersion, hardware, schematic } = inventory;
     const isFree = isConnected && maintenance;
     this.#put(MachineStatus, id, {
       spec: {
@@ -132,7 +133,7 @@ export class Adapters {
         maintenance,
         talosVersion,
         hardware,
-        schematic: {},
+        schematic,
         platformMetadata: { platform: "metal" },
         network: { addresses: [`${machine.address}/24`] },
       },

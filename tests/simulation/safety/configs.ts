@@ -2,19 +2,24 @@
 
 /** The user's two config patches, and the settings that a machine reads from its configuration. @module */
 
+import { settingsOf } from "../../../talos/config/kubernetes_components.ts";
 import { asText, asTree, asTrees, valueAt } from "../../../adapters/kubernetes/objects.ts";
-import { parseDocuments } from "../../../talos/config/documents.ts";
-import type { Flags } from "../components.ts";
+import { type ConfigDocument, parseDocuments } from "../../../talos/config/documents.ts";
+import type { Flags, Setup } from "../components.ts";
 import { INITIAL_SETTINGS, renderConfig, type Settings } from "../config.ts";
+import { CONTROL_PLANE_PODS } from "../../../lab/kubernetes/runtime.ts";
 
 /** With this flag, a kubelet works until it has filled its disk with logs. */
 export const VERBOSE_FLAG = "v: 99";
 
 /** A configuration that a machine has accepted. */
-export interface Config {
+export interface Config extends Setup {
+  readonly documents: readonly ConfigDocument[];
   readonly text: string;
   readonly isControlPlane: boolean;
   readonly installDisk: string;
+  /** The certificate of the Kubernetes CA. */
+  readonly issuingCa: string;
   readonly settings: Settings;
   /** The texts of the user's patches that it contains. */
   readonly patches: readonly string[];
@@ -31,10 +36,11 @@ export function renderPatches(settings: Settings): string[] {
 /** Parses a generated configuration. */
 export function parseConfig(data: Uint8Array): Config {
   const text = new TextDecoder().decode(data);
-  const main = asTree(parseDocuments(text).find(({ kind }) => kind === "v1alpha1")?.value);
+  const documents = parseDocuments(text);
+  const main = asTree(documents.find(({ kind }) => kind === "v1alpha1")?.value);
   const at = (path: string): unknown => valueAt(main, ...path.split("."));
-  const flagOf = (path: string): string =>
-    Object.entries(asTree(at(`${path}.extraArgs`))).at(-1)?.join(": ") ?? "";
+  const flagOf = (path: string, fallback = "v: 0"): string =>
+    Object.entries(asTree(at(`${path}.extraArgs`))).at(-1)?.join(": ") ?? fallback;
   const isControlPlane = at("machine.type") === "controlplane";
   const flags: Flags = {
     ...INITIAL_SETTINGS.flags,
@@ -43,18 +49,26 @@ export function parseConfig(data: Uint8Array): Config {
       "kube-apiserver": flagOf("cluster.apiServer"),
       "kube-controller-manager": flagOf("cluster.controllerManager"),
       "kube-scheduler": flagOf("cluster.scheduler"),
-      etcd: flagOf("cluster.etcd"),
+      etcd: flagOf("cluster.etcd", INITIAL_SETTINGS.flags.etcd),
     },
   };
   const label = at("machine.nodeLabels.a");
   const settings: Settings = {
-    udev: Number(at("machine.udev.rules")),
-    sysctl: Number(at("machine.sysctls.a")),
+    udev: Number(at("machine.udev.rules") ?? 0),
+    sysctl: Number(at("machine.sysctls.a") ?? 0),
     ...label !== undefined && { label: Number(label) },
     flags,
   };
+  const components = isControlPlane
+    ? [...CONTROL_PLANE_PODS, "kubelet" as const]
+    : ["kubelet" as const];
+  const authorities = [at("cluster.ca"), ...asTrees(at("cluster.acceptedCAs"))].map(certificateOf);
   return {
     text,
+    documents,
+    images: Object.fromEntries(components.map((name) => [name, settingsOf(documents, name).image])),
+    issuingCa: authorities[0] ?? "",
+    authorities: authorities.join(""),
     isControlPlane,
     installDisk: asText(at("machine.install.disk")),
     settings,
@@ -64,6 +78,11 @@ export function parseConfig(data: Uint8Array): Config {
       (ip) => !ip.includes(":"),
     ),
   };
+}
+
+function certificateOf(authority: unknown): string {
+  const crt = valueAt(authority, "crt");
+  return crt instanceof Uint8Array ? new TextDecoder().decode(crt) : atob(asText(crt));
 }
 
 /** Whether Talos reboots to go from one configuration to another. */

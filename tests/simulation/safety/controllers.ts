@@ -53,11 +53,16 @@ import { clusterMachineConfigController } from "../../../controllers/config/gene
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { Api } from "./api.ts";
 import { INSTALL_IMAGES, type Ports } from "./ports.ts";
-import type { World } from "./world.ts";
 import { recordControllers } from "../../../controllers/rollout/records/controllers.ts";
+import type { Network } from "./network.ts";
 
 /** The controllers of everything that changes a machine or takes it down. */
-export function controllersOf(state: State, shared: Ports, api: Api, world: World): Controller[] {
+export function controllersOf(
+  state: State,
+  shared: Ports,
+  api: Api,
+  { world }: Network,
+): Controller[] {
   const { hasProvider, hasRollback, lastOperation } = world.profile;
   const ports = {
     ...shared,

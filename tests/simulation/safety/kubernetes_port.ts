@@ -6,7 +6,13 @@ import { CodedError } from "../../../lib/base/errors.ts";
 import type { DrainPort } from "../../../controllers/rollout/disruption/drain.ts";
 import type { EvidencePorts } from "../../../controllers/safety/evidence/evidence.ts";
 import type { Eviction, KubernetesApi } from "../../../adapters/kubernetes/api.ts";
-import { readNode, type Tree } from "../../../adapters/kubernetes/objects.ts";
+import {
+  asText,
+  readNode,
+  readPod,
+  type Tree,
+  valueAt,
+} from "../../../adapters/kubernetes/objects.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import { endpointOf } from "../evidence_ports.ts";
 import { probeClientOf } from "../../support/probe_client.ts";
@@ -14,6 +20,7 @@ import type { ProbePorts } from "../../../controllers/safety/probes/subject.ts";
 import type { Machine } from "./machine.ts";
 import type { PodKind } from "./nodes.ts";
 import { deliver, type Network, NO_ANSWER } from "./network.ts";
+import type { World } from "./world.ts";
 
 const NO_NODE = new CodedError("notFound", "The node does not exist");
 const READ_ONLY = new CodedError("unavailable", "etcdserver: an alarm is active");
@@ -25,7 +32,10 @@ export function kubernetesPort(
   & DrainPort
   & ProbePorts["kubernetes"]
   & EvidencePorts["kubernetes"]
-  & Pick<KubernetesApi, "deleteNode" | "runJob" | "getFromService"> {
+  & Pick<
+    KubernetesApi,
+    "deleteNode" | "runJob" | "getFromService" | "readPodCa" | "resyncApiService"
+  > {
   const { world, oracle } = network;
   const { nodes, chance } = world;
   const reachableOf = ({ endpoints }: KubernetesTarget): Machine[] =>
@@ -44,19 +54,6 @@ export function kubernetesPort(
   const [read, write] = [call("read"), call("write")];
   const listPods: DrainPort["listLeavingPods"] = (target, name) =>
     read(target, () => nodes.get(name)?.listPods() ?? []);
-  const listNodes = (): Tree[] => [...nodes.values()].map((node) => node.toObject());
-  const listAllPods = (): Tree[] =>
-    [...nodes.values()].flatMap((node) => [...node.listPodObjects(), ...node.listPendingObjects()]);
-  const lists: Readonly<Record<string, () => Tree[]>> = {
-    "/api/v1/nodes": listNodes,
-    "/api/v1/pods": listAllPods,
-    "/api/v1/namespaces/default/pods": listAllPods,
-    "/api/v1/pods?fieldSelector=spec.nodeName%3D": () =>
-      [...nodes.values()].flatMap((node) => node.listPendingObjects()),
-    "/apis/longhorn.io/v1beta2/volumes": () => world.volumes.map((volume) => volume.toObject()),
-    "/apis/longhorn.io/v1beta2/replicas": () => world.volumes.flatMap((v) => v.listReplicas()),
-  };
-
   return {
     ...probeClientOf(world.probePods, (target) => {
       network.mayFail(0.1);
@@ -71,8 +68,8 @@ export function kubernetesPort(
       read(target, () =>
         nodes.get(node)?.components.readNodeEvidence() ??
           { ready: "", reason: "", renewTime: "", pods: {} }),
-    list: (target, path) => read(target, () => lists[path]?.() ?? []),
-    listNodes: (target) => read(target, () => listNodes().map(readNode)),
+    list: (target, path) => read(target, () => listObjects(world, path)),
+    listNodes: (target) => read(target, () => listObjects(world, "/api/v1/nodes").map(readNode)),
     listPods: (target, name = "") => listPods(target, name),
     listLeavingPods: listPods,
     runJob: (target) =>
@@ -82,6 +79,8 @@ export function kubernetesPort(
           ? { kind: "failed", reason: "it has exited", output: "" }
           : { kind: "passed" };
       }),
+    readPodCa: (target) => read(target, () => reachableOf(target)[0]?.config?.issuingCa ?? ""),
+    resyncApiService: (target) => write(target, () => {}),
     deleteNode: (target, name) => write(target, () => nodes.delete(name)),
     setUnschedulable: (target, name, isCordoned) =>
       write(target, (sentMs) => {
@@ -96,6 +95,10 @@ export function kubernetesPort(
     evict: (target, { node: name, name: kind, uid }) =>
       write(target, (sentMs): Eviction => {
         const node = nodes.get(name);
+        if (node !== undefined && uid === readPod(node.proxyObject).uid) {
+          oracle.judge("restart pod", node.machine, sentMs);
+          node.proxyRestarts++;
+        }
         const pod = node?.pods.get(kind as PodKind);
         if (node === undefined || pod?.uid !== uid) return { kind: "evicted" };
         const isBlocked = kind === "application" ? node.isProtected : world.protectsLastReplica &&
@@ -106,4 +109,28 @@ export function kubernetesPort(
         return { kind: "evicted" };
       }),
   };
+}
+
+function listObjects(world: World, path: string): Tree[] {
+  const nodes = [...world.nodes.values()];
+  const [collection, nodeName] = decodeURIComponent(path).split("?fieldSelector=spec.nodeName=");
+  switch (collection) {
+    case "/api/v1/nodes":
+      return nodes.map((node) => node.toObject());
+    case "/api/v1/pods":
+      return nodes.flatMap((
+        node,
+      ) => [...node.listPodObjects(), ...node.listPendingObjects(), node.proxyObject])
+        .filter((pod) =>
+          nodeName === undefined || asText(valueAt(pod, "spec", "nodeName")) === nodeName
+        );
+    case "/api/v1/namespaces/default/pods":
+      return nodes.flatMap((node) => [...node.listPodObjects(), ...node.listPendingObjects()]);
+    case "/apis/longhorn.io/v1beta2/volumes":
+      return world.volumes.map((volume) => volume.toObject());
+    case "/apis/longhorn.io/v1beta2/replicas":
+      return world.volumes.flatMap((volume) => volume.listReplicas());
+    default:
+      return [];
+  }
 }

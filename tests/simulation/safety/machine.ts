@@ -43,6 +43,7 @@ export type Action =
   | "install"
   | "reboot"
   | "remove member"
+  | "restart pod"
   | "shut down"
   | "wipe";
 
@@ -69,6 +70,9 @@ export class Machine {
   version: string = FIRST_VERSION;
   /** The version that boots next. */
   installed: string = FIRST_VERSION;
+  /** The schematic of the running system, and of the one that boots next. Empty without extensions. */
+  schematic = "";
+  installedSchematic = "";
   /** It has accepted a reboot or a reset, and has not started again. */
   isGoingDown = false;
   /** Its kubelet crashes until the next boot. */
@@ -153,7 +157,7 @@ export class Machine {
     const reboots = needsReboot(this.config, config);
     this.config = config;
     if (reboots) this.reboot();
-    else this.components?.apply(this.#flagsOf(config), this.#around.clock.nowMs());
+    else this.components?.apply(this.#flagsOf(config), this.#around.clock.nowMs(), config);
     return reboots;
   }
 
@@ -254,11 +258,12 @@ export class Machine {
     this.wasUsed = true;
     // The boot loader falls back from a version that crashes.
     this.version = this.installed = this.installed === CRASHING ? this.version : this.installed;
+    this.schematic = this.installedSchematic;
     // A machine that has left etcd joins again after its next boot.
     if (!this.isMember) this.member = undefined;
     const [flags, nowMs] = [this.#flagsOf(this.config), clock.nowMs()];
     this.components ??= new Components(this.id, this.isControlPlane, flags, chance, nowMs);
-    this.components.apply(flags, nowMs);
+    this.components.apply(flags, nowMs, this.config);
     this.components.powerOn(this.version === UNHEALTHY);
   }
 

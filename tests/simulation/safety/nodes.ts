@@ -27,6 +27,8 @@ export class Node {
   isProtected = false;
   /** The other nodes have no room for its application. */
   isPinned = false;
+  /** How often its kube-proxy has been replaced. */
+  proxyRestarts = 0;
   readonly pods = new Map<PodKind, Pod>();
   readonly #kinds: readonly PodKind[];
 
@@ -81,6 +83,24 @@ export class Node {
         conditions: [{ type: "Ready", status: this.machine.isServing ? "True" : "False" }],
       },
     }));
+  }
+
+  /** Its pod of the DaemonSet kube-proxy. */
+  get proxyObject(): Tree {
+    const name = `kube-proxy-${this.machine.id}-${this.proxyRestarts}`;
+    const ownerReferences = [{
+      kind: "DaemonSet",
+      name: "kube-proxy",
+      uid: "kube-proxy",
+      controller: true,
+    }];
+    return {
+      metadata: { namespace: "kube-system", name, uid: name, ownerReferences },
+      spec: { nodeName: this.machine.id },
+      status: {
+        conditions: [{ type: "Ready", status: this.machine.isServing ? "True" : "False" }],
+      },
+    };
   }
 
   /** The replacement of its evicted application, if that fits on no other node. */

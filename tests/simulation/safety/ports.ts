@@ -11,7 +11,10 @@ import type { UpgradeCallResult, UpgradeCalls } from "../../../talos/upgrade.ts"
 
 import { REFUSED } from "../upgrade_systems.ts";
 import type { ReadBackPorts } from "../../../server/restore/read_back.ts";
-import type { InstallImageSource } from "../../../controllers/config/install/install_image.ts";
+import {
+  type InstallImageSource,
+  PLAIN_SCHEMATIC,
+} from "../../../controllers/config/install/install_image.ts";
 import type { ProcedurePorts } from "../../../controllers/rollout/disruption/machine_disruption.ts";
 import type { ProbeCalls } from "../../../talos/probes.ts";
 import { digestOf, PAUSE_IMAGE } from "../../../lab/images/workload_images.ts";
@@ -24,10 +27,10 @@ import { machineCalls, type Network, NO_ANSWER, unexpected } from "./network.ts"
 
 const NEEDS_REBOOT = new CodedError("invalidArgument", "The change cannot be applied at once");
 
-/** The name of an installer image is its version. */
+/** Installer images are named as by an image factory. */
 export const INSTALL_IMAGES: InstallImageSource = {
-  factoryHost: "",
-  template: ({ Version }) => Version,
+  factoryHost: "factory.example",
+  template: undefined,
 };
 
 /** What the controllers and the API of one process share. */
@@ -89,7 +92,7 @@ function talosPort(
             ? undefined
             : { isControlPlane, etcdMemberId: isMember && member ? member.id : 0n },
       ),
-    readSchematicId: (target) => read(target, () => ""),
+    readSchematicId: (target) => read(target, ({ schematic }) => schematic),
     version: (target) =>
       read(target, ({ version }) => ({ tag: `v${version}`, arch: "", platform: "" })),
     probeDns: (target) => read(target, () => ""),
@@ -136,8 +139,10 @@ function talosPort(
     replaceSystem: (target, { image }) =>
       write(target, (machine, sentMs): UpgradeCallResult => {
         oracle.judge("install", machine, sentMs);
-        if (image === REFUSED) return { kind: "refused", words: "no space left" };
-        machine.installed = image;
+        const [schematic = "", version = ""] = image.replace(/.*\//, "").split(":v");
+        if (version === REFUSED) return { kind: "refused", words: "no space left" };
+        machine.installed = version;
+        machine.installedSchematic = schematic === PLAIN_SCHEMATIC ? "" : schematic;
         if (talosMinor(machine.version) >= 13) return { kind: "installed" };
         oracle.judge("reboot", machine, sentMs, " for an upgrade");
         machine.reboot();

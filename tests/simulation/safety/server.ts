@@ -29,6 +29,9 @@ import { createPorts } from "./ports.ts";
 import { CLUSTER, type World } from "./world.ts";
 import { controllersOf } from "./controllers.ts";
 import type { Judge } from "./network.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { RotateKubernetesCA } from "../../../resources/rotation/rotation.ts";
+import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts";
 
 /** The error of a call or a write whose outcome is unknown. */
 export const LOST = new CodedError("unavailable", "The message is lost");
@@ -51,7 +54,7 @@ export class Server {
   #requestPointsLeft = Infinity;
   #work = { atMs: 0, count: 0 };
 
-  constructor(world: World, oracle: Judge, metrics = noMetrics) {
+  constructor(world: World, oracle: Judge, metrics = noMetrics, listControllers = controllersOf) {
     const { clock, chance } = world;
     this.#world = world;
     this.startedMs = world.nowMs;
@@ -88,7 +91,7 @@ export class Server {
     };
     this.#runtime = startRuntime({
       state,
-      controllers: [...controllersOf(state, ports, this.api, world), this.#syncGit()],
+      controllers: [...listControllers(state, ports, this.api, network), this.#syncGit()],
       reconcilers: [
         this.adapters.admission.claimants,
         restoreCheckReconciler({ ...ports, state: world.state, log }),
@@ -100,6 +103,9 @@ export class Server {
         NodeForceDestroyRequest,
         DisruptionRequest,
         MachineRequestStatus,
+        ConfigPatch,
+        ExtensionsConfiguration,
+        RotateKubernetesCA,
       ],
       clock,
       metrics: { ...metrics, countWakeup: () => this.#countWork() },

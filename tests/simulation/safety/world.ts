@@ -59,6 +59,8 @@ export class World {
   changedMs = 0;
   /** The last commit of the git repository. */
   head = commitOf({});
+  /** The schematics of the image factory, by ID. */
+  readonly schematics = new Map<string, string>();
   /** How many commands the user has run. */
   commands = 0;
   /** A fault has struck, or the user has made a bad change. */

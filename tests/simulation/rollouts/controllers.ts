@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The server's own catalogue of controllers, connected to the simulated world. @module */
+
+import { type Adapters, controllerCatalogue } from "../../../controllers/catalogue.ts";
+import type { Controller } from "../../../lib/cosi/controller.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { createHash } from "node:crypto";
+import type { SchematicPort } from "../../../controllers/config/image/schematic_change.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { createTeardownPort } from "../../../server/start/teardown_port.ts";
+import type { Api } from "../safety/api.ts";
+import { machineCalls, type Network } from "../safety/network.ts";
+import type { Ports } from "../safety/ports.ts";
+import type { World } from "../safety/world.ts";
+import { observeCluster } from "./watches.ts";
+
+/** The beginnings of the names of the controllers that do not run. A new controller runs by default. */
+const LEFT_OUT = [
+  // The world writes their resources itself.
+  "link.",
+  "machine.",
+  "talos.",
+  "cluster.ClusterBootstrapStatus",
+  "cluster.LoadBalancerStatus",
+  "kubernetes.Session",
+  "kubernetes.Status",
+  // They take no part in a rollout.
+  "auth.",
+  "backup.",
+  "encryption.",
+  "git",
+  "notifications.",
+  "provider.",
+  "release.",
+  "system.",
+  "upgrade.Staged",
+  "upgrade.MaintenanceTask",
+  "cluster.ClusterImportStatus",
+  "config.MachineInstallation",
+  "config.MachineMaintenanceConfig",
+  "kubernetes.Affiliate",
+  "kubernetes.Cluster",
+  "kubernetes.Cni",
+  "kubernetes.ExposedServices",
+  "kubernetes.Manifest",
+  "kubernetes.Node",
+  "kubernetes.Services",
+  "kubernetes.UpgradeManifest",
+  "kubernetes.WorkloadProxy",
+  "risk.ClusterClockStatus",
+  "risk.ClusterIndependence",
+  "etcd.DatabaseStatus",
+  "etcd.Defragmentation",
+  // They only report, and would take a large part of a run's time.
+  "cluster.ClusterDestroy",
+  "cluster.MachineSetDestroy",
+  "cluster.OngoingTasks",
+  "cluster.ControlPlaneStatus",
+  "config.MachineConfigDiffs",
+  "incident.MachineProblems",
+  "upgrade.KernelArgsStatus",
+  "upgrade.MachineExtensions",
+];
+
+/** The one extension that the image factory offers. */
+export const EXTENSION = "siderolabs/iscsi-tools";
+
+const PLAIN_VOLUME = {
+  state: "open",
+  isEncrypted: false,
+  filesystem: "xfs",
+  keyTypes: [],
+  failedSlots: [],
+} as const;
+
+/** Every controller that takes part in a rollout. */
+export function listRolloutControllers(
+  state: State,
+  ports: Ports,
+  api: Api,
+  network: Network,
+): Controller[] {
+  const { world } = network;
+  const { read } = machineCalls(network);
+  const simulated: { [Name in keyof Adapters]?: Adapters[Name] | Partial<Adapters[Name]> } = {
+    ...ports,
+    talos: {
+      ...ports.talos,
+      readVolumes: (target) =>
+        read(target, () => new Map([["STATE", PLAIN_VOLUME], ["EPHEMERAL", PLAIN_VOLUME]])),
+    },
+    kubernetesCalls: { pullImage: (target) => read(target, () => {}) },
+    watches: { look: () => observeCluster(world) },
+    schematics: imageFactory(world),
+    balancerAddresses: { address: "fdae::1", firstPort: 10_000, lastPort: 10_000 },
+    changes: api.changePort,
+    nodes: api.nodePort,
+    requests: api.requestPort,
+    shutDown: ports.talos.shutDown,
+    teardown: createTeardownPort(state),
+    history: { list: () => [] },
+    newUuid: () => String(world.chance.next()),
+    lastLogLines: () => Promise.resolve([]),
+    patchText: ({ spec }: Resource<typeof ConfigPatch>) => spec.data,
+    redactLogLine: (_machine: string, line: string) => line,
+  };
+  // A controller that calls a missing adapter stops with a TypeError, which fails the run.
+  const adapters = new Proxy(simulated, {
+    get: (known, name) => Reflect.get(known, name) ?? { clock: world.clock },
+  });
+  return controllerCatalogue(adapters as Adapters).filter(({ name }) =>
+    !LEFT_OUT.some((start) => name.startsWith(start))
+  );
+}
+
+function imageFactory({ schematics }: World): SchematicPort {
+  return {
+    names: () => Promise.resolve([EXTENSION]),
+    read: (id) => Promise.resolve(schematics.get(id) ?? ""),
+    upload(schematic) {
+      const id = createHash("sha256").update(schematic).digest("hex");
+      schematics.set(id, new TextDecoder().decode(schematic));
+      return Promise.resolve(id);
+    },
+  };
+}

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The cells that the controllers do not pass yet. Delete this file when the list is empty. @module */
+
+import { ok } from "node:assert/strict";
+
+const EXPECTED_FAILURES: readonly string[] = [
+  "inert patch: a machine fails at once",
+  "inert patch: a machine never returns",
+  "Talos upgrade: a machine fails now and then",
+  "Talos upgrade: an exception to a pause",
+  "extensions: a machine fails now and then",
+  "extensions: an exception to a pause",
+  "Kubernetes upgrade: a machine fails now and then",
+  "requested reboot: a machine fails now and then",
+  "CA rotation: a machine fails at once",
+  "CA rotation: a machine fails late",
+  "CA rotation: a machine fails now and then",
+  "CA rotation: a machine fails in another set",
+  "CA rotation: a machine never returns",
+  "Talos upgrade: workers that all fail now and then stop it without any hold",
+  "requested reboot: workers that all fail now and then stop it without any hold",
+  "plain patch: another patch rolls out while it is held",
+  "CA rotation: the pod restarts stop if a machine fails late",
+];
+
+/** Declares a test. A listed one must fail, unless `BATUTA_ALL_CELLS` is set. */
+export function cellTest(name: string, run: () => Promise<void>): void {
+  if (!EXPECTED_FAILURES.includes(name) || Deno.env.has("BATUTA_ALL_CELLS")) {
+    return Deno.test(name, run);
+  }
+  Deno.test(`${name} (expected to fail)`, async () => {
+    const hasFailed = await run().then(() => false, () => true);
+    ok(hasFailed, "The cell passes: remove it from expected_failures.ts");
+  });
+}

@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The simulated world with a server that runs all rollout controllers, and the passing of its time. @module */
+
+import { noMetrics } from "../../../lib/cosi/engine/metrics.ts";
+import { longLoops } from "../../../lib/cosi/state/slices.ts";
+import type { ItemWait } from "../../../lib/cosi/engine/waits.ts";
+import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import { CATALOGUE } from "../../../resources/catalogue.ts";
+import { Client } from "../safety/client.ts";
+import { type Machine, withShortIds } from "../safety/machine.ts";
+import { Server } from "../safety/server.ts";
+import { World } from "../safety/world.ts";
+import { CallLog } from "./calls.ts";
+import { listRolloutControllers } from "./controllers.ts";
+import { PendingCrypto } from "./pending_crypto.ts";
+import { RolloutUser } from "./user.ts";
+import { reportCluster } from "./watches.ts";
+
+/** One minute of virtual time. */
+export const MINUTE_MS = 60_000;
+
+/** No rollout of a small cluster takes longer. */
+const TIMEOUT_MS = 60 * MINUTE_MS;
+
+/** A cluster, its user, and a server that is started again after each crash. */
+export class RolloutSite implements AsyncDisposable {
+  readonly world: World;
+  readonly calls: CallLog;
+  readonly user: RolloutUser;
+  /** Each runs in every step, before the server hears of the machines. */
+  readonly onStep: (() => void)[] = [];
+  server: Server | undefined;
+  stepMs = 4_000;
+  /** The share of status updates that come a step late. */
+  lateShare = 0;
+  /** How long the server stays down after a crash. */
+  downtimeMs = 0;
+  /** Decides whose kubelet fails its health check. */
+  isUnhealthy: (machine: Machine) => boolean = () => false;
+  readonly #crypto = new PendingCrypto();
+  #restartMs = 0;
+  #waits = new Set<string>();
+
+  constructor(seed: number) {
+    this.world = new World(seed);
+    this.calls = new CallLog(this.world);
+    this.user = new RolloutUser(this.world, new Client(this));
+    // Plans yield by real time, which would make a run unrepeatable.
+    longLoops.isSpent = () => false;
+  }
+
+  get controlPlanes(): Machine[] {
+    return this.world.machines.filter(({ isControlPlane }) => isControlPlane);
+  }
+
+  get workers(): Machine[] {
+    return this.world.machines.filter(({ config }) => config?.isControlPlane === false);
+  }
+
+  /** The reason codes that `batuta ctl explain` would show. */
+  get waitCodes(): string[] {
+    return this.server?.waits.map(({ code }) => code) ?? [];
+  }
+
+  /** The calls, faults, commands and new waits so far, and the present waits. */
+  get timeline(): string {
+    const waits = this.#listWaits().map((wait) => withShortIds(describeWait(wait)));
+    return [...this.world.trace, "The server now waits for:", ...waits].join("\n");
+  }
+
+  async step(ms = this.stepMs): Promise<void> {
+    const { world } = this;
+    if (this.server?.isDead) {
+      world.fault("the server crashes");
+      await this.stopServer();
+      this.#restartMs = world.nowMs + this.downtimeMs;
+    }
+    if (world.nowMs >= this.#restartMs) {
+      this.server ??= new Server(world, this.calls, noMetrics, listRolloutControllers);
+    }
+    world.advance();
+    for (const machine of world.machines) this.#setHealth(machine);
+    for (const hook of this.onStep) hook();
+    if (this.server !== undefined) {
+      await Promise.all([this.server.adapters.report(this.lateShare), reportCluster(world)]);
+    }
+    await world.clock.tick(ms);
+    await this.#crypto.settle();
+    this.#noteWaits();
+  }
+
+  /** Lets time pass, at most until the condition holds. Returns whether it does. */
+  async pass(ms: number, isReached: () => boolean = () => false): Promise<boolean> {
+    const endMs = this.world.nowMs + ms;
+    while (!isReached() && this.world.nowMs < endMs) await this.step();
+    return isReached();
+  }
+
+  /** Waits for something that must happen. */
+  async until(expected: string, isReached: () => boolean, ms = TIMEOUT_MS): Promise<void> {
+    this.expect(expected, await this.pass(ms, () => isReached() || this.world.problems.length > 0));
+  }
+
+  /** Lets time pass, in which the condition must hold. */
+  async keeps(expected: string, holds: () => boolean, ms: number): Promise<void> {
+    this.expect(expected, !await this.pass(ms, () => !holds()));
+  }
+
+  /** Throws with the timeline if the expectation is not met, or an invariant was violated. */
+  expect(expected: string, isMet: boolean): void {
+    const [violation] = this.world.problems;
+    if (isMet && violation === undefined) return;
+    const message = violation ?? withShortIds(`Expected that ${expected}`);
+    this.world.note(`FAILED: ${message}`);
+    throw new Error(`${message}\n${this.timeline}`);
+  }
+
+  async stopServer(): Promise<void> {
+    await this.server?.kill();
+    this.server = undefined;
+  }
+
+  /** The resources that a server backup would hold. */
+  backUp(): RawResource[] {
+    return CATALOGUE.filter((type) => !type.ephemeral).flatMap((type) =>
+      this.world.state.snapshot(type)
+    );
+  }
+
+  #setHealth(machine: Machine): void {
+    const [{ components, id }, fails] = [machine, this.isUnhealthy(machine)];
+    if (components === undefined || components.failsHealthCheck === fails) return;
+    components.failsHealthCheck = fails;
+    this.world.fault(fails ? "unhealthy kubelet" : "ended", id);
+  }
+
+  #listWaits(): ItemWait[] {
+    return this.server?.waits.filter(({ code }) => code !== "NotApplicable") ?? [];
+  }
+
+  #noteWaits(): void {
+    const before = this.#waits;
+    this.#waits = new Set();
+    for (const wait of this.#listWaits()) {
+      const key = `${wait.controller} ${wait.id} ${wait.code}`;
+      this.#waits.add(key);
+      if (before.has(key)) continue;
+      if (wait.state === "stopped") this.world.violate("fatal", describeWait(wait));
+      else this.world.note(describeWait(wait));
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.stopServer();
+    await this.world.state.close();
+    this.#crypto[Symbol.dispose]();
+    Reflect.deleteProperty(longLoops, "isSpent");
+  }
+}
+
+function describeWait({ controller, id, code, reason }: ItemWait): string {
+  return `    wait ${id} ${code} (${controller.replace(/Controller$/, "")}): ${reason}`;
+}

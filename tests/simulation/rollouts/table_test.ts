@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
+
+/**
+ * Crosses every operation with every event. `--filter="Talos upgrade:"` selects a row, and
+ * `--filter=": a pause"` a column.
+ *
+ * @module
+ */
+
+import * as failures from "./failures.ts";
+import * as holds from "./holds.ts";
+import { cellTest } from "./expected_failures.ts";
+import * as interruptions from "./interruptions.ts";
+import type { Machine } from "../safety/machine.ts";
+import type { Call } from "./calls.ts";
+import { type Cell, GATE_MS, itemAt, NEXT_MS, startCell, STARTING_MS, STOPPED_MS } from "./cell.ts";
+import { CONTROL_PLANES_FIRST, type OperationName, OPERATIONS } from "./operations.ts";
+import { LATEST_DEFAULTS } from "../../../resources/system/recommended_settings.ts";
+
+const EVENTS: Readonly<Record<string, (cell: Cell) => Promise<void>>> = {
+  "a machine fails at once": failures.failsAtOnce,
+  "a machine fails late": failures.failsLate,
+  "a machine fails now and then": failures.failsNowAndThen,
+  "a machine fails in another set": failures.failsInAnotherSet,
+  "a machine never returns": failures.neverReturns,
+  "a pause": holds.isPaused,
+  "an exception to a pause": holds.hasException,
+  "a lock": holds.isLocked,
+  "a closing window": holds.windowCloses,
+  "out of service": holds.isOutOfService,
+  "an undo": interruptions.isUndone,
+  "a second change": interruptions.meetsSecondChange,
+  "a joining machine": interruptions.machineJoins,
+  "a server crash": interruptions.serverCrashes,
+};
+
+/** These begin at a worker. If the control planes are done by then, one of them is enough, and faster. */
+const WORKER_EVENTS = [
+  failures.failsAtOnce,
+  failures.failsLate,
+  failures.failsNowAndThen,
+  failures.neverReturns,
+  holds.isOutOfService,
+];
+
+for (const operation of Object.keys(OPERATIONS) as OperationName[]) {
+  for (const [event, expectation] of Object.entries(EVENTS)) {
+    cellTest(`${operation}: ${event}`, async () => {
+      const isOneEnough = CONTROL_PLANES_FIRST.includes(operation) &&
+        WORKER_EVENTS.includes(expectation);
+      await using cell = await startCell(operation, { controlPlanes: isOneEnough ? 1 : 3 });
+      await expectation(cell);
+    });
+  }
+}
+
+for (const [defaults, together] of [[LATEST_DEFAULTS, 2], ["0.5", 1]] as const) {
+  cellTest(
+    `Kubernetes upgrade: maxParallelism 2 changes ${together} at once with defaults ${defaults}`,
+    async () => {
+      await using cell = await startCell("Kubernetes upgrade", { defaults, controlPlanes: 1 }, 2);
+      const { site } = cell;
+      await cell.start();
+      await cell.finishes();
+      const times = site.workers.map((each) => itemAt(site.calls.to(each, "configure"), 0).atMs);
+      // No worker passes its gate sooner.
+      const stabilizationMs = 10_000;
+      const sizes = times.map((fromMs) =>
+        times.filter((ms) => ms >= fromMs && ms < fromMs + stabilizationMs).length
+      );
+      site.expect(`${together} workers change at once`, Math.max(...sizes) === together);
+    },
+  );
+}
+
+for (const operation of ["patch that reboots", "Talos upgrade", "requested reboot"] as const) {
+  cellTest(
+    `${operation}: workers that all fail now and then stop it without any hold`,
+    async () => {
+      await using cell = await startCell(operation, { workers: 8 });
+      const { site, site: { world } } = cell;
+      const sinceMs = new Map<Machine, number>();
+      site.isUnhealthy = (machine) => {
+        if (machine.isControlPlane || !cell.runs(machine)) return false;
+        return failures.isInBadPhase(world.nowMs - sinceMs.getOrInsert(machine, world.nowMs));
+      };
+      await cell.start();
+      const first = await cell.reaches(1, site.workers);
+      await site.until(`${first.id} boots`, () => cell.runs(first));
+      await site.pass(2 * failures.FLAPPING.periodMs + STARTING_MS);
+      await cell.spares(cell.untouched, STOPPED_MS);
+    },
+  );
+}
+
+cellTest("plain patch: another patch rolls out while it is held", async () => {
+  await using cell = await startCell("plain patch");
+  const { site } = cell;
+  await failures.failsAtOnce(cell);
+  await site.user.patch("other", interruptions.OTHER_PATCH);
+  await site.until(
+    "every machine gets the other patch",
+    () => cell.machines.every((each) => interruptions.hasOtherPatch(site, each)),
+    NEXT_MS,
+  );
+  site.expect(
+    "the held patch is not tried again",
+    site.calls.all.filter((call) => cell.isChange(call)).length === 1,
+  );
+});
+
+for (const [when, count] of [["at once", 1], ["late", 2]] as const) {
+  cellTest(`CA rotation: the pod restarts stop if a machine fails ${when}`, async () => {
+    await using cell = await startCell("CA rotation", { controlPlanes: 1 });
+    const { site } = cell;
+    const listRestarts = (): Call[] =>
+      site.calls.all.filter(({ action }) => action === "restart pod");
+    await cell.start();
+    await site.until("pods are restarted", () => listRestarts().length === count);
+    const { machine: victim } = itemAt(listRestarts(), 0);
+    site.isUnhealthy = (machine) => machine === victim;
+    await cell.spares(cell.machines, GATE_MS);
+    site.isUnhealthy = () => false;
+    await cell.finishes();
+  });
+}

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The Nodes and static pods of the simulated cluster, as the server's watches cache them. @module */
+
+import type {
+  ObservedCluster,
+  UnobservedCluster,
+} from "../../../adapters/kubernetes/cluster_watches.ts";
+import { putResource } from "../../../lib/cosi/typed.ts";
+import { versionOfImage } from "../../../lib/lang/version.ts";
+import { LoadBalancerStatus } from "../../../resources/cluster/cluster_endpoint.ts";
+import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { CLUSTER, type World } from "../safety/world.ts";
+
+/** The cached objects, or the reason why there are none. */
+export function observeCluster(world: World): ObservedCluster | UnobservedCluster {
+  const answers = world.machines.some(({ isReachable, components }) =>
+    isReachable && components?.servesApi
+  );
+  if (!answers) return { error: "the Kubernetes API is not ready" };
+  return {
+    nodes: [...world.nodes].map(([name, { components }]) => ({
+      name,
+      version: versionOfImage(components.postedKubeletImage) ?? "",
+      isReady: components.isNodeReady,
+      silentSinceMs: undefined,
+      skipsAudit: false,
+    })),
+    pods: [...world.nodes].flatMap(([node, { components }]) =>
+      Object.entries(components.readNodeEvidence().pods).flatMap(([app, pod]) =>
+        pod ? { node, app, version: versionOfImage(pod.image) ?? "", isReady: pod.isReady } : []
+      )
+    ),
+  };
+}
+
+/** Stores the results of the watches and of the load balancer's health checks. */
+export async function reportCluster(world: World): Promise<void> {
+  const seen = observeCluster(world);
+  const own = { id: CLUSTER, labels: { [LABEL_CLUSTER]: CLUSTER } };
+  await putResource(world.state, LoadBalancerStatus, {
+    ...own,
+    spec: { healthy: "nodes" in seen },
+  });
+  if ("error" in seen) return;
+  const nodes = seen.nodes.map(({ name, version, isReady }) => ({
+    nodename: name,
+    kubeletVersion: version,
+    ready: isReady,
+  }));
+  const staticPods = [...Map.groupBy(seen.pods, ({ node }) => node)].map(([nodename, pods]) => ({
+    nodename,
+    staticPods: pods.map(({ app, version, isReady }) => ({ app, version, ready: isReady })),
+  }));
+  await putResource(world.state, KubernetesStatus, { ...own, spec: { nodes, staticPods } });
+}
