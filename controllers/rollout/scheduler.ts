@@ -27,7 +27,8 @@ import { withRebooted } from "./scheduling/reboot_slots.ts";
 import { withRolloutEnd } from "./scheduling/rollout_end.ts";
 import { readSlotFacts } from "./scheduling/slot_facts.ts";
 import { type Checking, SLOT_INPUTS, type SlotInputs } from "./scheduling/slot_inputs.ts";
-import { withFailedReboots, withRegressions } from "./scheduling/stops.ts";
+import { withRegressions } from "./scheduling/stops.ts";
+import { withClusterStops, withFailedReboots } from "./scheduling/cluster_stops.ts";
 
 /** Gathers the facts of one set in the order of the decisions. `planSlots` stores the result. */
 async function schedule(
@@ -54,8 +55,11 @@ async function schedule(
   // A held set needs no health check, unless a machine is exempt.
   const isChangeDue = queue.some(({ hold }) => hold === undefined);
 
-  // Stop while a changed machine is unhealthy. Only the broken machines then get a slot.
-  if (isChangeDue) facts = await withRegressions(facts, inputs, checking);
+  // Stop while a changed machine is unhealthy, in this set or another. Broken machines go on.
+  if (isChangeDue) {
+    facts = await withRegressions(facts, inputs, checking);
+    facts = await withClusterStops(facts, set, inputs, checking);
+  }
   facts = await withFailedReboots(facts, set, inputs, checking);
 
   // Record the health of the next machines, so that the observer can compare it after the change.

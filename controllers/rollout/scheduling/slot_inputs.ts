@@ -40,6 +40,9 @@ import {
 } from "../../../resources/maintenance/disruption.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { HOLDS } from "../../shared/holds.ts";
+import { MachineObservation } from "../../../resources/config/machine_observation.ts";
+import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
+import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 
 /** The inputs of the scheduler. */
 export const SLOT_INPUTS = {
@@ -60,7 +63,15 @@ export const SLOT_INPUTS = {
   budget: quiet(parent(ClusterDisruptions, LABEL_CLUSTER)),
   policy: first(every(RiskPolicy)),
   stored: one(MachineSetSlots),
-  ofCluster: lookup(MachineUpgrade, MachineDisruption, MachineSet, MachineSetSlots),
+  talosUpgrade: quiet(parent(TalosUpgradeStatus, LABEL_CLUSTER)),
+  ofCluster: lookup(
+    MachineRolloutStatus,
+    MachineObservation,
+    MachineUpgrade,
+    MachineDisruption,
+    MachineSet,
+    MachineSetSlots,
+  ),
   recheck: RECHECK_SOURCES,
   peers: OTHER_TARGETS,
 };

@@ -218,7 +218,7 @@ function blocked(queue: readonly SlotMember[], facts: SlotFacts): SlotPlan {
   if (hold !== undefined && queue.every((member) => member.hold !== undefined)) {
     return { ...waitFor(hold.blocker, facts), retryAfterMs: hold.retryAfterMs };
   }
-  const stop = findStop(facts);
+  const stop = findStop(facts) ?? facts.stoppedBy?.values().next().value;
   if (stop !== undefined) return stopped(stop, facts);
   const [unhealthy] = regressions;
   if (unhealthy !== undefined) {

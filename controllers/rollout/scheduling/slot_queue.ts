@@ -86,6 +86,8 @@ export interface SlotFacts {
   readonly unsettled?: readonly string[];
   /** The regressions of machines that hold a slot or were already changed. */
   readonly regressions?: readonly Regression[];
+  /** By waiting machine, the machine of another set on which its rollout has failed. */
+  readonly stoppedBy?: ReadonlyMap<string, Regression>;
   /** The machines of the cluster that are unhealthy after their reboot. They stop only reboots. */
   readonly failedReboots?: readonly Regression[];
   /** When the slots or their reason last changed. */
@@ -143,12 +145,13 @@ function failedToJoin({ isBroken, isNew }: SlotMember, { etcd }: SlotFacts): boo
 /** The queue without the machines that a pause, a window or a stopped rollout holds. */
 export function allowedOf(facts: SlotFacts): SlotMember[] {
   const regressed = new Set(facts.regressions?.map(({ machine }) => machine));
-  const isStopped = findStop(facts) !== undefined;
+  const isSetStopped = findStop(facts) !== undefined;
+  const isStopped = ({ id }: SlotMember) => isSetStopped || facts.stoppedBy?.has(id);
   // A stopped rollout changes only the machines that it broke: the change may be their fix.
   const mayNeedFix = (member: SlotMember) =>
     regressed.has(member.id) || member.purpose === "repair" || failedToJoin(member, facts);
   return queueOf(facts).filter((member) =>
-    member.hold === undefined && (!isStopped || mayNeedFix(member))
+    member.hold === undefined && (!isStopped(member) || mayNeedFix(member))
   );
 }
 

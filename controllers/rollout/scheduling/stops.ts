@@ -1,31 +1,16 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Finds the changed machines that stop a rollout, because they are unhealthy. @module */
+/** Finds the changed machines that stop the rollout in their own set, because they are unhealthy. @module */
 
 import { describeLastChange } from "../../config/last_change.ts";
 import { type FailedSlot, findRegressions } from "../observer/recheck.ts";
-import { assignReboots } from "./reboot_slots.ts";
-import {
-  byId,
-  type Checking,
-  findById,
-  listLocked,
-  SLOT_INPUTS,
-  type SlotInputs,
-  type SlotReader,
-} from "./slot_inputs.ts";
+import { byId, type Checking, findById, listLocked, type SlotInputs } from "./slot_inputs.ts";
 import { candidatesOf, type Regression, type SlotFacts } from "./slot_queue.ts";
-import { readInputs } from "../../../lib/cosi/inputs.ts";
-import { type Resource } from "../../../lib/cosi/resource.ts";
 import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
-import { RebootSlot } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { type MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../../proto/gen/batuta/upgrade_pb.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { isExemptFromChecks } from "../../../resources/cluster/member_state.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
-import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { isPending } from "../../../resources/machine/machine_upgrade.ts";
 import { REPAIR_PURPOSE } from "../../../resources/maintenance/cluster_repair_status.ts";
 
@@ -52,45 +37,8 @@ export async function withRegressions(
   return { ...facts, regressions: failed.map((each) => regressionOf(each, inputs)) };
 }
 
-/** Adds the machines of the cluster that are unhealthy after their reboot, if another reboot waits. */
-export async function withFailedReboots(
-  facts: SlotFacts,
-  set: Resource<typeof MachineSet>,
-  inputs: SlotInputs,
-  checking: Checking,
-): Promise<SlotFacts> {
-  const { current: { reboots: holders = [] }, reboots = [], nowMs } = facts;
-  if (reboots.every(({ id }) => holders.includes(id))) return facts;
-  const isDecisive = assignReboots(facts).some((id) => !holders.includes(id));
-  const sets = [inputs, ...await readOtherSets(set, checking.reader)];
-  const failed = await Promise.all(sets.map(async (each) => {
-    const { rebooted = [] } = (each === inputs ? facts.current : each.stored?.spec) ?? {};
-    const disruptions = byId(each.disruptions);
-    const changed = listAccountable(rebooted, each)
-      .filter(({ machine }) => disruptions.get(machine)?.spec.rebootSlot !== RebootSlot.HELD);
-    const found = await findRegressions({ changed, holders: [], isDecisive, nowMs }, checking);
-    return found.map((failure) => regressionOf(failure, each));
-  }));
-  return { ...facts, failedReboots: failed.flat() };
-}
-
-/** The other sets of the cluster that take part in a rollout. */
-async function readOtherSets(
-  { metadata }: Resource<typeof MachineSet>,
-  reader: SlotReader,
-): Promise<SlotInputs[]> {
-  const labels = { [LABEL_CLUSTER]: metadata.labels[LABEL_CLUSTER] ?? "" };
-  const found: SlotInputs[] = [];
-  for (const set of await reader.list(MachineSet, { labels })) {
-    if (set.metadata.id === metadata.id) continue;
-    const stored = await reader.find(MachineSetSlots, set.metadata.id);
-    if (stored?.spec.rebooted.length) found.push(await readInputs(SLOT_INPUTS, set, reader));
-  }
-  return found;
-}
-
 /** A machine that a user has locked, removed or taken out of service stops no rollout. */
-function listAccountable(slots: readonly MachineSlot[], inputs: SlotInputs): MachineSlot[] {
+export function listAccountable(slots: readonly MachineSlot[], inputs: SlotInputs): MachineSlot[] {
   const [machines, nodes, summaries] = [
     byId(inputs.machines),
     byId(inputs.nodes),
@@ -128,7 +76,11 @@ function createObsoleteUpgradeRule(
   };
 }
 
-function regressionOf({ slot, findings, isRecent }: FailedSlot, inputs: SlotInputs): Regression {
+/** Names the change after which a machine fails. */
+export function regressionOf(
+  { slot, findings, isRecent }: FailedSlot,
+  inputs: SlotInputs,
+): Regression {
   return { machine: slot.machine, change: describeChange(slot, inputs), findings, isRecent };
 }
 

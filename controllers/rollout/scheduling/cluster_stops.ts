@@ -1,0 +1,198 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Stops a rollout in all sets of a cluster while one of its machines is unhealthy.
+ *
+ * Across sets, only the same stored rollout stops. An undo never does: a machine may be unable to
+ * recover until another set has the undo too.
+ *
+ * @module
+ */
+
+import {
+  MachineObservationSpec_Operation as Operation,
+  MachineObservationSpec_Phase as Phase,
+} from "../../../proto/gen/batuta/observation_pb.ts";
+import { isReverting } from "../../../resources/talos/talos_version.ts";
+import { create } from "@bufbuild/protobuf";
+import { findRegressions } from "../observer/recheck.ts";
+import { assignReboots } from "./reboot_slots.ts";
+import {
+  byId,
+  type Checking,
+  SLOT_INPUTS,
+  type SlotInputs,
+  type SlotReader,
+} from "./slot_inputs.ts";
+import {
+  candidatesOf,
+  queueOf,
+  type Regression,
+  type SlotFacts,
+  type SlotMember,
+} from "./slot_queue.ts";
+import { listAccountable, regressionOf } from "./stops.ts";
+import { SKIPPED_MS } from "../../safety/timers.ts";
+import { readInputs } from "../../../lib/cosi/inputs.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
+import { RebootSlot } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { type MachineSlot, MachineSlotSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
+import {
+  type MachineRollout,
+  type MachineRolloutStatusSpec,
+} from "../../../proto/gen/batuta/rollout_record_pb.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { MachineObservation } from "../../../resources/config/machine_observation.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import { REPAIR_PURPOSE } from "../../../resources/maintenance/cluster_repair_status.ts";
+import {
+  isDone,
+  keyOfChange,
+  lastRollouts,
+  queuedRollouts,
+  type RolloutKey,
+} from "../../../resources/rollout/machine_rollouts.ts";
+import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
+
+type Records = MachineRolloutStatusSpec | undefined;
+
+/** An unhealthy machine of another set, with its records. */
+interface Failure {
+  readonly regression: Regression;
+  readonly records: Records;
+}
+
+/** Marks the waiting machines whose rollout has failed on a machine of another set. */
+export async function withClusterStops(
+  facts: SlotFacts,
+  set: Resource<typeof MachineSet>,
+  inputs: SlotInputs,
+  checking: Checking,
+): Promise<SlotFacts> {
+  // While the set is busy or stopped itself, the other sets change nothing.
+  if (candidatesOf(facts).length === 0) return facts;
+  const queue = queueOf(facts).filter((member) => isStoppable(member, inputs));
+  const labels = { [LABEL_CLUSTER]: set.metadata.labels[LABEL_CLUSTER] ?? "" };
+  const statuses = byId(await checking.reader.list(MachineRolloutStatus, { labels }));
+  const recordsOf = (machine: string): Records => statuses.get(machine)?.spec;
+  const rolloutsOf = ({ id, purpose }: SlotMember): RolloutKey[] =>
+    queuedRollouts(recordsOf(id), purpose === "upgrade" ? "upgrade" : "config");
+  const waiting = new Set(queue.flatMap(rolloutsOf));
+  if (waiting.size === 0) return facts;
+
+  const sets = await readOtherSets(set, checking.reader);
+  const found = await Promise.all(sets.map(async (other): Promise<Failure[]> => {
+    const changed = (await listChanged(other, checking.reader, facts.nowMs))
+      .filter(({ machine }) => lastRollouts(recordsOf(machine)).some((key) => waiting.has(key)));
+    const recheck = { changed, holders: [], isDecisive: true, nowMs: facts.nowMs };
+    return (await findRegressions(recheck, checking)).map((failed) => ({
+      regression: regressionOf(failed, other),
+      records: recordsOf(failed.slot.machine),
+    }));
+  }));
+  const failures = found.flat();
+  const stoppedBy = new Map<string, Regression>();
+  for (const member of queue) {
+    const failure = failures.find(({ records }) =>
+      lastRollouts(records).some((key) => rolloutsOf(member).includes(key)) &&
+      !runsWithdrawnFault(recordsOf(member.id), records)
+    );
+    if (failure !== undefined) stoppedBy.set(member.id, failure.regression);
+  }
+  return { ...facts, stoppedBy };
+}
+
+/** Adds the machines of the cluster that are unhealthy after their reboot, if another reboot waits. */
+export async function withFailedReboots(
+  facts: SlotFacts,
+  set: Resource<typeof MachineSet>,
+  inputs: SlotInputs,
+  checking: Checking,
+): Promise<SlotFacts> {
+  const { current: { reboots: holders = [] }, reboots = [], nowMs } = facts;
+  if (reboots.every(({ id }) => holders.includes(id))) return facts;
+  const isDecisive = assignReboots(facts).some((id) => !holders.includes(id));
+  const sets = [inputs, ...await readOtherSets(set, checking.reader)];
+  const failed = await Promise.all(sets.map(async (each) => {
+    const { rebooted = [] } = (each === inputs ? facts.current : each.stored?.spec) ?? {};
+    const disruptions = byId(each.disruptions);
+    const changed = listAccountable(rebooted, each)
+      .filter(({ machine }) => disruptions.get(machine)?.spec.rebootSlot !== RebootSlot.HELD);
+    const found = await findRegressions({ changed, holders: [], isDecisive, nowMs }, checking);
+    return found.map((failure) => regressionOf(failure, each));
+  }));
+  return { ...facts, failedReboots: failed.flat() };
+}
+
+async function readOtherSets(
+  { metadata }: Resource<typeof MachineSet>,
+  reader: SlotReader,
+): Promise<SlotInputs[]> {
+  const labels = { [LABEL_CLUSTER]: metadata.labels[LABEL_CLUSTER] ?? "" };
+  const sets = await reader.list(MachineSet, { labels });
+  return await Promise.all(
+    sets.filter((set) => set.metadata.id !== metadata.id).map((set) =>
+      readInputs(SLOT_INPUTS, set, reader)
+    ),
+  );
+}
+
+/** The change of a broken machine costs no capacity, and may fix the other set too. */
+function isStoppable(
+  { purpose, isBroken }: SlotMember,
+  { cluster, talosUpgrade, kubernetesRollout }: SlotInputs,
+): boolean {
+  if (isBroken || purpose === REPAIR_PURPOSE) return false;
+  const isRollback = purpose === "upgrade"
+    ? isReverting(cluster?.spec.talosVersion ?? "", talosUpgrade)
+    : kubernetesRollout?.spec.isReverting;
+  return !isRollback;
+}
+
+/** Whether a machine has received an edited or reverted change that has not passed on the unhealthy one. */
+function runsWithdrawnFault(own: Records, unhealthy: Records): boolean {
+  const listWithdrawn = (records: Records): MachineRollout[] =>
+    records?.rollouts.filter(({ isSuperseded, received }) =>
+      isSuperseded && received !== undefined
+    ) ?? [];
+  const faults = listWithdrawn(unhealthy).filter((record) => !isDone(record)).map(({ change }) =>
+    keyOfChange(change)
+  );
+  const running = lastRollouts(own);
+  return listWithdrawn(own).map(({ change }) => keyOfChange(change))
+    .some((key) => running.includes(key) && faults.includes(key));
+}
+
+/**
+ * The machines that a set has changed. Those in the health gate, and those that the set has forgotten,
+ * count once the observer has stored their failure. One that is switched off stops only its own set.
+ */
+async function listChanged(
+  inputs: SlotInputs,
+  reader: SlotReader,
+  nowMs: number,
+): Promise<MachineSlot[]> {
+  const { slots = [], changed = [] } = inputs.stored?.spec ?? {};
+  const holders = new Set(slots.map(({ machine }) => machine));
+  const returned = changed.filter(({ machine }) => !holders.has(machine));
+  const known = new Set(returned.map(({ machine }) => machine));
+  const labels = { [LABEL_MACHINE_SET]: inputs.stored?.metadata.id ?? "" };
+  const failed = (await reader.list(MachineObservation, { labels }))
+    .filter(({ metadata, spec }) =>
+      [Phase.FAILED, Phase.DEGRADED].includes(spec.phase) && !known.has(metadata.id)
+    )
+    .map(({ metadata: { id: machine }, spec: { operation, tolerated, baseline } }) =>
+      create(MachineSlotSchema, {
+        machine,
+        purpose: operation === Operation.UPGRADE ? "upgrade" : "",
+        tolerated,
+        baseline,
+        wasWell: tolerated.length === 0,
+      })
+    );
+  const summaries = byId(inputs.summaries);
+  return listAccountable([...failed, ...returned], inputs).filter(({ machine }) => {
+    const silentSince = summaries.get(machine)?.spec.silentSince;
+    return silentSince === undefined || nowMs - instantMs(silentSince) < SKIPPED_MS;
+  });
+}
