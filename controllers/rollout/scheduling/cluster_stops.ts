@@ -53,6 +53,8 @@ import {
   type RolloutKey,
 } from "../../../resources/rollout/machine_rollouts.ts";
 import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
+import { createSkipRule } from "./slot_facts.ts";
+import { GateState } from "../../../proto/gen/batuta/controller_state_pb.ts";
 
 type Records = MachineRolloutStatusSpec | undefined;
 
@@ -80,11 +82,16 @@ export async function withClusterStops(
   const waiting = new Set(queue.flatMap(rolloutsOf));
   if (waiting.size === 0) return facts;
 
+  const isSameRollout = ({ machine }: MachineSlot): boolean =>
+    lastRollouts(recordsOf(machine)).some((key) => waiting.has(key));
   const sets = await readOtherSets(set, checking.reader);
   const found = await Promise.all(sets.map(async (other): Promise<Failure[]> => {
-    const changed = (await listChanged(other, checking.reader, facts.nowMs))
-      .filter(({ machine }) => lastRollouts(recordsOf(machine)).some((key) => waiting.has(key)));
-    const recheck = { changed, holders: [], isDecisive: true, nowMs: facts.nowMs };
+    const recheck = {
+      changed: (await listChanged(other, checking.reader, facts.nowMs)).filter(isSameRollout),
+      holders: listRunningHolders(other).filter(isSameRollout),
+      isDecisive: true,
+      nowMs: facts.nowMs,
+    };
     return (await findRegressions(recheck, checking)).map((failed) => ({
       regression: regressionOf(failed, other),
       records: recordsOf(failed.slot.machine),
@@ -164,7 +171,7 @@ function runsWithdrawnFault(own: Records, unhealthy: Records): boolean {
 }
 
 /**
- * The machines that a set has changed. Those in the health gate, and those that the set has forgotten,
+ * The machines that a set has changed. Those that reboot, and those that the set has forgotten,
  * count once the observer has stored their failure. One that is switched off stops only its own set.
  */
 async function listChanged(
@@ -194,5 +201,16 @@ async function listChanged(
   return listAccountable([...failed, ...returned], inputs).filter(({ machine }) => {
     const silentSince = summaries.get(machine)?.spec.silentSince;
     return silentSince === undefined || nowMs - instantMs(silentSince) < SKIPPED_MS;
+  });
+}
+
+/** The machines in the health gate of a change that was not meant to take them down. */
+function listRunningHolders(inputs: SlotInputs): MachineSlot[] {
+  const statuses = byId(inputs.statuses);
+  const maySkip = createSkipRule(inputs);
+  return listAccountable(inputs.stored?.spec.slots ?? [], inputs).filter(({ machine, purpose }) => {
+    const { gate, preRebootBootId } = statuses.get(machine)?.spec ?? {};
+    if (purpose !== "" || preRebootBootId !== "") return false;
+    return gate === GateState.LOST ? !maySkip(machine) : gate === GateState.PENDING;
   });
 }

@@ -11,7 +11,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { machineSetSlotsController } from "../scheduler.ts";
 import { liveStatus } from "../../safety/evidence/testing.ts";
 import { systemClock } from "../../../lib/base/clock.ts";
-import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { RebootSlot } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
@@ -54,6 +54,11 @@ function reboot(world: World): void {
   world.put(MachineDisruption, "w", { rebootSlot: RebootSlot.REQUESTED });
 }
 
+function enterGate(world: World, preRebootBootId: string): void {
+  world.put(MachineSetSlots, "other", { slots: [SLOT] });
+  world.put(ClusterMachineConfigStatus, "x", { gate: GateState.PENDING, preRebootBootId });
+}
+
 function editPatch(world: World, earlierPhase: Phase): void {
   world.put(MachineRolloutStatus, "x", {
     rollouts: [{ ...WITHDRAWN, phase: earlierPhase }, RECEIVED],
@@ -74,7 +79,15 @@ async function schedule(
   world.put(MachineRolloutStatus, "w", { rollouts: [{ change: CHANGE }] });
   world.put(ClusterMachineConfigStatus, "w", { slotRequest: SlotRequest.HEALTHY });
   prepare(world);
-  for (const type of [ClusterMachine, ClusterMachineStatus, MachineSetNode, MachineObservation]) {
+  for (
+    const type of [
+      ClusterMachine,
+      ClusterMachineConfigStatus,
+      ClusterMachineStatus,
+      MachineSetNode,
+      MachineObservation,
+    ]
+  ) {
     world.edit(type, "x", { labels: { [LABEL_MACHINE_SET]: "other" } });
   }
   const clock = { ...systemClock, ...world.ports.clock };
@@ -90,6 +103,7 @@ async function schedule(
 
 const STOPPED: Readonly<Record<string, (world: World) => unknown>> = {
   "the same patch": () => {},
+  "the patch while it is in the health gate": (world) => enterGate(world, ""),
   "the same upgrade": upgrade,
   "the edit of a patch that had passed": (world) => editPatch(world, Phase.PASSED),
   "the patch after its own set has finished": (world) => {
@@ -114,8 +128,7 @@ const NOT_STOPPED: Readonly<Record<string, (world: World) => unknown>> = {
   "it is healthy": (world) => world.put(TalosMachineStatus, "x", liveStatus(true)),
   "it was unhealthy before": (world) =>
     world.put(MachineSetSlots, "other", { changed: [{ machine: "x" }] }),
-  "it is still in the health gate": (world) =>
-    world.put(MachineSetSlots, "other", { slots: [SLOT] }),
+  "it reboots for its change": (world) => enterGate(world, "boot-1"),
   "it is locked": (world) =>
     world.put(MachineSetNode, "x", {}, { [ANNOTATION_MACHINE_LOCKED]: "" }),
   "it is switched off": (world) => world.put(ClusterMachineStatus, "x", { silentSince: LONG_AGO }),

@@ -73,7 +73,7 @@ function rebootsOf(
  * Decides whether the rollout may continue without a lost worker, whose change may be the cause.
  * Another worker must be ready with that change, or with the configuration that has replaced it.
  */
-function createSkipRule(
+export function createSkipRule(
   { statuses, summaries, stored }: SlotInputs,
 ): (machine: string) => boolean {
   const ready = byId(summaries.filter(({ spec }) => spec.ready && spec.configUpToDate));

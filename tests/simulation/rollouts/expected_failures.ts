@@ -5,19 +5,13 @@
 import { ok } from "node:assert/strict";
 
 const EXPECTED_FAILURES: readonly string[] = [
-  "inert patch: a machine fails at once",
-  "inert patch: a machine never returns",
   "Talos upgrade: a machine fails now and then",
   "Talos upgrade: an exception to a pause",
   "extensions: a machine fails now and then",
   "extensions: an exception to a pause",
   "Kubernetes upgrade: a machine fails now and then",
   "requested reboot: a machine fails now and then",
-  "CA rotation: a machine fails at once",
-  "CA rotation: a machine fails late",
   "CA rotation: a machine fails now and then",
-  "CA rotation: a machine fails in another set",
-  "CA rotation: a machine never returns",
   "Talos upgrade: workers that all fail now and then stop it without any hold",
   "requested reboot: workers that all fail now and then stop it without any hold",
   "plain patch: another patch rolls out while it is held",
