@@ -13,6 +13,7 @@
  * @module
  */
 
+import { nextTick } from "../../../lib/base/tick.ts";
 import { memoize } from "../../../soulstack/destiny/memoize.ts";
 import type { RunSpec } from "../../../soulstack/destiny/plan/plan.ts";
 import { Run } from "../../../soulstack/destiny/plan/run.ts";
@@ -210,6 +211,8 @@ class History {
 
 /** Runs one seed. Each step is a run that may fail. */
 export async function simulateServices(seed: number, steps = 3): Promise<SimulationResult> {
+  // A seed never waits, and the runtime frees weakly held objects only between event loop turns.
+  await nextTick();
   using operators = new Operators(seed % 2 === 0);
   const history = new History(seed, operators);
   await history.live(steps);
