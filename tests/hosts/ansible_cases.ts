@@ -2,14 +2,11 @@
 
 /** Runs common modules of this machine's Ansible in a container that has only Python. @module */
 
-import { deepStrictEqual, doesNotMatch, strictEqual } from "node:assert/strict";
-import { openFolder } from "../../soulstack/soul/testing.ts";
-import { dumpRows, FAST_TIMINGS, serviceFiles, succeeds, until } from "../keeper/agents.ts";
-import { startStack } from "../keeper/harness.ts";
-import { byRest } from "../keeper/operator.ts";
+import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { until } from "../keeper/agents.ts";
 import type { Cases } from "./container.ts";
+import { convergeByEachTransport } from "./each_transport.ts";
 import { ROLE_CASES } from "./role_cases.ts";
-import { enrolContainer, prepareSsh } from "./transports.ts";
 
 const [N, KEY] = ["${ input.n }", `ssh-ed25519 AAAA${"a".repeat(64)}`];
 const DIR = `/srv/${N}`;
@@ -72,33 +69,14 @@ const TASKS = [
 export const ANSIBLE_CASES: Cases = {
   ...ROLE_CASES,
   async "Ansible's modules converge and find drift, over SSH and by agent"(host) {
-    using folder = openFolder();
-    await using stack = await startStack();
-    const ssh_config_file = await prepareSsh(host, folder.at);
-    await host.sh("apt-get -qq install python3-apt; systemctl start systemd-journald");
-    const { fleet, url } = await stack.startKeeper("a", {
-      timings: { look: FAST_TIMINGS.timings.look },
-      push: { ssh_config_file, identities: { default: { ssh_config: true } } },
-    });
-    const [admin, sid] = [byRest(url, stack.token), "a.test"];
-    stack.services.vault.secrets.set("secret/services/a", { b: "MARKED-4711" });
-    const converge = { create: true, input: { n: { type: "string" } }, tasks: TASKS };
-    const ansible_collections = ["ansible.posix", "community.general"];
-    await stack.register("app", serviceFiles({ converge }, { ansible_collections }));
-    await enrolContainer(stack, fleet, host, sid);
-    await admin("soul.ssh-target.update", { sid, soul_path: "/usr/local/bin/batuta" });
-    for (const transport of ["agent", "ssh"]) {
-      const name = `by-${transport}`;
-      await admin("soul.transport", { sid, transport });
-      const request = { name, service: "app", hosts: [{ sid }], input: { n: name } };
-      await succeeds(stack, (await admin("incarnation.create", request)).apply_id);
+    const manifest = { ansible_collections: ["ansible.posix", "community.general"] };
+    const service = { tasks: TASKS, manifest, requires: "python3-apt" };
+    await convergeByEachTransport(host, service, async (name, check) => {
       const proofs = Object.values(MODULES).flatMap(([, proof]) => proof ?? []);
       await host.sh(`set -x; n=${name}; cd /srv/$n; ${proofs.join("\n")}`);
-      const check = async () => (await admin("incarnation.check-drift", { name })).hosts[0].tasks;
-      deepStrictEqual(await check(), []);
       await host.sh(`echo >/srv/${name}/f; systemctl stop cron; dpkg -r socat`);
       deepStrictEqual(
-        (await check()).map(({ name, status }: Record<string, string>) => `${name} ${status}`),
+        (await check()).map(({ name, status }) => `${name} ${status}`),
         ["apt changed", "systemd changed", "community.general.ini_file changed"],
       );
       strictEqual(await host.sh(`cat /srv/${name}/f; systemctl stop soul`), "");
@@ -106,7 +84,6 @@ export const ANSIBLE_CASES: Cases = {
         "the modules are removed",
         async () => !/ansible/.test(await host.sh("ls -A /tmp ~")),
       );
-    }
-    doesNotMatch(await host.sh("journalctl") + await dumpRows(stack) + stack.logs, /MARKED/);
+    });
   },
 };
