@@ -21,7 +21,7 @@ import type { JsonObject, Message } from "@bufbuild/protobuf";
  * Describes the file soul/keeper.proto.
  */
 export const file_soul_keeper: GenFile = /*@__PURE__*/
-  fileDesc("ChFzb3VsL2tlZXBlci5wcm90bxITc291bHN0YWNrLmtlZXBlci52MSINCgtQaW5nUmVxdWVzdCILCglQaW5nUmVwbHkiXwoQQm9vdHN0cmFwUmVxdWVzdBILCgNzaWQYASABKAkSFwoPYm9vdHN0cmFwX3Rva2VuGAIgASgJEg8KB2Nzcl9wZW0YAyABKAwSFAoMc291bF92ZXJzaW9uGAQgASgJInsKDkJvb3RzdHJhcFJlcGx5EhcKD2NlcnRpZmljYXRlX3BlbRgBIAEoDBIUCgxjYV9jaGFpbl9wZW0YAiABKAwSLQoJbm90X2FmdGVyGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBILCgNraWQYBCABKAkiVgoFSGVsbG8SEAoIc2lkX2VjaG8YASABKAkSFAoMc291bF92ZXJzaW9uGAIgASgJEhQKDGNhcGFiaWxpdGllcxgDIAMoCRIPCgdwcm9jZXNzGGQgASgJIl4KCkhlbGxvUmVwbHkSEgoKc2Vzc2lvbl9pZBgBIAEoCRILCgNraWQYAiABKAkSLwoLc2VydmVyX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIj4KCldhcmRSb3N0ZXISMAoGYWN0aXZlGAEgAygLMiAuc291bHN0YWNrLmtlZXBlci52MS5BY3RpdmVBcHBseSJBCgtBY3RpdmVBcHBseRIQCghhcHBseV9pZBgBIAEoCRIPCgdhdHRlbXB0GAIgASgFEg8KB3Bhc3NhZ2UYZCABKAUiJgoTU2VlZFJvdGF0aW9uUmVxdWVzdBIPCgdjc3JfcGVtGAEgASgMInEKEVNlZWRSb3RhdGlvblJlcGx5EhcKD2NlcnRpZmljYXRlX3BlbRgBIAEoDBIUCgxjYV9jaGFpbl9wZW0YAiABKAwSLQoJbm90X2FmdGVyGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIsCgdSZWNlaXB0EhAKCGFwcGx5X2lkGAEgASgJEg8KB3Bhc3NhZ2UYAiABKAUi9wIKCkZyb21LZWVwZXISNgoLaGVsbG9fcmVwbHkYASABKAsyHy5zb3Vsc3RhY2sua2VlcGVyLnYxLkhlbGxvUmVwbHlIABI6Cg1hcHBseV9yZXF1ZXN0GAIgASgLMiEuc291bHN0YWNrLmtlZXBlci52MS5BcHBseVJlcXVlc3RIABI4CgxjYW5jZWxfYXBwbHkYAyABKAsyIC5zb3Vsc3RhY2sua2VlcGVyLnYxLkNhbmNlbEFwcGx5SAASRQoTc2VlZF9yb3RhdGlvbl9yZXBseRgEIAEoCzImLnNvdWxzdGFjay5rZWVwZXIudjEuU2VlZFJvdGF0aW9uUmVwbHlIABIvCgdyZWNlaXB0GGQgASgLMhwuc291bHN0YWNrLmtlZXBlci52MS5SZWNlaXB0SAASOAoMcGx1Z2luX2NodW5rGGUgASgLMiAuc291bHN0YWNrLmtlZXBlci52MS5QbHVnaW5DaHVua0gAQgkKB3BheWxvYWQisQMKCEZyb21Tb3VsEisKBWhlbGxvGAEgASgLMhouc291bHN0YWNrLmtlZXBlci52MS5IZWxsb0gAEjQKCnRhc2tfZXZlbnQYAiABKAsyHi5zb3Vsc3RhY2sua2VlcGVyLnYxLlRhc2tFdmVudEgAEjQKCnJ1bl9yZXN1bHQYAyABKAsyHi5zb3Vsc3RhY2sua2VlcGVyLnYxLlJ1blJlc3VsdEgAEkAKEHNvdWxwcmludF9yZXBvcnQYBCABKAsyJC5zb3Vsc3RhY2sua2VlcGVyLnYxLlNvdWxwcmludFJlcG9ydEgAEkkKFXNlZWRfcm90YXRpb25fcmVxdWVzdBgFIAEoCzIoLnNvdWxzdGFjay5rZWVwZXIudjEuU2VlZFJvdGF0aW9uUmVxdWVzdEgAEjYKC3dhcmRfcm9zdGVyGAggASgLMh8uc291bHN0YWNrLmtlZXBlci52MS5XYXJkUm9zdGVySAASPAoOcGx1Z2luX3JlcXVlc3QYZCABKAsyIi5zb3Vsc3RhY2sua2VlcGVyLnYxLlBsdWdpblJlcXVlc3RIAEIJCgdwYXlsb2FkIpwBCgxBcHBseVJlcXVlc3QSEAoIYXBwbHlfaWQYASABKAkSMAoFdGFza3MYAiADKAsyIS5zb3Vsc3RhY2sua2VlcGVyLnYxLlJlbmRlcmVkVGFzaxIVCg10cmFjZV9jb250ZXh0GAMgASgJEg8KB2F0dGVtcHQYBCABKAUSDwoHZHJ5X3J1bhgFIAEoCBIPCgdwYXNzYWdlGAYgASgFIu4DCgxSZW5kZXJlZFRhc2sSDAoEbmFtZRgBIAEoCRIOCgZtb2R1bGUYAiABKAkSJwoGcGFyYW1zGAMgASgLMhcuZ29vZ2xlLnByb3RvYnVmLlN0cnVjdBIOCgZub19sb2cYBCABKAgSDwoHdGltZW91dBgFIAEoCRIVCg1vbmNoYW5nZXNfaWR4GAYgAygFEhIKCm9uZmFpbF9pZHgYDCADKAUSDAoEd2hlbhgHIAEoCRIUCgxjaGFuZ2VkX3doZW4YCCABKAkSEwoLZmFpbGVkX3doZW4YCSABKAkSDQoFdW50aWwYCyABKAkSEAoIcmVnaXN0ZXIYDSABKAkSEwoLcmV0cnlfY291bnQYDiABKAUSEwoLcmV0cnlfZGVsYXkYDyABKAkSEgoKcGxhbl9pbmRleBgQIAEoBRI1Cg9jaGFuZ2VkX3ZlcmRpY3QYZCABKA4yHC5zb3Vsc3RhY2sua2VlcGVyLnYxLlZlcmRpY3QSNAoOZmFpbGVkX3ZlcmRpY3QYZSABKA4yHC5zb3Vsc3RhY2sua2VlcGVyLnYxLlZlcmRpY3QSDwoHbm9fZGlmZhhmIAEoCBI1CgZwbHVnaW4YbiABKAsyJS5zb3Vsc3RhY2sua2VlcGVyLnYxLlBsdWdpbkV4ZWN1dGFibGUiYwoQUGx1Z2luRXhlY3V0YWJsZRIMCgRwYXRoGAEgASgJEg4KBnNoYTI1NhgCIAEoCRIxCgZzb3VyY2UYAyABKAsyIS5zb3Vsc3RhY2sua2VlcGVyLnYxLlBsdWdpblNvdXJjZSI2CgxQbHVnaW5Tb3VyY2USCwoDZ2l0GAEgASgJEgsKA3JlZhgCIAEoCRIMCgRmaWxlGAMgASgJIlIKDVBsdWdpblJlcXVlc3QSEAoIYXBwbHlfaWQYASABKAkSDwoHcGFzc2FnZRgCIAEoBRIOCgZzaGEyNTYYAyABKAkSDgoGb2Zmc2V0GAQgASgNIlsKC1BsdWdpbkNodW5rEg4KBnNoYTI1NhgBIAEoCRIOCgZvZmZzZXQYAiABKA0SDAoEZGF0YRgDIAEoDBIPCgdpc19sYXN0GAQgASgIEg0KBWVycm9yGAUgASgJIi8KC0NhbmNlbEFwcGx5EhAKCGFwcGx5X2lkGAEgASgJEg4KBnJlYXNvbhgCIAEoCSLRAgoJVGFza0V2ZW50EhAKCGFwcGx5X2lkGAEgASgJEhAKCHRhc2tfaWR4GAIgASgFEi8KBnN0YXR1cxgDIAEoDjIfLnNvdWxzdGFjay5rZWVwZXIudjEuVGFza1N0YXR1cxIuCg1yZWdpc3Rlcl9kYXRhGAQgASgLMhcuZ29vZ2xlLnByb3RvYnVmLlN0cnVjdBItCgVlcnJvchgFIAEoCzIeLnNvdWxzdGFjay5rZWVwZXIudjEuVGFza0Vycm9yEg4KBm5vX2xvZxgGIAEoCBIPCgdwYXNzYWdlGAcgASgFEhIKCnBsYW5faW5kZXgYCCABKAUSDwoHY2hhbmdlcxhkIAMoCRIMCgRkaWZmGGUgASgJEhUKDXVucHJlZGljdGFibGUYZiABKAkSEAoId2FybmluZ3MYZyADKAkSEwoLZHVyYXRpb25fbXMYaCABKAEiOgoJVGFza0Vycm9yEgwKBGNvZGUYASABKAkSDwoHbWVzc2FnZRgCIAEoCRIOCgZtb2R1bGUYAyABKAkibwoJUnVuUmVzdWx0EhAKCGFwcGx5X2lkGAEgASgJEi4KBnN0YXR1cxgCIAEoDjIeLnNvdWxzdGFjay5rZWVwZXIudjEuUnVuU3RhdHVzEg8KB2F0dGVtcHQYBCABKAUSDwoHcGFzc2FnZRgFIAEoBSJ9Cg9Tb3VscHJpbnRSZXBvcnQSMAoMY29sbGVjdGVkX2F0GAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBI4Cgt0eXBlZF9mYWN0cxgDIAEoCzIjLnNvdWxzdGFjay5rZWVwZXIudjEuU291bHByaW50RmFjdHMinQIKDlNvdWxwcmludEZhY3RzEgsKA3NpZBgBIAEoCRIQCghob3N0bmFtZRgCIAEoCRIoCgJvcxgDIAEoCzIcLnNvdWxzdGFjay5rZWVwZXIudjEuT3NGYWN0cxIwCgZrZXJuZWwYBCABKAsyIC5zb3Vsc3RhY2sua2VlcGVyLnYxLktlcm5lbEZhY3RzEioKA2NwdRgFIAEoCzIdLnNvdWxzdGFjay5rZWVwZXIudjEuQ3B1RmFjdHMSMAoGbWVtb3J5GAYgASgLMiAuc291bHN0YWNrLmtlZXBlci52MS5NZW1vcnlGYWN0cxIyCgduZXR3b3JrGAcgASgLMiEuc291bHN0YWNrLmtlZXBlci52MS5OZXR3b3JrRmFjdHMigAEKB09zRmFjdHMSDgoGZmFtaWx5GAEgASgJEg4KBmRpc3RybxgCIAEoCRIPCgd2ZXJzaW9uGAMgASgJEhAKCGNvZGVuYW1lGAQgASgJEgwKBGFyY2gYBSABKAkSDwoHcGtnX21nchgGIAEoCRITCgtpbml0X3N5c3RlbRgHIAEoCSIvCgtLZXJuZWxGYWN0cxIPCgd2ZXJzaW9uGAEgASgJEg8KB3JlbGVhc2UYAiABKAkiOAoIQ3B1RmFjdHMSDQoFY291bnQYASABKAUSDQoFbW9kZWwYAiABKAkSDgoGdmVuZG9yGAMgASgJIkYKC01lbW9yeUZhY3RzEhAKCHRvdGFsX21iGAEgASgDEhQKDGF2YWlsYWJsZV9tYhgCIAEoAxIPCgdzd2FwX21iGAMgASgDImsKDE5ldHdvcmtGYWN0cxISCgpwcmltYXJ5X2lwGAEgASgJEgwKBGZxZG4YAiABKAkSOQoKaW50ZXJmYWNlcxgDIAMoCzIlLnNvdWxzdGFjay5rZWVwZXIudjEuTmV0d29ya0ludGVyZmFjZSJWChBOZXR3b3JrSW50ZXJmYWNlEgwKBG5hbWUYASABKAkSDAoEaXB2NBgCIAMoCRIMCgRpcHY2GAMgAygJEgsKA21hYxgEIAEoCRILCgNtdHUYBSABKAUqSQoHVmVyZGljdBIXChNWRVJESUNUX1VOU1BFQ0lGSUVEEAASEgoOVkVSRElDVF9BTFdBWVMQARIRCg1WRVJESUNUX05FVkVSEAIqvQEKClRhc2tTdGF0dXMSGwoXVEFTS19TVEFUVVNfVU5TUEVDSUZJRUQQABISCg5UQVNLX1NUQVRVU19PSxABEhcKE1RBU0tfU1RBVFVTX0NIQU5HRUQQAhIWChJUQVNLX1NUQVRVU19GQUlMRUQQAxIZChVUQVNLX1NUQVRVU19USU1FRF9PVVQQBBIXChNUQVNLX1NUQVRVU19TS0lQUEVEEAUSGQoVVEFTS19TVEFUVVNfQ0FOQ0VMTEVEEAYqjQEKCVJ1blN0YXR1cxIaChZSVU5fU1RBVFVTX1VOU1BFQ0lGSUVEEAASFgoSUlVOX1NUQVRVU19TVUNDRVNTEAESFQoRUlVOX1NUQVRVU19GQUlMRUQQAhIYChRSVU5fU1RBVFVTX0NBTkNFTExFRBADEhsKF1JVTl9TVEFUVVNfRVJST1JfTE9DS0VEEAQy/gEKBktlZXBlchJICgRQaW5nEiAuc291bHN0YWNrLmtlZXBlci52MS5QaW5nUmVxdWVzdBoeLnNvdWxzdGFjay5rZWVwZXIudjEuUGluZ1JlcGx5ElcKCUJvb3RzdHJhcBIlLnNvdWxzdGFjay5rZWVwZXIudjEuQm9vdHN0cmFwUmVxdWVzdBojLnNvdWxzdGFjay5rZWVwZXIudjEuQm9vdHN0cmFwUmVwbHkSUQoLRXZlbnRTdHJlYW0SHS5zb3Vsc3RhY2sua2VlcGVyLnYxLkZyb21Tb3VsGh8uc291bHN0YWNrLmtlZXBlci52MS5Gcm9tS2VlcGVyKAEwAWIGcHJvdG8z", [file_google_protobuf_struct, file_google_protobuf_timestamp]);
+  fileDesc("ChFzb3VsL2tlZXBlci5wcm90bxITc291bHN0YWNrLmtlZXBlci52MSINCgtQaW5nUmVxdWVzdCILCglQaW5nUmVwbHkiXwoQQm9vdHN0cmFwUmVxdWVzdBILCgNzaWQYASABKAkSFwoPYm9vdHN0cmFwX3Rva2VuGAIgASgJEg8KB2Nzcl9wZW0YAyABKAwSFAoMc291bF92ZXJzaW9uGAQgASgJInsKDkJvb3RzdHJhcFJlcGx5EhcKD2NlcnRpZmljYXRlX3BlbRgBIAEoDBIUCgxjYV9jaGFpbl9wZW0YAiABKAwSLQoJbm90X2FmdGVyGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBILCgNraWQYBCABKAkiVgoFSGVsbG8SEAoIc2lkX2VjaG8YASABKAkSFAoMc291bF92ZXJzaW9uGAIgASgJEhQKDGNhcGFiaWxpdGllcxgDIAMoCRIPCgdwcm9jZXNzGGQgASgJIl4KCkhlbGxvUmVwbHkSEgoKc2Vzc2lvbl9pZBgBIAEoCRILCgNraWQYAiABKAkSLwoLc2VydmVyX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIj4KCldhcmRSb3N0ZXISMAoGYWN0aXZlGAEgAygLMiAuc291bHN0YWNrLmtlZXBlci52MS5BY3RpdmVBcHBseSJBCgtBY3RpdmVBcHBseRIQCghhcHBseV9pZBgBIAEoCRIPCgdhdHRlbXB0GAIgASgFEg8KB3Bhc3NhZ2UYZCABKAUiJgoTU2VlZFJvdGF0aW9uUmVxdWVzdBIPCgdjc3JfcGVtGAEgASgMInEKEVNlZWRSb3RhdGlvblJlcGx5EhcKD2NlcnRpZmljYXRlX3BlbRgBIAEoDBIUCgxjYV9jaGFpbl9wZW0YAiABKAwSLQoJbm90X2FmdGVyGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIsCgdSZWNlaXB0EhAKCGFwcGx5X2lkGAEgASgJEg8KB3Bhc3NhZ2UYAiABKAUi9wIKCkZyb21LZWVwZXISNgoLaGVsbG9fcmVwbHkYASABKAsyHy5zb3Vsc3RhY2sua2VlcGVyLnYxLkhlbGxvUmVwbHlIABI6Cg1hcHBseV9yZXF1ZXN0GAIgASgLMiEuc291bHN0YWNrLmtlZXBlci52MS5BcHBseVJlcXVlc3RIABI4CgxjYW5jZWxfYXBwbHkYAyABKAsyIC5zb3Vsc3RhY2sua2VlcGVyLnYxLkNhbmNlbEFwcGx5SAASRQoTc2VlZF9yb3RhdGlvbl9yZXBseRgEIAEoCzImLnNvdWxzdGFjay5rZWVwZXIudjEuU2VlZFJvdGF0aW9uUmVwbHlIABIvCgdyZWNlaXB0GGQgASgLMhwuc291bHN0YWNrLmtlZXBlci52MS5SZWNlaXB0SAASOAoMcGx1Z2luX2NodW5rGGUgASgLMiAuc291bHN0YWNrLmtlZXBlci52MS5QbHVnaW5DaHVua0gAQgkKB3BheWxvYWQi7QMKCEZyb21Tb3VsEisKBWhlbGxvGAEgASgLMhouc291bHN0YWNrLmtlZXBlci52MS5IZWxsb0gAEjQKCnRhc2tfZXZlbnQYAiABKAsyHi5zb3Vsc3RhY2sua2VlcGVyLnYxLlRhc2tFdmVudEgAEjQKCnJ1bl9yZXN1bHQYAyABKAsyHi5zb3Vsc3RhY2sua2VlcGVyLnYxLlJ1blJlc3VsdEgAEkAKEHNvdWxwcmludF9yZXBvcnQYBCABKAsyJC5zb3Vsc3RhY2sua2VlcGVyLnYxLlNvdWxwcmludFJlcG9ydEgAEkkKFXNlZWRfcm90YXRpb25fcmVxdWVzdBgFIAEoCzIoLnNvdWxzdGFjay5rZWVwZXIudjEuU2VlZFJvdGF0aW9uUmVxdWVzdEgAEjYKC3dhcmRfcm9zdGVyGAggASgLMh8uc291bHN0YWNrLmtlZXBlci52MS5XYXJkUm9zdGVySAASPAoOcGx1Z2luX3JlcXVlc3QYZCABKAsyIi5zb3Vsc3RhY2sua2VlcGVyLnYxLlBsdWdpblJlcXVlc3RIABI6Cg10YXNrX3Byb2dyZXNzGGUgASgLMiEuc291bHN0YWNrLmtlZXBlci52MS5UYXNrUHJvZ3Jlc3NIAEIJCgdwYXlsb2FkImEKDFRhc2tQcm9ncmVzcxIQCghhcHBseV9pZBgBIAEoCRIPCgdwYXNzYWdlGAIgASgFEhAKCHRhc2tfaWR4GAMgASgFEg4KBm51bWJlchgEIAEoBRIMCgRub3RlGAUgASgJIpwBCgxBcHBseVJlcXVlc3QSEAoIYXBwbHlfaWQYASABKAkSMAoFdGFza3MYAiADKAsyIS5zb3Vsc3RhY2sua2VlcGVyLnYxLlJlbmRlcmVkVGFzaxIVCg10cmFjZV9jb250ZXh0GAMgASgJEg8KB2F0dGVtcHQYBCABKAUSDwoHZHJ5X3J1bhgFIAEoCBIPCgdwYXNzYWdlGAYgASgFIu4DCgxSZW5kZXJlZFRhc2sSDAoEbmFtZRgBIAEoCRIOCgZtb2R1bGUYAiABKAkSJwoGcGFyYW1zGAMgASgLMhcuZ29vZ2xlLnByb3RvYnVmLlN0cnVjdBIOCgZub19sb2cYBCABKAgSDwoHdGltZW91dBgFIAEoCRIVCg1vbmNoYW5nZXNfaWR4GAYgAygFEhIKCm9uZmFpbF9pZHgYDCADKAUSDAoEd2hlbhgHIAEoCRIUCgxjaGFuZ2VkX3doZW4YCCABKAkSEwoLZmFpbGVkX3doZW4YCSABKAkSDQoFdW50aWwYCyABKAkSEAoIcmVnaXN0ZXIYDSABKAkSEwoLcmV0cnlfY291bnQYDiABKAUSEwoLcmV0cnlfZGVsYXkYDyABKAkSEgoKcGxhbl9pbmRleBgQIAEoBRI1Cg9jaGFuZ2VkX3ZlcmRpY3QYZCABKA4yHC5zb3Vsc3RhY2sua2VlcGVyLnYxLlZlcmRpY3QSNAoOZmFpbGVkX3ZlcmRpY3QYZSABKA4yHC5zb3Vsc3RhY2sua2VlcGVyLnYxLlZlcmRpY3QSDwoHbm9fZGlmZhhmIAEoCBI1CgZwbHVnaW4YbiABKAsyJS5zb3Vsc3RhY2sua2VlcGVyLnYxLlBsdWdpbkV4ZWN1dGFibGUiYwoQUGx1Z2luRXhlY3V0YWJsZRIMCgRwYXRoGAEgASgJEg4KBnNoYTI1NhgCIAEoCRIxCgZzb3VyY2UYAyABKAsyIS5zb3Vsc3RhY2sua2VlcGVyLnYxLlBsdWdpblNvdXJjZSI2CgxQbHVnaW5Tb3VyY2USCwoDZ2l0GAEgASgJEgsKA3JlZhgCIAEoCRIMCgRmaWxlGAMgASgJIlIKDVBsdWdpblJlcXVlc3QSEAoIYXBwbHlfaWQYASABKAkSDwoHcGFzc2FnZRgCIAEoBRIOCgZzaGEyNTYYAyABKAkSDgoGb2Zmc2V0GAQgASgNIlsKC1BsdWdpbkNodW5rEg4KBnNoYTI1NhgBIAEoCRIOCgZvZmZzZXQYAiABKA0SDAoEZGF0YRgDIAEoDBIPCgdpc19sYXN0GAQgASgIEg0KBWVycm9yGAUgASgJIi8KC0NhbmNlbEFwcGx5EhAKCGFwcGx5X2lkGAEgASgJEg4KBnJlYXNvbhgCIAEoCSLRAgoJVGFza0V2ZW50EhAKCGFwcGx5X2lkGAEgASgJEhAKCHRhc2tfaWR4GAIgASgFEi8KBnN0YXR1cxgDIAEoDjIfLnNvdWxzdGFjay5rZWVwZXIudjEuVGFza1N0YXR1cxIuCg1yZWdpc3Rlcl9kYXRhGAQgASgLMhcuZ29vZ2xlLnByb3RvYnVmLlN0cnVjdBItCgVlcnJvchgFIAEoCzIeLnNvdWxzdGFjay5rZWVwZXIudjEuVGFza0Vycm9yEg4KBm5vX2xvZxgGIAEoCBIPCgdwYXNzYWdlGAcgASgFEhIKCnBsYW5faW5kZXgYCCABKAUSDwoHY2hhbmdlcxhkIAMoCRIMCgRkaWZmGGUgASgJEhUKDXVucHJlZGljdGFibGUYZiABKAkSEAoId2FybmluZ3MYZyADKAkSEwoLZHVyYXRpb25fbXMYaCABKAEiOgoJVGFza0Vycm9yEgwKBGNvZGUYASABKAkSDwoHbWVzc2FnZRgCIAEoCRIOCgZtb2R1bGUYAyABKAkibwoJUnVuUmVzdWx0EhAKCGFwcGx5X2lkGAEgASgJEi4KBnN0YXR1cxgCIAEoDjIeLnNvdWxzdGFjay5rZWVwZXIudjEuUnVuU3RhdHVzEg8KB2F0dGVtcHQYBCABKAUSDwoHcGFzc2FnZRgFIAEoBSJ9Cg9Tb3VscHJpbnRSZXBvcnQSMAoMY29sbGVjdGVkX2F0GAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBI4Cgt0eXBlZF9mYWN0cxgDIAEoCzIjLnNvdWxzdGFjay5rZWVwZXIudjEuU291bHByaW50RmFjdHMinQIKDlNvdWxwcmludEZhY3RzEgsKA3NpZBgBIAEoCRIQCghob3N0bmFtZRgCIAEoCRIoCgJvcxgDIAEoCzIcLnNvdWxzdGFjay5rZWVwZXIudjEuT3NGYWN0cxIwCgZrZXJuZWwYBCABKAsyIC5zb3Vsc3RhY2sua2VlcGVyLnYxLktlcm5lbEZhY3RzEioKA2NwdRgFIAEoCzIdLnNvdWxzdGFjay5rZWVwZXIudjEuQ3B1RmFjdHMSMAoGbWVtb3J5GAYgASgLMiAuc291bHN0YWNrLmtlZXBlci52MS5NZW1vcnlGYWN0cxIyCgduZXR3b3JrGAcgASgLMiEuc291bHN0YWNrLmtlZXBlci52MS5OZXR3b3JrRmFjdHMigAEKB09zRmFjdHMSDgoGZmFtaWx5GAEgASgJEg4KBmRpc3RybxgCIAEoCRIPCgd2ZXJzaW9uGAMgASgJEhAKCGNvZGVuYW1lGAQgASgJEgwKBGFyY2gYBSABKAkSDwoHcGtnX21nchgGIAEoCRITCgtpbml0X3N5c3RlbRgHIAEoCSIvCgtLZXJuZWxGYWN0cxIPCgd2ZXJzaW9uGAEgASgJEg8KB3JlbGVhc2UYAiABKAkiOAoIQ3B1RmFjdHMSDQoFY291bnQYASABKAUSDQoFbW9kZWwYAiABKAkSDgoGdmVuZG9yGAMgASgJIkYKC01lbW9yeUZhY3RzEhAKCHRvdGFsX21iGAEgASgDEhQKDGF2YWlsYWJsZV9tYhgCIAEoAxIPCgdzd2FwX21iGAMgASgDImsKDE5ldHdvcmtGYWN0cxISCgpwcmltYXJ5X2lwGAEgASgJEgwKBGZxZG4YAiABKAkSOQoKaW50ZXJmYWNlcxgDIAMoCzIlLnNvdWxzdGFjay5rZWVwZXIudjEuTmV0d29ya0ludGVyZmFjZSJWChBOZXR3b3JrSW50ZXJmYWNlEgwKBG5hbWUYASABKAkSDAoEaXB2NBgCIAMoCRIMCgRpcHY2GAMgAygJEgsKA21hYxgEIAEoCRILCgNtdHUYBSABKAUqSQoHVmVyZGljdBIXChNWRVJESUNUX1VOU1BFQ0lGSUVEEAASEgoOVkVSRElDVF9BTFdBWVMQARIRCg1WRVJESUNUX05FVkVSEAIqvQEKClRhc2tTdGF0dXMSGwoXVEFTS19TVEFUVVNfVU5TUEVDSUZJRUQQABISCg5UQVNLX1NUQVRVU19PSxABEhcKE1RBU0tfU1RBVFVTX0NIQU5HRUQQAhIWChJUQVNLX1NUQVRVU19GQUlMRUQQAxIZChVUQVNLX1NUQVRVU19USU1FRF9PVVQQBBIXChNUQVNLX1NUQVRVU19TS0lQUEVEEAUSGQoVVEFTS19TVEFUVVNfQ0FOQ0VMTEVEEAYqjQEKCVJ1blN0YXR1cxIaChZSVU5fU1RBVFVTX1VOU1BFQ0lGSUVEEAASFgoSUlVOX1NUQVRVU19TVUNDRVNTEAESFQoRUlVOX1NUQVRVU19GQUlMRUQQAhIYChRSVU5fU1RBVFVTX0NBTkNFTExFRBADEhsKF1JVTl9TVEFUVVNfRVJST1JfTE9DS0VEEAQy/gEKBktlZXBlchJICgRQaW5nEiAuc291bHN0YWNrLmtlZXBlci52MS5QaW5nUmVxdWVzdBoeLnNvdWxzdGFjay5rZWVwZXIudjEuUGluZ1JlcGx5ElcKCUJvb3RzdHJhcBIlLnNvdWxzdGFjay5rZWVwZXIudjEuQm9vdHN0cmFwUmVxdWVzdBojLnNvdWxzdGFjay5rZWVwZXIudjEuQm9vdHN0cmFwUmVwbHkSUQoLRXZlbnRTdHJlYW0SHS5zb3Vsc3RhY2sua2VlcGVyLnYxLkZyb21Tb3VsGh8uc291bHN0YWNrLmtlZXBlci52MS5Gcm9tS2VlcGVyKAEwAWIGcHJvdG8z", [file_google_protobuf_struct, file_google_protobuf_timestamp]);
 
 /**
  * @generated from message soulstack.keeper.v1.PingRequest
@@ -389,6 +389,12 @@ export type FromSoul = Message<"soulstack.keeper.v1.FromSoul"> & {
      */
     value: PluginRequest;
     case: "pluginRequest";
+  } | {
+    /**
+     * @generated from field: soulstack.keeper.v1.TaskProgress task_progress = 101;
+     */
+    value: TaskProgress;
+    case: "taskProgress";
   } | { case: undefined; value?: undefined };
 };
 
@@ -398,6 +404,50 @@ export type FromSoul = Message<"soulstack.keeper.v1.FromSoul"> & {
  */
 export const FromSoulSchema: GenMessage<FromSoul> = /*@__PURE__*/
   messageDesc(file_soul_keeper, 12);
+
+/**
+ * A task of an Ansible role has ended, and the role still runs. Only for display: the TaskEvent of
+ * the role lists all its tasks again.
+ *
+ * @generated from message soulstack.keeper.v1.TaskProgress
+ */
+export type TaskProgress = Message<"soulstack.keeper.v1.TaskProgress"> & {
+  /**
+   * @generated from field: string apply_id = 1;
+   */
+  applyId: string;
+
+  /**
+   * @generated from field: int32 passage = 2;
+   */
+  passage: number;
+
+  /**
+   * @generated from field: int32 task_idx = 3;
+   */
+  taskIdx: number;
+
+  /**
+   * Counts these messages within one request, from 0.
+   *
+   * @generated from field: int32 number = 4;
+   */
+  number: number;
+
+  /**
+   * The status and the name, without any output.
+   *
+   * @generated from field: string note = 5;
+   */
+  note: string;
+};
+
+/**
+ * Describes the message soulstack.keeper.v1.TaskProgress.
+ * Use `create(TaskProgressSchema)` to create a new message.
+ */
+export const TaskProgressSchema: GenMessage<TaskProgress> = /*@__PURE__*/
+  messageDesc(file_soul_keeper, 13);
 
 /**
  * @generated from message soulstack.keeper.v1.ApplyRequest
@@ -443,7 +493,7 @@ export type ApplyRequest = Message<"soulstack.keeper.v1.ApplyRequest"> & {
  * Use `create(ApplyRequestSchema)` to create a new message.
  */
 export const ApplyRequestSchema: GenMessage<ApplyRequest> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 13);
+  messageDesc(file_soul_keeper, 14);
 
 /**
  * @generated from message soulstack.keeper.v1.RenderedTask
@@ -565,7 +615,7 @@ export type RenderedTask = Message<"soulstack.keeper.v1.RenderedTask"> & {
  * Use `create(RenderedTaskSchema)` to create a new message.
  */
 export const RenderedTaskSchema: GenMessage<RenderedTask> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 14);
+  messageDesc(file_soul_keeper, 15);
 
 /**
  * @generated from message soulstack.keeper.v1.PluginExecutable
@@ -598,7 +648,7 @@ export type PluginExecutable = Message<"soulstack.keeper.v1.PluginExecutable"> &
  * Use `create(PluginExecutableSchema)` to create a new message.
  */
 export const PluginExecutableSchema: GenMessage<PluginExecutable> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 15);
+  messageDesc(file_soul_keeper, 16);
 
 /**
  * A file in a Git repository.
@@ -627,7 +677,7 @@ export type PluginSource = Message<"soulstack.keeper.v1.PluginSource"> & {
  * Use `create(PluginSourceSchema)` to create a new message.
  */
 export const PluginSourceSchema: GenMessage<PluginSource> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 16);
+  messageDesc(file_soul_keeper, 17);
 
 /**
  * Asks for a part of an executable that an open request names. It may be repeated.
@@ -661,7 +711,7 @@ export type PluginRequest = Message<"soulstack.keeper.v1.PluginRequest"> & {
  * Use `create(PluginRequestSchema)` to create a new message.
  */
 export const PluginRequestSchema: GenMessage<PluginRequest> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 17);
+  messageDesc(file_soul_keeper, 18);
 
 /**
  * @generated from message soulstack.keeper.v1.PluginChunk
@@ -700,7 +750,7 @@ export type PluginChunk = Message<"soulstack.keeper.v1.PluginChunk"> & {
  * Use `create(PluginChunkSchema)` to create a new message.
  */
 export const PluginChunkSchema: GenMessage<PluginChunk> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 18);
+  messageDesc(file_soul_keeper, 19);
 
 /**
  * @generated from message soulstack.keeper.v1.CancelApply
@@ -722,7 +772,7 @@ export type CancelApply = Message<"soulstack.keeper.v1.CancelApply"> & {
  * Use `create(CancelApplySchema)` to create a new message.
  */
 export const CancelApplySchema: GenMessage<CancelApply> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 19);
+  messageDesc(file_soul_keeper, 20);
 
 /**
  * @generated from message soulstack.keeper.v1.TaskEvent
@@ -807,7 +857,7 @@ export type TaskEvent = Message<"soulstack.keeper.v1.TaskEvent"> & {
  * Use `create(TaskEventSchema)` to create a new message.
  */
 export const TaskEventSchema: GenMessage<TaskEvent> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 20);
+  messageDesc(file_soul_keeper, 21);
 
 /**
  * @generated from message soulstack.keeper.v1.TaskError
@@ -834,7 +884,7 @@ export type TaskError = Message<"soulstack.keeper.v1.TaskError"> & {
  * Use `create(TaskErrorSchema)` to create a new message.
  */
 export const TaskErrorSchema: GenMessage<TaskError> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 21);
+  messageDesc(file_soul_keeper, 22);
 
 /**
  * @generated from message soulstack.keeper.v1.RunResult
@@ -866,7 +916,7 @@ export type RunResult = Message<"soulstack.keeper.v1.RunResult"> & {
  * Use `create(RunResultSchema)` to create a new message.
  */
 export const RunResultSchema: GenMessage<RunResult> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 22);
+  messageDesc(file_soul_keeper, 23);
 
 /**
  * @generated from message soulstack.keeper.v1.SoulprintReport
@@ -888,7 +938,7 @@ export type SoulprintReport = Message<"soulstack.keeper.v1.SoulprintReport"> & {
  * Use `create(SoulprintReportSchema)` to create a new message.
  */
 export const SoulprintReportSchema: GenMessage<SoulprintReport> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 23);
+  messageDesc(file_soul_keeper, 24);
 
 /**
  * @generated from message soulstack.keeper.v1.SoulprintFacts
@@ -935,7 +985,7 @@ export type SoulprintFacts = Message<"soulstack.keeper.v1.SoulprintFacts"> & {
  * Use `create(SoulprintFactsSchema)` to create a new message.
  */
 export const SoulprintFactsSchema: GenMessage<SoulprintFacts> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 24);
+  messageDesc(file_soul_keeper, 25);
 
 /**
  * @generated from message soulstack.keeper.v1.OsFacts
@@ -982,7 +1032,7 @@ export type OsFacts = Message<"soulstack.keeper.v1.OsFacts"> & {
  * Use `create(OsFactsSchema)` to create a new message.
  */
 export const OsFactsSchema: GenMessage<OsFacts> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 25);
+  messageDesc(file_soul_keeper, 26);
 
 /**
  * @generated from message soulstack.keeper.v1.KernelFacts
@@ -1004,7 +1054,7 @@ export type KernelFacts = Message<"soulstack.keeper.v1.KernelFacts"> & {
  * Use `create(KernelFactsSchema)` to create a new message.
  */
 export const KernelFactsSchema: GenMessage<KernelFacts> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 26);
+  messageDesc(file_soul_keeper, 27);
 
 /**
  * @generated from message soulstack.keeper.v1.CpuFacts
@@ -1031,7 +1081,7 @@ export type CpuFacts = Message<"soulstack.keeper.v1.CpuFacts"> & {
  * Use `create(CpuFactsSchema)` to create a new message.
  */
 export const CpuFactsSchema: GenMessage<CpuFacts> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 27);
+  messageDesc(file_soul_keeper, 28);
 
 /**
  * @generated from message soulstack.keeper.v1.MemoryFacts
@@ -1058,7 +1108,7 @@ export type MemoryFacts = Message<"soulstack.keeper.v1.MemoryFacts"> & {
  * Use `create(MemoryFactsSchema)` to create a new message.
  */
 export const MemoryFactsSchema: GenMessage<MemoryFacts> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 28);
+  messageDesc(file_soul_keeper, 29);
 
 /**
  * @generated from message soulstack.keeper.v1.NetworkFacts
@@ -1085,7 +1135,7 @@ export type NetworkFacts = Message<"soulstack.keeper.v1.NetworkFacts"> & {
  * Use `create(NetworkFactsSchema)` to create a new message.
  */
 export const NetworkFactsSchema: GenMessage<NetworkFacts> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 29);
+  messageDesc(file_soul_keeper, 30);
 
 /**
  * @generated from message soulstack.keeper.v1.NetworkInterface
@@ -1124,7 +1174,7 @@ export type NetworkInterface = Message<"soulstack.keeper.v1.NetworkInterface"> &
  * Use `create(NetworkInterfaceSchema)` to create a new message.
  */
 export const NetworkInterfaceSchema: GenMessage<NetworkInterface> = /*@__PURE__*/
-  messageDesc(file_soul_keeper, 30);
+  messageDesc(file_soul_keeper, 31);
 
 /**
  * @generated from enum soulstack.keeper.v1.Verdict
