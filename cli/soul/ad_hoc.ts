@@ -22,15 +22,17 @@ import {
   mayBeOctalMode,
 } from "../../soulstack/destiny/modules/numeric_mode.ts";
 import { STREAMS, tailOf } from "../../soulstack/destiny/modules/output_streams.ts";
-import type { Status } from "../../soulstack/destiny/plan/results.ts";
+import { hasFailed, type Status } from "../../soulstack/destiny/plan/results.ts";
 import { mapOf, toJson } from "../../soulstack/destiny/value.ts";
 import type { HostSettings } from "../../soulstack/hosts/host_settings.ts";
 import { usageError } from "../usage.ts";
+import { AdHocBatches } from "./ad_hoc_batches.ts";
 import { Agent } from "./agent.ts";
 import { Connector } from "./connector.ts";
 import { EXIT, watchInterrupts } from "./drive.ts";
 import { batchesOf, hasHosts, type HostOptions } from "./host_options.ts";
 import { readInput, type Typed } from "./input_values.ts";
+import { originOf } from "./journal_origin.ts";
 import { type AdHocResult, Progress } from "./progress.ts";
 import { listHosts, readTargets } from "./targets.ts";
 
@@ -126,25 +128,27 @@ export async function runAdHoc(words: readonly string[], options: AdHocOptions):
   progress.expectHosts(hosts.map(({ name }) => name));
   const signal = watchInterrupts();
   const connector = new Connector(options, signal, cleanup);
+  const batches = options.batchSize && new AdHocBatches(originOf(targets, options.inventory));
   const visit = async (name: string, settings: HostSettings) => {
     const connected = await connector.connect(settings);
     if (!(connected instanceof Agent)) return progress.absence(name, connected);
     await using agent = connected;
     let event: TaskEvent | undefined;
+    if (!isDry && !signal.aborted) batches?.markUnfinished(name);
     const loss = await agent.apply(request, signal, (each) => event = each);
-    progress.result(resultOf(name, event, loss));
+    const result = resultOf(name, event, loss);
+    if (!isDry && !hasFailed(result)) batches?.markFinished(name);
+    progress.result(result);
   };
   const unreachable = () => options.skipUnreachable ? 0 : progress.countHosts("unreachable");
   const { size, maxFailures } = batchesOf(options, hosts.length) ??
     { size: hosts.length, maxFailures: 0 };
-  for (let at = 0; at < hosts.length; at += size) {
-    await Promise.all(
-      hosts.slice(at, at + size).map(({ name, settings }) => visit(name, settings)),
-    );
+  for (const batch of batches?.divide(hosts, size) ?? [hosts]) {
+    await Promise.all(batch.map(({ name, settings }) => visit(name, settings)));
     if (progress.countHosts("failed") + unreachable() > maxFailures) break;
   }
   const isUnreachable = unreachable() > 0 || progress.countHosts("unreachable") === hosts.length;
-  const hasFailed = progress.countHosts("failed") > 0;
-  progress.summary(!hasFailed && !isUnreachable, { hasRecap: false });
-  return hasFailed ? EXIT.failed : isUnreachable ? EXIT.unreachable : EXIT.done;
+  const hasFailures = progress.countHosts("failed") > 0;
+  progress.summary(!hasFailures && !isUnreachable, { hasRecap: false });
+  return hasFailures ? EXIT.failed : isUnreachable ? EXIT.unreachable : EXIT.done;
 }

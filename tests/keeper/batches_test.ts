@@ -215,7 +215,47 @@ async function testSchedules(site: Site, t: Deno.TestContext): Promise<void> {
   });
 }
 
+async function testRepairs(site: Site, t: Deno.TestContext): Promise<void> {
+  const { admin, outcome, folder } = site;
+  const roll = async (action: object) => {
+    const job = { ...action, target: ONLINE, batch: "1", max_failures: "1" };
+    const { voyage_id } = await admin("voyage.start", job);
+    const statuses = await outcome({ voyage_id });
+    const [first] = await site.sql`select target_id from voyage_targets
+      where voyage = ${voyage_id} and position = 0`;
+    return `${first?.target_id} ${statuses}`;
+  };
+
+  await t.step("a rolling command begins with the host on which the last one failed", async () => {
+    const failsLater = command(site, "roll", "test $(wc -l <roll) = 1");
+    assert.equal(await roll(failsLater), "a.test partial_failed: succeeded failed cancelled");
+    assert.equal(await roll(failsLater), "b.test failed: failed cancelled cancelled");
+    assert.match(await roll(command(site, "roll")), /^b.test succeeded/);
+    assert.match(await roll(command(site, "roll")), /^a.test succeeded/);
+  });
+
+  await t.step(
+    "a rolling push leaves its failed host unfinished, and repairs it first",
+    async () => {
+      const params = { cmd: "test", args: ["!", "-e", `${folder}/down-\${ soulprint.self.sid }`] };
+      await site.commit("restart", {
+        "destiny.yml": "{ name: restart, fail_on_exit_code: true }",
+        "tasks/main.yml": JSON.stringify([{ module: "core.exec.run", params }]),
+      });
+      await admin("settings.update", { default_destiny_source: `${folder}/git/{name}` });
+      const push = { kind: "push", destiny: "restart@main" };
+      Deno.writeTextFileSync(`${folder}/down-c.test`, "");
+      assert.equal(await roll(push), "a.test partial_failed: succeeded succeeded failed");
+      assert.equal(await roll(push), "c.test failed: failed cancelled cancelled");
+      assert.match(await roll(command(site, "roll")), /^c.test succeeded/);
+      Deno.removeSync(`${folder}/down-c.test`);
+      assert.match(await roll(push), /^c.test succeeded/);
+      assert.equal((await admin("push.journal")).total, 0);
+    },
+  );
+}
+
 stackTest("batch jobs and schedules", async (stack, t) => {
   const site = await startKeeperPair(stack);
-  for (const part of [testBatches, testSchedules]) await part(site, t);
+  for (const part of [testRepairs, testBatches, testSchedules]) await part(site, t);
 });

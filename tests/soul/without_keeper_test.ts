@@ -15,10 +15,14 @@ import { writeFiles } from "../support/write_files.ts";
 
 type Folder = ReturnType<typeof openFolder>;
 
-async function apply({ at }: Folder, expected: number, words: string): Promise<string> {
+function apply(folder: Folder, expected: number, words: string): Promise<string> {
+  return soulctl(folder, expected, `apply ${words}`);
+}
+
+async function soulctl({ at }: Folder, expected: number, words: string): Promise<string> {
   writeFiles(at("."), { hosts: "[lb]\na\n[web]\nb\n[all:vars]\nansible_connection=local\n" });
   const { code, stdout, stderr } = await runProgram(
-    [...BATUTA, "soulctl", "apply", "-I", "hosts", ...words.split(" ")],
+    [...BATUTA, "soulctl", ...words.split(" ").toSpliced(1, 0, "-I", "hosts")],
     { cwd: at("."), env: { ...Deno.env.toObject(), XDG_STATE_HOME: at("state") } },
   );
   strictEqual(code, expected, stdout + stderr);
@@ -120,4 +124,23 @@ Deno.test("a private journal is closed for the host of one inventory", async () 
   const { items } = JSON.parse(await soulctl("journal list --folder app -o json"));
   strictEqual(items.length, 1);
   match(items[0].inventory, /production$/);
+});
+
+Deno.test("a rolling command takes unfinished hosts first, and stops if they fail again", async () => {
+  using folder = openFolder();
+  const roll = async (code: number, words: string) => {
+    const printed = await soulctl(folder, code, `ssh --batch-size ${words}`);
+    return printed.match(/(?<=^(?:changed|failed) +)\w/gm)?.join("");
+  };
+  strictEqual(await roll(1, `1 mkdir ${folder.at("once")}`), "ab");
+  strictEqual(await roll(1, "2 false"), "b");
+  strictEqual(await roll(0, "1 true"), "ba");
+  strictEqual(await roll(1, "1 false"), "a");
+  strictEqual(await roll(0, "1 true"), "ab");
+
+  const failure =
+    "{module: core.cmd.shell, params: {cmd: 'true'}, failed_when: true, on: [web], serial: 1}";
+  writeFiles(folder.at("app"), scenario([failure]));
+  await apply(folder, 1, "app go");
+  strictEqual(await roll(0, "1 true"), "ba");
 });

@@ -45,11 +45,14 @@ export function findingsAboutUnrepaired(
   plan: Plan,
   sids: readonly string[],
 ): Finding[] {
+  const marks = new Map(sids.map((sid) => [sid, entries.get(sid)?.filter(marksHost) ?? []]));
+  const areOfBatches = marks.values().every((own) => own.every(({ kind }) => kind !== "serial"));
+  const tolerance = areOfBatches ? ", or run in batches with a higher --max-failures" : "";
   return findingsAbout(
-    new Map(sids.map((sid) => [sid, entries.get(sid)?.filter(marksHost) ?? []])),
+    marks,
     plan,
     "No other host was taken out of service",
-    "first repeat that run or roll it back, with --limit and these hosts",
+    `first repeat that run or roll it back, with --limit and these hosts${tolerance}`,
   );
 }
 

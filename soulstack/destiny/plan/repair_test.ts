@@ -201,6 +201,7 @@ Deno.test("a rolling run without the unfinished host succeeds only if it changes
     const unchanged = run(files, { ...canary, current: "a" });
     deepStrictEqual([unchanged.outcome, unchanged.open], ["commit", open]);
     const { outcome, end, statuses } = run(files, canary);
+    strictEqual(JSON.stringify(end).includes("--max-failures"), options === ONE_BY_ONE);
     deepStrictEqual([outcome, end.kind === "lock" && end.journal, statuses], [
       "lock",
       "refused",
@@ -242,4 +243,14 @@ Deno.test("another task file of a role does not finish the failed role", () => {
   const status = run(files, { journal, scenario: "rollback" });
   deepStrictEqual([status.end.kind, status.open], ["commit", open]);
   strictEqual(run(files, { journal: status.journal }).open, "");
+});
+
+Deno.test("a role with corrected variables repairs its host first", () => {
+  const files = {
+    ...service([`{module: core.ansible.role, params: {name: web, vars: {port: "${X}"}}}`]),
+    "roles/web/tasks/main.yml": new StaticFile(2, false, () => new TextEncoder().encode("[]")),
+  };
+  const { journal } = run(files, { ...ONE_BY_ONE, input: { x: "8o" }, fails: "b:web" });
+  const { outcome, open } = run(files, { ...ONE_BY_ONE, journal, input: { x: "80" } });
+  deepStrictEqual([outcome, open], ["b:web, a:web, c:web, commit", ""]);
 });

@@ -32,8 +32,16 @@ function errandOf({ recipe, input }: Action): Errand {
 }
 
 function pushOf({ recipe, input }: Action, pin: Pin, hosts: MemberRow[]): StoredRunSpec {
-  const { tags, skip_tags, dry_run = false } = recipe;
-  return { pin, input, hosts, isDry: dry_run, nowMs: Date.now(), selection: { tags, skip_tags } };
+  const { tags, skip_tags, batch, dry_run = false } = recipe;
+  // With `batch`, a failed run marks its host as unfinished.
+  return {
+    pin,
+    input,
+    hosts,
+    isDry: dry_run,
+    nowMs: Date.now(),
+    selection: { tags, skip_tags, batch },
+  };
 }
 
 /** Resolves the destiny of a push to a commit. */

@@ -10,6 +10,7 @@ import type { Queries } from "../store/database.ts";
 import { jsonb } from "../store/records.ts";
 import type { Action } from "./actions.ts";
 import type { Recipe } from "./recipe.ts";
+import { withUnfinishedFirst } from "./repair_order.ts";
 
 interface NewVoyage extends Action {
   readonly targets: string[];
@@ -40,9 +41,10 @@ export async function insertVoyage(
       ${scheduleAt ? "scheduled" : "pending"}, ${
     scheduleAt ?? null
   }::text::timestamptz, ${actor.aid})`;
+  const ordered = await withUnfinishedFirst(sql, { recipe, pin }, targets);
   await sql`
     insert into voyage_targets (voyage, position, target_id)
-    select ${id}, number - 1, name from unnest(${targets}::text[]) with ordinality t(name, number)`;
+    select ${id}, number - 1, name from unnest(${ordered}::text[]) with ordinality t(name, number)`;
   const payload = { voyage_id: id, cadence_id: cadence, ...recipe, scope_size: total };
   await writeAudit(sql, actor, "voyage.started", payload, id);
   return id;
