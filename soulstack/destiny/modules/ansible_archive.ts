@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Packs the files that a host needs for an Ansible role, as JSON in gzip. @module */
+/** Packs the files that a host needs for an Ansible role: an index and the contents, in zstd. @module */
 
 import { Buffer } from "node:buffer";
 import process from "node:process";
@@ -8,44 +8,57 @@ import process from "node:process";
 /** Loads a module on first use, because importing it would delay every run without a role. */
 const load = process.getBuiltinModule;
 
+export const BYTECODE_FOLDER = "__pycache__";
+
+const BLOCK_BYTES = 1 << 20;
+
 export interface ArchivedFile {
   readonly path: string;
   readonly bytes: Uint8Array;
   readonly isExecutable: boolean;
 }
 
-/** The content is in Latin-1, which keeps every byte and compresses better than base64. */
-type Row = readonly [path: string, content: string, isExecutable: boolean];
+/** An item of the index, which is the first line. */
+type Row = readonly [path: string, length: number, isExecutable: boolean];
 
-function serialize(files: readonly ArchivedFile[]): string {
-  return JSON.stringify(
-    files.map((
-      { path, bytes, isExecutable },
-    ): Row => [path, Buffer.from(bytes).toString("latin1"), isExecutable]),
-  );
+function serialize(files: readonly ArchivedFile[]): Uint8Array {
+  const rows = files.map((file): Row => [file.path, file.bytes.length, file.isExecutable]);
+  return Buffer.concat([Buffer.from(`${JSON.stringify(rows)}\n`), ...files.map((e) => e.bytes)]);
 }
 
+/** Bytecode follows from the sources, so the digest is the same with and without it. */
 export function digestOf(files: readonly ArchivedFile[]): string {
   const hash = load("node:crypto").createHash("sha256");
   for (const { path, bytes, isExecutable } of files) {
+    if (path.includes(`/${BYTECODE_FOLDER}/`)) continue;
     hash.update(JSON.stringify([path, bytes.length, isExecutable])).update(bytes);
   }
   return hash.digest("hex");
 }
 
 export function packSync(files: readonly ArchivedFile[]): Uint8Array {
-  return load("node:zlib").gzipSync(serialize(files));
+  return load("node:zlib").zstdCompressSync(serialize(files));
 }
 
+/** Prefers speed to size, because a host waits for the result. */
 export function pack(files: readonly ArchivedFile[]): Promise<Uint8Array> {
-  return load("node:util").promisify(load("node:zlib").gzip)(serialize(files), { level: 2 });
+  const { constants, zstdCompress } = load("node:zlib");
+  const options = { chunkSize: BLOCK_BYTES, params: { [constants.ZSTD_c_compressionLevel]: 1 } };
+  return new Promise((resolve, reject) =>
+    zstdCompress(
+      serialize(files),
+      options,
+      (error, bytes) => error ? reject(error) : resolve(bytes),
+    )
+  );
 }
 
 export function unpack(archive: Uint8Array): ArchivedFile[] {
-  const rows: Row[] = JSON.parse(load("node:zlib").gunzipSync(archive).toString());
-  return rows.map(([path, content, isExecutable]) => ({
-    path,
-    bytes: Buffer.from(content, "latin1"),
-    isExecutable,
-  }));
+  const all = load("node:zlib").zstdDecompressSync(archive, { chunkSize: BLOCK_BYTES });
+  let offset = all.indexOf("\n") + 1;
+  const rows: Row[] = JSON.parse(all.subarray(0, offset).toString());
+  return rows.map(([path, length, isExecutable]) => {
+    offset += length;
+    return { path, bytes: all.subarray(offset - length, offset), isExecutable };
+  });
 }

@@ -19,6 +19,9 @@ export const CORE_PACKAGE = "ansible.builtin";
 export const DIGEST_DOWNLOAD = "ansible-digest:";
 export const PACKAGE_DOWNLOAD = "ansible-package:";
 
+/** The name of Python's bytecode format. After an archive's name and "@", it asks for bytecode. */
+export const CACHE_TAG = /^cpython-3\d\d?$/;
+
 /** Returns the names of the packages that a role needs, beginning with ansible-core. */
 export function listPackages({ collections }: RoleBundle): string[] {
   return [CORE_PACKAGE, ...Object.entries(collections).map((pin) => pin.join(":"))];
@@ -32,13 +35,16 @@ export type RoleTask = {
   readonly output?: string;
 };
 
+export function describeRoleTask({ name, status }: RoleTask): string {
+  return `${status}: ${name}`;
+}
+
 /** Returns one line for each task of a role. A role can print a secret in any form. */
 export function describeRoleTasks(tasks: unknown, hasSecret: boolean): string[] {
   return (Array.isArray(tasks) ? tasks : []).map((task) => {
     const { name, status, output }: RoleTask = Object(task);
-    if (output === undefined) return `${status}: ${name}`;
-    return `${status}: ${name}: ${
-      hasSecret ? "not shown, because the role received a secret" : output
-    }`;
+    const head = describeRoleTask({ name, status });
+    if (output === undefined) return head;
+    return `${head}: ${hasSecret ? "not shown, because the role received a secret" : output}`;
   });
 }

@@ -14,6 +14,7 @@ import { CodedError } from "../../../lib/base/errors.ts";
 import { type ArchivedFile, digestOf, pack } from "../../destiny/modules/ansible_archive.ts";
 import { CORE_PACKAGE } from "../../destiny/modules/ansible_role.ts";
 import { listCollectionRoots, listPackageFolders, notInstalled } from "./ansible.ts";
+import { readBytecode } from "./python_bytecode.ts";
 
 /** Their compiled parts are optional: Python ignores those of another platform. */
 const LIBRARIES = ["jinja2", "markupsafe", "yaml", "packaging"];
@@ -23,22 +24,26 @@ const OPTIONAL_LIBRARIES = ["resolvelib", "jmespath", "netaddr", "passlib"];
 const METADATA = /^(?:jinja2|markupsafe|resolvelib|ansible_core)-.*\.(?:dist|egg)-info$/i;
 const UNUSED =
   /\/__pycache__$|^ansible\/galaxy\/data$|^\w+\/tests$|\/roles\/\w+\/(?:tests|molecule)$/;
+/** A role imports most of these sources, but few of the modules and of the optional libraries. */
+const PRECOMPILED = new RegExp(`^(?:ansible(?!/modules/)|${LIBRARIES.join("|")})/.*\\.py$`);
 const COLLECTION_PARTS = ["MANIFEST.json", "meta", "plugins", "roles"];
 
 /** Reads the small files synchronously, which is far faster, and yields at each folder. */
-async function* readTree(root: string, path: string): AsyncGenerator<ArchivedFile> {
+async function* readTree(root: string, path: string, tag?: string): AsyncGenerator<ArchivedFile> {
   const file = join(root, path);
   if (UNUSED.test(path) || !existsSync(file)) return;
   const { isFile, isDirectory, mode } = Deno.statSync(file);
   if (isFile) {
     yield { path, bytes: Deno.readFileSync(file), isExecutable: ((mode ?? 0) & 0o100) !== 0 };
+    const bytecode = tag && PRECOMPILED.test(path) ? readBytecode(root, path, tag) : undefined;
+    if (bytecode) yield bytecode;
   }
   if (!isDirectory) return;
   await setImmediate();
-  for (const name of readdirSync(file).sort()) yield* readTree(root, `${path}/${name}`);
+  for (const name of readdirSync(file).sort()) yield* readTree(root, `${path}/${name}`, tag);
 }
 
-async function* readCore(): AsyncGenerator<ArchivedFile> {
+async function* readCore(tag?: string): AsyncGenerator<ArchivedFile> {
   const [core] = listCollectionRoots(CORE_PACKAGE);
   if (core === undefined) throw notInstalled(CORE_PACKAGE);
   const folders = [core, ...listPackageFolders(), ...listPackageFolders(["python3"])];
@@ -54,7 +59,7 @@ async function* readCore(): AsyncGenerator<ArchivedFile> {
     const metadata = readdirSync(root).filter((each) =>
       METADATA.test(each) && each.toLowerCase().startsWith(name)
     );
-    for (const path of [name, ...metadata.sort()]) yield* readTree(root, path);
+    for (const path of [name, ...metadata.sort()]) yield* readTree(root, path, tag);
   }
 }
 
@@ -80,9 +85,9 @@ async function* readCollection(name: string, version: string): AsyncGenerator<Ar
   for (const part of COLLECTION_PARTS) yield* readTree(root, join(dirname(manifest), part));
 }
 
-function readPackage(nameAndVersion: string): Promise<ArchivedFile[]> {
+function readPackage(nameAndVersion: string, tag?: string): Promise<ArchivedFile[]> {
   const [name = "", version = ""] = nameAndVersion.split(":");
-  return Array.fromAsync(name === CORE_PACKAGE ? readCore() : readCollection(name, version));
+  return Array.fromAsync(name === CORE_PACKAGE ? readCore(tag) : readCollection(name, version));
 }
 
 /** Returns the digest of a package's files, by which a host caches it. */
@@ -90,6 +95,7 @@ export async function readPackageDigest(name: string): Promise<Uint8Array> {
   return new TextEncoder().encode(digestOf(await readPackage(name)));
 }
 
-export async function readPackageArchive(name: string): Promise<Uint8Array> {
-  return await pack(await readPackage(name));
+/** With the cache tag of a Python, ansible-core includes the bytecode that is installed for it. */
+export async function readPackageArchive(name: string, tag?: string): Promise<Uint8Array> {
+  return await pack(await readPackage(name, tag));
 }

@@ -13,6 +13,7 @@ import type {
   RenderedTask,
 } from "../../../proto/gen/soul/keeper_pb.ts";
 import {
+  CACHE_TAG,
   DIGEST_DOWNLOAD,
   listPackages,
   PACKAGE_DOWNLOAD,
@@ -59,12 +60,14 @@ export class PluginExecutables implements Disposable {
   }
 
   #find(sha256: string, tasks: readonly RenderedTask[]): Promise<Uint8Array> | undefined {
+    const [archive, tag] = sha256.split(/@(.*)/s);
+    const isValidTag = tag === undefined || CACHE_TAG.test(tag);
     for (const name of tasks.flatMap(packagesOf)) {
       if (sha256 === DIGEST_DOWNLOAD + name) {
         return this.#get(sha256, () => readPackageDigest(name));
       }
-      if (sha256 === PACKAGE_DOWNLOAD + name) {
-        return this.#get(sha256, () => readPackageArchive(name));
+      if (archive === PACKAGE_DOWNLOAD + name && isValidTag) {
+        return this.#get(sha256, () => readPackageArchive(name, tag));
       }
     }
     if (sha256.startsWith(ANSIBLE_DOWNLOAD)) {

@@ -33,11 +33,14 @@ function makePrivateFolder(name: string, host: Host): string {
 /** These are the agent's own files, so a dry run gets them too. */
 async function obtainFiles(
   bundle: RoleBundle,
+  python: string,
   host: Host,
 ): Promise<Pick<RoleRequest, "core" | "collections" | "project">> {
   const cache = makePrivateFolder("ansible", host);
   const folders: string[] = [];
-  for (const name of listPackages(bundle)) folders.push(await obtainPackage(cache, name, host));
+  for (const name of listPackages(bundle)) {
+    folders.push(await obtainPackage(cache, name, python, host));
+  }
   const [core = "", ...collections] = folders;
   return {
     core,
@@ -73,7 +76,7 @@ export async function runRole(params: Params<"core.ansible.role">, host: Host): 
     covens,
     isDryRun,
     hasPendingHandlers,
-    ...await obtainFiles(bundle, host),
+    ...await obtainFiles(bundle, python, host),
   };
   const exit = await runRoleProcess(python, request, host, async (event) => {
     handlers.record(event);

@@ -11,6 +11,7 @@ import marshal
 import os
 import sys
 import zipimport
+from importlib.machinery import SourceFileLoader
 
 compile_source = getattr(zipimport, "_compile_source", None)
 
@@ -25,15 +26,25 @@ def store(file, code):
         pass  # The module must also work on a full disk.
 
 
+def load_from_core(path, source):
+    """Most libraries are files of ansible-core, whose bytecode came with it."""
+    file = os.path.join(os.path.dirname(FOLDER), path.rpartition(".zip/")[2])
+    loader = SourceFileLoader("library", file)
+    try:
+        return loader.get_code("library") if loader.get_data(file) == source else None
+    except (OSError, EOFError, ValueError, ImportError):
+        return None
+
+
 def compile_cached(path, source, *others):
     file = os.path.join(FOLDER, hashlib.sha256(sys.version.encode() + source).hexdigest())
     try:
         with open(file, "rb") as cached:
             code = marshal.loads(cached.read())
-        _imp._fix_co_filename(code, path)
     except (OSError, EOFError, ValueError, TypeError):
-        code = compile_source(path, source, *others)
+        code = load_from_core(path, source) or compile_source(path, source, *others)
         store(file, code)
+    _imp._fix_co_filename(code, path)
     return code
 
 

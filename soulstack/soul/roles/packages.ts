@@ -5,10 +5,15 @@
 import { Buffer } from "node:buffer";
 import { dirname, join } from "node:path";
 import { type ArchivedFile, digestOf, unpack } from "../../destiny/modules/ansible_archive.ts";
-import { DIGEST_DOWNLOAD, PACKAGE_DOWNLOAD } from "../../destiny/modules/ansible_role.ts";
+import {
+  CACHE_TAG,
+  CORE_PACKAGE,
+  DIGEST_DOWNLOAD,
+  PACKAGE_DOWNLOAD,
+} from "../../destiny/modules/ansible_role.ts";
 import { discard, findOnDisk, unlessAbsent } from "../host/disk.ts";
 import { failure } from "../host/failure.ts";
-import type { Host } from "../host/host.ts";
+import { type Host, runUnchecked } from "../host/host.ts";
 
 const KEEP_UNUSED_MS = 30 * 86_400_000;
 
@@ -34,11 +39,24 @@ function removeUnused(cache: string): void {
   }
 }
 
+/** Names the archive of a package, with the bytecode that this Python can use. */
+async function archiveNameOf(name: string, python: string, host: Host): Promise<string> {
+  if (name !== CORE_PACKAGE) return name;
+  const script = "import sys; print(sys.implementation.cache_tag)";
+  const tag = (await runUnchecked(host, [python, "-Sc", script])).stdout.trim();
+  return CACHE_TAG.test(tag) ? `${name}@${tag}` : name;
+}
+
 /** Returns the folder of a package, which is named `ansible.builtin` or `COLLECTION:VERSION`. */
-export async function obtainPackage(cache: string, name: string, host: Host): Promise<string> {
-  const download = async (prefix: string) =>
-    Buffer.concat(await Array.fromAsync(host.download?.(prefix + name, host.signal) ?? []));
-  const cached = join(cache, (await download(DIGEST_DOWNLOAD)).toString());
+export async function obtainPackage(
+  cache: string,
+  name: string,
+  python: string,
+  host: Host,
+): Promise<string> {
+  const download = async (key: string) =>
+    Buffer.concat(await Array.fromAsync(host.download?.(key, host.signal) ?? []));
+  const cached = join(cache, (await download(DIGEST_DOWNLOAD + name)).toString());
   if (dirname(cached) !== cache) {
     throw failure("plugin_missing", `Cannot download "${name}": the sender gave no digest`);
   }
@@ -47,7 +65,7 @@ export async function obtainPackage(cache: string, name: string, host: Host): Pr
     return cached;
   }
   removeUnused(cache);
-  const files = unpack(await download(PACKAGE_DOWNLOAD));
+  const files = unpack(await download(PACKAGE_DOWNLOAD + await archiveNameOf(name, python, host)));
   // The sender's installation may have changed between the two downloads.
   const folder = join(cache, digestOf(files));
   try {

@@ -20,6 +20,8 @@ NOTIFY_PENDING = "Notify the pending handlers of an earlier run"
 HIDDEN = 'Hidden by "no_log"'
 MAX_TEXT_LENGTH = 1 << 16
 MAX_DIFF_LENGTH = 1 << 20
+# Ansible parses each module and its libraries, which makes many objects and little garbage.
+ALLOCATIONS_PER_COLLECTION = 100000
 
 CALLBACK_PLUGIN = """
 from __main__ import Reporter
@@ -281,6 +283,8 @@ def build_configuration(folder):
         "callback_plugins = " + folder,
         "stdout_callback = soul",
         "no_target_syslog = true",
+        # By default, Ansible wakes 1,000 times a second while it waits for a task.
+        "internal_poll_interval = 0.005",
         "deprecation_warnings = false",
         # The role may have lost a pending handler.
         "error_on_missing_handler = " + str(not request["hasPendingHandlers"]),
@@ -325,6 +329,7 @@ def run_play(folder):
     watch_actions()
     # Each task is a fork, whose garbage collector would otherwise copy the imported modules.
     gc.freeze()
+    gc.set_threshold(ALLOCATIONS_PER_COLLECTION)
     gc.enable()
     main(arguments + ["--check"] if request["isDryRun"] else arguments)
 
