@@ -5,7 +5,12 @@
 import type { JsonObject } from "@bufbuild/protobuf";
 import { systemClock } from "../../lib/base/clock.ts";
 import { CodedError, formatError } from "../../lib/base/errors.ts";
-import type { ApplyRequest, PluginRequest, TaskEvent } from "../../proto/gen/soul/keeper_pb.ts";
+import type {
+  ApplyRequest,
+  PluginRequest,
+  TaskEvent,
+  TaskProgress,
+} from "../../proto/gen/soul/keeper_pb.ts";
 import { FILE_DOWNLOAD } from "../../soulstack/destiny/modules/file_streams.ts";
 import { resumeWithinMs } from "../../soulstack/destiny/modules/restart_states.ts";
 import { factsToJson } from "../../soulstack/destiny/modules/wire.ts";
@@ -20,6 +25,7 @@ export type Reconnect = (signal: AbortSignal) => Promise<AgentConnection>;
 interface Request extends Pick<ApplyRequest, "passage" | "dryRun" | "tasks"> {
   /** Reads a part of a large file that one of the tasks copies. */
   readonly readFilePart?: (part: PluginRequest) => Promise<Chunk>;
+  readonly onProgress?: (progress: TaskProgress) => void;
 }
 
 const RECONNECT_PAUSE_MS = 2000;
@@ -97,7 +103,7 @@ export class Agent implements AsyncDisposable {
   }
 
   async #send(
-    { readFilePart, ...request }: Request,
+    { readFilePart, onProgress, ...request }: Request,
     signal: AbortSignal,
     onEvent: (event: TaskEvent) => void,
   ): Promise<string | undefined> {
@@ -115,6 +121,7 @@ export class Agent implements AsyncDisposable {
         const { payload } = next.value;
         if (payload.case === "runResult") return undefined;
         if (payload.case === "taskEvent") onEvent(payload.value);
+        if (payload.case === "taskProgress") onProgress?.(payload.value);
         if (payload.case === "pluginRequest") {
           const value = readFilePart && payload.value.sha256.startsWith(FILE_DOWNLOAD)
             ? await readFilePart(payload.value)

@@ -4,7 +4,7 @@
 
 import { systemClock } from "../../lib/base/clock.ts";
 import { nextTick } from "../../lib/base/tick.ts";
-import type { PluginRequest, TaskEvent } from "../../proto/gen/soul/keeper_pb.ts";
+import type { PluginRequest, TaskEvent, TaskProgress } from "../../proto/gen/soul/keeper_pb.ts";
 import type { HostRequest } from "../../soulstack/destiny/plan/host_progress.ts";
 import { KEEPER } from "../../soulstack/destiny/plan/results.ts";
 import type { Run, RunAction } from "../../soulstack/destiny/plan/run.ts";
@@ -67,9 +67,14 @@ export async function drive(
     let find: FindFile | undefined;
     const readFilePart = (part: PluginRequest) =>
       files.answer(part, find ??= fileFinder([sources], tasks));
+    const onProgress = (message: TaskProgress) => {
+      const report = run.describeProgress(sid, message);
+      if (report) progress.running(report);
+    };
     const agent = signal.aborted ? "the run was interrupted" : await reach(sid);
-    if (typeof agent === "string") run.finish(sid, passage, agent, false);
-    else run.finish(sid, passage, await agent.apply({ ...request, readFilePart }, signal, onEvent));
+    if (typeof agent === "string") return run.finish(sid, passage, agent, false);
+    const loss = await agent.apply({ ...request, readFilePart, onProgress }, signal, onEvent);
+    run.finish(sid, passage, loss);
   };
   return await sendAll(run, journal, send).finally(() => files[Symbol.dispose]());
 }

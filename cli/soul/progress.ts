@@ -5,7 +5,7 @@
 import { styleText } from "node:util";
 import { type Finding, formatFault, formatFinding } from "../../soulstack/destiny/finding.ts";
 import type { Status } from "../../soulstack/destiny/plan/results.ts";
-import type { TaskReport } from "../../soulstack/destiny/plan/run.ts";
+import type { ProgressReport, TaskReport } from "../../soulstack/destiny/plan/run.ts";
 import { isColorTerminal, terminalCode, writeOutput } from "../output_write.ts";
 
 type Colour = "green" | "yellow" | "red" | "gray" | "cyan";
@@ -73,6 +73,8 @@ export class Progress {
   readonly counts = zeroCounts();
   /** Empty in a local run, whose lines name no host. */
   readonly #hosts = new Map<string, HostRecap>();
+  /** The notes of each host's running task that are already printed. */
+  readonly #printedNotes = new Map<string, Set<string>>();
   #hostWidth = 0;
 
   constructor(
@@ -127,14 +129,23 @@ export class Progress {
     );
   }
 
+  running(report: ProgressReport): void {
+    const { sid, name, note } = report;
+    this.#printedNotes.set(sid, (this.#printedNotes.get(sid) ?? new Set<string>()).add(note));
+    this.#write({ type: "progress", ...report }, [
+      paint("gray", "running".padEnd(WIDTH)) + this.#hostOf(sid) + plain(`${name}: ${note}`),
+    ]);
+  }
+
   task(report: TaskReport): void {
     const { sid, name, notes, faults, attempts } = report;
     const diff = this.options.showsDiff ? report.diff : "";
     const details = [
       ...noteLines(faults.map(formatFault)),
-      ...noteLines(notes),
+      ...noteLines(notes.filter((note) => !this.#printedNotes.get(sid)?.has(note))),
       ...diffLines(diff),
     ];
+    this.#printedNotes.delete(sid);
     this.#write({ type: "task", ...report, diff }, [
       this.#count(report) + this.#hostOf(sid) + plain(name) +
       (attempts > 1 ? ` (${attempts} attempts)` : ""),

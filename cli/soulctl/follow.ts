@@ -138,11 +138,17 @@ export async function followRun(
   ];
   const counts = new Map<unknown, number>();
   for await (
-    const { kind, sid, name, task_status: status, reason } of readEvents(client, route, key, signal)
+    const { kind, sid, name, task_status: status, reason, note } of readEvents(
+      client,
+      route,
+      key,
+      signal,
+    )
   ) {
     if (/^apply\.(?:completed|failed|cancelled)$/.test(String(kind))) break;
     if (format !== "table") continue;
     if (kind === "apply.waiting") printLines(`waiting   ${oneLine(String(reason))}`);
+    if (kind === "task.progress") printLines(`running   ${sid}  ${oneLine(`${name}: ${note}`)}`);
     if (kind !== "task.executed") continue;
     counts.set(status, (counts.get(status) ?? 0) + 1);
     printLines(`${String(status).padEnd(9)} ${sid}  ${oneLine(String(name))}`);

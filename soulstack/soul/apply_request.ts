@@ -16,6 +16,8 @@ import {
   RunStatus,
   type TaskEvent,
   TaskEventSchema,
+  type TaskProgress,
+  TaskProgressSchema,
   TaskStatus,
   Verdict,
 } from "../../proto/gen/soul/keeper_pb.ts";
@@ -147,16 +149,24 @@ export async function applyRequest(
   { applyId, passage, tasks }: ApplyRequest,
   run: Run,
   emit: (event: TaskEvent) => void,
+  emitProgress?: (progress: TaskProgress) => void,
 ): Promise<RunStatus> {
+  let progressCount = 0;
   const outcomes: Outcome[] = [];
   let status = RunStatus.SUCCESS;
   for (const [taskIdx, task] of tasks.entries()) {
     const startMs = performance.now();
+    const reportProgress = (note: string) => {
+      if (task.noLog) return;
+      const number = progressCount++;
+      emitProgress?.(create(TaskProgressSchema, { applyId, passage, taskIdx, number, note }));
+    };
     let outcome: Outcome;
     if (run.signal.aborted) outcome = outcomeOf(TaskStatus.CANCELLED);
     else if (status === RunStatus.FAILED && task.onfailIdx.length === 0) {
       outcome = outcomeOf(TaskStatus.SKIPPED);
-    } else outcome = checkRequisites(task, outcomes, run) ?? await runWithRetries(task, run);
+    } else {outcome = checkRequisites(task, outcomes, run) ??
+        await runWithRetries(task, { ...run, reportProgress });}
     outcomes.push(outcome);
     if (isFailed(outcome)) status = RunStatus.FAILED;
     if (outcome.status === TaskStatus.CANCELLED) status = RunStatus.CANCELLED;

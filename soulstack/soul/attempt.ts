@@ -35,6 +35,7 @@ export type Run =
     Host,
     "os" | "isDryRun" | "isDaemon" | "pluginFolder" | "request" | "download" | "memory" | "signal"
   >
+  & Pick<Host, "reportProgress">
   & {
     readonly findPlanner?: typeof findPlanner | undefined;
     /** Aborts when the agent is stopped, which also aborts `signal`. */

@@ -74,7 +74,9 @@ export class RequestTracker {
   tell(message: AgentMessage): void {
     const { payload } = message;
     if (payload?.case === "pluginRequest") this.#send?.(message);
-    if (payload?.case !== "taskEvent" && payload?.case !== "runResult") return;
+    const isReply = payload?.case === "taskEvent" || payload?.case === "taskProgress" ||
+      payload?.case === "runResult";
+    if (!isReply) return;
     this.#open.get(`${payload.value.applyId} ${payload.value.passage}`)?.answers.push(message);
     this.#send?.(message);
   }

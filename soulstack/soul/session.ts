@@ -87,6 +87,7 @@ export async function runSession(
         signal: AbortSignal.any([signal, run.cancel.signal]),
       },
       (value) => reply({ payload: { case: "taskEvent", value } }),
+      (value) => reply({ payload: { case: "taskProgress", value } }),
     );
     run.open--;
     isSuccess &&= status === RunStatus.SUCCESS;

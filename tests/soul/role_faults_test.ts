@@ -3,6 +3,7 @@
 
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { existsSync } from "node:fs";
+import { readLines } from "../../soulstack/destiny/modules/wire.ts";
 import { runProgram } from "../../soulstack/soul/host/programs.ts";
 import { until } from "../keeper/agents.ts";
 import { writeFiles } from "../support/write_files.ts";
@@ -43,11 +44,13 @@ Deno.test(
     using site = openRoleSite(SCRIPTED);
     const child = site.start({ script: "trap '' TERM; echo $$ >pid; exec sleep 600" });
     await until("the script runs", () => site.read("pid") !== "");
-    child.kill("SIGINT");
-    match(
-      new TextDecoder().decode((await child.output()).stdout),
-      /changed: configure\n +stopped: script\n.*"changes" is pending/,
-    );
+    let printed = "";
+    for await (const line of readLines(child.stdout)) {
+      if (/^running .*changed: configure/.test(line)) child.kill("SIGINT");
+      printed += `${line}\n`;
+    }
+    await Promise.all([child.status, child.stderr.cancel()]);
+    match(printed, /^ +stopped: script\n.*"changes" is pending/m);
     await until("the script has ended", () => hasEnded(site.read("pid")));
     match(await site.apply(3, {}, "--check"), /changed: Notify the pending handlers/);
     Deno.writeTextFileSync(site.at("broken"), "");

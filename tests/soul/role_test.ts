@@ -20,8 +20,9 @@ Deno.test(
     ]);
     match(
       first,
-      /changed: Write the configuration\n[^]*skipped: Configure Windows\n +changed: handler restart web\n/,
+      /changed: Write the configuration\n[^]*skipped: Configure Windows\nrunning .*: changed: handler restart web\n/,
     );
+    strictEqual(first.match(/Configure Windows/g)?.length, 1, first);
     doesNotMatch(first, /\+007/, "the diff of a private file is withheld");
 
     Deno.writeTextFileSync(site.at("web.conf"), site.read("web.conf").replace("81", "82"));

@@ -162,6 +162,11 @@ export class HostProgress {
     return this.#out.length > 0 && passage === this.#passage;
   }
 
+  /** Returns a job of the in-flight request. */
+  findSent(passage: number, index: number): Job | undefined {
+    return this.awaits(passage) ? this.#out[index] : undefined;
+  }
+
   /** Records a task event. Late and duplicate events are ignored. */
   record(event: TaskEvent): void {
     const job = this.#out[event.taskIdx];

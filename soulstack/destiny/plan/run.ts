@@ -12,7 +12,7 @@
  */
 
 import type { Value, ValueMap } from "../../../lib/lang/template/values.ts";
-import type { TaskEvent } from "../../../proto/gen/soul/keeper_pb.ts";
+import type { TaskEvent, TaskProgress } from "../../../proto/gen/soul/keeper_pb.ts";
 import { type Finding, findingsOf, SourceError } from "../finding.ts";
 import { type Batch, batchesOf } from "./batches.ts";
 import { type CommandOutput, commandOutputOf } from "./command_output.ts";
@@ -31,11 +31,11 @@ import { finalState, preflight } from "./preflight.ts";
 import { listEarlyCleanups } from "./repair_order.ts";
 import { hasFailed, KEEPER } from "./results.ts";
 import { selectedBy, splitStep, type Step, stepsOf } from "./schedule.ts";
-import { masked, reportOf, type TaskReport } from "./task_report.ts";
+import { masked, type ProgressReport, reportOf, type TaskReport } from "./task_report.ts";
 import { UnfinishedHosts } from "./unfinished_hosts.ts";
 import { View } from "./view.ts";
 
-export type { TaskReport };
+export type { ProgressReport, TaskReport };
 
 /** The next action that the caller must take for a run. */
 export type RunAction =
@@ -139,6 +139,17 @@ export class Run {
   /** Records a task event from a host. */
   record(sid: string, event: TaskEvent): void {
     this.#busy.get(sid)?.record(event);
+  }
+
+  /** Masks the progress of a task like its result. It has no effect on the run. */
+  describeProgress(sid: string, progress: TaskProgress): ProgressReport | undefined {
+    const lane = this.#busy.get(sid);
+    const job = lane?.findSent(progress.passage, progress.taskIdx);
+    // A run that may still be refused is in check mode, and would seem to make changes.
+    if (!lane || !job || this.#admission !== "admitted") return undefined;
+    const interim = { status: "ok", notes: [progress.note] } as const;
+    const { name, notes: [note] } = reportOf(lane.sid, job, interim, this.#order.secrets);
+    return note === undefined ? undefined : { sid: lane.sid, name, note };
   }
 
   /** Ends a request. `loss` is the reason why the host gets no further requests, if any. */

@@ -27,6 +27,11 @@ export interface TaskReport {
   readonly faults: readonly Finding[];
 }
 
+/** A line about a task that is still running, with secrets masked. */
+export interface ProgressReport extends Pick<TaskReport, "sid" | "name"> {
+  readonly note: string;
+}
+
 export function masked(findings: readonly Finding[], secrets: Secrets): Finding[] {
   const mask = (text: string) => showInvisible(secrets.mask(text));
   return findings.map(({ inputPath, ...finding }) => ({

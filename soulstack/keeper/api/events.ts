@@ -50,10 +50,18 @@ async function* generateEvents(
     // Read the status before the results: once the status is final, all results are stored.
     const [run] = await sql`select status, waiting from runs where apply_id = ${apply_id}`;
     if (run === undefined) return;
-    const tasks = await sql`select id, sid, plan_index, name, module, status, error_code
-      from task_results where run = ${apply_id} and id > ${after} order by id limit ${BATCH}`;
-    for (const { id, sid, plan_index, name, module, status, error_code: code } of tasks) {
+    const tasks =
+      await sql`select id, sid, plan_index, name, module, status, error_code, null as note
+      from task_results where run = ${apply_id} and id > ${after}
+      union all select id, sid, null, name, null, null, null, note
+      from task_progress where run = ${apply_id} and id > ${after}
+      order by id limit ${BATCH}`;
+    for (const { id, sid, plan_index, name, module, status, error_code: code, note } of tasks) {
       [after, lastSentMs] = [id, Date.now()];
+      if (note !== null) {
+        yield `id: ${id}\n${event("task.progress", { sid, name, note })}`;
+        continue;
+      }
       yield `id: ${id}\n` +
         event("task.executed", {
           sid,

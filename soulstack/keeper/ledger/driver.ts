@@ -13,7 +13,11 @@
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { nextTick } from "../../../lib/base/tick.ts";
-import { ApplyRequestSchema, TaskEventSchema } from "../../../proto/gen/soul/keeper_pb.ts";
+import {
+  ApplyRequestSchema,
+  TaskEventSchema,
+  TaskProgressSchema,
+} from "../../../proto/gen/soul/keeper_pb.ts";
 import { formatFault } from "../../destiny/finding.ts";
 import { resumeWithinMs } from "../../destiny/modules/restart_states.ts";
 import type { HostRequest } from "../../destiny/plan/host_progress.ts";
@@ -27,6 +31,8 @@ import {
   type Ledger,
   nameOf,
   type NewRequest,
+  progressPlace,
+  type ProgressRow,
   type RequestOutcome,
   type TaskResult,
 } from "./ledger.ts";
@@ -71,6 +77,7 @@ export class Driver {
       readonly writesSecrets: boolean;
       readonly resumeMs: number | undefined;
       told: number;
+      progressCount: number;
     }
   >();
   /** The number of each host's latest request. */
@@ -78,6 +85,7 @@ export class Driver {
   #run: Run | undefined;
   #requests: NewRequest[] = [];
   #results: TaskResult[] = [];
+  #progress: ProgressRow[] = [];
   #length = 0;
 
   private constructor(
@@ -160,7 +168,7 @@ export class Driver {
     const { ledger, lease, seal, orderWith } = this.#options;
     const { values } = this.#secrets;
     const [known, counts] = [Object.keys(values).length, new Map<string, number>()];
-    [this.#requests, this.#results, this.#length] = [[], [], 0];
+    [this.#requests, this.#results, this.#progress, this.#length] = [[], [], [], 0];
     this.#out.clear();
     this.#passages.clear();
     await this.#secrets.fetchLacking();
@@ -238,6 +246,7 @@ export class Driver {
       passage,
       resumeMs,
       told: 0,
+      progressCount: 0,
       writesSecrets: tasks.some(({ module }) => module === "core.vault.kv-present"),
     });
     return sid;
@@ -250,6 +259,15 @@ export class Driver {
     const answers = this.#answers.get(name);
     for (let body; (body = answers?.get(out.told)) !== undefined; out.told++) {
       run.record(sid, fromBinary(TaskEventSchema, seal.open(name, body)));
+    }
+    // The results come first, because they can add secrets to mask.
+    for (let body; (body = answers?.get(progressPlace(out.progressCount))) !== undefined;) {
+      const key = { run: lease.run, sid, passage: out.passage, number: out.progressCount++ };
+      const report = run.describeProgress(
+        sid,
+        fromBinary(TaskProgressSchema, seal.open(name, body)),
+      );
+      if (report) this.#progress.push({ ...report, ...key });
     }
     const end = answers?.get(END);
     if (end === undefined) return;
@@ -266,8 +284,9 @@ export class Driver {
     this.#length = 0;
     // In the middle of a replay, the journal entries are older than the stored ones.
     const journal = (isCaughtUp || requests.length > 0) && this.#run?.takeJournal() || new Map();
-    if (requests.length + results.length + journal.size === 0) return;
-    await ledger.plan(lease, requests, results, journal);
+    const progress = this.#progress.splice(0);
+    if (requests.length + results.length + progress.length + journal.size === 0) return;
+    await ledger.plan(lease, requests, results, journal, progress);
     for (const request of requests) this.#digests.set(nameOf(request), request.digest);
     if (requests.length > 0) onPlanned(Math.min(...requests.map((each) => each.delay_ms)));
   }

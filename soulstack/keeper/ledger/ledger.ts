@@ -56,6 +56,17 @@ export interface OpenRequest extends RequestKey {
  */
 export const END = -1;
 
+/** Returns the index of a reply with progress. These count down from `END`. */
+export function progressPlace(number: number): number {
+  return END - 1 - number;
+}
+
+export interface ProgressRow extends RequestKey {
+  readonly number: number;
+  readonly name: string;
+  readonly note: string;
+}
+
 export interface Answer extends RequestKey {
   readonly place: number;
   readonly sealed_body: string;
@@ -96,6 +107,7 @@ export interface Ledger {
     requests: readonly NewRequest[],
     results: readonly TaskResult[],
     journal: OpenEntries,
+    progress?: readonly ProgressRow[],
   ): Promise<void>;
   /** Lists the requests that are due and, with `withDispatched`, those that are still in flight. */
   listOpen(withDispatched: boolean): Promise<readonly OpenRequest[]>;

@@ -17,8 +17,16 @@ import {
   type FromKeeperSchema,
   type FromSoul,
   TaskEventSchema,
+  TaskProgressSchema,
 } from "../../../proto/gen/soul/keeper_pb.ts";
-import { type Answer, END, type Ledger, nameOf, type OpenRequest } from "./ledger.ts";
+import {
+  type Answer,
+  END,
+  type Ledger,
+  nameOf,
+  type OpenRequest,
+  progressPlace,
+} from "./ledger.ts";
 import type { Seal } from "./seal.ts";
 
 /** A connection to an agent: a gRPC stream, or a process started over SSH. */
@@ -49,6 +57,28 @@ const CLAIMS_AT_ONCE = 100;
 
 const RESTARTED =
   "the agent was restarted or its SSH connection ended, so it is unknown how much of the task ran";
+
+/** Limits the progress that an agent can store for one request. */
+const MAX_PROGRESS = { messages: 10_000, length: 4096 };
+
+interface Reply {
+  readonly to: { readonly applyId: string; readonly passage: number };
+  readonly place: number;
+  readonly body: Uint8Array | string;
+}
+
+function replyOf({ payload: { case: kind, value } }: FromSoul): Reply | undefined {
+  if (kind === "runResult") return { to: value, place: END, body: "" };
+  if (kind === "taskEvent" && value.taskIdx >= 0) {
+    return { to: value, place: value.taskIdx, body: toBinary(TaskEventSchema, value) };
+  }
+  if (kind !== "taskProgress") return undefined;
+  if (value.number < 0 || value.number >= MAX_PROGRESS.messages) return undefined;
+  // A shortened note could end in a part of a secret, which would not be masked.
+  const note = value.note.length > MAX_PROGRESS.length ? "(too long to show)" : value.note;
+  const body = toBinary(TaskProgressSchema, { ...value, note }, { writeUnknownFields: false });
+  return { to: value, place: progressPlace(value.number), body };
+}
 
 export class Sender {
   readonly #ledger: Ledger;
@@ -83,21 +113,15 @@ export class Sender {
     if (this.#links.get(link.route) === link) this.#links.delete(link.route);
   }
 
-  /** Buffers a task event or a request's result, which the next `step` stores. */
-  receive(link: Link, { payload }: FromSoul): void {
-    if (payload.case !== "taskEvent" && payload.case !== "runResult") return;
-    const key = { run: payload.value.applyId, sid: link.sid, passage: payload.value.passage };
-    const isEvent = payload.case === "taskEvent";
-    if (!link.known.has(nameOf(key)) || isEvent && payload.value.taskIdx < 0) return;
-    const sealed_body = this.#seal.close(
-      nameOf(key),
-      isEvent ? toBinary(TaskEventSchema, payload.value) : "",
-    );
+  /** Buffers a reply to a request, which the next `step` stores. */
+  receive(link: Link, message: FromSoul): void {
+    const reply = replyOf(message);
+    if (reply === undefined) return;
+    const key = { run: reply.to.applyId, sid: link.sid, passage: reply.to.passage };
+    if (!link.known.has(nameOf(key))) return;
+    const sealed_body = this.#seal.close(nameOf(key), reply.body);
     this.#unstoredLength += sealed_body.length;
-    this.#unstored.push({
-      link,
-      answer: { ...key, place: isEvent ? payload.value.taskIdx : END, sealed_body },
-    });
+    this.#unstored.push({ link, answer: { ...key, place: reply.place, sealed_body } });
   }
 
   /**

@@ -19,6 +19,7 @@ import drift from "./009_drift.sql" with { type: "text" };
 import resumableRequests from "./010_resumable_requests.sql" with { type: "text" };
 import pendingTasks from "./011_pending_tasks.sql" with { type: "text" };
 import checkedHosts from "./012_checked_hosts.sql" with { type: "text" };
+import taskProgress from "./013_task_progress.sql" with { type: "text" };
 import type { Database, Queries } from "./database.ts";
 
 /** The migrations in order. Schema version N is the result of the first N. */
@@ -35,6 +36,7 @@ export const MIGRATIONS: readonly string[] = [
   resumableRequests,
   pendingTasks,
   checkedHosts,
+  taskProgress,
 ];
 
 /** Returns the schema version, or 0 for an empty database. Throws if it is newer than `known`. */

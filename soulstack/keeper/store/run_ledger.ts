@@ -52,9 +52,16 @@ export function runLedger(database: Database): Ledger {
       underLease(database, lease, async (sql) => {
         await sql`update runs set sealed_secrets = ${sealed} where apply_id = ${lease.run}`;
       }),
-    plan: (lease, requests, results, journal) =>
+    plan: (lease, requests, results, journal, progress = []) =>
       underLease(database, lease, async (sql) => {
         await storeJournal(sql, lease.run, journal);
+        if (progress.length > 0) {
+          await sql`
+            insert into task_progress (run, sid, passage, number, name, note)
+            select run, sid, passage, number, name, note
+            from jsonb_populate_recordset(null::task_progress, ${jsonb(sql, progress)})
+            on conflict do nothing`;
+        }
         await sql`
           with planned as (
             insert into run_requests (run, sid, passage, route, digest, task_count, sealed_body,

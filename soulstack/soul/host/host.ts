@@ -42,6 +42,8 @@ export interface Host {
   readonly request: string;
   /** Reads a plug-in or a large file from the sender of the request. */
   readonly download?: (sha256: string, signal: AbortSignal) => AsyncIterable<Uint8Array>;
+  /** Shows a line to the operator while the task runs. */
+  readonly reportProgress?: (note: string) => void;
   readonly memory: RunMemory;
   readonly files: Files;
   /** Aborts when the task is cancelled or times out. */

@@ -2,7 +2,7 @@
 
 /** Collects the events of a role, and turns them into the result of its task. @module */
 
-import type { RoleTask } from "../../destiny/modules/ansible_role.ts";
+import { describeRoleTask, type RoleTask } from "../../destiny/modules/ansible_role.ts";
 import { lastLines } from "../../destiny/modules/output_streams.ts";
 import { failure, unpredictable } from "../host/failure.ts";
 import { describeDifference } from "../host/file_diff.ts";
@@ -110,9 +110,10 @@ export class RoleReport {
     const shown = this.#outputLength > MAX_TEXT_LENGTH
       ? "not shown, because the role prints too much"
       : output;
+    const task: RoleTask = { name, status: this.#statusOf(event) };
+    this.#host.reportProgress?.(describeRoleTask(task));
     this.#tasks.push({
-      name,
-      status: this.#statusOf(event),
+      ...task,
       ...output && shown && { output: withoutCredentials(shown) },
     });
     this.#running = undefined;
