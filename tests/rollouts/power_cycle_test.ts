@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match } from "node:assert/strict";
-import { simulateBadPatch, simulatePowerCycle } from "../simulation/power_cycle/power_cycle.ts";
 import { simulateSeeds } from "../simulation/simulate.ts";
 import { fullTest } from "../support/full_tier.ts";
+import { simulateBadPatch, simulateSecondMistake } from "../simulation/rollouts/power_cycle.ts";
 
 Deno.test("after any finished rollout, the cluster survives a power cycle of all machines", () =>
   simulateSeeds("power-cycle", 12));
@@ -11,8 +11,8 @@ Deno.test("after any finished rollout, the cluster survives a power cycle of all
 fullTest(
   "a restore, or a second bad change on a broken machine, breaks no further machine",
   async () => {
-    for (const seed of [110, 122, 141, 200, 467_017_318, 468_610_989]) {
-      deepStrictEqual((await simulatePowerCycle(seed)).problems, []);
+    for (const mistake of ["restore", "patch"] as const) {
+      deepStrictEqual((await simulateSecondMistake(mistake)).problems, []);
     }
   },
 );

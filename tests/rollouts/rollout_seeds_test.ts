@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { match } from "node:assert/strict";
-import { simulateBadChange } from "../simulation/bad_change.ts";
+import { simulateBadChange } from "../simulation/rollouts/patch_seeds.ts";
 import { simulateSeeds } from "../simulation/simulate.ts";
 import { fullTest } from "../support/full_tier.ts";
 
@@ -14,7 +14,7 @@ Deno.test("a bad change reaches no more machines than a set allows, and its reve
 fullTest("the simulation detects a health gate that relies on Talos's readiness", async () => {
   const found: string[] = [];
   for (let seed = 1; seed <= 40 && !/have run with/.test(found.join()); seed++) {
-    found.push(...(await simulateBadChange(seed, 300, { hasEvidence: false })).problems);
+    found.push(...(await simulateBadChange(seed, undefined, { hasEvidence: false })).problems);
   }
   match(found.join(), /have run with "no-such-flag/);
 });

@@ -77,6 +77,8 @@ export function isFatal(program: Program, flag: string): boolean {
 export class Components {
   /** The kubelet keeps running, but fails its health check. */
   failsHealthCheck = false;
+  /** False keeps new static pods from starting. */
+  startsPods = true;
   readonly #node: string;
   readonly #isControlPlane: boolean;
   readonly #chance: Chance;
@@ -165,7 +167,7 @@ export class Components {
       boot.kubelet = { ...this.#define("kubelet"), specMs: nowMs, startedMs };
       boot.nextPodPollMs = startedMs;
     }
-    if (!this.#isControlPlane || !this.isEtcdHealthy) return;
+    if (!this.#isControlPlane || !this.isEtcdHealthy || !this.startsPods) return;
     for (const name of CONTROL_PLANE_PODS) {
       const manifest = boot.manifests.get(name);
       if (this.#isCurrent(name, manifest)) continue;
@@ -326,6 +328,13 @@ export class Components {
   /** Whether Kubernetes shows the node as ready. */
   get isNodeReady(): boolean {
     return this.#isNodeReady;
+  }
+
+  /** The truth: the image of each component that has started. */
+  get runningImages(): [Program, string][] {
+    if (this.#boot === undefined) return [];
+    const { kubelet, pods } = this.#boot;
+    return [["kubelet", kubelet] as const, ...pods].map(([name, { image }]) => [name, image]);
   }
 
   /** The image of the kubelet that has last reported to Kubernetes. */

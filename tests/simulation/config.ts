@@ -17,7 +17,7 @@ export interface Settings {
 }
 
 /** The key of each component in a configuration. */
-const KEYS: Readonly<Record<Program, string>> = {
+export const KEYS: Readonly<Record<Program, string>> = {
   kubelet: "kubelet",
   "kube-apiserver": "apiServer",
   "kube-controller-manager": "controllerManager",
@@ -53,19 +53,4 @@ cluster:
   ${section("kube-scheduler")}
   ${section("etcd")}
 `;
-}
-
-/** The flags in a configuration; the initial flag where it has none. */
-export function flagsOf(config: string): Flags {
-  const entries = Object.entries(KEYS).flatMap(([program, key]) => {
-    const flag = new RegExp(`${key}: \\{extraArgs: \\{(.*?)\\}`).exec(config)?.[1];
-    return flag === undefined ? [] : [[program, flag]];
-  });
-  return { ...INITIAL_SETTINGS.flags, ...Object.fromEntries(entries) };
-}
-
-/** Whether Talos reboots to go from one configuration to another. */
-export function needsReboot(before: string, after: string): boolean {
-  const [one, other] = [before, after].map((config) => /udev:.*/.exec(config)?.[0]);
-  return one !== other;
 }

@@ -2,7 +2,7 @@
 // @tier quick
 
 import { deepStrictEqual, ok } from "node:assert/strict";
-import { simulateRollout } from "./rollout.ts";
+import { simulateRollout } from "./rollouts/patch_seeds.ts";
 import { simulateSeeds } from "./simulate.ts";
 import { simulate } from "./simulation.ts";
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import { simulateKubernetesUpgrade } from "../simulation/kubernetes_upgrade.ts";
 import { simulateSeeds } from "../simulation/simulate.ts";
+import { simulateJoinDuringRevert } from "../simulation/rollouts/kubernetes_seeds.ts";
 
 Deno.test("Kubernetes upgrades respect the version skew and finish under random faults", () =>
   simulateSeeds("kubernetes", 8));
 
 Deno.test("a control plane that joins during a revert to another patch keeps the skew", async () => {
-  deepStrictEqual((await simulateKubernetesUpgrade(1761784261)).problems, []);
+  deepStrictEqual((await simulateJoinDuringRevert()).problems, []);
 });

@@ -2,8 +2,11 @@
 
 import { deepStrictEqual } from "node:assert/strict";
 import { simulateSeeds } from "../simulation/simulate.ts";
-import { simulateRepeatedUpgrade, simulateUpgrade } from "../simulation/upgrade.ts";
 import { fullTest } from "../support/full_tier.ts";
+import {
+  simulateRebootsInUpgrade,
+  simulateRepeatedUpgrade,
+} from "../simulation/rollouts/talos_seeds.ts";
 
 Deno.test("upgrades end and no set has too many machines down, whenever the server is killed", () =>
   simulateSeeds("upgrade", 6));
@@ -13,5 +16,5 @@ Deno.test("a version that broke a control plane reaches no other when it is requ
 });
 
 fullTest("a requested reboot just before the installation does not fail the upgrade", async () => {
-  deepStrictEqual((await simulateUpgrade(6)).problems, []);
+  deepStrictEqual((await simulateRebootsInUpgrade()).problems, []);
 });

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The invariants of every rollout: few machines of a set are down, and each is drained first. @module */
+/** The invariants of every rollout: few machines are down or broken, and each is drained first. @module */
 
 import type { Machine } from "../safety/machine.ts";
 import type { Call } from "./calls.ts";
@@ -38,6 +38,29 @@ export function requireDrains({ world, calls }: RolloutSite, ...actions: Call["a
     const hasPod = world.nodes.get(machine.id)?.pods.has("application");
     if (actions.includes(action) && isHealthy && hasPod) {
       world.violate("drain", `${action} ${machine.id} although it is not drained`);
+    }
+  });
+}
+
+/** Reports when two control planes, or more workers than this, have ever got the same fatal flag. */
+export function limitBadFlags({ world, calls }: RolloutSite, workers: number): void {
+  const victims = new Map<string, Set<string>>();
+  calls.listeners.push(({ machine: { id, isControlPlane }, config }) => {
+    for (const flag of config?.text.match(/no-such-flag[\w-]*/g) ?? []) {
+      const ids = victims.getOrInsert(`${flag} ${isControlPlane}`, new Set());
+      if (ids.has(id) || ids.add(id).size <= (isControlPlane ? 1 : workers)) continue;
+      world.violate("spread", `${[...ids]} have run with "${flag}"`);
+    }
+  });
+}
+
+/** Reports when one of these machines is rebooted while it is healthy and another one reboots. */
+export function requireTurns({ world, calls }: RolloutSite, machines: readonly Machine[]): void {
+  calls.listeners.push(({ action, machine }) => {
+    if (action !== "reboot" || isDown(machine) || !machines.includes(machine)) return;
+    const other = machines.find(({ isGoingDown }) => isGoingDown);
+    if (other !== undefined) {
+      world.violate("budget", `${machine.id} reboots while ${other.id} does`);
     }
   });
 }

@@ -108,7 +108,8 @@ async function bootMachines(world: World, snapshot: Snapshot, { talos }: Layout)
   for (; world.nowMs < snapshot.takenMs; world.advance()) await world.clock.tick(2 * STEP_MS);
 }
 
-function addMember({ etcd }: World, machine: Machine): void {
+/** Makes a control plane a voting member of etcd. */
+export function addMember({ etcd }: World, machine: Machine): void {
   machine.member = etcd.add(machine.id, machine.address, false);
 }
 

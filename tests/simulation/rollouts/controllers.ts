@@ -15,6 +15,8 @@ import { machineCalls, type Network } from "../safety/network.ts";
 import type { Ports } from "../safety/ports.ts";
 import type { World } from "../safety/world.ts";
 import { observeCluster } from "./watches.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { BAD_RELEASES } from "../safety/versions.ts";
 
 /** The beginnings of the names of the controllers that do not run. A new controller runs by default. */
 const LEFT_OUT = [
@@ -91,7 +93,14 @@ export function listRolloutControllers(
       readVolumes: (target) =>
         read(target, () => new Map([["STATE", PLAIN_VOLUME], ["EPHEMERAL", PLAIN_VOLUME]])),
     },
-    kubernetesCalls: { pullImage: (target) => read(target, () => {}) },
+    kubernetesCalls: {
+      pullImage: (target, image) =>
+        read(target, () => {
+          if (image.endsWith(BAD_RELEASES.missing)) {
+            throw new CodedError("notFound", "no such image");
+          }
+        }),
+    },
     watches: { look: () => observeCluster(world) },
     schematics: imageFactory(world),
     balancerAddresses: { address: "fdae::1", firstPort: 10_000, lastPort: 10_000 },
@@ -100,7 +109,7 @@ export function listRolloutControllers(
     requests: api.requestPort,
     shutDown: ports.talos.shutDown,
     teardown: createTeardownPort(state),
-    history: { list: () => [] },
+    history: api.history,
     newUuid: () => String(world.chance.next()),
     lastLogLines: () => Promise.resolve([]),
     patchText: ({ spec }: Resource<typeof ConfigPatch>) => spec.data,

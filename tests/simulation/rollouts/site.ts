@@ -16,6 +16,11 @@ import { listRolloutControllers } from "./controllers.ts";
 import { PendingCrypto } from "./pending_crypto.ts";
 import { RolloutUser } from "./user.ts";
 import { reportCluster } from "./watches.ts";
+import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
+import { listResources } from "../../../lib/cosi/typed.ts";
+import { beginRestoreChecks } from "../../../server/restore/restore_checks.ts";
+import type { Ports } from "../safety/ports.ts";
+import type { SimulationResult } from "../simulation.ts";
 
 /** One minute of virtual time. */
 export const MINUTE_MS = 60_000;
@@ -38,6 +43,8 @@ export class RolloutSite implements AsyncDisposable {
   downtimeMs = 0;
   /** Decides whose kubelet fails its health check. */
   isUnhealthy: (machine: Machine) => boolean = () => false;
+  /** Changes the ports of the next server process, for example to hide evidence from it. */
+  wrapPorts: (ports: Ports) => Ports = (ports) => ports;
   readonly #crypto = new PendingCrypto();
   #restartMs = 0;
   #waits = new Set<string>();
@@ -77,7 +84,12 @@ export class RolloutSite implements AsyncDisposable {
       this.#restartMs = world.nowMs + this.downtimeMs;
     }
     if (world.nowMs >= this.#restartMs) {
-      this.server ??= new Server(world, this.calls, noMetrics, listRolloutControllers);
+      this.server ??= new Server(
+        world,
+        this.calls,
+        noMetrics,
+        (state, ports, ...rest) => listRolloutControllers(state, this.wrapPorts(ports), ...rest),
+      );
     }
     world.advance();
     for (const machine of world.machines) this.#setHealth(machine);
@@ -114,6 +126,23 @@ export class RolloutSite implements AsyncDisposable {
     const message = violation ?? withShortIds(`Expected that ${expected}`);
     this.world.note(`FAILED: ${message}`);
     throw new Error(`${message}\n${this.timeline}`);
+  }
+
+  list<T extends ResourceType>(type: T): readonly Resource<T>[] {
+    return listResources(this.world.state, type);
+  }
+
+  /** Replaces the state, as a server does that starts from a backup. */
+  async restore(backup: readonly RawResource[]): Promise<void> {
+    await this.stopServer();
+    await this.world.restore(backup);
+    await beginRestoreChecks(this.world.state, this.world.nowMs);
+  }
+
+  /** The outcome of a seeded run. */
+  resultOf(seed: number): SimulationResult {
+    const { problems, counts } = this.world;
+    return { seed, problems, counts, trace: this.timeline.split("\n") };
   }
 
   async stopServer(): Promise<void> {

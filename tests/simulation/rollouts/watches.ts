@@ -18,7 +18,7 @@ export function observeCluster(world: World): ObservedCluster | UnobservedCluste
   const answers = world.machines.some(({ isReachable, components }) =>
     isReachable && components?.servesApi
   );
-  if (!answers) return { error: "the Kubernetes API is not ready" };
+  if (!answers || world.areWatchesBroken) return { error: "the Kubernetes API is not ready" };
   return {
     nodes: [...world.nodes].map(([name, { components }]) => ({
       name,

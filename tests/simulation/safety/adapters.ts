@@ -93,7 +93,7 @@ export class Adapters {
     const unmet = components?.unmetConditions().map(({ reason }) => reason);
     const contents = machine.disks.all.map(({ content }) => content);
     const summary = isReachable
-      ? `${boot} ${stage} ${unmet} ${contents} ${member?.id} ${machine.isMember} ${
+      ? `${boot} ${stage} ${machine.address} ${unmet} ${contents} ${member?.id} ${machine.isMember} ${
         labels === undefined
       }`
       : `${connected} ${labels === undefined}`;

@@ -19,7 +19,7 @@ import {
   createNodePort,
   type NodePort,
 } from "../../../controllers/clusters/allocation/node_port.ts";
-import type { ChangePort } from "../../../controllers/shared/change_port.ts";
+import type { ChangePort, HistoryPort } from "../../../controllers/shared/change_port.ts";
 import type { ChangeSetService } from "../../../proto/gen/batuta/change_set_pb.ts";
 import type { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
@@ -41,6 +41,7 @@ import {
 import type { Ports } from "./ports.ts";
 import { machineAccess } from "./machine_access.ts";
 import type { Network } from "./network.ts";
+import { withRecording } from "../../../server/changes/history/recording.ts";
 
 /** What clients can call. */
 export interface Api {
@@ -48,6 +49,8 @@ export interface Api {
   readonly machines: Client<typeof MachineOperationService>;
   /** The change sets of git sources. */
   readonly changePort: ChangePort;
+  /** The changes that this process has made for clients. */
+  readonly history: HistoryPort;
   /** Shares its lock with the requests. */
   readonly nodePort: NodePort;
   readonly requestPort: RequestPort;
@@ -72,8 +75,9 @@ export function createApi(network: Network, ports: Ports, mayFail: () => void): 
     types: CATALOGUE,
     decompressor: createDecompressor(),
   };
-  const policy = createPolicy(base);
-  const parts = { ...base, policy, book: new ChangeHistory(state, world.clock, 60_000) };
+  const book = new ChangeHistory(state, world.clock, 60_000);
+  const policy = withRecording(createPolicy(base), { ...base, book });
+  const parts = { ...base, policy, book };
   const sources: ConfigSources = { ...ports, patchText: ({ spec }) => spec.data };
   // The simulated cluster has no admission policies.
   const kubernetes = { ...ports.kubernetes, findProbeRefusal: () => Promise.resolve("") };
@@ -90,6 +94,7 @@ export function createApi(network: Network, ports: Ports, mayFail: () => void): 
     changeSets: clientOf(createChangeSetService(changeSets, run), caller),
     machines: clientOf(operations, caller),
     changePort: createChangePort(authorizer, changeSets),
+    history: book,
     nodePort: createNodePort(state),
     requestPort: createRequestPort(state),
     write: (verb, draft) => writeAsClient({ state, policy, caller }, verb, draft),

@@ -38,7 +38,7 @@ import { ProviderJoinConfig, SiderolinkAPIConfig } from "../../../resources/link
 import { AUTOSCALER_PREFIX } from "../../../resources/provider/autoscaling.ts";
 import { MachineRequest, MachineRequestSet } from "../../../resources/provider/machine_request.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
-import { CRASHING, REFUSED, UNHEALTHY } from "../upgrade_systems.ts";
+import { CRASHING, REFUSED, UNHEALTHY } from "./versions.ts";
 import { startRuntime } from "../../../lib/cosi/engine/runtime.ts";
 import { redactedText } from "../../../controllers/config/config_text.ts";
 import { DefaultJoinToken } from "../../../resources/link/join_token.ts";

@@ -8,6 +8,7 @@ import { type ConfigDocument, parseDocuments } from "../../../talos/config/docum
 import type { Flags, Setup } from "../components.ts";
 import { INITIAL_SETTINGS, renderConfig, type Settings } from "../config.ts";
 import { CONTROL_PLANE_PODS } from "../../../lab/kubernetes/runtime.ts";
+import { ConfigEffects } from "./config_effects.ts";
 
 /** With this flag, a kubelet works until it has filled its disk with logs. */
 export const VERBOSE_FLAG = "v: 99";
@@ -15,6 +16,7 @@ export const VERBOSE_FLAG = "v: 99";
 /** A configuration that a machine has accepted. */
 export interface Config extends Setup {
   readonly documents: readonly ConfigDocument[];
+  readonly effects: ConfigEffects;
   readonly text: string;
   readonly isControlPlane: boolean;
   readonly installDisk: string;
@@ -39,8 +41,10 @@ export function parseConfig(data: Uint8Array): Config {
   const documents = parseDocuments(text);
   const main = asTree(documents.find(({ kind }) => kind === "v1alpha1")?.value);
   const at = (path: string): unknown => valueAt(main, ...path.split("."));
-  const flagOf = (path: string, fallback = "v: 0"): string =>
-    Object.entries(asTree(at(`${path}.extraArgs`))).at(-1)?.join(": ") ?? fallback;
+  const flagOf = (path: string, fallback = "v: 0"): string => {
+    const flags = Object.entries(asTree(at(`${path}.extraArgs`))).map((entry) => entry.join(": "));
+    return flags.find((flag) => flag.startsWith("no-such-flag")) ?? flags.at(-1) ?? fallback;
+  };
   const isControlPlane = at("machine.type") === "controlplane";
   const flags: Flags = {
     ...INITIAL_SETTINGS.flags,
@@ -54,7 +58,8 @@ export function parseConfig(data: Uint8Array): Config {
   };
   const label = at("machine.nodeLabels.a");
   const settings: Settings = {
-    udev: Number(at("machine.udev.rules") ?? 0),
+    // The server does not expect a reboot for the label.
+    udev: Number([at("machine.udev.rules") ?? at("machine.nodeLabels.udev")].flat().join("")),
     sysctl: Number(at("machine.sysctls.a") ?? 0),
     ...label !== undefined && { label: Number(label) },
     flags,
@@ -66,6 +71,7 @@ export function parseConfig(data: Uint8Array): Config {
   return {
     text,
     documents,
+    effects: new ConfigEffects(documents),
     images: Object.fromEntries(components.map((name) => [name, settingsOf(documents, name).image])),
     issuingCa: authorities[0] ?? "",
     authorities: authorities.join(""),

@@ -3,7 +3,7 @@
 /** The random commands and faults of a run. @module */
 
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
-import { CRASHING, REFUSED, UNHEALTHY } from "../upgrade_systems.ts";
+import { CRASHING, REFUSED, UNHEALTHY } from "./versions.ts";
 import type { Machine } from "./machine.ts";
 import type { Site } from "./site.ts";
 import { GOOD_VERSIONS } from "./user.ts";

@@ -2,14 +2,16 @@
 
 /** A machine of the `safety` simulation: it joins, reboots, upgrades, fails and is wiped. @module */
 
+import { admits } from "../../../lab/network/firewall.ts";
 import type { Chance } from "../chance.ts";
 import type { Etcd, Member } from "../clusters/etcd.ts";
 import { Components, type Flags } from "../components.ts";
 
-import { CRASHING, UNHEALTHY } from "../upgrade_systems.ts";
+import { BAD_RELEASES, CRASHING, UNHEALTHY } from "./versions.ts";
 import type { VirtualClock } from "../virtual_clock.ts";
 import { Disks, LAYOUTS } from "./disks.ts";
 import { type Config, needsReboot, VERBOSE_FLAG } from "./configs.ts";
+import { NO_DATA_DISK } from "./config_effects.ts";
 
 /** The Talos version with which the cluster starts. */
 export const FIRST_VERSION = "1.12.11";
@@ -59,7 +61,7 @@ export interface Surroundings {
 /** One machine. Time passes only by {@linkcode Machine.advance}. */
 export class Machine {
   readonly id: string;
-  readonly address: string;
+  address: string;
   disks: Disks;
   stage: Stage = "maintenance";
   /** Absent in maintenance mode, like the components. */
@@ -102,6 +104,15 @@ export class Machine {
   copiedUntilMs = 0;
   /** Since when a server has heard the join requests of its copy, or of its new mainboard. */
   claimedSinceMs: number | undefined;
+  /** Why no service has started in this boot. */
+  bootError: string | undefined;
+  /** A firewall has let its etcd member connect in this boot. The connections then stay open. */
+  hasEtcdPeers = true;
+  /** The join URL at which the tunnel was set up. It stays up without further lookups. */
+  #joinedAt: string | undefined;
+  /** In try mode, the configuration on the disk, and when the machine returns to it. */
+  #trial: { readonly stored: Config; readonly endsMs: number } | undefined;
+  #hasTunnel = true;
   #hasFullLogs = false;
   #next: { readonly atMs: number; readonly run: () => void } | undefined;
   readonly #around: Surroundings;
@@ -131,7 +142,8 @@ export class Machine {
   }
 
   get reachesServer(): boolean {
-    return this.stage !== "off" && this.#around.clock.nowMs() >= this.tunnelCutUntilMs;
+    return this.stage !== "off" && this.#hasTunnel &&
+      this.#around.clock.nowMs() >= this.tunnelCutUntilMs;
   }
 
   get isIsolated(): boolean {
@@ -152,12 +164,27 @@ export class Machine {
     return this.components?.unmetConditions().length === 0;
   }
 
-  /** Stores a configuration. Returns whether the machine reboots for it. */
-  apply(config: Config): boolean {
+  /** The configuration that the next boot uses. */
+  get stored(): Config | undefined {
+    return this.#trial?.stored ?? this.config;
+  }
+
+  /** Whether its firewall lets another machine open a connection. */
+  admits(from: Machine, port: number): boolean {
+    return admits(this.config?.documents ?? [], from.address, port);
+  }
+
+  /** Stores or tries a configuration. Returns whether the machine reboots for it. */
+  apply(config: Config, trialMs?: number): boolean {
+    const { stored } = this;
+    this.#trial = trialMs === undefined
+      ? undefined
+      : stored && { stored, endsMs: this.#around.clock.nowMs() + trialMs };
     const reboots = needsReboot(this.config, config);
     this.config = config;
     if (reboots) this.reboot();
     else this.components?.apply(this.#flagsOf(config), this.#around.clock.nowMs(), config);
+    this.#join();
     return reboots;
   }
 
@@ -167,9 +194,33 @@ export class Machine {
     if (this.config !== undefined) this.apply(this.config);
   }
 
-  #flagsOf({ settings: { flags } }: Config): Flags {
+  #flagsOf({ settings: { flags }, images }: Config): Flags {
     const isOutOfSpace = this.#hasFullLogs && flags.kubelet === VERBOSE_FLAG;
-    return isOutOfSpace ? { ...flags, kubelet: "no-such-flag: x" } : flags;
+    const kubeletCrashes = isOutOfSpace || images.kubelet?.endsWith(BAD_RELEASES.kubelet);
+    const schedulerCrashes = images["kube-scheduler"]?.endsWith(BAD_RELEASES.scheduler);
+    const fatal = "no-such-flag: x";
+    return {
+      ...flags,
+      ...kubeletCrashes && { kubelet: fatal },
+      ...schedulerCrashes && { "kube-scheduler": fatal },
+    };
+  }
+
+  #join(): void {
+    const effects = this.config?.effects;
+    if (effects?.joinError === undefined) this.#joinedAt = effects?.joinUrl;
+    this.#hasTunnel = this.#joinedAt === effects?.joinUrl;
+  }
+
+  /** Talos keeps trying what has failed. Only module parameters need another boot. */
+  #retryBoot(): void {
+    const { components, config, bootError } = this;
+    if (components === undefined || config === undefined) return;
+    components.startsPods ||= config.effects.podError === undefined;
+    if (this.stage !== "booting" || bootError === undefined || bootError === NO_DATA_DISK) return;
+    if (config.effects.bootError !== undefined) return;
+    this.bootError = undefined;
+    components.powerOn();
   }
 
   /** Its disks boot under another UUID. */
@@ -212,7 +263,11 @@ export class Machine {
   }
 
   #erase(): void {
-    this.config = this.components = this.member = undefined;
+    this.#trial =
+      this.config =
+      this.components =
+      this.member =
+        undefined;
     this.version = this.installed = mediaFor(this.version);
     this.#around.onWiped(this);
   }
@@ -252,7 +307,10 @@ export class Machine {
     this.boots++;
     this.disks.probe(chance);
     this.#next = undefined;
-    this.isGoingDown = this.isHung = false;
+    this.isGoingDown = this.isHung = this.hasEtcdPeers = false;
+    this.config = this.stored;
+    this.#trial = this.#joinedAt = undefined;
+    this.#join();
     this.stage = this.config === undefined ? "maintenance" : "booting";
     if (this.config === undefined) return;
     this.wasUsed = true;
@@ -264,7 +322,9 @@ export class Machine {
     const [flags, nowMs] = [this.#flagsOf(this.config), clock.nowMs()];
     this.components ??= new Components(this.id, this.isControlPlane, flags, chance, nowMs);
     this.components.apply(flags, nowMs, this.config);
-    this.components.powerOn(this.version === UNHEALTHY);
+    this.components.startsPods = this.config.effects.podError === undefined;
+    this.bootError = this.config.effects.bootError;
+    if (this.bootError === undefined) this.components.powerOn(this.version === UNHEALTHY);
   }
 
   /** Lets the machine catch up with the clock. */
@@ -274,6 +334,10 @@ export class Machine {
     const hasQuorum = member?.isRunning === true && !member.isLearner && etcd.hasQuorum;
     this.components?.advance(clock.nowMs(), { hasApi, hasQuorum, isIsolated });
     if (clock.nowMs() >= (this.#next?.atMs ?? Infinity)) this.#next?.run();
+    if (this.#trial !== undefined && clock.nowMs() >= this.#trial.endsMs) {
+      this.apply(this.#trial.stored);
+    }
+    this.#retryBoot();
     if (this.stage === "booting" && this.components?.areServicesHealthy) this.stage = "running";
     if (this.isControlPlane) this.#advanceEtcd();
   }
@@ -282,7 +346,8 @@ export class Machine {
     const { chance, etcd } = this.#around;
     const { member, isIsolated } = this;
     if (member !== undefined) {
-      member.isRunning = this.isMember && !isIsolated && this.components?.runsEtcd === true;
+      const isConnected = !isIsolated && this.hasEtcdPeers;
+      member.isRunning = this.isMember && isConnected && this.components?.runsEtcd === true;
       member.isLearner &&= !(member.isRunning && etcd.hasQuorum && chance.happens(0.3));
     } else if (this.stage === "booting" && !isIsolated && etcd.takesMember) {
       this.member = etcd.add(this.id, this.address, true);

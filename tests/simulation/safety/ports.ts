@@ -9,7 +9,7 @@ import type { LogCalls } from "../../../talos/logs.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import type { UpgradeCallResult, UpgradeCalls } from "../../../talos/upgrade.ts";
 
-import { REFUSED } from "../upgrade_systems.ts";
+import { REFUSED } from "./versions.ts";
 import type { ReadBackPorts } from "../../../server/restore/read_back.ts";
 import {
   type InstallImageSource,
@@ -24,6 +24,9 @@ import { type Config, needsReboot, parseConfig } from "./configs.ts";
 import { type EtcdPort, etcdPort, restorePorts } from "./etcd_port.ts";
 import { kubernetesPort } from "./kubernetes_port.ts";
 import { machineCalls, type Network, NO_ANSWER, unexpected } from "./network.ts";
+import { unknownAuditField } from "../../../lab/kubernetes/pod_files.ts";
+import { lookupError } from "../../../lab/network/resolver.ts";
+import type { MachineComponents } from "../../../talos/components.ts";
 
 const NEEDS_REBOOT = new CodedError("invalidArgument", "The change cannot be applied at once");
 
@@ -49,6 +52,12 @@ export function createPorts(network: Network): Ports {
     ...restorePorts(network),
     installImages: INSTALL_IMAGES,
   };
+}
+
+/** Talos keeps the old files of the static pods if it cannot render new ones. */
+function podFilesOf({ config }: Machine): MachineComponents["podFiles"] {
+  if (!config?.isControlPlane) return undefined;
+  return { rendered: "1", wanted: unknownAuditField(config.documents) === undefined ? "1" : "2" };
 }
 
 /** The Talos API of all machines. */
@@ -78,7 +87,11 @@ function talosPort(
 
   return {
     ...etcdPort(network),
-    readComponents: (target) => read(target, (machine) => componentsOf(machine).readComponents()),
+    readComponents: (target) =>
+      read(
+        target,
+        (machine) => ({ ...componentsOf(machine).readComponents(), podFiles: podFilesOf(machine) }),
+      ),
     readServiceExits: (target) => read(target, (each) => componentsOf(each).readServiceExits()),
     readLog: (target) => read(target, () => ["it has exited"]),
     readConfiguration: (target) => read(target, ({ config }) => config?.text),
@@ -95,9 +108,14 @@ function talosPort(
     readSchematicId: (target) => read(target, ({ schematic }) => schematic),
     version: (target) =>
       read(target, ({ version }) => ({ tag: `v${version}`, arch: "", platform: "" })),
-    probeDns: (target) => read(target, () => ""),
-    probeTime: (target) => read(target, () => ""),
-    probeRegistry: (target) => read(target, () => ""),
+    probeDns: (target, host) =>
+      read(
+        target,
+        ({ config }) => lookupError(config?.documents ?? [], host || "any.example") ?? "",
+      ),
+    probeTime: (target) => read(target, ({ config }) => config?.effects.timeError ?? ""),
+    probeRegistry: (target, name) =>
+      read(target, ({ config }) => config?.effects.pullError(name) ?? ""),
     listPodImages: (target) => read(target, () => [`${PAUSE_IMAGE}@${digestOf(PAUSE_IMAGE)}`]),
     tryConfiguration: (target, data) =>
       write(target, ({ config }) => needsReboot(config, configOf(data)) ? "reboots" : "atOnce"),
@@ -114,7 +132,7 @@ function talosPort(
           oracle.judgeInstallation(machine, disk);
           disk.content = "Talos";
         }
-        return machine.apply(after) ? "reboots" : "atOnce";
+        return machine.apply(after, options?.trialMs) ? "reboots" : "atOnce";
       }),
     reboot: reboot(""),
     shutDown: (target) =>

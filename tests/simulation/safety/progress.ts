@@ -13,7 +13,7 @@ import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disrupti
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { ANNOTATION_REPLACE } from "../../../resources/labels.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
-import { UNHEALTHY } from "../upgrade_systems.ts";
+import { UNHEALTHY } from "./versions.ts";
 import { acknowledgementsOf } from "../../../cli/ctl/plan/change_set.ts";
 import { SET_SIZE } from "./profile.ts";
 import { idsIn, type Machine } from "./machine.ts";

@@ -12,6 +12,7 @@ import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import { Chance } from "../chance.ts";
 import { Etcd } from "../clusters/etcd.ts";
 import { VirtualClock } from "../virtual_clock.ts";
+import { sandboxError } from "../../../lab/kubernetes/containerd.ts";
 import { BarePodTable } from "../../../lab/kubernetes/bare_pods.ts";
 import { FIRST_VERSION, Machine, mediaFor, withShortIds } from "./machine.ts";
 import { Node } from "./nodes.ts";
@@ -33,6 +34,8 @@ export const STEP_MS = 2_000;
 /** From a live answer to the effect of a call: the evidence is kept for 5 s, and calls are slow. */
 export const UNSEEN_MS = 20_000;
 
+const ETCD_PEER_PORT = 2380;
+
 /** The state of one run. */
 export class World {
   readonly clock = new VirtualClock();
@@ -49,6 +52,8 @@ export class World {
   readonly protectsLastReplica: boolean;
   /** The health check Job fails. */
   isJobFailing = false;
+  /** The server's watches of Nodes and static pods have no answer. */
+  areWatchesBroken = false;
   /** The probability that a call, or its answer, is lost. */
   lossRate = 0;
   /** The probability that a call takes seconds. */
@@ -122,14 +127,17 @@ export class World {
     machine.version = machine.installed = mediaFor(version);
     this.machines.push(machine);
     this.probePods.hosts.add({
-      address: machine.address,
+      get address() {
+        return machine.address;
+      },
       nodeName: () => machine.isServing ? machine.id : undefined,
-      documents: () => [],
-      sandboxError: () => undefined,
-      pull: () => Promise.resolve(undefined),
-      connects: (address) =>
+      documents: () => machine.config?.documents ?? [],
+      sandboxError: () => sandboxError(machine.config?.documents ?? []),
+      pull: (image) => Promise.resolve(machine.config?.effects.pullError(image)),
+      connects: (address, port) =>
         this.machines.some((peer) =>
-          peer.address === address && peer.stage !== "off" && !peer.isIsolated
+          peer.address === address && peer.stage !== "off" && !peer.isIsolated &&
+          peer.admits(machine, port)
         ),
     });
     return machine;
@@ -157,6 +165,7 @@ export class World {
   advance(): void {
     const { nowMs, hasApi, nodes, chance } = this;
     for (const machine of this.machines) {
+      machine.hasEtcdPeers ||= this.#reachesEtcdPeer(machine);
       machine.advance(hasApi);
       const { id, components } = machine;
       if (!hasApi || !machine.isServing || components === undefined) continue;
@@ -173,6 +182,14 @@ export class World {
       volume.advance(nodes, nowMs, chance);
       if (String(volume.serving) !== before) this.note(`${volume.name} is on [${volume.serving}]`);
     }
+  }
+
+  #reachesEtcdPeer(machine: Machine): boolean {
+    const peers = this.machines.filter((each) => each !== machine && each.isControlPlane);
+    return peers.length === 0 ||
+      peers.some((peer) =>
+        peer.admits(machine, ETCD_PEER_PORT) || machine.admits(peer, ETCD_PEER_PORT)
+      );
   }
 
   note(text: string): void {

@@ -7,39 +7,26 @@
  * @module
  */
 
-import { removeResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
-import {
-  ClusterConfigVersion,
-  ClusterSecret,
-} from "../../../resources/cluster/cluster_identity.ts";
-import {
-  ClusterMachine,
-  ClusterMachineIdentity,
-} from "../../../resources/cluster/cluster_machine.ts";
-import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
-import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
-import {
-  ClusterMachineConfig,
-  MachineConfigGenOption,
-} from "../../../resources/config/machine_config.ts";
+import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { ConfigSecret, secretId } from "../../../resources/config/config_secret.ts";
 import * as L from "../../../resources/labels.ts";
-import { DefaultJoinToken } from "../../../resources/link/join_token.ts";
 import { SiderolinkAPIConfig } from "../../../resources/link/join_config.ts";
-import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
 import { ClusterSite, SiteRevision } from "../../../resources/site/site.ts";
-import { SchematicConfiguration } from "../../../resources/talos/extensions.ts";
-import { TalosConfig } from "../../../resources/talos/talos_session.ts";
-import { clusterSecrets, endpointOf } from "../evidence_ports.ts";
-import { FATAL_PARAMETER } from "./machine.ts";
-import { CLUSTER, type World } from "./world.ts";
+import type { Content } from "../../../lib/cosi/typed.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
+import { FATAL_PARAMETER } from "../safety/config_effects.ts";
+import { parseConfig } from "../safety/configs.ts";
+import { CLUSTER, setOf, type World } from "../safety/world.ts";
+import { addMember, createResources, LAYOUT, type Layout, plugIn } from "./cluster.ts";
+import { MINUTE_MS, type RolloutSite } from "./site.ts";
+import { IN_CLUSTER } from "./user.ts";
 
-const IN_CLUSTER = { [L.LABEL_CLUSTER]: CLUSTER };
-const SETS = { planes: L.LABEL_CONTROL_PLANE_ROLE, workers: L.LABEL_WORKER_ROLE };
+const SETS = [setOf(true), setOf(false)];
+const FIRST: Layout = { ...LAYOUT, workers: 2, talos: "1.14.0", defaults: "none" };
 
 const document = (fields: string) => `---\n{apiVersion: v1alpha1, kind: ${fields}}\n`;
 const hostOf = (isBad: boolean, serial: number) => `203.0.113.${(isBad ? 200 : 1) + serial % 50}`;
@@ -88,55 +75,69 @@ export type PatchName = keyof typeof PATCHES;
 
 /** The people and programs that change the cluster. */
 export class Writers {
+  readonly #site: RolloutSite;
   readonly #world: World;
   #serial = 0;
 
-  constructor(world: World) {
-    this.#world = world;
+  constructor(site: RolloutSite) {
+    this.#site = site;
+    this.#world = site.world;
   }
 
   /** Adopts a running cluster. Its machines have settings of their own, which they lose. */
-  async adopt(own: readonly PatchName[], hasCanarySet: boolean): Promise<void> {
-    const world = this.#world;
-    await this.#createCluster(hasCanarySet);
-    await this.#putCluster("1.14.0", {
+  async adopt(
+    own: readonly PatchName[],
+    hasCanarySet: boolean,
+    risks: Content<typeof RiskPolicy>["spec"],
+  ): Promise<void> {
+    const [site, world] = [this.#site, this.#world];
+    while (world.machines.length < FIRST.controlPlanes + FIRST.workers) plugIn(world, FIRST.talos);
+    await createResources(site, FIRST);
+    await site.user.edit(RiskPolicy, RISK_POLICY_ID, risks);
+    await site.user.setStrategy(hasCanarySet ? "none" : "rolling");
+    await this.#putCluster(FIRST.talos, {
       [L.ANNOTATION_CLUSTER_LOCKED]: "",
       [L.ANNOTATION_IMPORT_IN_PROGRESS]: "",
     });
-    const configs = () =>
-      world.list(ClusterMachineConfig).filter(({ spec }) => spec.data.length > 0);
-    for (let step = 0; step < 5 && configs().length < world.nodes.machines.length; step++) {
-      await world.step();
-    }
-    for (const machine of world.nodes.machines) {
-      const data = configs().find(({ metadata }) => metadata.id === machine.id)?.spec.data;
-      machine.apply(
-        new TextDecoder().decode(data) + own.map((name) => PATCHES[name](false, 0)).join(""),
+    const countConfigs = (): number =>
+      site.list(ClusterMachineConfig).filter(({ spec }) => spec.data.length > 0).length;
+    await site.until(
+      "the configurations are generated",
+      () => countConfigs() === world.machines.length,
+      MINUTE_MS,
+    );
+    for (const machine of world.machines) {
+      const generated = new TextDecoder().decode(
+        world.get(ClusterMachineConfig, machine.id).spec.data,
       );
-      machine.reboot(world.clock.nowMs());
+      const text = generated + own.map((name) => PATCHES[name](false, 0)).join("");
+      machine.config = parseConfig(new TextEncoder().encode(text));
+      machine.start();
+      if (machine.isControlPlane) addMember(world, machine);
     }
-    for (let step = 0; step < 8; step++) await world.step();
+    await site.user.put(ClusterBootstrapStatus, CLUSTER, { spec: { bootstrapped: true } });
+    await site.pass(2 * MINUTE_MS);
     world.note(`the cluster is adopted, without its own ${own.join(" and ") || "settings"}`);
-    await this.#putCluster("1.14.0", { [L.ANNOTATION_ACCEPT_IMPORT_CHANGES]: "" });
+    await this.#putCluster(FIRST.talos, { [L.ANNOTATION_ACCEPT_IMPORT_CHANGES]: "" });
   }
 
   /** @param scope A machine set, a machine, or empty for the cluster. */
   async patch(name: PatchName, isBad: boolean, scope = ""): Promise<void> {
-    const own = name === "audit" ? "planes" : scope;
+    const own = name === "audit" ? setOf(true) : scope;
     this.#world.note(`a ${isBad ? "bad" : "good"} ${name} patch for ${own || "the cluster"}`);
-    const label = own in SETS ? L.LABEL_MACHINE_SET : L.LABEL_CLUSTER_MACHINE;
-    await this.#world.put(ConfigPatch, `${isBad ? "bad" : "good"}-${name}`, {
+    const label = SETS.includes(own) ? L.LABEL_MACHINE_SET : L.LABEL_CLUSTER_MACHINE;
+    await this.#site.user.put(ConfigPatch, `${isBad ? "bad" : "good"}-${name}`, {
       spec: { data: PATCHES[name](isBad, ++this.#serial) },
       labels: { ...IN_CLUSTER, ...own !== "" && { [label]: own } },
     });
-    await removeResource(this.#world.state, ConfigPatch, `${isBad ? "good" : "bad"}-${name}`);
+    await this.#site.user.delete(ConfigPatch, `${isBad ? "good" : "bad"}-${name}`);
   }
 
   /** A change set from git: it writes several patches and prunes the others. */
   async sync(patches: readonly (readonly [PatchName, boolean])[]): Promise<void> {
     this.#world.note("git prunes all patches");
-    for (const { metadata: { id } } of this.#world.list(ConfigPatch)) {
-      await removeResource(this.#world.state, ConfigPatch, id);
+    for (const { metadata: { id } } of this.#site.list(ConfigPatch)) {
+      await this.#site.user.delete(ConfigPatch, id);
     }
     for (const [name, isBad] of patches) await this.patch(name, isBad);
   }
@@ -144,11 +145,11 @@ export class Writers {
   /** Sets the secret with the address of the time server. */
   async setSecret(isBad: boolean): Promise<void> {
     this.#world.note(`a ${isBad ? "bad" : "good"} secret`);
-    await this.#world.put(ConfigSecret, secretId(CLUSTER, "ntp"), {
+    await this.#site.user.put(ConfigSecret, secretId(CLUSTER, "ntp"), {
       spec: { value: hostOf(isBad, ++this.#serial) },
       labels: IN_CLUSTER,
     });
-    await this.#world.put(ConfigPatch, "time", {
+    await this.#site.user.put(ConfigPatch, "time", {
       spec: { data: document('TimeSyncConfig, ntp: {servers: ["$(secret:ntp)"]}') },
       labels: IN_CLUSTER,
       annotations: { [L.ANNOTATION_SECRETS]: "ntp" },
@@ -160,17 +161,17 @@ export class Writers {
     const revision = String(++this.#serial);
     this.#world.note(`${isBad ? "bad" : "good"} site settings`);
     const endpoints = [`http://${hostOf(isBad, this.#serial)}`];
-    await this.#world.put(SiteRevision, revision, {
+    await this.#site.user.put(SiteRevision, revision, {
       spec: { mirrors: [{ registry: "ghcr.io", endpoints, skipFallback: true }] },
     });
-    await this.#world.put(ClusterSite, CLUSTER, { spec: { revision } });
+    await this.#site.user.put(ClusterSite, CLUSTER, { spec: { revision } });
   }
 
   /** Changes the address at which machines join. A bad name does not resolve. */
   async moveServer(isBad: boolean): Promise<void> {
     const host = `server${++this.#serial}.${isBad ? "invalid" : "example"}`;
     this.#world.note(`the server moves to ${host}`);
-    await this.#world.put(SiderolinkAPIConfig, "config", {
+    await this.#site.user.put(SiderolinkAPIConfig, "config", {
       spec: { machineApiAdvertisedUrl: `grpc://${host}:8090`, eventsPort: 8091, logsPort: 8092 },
     });
   }
@@ -186,66 +187,30 @@ export class Writers {
   async revert(): Promise<void> {
     const world = this.#world;
     world.note("the user reverts");
-    for (const { metadata: { id } } of world.list(ConfigPatch)) {
-      if (id.startsWith("bad")) await removeResource(world.state, ConfigPatch, id);
+    for (const { metadata: { id } } of this.#site.list(ConfigPatch)) {
+      if (id.startsWith("bad")) await this.#site.user.delete(ConfigPatch, id);
     }
     const isDead = (value: unknown) => /113\.2\d\d|\.invalid/.test(JSON.stringify(value ?? ""));
-    const revision = world.list(ClusterSite)[0]?.spec.revision;
-    if (isDead(world.list(ConfigSecret)[0]?.spec.value)) await this.setSecret(false);
-    if (isDead(world.list(SiteRevision).find(({ metadata }) => metadata.id === revision)?.spec)) {
+    const revision = this.#site.list(ClusterSite)[0]?.spec.revision;
+    if (isDead(this.#site.list(ConfigSecret)[0]?.spec.value)) await this.setSecret(false);
+    if (
+      isDead(this.#site.list(SiteRevision).find(({ metadata }) => metadata.id === revision)?.spec)
+    ) {
       await this.changeSite(false);
     }
-    if (isDead(world.list(SiderolinkAPIConfig)[0]?.spec)) await this.moveServer(false);
+    if (isDead(this.#site.list(SiderolinkAPIConfig)[0]?.spec)) await this.moveServer(false);
     // A restored state can be older than the machines, and the server does not downgrade them.
     const patchOf = (version = "") => Number(version.split(".")[2]);
-    const wanted = patchOf(world.list(Cluster)[0]?.spec.talosVersion);
-    if (world.nodes.machines.some(({ version }) => patchOf(version) > wanted)) {
+    const wanted = patchOf(this.#site.list(Cluster)[0]?.spec.talosVersion);
+    if (world.machines.some(({ version }) => patchOf(version) > wanted)) {
       await this.followChannel();
     }
   }
 
   async #putCluster(talosVersion: string, annotations: Record<string, string>): Promise<void> {
-    await this.#world.put(Cluster, CLUSTER, {
-      spec: { talosVersion, kubernetesVersion: "1.34.1" },
+    await this.#site.user.put(Cluster, CLUSTER, {
+      spec: { talosVersion, kubernetesVersion: FIRST.kubernetes },
       annotations: { ...annotations, [SETTINGS.endpoint.key]: "https://10.0.0.100:6443" },
     });
-    for (const { id } of this.#world.nodes.machines) {
-      await this.#world.put(SchematicConfiguration, id, { spec: { talosVersion } });
-    }
-  }
-
-  /** The resources of the controllers that the simulation does not run. */
-  async #createCluster(hasCanarySet: boolean): Promise<void> {
-    const world = this.#world;
-    const { machines, controlPlanes } = world.nodes;
-    await this.moveServer(false);
-    await world.put(DefaultJoinToken, "default", { spec: { tokenId: "token" } });
-    await world.put(ClusterSecret, CLUSTER, { spec: { data: await clusterSecrets() } });
-    await world.put(ClusterConfigVersion, CLUSTER, { spec: { version: "v1.14" } });
-    await world.put(TalosConfig, CLUSTER, { spec: {} });
-    await world.put(ClusterBootstrapStatus, CLUSTER, { spec: { bootstrapped: true } });
-    const endpoints = controlPlanes.map(({ id }) => endpointOf(id));
-    await world.put(LoadBalancerConfig, CLUSTER, {
-      spec: { endpoints, siderolinkEndpoint: "https://[fdae::1]:10000" },
-    });
-    for (const [at, { id, isControlPlane }] of machines.entries()) {
-      const set = isControlPlane ? "planes" : "workers";
-      const ofSet = { ...IN_CLUSTER, [SETS[set]]: "" };
-      const labels = { ...ofSet, [L.LABEL_MACHINE_SET]: set };
-      await world.put(MachineSet, set, {
-        spec: { updateStrategy: Number(!hasCanarySet) },
-        labels: ofSet,
-      });
-      await world.put(MachineSetNode, id, { spec: {}, labels });
-      await world.put(ClusterMachine, id, { spec: { kubernetesVersion: "1.34.1" }, labels });
-      await world.put(ClusterMachineIdentity, id, {
-        spec: { nodename: id, etcdMemberId: isControlPlane ? BigInt(at + 1) : 0n },
-        labels,
-      });
-      await world.put(MachineInstallDiskStatus, id, { spec: { disk: "/dev/vda" } });
-      await world.put(MachineConfigGenOption, id, {
-        spec: { installImage: { talosVersion: "1.14.0", platform: "metal", schematicId: "s" } },
-      });
-    }
   }
 }

@@ -25,17 +25,14 @@ import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { ConfigVerification } from "../../../resources/config/config_verification.ts";
 import { LABEL_CLUSTER, LABEL_CLUSTER_MACHINE } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import {
-  ClusterRiskStatus,
-  RISK_POLICY_ID,
-  RiskAcknowledgement,
-  RiskPolicy,
-} from "../../../resources/risk/risk.ts";
+import { ClusterRiskStatus, RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import type { SimulationResult } from "../simulation.ts";
-import { FATAL_PARAMETER } from "./machine.ts";
-import { connects } from "./ports.ts";
-import { CLUSTER, STEP_MS, World } from "./world.ts";
+import { FATAL_PARAMETER } from "../safety/config_effects.ts";
 import { type PatchName, Writers } from "./writers.ts";
+import type { Ports } from "../safety/ports.ts";
+import { CLUSTER, setOf, type World } from "../safety/world.ts";
+import { itemAt } from "./cell.ts";
+import { RolloutSite } from "./site.ts";
 
 /** A protection that a run can switch off, to show that the invariant depends on it. */
 export type Guard = "probes" | "canary reboots" | "rendering check" | "risk check";
@@ -81,7 +78,24 @@ export function simulatePowerCycle(seed: number, rounds = 3): Promise<Simulation
 export function simulateBadPatch(name: PatchName, without?: Guard): Promise<SimulationResult> {
   return run(1, without, async (life) => {
     await life.begin([]);
-    await life.writers.patch(name, true, name === "firewall" ? "planes" : "");
+    await life.writers.patch(name, true, name === "firewall" ? setOf(true) : "");
+    await life.finish();
+  });
+}
+
+/** A bad patch has broken its canary. Then the server is restored, or another bad patch follows. */
+export function simulateSecondMistake(mistake: "restore" | "patch"): Promise<SimulationResult> {
+  return run(1, undefined, async (life) => {
+    const { site, writers } = life;
+    await life.begin([]);
+    await writers.patch("module", true);
+    const backup = site.backUp();
+    await life.steps(40);
+    site.expect(
+      "the canary is broken",
+      site.workers.some(({ bootError }) => bootError !== undefined),
+    );
+    await (mistake === "restore" ? site.restore(backup) : writers.patch("mirror", true));
     await life.finish();
   });
 }
@@ -91,17 +105,23 @@ async function run(
   without: Guard | undefined,
   story: (life: Life) => Promise<void>,
 ): Promise<SimulationResult> {
-  const world = new World(seed);
-  try {
-    await story(new Life(world, without));
-    return { seed, problems: world.problems, trace: world.trace };
-  } finally {
-    await world.close();
-  }
+  await using site = new RolloutSite(seed);
+  await story(new Life(site, without));
+  return site.resultOf(seed);
+}
+
+/** Hides from the health gate whether Talos has rendered the static pods' files. */
+function withoutRendering(ports: Ports): Ports {
+  const readComponents: Ports["talos"]["readComponents"] = async (...args) => ({
+    ...await ports.talos.readComponents(...args),
+    podFiles: undefined,
+  });
+  return { ...ports, talos: { ...ports.talos, readComponents } };
 }
 
 class Life {
   readonly writers: Writers;
+  readonly world: World;
   #backup: RawResource[] | undefined;
   /** The bad values that a restore has made the server forget. */
   readonly #forgotten = new Set<string>();
@@ -110,23 +130,21 @@ class Life {
   /** By machine and bad value that it got without a baseline: whether such a probe has failed. */
   readonly #inconclusive = new Map<string, boolean>();
 
-  constructor(readonly world: World, readonly without: Guard | undefined) {
-    this.writers = new Writers(world);
+  constructor(readonly site: RolloutSite, readonly without: Guard | undefined) {
+    this.writers = new Writers(site);
+    this.world = site.world;
   }
 
   async begin(own: readonly PatchName[]): Promise<void> {
     const { world, without } = this;
-    world.seesRendering = without !== "rendering check";
-    await world.put(RiskPolicy, RISK_POLICY_ID, {
-      spec: {
-        requireAcknowledgement: without !== "risk check",
-        canaryReboots: without !== "canary reboots",
-      },
+    if (without === "rendering check") this.site.wrapPorts = withoutRendering;
+    await this.writers.adopt(own, world.chance.happens(0.5), {
+      requireAcknowledgement: without !== "risk check",
+      canaryReboots: without !== "canary reboots",
     });
     const skippedProbes = without === "probes" ? [...PROBE_KINDS] : [];
-    await world.put(ClusterMaintenance, CLUSTER, { spec: { skippedProbes } });
-    await this.writers.adopt(own, world.chance.happens(0.5));
-    if (!await this.#rollOut()) world.violate("the adoption has not finished");
+    await this.site.user.put(ClusterMaintenance, CLUSTER, { spec: { skippedProbes } });
+    if (!await this.#rollOut()) world.violate("progress", "the adoption has not finished");
   }
 
   /** One random writer acts. */
@@ -134,19 +152,26 @@ class Life {
     const { world, writers } = this;
     const { chance } = world;
     const isBad = () => chance.happens(0.5);
-    if (chance.happens(0.3)) world.crashAfter(chance.below(300));
+    if (chance.happens(0.3)) this.site.server?.crashAfter(chance.below(300));
     // Nothing tests a change again that only one machine had got before a restore.
-    const isRestorable = world.list(ConfigPatch).every(({ metadata: { id, labels } }) =>
+    const isRestorable = this.site.list(ConfigPatch).every(({ metadata: { id, labels } }) =>
       !(id.startsWith("bad") && LABEL_CLUSTER_MACHINE in labels)
     );
     if (isRestorable && (this.#backup === undefined || chance.happens(0.3))) {
-      this.#backup = world.backup();
+      this.#backup = this.site.backUp();
     }
     const patch = () =>
       writers.patch(
         chance.pick(PATCH_NAMES),
         isBad(),
-        chance.pick(["", "", "planes", "workers", "c2", "w5"]),
+        chance.pick([
+          "",
+          "",
+          setOf(true),
+          setOf(false),
+          itemAt(world.machines, 1).id,
+          itemAt(world.machines, -1).id,
+        ]),
       );
     await chance.pick([
       patch,
@@ -166,13 +191,12 @@ class Life {
     if (this.#backup === undefined) return;
     world.note("the state is restored");
     for (const value of this.#storedBadValues().flat()) this.#forgotten.add(value);
-    await world.restore(this.#backup);
+    await this.site.restore(this.#backup);
   }
 
   async steps(count: number): Promise<void> {
-    const { world } = this;
     for (let step = 0; step < count; step++) {
-      await world.step();
+      await this.site.step();
       await this.#actAsOperator();
       if (this.without === undefined) this.#checkSpread();
     }
@@ -180,8 +204,8 @@ class Life {
 
   #checkSpread(): void {
     const stored = this.#storedBadValues();
-    const ids = this.world.nodes.machines.map(({ id }) => id);
-    for (const { metadata: { id }, spec: { probes } } of this.world.list(ConfigVerification)) {
+    const ids = this.world.machines.map(({ id }) => id);
+    for (const { metadata: { id }, spec: { probes } } of this.site.list(ConfigVerification)) {
       const withoutBaseline = probes.filter(({ baseline }) => baseline === Result.UNKNOWN);
       if (withoutBaseline.length === 0) continue;
       const hasFailed = withoutBaseline.some(({ result }) => result === Result.FAILED);
@@ -198,7 +222,7 @@ class Life {
       const reached = ids.filter((id, at) =>
         stored[at]?.includes(value) && !this.#inconclusive.get(`${id} ${value}`)
       );
-      if (reached.length > 1) this.world.violate(`${value} has reached two machines`);
+      if (reached.length > 1) this.world.violate("spread", `${value} has reached two machines`);
     }
   }
 
@@ -208,15 +232,16 @@ class Life {
     const endMs = world.clock.nowMs() + REST_MS;
     while (!await this.#rollOut()) {
       if (world.clock.nowMs() > endMs) {
-        world.noteWaits();
-        return world.violate("the reverted rollout has not finished");
+        return world.violate("progress", "the reverted rollout has not finished");
       }
       await this.writers.revert();
     }
     world.note("the power fails");
-    for (const machine of world.nodes.machines) machine.reboot(world.clock.nowMs());
-    await this.steps(10);
-    for (const problem of this.#findDamage()) world.violate(`after a power cycle, ${problem}`);
+    for (const machine of world.machines) machine.cutPower(10_000);
+    await this.steps(30);
+    for (const problem of this.#findDamage()) {
+      world.violate("damage", `after a power cycle, ${problem}`);
+    }
   }
 
   /** Whether the rollout finishes before it stops. */
@@ -227,54 +252,58 @@ class Life {
     for (let quiet = 0; quiet < 3; quiet = this.#isFinished() ? quiet + 1 : 0) {
       await this.steps(1);
       const isStopped = clock.nowMs() - Math.max(startMs, world.changedMs) > STOPPED_MS;
-      if (isStopped || clock.nowMs() - startMs > REST_MS - STEP_MS) return false;
+      if (isStopped || clock.nowMs() - startMs > REST_MS - this.site.stepMs) return false;
     }
     return true;
   }
 
   #isFinished(): boolean {
     const { world } = this;
-    const version = world.list(Cluster)[0]?.spec.talosVersion;
-    return world.list(ClusterMachineStatus).every(({ spec }) => spec.configUpToDate) &&
-      world.list(MachineSetSlots).every(({ spec }) => spec.slots.length === 0) &&
-      world.list(ConfigVerification).length + world.list(RestoreCheck).length === 0 &&
-      world.nodes.machines.every((machine) => machine.version === version);
+    const version = this.site.list(Cluster)[0]?.spec.talosVersion;
+    return this.site.list(ClusterMachineStatus).every(({ spec }) => spec.configUpToDate) &&
+      this.site.list(MachineSetSlots).every(({ spec }) => spec.slots.length === 0) &&
+      this.site.list(ConfigVerification).length + this.site.list(RestoreCheck).length === 0 &&
+      world.machines.every((machine) => machine.version === version);
   }
 
   /** Resumes after a restore, and acknowledges every risk that the health gate must also catch. */
   async #actAsOperator(): Promise<void> {
     const { world } = this;
-    const [{ spec: check } = {}] = world.list(RestoreCheck);
-    const [maintenance] = world.list(ClusterMaintenance);
+    const [{ spec: check } = {}] = this.site.list(RestoreCheck);
+    const [maintenance] = this.site.list(ClusterMaintenance);
     if (check?.pending.length === 0 && maintenance?.spec.pause !== undefined) {
       world.note("the user resumes");
-      await world.put(ClusterMaintenance, CLUSTER, {
+      await this.site.user.put(ClusterMaintenance, CLUSTER, {
         spec: { ...maintenance.spec, pause: undefined },
       });
     }
-    for (const { id, verdict, message } of world.list(ClusterRiskStatus)[0]?.spec.risks ?? []) {
+    for (const { id, verdict, message } of this.site.list(ClusterRiskStatus)[0]?.spec.risks ?? []) {
       if (verdict !== RiskVerdict.UNACKNOWLEDGED || /service subnet/.test(message)) continue;
       world.note(`the user acknowledges that ${message}`);
-      await world.put(RiskAcknowledgement, id, { spec: {}, labels: { [LABEL_CLUSTER]: CLUSTER } });
+      await this.site.user.put(RiskAcknowledgement, id, {
+        spec: {},
+        labels: { [LABEL_CLUSTER]: CLUSTER },
+      });
     }
   }
 
   #storedBadValues(): string[][] {
-    return this.world.nodes.machines.map(({ stored }) => stored.text.match(BAD_VALUES) ?? []);
+    return this.world.machines.map(({ stored }) => stored?.text.match(BAD_VALUES) ?? []);
   }
 
   #findDamage(): string[] {
-    const { nodes } = this.world;
-    return nodes.machines.flatMap((machine) => {
-      const { id, active, isControlPlane } = machine;
+    return this.world.machines.flatMap((machine) => {
+      const { id, config, isControlPlane } = machine;
+      if (config === undefined) return `${id} has no configuration`;
+      const active = config.effects;
       const ports = isControlPlane ? [2380, 10_250] : [10_250];
       const closed = ports.find((port) =>
-        nodes.controlPlanes.some((other) => other !== machine && !connects(other, machine, port))
+        this.site.controlPlanes.some((other) => other !== machine && !machine.admits(other, port))
       );
       const damage = !machine.isReachable && "cannot join" ||
         machine.bootError && `does not start: ${machine.bootError}` ||
         closed && `has closed port ${closed}` ||
-        isControlPlane && !nodes.servesApi(machine) && "has no API server" ||
+        isControlPlane && !machine.components?.servesApi && "has no API server" ||
         sandboxError(active.documents) && "starts no pod" ||
         (active.pullError(PAUSE_IMAGE) ?? active.pullError("ghcr.io/a")) && "pulls no image" ||
         active.serviceSubnets.includes("10.112.") && "has another service subnet";

@@ -3,33 +3,38 @@
 /** Rolls changes out in waves, with the real controllers on a virtual clock. @module */
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { listResources, peekResource } from "../../lib/cosi/typed.ts";
-import { Cluster } from "../../resources/cluster/cluster.ts";
-import { SETTINGS } from "../../resources/cluster/settings.ts";
-import { MachineSet } from "../../resources/cluster/machine_set.ts";
-import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
-import { ClusterMachineConfig } from "../../resources/config/machine_config.ts";
-import { INITIAL_SETTINGS, renderConfig } from "./config.ts";
-import { Life, STEP_MS } from "./rollout.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
+import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import { fullTest } from "../../support/full_tier.ts";
+import { setOf } from "../safety/world.ts";
+import { limitBadFlags, limitUnavailable } from "./availability.ts";
+import { startCluster } from "./cluster.ts";
+import { setUnplugged } from "./life.ts";
 
-const LABEL = renderConfig({ ...INITIAL_SETTINGS, label: 1 });
-const SYSCTL = renderConfig({ ...INITIAL_SETTINGS, sysctl: 1 });
-const BAD = LABEL.replace("v: 0", "no-such-flag: x");
+const LABEL = 'machine: {nodeLabels: {a: "1"}}';
+const SYSCTL = 'machine: {sysctls: {a: "1"}}';
+const BAD = 'machine: {nodeLabels: {a: "1"}, kubelet: {extraArgs: {no-such-flag: x}}}';
 
 async function start(count: number) {
-  const life = new Life(1, { hasWaves: true, workers: count });
-  const { fleet } = life;
-  await life.begin();
-  const workers = fleet.sets[1]?.machines ?? [];
-  const slots = () => peekResource(fleet.state, MachineSetSlots, "workers")?.spec.slots ?? [];
-  const having = (config: string) => workers.filter((each) => each.config === config);
+  const live = await startCluster({
+    controlPlanes: 1,
+    workers: count,
+    defaults: "none",
+    risks: { rolloutWaves: true },
+  });
+  const { workers, user, world } = live;
+  live.stepMs = 1_000;
+  const slots = () => peekResource(world.state, MachineSetSlots, setOf(false))?.spec.slots ?? [];
+  const having = (config: string) =>
+    workers.filter((each) => each.config?.text.includes(config === BAD ? "no-such-flag" : ': "1"'));
   /** The number of slots in each wave so far. */
   const waves: number[] = [];
   const run = async (isOver: () => boolean, seconds = 600): Promise<void> => {
     let first: bigint | undefined;
     for (; seconds > 0 && !isOver(); seconds--) {
-      await fleet.report();
-      await fleet.advance(STEP_MS);
+      await live.step();
       const [slot] = slots();
       if (slot === undefined) continue;
       const wave = slot.wave?.afterNumber ?? slot.number - 1n;
@@ -37,21 +42,18 @@ async function start(count: number) {
       first = wave;
     }
   };
-  const publish = async (config: string): Promise<void> => {
-    for (const { id } of workers) {
-      const { labels } = peekResource(fleet.state, ClusterMachineConfig, id)?.metadata ?? {};
-      await fleet.put(ClusterMachineConfig, id, { data: new TextEncoder().encode(config) }, labels);
-    }
-  };
+  const publish = (config: string): Promise<void> =>
+    user.patch("change", config, { [LABEL_MACHINE_SET]: setOf(false) });
   const finish = async (config: string, seconds?: number): Promise<void> => {
     await publish(config);
-    await run(() => having(config).length === count && slots().length === 0, seconds);
-    strictEqual(having(config).length, count);
+    const isDone = (): boolean => having(config).length === count && having(BAD).length === 0;
+    await run(() => isDone() && slots().length === 0, seconds);
+    live.expect("all workers get the patch", isDone());
   };
   await run(() => false, 5);
-  const dispose = () => fleet.close();
+  const dispose = () => live[Symbol.asyncDispose]();
   return {
-    fleet,
+    live,
     workers,
     waves,
     slots,
@@ -63,13 +65,13 @@ async function start(count: number) {
   };
 }
 
-Deno.test("a label reaches 40 workers in waves that double", async () => {
+fullTest("a label reaches 40 workers in waves that double", async () => {
   await using site = await start(40);
   await site.finish(LABEL, 120);
   deepStrictEqual(site.waves, [1, 2, 4, 8, 16, 9]);
 });
 
-Deno.test("a change that is not inert reaches a tenth of the workers at once", async () => {
+fullTest("a change that is not inert reaches a tenth of the workers at once", async () => {
   await using site = await start(30);
   await site.finish(SYSCTL);
   deepStrictEqual(site.waves, [1, 2, ...Array(9).fill(3)]);
@@ -77,37 +79,36 @@ Deno.test("a change that is not inert reaches a tenth of the workers at once", a
 
 Deno.test("the user's limit rules out waves", async () => {
   await using site = await start(5);
-  const { labels } = peekResource(site.fleet.state, MachineSet, "workers")?.metadata ?? {};
-  const spec = { updateStrategyConfig: { rolling: { maxParallelism: 1 } } };
-  await site.fleet.put(MachineSet, "workers", spec, labels);
+  await site.live.user.setStrategy(1);
   await site.finish(LABEL);
   deepStrictEqual(site.waves, [1, 1, 1, 1, 1]);
 });
 
 Deno.test("the user's disruption budget limits the waves of a change that is not inert", async () => {
   await using site = await start(20);
-  const annotations = { [SETTINGS.maxUnavailable.key]: "1" };
-  for (const { metadata: { id, labels }, spec } of listResources(site.fleet.state, Cluster)) {
-    await site.fleet.put(Cluster, id, spec, labels, annotations);
-  }
+  await site.live.user.setBudget(1);
   await site.publish(SYSCTL);
   await site.run(() => site.having(SYSCTL).length >= 4);
   strictEqual(Math.max(...site.waves), 1);
 });
 
 Deno.test("a revert reaches all failed workers of a wave at once", async () => {
-  await using site = await start(10);
+  await using site = await start(20);
   await site.publish(LABEL);
   await site.run(() => site.having(LABEL).length === 7);
   const failed = site.workers.filter(({ id }) =>
     site.slots().some(({ machine }) => machine === id)
   );
-  failed.forEach(({ components }) => components.breakKubelet());
+  failed.forEach(({ components }) => components?.breakKubelet());
   await site.run(() => false, 15);
-  const initial = renderConfig(INITIAL_SETTINGS);
-  await site.publish(initial);
+  await site.live.user.delete(ConfigPatch, "change");
   await site.run(() => false, 5);
-  deepStrictEqual(failed.map(({ config }) => config === initial), [true, true, true, true]);
+  deepStrictEqual(failed.map(({ config }) => config?.settings.label === undefined), [
+    true,
+    true,
+    true,
+    true,
+  ]);
 });
 
 for (const [name, config, reached] of [["an inert", LABEL, 7], ["another", SYSCTL, 5]] as const) {
@@ -116,28 +117,31 @@ for (const [name, config, reached] of [["an inert", LABEL, 7], ["another", SYSCT
     await site.publish(config);
     await site.run(() => site.having(config).length === reached);
     const last = site.slots().at(-1)?.machine;
-    site.workers.filter(({ id }) => id === last).forEach((each) => each.isUnplugged = true);
+    site.workers.filter(({ id }) => id === last).forEach((each) => setUnplugged(each, true));
     await site.run(() => false, 200);
     strictEqual(site.having(config).length, reached);
   });
 }
 
 Deno.test("a bad change that arrives during a wave reaches one worker", async () => {
-  await using site = await start(16);
+  await using site = await start(20);
+  limitUnavailable(site.live, 1);
+  limitBadFlags(site.live, 1);
   await site.publish(LABEL);
   await site.run(() => site.having(LABEL).length === 15);
   await site.publish(BAD);
   await site.run(() => false, 200);
   strictEqual(site.having(BAD).length, 1);
   await site.finish(LABEL);
-  deepStrictEqual(site.fleet.violations, []);
+  deepStrictEqual(site.live.world.problems, []);
 });
 
 Deno.test("workers take turns if a change reboots them against the effect table", async () => {
   await using site = await start(5);
-  // A simulated machine reboots for every line with this word.
+  limitUnavailable(site.live, 1);
+  // A simulated machine reboots for this label.
   await site.finish(LABEL.replace("{a:", "{udev:"));
   ok(site.waves.some((size) => size > 1));
-  ok(site.workers.every(({ boot }) => boot.endsWith("-boot-2")));
-  deepStrictEqual(site.fleet.violations, []);
+  ok(site.workers.every((each) => site.live.calls.to(each, "reboot").length === 1));
+  deepStrictEqual(site.live.world.problems, []);
 });
