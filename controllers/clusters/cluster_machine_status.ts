@@ -177,7 +177,7 @@ export function planClusterMachineStatus(
   const hasFailed = lastConfigError !== "" || facts.rollback?.spec.restored !== undefined;
   const isApplied = config !== undefined && applied !== undefined && !hasFailed &&
     applied.spec.clusterMachineConfigVersion === String(config.metadata.version) &&
-    !config.spec.origin?.isFirstStep &&
+    !config.spec.origin?.isFirstStep && !config.spec.origin?.heldPatches.length &&
     // A machine that is about to reboot with its configuration does not run it yet.
     applied.spec.preRebootBootId === "";
   // The configuration status is deleted first, at the end of a removal.

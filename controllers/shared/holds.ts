@@ -44,6 +44,12 @@ export const CLUSTER_HOLDS = derived(
   (sources, { metadata }) => toHoldState(metadata.id, sources),
 );
 
+/** Only the source of the action `includeChange`, so that a pause regenerates no configuration. */
+export const CHANGE_HOLDS = derived(
+  { stops: every(StagedStop) },
+  (sources, { metadata }) => toHoldState(metadata.labels[LABEL_CLUSTER] ?? "", sources),
+);
+
 /** The types that {@linkcode peekHolds} reads. */
 export const HOLD_TYPES = HOLDS.mapped.map(({ type }) => type);
 
@@ -58,8 +64,11 @@ export function peekHolds(state: StateView, cluster: string): HoldState {
   });
 }
 
-function toHoldState(name: string, sources: FactsOf<ReturnType<typeof sourcesOf>>): HoldState {
-  const stop = sources.stops.find(({ spec }) => spec.clusters.includes(name));
+function toHoldState(
+  name: string,
+  sources: Partial<FactsOf<ReturnType<typeof sourcesOf>>>,
+): HoldState {
+  const stop = sources.stops?.find(({ spec }) => spec.clusters.includes(name));
   return {
     cluster: sources.cluster?.metadata,
     maintenance: sources.maintenance?.spec,

@@ -99,12 +99,13 @@ export function isStillDesired(rollback: ConfigRollbackSpec, desired: Patches): 
   return !rolledBackPatches(rollback).some((id) => edited.has(id));
 }
 
-/** The patches from which a machine's configuration is generated. */
-export function effectivePatches(
-  desired: Patches,
-  rollback: ConfigRollbackSpec | undefined,
-): Patches {
-  return rollback?.restored !== undefined && isStillDesired(rollback, desired)
-    ? withPatchSet(desired, rollback.restored)
-    : desired;
+/** All rollbacks of a machine, oldest first. */
+export function listRollbacks(spec: ConfigRollbackSpec | undefined): ConfigRollbackSpec[] {
+  return spec === undefined ? [] : [...spec.earlier, spec];
+}
+
+/** Whether the machine gets exactly the restored patches, so that no other change disturbs its recovery. */
+export function pinsAllPatches(rollback: ConfigRollbackSpec | undefined): boolean {
+  if (rollback?.restored === undefined) return false;
+  return !rollback.isComplete || !rollback.admitsOtherChanges;
 }

@@ -149,7 +149,8 @@ export const RolloutReason = defineReasons({
       `the change is held, because it ${
         isRolledBack ? "was rolled back" : "has failed"
       } on ${machine}`,
-    description: "The machine's next configuration has a patch that broke another machine.",
+    description:
+      "A patch has broken a machine, so no further machine gets it. Other changes go on.",
     nextStep: "Fix or revert the patch. If the cause was elsewhere, retry the patch.",
     command: "batuta ctl patch retry <cluster>",
   },

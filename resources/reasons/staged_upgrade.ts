@@ -73,7 +73,7 @@ export const StagedUpgradeReason = defineReasons({
   StagedUpgradePaused: {
     severity: "blocked",
     message: (actor: string) => `paused by ${actor}`,
-    description: "The staged upgrade starts no further step.",
+    description: "The staged upgrade starts no further step, and changes no further machine.",
     nextStep: "Remove `spec.paused` if it is set, or run `ctl fleet resume` or `ctl fleet abort`.",
     command: "batuta ctl fleet status",
   },

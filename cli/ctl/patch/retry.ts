@@ -5,7 +5,11 @@
 import { CodedError } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import { findResources, selectionOf } from "../../../lib/cosi/typed.ts";
-import { ConfigRollback, heldPatches } from "../../../resources/config/config_rollback.ts";
+import {
+  ConfigRollback,
+  heldPatches,
+  listRollbacks,
+} from "../../../resources/config/config_rollback.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { writeOutput } from "../../output_write.ts";
 import { getCluster } from "../cluster/list.ts";
@@ -24,7 +28,9 @@ export async function runPatchRetry(
       ConfigRollback,
       selectionOf({ [LABEL_CLUSTER]: cluster }),
     );
-    const patches = new Set(rollbacks.flatMap(({ spec }) => heldPatches(spec)));
+    const patches = new Set(
+      rollbacks.flatMap(({ spec }) => listRollbacks(spec).flatMap(heldPatches)),
+    );
     if (patches.size === 0) {
       throw new CodedError(
         "failedPrecondition",

@@ -83,7 +83,7 @@ function revertCommand(): CommandUnknownOpts {
 /** The command `fleet`. */
 export function fleetCommand(): CommandUnknownOpts {
   const controls = ([
-    ["pause", "start no further step of a staged upgrade; running steps finish"],
+    ["pause", "stop a staged upgrade before its next machine"],
     ["resume", "continue a paused or failed staged upgrade; failed clusters are tried again"],
     ["approve", "let the wave start that waits for an approval"],
     ["abort", "end a staged upgrade; running steps finish, and nothing is rolled back"],

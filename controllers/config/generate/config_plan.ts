@@ -66,6 +66,7 @@ import { applyWithEncryption } from "./disk_encryption.ts";
 import { findOffendingPatch } from "./offending_patch.ts";
 import { patchedDiskSelector, WITHOUT_DISK_SELECTOR } from "../install/patched_disk_selector.ts";
 import { isNewerThanSchema } from "../../../talos/config/schema/unknown_document.ts";
+import { heldOriginOf, heldWaitOf, planDependents } from "./held_plan.ts";
 
 export { CONFIG_INPUTS, type ConfigFacts };
 
@@ -199,14 +200,16 @@ function planWrite(
       ...nextOrigin(facts, isOutdated),
       knownDriftSha256: knownDriftOf(facts, spec),
       isFirstStep: facts.route?.usesName === false && routeInText(text) !== undefined,
-      heldPatches: [...patches.held ?? []],
+      ...heldOriginOf(patches),
     };
-    return { kind: "write", labels, spec: { ...spec, origin } };
+    return { kind: "write", labels, spec: { ...spec, origin }, ...heldWaitOf(patches) };
   } catch (error) {
     // An invalid config patch is a result to report, not a failure of this controller.
     if (codeOf(error) !== "invalidArgument") throw error;
     const patchId = findOffendingPatch(patches, error, complete);
-    return { ...keepLastValid(facts.current, formatError(error), patchId, attempt), labels };
+    const plan = planDependents(patches, facts.current, patchId, complete) ??
+      keepLastValid(facts.current, formatError(error), patchId, attempt);
+    return { ...plan, labels };
   }
 }
 

@@ -1,22 +1,27 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Chooses the patches that the generator reads while a rollback holds some of them.
+ * Chooses the patches that the generator reads while a rollback or a staged upgrade holds some.
  *
- * A machine that joins meanwhile gets each held patch at its last good version, until the hold ends.
- * A machine that ran before keeps its configuration, and waits (`safety/config_risk/rollback_hold.ts`).
+ * A held patch stays at the version that the machine runs, so the hold changes no machine, and other
+ * changes roll out beside it. A machine that joins gets the last good version of a rolled back patch.
+ * A configuration that still has a held patch is not applied (`safety/config_risk/rollback_hold.ts`).
  *
  * @module
  */
 
+import { createHash } from "node:crypto";
 import { derived, type FactsOf, one, quiet, siblings } from "../../../lib/cosi/inputs.ts";
 import type { Metadata, Resource } from "../../../lib/cosi/resource.ts";
-import { compilePatch } from "../../../lib/lang/yaml/variables.ts";
-import type { PatchSet } from "../../../proto/gen/batuta/incident_pb.ts";
+import { type ConfigRollbackSpec, type PatchSet } from "../../../proto/gen/batuta/incident_pb.ts";
 import {
+  AppliedPatches,
+  changedPatches,
   ConfigRollback,
-  effectivePatches,
   heldPatches,
+  isStillDesired,
+  listRollbacks,
+  pinsAllPatches,
   sourceOfPatch,
   templateOfPatch,
   toPatchSet,
@@ -29,21 +34,55 @@ import {
   ClusterMachineConfigStatus,
 } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
+import { withOwnVersion, withVersionOfOther } from "./earlier_patch.ts";
+import { CHANGE_HOLDS } from "../../shared/holds.ts";
+import { type Reason } from "../../../lib/base/reason.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 
-/** The patches of a machine. Those in `held` are at their last good version. */
+/** Why a machine's patches differ from the desired ones. */
+export interface PatchHold {
+  readonly reason: Reason;
+  /** The IDs of the held patches. */
+  readonly held: readonly string[];
+  /** The patches that are left out too, because they are not valid without the held ones. */
+  readonly dependents: readonly string[];
+  /** The other patches that change, and could be left out. */
+  readonly others: readonly string[];
+  readonly desiredTexts: readonly string[];
+  /** The dependents are found again when this changes. */
+  readonly sha256: string;
+}
+
+/** The patches of a machine. */
 export type Patches = Resource<typeof ClusterMachineConfigPatch> & {
-  readonly held?: readonly string[];
+  readonly hold?: PatchHold;
+  /** A held patch is not left out yet, because the machine may just be getting it. */
+  readonly isUndecided?: boolean;
 };
-
-type Variables = Readonly<Record<string, string>>;
 
 const INPUTS = {
   desired: one(ClusterMachineConfigPatch),
   rollbacks: siblings(ConfigRollback, LABEL_CLUSTER),
+  holds: CHANGE_HOLDS,
+  applied: quiet(one(AppliedPatches)),
   assignment: quiet(one(MachineAssignment)),
   config: quiet(one(ClusterMachineConfig)),
   status: quiet(one(ClusterMachineConfigStatus)),
 };
+
+type Facts = FactsOf<typeof INPUTS>;
+type Machine = Pick<Metadata, "id" | "labels">;
+
+/** A held patch that the machine does not run. */
+interface HeldPatch {
+  readonly id: string;
+  readonly reason: Reason;
+  /** The patches with its good version, and whose they are. */
+  readonly good: PatchSet;
+  readonly owner: "machine" | "sameSet" | "otherSet";
+  readonly isDecided: boolean;
+}
 
 /** The input for the patches that a machine is meant to get, unless they fail on it. */
 export const WANTED_PATCHES = derived(
@@ -53,66 +92,159 @@ export const WANTED_PATCHES = derived(
 
 /** The input for the patches from which a machine's configuration is generated. */
 export const EFFECTIVE_PATCHES = derived(
-  { wanted: WANTED_PATCHES, rollback: one(ConfigRollback) },
-  ({ wanted, rollback }): Patches | undefined =>
-    wanted && { ...wanted, ...effectivePatches(wanted, rollback?.spec) },
+  INPUTS,
+  (facts, { metadata }) => effectivePatches(metadata, facts),
 );
 
-/** The desired patches; for a machine that joins, with each held one at its last good version. */
-export function wantedPatches(
-  machine: Pick<Metadata, "id" | "labels">,
-  { desired, rollbacks, assignment, config, status }: FactsOf<typeof INPUTS>,
-): Patches | undefined {
-  if (desired === undefined || rollbacks.length === 0) return desired;
-  const isRunning = status?.spec.clusterMachineConfigSha256 || status?.spec.applyingSha256;
-  // A patch that is held after the machine has joined needs that machine's own rollback.
-  const joinedWith = isRunning ? config?.spec.origin?.heldPatches ?? [] : undefined;
-  if (joinedWith?.length === 0) return desired;
-  if (desired.spec.missingVariables.length > 0) return desired;
-  let set = toPatchSet(desired);
-  const held = new Set<string>();
-  for (const { metadata, spec } of rollbacks) {
-    const good = spec.restored ?? spec.proposed;
-    if (good === undefined || metadata.id === machine.id) continue;
-    const isSameSet = metadata.labels[LABEL_MACHINE_SET] === machine.labels[LABEL_MACHINE_SET];
-    for (const id of heldPatches(spec).filter((each) => joinedWith?.includes(each) ?? true)) {
-      const failed = sourceOfPatch(spec.failed, id);
-      // A deleted patch no longer says to which sets it applied.
-      if (sourceOfPatch(set, id) !== failed || failed === undefined && !isSameSet) continue;
-      const next = withGoodVersion(set, id, good, assignment?.spec.variables ?? {});
-      if (next === undefined) continue;
-      set = next;
-      held.add(id);
-    }
+/** The wanted patches, or the restored ones during the machine's own rollback. */
+export function effectivePatches(machine: Machine, facts: Facts): Patches | undefined {
+  const { desired, rollbacks } = facts;
+  const own = rollbacks.find(({ metadata }) => metadata.id === machine.id)?.spec;
+  if (desired && own?.restored && pinsAllPatches(own) && isStillDesired(own, desired)) {
+    return withPatchSet(desired, own.restored);
   }
-  return held.size === 0 ? desired : { ...withPatchSet(desired, set), held: [...held] };
+  return wantedPatches(machine, facts);
 }
 
-/** Replaces, removes or inserts one patch; `undefined` if its good version needs a missing variable. */
+/** The desired patches, with each held one at its last good version. */
+export function wantedPatches(machine: Machine, facts: Facts): Patches | undefined {
+  const { desired, rollbacks, holds, config } = facts;
+  const hasHolds = rollbacks.length > 0 || holds.stop !== undefined;
+  if (!hasHolds || desired === undefined || desired.spec.missingVariables.length > 0) {
+    return desired;
+  }
+  let set = toPatchSet(desired);
+  const found = [
+    ...listRolledBackHere(machine, facts),
+    ...listRolledBackElsewhere(machine, set, facts),
+    ...listStopped(set, facts),
+  ];
+  const held = new Map<string, HeldPatch>();
+  for (const patch of found) {
+    const next = patch.isDecided && !held.has(patch.id) && withGoodVersion(set, patch, facts);
+    if (!next) continue;
+    set = next;
+    held.set(patch.id, patch);
+  }
+  const isUndecided = found.some(({ id, isDecided }) => !isDecided && !held.has(id));
+  const [first] = held.values();
+  if (first === undefined) return { ...desired, isUndecided };
+
+  const [ids, desiredTexts] = [[...held.keys()], desired.spec.patches];
+  const sha256 = createHash("sha256").update(JSON.stringify([ids, desiredTexts])).digest("hex");
+  const { origin } = config?.spec ?? {};
+  const dependents = origin?.dependentsSha256 === sha256 ? origin.dependentPatches : [];
+  const running = runningOf(facts);
+  const source = running ? { good: running, owner: "machine" } as const : first;
+  for (const id of dependents) set = withGoodVersion(set, { ...source, id }, facts) ?? set;
+  const changed = source.owner === "otherSet" ? [] : changedPatches(source.good, set);
+  const others = changed.filter((id) => !held.has(id) && !dependents.includes(id));
+  // Exactly the same inputs, without the secrets of a held patch, keep the running configuration.
+  const isUnchanged = changed.length === 0 && running?.ids.join() === set.ids.join();
+  return {
+    ...withPatchSet(desired, isUnchanged ? running : set),
+    hold: { reason: first.reason, held: ids, dependents, others, desiredTexts, sha256 },
+    isUndecided,
+  };
+}
+
+/** The wait of a machine whose configuration lacks the held patches. */
+export function describePatchHold({ reason, held, dependents }: PatchHold): Reason {
+  if (dependents.length === 0) return reason;
+  const quoted = (ids: readonly string[]) => ids.map((id) => `"${id}"`).join(", ");
+  const dependency = `config patch ${quoted(dependents)} is not valid without ${quoted(held)}`;
+  return { ...reason, message: `${dependency}: ${reason.message}` };
+}
+
 function withGoodVersion(
   set: PatchSet,
-  id: string,
-  good: PatchSet,
-  variables: Variables,
+  { id, good, owner }: Pick<HeldPatch, "id" | "good" | "owner">,
+  { assignment }: Facts,
 ): PatchSet | undefined {
-  const [at, goodAt] = [set.ids.indexOf(id), good.ids.indexOf(id)];
-  const template = templateOfPatch(good, id);
-  const templates = Object.fromEntries(Object.entries(set.templates).filter(([key]) => key !== id));
-  // The patch is new, or belonged to the other machine alone.
-  if (goodAt < 0 || template === "") {
-    if (at < 0) return undefined;
-    return { ...set, ids: set.ids.toSpliced(at, 1), texts: set.texts.toSpliced(at, 1), templates };
+  return owner === "machine"
+    ? withOwnVersion(set, id, good)
+    : withVersionOfOther(set, id, good, assignment?.spec.variables ?? {});
+}
+
+function runningOf({ applied }: Facts): PatchSet | undefined {
+  return applied?.spec.pending ?? applied?.spec.passed;
+}
+
+/** Whether the record of the running patches is current, and no call is under way. */
+function isRecordCurrent({ applied, status }: Facts): boolean {
+  return status?.spec.applyingSha256 === "" &&
+    applied?.spec.configSha256 === status.spec.clusterMachineConfigSha256;
+}
+
+function wasLeftOut(id: string, { config }: Facts): boolean {
+  return config?.spec.origin?.heldPatches.includes(id) === true;
+}
+
+function* listRolledBackHere(machine: Machine, { rollbacks, desired }: Facts): Iterable<HeldPatch> {
+  const own = rollbacks.find(({ metadata }) => metadata.id === machine.id);
+  for (const rollback of listRollbacks(own?.spec)) {
+    const good = rollback.restored;
+    if (!good || !desired || !isStillDesired(rollback, desired)) continue;
+    const reason = RolloutReason.PatchHeld(machine.id, true);
+    for (const id of heldPatches(rollback)) {
+      yield { id, reason, good, owner: "machine", isDecided: true };
+    }
   }
-  const own = template === undefined ? undefined : compilePatch(template)?.(variables);
-  if (own?.missing.length) return undefined;
-  const earlier = good.ids.slice(0, goodAt);
-  const place = at >= 0 ? at : set.ids.findLastIndex((each) => earlier.includes(each)) + 1;
-  const secrets = new Set([...set.secrets.split(","), ...good.secrets.split(",")].filter(Boolean));
-  return {
-    ...set,
-    ids: set.ids.toSpliced(place, Number(at >= 0), id),
-    texts: set.texts.toSpliced(place, Number(at >= 0), own?.text ?? good.texts[goodAt] ?? ""),
-    templates: template === undefined ? templates : { ...templates, [id]: template },
-    secrets: [...secrets].join(),
-  };
+}
+
+function* listRolledBackElsewhere(
+  machine: Machine,
+  set: PatchSet,
+  facts: Facts,
+): Iterable<HeldPatch> {
+  const { rollbacks, status } = facts;
+  const isJoining = !status?.spec.clusterMachineConfigSha256 && !status?.spec.applyingSha256;
+  const running = isJoining ? undefined : runningOf(facts);
+  const pending = changedPatches(running, set);
+  for (const { metadata, spec } of rollbacks) {
+    if (metadata.id === machine.id) continue;
+    const isSameSet = metadata.labels[LABEL_MACHINE_SET] === machine.labels[LABEL_MACHINE_SET];
+    for (const rollback of listRollbacks(spec)) {
+      const good = rollback.restored ?? rollback.proposed;
+      if (good === undefined) continue;
+      const reason = RolloutReason.PatchHeld(metadata.id, rollback.restored !== undefined);
+      for (const id of listUnedited(rollback, set, isSameSet)) {
+        const isDecided = isJoining || wasLeftOut(id, facts);
+        if (running === undefined) {
+          // A deleted patch no longer says to which sets it applied.
+          const applies = isSameSet || set.ids.includes(id);
+          const owner = isSameSet ? "sameSet" : "otherSet";
+          if (isDecided && applies) yield { id, reason, good, owner, isDecided };
+        } else if (pending.includes(id) && (isDecided || rollback.admitsOtherChanges)) {
+          yield {
+            id,
+            reason,
+            good: running,
+            owner: "machine",
+            isDecided: isDecided || isRecordCurrent(facts),
+          };
+        }
+      }
+    }
+  }
+}
+
+/** The held patches that a set has at their failed version. An edit of one of them releases all. */
+function listUnedited(rollback: ConfigRollbackSpec, set: PatchSet, isSameSet: boolean): string[] {
+  const isUnedited = (id: string) => sourceOfPatch(set, id) === sourceOfPatch(rollback.failed, id);
+  const isShared = (id: string) =>
+    set.ids.includes(id) || isSameSet && templateOfPatch(rollback.failed, id) !== "";
+  const held = heldPatches(rollback);
+  return held.filter(isShared).every(isUnedited) ? held.filter(isUnedited) : [];
+}
+
+/** A machine whose change has begun finishes it. */
+function* listStopped(set: PatchSet, facts: Facts): Iterable<HeldPatch> {
+  const good = runningOf(facts);
+  if (good === undefined) return;
+  for (const id of changedPatches(good, set)) {
+    const hold = findHold(facts.holds, "includeChange", { change: { kind: "patch", id } });
+    const isDecided = wasLeftOut(id, facts) || isRecordCurrent(facts);
+    if (hold !== undefined) yield { id, reason: hold.blocker, good, owner: "machine", isDecided };
+  }
 }

@@ -8,7 +8,7 @@
  */
 
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
-import { one } from "../../../lib/cosi/inputs.ts";
+import { one, quiet } from "../../../lib/cosi/inputs.ts";
 import {
   StagedCluster_State as State,
   type StagedStopSpec_Change,
@@ -32,13 +32,21 @@ export function stagedStopController(): Controller {
   return defineController({
     name: "upgrade.StagedStopController",
     primary: StagedUpgradeConfig,
-    inputs: { status: one(StagedUpgrade), writes: one(StagedWrites) },
+    inputs: {
+      status: one(StagedUpgrade),
+      writes: one(StagedWrites),
+      current: quiet(one(StagedStop)),
+    },
     output: StagedStop,
     keepsPrimary: false,
     isEager: true,
-    plan: (_config, { status, writes }) => {
+    plan: (_config, { status, writes, current }) => {
       const changes = status ? listStoppedChanges(status.spec, writes?.spec) : {};
       const clusters = Object.keys(changes);
+      // A stop of 0.5.0 holds whole machines, and a server upgrade alone must release none.
+      for (const name of current?.spec.clusters ?? []) {
+        if (current?.spec.changes[name] === undefined) delete changes[name];
+      }
       const isPaused = status?.spec.phase === Phase.PAUSED;
       return clusters.length > 0
         ? { kind: "write", spec: { clusters, changes, isPaused } }

@@ -21,12 +21,17 @@ import { Machine } from "../../../resources/machine/machine.ts";
 import type { KubernetesCalls } from "../../../talos/kubernetes_calls.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
 import { findTarget, OTHER_TARGETS } from "../../shared/talos_target.ts";
+import { isApplied } from "../../safety/config_risk/machine_facts.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
 
 /** The inputs of {@linkcode readBootstrapManifests}. */
 export const BOOTSTRAP_INPUTS = {
   ...KUBERNETES_TARGET_INPUTS,
   targets: OTHER_TARGETS,
-  planes: lookup(ClusterMachineStatus),
+  planes: lookup(ClusterMachineStatus, ClusterMachineConfig, ClusterMachineConfigStatus),
 };
 
 /** Inventory and field manager are those of `talosctl upgrade-k8s`, so that both can be used. */
@@ -57,7 +62,12 @@ export async function readBootstrapManifests(
   const planes = await reader.list(ClusterMachineStatus, {
     labels: { [LABEL_CLUSTER]: cluster, [LABEL_CONTROL_PLANE_ROLE]: "", [LABEL_CONNECTED]: "" },
   });
-  const current = planes.filter(({ spec }) => spec.configUpToDate);
+  const current = [];
+  for (const each of planes) {
+    if (each.spec.configUpToDate || await lacksOnlyHeldPatches(each.metadata.id, reader)) {
+      current.push(each);
+    }
+  }
   // An unready control plane is acceptable: these manifests may install its CNI.
   const plane = current.find(({ spec }) => spec.ready) ?? current[0];
   const machine = plane && await reader.find(Machine, plane.metadata.id);
@@ -74,4 +84,13 @@ export async function readBootstrapManifests(
   // objects.
   if (wanted.size === 0) throw refusal("the control plane has not rendered them yet");
   return { target, wanted: [...wanted.values()] };
+}
+
+async function lacksOnlyHeldPatches(
+  id: string,
+  reader: ReaderOf<typeof BOOTSTRAP_INPUTS>,
+): Promise<boolean> {
+  const config = (await reader.find(ClusterMachineConfig, id))?.spec;
+  if (!config?.origin?.heldPatches.length || config.generationError !== "") return false;
+  return isApplied(config.data, await reader.find(ClusterMachineConfigStatus, id));
 }

@@ -19,7 +19,7 @@ import {
 import { ClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { drainsCanary } from "../../../resources/cluster/disruption_budget.ts";
-import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
+import { ConfigRollback, pinsAllPatches } from "../../../resources/config/config_rollback.ts";
 import { ClusterCanaries } from "../../../resources/config/config_verification.ts";
 import type { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
@@ -47,7 +47,7 @@ export const DRAINS_CANARY = quiet(derived(
     rollback: one(ConfigRollback),
   },
   ({ canaries, settings, policy, secret, rollback }, { metadata: { id } }) =>
-    drainsCanary(settings, policy) && rollback?.spec.restored === undefined &&
+    drainsCanary(settings, policy) && !pinsAllPatches(rollback?.spec) &&
     (secret?.spec.rotationStep ?? RotationStep.NONE) === RotationStep.NONE &&
     canaries?.spec.canaries.some(({ machine }) => machine === id) === true,
 ));

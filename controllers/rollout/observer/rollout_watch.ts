@@ -31,7 +31,11 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
-import { AppliedPatches, ConfigRollback } from "../../../resources/config/config_rollback.ts";
+import {
+  AppliedPatches,
+  ConfigRollback,
+  pinsAllPatches,
+} from "../../../resources/config/config_rollback.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import {
   lastPatchChange,
@@ -162,7 +166,7 @@ async function readMembers(
   const statuses = byId(await reader.list(ClusterMachineConfigStatus, options));
   const summaries = byId(await reader.list(ClusterMachineStatus, options));
   const disruptions = byId(await reader.list(MachineDisruption, options));
-  const restored = byId(rollbacks.filter(({ spec }) => spec.restored));
+  const restored = byId(rollbacks.filter(({ spec }) => pinsAllPatches(spec)));
   for (const { metadata: { id, labels }, spec } of applied) {
     const [status, summary] = [statuses.get(id)?.spec, summaries.get(id)?.spec];
     const set = labels[LABEL_MACHINE_SET] ?? "";

@@ -9,7 +9,11 @@
  */
 
 import { availabilityOf, type RecordFacts, waitsForBudget } from "./record_facts.ts";
-import { heldPatches, toPatchSet } from "../../../resources/config/config_rollback.ts";
+import {
+  heldPatches,
+  listRollbacks,
+  toPatchSet,
+} from "../../../resources/config/config_rollback.ts";
 import {
   isDone,
   isRolledBack,
@@ -177,8 +181,11 @@ function findRollbackPhase(
   { rollback }: RecordFacts,
 ): Phase | undefined {
   if (rollback === undefined || change?.kind !== Kind.PATCH) return undefined;
-  const { failed, restored, isComplete } = rollback.spec;
-  if (!heldPatches(rollback.spec).includes(change.subject)) return undefined;
+  const found = listRollbacks(rollback.spec).find((each) =>
+    heldPatches(each).includes(change.subject)
+  );
+  if (found === undefined) return undefined;
+  const { failed, restored, isComplete } = found;
   if (revisionOfPatch(failed, change.subject) !== change.revision) return undefined;
   if (restored === undefined) return Phase.FAILED;
   return isComplete ? Phase.ROLLED_BACK : Phase.ROLLING_BACK;

@@ -35,9 +35,10 @@ import {
 import { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
-import { CONFIG_INPUTS, planClusterMachineConfig } from "../../config/generate/config_plan.ts";
+import { planClusterMachineConfig } from "../../config/generate/config_plan.ts";
 import type { InstallImageSource } from "../../config/install/install_image.ts";
 import { isApplied } from "../../safety/config_risk/machine_facts.ts";
+import { CONFIG_INPUTS, hashUserInputs } from "../../config/generate/config_inputs.ts";
 
 export function appliedPatchesController(source: InstallImageSource): Controller {
   return defineController({
@@ -64,7 +65,9 @@ export function appliedPatchesController(source: InstallImageSource): Controller
       if (isRecorded) return { running };
       const sources = await readInputs(CONFIG_INPUTS, machine, reader);
       const plan = planClusterMachineConfig(machine, { ...sources, patches }, source);
-      const data = plan.kind === "write" && !plan.spec.generationError && plan.spec.data;
+      const isGenerated = plan.kind === "write" && !plan.spec.generationError &&
+        plan.spec.origin?.inputsSha256 === hashUserInputs({ ...sources, patches });
+      const data = isGenerated && plan.spec.data;
       return data && isApplied(data, status) ? { running } : unknown;
     },
     plan: ({ metadata: { labels } }, { policy, status, current, running, watch }) =>

@@ -28,11 +28,13 @@ import {
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
   ClusterMachineConfig,
+  ClusterMachineConfigPatch,
   ClusterMachineConfigStatus,
 } from "../../../resources/config/machine_config.ts";
 import {
   AppliedPatches,
   ConfigRollback,
+  pinsAllPatches,
   withPatchSet,
 } from "../../../resources/config/config_rollback.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
@@ -41,7 +43,7 @@ import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maint
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
-import { CONFIG_INPUTS, planClusterMachineConfig } from "../../config/generate/config_plan.ts";
+import { planClusterMachineConfig } from "../../config/generate/config_plan.ts";
 import { WANTED_PATCHES } from "../../config/generate/held_patches.ts";
 import type { InstallImageSource } from "../../config/install/install_image.ts";
 import { CONFIG_RISK_SOURCES, readConfigRisks } from "../../safety/config_risk/machine_facts.ts";
@@ -54,6 +56,7 @@ import {
   type RollbackFacts,
 } from "./rollback_plan.ts";
 import { HOLDS } from "../../shared/holds.ts";
+import { CONFIG_INPUTS } from "../../config/generate/config_inputs.ts";
 
 /** The external dependencies of this controller. */
 export interface RollbackPorts {
@@ -66,6 +69,7 @@ const INPUTS = {
   current: quiet(one(ConfigRollback)),
   applied: one(AppliedPatches),
   desired: WANTED_PATCHES,
+  written: one(ClusterMachineConfigPatch),
   config: quiet(one(ClusterMachineConfig)),
   status: one(ClusterMachineConfigStatus),
   failure: one(HealthGateFailure),
@@ -96,7 +100,7 @@ export function configRollbackController(ports: RollbackPorts): Controller {
       const subject = { nowMs, machine: machine.metadata.id, node: node?.metadata };
       const isHeld = findHold(holds, "undo", subject) !== undefined;
       const facts = { ...inputs, isHeld, startedMs, nowMs };
-      const earlier = !current?.spec.restored &&
+      const earlier = !pinsAllPatches(current?.spec) &&
         findFailedChange(machine.metadata.id, facts)?.before;
       const isRestored = current?.spec.restored && status?.spec.gate === GateState.NONE;
       return {

@@ -22,11 +22,16 @@ import {
   HealthGateFailureSpec_Evidence as Evidence,
 } from "../../../proto/gen/batuta/incident_pb.ts";
 import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import type { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
+import {
+  type ClusterMachineConfig,
+  ClusterMachineConfigPatch,
+} from "../../../resources/config/machine_config.ts";
 import {
   changedPatches,
   ConfigRollback,
   isStillDesired,
+  listRollbacks,
+  pinsAllPatches,
   toPatchSet,
 } from "../../../resources/config/config_rollback.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
@@ -46,6 +51,8 @@ export type Candidate = { readonly risks: readonly Risk[]; readonly reboots?: bo
 /** The inputs of the plan. */
 export interface RollbackFacts extends UndoFacts, LateFacts {
   readonly current: Found<typeof ConfigRollback>;
+  /** The patches as users have written them. In `desired`, held ones are at their good version. */
+  readonly written?: Found<typeof ClusterMachineConfigPatch>;
   readonly config: Found<typeof ClusterMachineConfig>;
   readonly failure: Found<typeof HealthGateFailure>;
   /** Generated only for a failure. */
@@ -61,22 +68,42 @@ const PROPOSAL_POLL_MS = 60_000;
 
 /** Plans the ConfigRollback of a machine. */
 export function planRollback(machine: Machine, facts: RollbackFacts): Plan<typeof ConfigRollback> {
-  const { current, desired, maintenance, watch } = facts;
-  const { id, labels } = machine.metadata;
-  const { patchAttempt: attempt = 0, networkTrial = "" } = maintenance?.spec ?? {};
-  if (current?.spec.restored !== undefined) {
-    if (isCleared(id, current.spec.failure, watch?.spec.failure)) {
-      return { kind: "destroy", reason: "the rollback has not healed the machine" };
-    }
-    return isRetried(current.spec, maintenance?.spec) ||
-        desired !== undefined && !isStillDesired(current.spec, desired)
-      ? { kind: "destroy", reason: "the patches were changed or retried", retryAfterMs: 0 }
-      : follow(machine, { ...current.spec, attempt }, facts);
+  const { id } = machine.metadata;
+  const attempt = facts.maintenance?.spec.patchAttempt ?? 0;
+  const stored = listRollbacks(facts.current?.spec).filter(({ restored }) => restored);
+  const lasting = stored.filter((each) => !hasEnded(id, each, facts))
+    .map((each): ConfigRollbackSpec => ({ ...each, attempt, earlier: [] }));
+  const last = lasting.at(-1);
+  const keep = () => last && follow(machine, { ...last, earlier: lasting.slice(0, -1) }, facts);
+  if (lasting.length < stored.length) {
+    const reason =
+      "the patches were changed or retried, or the rollback has not healed the machine";
+    return { ...keep() ?? { kind: "destroy", reason }, retryAfterMs: 0 };
   }
-  const change = findFailedChange(id, facts);
-  if (change === undefined) {
-    return { kind: "destroy", reason: "no patch has failed on the machine" };
-  }
+  const change = pinsAllPatches(last) ? undefined : findFailedChange(id, facts);
+  // The failure of an upgrade or a rotation does not displace the report of a rollback.
+  const isReported = change && (!last || changedPatches(change.before, change.after).length > 0);
+  if (isReported) return planNewRollback(machine, change, lasting, facts);
+  return keep() ?? { kind: "destroy", reason: "no patch has failed on the machine" };
+}
+
+function hasEnded(id: string, rollback: ConfigRollbackSpec, facts: RollbackFacts): boolean {
+  const { desired, written = desired, maintenance, watch } = facts;
+  const isEdited = written !== undefined && !isStillDesired(rollback, written);
+  return isEdited || isRetried(rollback, maintenance?.spec) ||
+    isCleared(id, rollback.failure, watch?.spec.failure);
+}
+
+function planNewRollback(
+  machine: Machine,
+  change: Change,
+  earlier: ConfigRollbackSpec[],
+  facts: RollbackFacts,
+): Write<typeof ConfigRollback> {
+  const { labels } = machine.metadata;
+  const { patchAttempt: attempt = 0, networkTrial = "" } = facts.maintenance?.spec ?? {};
+  // A server upgrade alone must not release the changes that wait behind a proposal of 0.5.0.
+  const admitsOtherChanges = !facts.current?.spec.proposed || facts.current.spec.admitsOtherChanges;
   const { failure, before, after: failed, isLate } = change;
   const blocker = findSkipReason(change, facts);
   const skipReason = blocker ??
@@ -85,9 +112,19 @@ export function planRollback(machine: Machine, facts: RollbackFacts): Plan<typeo
       : facts.isHeld
       ? "the cluster is paused or locked, or the machine is locked"
       : "the server has just started, and checks the machine again");
-  const spec = create(ConfigRollback.schema, { failure, attempt, networkTrial, failed, isLate });
+  const spec = create(ConfigRollback.schema, {
+    failure,
+    attempt,
+    networkTrial,
+    failed,
+    isLate,
+    earlier,
+    admitsOtherChanges,
+  });
   if (skipReason === "") return follow(machine, { ...spec, restored: before }, facts);
-  if (!isLate) return { kind: "write", labels, spec: { skipReason }, retryAfterMs: UNDO_POLL_MS };
+  if (!isLate) {
+    return { kind: "write", labels, spec: { skipReason, earlier }, retryAfterMs: UNDO_POLL_MS };
+  }
   // The machine holds no slot, so only this record stops the rollout and reports the failure.
   const reason = RolloutReason.RollbackProposed(failure.summary, failure.detail, skipReason);
   return {
@@ -163,12 +200,18 @@ function follow(
   const { gate, clusterMachineConfigSha256: running, lastChange } = status?.spec ?? {};
   // Kubernetes truncates creation times to seconds.
   const fromMs = Number(since?.seconds ?? 0n) * 1000;
-  const toMs = running === configSha256 ? Infinity : instantMs(lastChange?.time);
+  const restoredAt = stored.restoredAt ?? lastChange?.time;
+  const toMs = running === configSha256 ? Infinity : instantMs(restoredAt);
   const created = pods?.filter(({ createdMs, phase, isStatic, isTerminating }) =>
     createdMs >= fromMs && createdMs <= toMs && phase === "Running" && !isStatic && !isTerminating
   ).map(({ namespace, name }) => `${namespace}/${name}`);
   const isComplete = stored.isComplete || gate === GateState.NONE && running !== configSha256;
-  const spec = { ...stored, isComplete, pods: created ?? stored.pods };
+  const spec = {
+    ...stored,
+    isComplete,
+    ...isComplete && { restoredAt },
+    pods: created ?? stored.pods,
+  };
   const reason = RolloutReason.PatchRolledBack(summary, detail, isComplete, spec.pods);
   return {
     kind: "write",

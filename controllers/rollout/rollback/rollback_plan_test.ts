@@ -15,15 +15,16 @@ import {
 import {
   AppliedPatches,
   ConfigRollback,
-  effectivePatches,
+  heldPatches,
+  listRollbacks,
   toPatchSet,
 } from "../../../resources/config/config_rollback.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { recordPatches } from "./applied_patches.ts";
-import { findRollbackHold } from "../../safety/config_risk/rollback_hold.ts";
 import { planRollback, type RollbackFacts } from "./rollback_plan.ts";
+import { findHeldChange } from "../../safety/config_risk/rollback_hold.ts";
 
 const patches = (texts: Record<string, string>) =>
   fakeResource(ClusterMachineConfigPatch, "w1", {
@@ -126,8 +127,6 @@ Deno.test("a rollback lasts until its patch is edited or retried", () => {
   strictEqual(decide({ ...healed, desired: fixed }), "nothing");
   const maintenance = fakeResource(ClusterMaintenance, "prod", { patchAttempt: 1 });
   strictEqual(decide({ ...healed, maintenance }), "nothing");
-  deepStrictEqual(effectivePatches(unrelated, ROLLBACK.spec).spec.patches, ["good"]);
-  strictEqual(effectivePatches(fixed, ROLLBACK.spec), fixed);
 });
 
 Deno.test("the pods that were created under the failed configuration are named", () => {
@@ -150,14 +149,19 @@ Deno.test("the pods that were created under the failed configuration are named",
 
 Deno.test("only the machines that would get the failed patch are held", () => {
   const hold = (id: string, desired: typeof BAD, passed?: typeof good) =>
-    findRollbackHold(id, {
-      rollbacks: [ROLLBACK],
-      desired,
-      config: fakeResource(ClusterMachineConfig, id, {
+    findHeldChange(
+      { id, labels: {} },
+      fakeResource(ClusterMachineConfig, id, {
         origin: { heldPatches: id === "regenerated" ? ["a"] : [] },
       }),
-      applied: passed && fakeResource(AppliedPatches, id, { passed }),
-    });
+      {
+        rollbacks: [ROLLBACK],
+        desired,
+        holds: {},
+        status: undefined,
+        applied: passed && fakeResource(AppliedPatches, id, { passed }),
+      },
+    );
   ok(hold("w2", BAD, good));
   ok(hold("new", BAD));
   strictEqual(hold("regenerated", BAD), undefined);
@@ -175,4 +179,25 @@ Deno.test("patches count as passed only after their health gate", () => {
   deepStrictEqual(recordPatches(gated, at("bad", GateState.PENDING), bad), gated);
   deepStrictEqual(recordPatches(gated, at("bad", GateState.NONE), undefined).passed, bad);
   strictEqual(recordPatches(gated, at("unknown", GateState.NONE), undefined).passed, undefined);
+});
+
+Deno.test("a second rollback on a machine keeps the first, and each ends with its own patch", () => {
+  const first = { ...ROLLBACK.spec, isComplete: true, admitsOtherChanges: true };
+  const desired = patches({ a: "good", b: "bad" });
+  const failing = {
+    current: { ...ROLLBACK, spec: first },
+    written: patches({ a: "bad", b: "bad" }),
+    desired,
+    applied: fakeResource(AppliedPatches, "w1", {
+      configSha256: "bad",
+      pending: toPatchSet(desired),
+      passed: good,
+    }),
+  };
+  const held = (facts: Partial<RollbackFacts>) => listRollbacks(plan(facts)).flatMap(heldPatches);
+  deepStrictEqual(held({ ...failing, isHeld: true }), ["a"]);
+  deepStrictEqual(held(failing), ["a", "b"]);
+  const current = fakeResource(ConfigRollback, "w1", plan(failing) ?? {});
+  deepStrictEqual(held({ current, written: patches({ a: "bad", b: "fixed" }) }), ["a"]);
+  deepStrictEqual(held({ current, written: patches({ a: "fixed", b: "bad" }) }), ["b"]);
 });

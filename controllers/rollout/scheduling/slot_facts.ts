@@ -26,6 +26,7 @@ import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { ANNOTATION_WAS_READY, LABEL_CONNECTED } from "../../../resources/labels.ts";
 import { needsSlot, REPAIR_PURPOSE } from "../../../resources/maintenance/cluster_repair_status.ts";
 import { findHold, type HeldChange, type Hold } from "../../../resources/maintenance/hold.ts";
+import { machinesOfStep } from "../../../resources/kubernetes/upgrade.ts";
 
 /** The facts that need no health check. */
 export async function readSlotFacts(
@@ -109,6 +110,8 @@ function listMembers(
   const rebootFree = new Set(
     hasYielded ? listRebootFreeRequests(inputs.statuses, inputs.configs) : [],
   );
+  const step = inputs.kubernetesRollout?.spec.step;
+  const upgrading = new Set(machinesOfStep(step));
   const maySkip = createSkipRule(inputs);
   const members = inputs.machines.map(({ metadata }): SlotMember => {
     const { id } = metadata;
@@ -123,7 +126,7 @@ function listMembers(
     return {
       id,
       ...requestOf(
-        { config, upgrade },
+        { config, upgrade, kubernetes: upgrading.has(id) ? step?.to : undefined },
         (change) => findHold(inputs.holds, "start", { nowMs, machine: id, change }),
       ),
       ...isLeaving && { slotRequest: undefined },
@@ -152,21 +155,25 @@ function listMembers(
 
 /** The upgrade goes first, unless it alone is held: the configuration may need the new Talos version. */
 function requestOf(
-  { config, upgrade }: {
+  { config, upgrade, kubernetes }: {
+    /** The version of the Kubernetes upgrade whose present step has the machine. */
+    readonly kubernetes: string | undefined;
     readonly config: SlotInputs["statuses"][number]["spec"] | undefined;
     readonly upgrade: SlotInputs["upgrades"][number]["spec"] | undefined;
   },
   holdOf: (change?: HeldChange) => Hold | undefined,
 ): Pick<SlotMember, "slotRequest" | "purpose" | "hold"> {
+  const bringsKubernetes = kubernetes !== undefined && config?.slotRequest &&
+    !config.redactedCurrentMachineConfig.includes(`:v${kubernetes}`);
   const ofConfig = {
     slotRequest: config?.slotRequest || undefined,
     purpose: "",
-    hold: holdOf(),
+    hold: holdOf(bringsKubernetes ? { kind: "kubernetes", version: kubernetes } : undefined),
   } as const;
   if (!upgrade?.slotRequest) return ofConfig;
   const version = upgrade.target?.version;
   const isNewVersion = version !== undefined && version !== upgrade.installed?.version;
-  const hold = isNewVersion ? holdOf({ kind: "talos", version }) : ofConfig.hold;
+  const hold = holdOf(isNewVersion ? { kind: "talos", version } : undefined);
   const mayConfigure = ofConfig.slotRequest !== undefined && ofConfig.hold === undefined;
   return hold && mayConfigure
     ? ofConfig

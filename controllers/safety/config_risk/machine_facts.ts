@@ -43,7 +43,6 @@ import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { MachineVolumeStatus } from "../../../resources/risk/machine_volume_status.ts";
 import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
 import { findLastChange } from "../../config/last_change.ts";
-import { ROLLBACK_HOLD } from "./rollback_hold.ts";
 import { ACCEPTANCE, findRiskHold, type LocatedRisk, type Risk } from "../risk_decision.ts";
 import { CLAIM_SOURCES, readClaimRisks } from "./claimed_addresses.ts";
 import { type ConfigRiskFacts, findConfigRisks } from "./config_risks.ts";
@@ -62,6 +61,7 @@ import { LINK_SOURCES, readVirtualIpRisks } from "./virtual_ips.ts";
 import { assumedVolumesOf, hasOwnVolumes, isAssumptionUnsafe } from "./volume_record.ts";
 import { findVolumeRisks, isSameVolume } from "./volumes.ts";
 import { hashConfig } from "../../config/config_hash.ts";
+import { findHeldChange, HELD_CHANGE_INPUTS } from "./rollback_hold.ts";
 
 type Status = Resource<typeof ClusterMachineConfigStatus>;
 
@@ -84,7 +84,7 @@ type Reader = ReaderOf<typeof SOURCES>;
 
 /** Lets a `gather` call {@linkcode findConfigHold}. */
 export const CONFIG_RISK_SOURCES = unread(
-  group({ ...SOURCES, rollback: ROLLBACK_HOLD, placement: PLACEMENT_CHECKS }),
+  group({ ...SOURCES, held: group(HELD_CHANGE_INPUTS), placement: PLACEMENT_CHECKS }),
 );
 
 /** The firewall is checked against all control planes and this many workers. */
@@ -267,8 +267,12 @@ export async function findConfigHold(
 ): Promise<Reason | undefined> {
   const data = config?.spec.data;
   if (!data?.length || machine.metadata.phase !== "running" || isApplied(data, current)) return;
-  const { rolledBack } = await readInputs({ rolledBack: ROLLBACK_HOLD }, machine, reader);
-  if (rolledBack !== undefined) return rolledBack;
+  const held = findHeldChange(
+    machine.metadata,
+    config,
+    await readInputs(HELD_CHANGE_INPUTS, machine, reader),
+  );
+  if (held !== undefined) return held;
   // The volumes are read first, so that the check uses this record or a later one.
   const { volumes: record, acceptance } = await readInputs(SOURCES, machine, reader);
   const hold = findRiskHold(await readConfigRisks(machine, data, current, reader), acceptance);

@@ -1,9 +1,14 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Keeps a change that was rolled back on one machine from the rest of its cluster and of a fleet. @module */
+/**
+ * Refuses a configuration that has a held change. The generator leaves held patches out
+ * (`config/generate/held_patches.ts`), but it may lag, or not know the machine's patches.
+ *
+ * @module
+ */
 
 import type { Reason } from "../../../lib/base/reason.ts";
-import { derived, type FactsOf, one, quiet, siblings } from "../../../lib/cosi/inputs.ts";
+import { type FactsOf, type Found, one, quiet, siblings } from "../../../lib/cosi/inputs.ts";
 import {
   ClusterMachineConfig,
   ClusterMachineConfigPatch,
@@ -14,58 +19,59 @@ import {
   changedPatches,
   ConfigRollback,
   heldPatches,
+  listRollbacks,
+  pinsAllPatches,
   toPatchSet,
 } from "../../../resources/config/config_rollback.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
-import { HOLDS } from "../../shared/holds.ts";
-import { instantMs } from "../../../lib/cosi/resource.ts";
+import { instantMs, type Metadata } from "../../../lib/cosi/resource.ts";
+import { CHANGE_HOLDS } from "../../shared/holds.ts";
 
-const INPUTS = {
+/** The inputs, for a ClusterMachine. */
+export const HELD_CHANGE_INPUTS = {
   rollbacks: siblings(ConfigRollback, LABEL_CLUSTER),
+  holds: CHANGE_HOLDS,
   desired: quiet(one(ClusterMachineConfigPatch)),
   applied: quiet(one(AppliedPatches)),
-  config: quiet(one(ClusterMachineConfig)),
+  status: quiet(one(ClusterMachineConfigStatus)),
 };
 
-/** Why a machine must not get its desired patches. A change that the machine already runs holds nothing. */
-export function findRollbackHold(
-  id: string,
-  { rollbacks, desired, applied, config }: FactsOf<typeof INPUTS>,
+type Facts = FactsOf<typeof HELD_CHANGE_INPUTS>;
+
+/** Why a machine must not get this configuration. A change that the machine already runs holds nothing. */
+export function findHeldChange(
+  { id, labels }: Pick<Metadata, "id" | "labels">,
+  config: Found<typeof ClusterMachineConfig>,
+  facts: Facts,
 ): Reason | undefined {
-  if (desired === undefined || rollbacks.length === 0) return undefined;
-  if (rollbacks.some(({ metadata, spec }) => metadata.id === id && spec.restored)) return undefined;
+  const { rollbacks, holds, desired, applied } = facts;
+  if (rollbacks.length === 0 && holds.stop === undefined) return undefined;
+  if (pinsAllPatches(rollbacks.find(({ metadata }) => metadata.id === id)?.spec)) return undefined;
   const running = applied?.spec.pending ?? applied?.spec.passed;
-  const pending = new Set(changedPatches(running, toPatchSet(desired)));
-  // A machine that joins has these at their last good version.
-  for (const patch of config?.spec.origin?.heldPatches ?? []) pending.delete(patch);
+  const leftOut = config?.spec.origin?.heldPatches ?? [];
+  const pending = changedPatches(running, desired && toPatchSet(desired))
+    .filter((patch) => !leftOut.includes(patch));
   for (const { metadata, spec } of rollbacks) {
-    const held = heldPatches(spec).filter((patch) => pending.has(patch));
-    if (held.length > 0) return RolloutReason.PatchHeld(metadata.id, spec.restored !== undefined);
+    const rollback = listRollbacks(spec).find((each) =>
+      heldPatches(each).some((patch) => pending.includes(patch))
+    );
+    if (rollback) return RolloutReason.PatchHeld(metadata.id, rollback.restored !== undefined);
   }
+  return findStagedHold(labels[LABEL_MACHINE_SET], running && pending, facts);
 }
 
-const STOP_INPUTS = {
-  holds: HOLDS,
-  status: quiet(one(ClusterMachineConfigStatus)),
-  rollback: quiet(one(ConfigRollback)),
-};
-
-/** Holds the running machines of a stopped staged change, except those that need a correction. */
-export function findStagedHold(
+/** A machine that joins is not held, nor one in the health gate, whose next change may be its fix. */
+function findStagedHold(
   machineSet: string | undefined,
-  { holds, status, rollback }: FactsOf<typeof STOP_INPUTS>,
+  patches: readonly string[] | undefined,
+  { holds, status, applied }: Facts,
 ): Reason | undefined {
-  if (!status?.spec.clusterMachineConfigSha256 || status.spec.gate || rollback) return undefined;
-  const lastChangeMs = instantMs(status.spec.lastChange?.time);
-  const change = { kind: "config", patches: undefined, machineSet, lastChangeMs } as const;
+  if (!status?.spec.clusterMachineConfigSha256 || status.spec.gate) return undefined;
+  // A machine that records its patches may have got its last change without the staged patch.
+  const mayLackPatch = applied !== undefined && Boolean(holds.stop?.change?.patch);
+  const lastChangeMs = mayLackPatch ? 0 : instantMs(status.spec.lastChange?.time);
+  const change = { kind: "config", patches, machineSet, lastChangeMs } as const;
   return findHold(holds, "includeChange", { change })?.blocker;
 }
-
-/** The input for a ClusterMachine. */
-export const ROLLBACK_HOLD = derived(
-  { ...INPUTS, ...STOP_INPUTS },
-  (facts, { metadata: { id, labels } }) =>
-    findRollbackHold(id, facts) ?? findStagedHold(labels[LABEL_MACHINE_SET], facts),
-);

@@ -2,6 +2,7 @@
 
 /** The rules for the events of clusters and their machines. @module */
 
+import { isDeepStrictEqual } from "node:util";
 import { describeLastChange } from "../../../controllers/config/last_change.ts";
 import { instantMs, refOf, type Resource, type ResourceType } from "../../../lib/cosi/resource.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
@@ -24,7 +25,11 @@ import { ServerBackupStatus } from "../../../resources/backup/server_backup.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { EtcdDefragmentationStatus } from "../../../resources/cluster/etcd_database.ts";
-import { ConfigRollback, heldPatches } from "../../../resources/config/config_rollback.ts";
+import {
+  ConfigRollback,
+  heldPatches,
+  listRollbacks,
+} from "../../../resources/config/config_rollback.ts";
 import { errorOf, HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
@@ -152,9 +157,13 @@ export const CLUSTER_RULES: readonly Rule[] = [
   rule(ConfigRollback, "machine", ({ before, after, id }) => {
     const { failure, restored, isComplete, isLate } = after?.spec ?? {};
     if (!after || !failure || !restored) return [];
+    const known = listRollbacks(before?.spec).find((each) =>
+      isDeepStrictEqual(each.failed, after.spec.failed)
+    );
+    const isNew = known?.restored === undefined;
     const when = isLate ? ", after it had passed the health gate" : "";
     return [
-      before?.spec.restored === undefined && {
+      isNew && {
         kind: "rollback",
         reason: "PatchRolledBack",
         ...aboutPatches(
@@ -164,7 +173,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
         isFailure: true,
         evidence: evidenceOf(failure),
       },
-      isComplete && !before?.spec.isComplete &&
+      isComplete && (isNew || !known.isComplete) &&
       say("rollback", "RollbackFinished", `${id} is healthy again after the rollback`),
     ];
   }),

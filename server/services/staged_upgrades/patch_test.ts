@@ -2,7 +2,6 @@
 
 import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
-import { findStagedHold } from "../../../controllers/safety/config_risk/rollback_hold.ts";
 import {
   listResources,
   peekResource,
@@ -42,6 +41,7 @@ import { phaseWordOf, stateWordOf } from "../../../resources/staged_upgrades/sum
 import { Probe_Result as Result } from "../../../proto/gen/batuta/verification_pb.ts";
 import { START_MS, startFleet } from "./testing_fleet.ts";
 import { peekHolds } from "../../../controllers/shared/holds.ts";
+import { findHeldChange } from "../../../controllers/safety/config_risk/rollback_hold.ts";
 
 const [OLD, NEW, FIX] = [100, 200, 201].map((pods) =>
   `machine: {kubelet: {extraConfig: {maxPods: ${pods}}}}`
@@ -156,7 +156,13 @@ Deno.test("a late rollback in the canary stops the next cluster halfway, and a r
       },
     };
     const holds = peekHolds(state, cluster);
-    return findStagedHold(undefined, { holds, status, rollback: undefined })?.code;
+    return findHeldChange(found.metadata, undefined, {
+      holds,
+      status,
+      rollbacks: [],
+      applied: undefined,
+      desired: undefined,
+    })?.code;
   };
   strictEqual(holdOf("b", {}), "StagedChangeStopped");
   for (const exempt of [{ gate: GateState.PENDING }, { clusterMachineConfigSha256: "" }]) {

@@ -100,7 +100,18 @@ export function createConfigs({ installImages, patchText }: ConfigSources): Conf
     },
     chooseDisk: stepOf(controllers.disk),
     async generate(state, id) {
-      const waiting = await generate(state, id);
+      const dependents = () => {
+        const origin = peekResource(state, ClusterMachineConfig, id)?.spec.origin;
+        return origin?.dependentsSha256
+          ? `${origin.dependentsSha256} ${origin.dependentPatches}`
+          : "";
+      };
+      let [waiting, known] = ["", ""];
+      // Each run finds one more patch that is not valid without a held one.
+      do {
+        known = dependents();
+        waiting = await generate(state, id);
+      } while (dependents() !== known);
       const spec = peekResource(state, ClusterMachineConfig, id)?.spec;
       if (waiting !== "" || spec === undefined) return { waiting };
       return spec.generationError === "" ? { data: spec.data } : { error: spec.generationError };

@@ -46,6 +46,7 @@ import { predictWipedStorage } from "./wiped_storage.ts";
 import { predictUnconfiguredExtensions } from "./extension_configs.ts";
 import { predictEndpointRemovals } from "./endpoint_removal.ts";
 import { predictRemovedChecks } from "./health_checks.ts";
+import { predictHeldChanges } from "./held_changes.ts";
 
 type Answered = Difference & DryRunResult;
 
@@ -96,6 +97,7 @@ export async function forecast(
     ...await predictConfigEffects(context, answered, unseen),
     ...predictVerification(context, answered),
     ...admission.effects,
+    ...await predictHeldChanges(context),
     ...differences.flatMap((each) => warningsOf(context, each)),
     ...await predictDependencies(context, configs, differences),
     ...await predictUpgradeChecks(context),

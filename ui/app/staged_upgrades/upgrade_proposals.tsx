@@ -173,7 +173,7 @@ export function upgradeControl(
   const failed = spec.phase === Phase.FAILED ? clustersIn(spec, State.FAILED) : [];
   const retried = formatList(failed.map((cluster) => cluster.name));
   const notes = {
-    pause: ["No further step starts.", STEPS_FINISH],
+    pause: ["No further machine is changed. Machines that are being changed finish."],
     resume: [
       "The remaining steps run with your permissions.",
       ...retried ? [`The failed clusters are tried again, even after a rollback: ${retried}.`] : [],
