@@ -23,6 +23,7 @@ import {
   reportFindings,
   ROOT,
 } from "./tree.ts";
+import { findHoldEvaluations } from "./check_holds.ts";
 
 /** What a folder may import besides itself: path prefixes, or exact files. */
 interface Rule {
@@ -344,6 +345,7 @@ export async function checkImports(root: string): Promise<Finding[]> {
     ...findCycles(edges),
     ...findDeepFolders(files),
     ...findBarrels(sources),
+    ...findHoldEvaluations(sources),
   ];
 }
 

@@ -5,7 +5,8 @@ import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { findCronProblem } from "../../lib/lang/cron.ts";
 import { ClusterMaintenanceSpecSchema as Schema } from "../../proto/gen/batuta/maintenance_pb.ts";
-import { findHold, printTime } from "./hold.ts";
+import { findHold, type HeldAction, listHolds, printTime } from "./hold.ts";
+import { deepStrictEqual } from "node:assert/strict";
 
 const at = (time: string) => timestampFromDate(new Date(time));
 const SATURDAY = { cron: " 0  23 * * SAT ", duration: "4h", timeZone: "europe/berlin" };
@@ -61,4 +62,21 @@ Deno.test("findCronProblem() describes each invalid cron expression", () => {
   assert.match(findCronProblem("0 25 * * *") ?? "", /hour: 25/);
   assert.match(findCronProblem("0 0 30 2 *") ?? "", /no date/);
   assert.match(findCronProblem("@reboot") ?? "", /not a valid cron expression/);
+});
+
+Deno.test("each action waits only for its own holds", () => {
+  const maintenance = create(Schema, {
+    pause: { except: ["canary"] },
+    windows: [{ cron: "0 2 1 6 *", duration: "1h" }],
+  });
+  const kindsOf = (action: HeldAction, subject: object = {}) =>
+    listHolds({ maintenance, isRestoringEtcd: true }, action, { nowMs: 0, ...subject }).map((
+      { kind },
+    ) => kind).join(" ");
+  deepStrictEqual(kindsOf("start"), "pause window");
+  deepStrictEqual(kindsOf("start", { machine: "canary" }), "window");
+  deepStrictEqual(kindsOf("continue"), "pause");
+  deepStrictEqual(kindsOf("undo", { machine: "canary" }), "");
+  deepStrictEqual(kindsOf("repair", { machine: "canary" }), "pause etcdRestore window");
+  deepStrictEqual(kindsOf("disrupt", { overrides: { now: true } }), "etcdRestore");
 });

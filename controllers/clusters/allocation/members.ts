@@ -10,7 +10,6 @@ import type {
 } from "../../../resources/cluster/cluster_machine.ts";
 import type { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
-  ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_MAY_DRAIN,
   ANNOTATION_MAY_LEAVE,
   ANNOTATION_REPLACE,
@@ -20,6 +19,7 @@ import { etcdFaultOf, isEtcdMember } from "../../safety/etcd/etcd_health.ts";
 import { storedCondition } from "../../safety/evidence/condition.ts";
 import type { Domains } from "../../shared/failure_domains.ts";
 import { leaveFirstOf } from "../../../resources/cluster/set_allocation.ts";
+import { machineLockOf } from "../../safety/guards/slot_state.ts";
 
 /** A MachineSetNode with the state of its machine. */
 export interface SetMember {
@@ -75,7 +75,7 @@ export function setMembersOf(
       isUnsettled: status?.spec.degradedSince !== undefined ||
         status?.spec.unreadySince !== undefined &&
           storedCondition(status.spec, nowMs) === "unknown",
-      isLocked: ANNOTATION_MACHINE_LOCKED in annotations,
+      isLocked: machineLockOf(node.metadata) !== undefined,
       etcd: etcdOf(status),
     };
   });

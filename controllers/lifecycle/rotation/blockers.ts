@@ -37,11 +37,7 @@ import {
   ClusterMachineConfig,
   ClusterMachineConfigStatus,
 } from "../../../resources/config/machine_config.ts";
-import {
-  ANNOTATION_MACHINE_LOCKED,
-  LABEL_CLUSTER,
-  LABEL_CONTROL_PLANE_ROLE,
-} from "../../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
@@ -55,6 +51,7 @@ import { TARGET } from "../../shared/talos_target.ts";
 import { CLOCK_LEEWAY_MS, type Rotation, stepOf } from "../../shared/rotation_steps.ts";
 import { hashConfig } from "../../config/config_hash.ts";
 import { describeAbsentMember } from "../../../resources/rotation/absent_members.ts";
+import { machineLockOf } from "../../safety/guards/slot_state.ts";
 
 /** The dependencies that verify the new CA. */
 export interface VerificationPorts {
@@ -176,7 +173,7 @@ function whyBehind(
   const sha256 = hashConfig(config.spec.data, applied?.spec);
   if (applied?.spec.clusterMachineConfigSha256 !== sha256) {
     if (applied?.spec.lastConfigError) return blocked("refuses its configuration");
-    const isLocked = ANNOTATION_MACHINE_LOCKED in (node?.metadata.annotations ?? {});
+    const isLocked = machineLockOf(node?.metadata) !== undefined;
     return isLocked ? blocked("is locked: unlock it") : queued;
   }
   return authority === "k8s" && status?.spec.ready !== true ? pending("is not ready") : undefined;

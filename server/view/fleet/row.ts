@@ -26,7 +26,6 @@ import {
 } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
-  ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_REPLACE,
   ANNOTATION_WAS_READY,
   LABEL_CLUSTER,
@@ -68,6 +67,7 @@ import { MachineDiagnosis } from "../../../resources/machine/machine_diagnosis.t
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { MachineProblems } from "../../../resources/machine/machine_problems.ts";
 import { memberStateOf } from "../../../resources/cluster/member_state.ts";
+import { machineLockOf } from "../../../controllers/safety/guards/slot_state.ts";
 
 /** A machine's table row. It contains only data that a Reader of the machine's cluster may see. */
 export interface Row extends MachineCondition {
@@ -249,7 +249,7 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
   const message = cause?.message ?? activity?.wait ?? "";
   const name = spec.network?.hostname ?? "";
   const annotations = here(node)?.metadata.annotations;
-  const isLocked = annotations?.[ANNOTATION_MACHINE_LOCKED] !== undefined;
+  const isLocked = machineLockOf(here(node)?.metadata) !== undefined;
   const talos = spec.talosVersion.replace(/^v/, "");
   const targetTalos = findTarget(upgrade?.spec);
   return {

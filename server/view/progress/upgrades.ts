@@ -30,7 +30,6 @@ import {
   KubernetesUpgradeStatus,
 } from "../../../resources/kubernetes/upgrade.ts";
 import { manifestStepOf } from "../../../resources/kubernetes/manifest_step.ts";
-import { ANNOTATION_MACHINE_LOCKED } from "../../../resources/labels.ts";
 import {
   describeUpgrade,
   isPending,
@@ -54,6 +53,7 @@ import {
   summarize,
   taskStartMs,
 } from "./operation.ts";
+import { machineLockOf } from "../../../controllers/safety/guards/slot_state.ts";
 
 const TALOS_STEPS = stepsOf("Draining", "Installing", "Rebooting", "Health check", "Ready");
 
@@ -184,7 +184,7 @@ export function kubernetesOperation(facts: ProgressFacts): OperationDraft | unde
   const machines = [...view(ClusterMachineStatus)].map(([machine, member]) => {
     const position = kubernetesPosition(rollout, order, member);
     const isSkipped = position.state === "waiting" && !isControlPlane(member) &&
-      ANNOTATION_MACHINE_LOCKED in (view(MachineSetNode).get(machine)?.metadata.annotations ?? {});
+      machineLockOf(view(MachineSetNode).get(machine)?.metadata) !== undefined;
     return machineAt(facts, member, isSkipped ? LOCKED : position);
   });
   const isQueued = !hasBegun(rollout) &&

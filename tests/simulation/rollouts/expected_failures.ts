@@ -14,7 +14,6 @@ const EXPECTED_FAILURES: readonly string[] = [
   "CA rotation: a machine fails now and then",
   "Talos upgrade: workers that all fail now and then stop it without any hold",
   "requested reboot: workers that all fail now and then stop it without any hold",
-  "plain patch: another patch rolls out while it is held",
   "CA rotation: the pod restarts stop if a machine fails late",
 ];
 
