@@ -6,6 +6,8 @@ import { create } from "@bufbuild/protobuf";
 import { defineResource, type Resource } from "../../lib/cosi/resource.ts";
 import {
   AppliedPatchesSpecSchema,
+  type CompleteRollback,
+  CompleteRollbackSchema,
   type ConfigRollbackSpec,
   ConfigRollbackSpecSchema,
   type PatchSet,
@@ -101,7 +103,18 @@ export function isStillDesired(rollback: ConfigRollbackSpec, desired: Patches): 
 
 /** All rollbacks of a machine, oldest first. */
 export function listRollbacks(spec: ConfigRollbackSpec | undefined): ConfigRollbackSpec[] {
-  return spec === undefined ? [] : [...spec.earlier, spec];
+  if (spec === undefined) return [];
+  const earlier = spec.earlier.map(({ $typeName: _, ...fields }) =>
+    create(ConfigRollbackSpecSchema, { ...fields, isComplete: true, admitsOtherChanges: true })
+  );
+  return [...earlier, spec];
+}
+
+/** A complete rollback as an entry of `earlier`. */
+export function toEarlierRollback(
+  { $typeName: _, ...fields }: ConfigRollbackSpec,
+): CompleteRollback {
+  return create(CompleteRollbackSchema, fields);
 }
 
 /** Whether the machine gets exactly the restored patches, so that no other change disturbs its recovery. */

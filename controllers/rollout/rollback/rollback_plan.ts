@@ -17,6 +17,7 @@ import { instantMs, refOf, type Resource } from "../../../lib/cosi/resource.ts";
 import type { KubernetesPod } from "../../../adapters/kubernetes/objects.ts";
 import { GateState, TrialStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import {
+  type CompleteRollback,
   type ConfigRollbackSpec,
   type HealthGateFailureSpec,
   HealthGateFailureSpec_Evidence as Evidence,
@@ -32,6 +33,7 @@ import {
   isStillDesired,
   listRollbacks,
   pinsAllPatches,
+  toEarlierRollback,
   toPatchSet,
 } from "../../../resources/config/config_rollback.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
@@ -72,9 +74,10 @@ export function planRollback(machine: Machine, facts: RollbackFacts): Plan<typeo
   const attempt = facts.maintenance?.spec.patchAttempt ?? 0;
   const stored = listRollbacks(facts.current?.spec).filter(({ restored }) => restored);
   const lasting = stored.filter((each) => !hasEnded(id, each, facts))
-    .map((each): ConfigRollbackSpec => ({ ...each, attempt, earlier: [] }));
+    .map((each): ConfigRollbackSpec => ({ ...each, attempt }));
+  const earlier = lasting.map(toEarlierRollback);
   const last = lasting.at(-1);
-  const keep = () => last && follow(machine, { ...last, earlier: lasting.slice(0, -1) }, facts);
+  const keep = () => last && follow(machine, { ...last, earlier: earlier.slice(0, -1) }, facts);
   if (lasting.length < stored.length) {
     const reason =
       "the patches were changed or retried, or the rollback has not healed the machine";
@@ -83,7 +86,7 @@ export function planRollback(machine: Machine, facts: RollbackFacts): Plan<typeo
   const change = pinsAllPatches(last) ? undefined : findFailedChange(id, facts);
   // The failure of an upgrade or a rotation does not displace the report of a rollback.
   const isReported = change && (!last || changedPatches(change.before, change.after).length > 0);
-  if (isReported) return planNewRollback(machine, change, lasting, facts);
+  if (isReported) return planNewRollback(machine, change, earlier, facts);
   return keep() ?? { kind: "destroy", reason: "no patch has failed on the machine" };
 }
 
@@ -97,7 +100,7 @@ function hasEnded(id: string, rollback: ConfigRollbackSpec, facts: RollbackFacts
 function planNewRollback(
   machine: Machine,
   change: Change,
-  earlier: ConfigRollbackSpec[],
+  earlier: CompleteRollback[],
   facts: RollbackFacts,
 ): Write<typeof ConfigRollback> {
   const { labels } = machine.metadata;

@@ -20,7 +20,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/incident.proto.
  */
 export const file_batuta_incident: GenFile = /*@__PURE__*/
-  fileDesc("ChViYXR1dGEvaW5jaWRlbnQucHJvdG8SBmJhdHV0YSKuAwoVSGVhbHRoR2F0ZUZhaWx1cmVTcGVjEhUKDWNvbmZpZ19zaGEyNTYYASABKAkSOAoIZXZpZGVuY2UYAiABKA4yJi5iYXR1dGEuSGVhbHRoR2F0ZUZhaWx1cmVTcGVjLkV2aWRlbmNlEhEKCWNvbXBvbmVudBgDIAEoCRIPCgdzdW1tYXJ5GAQgASgJEg4KBmRldGFpbBgFIAEoCRIpCgVzaW5jZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZGV0ZWN0ZWQYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEgsKA2xvZxgIIAMoCRISCgplcnJvcl9saW5lGAkgASgJEiUKB3BhdGNoZXMYCiADKAsyFC5iYXR1dGEuU3VzcGVjdFBhdGNoEhcKD2lzX2ludGVybWl0dGVudBgLIAEoCBIVCg1pc19vZl9jbHVzdGVyGAwgASgIIj8KCEV2aWRlbmNlEgsKB1RJTUVPVVQQABIOCgpDUkFTSF9MT09QEAESCQoFUFJPQkUQAhILCgdPVVRDT01FEAMiewoMU3VzcGVjdFBhdGNoEgoKAmlkGAEgASgJEhQKDGZpcnN0X2NoYW5nZRgCIAEoBBITCgtsYXN0X2NoYW5nZRgDIAEoBBISCgppc19pbl9kaWZmGAQgASgIEhQKB21hbmFnZXIYBSABKAlIAIgBAUIKCghfbWFuYWdlciI7ChRBdXRvUmV2ZXJ0U3RhdHVzU3BlYxIjCgdyZXZlcnRzGAEgAygLMhIuYmF0dXRhLkF1dG9SZXZlcnQi5wEKCkF1dG9SZXZlcnQSJwoFc3RhdGUYASABKA4yGC5iYXR1dGEuQXV0b1JldmVydC5TdGF0ZRIjCgVwYXRjaBgCIAEoCzIULmJhdHV0YS5TdXNwZWN0UGF0Y2gSDwoHbWFjaGluZRgDIAEoCRIPCgdmYWlsdXJlGAQgASgJEg4KBnJlYXNvbhgFIAEoCRIoCgR0aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIvCgVTdGF0ZRILCgdQRU5ESU5HEAASDAoIUkVWRVJURUQQARILCgdTS0lQUEVEEAIinQEKCFBhdGNoU2V0EgsKA2lkcxgBIAMoCRINCgV0ZXh0cxgCIAMoCRIPCgdzZWNyZXRzGAMgASgJEjIKCXRlbXBsYXRlcxgEIAMoCzIfLmJhdHV0YS5QYXRjaFNldC5UZW1wbGF0ZXNFbnRyeRowCg5UZW1wbGF0ZXNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIqkBChJBcHBsaWVkUGF0Y2hlc1NwZWMSFQoNY29uZmlnX3NoYTI1NhgBIAEoCRIhCgdwZW5kaW5nGAIgASgLMhAuYmF0dXRhLlBhdGNoU2V0EiAKBnBhc3NlZBgDIAEoCzIQLmJhdHV0YS5QYXRjaFNldBIhCgdlYXJsaWVyGAQgASgLMhAuYmF0dXRhLlBhdGNoU2V0EhQKDGhhc19yZWJvb3RlZBgFIAEoCCKbAwoSQ29uZmlnUm9sbGJhY2tTcGVjEi4KB2ZhaWx1cmUYASABKAsyHS5iYXR1dGEuSGVhbHRoR2F0ZUZhaWx1cmVTcGVjEiAKBmZhaWxlZBgCIAEoCzIQLmJhdHV0YS5QYXRjaFNldBIiCghyZXN0b3JlZBgDIAEoCzIQLmJhdHV0YS5QYXRjaFNldBITCgtza2lwX3JlYXNvbhgEIAEoCRIPCgdhdHRlbXB0GAUgASgNEhUKDW5ldHdvcmtfdHJpYWwYBiABKAkSEwoLaXNfY29tcGxldGUYByABKAgSDAoEcG9kcxgIIAMoCRIPCgdpc19sYXRlGAkgASgIEiIKCHByb3Bvc2VkGAogASgLMhAuYmF0dXRhLlBhdGNoU2V0EhwKFGFkbWl0c19vdGhlcl9jaGFuZ2VzGAsgASgIEisKB2VhcmxpZXIYDCADKAsyGi5iYXR1dGEuQ29uZmlnUm9sbGJhY2tTcGVjEi8KC3Jlc3RvcmVkX2F0GA0gASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCJiChBSb2xsb3V0V2F0Y2hTcGVjEigKCG1hY2hpbmVzGAEgAygLMhYuYmF0dXRhLldhdGNoZWRNYWNoaW5lEiQKB2ZhaWx1cmUYAiABKAsyEy5iYXR1dGEuTGF0ZUZhaWx1cmUilAEKDldhdGNoZWRNYWNoaW5lEiEKBHNsb3QYASABKAsyEy5iYXR1dGEuTWFjaGluZVNsb3QSDwoHY2hhbmdlcxgCIAMoCRIVCg1jb25maWdfc2hhMjU2GAMgASgJEgwKBGJvb3QYBCABKAkSKQoFdW50aWwYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIqkCCgtMYXRlRmFpbHVyZRIsCgd2ZXJkaWN0GAEgASgOMhsuYmF0dXRhLkxhdGVGYWlsdXJlLlZlcmRpY3QSDwoHbWFjaGluZRgCIAEoCRIPCgdjaGFuZ2VzGAMgAygJEg0KBWZhdWx0GAQgASgJEi4KB2ZhaWx1cmUYBSABKAsyHS5iYXR1dGEuSGVhbHRoR2F0ZUZhaWx1cmVTcGVjEisKB2RlY2lkZWQYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg8KB2F0dGVtcHQYByABKA0SFQoNbmV0d29ya190cmlhbBgIIAEoCSI2CgdWZXJkaWN0Eg0KCVNVU1BFQ1RFRBAAEg0KCUNPTkZJUk1FRBABEg0KCVVOUkVMQVRFRBACImkKFE1hY2hpbmVEaWFnbm9zaXNTcGVjEgwKBGNvZGUYASABKAkSDwoHbWVzc2FnZRgCIAEoCRIRCgljb21wb25lbnQYAyABKAkSCwoDbG9nGAQgAygJEhIKCmVycm9yX2xpbmUYBSABKAkiPwoTTWFjaGluZVByb2JsZW1zU3BlYxIoCghwcm9ibGVtcxgBIAMoCzIWLmJhdHV0YS5NYWNoaW5lUHJvYmxlbSJ8Cg5NYWNoaW5lUHJvYmxlbRIMCgRjb2RlGAEgASgJEgwKBGl0ZW0YAiABKAkSDwoHbWVzc2FnZRgDIAEoCRIpCgVzaW5jZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKaXNfbGFzdGluZxgFIAEoCCIrChNNYWNoaW5lVmFyVXNhZ2VTcGVjEhQKDHVzZWRfcGVyY2VudBgBIAEoDWIGcHJvdG8z", [file_batuta_rollout, file_google_protobuf_timestamp]);
+  fileDesc("ChViYXR1dGEvaW5jaWRlbnQucHJvdG8SBmJhdHV0YSKuAwoVSGVhbHRoR2F0ZUZhaWx1cmVTcGVjEhUKDWNvbmZpZ19zaGEyNTYYASABKAkSOAoIZXZpZGVuY2UYAiABKA4yJi5iYXR1dGEuSGVhbHRoR2F0ZUZhaWx1cmVTcGVjLkV2aWRlbmNlEhEKCWNvbXBvbmVudBgDIAEoCRIPCgdzdW1tYXJ5GAQgASgJEg4KBmRldGFpbBgFIAEoCRIpCgVzaW5jZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZGV0ZWN0ZWQYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEgsKA2xvZxgIIAMoCRISCgplcnJvcl9saW5lGAkgASgJEiUKB3BhdGNoZXMYCiADKAsyFC5iYXR1dGEuU3VzcGVjdFBhdGNoEhcKD2lzX2ludGVybWl0dGVudBgLIAEoCBIVCg1pc19vZl9jbHVzdGVyGAwgASgIIj8KCEV2aWRlbmNlEgsKB1RJTUVPVVQQABIOCgpDUkFTSF9MT09QEAESCQoFUFJPQkUQAhILCgdPVVRDT01FEAMiewoMU3VzcGVjdFBhdGNoEgoKAmlkGAEgASgJEhQKDGZpcnN0X2NoYW5nZRgCIAEoBBITCgtsYXN0X2NoYW5nZRgDIAEoBBISCgppc19pbl9kaWZmGAQgASgIEhQKB21hbmFnZXIYBSABKAlIAIgBAUIKCghfbWFuYWdlciI7ChRBdXRvUmV2ZXJ0U3RhdHVzU3BlYxIjCgdyZXZlcnRzGAEgAygLMhIuYmF0dXRhLkF1dG9SZXZlcnQi5wEKCkF1dG9SZXZlcnQSJwoFc3RhdGUYASABKA4yGC5iYXR1dGEuQXV0b1JldmVydC5TdGF0ZRIjCgVwYXRjaBgCIAEoCzIULmJhdHV0YS5TdXNwZWN0UGF0Y2gSDwoHbWFjaGluZRgDIAEoCRIPCgdmYWlsdXJlGAQgASgJEg4KBnJlYXNvbhgFIAEoCRIoCgR0aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIvCgVTdGF0ZRILCgdQRU5ESU5HEAASDAoIUkVWRVJURUQQARILCgdTS0lQUEVEEAIinQEKCFBhdGNoU2V0EgsKA2lkcxgBIAMoCRINCgV0ZXh0cxgCIAMoCRIPCgdzZWNyZXRzGAMgASgJEjIKCXRlbXBsYXRlcxgEIAMoCzIfLmJhdHV0YS5QYXRjaFNldC5UZW1wbGF0ZXNFbnRyeRowCg5UZW1wbGF0ZXNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIqkBChJBcHBsaWVkUGF0Y2hlc1NwZWMSFQoNY29uZmlnX3NoYTI1NhgBIAEoCRIhCgdwZW5kaW5nGAIgASgLMhAuYmF0dXRhLlBhdGNoU2V0EiAKBnBhc3NlZBgDIAEoCzIQLmJhdHV0YS5QYXRjaFNldBIhCgdlYXJsaWVyGAQgASgLMhAuYmF0dXRhLlBhdGNoU2V0EhQKDGhhc19yZWJvb3RlZBgFIAEoCCKZAwoSQ29uZmlnUm9sbGJhY2tTcGVjEi4KB2ZhaWx1cmUYASABKAsyHS5iYXR1dGEuSGVhbHRoR2F0ZUZhaWx1cmVTcGVjEiAKBmZhaWxlZBgCIAEoCzIQLmJhdHV0YS5QYXRjaFNldBIiCghyZXN0b3JlZBgDIAEoCzIQLmJhdHV0YS5QYXRjaFNldBITCgtza2lwX3JlYXNvbhgEIAEoCRIPCgdhdHRlbXB0GAUgASgNEhUKDW5ldHdvcmtfdHJpYWwYBiABKAkSEwoLaXNfY29tcGxldGUYByABKAgSDAoEcG9kcxgIIAMoCRIPCgdpc19sYXRlGAkgASgIEiIKCHByb3Bvc2VkGAogASgLMhAuYmF0dXRhLlBhdGNoU2V0EhwKFGFkbWl0c19vdGhlcl9jaGFuZ2VzGAsgASgIEikKB2VhcmxpZXIYDCADKAsyGC5iYXR1dGEuQ29tcGxldGVSb2xsYmFjaxIvCgtyZXN0b3JlZF9hdBgNIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAigAIKEENvbXBsZXRlUm9sbGJhY2sSLgoHZmFpbHVyZRgBIAEoCzIdLmJhdHV0YS5IZWFsdGhHYXRlRmFpbHVyZVNwZWMSIAoGZmFpbGVkGAIgASgLMhAuYmF0dXRhLlBhdGNoU2V0EiIKCHJlc3RvcmVkGAMgASgLMhAuYmF0dXRhLlBhdGNoU2V0Eg8KB2F0dGVtcHQYBCABKA0SFQoNbmV0d29ya190cmlhbBgFIAEoCRIMCgRwb2RzGAYgAygJEg8KB2lzX2xhdGUYByABKAgSLwoLcmVzdG9yZWRfYXQYCCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wImIKEFJvbGxvdXRXYXRjaFNwZWMSKAoIbWFjaGluZXMYASADKAsyFi5iYXR1dGEuV2F0Y2hlZE1hY2hpbmUSJAoHZmFpbHVyZRgCIAEoCzITLmJhdHV0YS5MYXRlRmFpbHVyZSKUAQoOV2F0Y2hlZE1hY2hpbmUSIQoEc2xvdBgBIAEoCzITLmJhdHV0YS5NYWNoaW5lU2xvdBIPCgdjaGFuZ2VzGAIgAygJEhUKDWNvbmZpZ19zaGEyNTYYAyABKAkSDAoEYm9vdBgEIAEoCRIpCgV1bnRpbBgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiqQIKC0xhdGVGYWlsdXJlEiwKB3ZlcmRpY3QYASABKA4yGy5iYXR1dGEuTGF0ZUZhaWx1cmUuVmVyZGljdBIPCgdtYWNoaW5lGAIgASgJEg8KB2NoYW5nZXMYAyADKAkSDQoFZmF1bHQYBCABKAkSLgoHZmFpbHVyZRgFIAEoCzIdLmJhdHV0YS5IZWFsdGhHYXRlRmFpbHVyZVNwZWMSKwoHZGVjaWRlZBgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHYXR0ZW1wdBgHIAEoDRIVCg1uZXR3b3JrX3RyaWFsGAggASgJIjYKB1ZlcmRpY3QSDQoJU1VTUEVDVEVEEAASDQoJQ09ORklSTUVEEAESDQoJVU5SRUxBVEVEEAIiaQoUTWFjaGluZURpYWdub3Npc1NwZWMSDAoEY29kZRgBIAEoCRIPCgdtZXNzYWdlGAIgASgJEhEKCWNvbXBvbmVudBgDIAEoCRILCgNsb2cYBCADKAkSEgoKZXJyb3JfbGluZRgFIAEoCSI/ChNNYWNoaW5lUHJvYmxlbXNTcGVjEigKCHByb2JsZW1zGAEgAygLMhYuYmF0dXRhLk1hY2hpbmVQcm9ibGVtInwKDk1hY2hpbmVQcm9ibGVtEgwKBGNvZGUYASABKAkSDAoEaXRlbRgCIAEoCRIPCgdtZXNzYWdlGAMgASgJEikKBXNpbmNlGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBISCgppc19sYXN0aW5nGAUgASgIIisKE01hY2hpbmVWYXJVc2FnZVNwZWMSFAoMdXNlZF9wZXJjZW50GAEgASgNYgZwcm90bzM", [file_batuta_rollout, file_google_protobuf_timestamp]);
 
 /**
  * Why a machine has failed the health gate after a configuration change.
@@ -464,9 +464,9 @@ export type ConfigRollbackSpec = Message<"batuta.ConfigRollbackSpec"> & {
   /**
    * The machine's complete rollbacks of other patches, which are still held; oldest first.
    *
-   * @generated from field: repeated batuta.ConfigRollbackSpec earlier = 12;
+   * @generated from field: repeated batuta.CompleteRollback earlier = 12;
    */
-  earlier: ConfigRollbackSpec[];
+  earlier: CompleteRollback[];
 
   /**
    * When the machine got the restored patches. Set once the rollback is complete.
@@ -482,6 +482,60 @@ export type ConfigRollbackSpec = Message<"batuta.ConfigRollbackSpec"> & {
  */
 export const ConfigRollbackSpecSchema: GenMessage<ConfigRollbackSpec> = /*@__PURE__*/
   messageDesc(file_batuta_incident, 6);
+
+/**
+ * The fields of a ConfigRollbackSpec that is complete, and admits other changes.
+ *
+ * @generated from message batuta.CompleteRollback
+ */
+export type CompleteRollback = Message<"batuta.CompleteRollback"> & {
+  /**
+   * @generated from field: batuta.HealthGateFailureSpec failure = 1;
+   */
+  failure?: HealthGateFailureSpec | undefined;
+
+  /**
+   * @generated from field: batuta.PatchSet failed = 2;
+   */
+  failed?: PatchSet | undefined;
+
+  /**
+   * @generated from field: batuta.PatchSet restored = 3;
+   */
+  restored?: PatchSet | undefined;
+
+  /**
+   * @generated from field: uint32 attempt = 4;
+   */
+  attempt: number;
+
+  /**
+   * @generated from field: string network_trial = 5;
+   */
+  networkTrial: string;
+
+  /**
+   * @generated from field: repeated string pods = 6;
+   */
+  pods: string[];
+
+  /**
+   * @generated from field: bool is_late = 7;
+   */
+  isLate: boolean;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp restored_at = 8;
+   */
+  restoredAt?: Timestamp | undefined;
+};
+
+/**
+ * Describes the message batuta.CompleteRollback.
+ * Use `create(CompleteRollbackSchema)` to create a new message.
+ */
+export const CompleteRollbackSchema: GenMessage<CompleteRollback> = /*@__PURE__*/
+  messageDesc(file_batuta_incident, 7);
 
 /**
  * The machines of a cluster that are still checked after their health gate.
@@ -507,7 +561,7 @@ export type RolloutWatchSpec = Message<"batuta.RolloutWatchSpec"> & {
  * Use `create(RolloutWatchSpecSchema)` to create a new message.
  */
 export const RolloutWatchSpecSchema: GenMessage<RolloutWatchSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_incident, 7);
+  messageDesc(file_batuta_incident, 8);
 
 /**
  * A changed machine, or an unchanged one to compare it with.
@@ -554,7 +608,7 @@ export type WatchedMachine = Message<"batuta.WatchedMachine"> & {
  * Use `create(WatchedMachineSchema)` to create a new message.
  */
 export const WatchedMachineSchema: GenMessage<WatchedMachine> = /*@__PURE__*/
-  messageDesc(file_batuta_incident, 8);
+  messageDesc(file_batuta_incident, 9);
 
 /**
  * A check that fails on a machine after it has passed the health gate.
@@ -616,7 +670,7 @@ export type LateFailure = Message<"batuta.LateFailure"> & {
  * Use `create(LateFailureSchema)` to create a new message.
  */
 export const LateFailureSchema: GenMessage<LateFailure> = /*@__PURE__*/
-  messageDesc(file_batuta_incident, 9);
+  messageDesc(file_batuta_incident, 10);
 
 /**
  * @generated from enum batuta.LateFailure.Verdict
@@ -648,7 +702,7 @@ export enum LateFailure_Verdict {
  * Describes the enum batuta.LateFailure.Verdict.
  */
 export const LateFailure_VerdictSchema: GenEnum<LateFailure_Verdict> = /*@__PURE__*/
-  enumDesc(file_batuta_incident, 9, 0);
+  enumDesc(file_batuta_incident, 10, 0);
 
 /**
  * What the checks of the health gate find on a machine that is not ready.
@@ -695,7 +749,7 @@ export type MachineDiagnosisSpec = Message<"batuta.MachineDiagnosisSpec"> & {
  * Use `create(MachineDiagnosisSpecSchema)` to create a new message.
  */
 export const MachineDiagnosisSpecSchema: GenMessage<MachineDiagnosisSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_incident, 10);
+  messageDesc(file_batuta_incident, 11);
 
 /**
  * The faults that last on a cluster machine, whether or not a change has caused them.
@@ -714,7 +768,7 @@ export type MachineProblemsSpec = Message<"batuta.MachineProblemsSpec"> & {
  * Use `create(MachineProblemsSpecSchema)` to create a new message.
  */
 export const MachineProblemsSpecSchema: GenMessage<MachineProblemsSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_incident, 11);
+  messageDesc(file_batuta_incident, 12);
 
 /**
  * @generated from message batuta.MachineProblem
@@ -757,7 +811,7 @@ export type MachineProblem = Message<"batuta.MachineProblem"> & {
  * Use `create(MachineProblemSchema)` to create a new message.
  */
 export const MachineProblemSchema: GenMessage<MachineProblem> = /*@__PURE__*/
-  messageDesc(file_batuta_incident, 12);
+  messageDesc(file_batuta_incident, 13);
 
 /**
  * The last sample of a filesystem.
@@ -776,5 +830,5 @@ export type MachineVarUsageSpec = Message<"batuta.MachineVarUsageSpec"> & {
  * Use `create(MachineVarUsageSpecSchema)` to create a new message.
  */
 export const MachineVarUsageSpecSchema: GenMessage<MachineVarUsageSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_incident, 13);
+  messageDesc(file_batuta_incident, 14);
 
