@@ -198,7 +198,15 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
   ["soulstack/", { any: ["lib/base/", "lib/lang/", "proto/gen/", "lib/rpc/"] }],
   ["server/", { any: ALL.filter((target) => !["cli/", "lab/", "soulstack/"].includes(target)) }],
   // An adoption calls the nodes itself, because the server cannot reach them yet.
-  ["cli/ctl/adoption/", { any: [...CLI_RULE.any, "talos/"] }],
+  ["cli/ctl/adoption/", {
+    any: [
+      ...CLI_RULE.any,
+      "talos/",
+      "adapters/kubernetes/objects.ts",
+      "controllers/safety/survey/",
+      "controllers/safety/risk_decision.ts",
+    ],
+  }],
   // A detach must prove that the nodes answer without the server.
   ["cli/ctl/export/", { any: [...CLI_RULE.any, "talos/"] }],
   // `serve` loads its threads only after it has validated the configuration.

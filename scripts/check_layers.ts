@@ -74,7 +74,7 @@ const LAYERS: Readonly<Record<string, Layers>> = {
   "controllers/safety/": [
     ["timers.ts", "risk_decision.ts", "presets/"],
     ["evidence/"],
-    ["guards/"],
+    ["guards/", "survey/"],
     ["etcd/", "config_risk/"],
     ["independence/"],
     ["risk/", "probes/", "problems/"],

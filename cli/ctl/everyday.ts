@@ -38,10 +38,10 @@ In a script, get the risk's ID with --dry-run, and pass it with --accept-risk.`;
 
 /** How to get the manifests of Cilium. Talos lets no pod load kernel modules or mount cgroups. */
 export const CILIUM_EXAMPLE = `
-Cilium instead of Flannel:
+Cilium instead of Flannel (MTU is that of your network):
   helm template cilium cilium --repo https://helm.cilium.io --namespace kube-system \\
     --version 1.19.6 --set rollOutCiliumPods=true,operator.rollOutPods=true \\
-    --set ipam.mode=kubernetes,hubble.tls.auto.method=cronJob \\
+    --set MTU=1500,ipam.mode=kubernetes,hubble.tls.auto.method=cronJob \\
     --set cgroup.autoMount.enabled=false,cgroup.hostRoot=/sys/fs/cgroup \\
     --set 'securityContext.capabilities.cleanCiliumState={NET_ADMIN,SYS_ADMIN,SYS_RESOURCE}' \\
     --set 'securityContext.capabilities.ciliumAgent={CHOWN,KILL,NET_ADMIN,NET_RAW,IPC_LOCK,SYS_ADMIN,SYS_RESOURCE,DAC_OVERRIDE,FOWNER,SETGID,SETUID}' \\

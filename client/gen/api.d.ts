@@ -60,6 +60,7 @@ export interface Resources {
   "clustersites": Schemas["ClusterSites.batuta.altlinux.org"];
   "clusterstatuses": Schemas["ClusterStatuses.omni.sidero.dev"];
   "clusterstatusmetrics": Schemas["ClusterStatusMetrics.omni.sidero.dev"];
+  "clustersurveys": Schemas["ClusterSurveys.batuta.altlinux.org"];
   "clustertaints": Schemas["ClusterTaints.omni.sidero.dev"];
   "clustertemplaterecords": Schemas["ClusterTemplateRecords.batuta.altlinux.org"];
   "clusteruuids": Schemas["ClusterUUIDs.omni.sidero.dev"];
@@ -453,6 +454,7 @@ export interface Schemas {
   "ClusterSites.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterSiteSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterStatusMetrics.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterStatusMetricsSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterSurveys.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterSurveySpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterTaints.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterTaintSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterTemplateRecords.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterTemplateRecordSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterUUIDs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterUUID"]; protoSpec?: string; yamlSpec?: string };
@@ -719,6 +721,9 @@ export interface Schemas {
   "batuta.ClusterRepairStatusSpec": { cases: Schemas["batuta.RepairCase"][]; events: Schemas["batuta.RepairEvent"][]; reason: string };
   "batuta.ClusterRiskStatusSpec": { risks: Schemas["batuta.Risk"][]; placementChecks: Record<string, string> };
   "batuta.ClusterSiteSpec": { revision: string };
+  "batuta.ClusterSurveySpec": { cilium?: Schemas["batuta.ClusterSurveySpec.Cilium"]; presets: string[]; tools: Schemas["batuta.ClusterSurveySpec.Tool"][]; unchecked: Record<string, string> };
+  "batuta.ClusterSurveySpec.Cilium": { mtu: number; devices: string[]; forcesDeviceDetection: boolean; replacesKubeProxy: boolean; hasHostFirewall: boolean };
+  "batuta.ClusterSurveySpec.Tool": { kind: "UNKNOWN" | "GITOPS" | "UPGRADES" | "AUTOSCALER"; name: string; deployment: string };
   "batuta.ClusterTemplateRecordSpec": { entries: Schemas["batuta.ClusterTemplateRecordSpec.Entry"][] };
   "batuta.ClusterTemplateRecordSpec.Entry": { type: string; id: string; annotations: string[] };
   "batuta.ClusterVolumeStatusSpec": { volumes: Schemas["batuta.PinnedVolume"][]; isKnown: boolean };
@@ -940,7 +945,7 @@ export interface Schemas {
   "batuta.RevokeTokenRequest": { id: string };
   "batuta.Risk": { id: string; cluster: string; code: string; message: string; advice: string; verdict: "RISK_VERDICT_WARNING" | "RISK_VERDICT_ACKNOWLEDGED" | "RISK_VERDICT_UNACKNOWLEDGED" | "RISK_VERDICT_REFUSED"; machines: string[]; count: number; isExisting: boolean };
   "batuta.RiskAcknowledgementSpec": { comment: string };
-  "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; canaryDrains: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; automaticDefragmentation: boolean; confirmDisruptions: boolean; rolloutWaves: boolean; parallelKubeletUpgrades: boolean; confirmDiskOverwrite: boolean; confirmUnrecognizedDisks: boolean; defaults: string; missingSettings: string[]; strictSettings: boolean; bootWithoutServer: boolean; confirmUntestedChanges: boolean };
+  "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; canaryDrains: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; automaticDefragmentation: boolean; confirmDisruptions: boolean; rolloutWaves: boolean; parallelKubeletUpgrades: boolean; confirmDiskOverwrite: boolean; confirmUnrecognizedDisks: boolean; automaticPresets: boolean; defaults: string; missingSettings: string[]; strictSettings: boolean; bootWithoutServer: boolean; confirmUntestedChanges: boolean };
   "batuta.RolloutBlocker": { kind: "RECONCILE" | "CONFIG" | "UPGRADE" | "HEALTH_GATE" | "MANIFESTS" | "CA_ROTATION" | "READINESS" | "REMOVAL"; id: string; message: string; isFailure: boolean };
   "batuta.RolloutCause": { type: string; id: string; name: string; verb: string; number: string; author: string; timeMs: number; manager: string; cluster: string };
   "batuta.RolloutChange": { kind: "CONFIG" | "PATCH" | "SECRET" | "SETTINGS" | "TALOS" | "IMAGE" | "KUBERNETES" | "REBOOT" | "ROTATION"; subject: string; revision: string };

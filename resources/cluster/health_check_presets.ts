@@ -13,6 +13,8 @@ export interface ObjectCheck {
   readonly selector?: string | undefined;
   /** Decides where the check has no CEL condition. */
   readonly preset?: PresetName | undefined;
+  /** The server has added this preset, which therefore passes once its operator is removed. */
+  readonly isAutomatic?: true;
   readonly condition?: string | undefined;
   /** Replaces `condition` right before a wipe, when the node is drained or down. */
   readonly wipeCondition?: string | undefined;

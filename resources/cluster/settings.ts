@@ -21,18 +21,18 @@ import {
   listOf,
   msUpToDay,
   oneOf,
-  unlessEmpty,
 } from "./setting_syntax.ts";
+import { HEALTH_CHECK_PRESETS } from "./health_check_presets.ts";
+import { IMAGE_SETTINGS } from "./machine_image_settings.ts";
 
 type Annotated = Pick<Metadata, "annotations"> | undefined;
+
+const PRESET_NAMES: readonly string[] = HEALTH_CHECK_PRESETS.map(({ name }) => name);
 
 const URL_SYNTAX = "a URL such as https://192.0.2.10:6443";
 
 const SECRET_DOCUMENT =
   /^(?:(?:DiscoveryIdentity|Kube(?:Cluster|APIServerCA|AggregatorCA|ServiceAccount))Config|KubeEtcdEncryptionConfig(?:\+identity)?)$/;
-
-const INSTALLER =
-  /^[a-zA-Z\d][\w.-]*(?::\d+)?(?:\/[a-z\d][a-z\d_.-]*)+(?::[\w.-]*\{\{\.Version\}\}[\w.-]*)?$/;
 
 /** All settings, by the name of their field in {@linkcode Settings}. */
 export const SETTINGS = {
@@ -249,6 +249,19 @@ export const SETTINGS = {
       "`longhorn`, `cloudnative-pg`, or a YAML list of CEL conditions, HTTP requests and " +
       "Prometheus queries.",
   },
+  skippedPresets: {
+    key: "batuta.altlinux.org/skip-presets",
+    label: "Skipped presets",
+    group: "Disruptions",
+    flag: "--skip-presets <names>",
+    examples: ["longhorn"],
+    description: "comma-separated health check presets that the server neither adds nor suggests.",
+    syntax: [
+      `one or more of ${PRESET_NAMES.join(", ")}`,
+      (text) => listOf(text.toLowerCase()).every((name) => PRESET_NAMES.includes(name)),
+    ],
+    read: (text) => listOf(text?.toLowerCase()),
+  },
   drain: {
     key: "batuta.altlinux.org/drain",
     label: "Drain",
@@ -310,69 +323,7 @@ export const SETTINGS = {
       (text) => /^(?:always|\d+\.\d+\S*)$/.test(text),
     ],
   },
-  schematic: {
-    key: "batuta.altlinux.org/schematic",
-    label: "Base schematic",
-    group: "Images",
-    flag: "--schematic <id>",
-    isOptional: true,
-    description: "the ID of the base schematic.",
-    isPerMachine: true,
-    syntax: [
-      "the ID of a schematic, 64 lower-case hexadecimal digits",
-      (text) => /^[0-9a-f]{64}$/.test(text),
-    ],
-  },
-  kernelArgs: {
-    key: "batuta.altlinux.org/kernel-args",
-    label: "Kernel arguments",
-    group: "Images",
-    flag: "--kernel-args <arguments>",
-    isOptional: true,
-    description:
-      "the extra kernel arguments of machines without KernelArgs. Empty keeps their own.",
-    isPerMachine: true,
-    syntax: [
-      "at most 1,024 printable ASCII characters, with all quotes closed",
-      (text) => /^[\s!-~]{0,1024}$/.test(text) && text.split('"').length % 2 === 1,
-    ],
-    read: unlessEmpty,
-  },
-  overlay: {
-    key: "batuta.altlinux.org/overlay",
-    label: "Board overlay",
-    group: "Images",
-    flag: "--overlay <yaml>",
-    isOptional: true,
-    isMultiline: true,
-    description:
-      "YAML with the `name`, `image` and `options` of a board's overlay. Absent fields " +
-      "keep the machine's own.",
-    isPerMachine: true,
-    read: unlessEmpty,
-  },
-  installerImage: {
-    key: "batuta.altlinux.org/installer-image",
-    label: "Custom installer",
-    group: "Images",
-    flag: "--installer-image <image>",
-    isOptional: true,
-    description: "a custom installer for installations and upgrades: a repository, or an image " +
-      "with `{{.Version}}` in its tag. Empty selects the cluster's image factory.",
-    isPerMachine: true,
-    syntax: [
-      "a repository such as registry.example.org/installer, or an image with {{.Version}} in its tag",
-      (text) => text === "" || text.length <= 400 && INSTALLER.test(text),
-    ],
-    read: (text) => !text ? undefined : text.includes("{{") ? text : `${text}:v{{.Version}}`,
-  },
-  imageJoinUrl: {
-    key: "batuta.altlinux.org/image-join-url",
-    label: "Image join URL",
-    group: "Images",
-    description: "a new value rebuilds the installed images with the server's join URL.",
-    isPerMachine: true,
-  },
+  ...IMAGE_SETTINGS,
 } as const satisfies Record<string, Setting>;
 
 type ValueOf<S> = S extends { read(text?: string): infer T } ? T : string | undefined;

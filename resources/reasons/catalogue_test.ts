@@ -99,6 +99,8 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     SettingIgnored SettingRemoved QuorumInOneDomain
     WorkersDependOnServer KubePrismOff ControlPlaneListOutdated BootWaitsForTime DiskNeedsServer
     EndpointIsOneControlPlane EndpointLacksControlPlanes EndpointNotVerified RunningConfigUnknown
+    PodMTULowered HostFirewallEnabled PresetMissing UpgradeToolRunning AutoscalerRunning
+    GitOpsToolRunning SurveyIncomplete
     EndpointRemoved CoreDNSOnOneNode
     EtcdNoSpace EtcdCorrupt EtcdNearQuota
     WorkloadWithoutRoom

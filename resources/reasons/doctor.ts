@@ -55,6 +55,34 @@ export const DoctorReason = defineReasons({
     "All CoreDNS replicas run on one node. If it fails, pods have no DNS until Kubernetes replaces them, five minutes later.",
     "Delete one replica. The other keeps answering, and the scheduler prefers another node for the new one.",
   ),
+  PodMTULowered: finding(
+    "Cilium gives pods the smallest MTU of a node's network interfaces, and the tunnel to the server has 1280.",
+    "Set Cilium's Helm value MTU to the MTU of your network, or name your interfaces in the value devices. Then restart Cilium.",
+  ),
+  HostFirewallEnabled: finding(
+    "Cilium's host policies can block the tunnel between a node and the server.",
+    "Allow nodes to reach the server's machine API and WireGuard port, and allow the traffic inside the tunnel.",
+  ),
+  PresetMissing: finding(
+    "The cluster has replicated storage or databases, but machines go down without waiting for their replicas.",
+    "Add the preset to the health checks, or dismiss it with the cluster setting skip-presets.",
+  ),
+  UpgradeToolRunning: finding(
+    "A tool in the cluster can upgrade and reboot nodes, regardless of the server's versions and disruption budget.",
+    "Move the tool's checks to the cluster's health checks, and remove the tool or scale it to zero.",
+  ),
+  AutoscalerRunning: finding(
+    "An autoscaler creates and deletes nodes without the server. New nodes get no patches or upgrades.",
+    "Adopt the new nodes, or let the autoscaler resize machine sets through the server.",
+  ),
+  GitOpsToolRunning: finding(
+    "Flux or Argo CD runs in a cluster that is about to be adopted.",
+    "Keep the tool. The server neither applies nor deletes the objects that it manages.",
+  ),
+  SurveyIncomplete: finding(
+    "The server could not read which CNI settings, operators or tools a cluster has.",
+    "Fix the error of the Kubernetes API. The server tries again.",
+  ),
   DeletionProtectionOff: finding(
     "One command, or one deleted file in git, can wipe the cluster.",
     "Turn on its deletion protection.",

@@ -5,6 +5,7 @@ import { ClusterClockStatus, ClusterDnsStatus, ClusterIndependence } from "./ind
 import { MachineVolumeStatus } from "./machine_volume_status.ts";
 import { ClusterRiskStatus, RiskAcknowledgement, RiskPolicy } from "./risk.ts";
 import { ClusterVolumeStatus } from "./cluster_volume_status.ts";
+import { ClusterSurvey } from "./cluster_survey.ts";
 
 /** The resource types of the risk check. */
 export const RISK_TYPES: readonly ResourceType[] = [
@@ -16,4 +17,5 @@ export const RISK_TYPES: readonly ResourceType[] = [
   ClusterIndependence,
   ClusterClockStatus,
   ClusterDnsStatus,
+  ClusterSurvey,
 ];

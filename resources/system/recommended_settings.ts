@@ -78,6 +78,11 @@ export const RECOMMENDED_SETTINGS: readonly RecommendedSetting[] = [{
   since: "0.6",
   effect: "If a machine has disks with data, its install disk must be selected or acknowledged.",
 }, {
+  key: "risks.automaticPresets",
+  value: true,
+  since: "0.6",
+  effect: "A machine goes down only while Rook Ceph, Longhorn and CloudNativePG are redundant.",
+}, {
   key: "risks.confirmUntestedChanges",
   value: true,
   since: "0.5",

@@ -66,6 +66,11 @@ export const RISKS = section({
     "If the server chooses an install disk of no known format beside disks with data, the " +
       "installation waits for an acknowledgement. Otherwise the plan only warns.",
   ),
+  automaticPresets: flag(
+    false,
+    "The health check presets for Rook Ceph, Longhorn and CloudNativePG apply to every cluster " +
+      "that has their objects. Otherwise plans and `doctor` only suggest them.",
+  ),
   confirmUntestedChanges: flag(
     false,
     "A change that no probe pod could test stops after its first machine until someone " +

@@ -4,7 +4,7 @@
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { collect } from "../../repeated_option.ts";
-import { dryRunOption, serverCommand, yesOption } from "../options.ts";
+import { acceptRiskOption, dryRunOption, serverCommand, yesOption } from "../options.ts";
 import { waitingCommand } from "../wait_options.ts";
 
 /** The command `adopt`. */
@@ -41,6 +41,7 @@ export function adoptCommand(): CommandUnknownOpts {
       new Option("--abort", "undo an adoption that is not finished")
         .conflicts(["keepLocked", "grpcTunnel", "podAdmin"]),
     )
+    .addOption(acceptRiskOption())
     .addOption(dryRunOption())
     .addOption(yesOption())
     .action(async (options) => (await import("./run.ts")).runClusterAdopt(options));

@@ -20,6 +20,10 @@ import { formatAdoption, formatFindings } from "./print.ts";
 import { type AdoptingServer, findTarget, type Target } from "./server.ts";
 import { executeAdoption } from "./steps.ts";
 import type { WaitOptions } from "../wait_options.ts";
+import { requireAccepted, reviewSurvey, surveyAdoption } from "./survey.ts";
+import { findResource } from "../../../lib/cosi/typed.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
+import { parseRiskIds } from "../plan/risks.ts";
 
 /** The options of the command. */
 export interface AdoptOptions extends AccessOptions, PrepareOptions, ReviewOptions, WaitOptions {
@@ -76,7 +80,9 @@ async function adopt({ start, print, found, target }: Run, options: AdoptOptions
   const { name } = target;
   if (isAdopted(target, found)) return print(`cluster ${name} is already adopted\n`);
   const adoption = await prepareAdoption(start(), found, target, options);
-  print(`${formatAdoption(adoption, options)}\n`);
+  const policy = await findResource(start().state, RiskPolicy, RISK_POLICY_ID);
+  const review = reviewSurvey(await surveyAdoption(adoption), name, policy?.spec);
+  print(`${formatAdoption(adoption, options)}\n${review.text}`);
   if (adoption.blockers.length > 0) {
     throw new CodedError(
       "failedPrecondition",
@@ -86,6 +92,8 @@ async function adopt({ start, print, found, target }: Run, options: AdoptOptions
     );
   }
   if (options.dryRun) return print("Dry run: nothing was changed\n");
+  // An adoption that has begun has passed this check.
+  if (target.cluster === undefined) requireAccepted(review, parseRiskIds(options.acceptRisk ?? []));
   confirm({ question: `Adopt cluster ${name}?` }, options);
   const server = start();
   await executeAdoption(server, adoption, options).catch((error) =>

@@ -29,6 +29,7 @@ import { withSettingOptions } from "../setting_options.ts";
 import { getCluster, readCluster } from "./list.ts";
 import { type Description, printDescription } from "../output/print.ts";
 import type { OutputOptions } from "../output/formats.ts";
+import { automaticPresetsOf, ClusterSurvey } from "../../../resources/risk/cluster_survey.ts";
 
 /** Stores the settings that are given, which the server validates, and prints all of them. */
 export async function runClusterDisruptions(
@@ -70,11 +71,15 @@ export async function describeDisruptions(state: State, id: string): Promise<Des
   const budget = maxUnavailable === Infinity
     ? "as many as the machine sets allow"
     : `${maxUnavailable}${isDefault ? ", unless a machine set allows more" : ""}`;
+  const survey = policy?.spec.automaticPresets
+    ? await findResource(state, ClusterSurvey, id)
+    : undefined;
   const data = {
     cluster: id,
     maxUnavailable: maxUnavailable === Infinity ? null : maxUnavailable,
     failureDomain: failureDomain ?? "",
     healthChecks: settings.healthChecks ?? "",
+    automaticPresets: automaticPresetsOf(settings, policy, survey?.spec),
     healthCheckJobs: jobs.map((job) => job.metadata.id),
     drain: drainModeOf(settings, policy),
     drainPodSelector: settings.drainPodSelector ?? "",
@@ -85,7 +90,11 @@ export async function describeDisruptions(state: State, id: string): Promise<Des
     )),
     waiting: waits.map(({ machine, reason }) => ({ machine, reason })),
   };
-  const checks = [data.healthChecks, ...data.healthCheckJobs.map((job) => `Job ${job}`)];
+  const checks = [
+    data.healthChecks,
+    ...data.automaticPresets.map((name) => `${name} (detected)`),
+    ...data.healthCheckJobs.map((job) => `Job ${job}`),
+  ];
   const rows: readonly (readonly [string, string])[] = [
     ...Object.entries({
       ...valuesByLabel(settingsIn("Disruptions"), metadata.annotations),

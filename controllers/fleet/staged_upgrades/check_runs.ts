@@ -8,19 +8,20 @@
  * @module
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { group, lookup, type ReaderOf, unread } from "../../../lib/cosi/inputs.ts";
 import {
   StagedCluster_State as State,
   type StagedUpgradeSpec,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { checkRoundOf, hasEnded } from "../../../resources/staged_upgrades/staged_upgrade.ts";
-import { listHealthChecks } from "../../safety/evidence/check_syntax.ts";
+import { type HealthChecks, listHealthChecks } from "../../safety/evidence/check_syntax.ts";
 import { askCheck, type CheckPorts } from "../../safety/evidence/shared_checks.ts";
-import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
+import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
+import { CLUSTER_CHECK_INPUTS, findClusterChecks } from "../../safety/evidence/cluster_checks.ts";
 
-const INPUTS = { clusters: lookup(Cluster), ...KUBERNETES_TARGET_INPUTS };
+const INPUTS = { clusters: lookup(Cluster), ...CLUSTER_CHECK_INPUTS };
 
 /** The input of the controller that runs the checks. */
 export const CHECK_RUN_SOURCES = unread(group(INPUTS));
@@ -29,8 +30,7 @@ type Reader = ReaderOf<typeof INPUTS>;
 
 /** One run of all checks of a cluster. */
 export interface CheckRun {
-  /** The annotation with the checks. */
-  readonly text: string;
+  readonly checks: HealthChecks;
   readonly startedMs: number;
   /** Why a check has not passed; absent if all have. */
   readonly problem?: string;
@@ -57,24 +57,28 @@ export function createCheckRunner(ports: CheckPorts): CheckRunner {
   const runs = new Map<string, CheckRun>();
   return async (status, reader, signal) => {
     const nowMs = ports.clock.nowMs();
-    const due: { name: string; text: string; lastMs: number }[] = [];
+    const due: { name: string; checks: HealthChecks; lastMs: number }[] = [];
     for (const cluster of status?.clusters ?? []) {
       const { name, state, stepStartedMs } = cluster;
       const isChecked = status !== undefined && !hasEnded(status) &&
         (state === State.UPGRADED || checkRoundOf(cluster) !== undefined);
-      const text = isChecked
-        ? settingsOf((await reader.find(Cluster, name))?.metadata).healthChecks
+      const checks = isChecked
+        ? await findClusterChecks(await reader.find(Cluster, name), reader)
         : undefined;
       // An ended staged upgrade may name a cluster that is in another one now.
       const isOwn = status !== undefined && !hasEnded(status) && state !== State.SKIPPED;
-      if (isOwn && runs.get(name)?.text !== text) runs.delete(name);
+      if (isOwn && !isDeepStrictEqual(runs.get(name)?.checks, checks)) runs.delete(name);
       const { startedMs: lastMs = -Infinity } = runs.get(name) ?? {};
       const isDue = lastMs < stepStartedMs || Math.abs(nowMs - lastMs) >= INTERVAL_MS;
-      if (text !== undefined && isDue) due.push({ name, text, lastMs: Math.max(0, lastMs) });
+      if (checks !== undefined && isDue) due.push({ name, checks, lastMs: Math.max(0, lastMs) });
     }
     await Promise.all(
-      due.sort((a, b) => a.lastMs - b.lastMs).slice(0, BATCH).map(async ({ name, text }) => {
-        runs.set(name, { text, startedMs: nowMs, ...await run(ports, name, text, reader, signal) });
+      due.sort((a, b) => a.lastMs - b.lastMs).slice(0, BATCH).map(async ({ name, checks }) => {
+        runs.set(name, {
+          checks,
+          startedMs: nowMs,
+          ...await run(ports, name, checks, reader, signal),
+        });
       }),
     );
     return runs;
@@ -84,14 +88,14 @@ export function createCheckRunner(ports: CheckPorts): CheckRunner {
 async function run(
   ports: CheckPorts,
   cluster: string,
-  text: string,
+  checks: HealthChecks,
   reader: Reader,
   signal: AbortSignal,
 ): Promise<Pick<CheckRun, "problem" | "hasFailed">> {
   const target = await findKubernetesTarget(cluster, reader);
   const limited = AbortSignal.any([signal, AbortSignal.timeout(RUN_MS)]);
   const problems = await Promise.all(
-    listHealthChecks(text).map(async (check) => {
+    listHealthChecks(checks).map(async (check) => {
       const question = { cluster, target, check, sinceMs: 0, maxAgeMs: 0 };
       const result = await askCheck(ports, question, limited).then(
         (answer) => answer.result,

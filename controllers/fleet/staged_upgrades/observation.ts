@@ -55,7 +55,6 @@ import {
   UpgradeRollout,
 } from "../../../resources/talos/talos_version.ts";
 import type { Versions } from "../../../resources/talos/upgrade_path.ts";
-import { settingsOf } from "../../../resources/cluster/settings.ts";
 import type { CheckRun } from "./check_runs.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import {
@@ -65,6 +64,9 @@ import {
 } from "../../../resources/cluster/member_state.ts";
 import { EtcdDatabaseStatus, refusesWrites } from "../../../resources/cluster/etcd_database.ts";
 import { HOLD_TYPES, peekHolds } from "../../shared/holds.ts";
+import { peekClusterChecks } from "../../safety/evidence/cluster_checks.ts";
+import { ClusterSurvey } from "../../../resources/risk/cluster_survey.ts";
+import { RiskPolicy } from "../../../resources/risk/risk.ts";
 
 /** The types that {@linkcode observeCluster} reads. */
 export const OBSERVED_TYPES = [
@@ -73,7 +75,7 @@ export const OBSERVED_TYPES = [
   ...[EtcdDatabaseStatus, ClusterSecretsRotationStatus],
   ...[EtcdBackupStatus, EtcdBackupStoreStatus, EtcdManualBackup],
   ...[GitSource, GitSourceStatus],
-  ...[KubernetesHealthCheck, KubernetesHealthCheckStatus],
+  ...[ClusterSurvey, RiskPolicy, KubernetesHealthCheck, KubernetesHealthCheckStatus],
   ...[KubernetesRollout, KubernetesUpgradeManifestStatus, KubernetesUpgradeStatus],
   ...[TalosUpgradeStatus, UpgradeRollout],
 ];
@@ -157,7 +159,7 @@ export function observeCluster(
   if (cluster?.metadata.phase !== "running") return undefined;
   const find = <T extends ResourceType>(type: T) => peekResource(state, type, name);
   const listChecks = () => listResources(state, KubernetesHealthCheck, { [LABEL_CLUSTER]: name });
-  const { healthChecks } = settingsOf(cluster.metadata);
+  const healthChecks = peekClusterChecks(state, name);
   const source = sourceOfManager(managerOf(cluster.metadata) ?? "") ?? "";
   const delegate = delegateOf(peekResource(state, GitSourceStatus, source)?.spec, name);
   const holds = () => listHolds(peekHolds(state, name), "startOperation", { nowMs });

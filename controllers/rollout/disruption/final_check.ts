@@ -66,13 +66,13 @@ import { BUDGET_INPUTS, type BudgetPorts, gatherBudgetFacts } from "../schedulin
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { TalosNodename } from "../../../resources/talos_cache/cluster.ts";
 import { FRESH_MS } from "../../safety/timers.ts";
-import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { readHolds } from "../../safety/guards/holds.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { findIdentityDoubt } from "../../../resources/link/identity.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
+import { findClusterChecks } from "../../safety/evidence/cluster_checks.ts";
 
 /** The calls of the check. None of them changes anything. */
 export interface FinalCheckPorts extends HealthPorts {
@@ -241,11 +241,12 @@ async function checkBudget(
 
 /** Every removal stores its step before its call, so two wipes never rely on each other's replica. */
 async function checkData(
-  { metadata }: Resource<typeof Cluster>,
+  cluster: Resource<typeof Cluster>,
   { id, node, sinceMs }: { id: string; node: MachineNode; sinceMs: number },
   { ports: { kubernetes, clock }, reader, signal }: FinalCheckContext,
 ): Promise<Reason | undefined> {
-  const { healthChecks } = settingsOf(metadata);
+  const { metadata } = cluster;
+  const healthChecks = await findClusterChecks(cluster, reader, { kubernetes, signal });
   if (healthChecks === undefined) return undefined;
   const nodes = new Set([node.name]);
   const labels = { [LABEL_CLUSTER]: metadata.id };

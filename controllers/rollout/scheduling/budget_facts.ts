@@ -59,7 +59,7 @@ import {
 } from "../../../resources/maintenance/disruption.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { isReverting, TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
-import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
+import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
 import { machineLockOf } from "../../safety/guards/slot_state.ts";
 import { findUnobserved, OBSERVED_SOURCES } from "../../shared/observed.ts";
 import { type BudgetFacts, type Candidate, isGoverned } from "./budget_plan.ts";
@@ -71,6 +71,7 @@ import { parallelismOf } from "./parallelism.ts";
 import { HOLD_INPUTS, readHolds } from "../../safety/guards/holds.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { staysInCluster } from "../../../resources/cluster/member_state.ts";
+import { CLUSTER_CHECK_INPUTS, findClusterChecks } from "../../safety/evidence/cluster_checks.ts";
 
 /** The external dependencies of the budget. */
 export interface BudgetPorts {
@@ -98,7 +99,7 @@ export const BUDGET_INPUTS = {
     ClusterRepairStatus,
   ),
   observed: OBSERVED_SOURCES,
-  ...KUBERNETES_TARGET_INPUTS,
+  ...CLUSTER_CHECK_INPUTS,
 };
 
 type Inputs = FactsOf<typeof BUDGET_INPUTS>;
@@ -118,7 +119,8 @@ export async function gatherBudgetFacts(
 ): Promise<BudgetFacts> {
   const { id } = cluster.metadata;
   const nowMs = ports.clock.nowMs();
-  const { healthChecks, failureDomain } = settingsOf(cluster.metadata);
+  const healthChecks = await findClusterChecks(cluster, reader);
+  const { failureDomain } = settingsOf(cluster.metadata);
   const facts: BudgetFacts = {
     current: inputs.current?.spec,
     candidates: await listCandidates(cluster, inputs, reader, nowMs),

@@ -10,17 +10,17 @@
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
 import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
-import { assignBudgetSlots } from "./budget_plan.ts";
+import { assignBudgetSlots, type BudgetFacts } from "./budget_plan.ts";
 import { lacksSamples } from "../../safety/evidence/check_outcomes.ts";
 import { listHealthChecks } from "../../safety/evidence/check_syntax.ts";
 import { type CheckCalls, runHealthChecks } from "../../safety/evidence/health_checks.ts";
 import { BUDGET_INPUTS, type BudgetPorts, gatherBudgetFacts } from "./budget_facts.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import { SUSPECT_MS } from "../../safety/timers.ts";
+import { findClusterChecks } from "../../safety/evidence/cluster_checks.ts";
 
 /** The interval at which a waiting machine is reconsidered, and a failed check repeated, in ms. */
 const POLL_MS = 3_000;
@@ -38,12 +38,19 @@ export function clusterDisruptionsController(
     keepsPrimary: false,
     gather: async (cluster, reader, { inputs, signal }) => {
       const { id } = cluster.metadata;
-      const facts = await gatherBudgetFacts(ports, cluster, inputs, reader, signal);
-      const text = settingsOf(cluster.metadata).healthChecks;
+      const stored = await gatherBudgetFacts(ports, cluster, inputs, reader, signal);
+      const mayAssign = inputs.policy?.spec.automaticPresets &&
+        assignBudgetSlots({ ...stored, objectChecks: "due" }).needsChecks;
+      const live = mayAssign ? { ...ports, signal } : undefined;
+      const checks = await findClusterChecks(cluster, reader, live);
+      const facts: BudgetFacts = {
+        ...stored,
+        objectChecks: checks === undefined ? undefined : "due",
+      };
       const last = failures.get(id);
       failures.delete(id);
-      const decision = text === undefined ? undefined : assignBudgetSlots(facts);
-      if (text === undefined || !decision?.needsChecks) return { facts };
+      const decision = checks === undefined ? undefined : assignBudgetSlots(facts);
+      if (checks === undefined || !decision?.needsChecks) return { facts };
       // An upgrade or a reboot ends before a query has samples from after it, so the next one waits.
       const { grants = [], lastMachineUntil } = facts.current ?? {};
       const hasReturned = grants.some(({ disruption }) =>
@@ -51,12 +58,12 @@ export function clusterDisruptionsController(
       );
       const until = hasReturned ? decision.spec.lastMachineUntil : lastMachineUntil;
       const backMs = facts.nowMs - (instantMs(until) - SUSPECT_MS);
-      if (listHealthChecks(text).some((check) => lacksSamples(check, backMs))) return { facts };
+      if (listHealthChecks(checks).some((check) => lacksSamples(check, backMs))) return { facts };
       const isRecent = last !== undefined && Math.abs(facts.nowMs - last.atMs) < POLL_MS / 2;
       const target = await findKubernetesTarget(id, reader);
       const failure = isRecent
         ? last.failure
-        : await runHealthChecks(ports.kubernetes, target, text, signal, {
+        : await runHealthChecks(ports.kubernetes, target, checks, signal, {
           nowMs: facts.nowMs,
           sinceMs: Math.max(0, instantMs(decision.spec.lastMachineUntil) - SUSPECT_MS),
         });

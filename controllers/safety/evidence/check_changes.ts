@@ -4,7 +4,7 @@
 
 import { sh } from "../../../lib/base/shell.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
-import { listHealthChecks } from "./check_syntax.ts";
+import { type HealthChecks, listHealthChecks } from "./check_syntax.ts";
 
 const ONLY_NAMES = /^[\w\s,;-]*$/;
 
@@ -24,7 +24,10 @@ export function adviseAddingPresets(
 }
 
 /** The names of the checks that a new value drops. */
-export function listRemovedChecks(before: string | undefined, after: string | undefined): string[] {
+export function listRemovedChecks(
+  before: HealthChecks | undefined,
+  after: HealthChecks | undefined,
+): string[] {
   const remaining = new Set(listHealthChecks(after).map(({ name }) => name));
   return listHealthChecks(before).map(({ name }) => name).filter((name) => !remaining.has(name));
 }

@@ -17,11 +17,10 @@ import type {
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
-import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
-import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
+import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
 import { type AnsweredCheck, baselineOfChecks, changeMsOf, judgeChecks } from "./check_outcomes.ts";
 import { type HealthCheck, keyOfCheck, listHealthChecks } from "./check_syntax.ts";
 import type { Evidence, Observation } from "./checks.ts";
@@ -29,6 +28,7 @@ import { askCheck, type CheckPorts } from "./shared_checks.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { isExemptFromChecks } from "../../../resources/cluster/member_state.ts";
 import { listDrained } from "../../../resources/maintenance/drains.ts";
+import { CLUSTER_CHECK_INPUTS, findClusterChecks } from "./cluster_checks.ts";
 
 /** The inputs of {@linkcode withHealthChecks}. */
 export const HEALTH_CHECK_INPUTS = {
@@ -40,7 +40,7 @@ export const HEALTH_CHECK_INPUTS = {
     MachineSet,
     MachineSetSlots,
   ),
-  ...KUBERNETES_TARGET_INPUTS,
+  ...CLUSTER_CHECK_INPUTS,
 };
 
 type Reader = ReaderOf<typeof HEALTH_CHECK_INPUTS>;
@@ -75,7 +75,7 @@ export async function withHealthChecks<T extends Observed>(
   const before = baseline === "new" ? baseline : baseline?.healthChecks;
   if (before === undefined || typeof evidence.components === "string") return observed;
   const cluster = labels[LABEL_CLUSTER] ?? "";
-  const { healthChecks } = settingsOf((await reader.find(Cluster, cluster))?.metadata);
+  const healthChecks = await findClusterChecks(await reader.find(Cluster, cluster), reader);
   const checks = listHealthChecks(healthChecks);
   if (checks.length === 0) return observed;
   const target = await findKubernetesTarget(cluster, reader);

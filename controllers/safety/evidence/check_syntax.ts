@@ -17,6 +17,9 @@ import { CHECK_NAME, readRequestCheck, REQUEST_KEYS, type RequestCheck } from ".
 /** A check of any form that the annotation can hold. */
 export type HealthCheck = ObjectCheck | RequestCheck;
 
+/** The text of the annotation, or checks that are parsed already. */
+export type HealthChecks = string | readonly HealthCheck[];
+
 const MAX_LENGTH = 16 * 1024;
 /** Health checks of a cluster. @limit Clusters */
 const MAX_CHECKS = 16;
@@ -24,7 +27,9 @@ const MAX_CHECKS = 16;
 const DNS_LABEL = /^[a-z\d][a-z\d-]{0,62}$/;
 
 /** The fields of a check, with an example and the syntax of each. */
-const FIELDS: Readonly<Record<Exclude<keyof ObjectCheck, "preset">, readonly [string, RegExp]>> = {
+const FIELDS: Readonly<
+  Record<Exclude<keyof ObjectCheck, "preset" | "isAutomatic">, readonly [string, RegExp]>
+> = {
   name: ["database", CHECK_NAME],
   apiVersion: ["apps/v1", /^(?:[a-z\d][a-z\d.-]{0,252}\/)?v\d[a-z\d]{0,15}$/],
   resource: ["statefulsets", DNS_LABEL],
@@ -132,13 +137,19 @@ const PARSED = new Map<string, readonly HealthCheck[]>();
 const MAX_PARSED = 256;
 
 /** The checks of a stored annotation; none if it is absent or invalid. Cached, because callers poll. */
-export function listHealthChecks(text: string | undefined): readonly HealthCheck[] {
-  if (text === undefined) return [];
+export function listHealthChecks(text: HealthChecks | undefined): readonly HealthCheck[] {
+  if (typeof text !== "string") return text ?? [];
   const checks = PARSED.get(text) ?? readHealthChecks(text);
   if (typeof checks === "string") return [];
   if (PARSED.size >= MAX_PARSED) PARSED.clear();
   PARSED.set(text, checks);
   return checks;
+}
+
+/** Whether the annotation has a preset, which it may have narrowed, renamed or given a condition. */
+export function namesPreset(text: string | undefined, preset: string): boolean {
+  return listHealthChecks(text).filter(isObjectCheck)
+    .some((check) => (check.preset ?? check.name) === preset);
 }
 
 /** The first check that makes the server call an address, and that the earlier annotation lacks. */

@@ -12,7 +12,12 @@ import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import type { ObjectCheck } from "../../../resources/cluster/health_check_presets.ts";
 import type { CheckTimes, Evidence } from "../presets/evidence.ts";
-import { type HealthCheck, isObjectCheck, readHealthChecks } from "./check_syntax.ts";
+import {
+  type HealthCheck,
+  type HealthChecks,
+  isObjectCheck,
+  readHealthChecks,
+} from "./check_syntax.ts";
 import { evaluateObjects, listOnce } from "./object_checks.ts";
 import { type CheckResult, evaluateRequest, PASSED, WITHOUT_API } from "./request_checks.ts";
 
@@ -32,13 +37,13 @@ export interface Wipe extends CheckTimes {
 export function runHealthChecks(
   kubernetes: CheckCalls,
   target: KubernetesTarget | undefined,
-  text: string,
+  checks: HealthChecks,
   signal: AbortSignal,
   times: CheckTimes,
 ): Promise<string | undefined> {
   const evidence = target && { ...times, list: listOnce(kubernetes, target, signal) };
   return findFailure(
-    text,
+    checks,
     (check) =>
       isObjectCheck(check)
         ? runObjectCheck(check, evidence, signal)
@@ -50,13 +55,13 @@ export function runHealthChecks(
 export function runObjectChecks(
   kubernetes: Pick<CheckCalls, "list">,
   target: KubernetesTarget,
-  text: string,
+  checks: HealthChecks,
   signal: AbortSignal,
   times: CheckTimes,
 ): Promise<string | undefined> {
   const evidence = { ...times, list: listOnce(kubernetes, target, signal) };
   return findFailure(
-    text,
+    checks,
     (check) => isObjectCheck(check) ? runObjectCheck(check, evidence, signal) : PASSED,
   );
 }
@@ -65,26 +70,30 @@ export function runObjectChecks(
 export function checkDataSurvives(
   kubernetes: Pick<CheckCalls, "list">,
   target: KubernetesTarget | undefined,
-  text: string,
+  checks: HealthChecks,
   { nodes, ...times }: Wipe,
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const evidence = target && { ...times, list: listOnce(kubernetes, target, signal) };
   return findFailure(
-    text,
+    checks,
     (check) => isObjectCheck(check) ? runObjectCheck(check, evidence, signal, nodes) : PASSED,
   );
 }
 
 async function findFailure(
-  text: string,
+  source: HealthChecks,
   run: (check: HealthCheck) => CheckResult | Promise<CheckResult>,
 ): Promise<string | undefined> {
-  const checks = readHealthChecks(text);
+  const checks = typeof source === "string" ? readHealthChecks(source) : source;
   if (typeof checks === "string") return `the annotation with the health checks ${checks}`;
   for (const check of checks) {
     const result = await run(check);
-    if (result.kind !== "passed") return `health check "${check.name}" fails: ${result.cause}`;
+    if (result.kind === "passed") continue;
+    const origin = "isAutomatic" in check
+      ? `; the server added this check, and "cluster set --skip-presets" turns it off`
+      : "";
+    return `health check "${check.name}" fails: ${result.cause}${origin}`;
   }
 }
 
@@ -102,6 +111,7 @@ export async function runObjectCheck(
   } catch (error) {
     const code = codeOf(error);
     if (code === undefined || signal.aborted) throw error;
+    if (code === "notFound" && check.isAutomatic) return PASSED;
     return { kind: code === "notFound" ? "failed" : "unanswered", cause: formatError(error) };
   }
 }

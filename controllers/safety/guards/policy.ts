@@ -11,10 +11,12 @@ import {
   disruptionBudgetOf,
   drainModeOf,
 } from "../../../resources/cluster/disruption_budget.ts";
-import { type Settings, settingsOf } from "../../../resources/cluster/settings.ts";
+import { type Settings } from "../../../resources/cluster/settings.ts";
 import { readMachineSettings } from "../../shared/machine_settings.ts";
-import { derived, parent, quiet, siblings } from "../../../lib/cosi/inputs.ts";
+import { derived, every, first, parent, quiet, siblings } from "../../../lib/cosi/inputs.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { clusterChecksOf, peekClusterChecks } from "../evidence/cluster_checks.ts";
+import { ClusterSurvey } from "../../../resources/risk/cluster_survey.ts";
 
 /** The settings that decide how a machine is taken down, with the server's defaults. */
 export interface DisruptionPolicy {
@@ -38,13 +40,18 @@ export function readDisruptionPolicy(
     settings,
     budget: disruptionBudgetOf(settings, policy, hasJobs),
     drainMode: drainModeOf(settings, policy),
-    hasChecks: hasJobs || settings.healthChecks !== undefined,
+    hasChecks: hasJobs || peekClusterChecks(state, cluster) !== undefined,
   };
 }
 
 /** Whether the cluster of a machine has a health check of either kind. It causes no reconcile. */
 export const HAS_HEALTH_CHECKS = quiet(derived(
-  { cluster: parent(Cluster, LABEL_CLUSTER), jobs: siblings(KubernetesHealthCheck, LABEL_CLUSTER) },
-  ({ cluster, jobs }) =>
-    jobs.length > 0 || settingsOf(cluster?.metadata).healthChecks !== undefined,
+  {
+    cluster: parent(Cluster, LABEL_CLUSTER),
+    jobs: siblings(KubernetesHealthCheck, LABEL_CLUSTER),
+    policy: first(every(RiskPolicy)),
+    survey: parent(ClusterSurvey, LABEL_CLUSTER),
+  },
+  ({ cluster, jobs, policy, survey }) =>
+    jobs.length > 0 || clusterChecksOf(cluster, policy, survey?.spec) !== undefined,
 ));

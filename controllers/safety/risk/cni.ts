@@ -55,7 +55,8 @@ const OF_CLUSTER = {
 const CNI_WORKLOADS =
   /^(?:antrea-agent|calico-node|canal|cilium|kube-ovn-cni|kube-router|tigera-operator)$/;
 
-function holdsCni(group: ManifestGroup, textOf: TextOf): boolean {
+/** Whether a group applies a CNI. */
+export function holdsCni(group: ManifestGroup, textOf: TextOf): boolean {
   const { id, labels, phase } = group.metadata;
   if (phase !== "running" || isDryRun(group)) return false;
   if (id === cniGroupIdOf(labels[LABEL_CLUSTER] ?? "")) return true;

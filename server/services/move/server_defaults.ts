@@ -21,6 +21,7 @@ export function safeguardsOf(state: StateView, name: string): string[] {
     "etcdBackup.defaultInterval": backups?.defaultInterval && (!cluster || followsDefault(cluster)),
     "risks.automaticDefragmentation": risks?.automaticDefragmentation &&
       (!cluster || settingsOf(cluster.metadata).defragment === undefined),
+    "risks.automaticPresets": risks?.automaticPresets,
     "risks.automaticRollback": risks?.automaticRollback,
     "risks.canaryDrains": risks?.canaryDrains &&
       (!cluster || settingsOf(cluster.metadata).canaryDrain === undefined),

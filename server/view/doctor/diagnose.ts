@@ -37,6 +37,7 @@ import { createVersionCheck } from "./version_check.ts";
 import { checkTalosSupport } from "./talos_support.ts";
 import { checkLeases } from "./dhcp_check.ts";
 import { checkDnsPlacement } from "./dns_check.ts";
+import { checkOtherSoftware } from "./survey_check.ts";
 
 /** The checks of the server, each with the type that the caller must be able to read. */
 const SERVER_CHECKS = [
@@ -75,6 +76,7 @@ export async function diagnose(given: DoctorFacts): Promise<Diagnosis> {
       ...checkEtcdBackups(facts, cluster),
       ...await checkNextBoot(state, id),
       ...checkIndependence(state, cluster),
+      ...checkOtherSoftware(state, id),
       ...checkDnsPlacement(state, id),
       ...checkControlPlanes(facts, cluster),
       ...checkFailureDomains(state, id),

@@ -18,6 +18,7 @@ import { parseConfig } from "../../config/parse_config.ts";
 import { diagnose } from "./diagnose.ts";
 import type { DoctorFacts } from "./finding.ts";
 import { createVersionCheck, upgradeCommands } from "./version_check.ts";
+import { ClusterSurvey } from "../../../resources/risk/cluster_survey.ts";
 
 const DAY_MS = 86_400_000;
 const labels = { [LABEL_CLUSTER]: "prod" };
@@ -206,4 +207,13 @@ Deno.test("diagnose() reports stored keys that have no effect, and hides a join 
     /^ConfigPatches\/a and 1 more: .*\/secrets"/,
   );
   ok(!JSON.stringify(found).includes("hidden-token"));
+});
+
+Deno.test("diagnose() reports the findings of a survey, and its gaps", async () => {
+  const { state, find } = await setUp();
+  const spec = { cilium: {}, presets: ["longhorn"], unchecked: { "rook-ceph": "No answer" } };
+  await putResource(state, ClusterSurvey, { id: "prod", spec });
+  for (const code of ["PodMTULowered", "PresetMissing", "SurveyIncomplete"]) {
+    strictEqual((await find(code))[0]?.cluster, "prod", code);
+  }
 });

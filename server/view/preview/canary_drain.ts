@@ -31,12 +31,12 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { drainsCanary } from "../../../resources/cluster/disruption_budget.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
-import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { LABEL_NODE_NAME } from "../../../resources/labels.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { type Effect, type Member, type PreviewContext, readerOf } from "./context.ts";
 import type { Difference } from "./differences.ts";
+import { peekClusterChecks } from "../../../controllers/safety/evidence/cluster_checks.ts";
 
 /** The drain itself does not wait much longer for the Kubernetes API, in ms. */
 const LOOKUP_MS = 4_000;
@@ -137,7 +137,7 @@ async function findRefusal(
     each.machine === metadata.id ? { ...each, holds: {}, sinceMs: nowMs } : each
   );
   const { spec } = assignBudgetSlots({ ...facts, candidates, jobs: [], objectChecks: "passed" });
-  const { healthChecks } = settingsOf(cluster.metadata);
+  const healthChecks = peekClusterChecks(after, cluster.metadata.id);
   return spec.waits.find(({ machine }) => machine === metadata.id)?.reason ??
     (healthChecks &&
         await runObjectChecks(kubernetes, target, healthChecks, signal, { nowMs, sinceMs: 0 }) ||

@@ -2,7 +2,7 @@
 
 /** Predicts what the previewed manifest groups do to the CNI of a running cluster. @module */
 
-import { changesCni, findCniReplacement } from "../../../controllers/safety/risk/cni.ts";
+import { changesCni, findCniReplacement, holdsCni } from "../../../controllers/safety/risk/cni.ts";
 import { isSkipped } from "../../../controllers/safety/probes/results.ts";
 import type { TextOf } from "../../../controllers/safety/risk/pruning.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
@@ -15,12 +15,28 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { changesToTypes, type Effect, type PreviewContext, readerOf } from "./context.ts";
 import type { PredictedRisk } from "./risks.ts";
+import {
+  CILIUM_CONFIG,
+  findLoweredMtu,
+  readCilium,
+} from "../../../controllers/safety/survey/cilium.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { parseManifests } from "../../../lib/lang/yaml/manifests.ts";
 
 /** A group that changes a CNI, and whose change the probes test. */
 export interface CniChange {
   readonly group: ManifestGroup;
   readonly cluster: string;
   readonly change: number;
+}
+
+/** Only a group with Cilium is parsed again. */
+function findMtuOfGroup(group: ManifestGroup, textOf: TextOf): Reason | undefined {
+  if (!holdsCni(group, textOf)) return undefined;
+  const text = textOf(group);
+  if (!text.includes(CILIUM_CONFIG)) return undefined;
+  const configMaps = parseManifests(text).filter(({ kind }) => kind === "ConfigMap");
+  return findLoweredMtu(readCilium(configMaps.map(({ object }) => object)));
 }
 
 /** The risk of replacing Flannel, and the warning about a later change. */
@@ -38,6 +54,8 @@ export async function predictCni(
     const status = peekResource(before, KubernetesManifestGroupStatus, ref.id);
     const found = await findCniReplacement(group, status, textOf, readerOf(before));
     risks.push(...found.map((risk) => ({ risk, machines: [], cluster, change })));
+    const mtu = findMtuOfGroup(group, textOf);
+    if (mtu !== undefined) effects.push({ ref, text: `${mtu.message}.` });
     if (!changesCni(group, status, textOf)) continue;
     const skipped = peekResource(after, ClusterMaintenance, cluster)?.spec.skippedProbes;
     const isProbed = !isSkipped("network", skipped);

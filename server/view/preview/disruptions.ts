@@ -7,13 +7,8 @@
  * @module
  */
 
-import { codeOf } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import { findKubernetesTarget } from "../../../controllers/shared/kubernetes_target.ts";
-import {
-  isObjectCheck,
-  listHealthChecks,
-} from "../../../controllers/safety/evidence/check_syntax.ts";
 import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
 import type { StateView } from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
@@ -21,17 +16,13 @@ import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { isLimited, limitOfSet } from "../../../resources/cluster/disruption_budget.ts";
 import { readDisruptionPolicy } from "../../../controllers/safety/guards/policy.ts";
-import {
-  HEALTH_CHECK_PRESETS,
-  pathOfCheck,
-} from "../../../resources/cluster/health_check_presets.ts";
 import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { counted, type Effect, type PreviewContext, readerOf } from "./context.ts";
 import { warnOfPodBudgets } from "./pod_budgets.ts";
 import { warnOfUsedBudget } from "./used_budget.ts";
-import { adviseAddingPresets } from "../../../controllers/safety/evidence/check_changes.ts";
+import { describeOtherSoftware } from "./survey.ts";
 
 type Disruption = NonNullable<Effect["disruption"]>;
 
@@ -83,7 +74,10 @@ export async function predictDisruptions(
       ...used === undefined ? [] : [{ text: used }],
       ...describeTotal(context.after, cluster, own),
       ...warnOfDrains(context.after, cluster, own),
-      ...(await Promise.all([suggestPresets(context, cluster), findPodBudgets(context, cluster)]))
+      ...(await Promise.all([
+        describeOtherSoftware(context, cluster, AbortSignal.timeout(LOOKUP_MS)),
+        findPodBudgets(context, cluster),
+      ]))
         .flat(),
     ].map((effect) => ({ ref, ...effect }));
   }));
@@ -148,32 +142,4 @@ async function findPodBudgets(
   const text = kubernetes && target &&
     await warnOfPodBudgets(kubernetes, target, AbortSignal.timeout(LOOKUP_MS));
   return text ? [{ text }] : [];
-}
-
-async function suggestPresets(
-  { kubernetes, before, after }: PreviewContext,
-  cluster: string,
-): Promise<Words[]> {
-  const target = kubernetes && await findKubernetesTarget(cluster, readerOf(before));
-  if (kubernetes === undefined || target === undefined) return [];
-  const { healthChecks } = readDisruptionPolicy(after, cluster).settings;
-  const checks = listHealthChecks(healthChecks);
-  const missing = HEALTH_CHECK_PRESETS.filter(({ apiVersion }) =>
-    checks.filter(isObjectCheck).every((check) => check.apiVersion !== apiVersion)
-  );
-  const signal = AbortSignal.timeout(LOOKUP_MS);
-  const found = await Promise.all(missing.map(async (preset) => {
-    try {
-      await kubernetes.list(target, pathOfCheck(preset), { signal });
-      return [preset.name];
-    } catch (error) {
-      if (codeOf(error) === undefined && !signal.aborted) throw error;
-      return [];
-    }
-  }));
-  const names = found.flat().join(",");
-  return names === "" ? [] : [{
-    text: `No health check waits for ${found.flat().join(" and ")}, whose CRDs ${cluster} has; ` +
-      `${adviseAddingPresets(cluster, healthChecks, found.flat())}.`,
-  }];
 }

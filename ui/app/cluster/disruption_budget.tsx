@@ -21,8 +21,12 @@ import { count, formatList } from "../../core/text/format.ts";
 import { clusterOperatorRole, useClusterView, useMembers } from "./cluster_view.ts";
 import { rebootCancellation, useRollingReboot } from "./rolling_reboot.tsx";
 import { SettingsDialog } from "./setting_forms.tsx";
+import { automaticPresetsOf, ClusterSurvey } from "../../../resources/risk/cluster_survey.ts";
 
-const TYPES = { named: [Cluster, ClusterDisruptions], labelled: [KubernetesHealthCheck] };
+const TYPES = {
+  named: [Cluster, ClusterDisruptions, ClusterSurvey],
+  labelled: [KubernetesHealthCheck],
+};
 
 /** Renders the card, which also starts and cancels a rolling reboot. */
 export function DisruptionBudgetCard({ id }: { readonly id: string }) {
@@ -52,7 +56,10 @@ export function DisruptionBudgetCard({ id }: { readonly id: string }) {
     ? "as many as the machine sets allow"
     : count(budget.maxUnavailable, "machine") +
       (budget.isDefault ? ", unless a machine set allows more" : "");
-  const checks = [settings.healthChecks ?? "", ...jobs.map((job) => `Job ${job}`)].filter(Boolean);
+  const presets = automaticPresetsOf(settings, policy, remote.value?.(ClusterSurvey).get(id)?.spec)
+    .map((name) => `${name} (detected)`);
+  const checks = [settings.healthChecks ?? "", ...presets, ...jobs.map((job) => `Job ${job}`)]
+    .filter(Boolean);
   const facts = [
     ...Object.entries({
       ...valuesByLabel(settingsIn("Disruptions"), cluster?.annotations ?? {}),

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Stores the survey of each cluster, for automatic presets and for `doctor`. @module */
+
+import type { KubernetesApi } from "../../adapters/kubernetes/api.ts";
+import { type Controller, defineController } from "../../lib/cosi/controller.ts";
+import { narrowed, one, quiet } from "../../lib/cosi/inputs.ts";
+import type { Plan } from "../../lib/cosi/plan.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { LoadBalancerStatus } from "../../resources/cluster/cluster_endpoint.ts";
+import { ClusterSurvey } from "../../resources/risk/cluster_survey.ts";
+import { surveyCluster } from "../safety/survey/survey.ts";
+import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../shared/kubernetes_target.ts";
+
+/** A cluster's CNI settings, operators and tools are read at this interval. @limit Clusters */
+const SURVEY_MS = 5 * 60_000;
+const AFTER_FAILURE_MS = 30_000;
+
+export function clusterSurveyController(
+  { kubernetes }: { readonly kubernetes: Pick<KubernetesApi, "list"> },
+): Controller {
+  return defineController({
+    name: "kubernetes.ClusterSurveyController",
+    primary: Cluster,
+    inputs: {
+      ...KUBERNETES_TARGET_INPUTS,
+      current: quiet(one(ClusterSurvey)),
+      balancer: narrowed(LoadBalancerStatus, (status) => status?.healthy === true),
+    },
+    output: ClusterSurvey,
+    keepsPrimary: false,
+    gather: async ({ metadata }, reader, { inputs: { current, balancer }, signal }) => {
+      const target = await findKubernetesTarget(metadata.id, reader);
+      if (target === undefined || !balancer?.spec.healthy) return { survey: current?.spec };
+      const survey = await surveyCluster(
+        (path) => kubernetes.list(target, path, { signal }),
+        current?.spec,
+      );
+      signal.throwIfAborted();
+      return { survey };
+    },
+    plan: (_cluster, { survey }): Plan<typeof ClusterSurvey> => {
+      if (survey === undefined) {
+        return { kind: "destroy", reason: "Kubernetes has not answered yet" };
+      }
+      const isComplete = Object.keys(survey.unchecked).length === 0;
+      return {
+        kind: "write",
+        spec: survey,
+        retryAfterMs: isComplete ? SURVEY_MS : AFTER_FAILURE_MS,
+      };
+    },
+  });
+}

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { CodedError, type ErrorCode } from "../../lib/base/errors.ts";
+import { DisruptionPurpose as Purpose } from "../../proto/gen/batuta/disruption_pb.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
+import { LoadBalancerStatus } from "../../resources/cluster/cluster_endpoint.ts";
+import { SETTINGS } from "../../resources/cluster/settings.ts";
+import { ClusterDisruptions, MachineDisruption } from "../../resources/maintenance/disruption.ts";
+import { ClusterSurvey } from "../../resources/risk/cluster_survey.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
+import { runFinalCheck } from "../rollout/disruption/final_check.ts";
+import { createWorld, reconcile, type World } from "../rollout/disruption/testing_world.ts";
+import { clusterDisruptionsController } from "../rollout/scheduling/cluster_disruptions.ts";
+import { clusterSurveyController } from "./cluster_survey.ts";
+
+/** A cluster without health checks, whose Ceph is broken. */
+function createCluster(automaticPresets: boolean, skipped?: string): World {
+  const world = createWorld();
+  world.put(RiskPolicy, RISK_POLICY_ID, { automaticPresets, strictDisruptions: true });
+  world.put(Cluster, "c", {}, {
+    [SETTINGS.healthChecks.key]: undefined,
+    [SETTINGS.skippedPresets.key]: skipped,
+  });
+  world.put(LoadBalancerStatus, "c", { healthy: true });
+  const ceph = { status: { ceph: { health: "HEALTH_ERR" } } };
+  world.ports.kubernetes.list = (_target, path) =>
+    Promise.resolve(path.endsWith("/cephclusters") ? [ceph] : []);
+  return world;
+}
+
+/** Why a worker may not go down, and why it may not be wiped. */
+async function refusalsOf(world: World): Promise<(string | undefined)[]> {
+  world.put(MachineDisruption, "w", {});
+  const budget = await reconcile(
+    world,
+    clusterDisruptionsController(world.ports),
+    ClusterDisruptions,
+    "c",
+  );
+  const intent = { operation: "wipe", purpose: Purpose.REMOVAL, operationId: "t" } as const;
+  const { signal } = new AbortController();
+  const wipe = await runFinalCheck(world.drain("w"), intent, { ...world, signal });
+  return [budget?.spec.waits[0]?.reasonCode, wipe.refusal?.code];
+}
+
+const HELD = ["HealthCheckFailed", "HealthCheckFailed"];
+const FREE = [undefined, undefined];
+
+Deno.test("a preset applies before any survey has seen its objects, unless it is off", async () => {
+  deepStrictEqual(await refusalsOf(createCluster(true)), HELD);
+  deepStrictEqual(await refusalsOf(createCluster(true, "longhorn, Rook-Ceph")), FREE);
+  deepStrictEqual(await refusalsOf(createCluster(false)), FREE);
+});
+
+Deno.test("a detected preset outlasts a failing API, but not its operator", async () => {
+  const refusalsAfter = async (code: ErrorCode) => {
+    const world = createCluster(true);
+    const survey = await reconcile(world, clusterSurveyController(world.ports), ClusterSurvey, "c");
+    strictEqual(survey?.spec.presets.join(), "rook-ceph");
+    world.ports.kubernetes.list = () => Promise.reject(new CodedError(code, "No list"));
+    return await refusalsOf(world);
+  };
+  deepStrictEqual(await refusalsAfter("unavailable"), HELD);
+  deepStrictEqual(await refusalsAfter("notFound"), FREE);
+});
