@@ -19,7 +19,7 @@
 import { existsSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { SERVER_ENVIRONMENT } from "../lib/base/environment.ts";
+import { HEAP_FLAGS, SERVER_ENVIRONMENT } from "../lib/base/environment.ts";
 import { SEED } from "../lib/base/testing_seed.ts";
 import { sampleIdle } from "./test_idle.ts";
 import { type Job, listUnmeasured, planJobs, runJobs } from "./test_jobs.ts";
@@ -46,9 +46,22 @@ const DURATIONS = join(ROOT, "tests/durations.json");
 const LAZY_IMPORTS = { DENO_UNSTABLE_LAZY_DYNAMIC_IMPORTS: "1" };
 
 /**
- * The test process trades memory for CPU time. The servers that it starts get their usual settings
- * from the environment.
+ * The processes of a test end before most of V8's optimizations and collections pay off. These flags
+ * save a tenth of their CPU time. Installed packages are tested without.
  */
+const SHORT_LIVED = {
+  [HEAP_FLAGS[0]]: [
+    HEAP_FLAGS[1],
+    "--invocation-count-for-maglev=2000",
+    "--invocation-count-for-turbofan=30000",
+    "--single-threaded-gc",
+    "--min-semi-space-size=16",
+    "--initial-old-space-size=128",
+    "--no-flush-bytecode",
+  ].join(),
+};
+
+/** The test process itself trades more memory for CPU time. */
 const V8_FLAGS = "--v8-flags=--min-semi-space-size=32,--max-semi-space-size=64," +
   "--single-threaded-gc,--initial-old-space-size=256";
 
@@ -134,8 +147,10 @@ function environmentOf({ files }: Job, { seed, tiers }: Options): Record<string,
     BATUTA_SEED: String(seed),
     ...tiers?.includes("full") ? { BATUTA_FULL: "1" } : {},
     BATUTA_WITHOUT_FULL_TIER: tiers === undefined || tiers.includes("full") ? "0" : "1",
-    ...files.some((file) => file.startsWith("tests/install/")) ? {} : LAZY_IMPORTS,
     ...SERVER_ENVIRONMENT,
+    ...files.some((file) => file.startsWith("tests/install/"))
+      ? {}
+      : { ...LAZY_IMPORTS, ...SHORT_LIVED },
   };
 }
 

@@ -4,6 +4,7 @@
 // API method.
 
 import { deepEqual, equal, ok } from "node:assert/strict";
+import type { Enrolled } from "../../access/accounts/testing.ts";
 import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
 import { State as StateService } from "../../proto/gen/cosi/resource_pb.ts";
 import { refOf, type ResourceType } from "../../lib/cosi/resource.ts";
@@ -16,6 +17,7 @@ import { JoinTokenUsage } from "../../resources/link/join_token.ts";
 import { Machine } from "../../resources/machine/machine.ts";
 import { permissionsOf } from "../../resources/permissions.ts";
 import { type Channel, createChannel, createClient } from "../../lib/rpc/client.ts";
+import { Metadata } from "../../lib/rpc/grpc/metadata.ts";
 import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { isRemovable } from "../../server/api/removals.ts";
 import {
@@ -67,6 +69,18 @@ function isServed(type: ResourceType, verb: string): boolean {
     isRemovable(type) && !["create", "update"].includes(verb);
 }
 
+/** A signature covers the method and the second, but no resource, so the calls of a walk share it. */
+function reusingSignatures(account: Enrolled): Enrolled {
+  const signatures = new Map<string, Metadata>();
+  const sign: Enrolled["sign"] = async (method, metadata) => {
+    const key = JSON.stringify([Math.floor(Date.now() / 1000), method, metadata.toFields()]);
+    const signed = signatures.get(key) ?? await account.sign(method, metadata);
+    signatures.set(key, signed);
+    return new Metadata([...signed.toFields()]);
+  };
+  return { ...account, sign };
+}
+
 async function walk(
   visitor: TestClient,
   refusal: string,
@@ -91,7 +105,7 @@ async function walk(
 for (const role of ROLES.filter((each) => each !== "InfraProvider")) {
   Deno.test(`${role} has exactly the permissions that each type declares`, async () => {
     await using server = startAuthTestServer();
-    const visitor = await server.as(nameOf(role), role);
+    const visitor = server.connect(reusingSignatures(await server.as(nameOf(role), role)));
     await walk(
       visitor,
       "permissionDenied",
@@ -108,7 +122,9 @@ Deno.test("a provider lists the types of its contract, and writes nothing that i
   );
   await using server = startAuthTestServer();
   await grant(server.state, ["infra-provider:p", "Admin", "x"]);
-  const visitor = await server.as("infra-provider:p", "InfraProvider");
+  const visitor = server.connect(
+    reusingSignatures(await server.as("infra-provider:p", "InfraProvider")),
+  );
   await walk(visitor, "permissionDenied", (type, verb) => {
     if (contract.includes(shortName(type))) return verb === "list" || verb === "watch" || undefined;
     return isRead(verb) && permissionsOf(type).read === "None" &&

@@ -64,9 +64,15 @@ async function each<T>(items: readonly T[], work: (item: T) => Promise<void>): P
   await Promise.all([run(), run(), run()]);
 }
 
+const FORMATS = ["table", "yaml", "json"];
+
+/** Each case is a process, so only the tier `full` asks for every type in every format. */
 async function getsEveryType(omnictl: Omnictl): Promise<void> {
-  const cases = CATALOGUE.flatMap((type) =>
-    ["table", "yaml", "json"].map((format) => ({ type, format }))
+  const cases = CATALOGUE.flatMap((type, index) =>
+    FORMATS.filter((_, at) => WITH_FULL_TIER || at === index % FORMATS.length).map((format) => ({
+      type,
+      format,
+    }))
   );
   await each(cases, async ({ type, format }) => {
     const { code, out, errors } = await omnictl(["get", type.type, "-o", format]);
@@ -313,7 +319,7 @@ Deno.test({
       const omnictl = clientOf(binary, lab, home);
       await test.step("get -w shows a cluster", () => watches(binary, lab, home));
       await lab.waitFor('cluster "lab" is running', 120_000);
-      await test.step("get shows every type in every format", () => getsEveryType(omnictl));
+      await test.step("get shows every type", () => getsEveryType(omnictl));
       await test.step("apply, edit and delete change a resource", () =>
         appliesEditsAndDeletes(omnictl, home));
       await test.step(

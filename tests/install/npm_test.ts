@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier full
+// @tier release
 // @lock host-network shared
 
 import { deepStrictEqual, match } from "node:assert/strict";

@@ -16,7 +16,7 @@ import { checkRpm } from "./rpm.ts";
 import { hasProgram, runProgram } from "../support/run_program.ts";
 import { visitLab } from "./web_interface.ts";
 import { writeExecutable } from "../support/program.ts";
-import { fullTest } from "../support/full_tier.ts";
+import { fullTest, WITH_FULL_TIER } from "../support/full_tier.ts";
 
 const PROGRAM = fileURLToPath(new URL("packaging_program.ts", import.meta.url));
 
@@ -121,6 +121,7 @@ Deno.test({
         ignore: Deno.uid() !== 0 || !["umoci", "helm", "ip"].every(hasProgram),
         fn: () => checkImage(out, `${folder}/image`),
       });
+      if (!WITH_FULL_TIER) return;
       await t.step({
         name: "the RPM package (needs root and rpmbuild)",
         ignore: Deno.uid() !== 0 || !hasProgram("rpmbuild"),
