@@ -179,6 +179,7 @@ import { rebootVerificationController } from "./rollout/verification/reboot_veri
 import { upgradeRolloutController } from "./lifecycle/upgrade/upgrade_rollout.ts";
 import { clusterVolumeStatusController } from "./kubernetes/volume_status.ts";
 import { recordControllers } from "./rollout/records/controllers.ts";
+import { machineObservationController } from "./rollout/observer/machine_observation.ts";
 
 /** The external dependencies of the controllers. */
 export interface Adapters
@@ -333,6 +334,7 @@ function rolloutControllers(adapters: Adapters): Controller[] {
     clusterProbeStatusController(),
     rebootVerificationController(adapters),
     configVerificationController(adapters),
+    machineObservationController(adapters),
     healthGateFailureController(adapters),
     rolloutWatchController(adapters),
     machineDiagnosisController(adapters),

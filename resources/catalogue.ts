@@ -207,6 +207,7 @@ import {
 import { KernelArgs, KernelArgsStatus } from "./talos/kernel_args.ts";
 import { TalosConfig, TalosSession, TalosSessionStatus } from "./talos/talos_session.ts";
 import { STAGED_UPGRADE_TYPES } from "./staged_upgrades/catalogue.ts";
+import { MachineObservation } from "./config/machine_observation.ts";
 
 /** All declared types, grouped by area. Cached Talos types come last. */
 export const CATALOGUE: readonly ResourceType[] = [
@@ -252,6 +253,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   MachineSetSlots,
   ...VERIFICATION_TYPES,
   HealthGateFailure,
+  MachineObservation,
   AppliedPatches,
   ConfigRollback,
   RolloutWatch,

@@ -60,6 +60,8 @@ export interface EvidenceOptions {
   readonly withPendingServices?: boolean;
   /** How long ago the machine may have answered last, in ms. By default it must answer now. */
   readonly maxAgeMs?: number;
+  /** Called once, at the next change of a resource that was read. */
+  readonly onChange?: (() => void) | undefined;
 }
 
 interface Watched {
@@ -83,7 +85,7 @@ export async function readMachineEvidence(
   session: Session,
   isControlPlane: boolean,
   deadline: Deadline,
-  { outcomes: reading, maxAgeMs = 0, withPendingServices }: EvidenceOptions,
+  { outcomes: reading, maxAgeMs = 0, withPendingServices, onChange }: EvidenceOptions,
 ): Promise<MachineEvidence> {
   const { answer } = watches.get(session) ?? {};
   const isRecent = answer !== undefined && performance.now() - answer.atMs < maxAgeMs &&
@@ -99,6 +101,7 @@ export async function readMachineEvidence(
       ? readPendingServices(session.machine, deadline).catch(() => {})
       : undefined,
   ]);
+  if (onChange !== undefined) watched.resources.onNextChange(onChange);
   return { ...components, outcomes, ...pendingServices && { pendingServices } };
 }
 

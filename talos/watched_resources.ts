@@ -27,6 +27,7 @@ export class WatchedResources implements ResourceSource {
   readonly #stop = new AbortController();
   readonly #kinds = new Map<string, Promise<Resources>>();
   #idle: ReturnType<typeof setTimeout> | undefined;
+  #onChange: (() => void) | undefined;
 
   constructor(state: Pick<TalosSession["state"], "watch">) {
     this.#state = state;
@@ -43,6 +44,11 @@ export class WatchedResources implements ResourceSource {
 
   async *list(kind: Kind, deadline: Deadline): AsyncGenerator<{ readonly resource: Resource }> {
     for (const resource of [...(await this.#read(kind, deadline)).values()]) yield { resource };
+  }
+
+  /** Calls the listener once, at the next event of any watch. It replaces an earlier listener. */
+  onNextChange(listener: () => void): void {
+    this.#onChange = listener;
   }
 
   close(reason: unknown = new CodedError("unavailable", "The machine's watches have ended")): void {
@@ -96,6 +102,8 @@ export class WatchedResources implements ResourceSource {
         else if (eventType !== EventType.NOOP && resource) resources.set(id, resource);
         if (resources.size > MAX_LISTED) throw failure(`more than ${MAX_LISTED} resources`);
       }
+      this.#onChange?.();
+      this.#onChange = undefined;
     }
     throw failure("the machine has ended it");
   }

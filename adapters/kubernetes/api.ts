@@ -80,7 +80,11 @@ export interface KubernetesApi
   readNodeEvidence(
     target: KubernetesTarget,
     query: NodeQuery,
-    options?: CallOptions & { readonly maxAgeMs?: number },
+    options?: CallOptions & {
+      readonly maxAgeMs?: number;
+      /** Called when a watch reports that the answer is outdated. */
+      readonly onChange?: (() => void) | undefined;
+    },
   ): Promise<NodeEvidence>;
   /** With a name, only that Node is transferred. */
   listNodes(

@@ -116,8 +116,8 @@ export class ClusterWatches {
   }
 
   /** Returns a test of whether the watch has run ever since without any change of a node. */
-  markNode(id: string, name: string): () => boolean {
-    return this.#nodes.mark(id, name);
+  markNode(id: string, name: string, onEvent?: () => void): () => boolean {
+    return this.#nodes.mark(id, name, onEvent);
   }
 
   close(): void {

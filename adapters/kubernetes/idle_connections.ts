@@ -11,7 +11,7 @@ import type { HttpConnection } from "../../lib/rpc/http1/client.ts";
 const IDLE_MS = 85_000;
 
 /** Health gates, load balancer probes and controllers call one control plane at the same time. */
-const MAX_IDLE_PER_KEY = 4;
+const MAX_IDLE_PER_KEY = 64;
 
 /** A connection that serves no request. */
 export interface IdleConnection {

@@ -40,7 +40,7 @@ interface WatchedNode {
 export interface NodeWatchOptions extends Pick<ObserverOptions, "clock"> {
   readonly api: Pick<KubernetesApi, "watch" | "readNodeEvidence">;
   /** Returns a test of whether the cluster's watch has reported no change of a Node since. */
-  readonly markNode: (cluster: string, node: string) => () => boolean;
+  readonly markNode: (cluster: string, node: string, onEvent?: () => void) => () => boolean;
 }
 
 /** The watched nodes of all clusters. */
@@ -54,7 +54,7 @@ export class NodeWatches {
 
   readonly readNodeEvidence: KubernetesApi["readNodeEvidence"] = async (target, query, options) => {
     const { api, clock, markNode } = this.#options;
-    const { maxAgeMs = 0 } = options ?? {};
+    const { maxAgeMs = 0, onChange } = options ?? {};
     const key = JSON.stringify([target.cluster, target.endpoints, query.node]);
     const watched = this.#nodes.get(key) ??
       (maxAgeMs > 0 ? this.#watch(key, target, query.node) : undefined);
@@ -67,10 +67,13 @@ export class NodeWatches {
     for (const [each, reading] of watched.readings) {
       if (!reading.isUnchanged()) watched.readings.delete(each);
     }
+    const marks = [
+      markNode(target.cluster, query.node, onChange),
+      watched.pods.mark(key, undefined, onChange),
+    ];
     const last = watched.readings.get(asked);
     if (last !== undefined && Math.abs(atMs - last.atMs) < maxAgeMs) return last.evidence;
     watched.readings.delete(asked);
-    const marks = [markNode(target.cluster, query.node), watched.pods.mark(key)];
     const evidence = await api.readNodeEvidence(target, query, options);
     const isUnchanged = (): boolean => marks.every((mark) => mark());
     if (typeof evidence.workloads !== "string") {

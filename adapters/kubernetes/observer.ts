@@ -31,7 +31,7 @@ interface Watch<T> {
   seen: Map<string, T> | undefined;
   problem: string;
   /** A token for each marked object, or `ANY`, until its next event. */
-  marks?: Map<string, symbol> | undefined;
+  marks?: Map<string, { onEvent?: () => void }> | undefined;
 }
 
 const ANY = "";
@@ -80,13 +80,14 @@ export class Observer<T> {
 
   /**
    * Returns a test of whether the watch has run ever since without an event: for this object, which
-   * belongs to no namespace, or else for any.
+   * belongs to no namespace, or else for any. That event calls the last `onEvent` that was given.
    */
-  mark(cluster: string, name?: string): () => boolean {
+  mark(cluster: string, name?: string, onEvent?: () => void): () => boolean {
     const watch = this.#watches.get(cluster);
     if (watch?.seen === undefined) return () => false;
     const key = name === undefined ? ANY : keyOf({ metadata: { name } });
-    const token = watch.marks?.get(key) ?? Symbol();
+    const token = watch.marks?.get(key) ?? {};
+    if (onEvent !== undefined) token.onEvent = onEvent;
     (watch.marks ??= new Map()).set(key, token);
     return () => !watch.stop.signal.aborted && watch.marks?.get(key) === token;
   }
@@ -133,7 +134,10 @@ export class Observer<T> {
       return true;
     }
     const key = keyOf(update.object);
-    for (const marked of [key, ANY]) watch.marks?.delete(marked);
+    for (const marked of [key, ANY]) {
+      watch.marks?.get(marked)?.onEvent?.();
+      watch.marks?.delete(marked);
+    }
     const value = update.kind === "changed" ? this.#subject.read(update.object) : undefined;
     if (isDeepStrictEqual(watch.seen?.get(key), value)) return false;
     if (value === undefined) watch.seen?.delete(key);

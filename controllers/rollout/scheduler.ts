@@ -17,7 +17,7 @@ import { MachineSet } from "../../resources/cluster/machine_set.ts";
 import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { checkEtcd, type EtcdPort } from "./scheduling/etcd_check.ts";
-import { createHealthGate, type HealthPorts } from "./gate/gate.ts";
+import { type HealthPorts } from "./gate/gate.ts";
 import { type EtcdCheck, listEnded, planSlots, withWaveReleased } from "./scheduling/slot_plan.ts";
 import { withYieldedRepair } from "./scheduling/repair_slot.ts";
 import { queueOf, type SlotFacts } from "./scheduling/slot_queue.ts";
@@ -29,6 +29,7 @@ import { readSlotFacts } from "./scheduling/slot_facts.ts";
 import { type Checking, SLOT_INPUTS, type SlotInputs } from "./scheduling/slot_inputs.ts";
 import { withRegressions } from "./scheduling/stops.ts";
 import { withClusterStops, withFailedReboots } from "./scheduling/cluster_stops.ts";
+import { createBaselineReader } from "./gate/preflight.ts";
 
 /** Gathers the facts of one set in the order of the decisions. `planSlots` stores the result. */
 async function schedule(
@@ -71,7 +72,7 @@ export function machineSetSlotsController(
   ports: HealthPorts & { readonly talos: EtcdPort; readonly clock: Clock },
 ): Controller {
   const { talos, clock } = ports;
-  const gate = createHealthGate(ports);
+  const readBaseline = createBaselineReader(ports);
   // For each set, an assigned slot that may not be stored yet. By the set's next reconciliation the
   // slot is either stored or lost.
   const assigned = new Map<string, EtcdCheck>();
@@ -82,7 +83,7 @@ export function machineSetSlotsController(
     output: MachineSetSlots,
     gather: async (set, reader, { inputs, signal }) => {
       assigned.delete(set.metadata.id);
-      return await schedule(set, inputs, { gate, reader, signal }, clock);
+      return await schedule(set, inputs, { ports, readBaseline, reader, signal }, clock);
     },
     plan: (_set, facts) => planSlots(facts),
     act: ({ metadata: { id, labels } }, question, options) =>

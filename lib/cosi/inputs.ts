@@ -180,6 +180,19 @@ export function many<T extends ResourceType>(
   };
 }
 
+/** Like {@linkcode many}, but only a change of this part causes a reconcile. */
+export function narrowedMany<T extends ResourceType>(
+  type: T,
+  label: string,
+  partOf: (spec: Resource<T>["spec"] | undefined) => unknown,
+): Input<T, readonly Resource<T>[], Identified> {
+  const rule = { kind: "byLabel", label } as const;
+  return {
+    ...many(type, label),
+    mapped: narrowed(type, partOf).mapped.map((each) => ({ ...each, rule })),
+  };
+}
+
 /** All resources that carry a label with the same value as the primary, sorted by ID. */
 export function siblings<T extends ResourceType>(
   type: T,

@@ -64,7 +64,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     MembersNotReadopted InstallationNotConfirmed EtcdNotFoundAfterRestore
     NodePressure TalosDiagnostic VolumeFailed BootWaitsForService VarFillingUp
     EtcdPeerAddressChanged TalosVersionDiffers ControlPlaneOnDHCP InstallImagePinned
-    PatchRolledBack RollbackProposed RollbackDidNotHeal MachineSetOversized
+    PatchRolledBack RollbackProposed RollbackDidNotHeal PatchSuspected MachineSetOversized
     AddressPoolExhausted HelmHookFailed MachineVariableMissing OverlayChanged
     CustomInstallerReplaced ImageArgumentsIgnored ImageLosesArguments ImageLosesExtensions
     ImageLosesOverlay JoinUrlNotServed SecureBootSignerChanged UnrequestedDowngrade

@@ -4,6 +4,7 @@
 
 import { defineReasons } from "../../lib/base/reason.ts";
 import { listedNames } from "../../lib/base/words.ts";
+import { sh } from "../../lib/base/shell.ts";
 
 const NORMAL_RESTART =
   "Batuta continues when the machine is healthy, and reports a failure if that takes too long.";
@@ -132,6 +133,19 @@ export const RolloutReason = defineReasons({
     nextStep: 'Revert or fix the patch. If the cause was elsewhere, run "batuta ctl patch retry".',
     command: "batuta ctl revert configpatch <configpatch>",
   },
+  PatchSuspected: {
+    severity: "actionRequired",
+    message: (machine: string, patches: readonly string[], summary: string) =>
+      `a check fails on ${machine} after the change of ${listedNames(patches)}: ${summary}; ` +
+      `nothing is rolled back; if the change is the cause, run ${
+        patches.map((patch) => `"${sh`batuta ctl revert configpatch ${patch}`}"`).join(" and ")
+      }`,
+    description: "An application or a check has begun to fail soon after a config patch passed " +
+      "the health gate. A deployment or an outage looks the same, so Batuta undoes nothing.",
+    nextStep: "Look for the cause, and revert the patch if it is to blame. This report blocks " +
+      "nothing, and ends by itself.",
+    command: "batuta ctl revert configpatch <configpatch>",
+  },
   RollbackDidNotHeal: {
     severity: "actionRequired",
     message: (machine: string, patches: readonly string[], summary: string) =>
@@ -139,7 +153,7 @@ export const RolloutReason = defineReasons({
         listedNames(patches)
       } has not shown that as the cause, so the machine gets the change again`,
     description:
-      "Batuta began to roll a config patch back on one machine. The fault remained, ended before the rollback, or left the node with its workload.",
+      "Only release 0.5.0 reports this. It began to roll a config patch back on one machine. The fault remained, ended before the rollback, or left the node with its workload.",
     nextStep: "Look for another cause. If the patch is the cause after all, revert it. This " +
       "report blocks nothing, and ends by itself.",
   },

@@ -76,7 +76,7 @@ export function openKubernetesAccess(
     },
   });
   cleanup.defer(() => watches.close());
-  const nodes = new NodeWatches({ api, clock, markNode: (id, name) => watches.markNode(id, name) });
+  const nodes = new NodeWatches({ api, clock, markNode: (...mark) => watches.markNode(...mark) });
   cleanup.defer(() => nodes.close());
   return {
     api: { ...api, readNodeEvidence: nodes.readNodeEvidence },

@@ -11,7 +11,7 @@ import { DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.
 const maxPods = (count: number) => `machine: {kubelet: {extraArgs: {max-pods: '${count}'}}}\n`;
 const [isOld, isNew] = [has('max-pods: "200"'), has('max-pods: "201"')];
 
-Deno.test("a kubelet that fails after the rollout takes the patch from all workers", async (t) => {
+Deno.test("a kubelet that fails after the rollout takes the patch from its worker", async (t) => {
   await using cleanup = new AsyncDisposableStack();
   const site = await startEmptyCluster(cleanup, undefined, { automaticRollback: true });
   const { server } = site;
@@ -27,7 +27,7 @@ Deno.test("a kubelet that fails after the rollout takes the patch from all worke
   strictEqual((await ctl(server, "cluster", "status", "one", "--wait", "60s"))[0], 0);
 
   await t.step(
-    "the failing worker is first, and the other follows when it has healed",
+    "the failing worker is rolled back, and the other keeps the patch",
     async () => {
       const [failing, other] = workers;
       ok(failing && other);
@@ -36,10 +36,10 @@ Deno.test("a kubelet that fails after the rollout takes the patch from all worke
       deepStrictEqual([isOld(failing), isOld(other)], [true, false]);
       await within(
         DEADLINE_MS,
-        "both are rolled back",
-        async () => (await rollbacks()).join() === "true,true",
+        "the rollback is complete",
+        async () => (await rollbacks()).join() === "true",
       );
-      ok(workers.every(isOld) && areReady());
+      ok(isOld(failing) && isNew(other) && areReady());
       const [, text] = await ctl(server, "explain", "cluster", "one");
       match(text, /a change was rolled back: kubelet .*\(config patch "500-pods"\)/);
       match(text, /batuta ctl patch retry one/);
@@ -47,10 +47,11 @@ Deno.test("a kubelet that fails after the rollout takes the patch from all worke
   );
 
   await t.step("a new worker joins with the earlier patch, and a retry reaches it", async () => {
-    workers.push(await site.add("workers"));
+    const added = await site.add("workers");
+    workers.push(added);
     await within(DEADLINE_MS, "the new worker is ready", () => {
-      ok(!workers.some(isNew));
-      return workers.every(isOld) && areReady();
+      ok(!isNew(added));
+      return isOld(added) && areReady();
     });
     strictEqual((await ctl(server, "patch", "retry", "one"))[0], 0);
     await site.settled(() => workers.every(isNew));

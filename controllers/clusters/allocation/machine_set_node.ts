@@ -54,7 +54,7 @@ import type { NodePort } from "./node_port.ts";
 import { replacementsOf } from "./replacements.ts";
 import { findSupply, type Supply } from "./supply.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
-import { createHealthGate, HEALTH_SOURCES, type HealthPorts } from "../../rollout/gate/gate.ts";
+import { HEALTH_SOURCES, type HealthPorts, inspect } from "../../rollout/gate/gate.ts";
 import { withHealth } from "./member_health.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { wasConfigured } from "../../config/install/installation_plan.ts";
@@ -68,6 +68,7 @@ import {
 } from "../../safety/risk/endpoint_removal.ts";
 import { ACCEPTANCE, findRiskHold } from "../../safety/risk_decision.ts";
 import { HOLDS } from "../../shared/holds.ts";
+import { createStabilityCheck } from "../../rollout/gate/preflight.ts";
 
 const INPUTS = {
   classes: unread(every(MachineClass)),
@@ -103,7 +104,7 @@ const SETTLE_MS = 1_500;
 
 /** Creates the controller that scales machine sets. */
 export function machineSetNodeController(ports: AllocationPorts): Controller {
-  const gate = createHealthGate(ports);
+  const checkStability = createStabilityCheck(ports);
   return defineController({
     name: "cluster.MachineSetNodeController",
     primary: MachineSet,
@@ -115,7 +116,13 @@ export function machineSetNodeController(ports: AllocationPorts): Controller {
       const facts = await gatherAllocationFacts(set, inputs, reader, ports);
       const hasEtcd = facts.hasEtcd && isControlPlane(set.metadata) &&
         set.metadata.phase === "running";
-      const checking = { hasEtcd, gate, reader, signal };
+      const checking = {
+        hasEtcd,
+        checkStability,
+        inspect: (id: string) => inspect(id, { ports, reader, signal }),
+        reader,
+        signal,
+      };
       const members = await withHealth(facts.members, checking);
       return { ...facts, members };
     },

@@ -3,11 +3,12 @@
 /** Runs the health gate on the machines that take over from a leaving machine. @module */
 
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { type Check, mayServeApi } from "../../safety/evidence/checks.ts";
-import type { HealthGate, HealthReader } from "../../rollout/gate/gate.ts";
+import { type Check, type Finding, mayServeApi } from "../../safety/evidence/checks.ts";
+import type { HealthReader } from "../../rollout/gate/gate.ts";
 import { findUnobserved } from "../../shared/observed.ts";
 import type { SetMember } from "./members.ts";
 import { replacementsOf } from "./replacements.ts";
+import { type StabilityCheck } from "../../rollout/gate/preflight.ts";
 
 /** A machine can take over although it fails these checks, for example for an extension service. */
 const NOT_VITAL: readonly Check[] = ["services", "static-pods", "talos", "kubelet-config"];
@@ -19,7 +20,8 @@ const BATCH = 16;
 export interface Checking {
   /** The set has the cluster's etcd members. */
   readonly hasEtcd: boolean;
-  readonly gate: HealthGate;
+  readonly inspect: (id: string) => Promise<readonly Finding[]>;
+  readonly checkStability: StabilityCheck;
   readonly reader: HealthReader;
   readonly signal: AbortSignal;
 }
@@ -27,7 +29,7 @@ export interface Checking {
 /** Adds health to the members. Nothing is checked unless a machine is about to leave. */
 export async function withHealth(
   members: readonly SetMember[],
-  { hasEtcd, gate, reader, signal }: Checking,
+  { hasEtcd, inspect, checkStability, reader, signal }: Checking,
 ): Promise<readonly SetMember[]> {
   const removed = hasEtcd ? members.filter(({ membership }) => membership === "removed") : [];
   const ready = replacementsOf(members).flatMap(({ successor }) =>
@@ -38,20 +40,20 @@ export async function withHealth(
   const unobserved = cluster === undefined ? [] : await findUnobserved(reader, cluster);
   const leavers = new Map(
     await Promise.all(
-      removed.map(async ({ id }) => [id, await gate.inspect(id, reader, signal)] as const),
+      removed.map(async ({ id }) => [id, await inspect(id)] as const),
     ),
   );
   // Without a CNI no Node is ready, neither of the leaving machines nor of the others.
   const hasNoCni = leavers.size > 0 &&
     [...leavers.values()].every((findings) => findings.some(({ check }) => check === "node"));
-  const change = { change: "takeover", tolerated: [...NOT_VITAL, ...(hasNoCni ? ["node"] : [])] };
+  const question = { call: "takeover", tolerated: [...NOT_VITAL, ...(hasNoCni ? ["node"] : [])] };
   const successorCandidates = removed.length > 0
     ? members.filter(({ membership }) => membership !== "leaving")
     : ready.slice(0, BATCH);
   const verdicts = new Map(
     await Promise.all(
       successorCandidates.map(async ({ id }) =>
-        [id, await gate.check(id, change, reader, signal)] as const
+        [id, (await checkStability(id, question, reader, signal)).verdict] as const
       ),
     ),
   );

@@ -5,8 +5,7 @@ import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import type { Finding } from "../../safety/evidence/checks.ts";
-import type { HealthGate } from "../../rollout/gate/gate.ts";
-import { withHealth } from "./member_health.ts";
+import { type Checking, withHealth } from "./member_health.ts";
 import { fakeMembers, fakeState } from "./testing.ts";
 
 /** The server has not tried to reach machine `u` since its start. Every leaving machine has the findings. */
@@ -16,11 +15,11 @@ function check(words: string, findings: Partial<Finding>[] = [], hasEtcd = true)
   put(Machine, "u", { connected: true });
   const gate = {
     inspect: () => findings,
-    check: (_id: string, { tolerated }: { tolerated: string[] }) => ({
-      reason: tolerated.includes("node") ? "lenient" : "strict",
+    checkStability: (_id: string, { tolerated }: { tolerated: string[] }) => ({
+      verdict: { reason: tolerated.includes("node") ? "lenient" : "strict" },
     }),
-  } as unknown as HealthGate;
-  return withHealth(fakeMembers(words), { hasEtcd, gate, reader, signal: AbortSignal.any([]) });
+  } as unknown as Checking;
+  return withHealth(fakeMembers(words), { ...gate, hasEtcd, reader, signal: AbortSignal.any([]) });
 }
 
 Deno.test("withHealth() checks only the machines that take over, and needs no Node without a CNI", async () => {

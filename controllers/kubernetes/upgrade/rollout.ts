@@ -45,12 +45,7 @@ import { OperationReason } from "../../../resources/reasons/operation.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { ClusterSecretsRotationStatus } from "../../../resources/rotation/rotation.ts";
 import { isTalosUpgrading, TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
-import {
-  createHealthGate,
-  type HealthGate,
-  type HealthPorts,
-  WATCHED_MS,
-} from "../../rollout/gate/gate.ts";
+import { type HealthPorts, inspect, WATCHED_MS } from "../../rollout/gate/gate.ts";
 import { findKubernetesDowngrade } from "../../safety/risk/downgrade.ts";
 import { findUntestedUpgrade, nameUpgrade } from "../../safety/risk/untested_upgrades.ts";
 import { ClusterProbeStatus } from "../../../resources/config/config_verification.ts";
@@ -66,6 +61,7 @@ import { CHECK_INPUTS, checkUpgrade } from "./pre_checks.ts";
 import { advanceRollout, type RolloutFacts } from "./rollout_plan.ts";
 import { listAwaited } from "./step_progress.ts";
 import { CLUSTER_HOLDS } from "../../shared/holds.ts";
+import { type Finding } from "../../safety/evidence/checks.ts";
 
 const INPUTS = {
   ...MEMBER_INPUTS,
@@ -97,7 +93,6 @@ export function kubernetesRolloutController(
     readonly watches: Pick<ClusterWatches, "look">;
     readonly kubernetes: Pick<KubernetesApi, "list">;
   },
-  gate: HealthGate = createHealthGate(ports),
 ): Controller {
   const { clock, watches, kubernetes } = ports;
   return defineController({
@@ -114,13 +109,13 @@ export function kubernetesRolloutController(
       const members = seen === undefined ? undefined : await withFindings(
         before,
         await readMembers(id, before, seen, reader),
-        (machine, maxAgeMs) => gate.inspect(machine, reader, signal, maxAgeMs),
+        (machine, maxAgeMs) => inspect(machine, { ports, reader, signal }, maxAgeMs),
       );
       const recheck = members && recheckOf(cluster, before, members, nowMs);
       return {
         before,
         members,
-        regression: recheck && await recheckCluster(recheck, { gate, reader, signal }),
+        regression: recheck && await recheckCluster(recheck, { ports, reader, signal }),
         apiError: seen !== undefined && "error" in seen ? seen.error : undefined,
         reader,
       };
@@ -160,7 +155,7 @@ function isStepOpen({ step }: Rollout, members: readonly Member[]): boolean {
 function withFindings(
   rollout: Rollout,
   members: readonly Member[],
-  inspect: (machine: string, maxAgeMs: number) => ReturnType<HealthGate["inspect"]>,
+  inspect: (machine: string, maxAgeMs: number) => Promise<readonly Finding[]>,
 ): Promise<Member[]> {
   const isControlPlaneNext = !isStepOpen(rollout, members) &&
     listMoves(rollout, members)[0]?.member.isControlPlane;

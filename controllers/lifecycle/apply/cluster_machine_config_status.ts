@@ -76,12 +76,7 @@ import {
   RESTORED_INSTALL_HOLD,
 } from "../install/installation_gate.ts";
 import { isTrialInEffect, type TrialAnswer } from "./trial_plan.ts";
-import {
-  createHealthGate,
-  HEALTH_SOURCES,
-  type HealthGate,
-  type HealthPorts,
-} from "../../rollout/gate/gate.ts";
+import { type HealthPorts } from "../../rollout/gate/gate.ts";
 import { storedCondition } from "../../safety/evidence/condition.ts";
 import { changesNetwork } from "../../../talos/config/effects/settings.ts";
 import type { ProbeCalls } from "../../../talos/probes.ts";
@@ -126,6 +121,8 @@ import {
 import { withRestoreWait } from "./restore_wait.ts";
 import { CONTROL_PLANE_ADDRESSES } from "../../config/generate/worker_route.ts";
 import { wasInstalled } from "../../config/install/installation_plan.ts";
+import { withDeferral } from "./deferral.ts";
+import { LAST_CALL, OBSERVATION, verdictOf, VERDICTS } from "../../rollout/observer/verdict.ts";
 
 /** The Talos calls of this controller. */
 export type ConfigPort =
@@ -159,7 +156,8 @@ const INPUTS = {
   live: LIVE_STATUS,
   isAuthenticated: quiet(IS_AUTHENTICATED),
   summary: quiet(one(ClusterMachineStatus)),
-  health: HEALTH_SOURCES,
+  verdicts: VERDICTS,
+  observation: quiet(OBSERVATION),
   failure: one(HealthGateFailure),
   etcdLoss: ETCD_LOSS_SOURCES,
   etcdJoin: ETCD_JOIN_SOURCES,
@@ -191,7 +189,6 @@ const INPUTS = {
 /** Creates the controller. Its finalizer keeps a ClusterMachine until the machine is reset. */
 export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): Controller {
   const startedMs = ports.clock.nowMs();
-  const gate = createHealthGate(ports);
   const checkImage = createInstallCheck(ports);
   return defineController({
     name: "config.ClusterMachineConfigStatusController",
@@ -217,7 +214,7 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
         ? undefined
         : await readUnexpectedConfig(ports.talos, options.inputs, options.signal),
       trialAnswer: await readTryModeConfig(ports.talos, ports.clock.nowMs(), options),
-      ...await checkHealth(ports, gate, machine, reader, options),
+      ...await checkHealth(ports, machine, reader, options),
       nodeChange: await findNodeChange(machine, options.inputs, reader),
       isBroken: options.inputs.summary !== undefined &&
         storedCondition(options.inputs.summary.spec, ports.clock.nowMs()) === "broken",
@@ -289,24 +286,22 @@ export function planClusterMachineConfigStatus(
     ? { ...plan, spec: { ...plan.spec, disruptionTicket: "", undrainedReason: "" } }
     : withdrawCanaryDrain(machine, facts, plan) ?? plan;
   return withRestoreWait(
-    withAddressUpdate(machine, facts, next),
+    withAddressUpdate(machine, facts, withDeferral(machine, facts, next)),
     facts.current,
     facts.slotState.restoreHold,
   );
 }
 
 /**
- * Runs the risk check, the final check before a call that reboots the machine, and the health gate
+ * Runs the risk check, the final check before a call that reboots the machine, and reads the verdict
  * on a machine that was changed and gets no further call now.
  */
 async function checkHealth(
   ports: FinalCheckPorts,
-  gate: HealthGate,
   machine: Resource<typeof ClusterMachine>,
   reader: ReaderOf<typeof INPUTS>,
   { inputs, signal }: GatherOptions<typeof INPUTS>,
 ): Promise<Pick<ApplyFacts, "verdict" | "refusal" | "check" | "riskHold">> {
-  const { id } = machine.metadata;
   const { current, live, slotState } = inputs;
   const riskHold = await findConfigHold(machine, inputs, reader);
   if (isLeaving(machine, inputs) || !current?.spec.gate || live === undefined) return { riskHold };
@@ -329,9 +324,7 @@ async function checkHealth(
     slotState.slot?.wave !== undefined &&
       outgrowsWave({ ...inputs, nodeChange: await findNodeChange(machine, inputs, reader) });
   if (isApplying && !returnsSlot) return { check };
-  // Every call that changes the machine is preceded by a write of its status.
-  const change = { ...slotState.slot, change: String(current.metadata.version) };
-  const verdict = await gate.check(id, change, reader, signal);
+  const verdict = verdictOf(inputs.verdicts, LAST_CALL.ofConfig(current));
   return { check, refusal, riskHold, verdict: withProbes(verdict, inputs.admission) };
 }
 

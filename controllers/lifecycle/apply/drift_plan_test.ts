@@ -38,6 +38,7 @@ import {
   type ConfigStatusPorts,
 } from "./cluster_machine_config_status.ts";
 import { planDrift } from "./drift_plan.ts";
+import { observerController } from "../../rollout/observer/testing.ts";
 
 const CONTROLLER = "config.ClusterMachineConfigStatusController";
 const LABELS = { [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "s" };
@@ -63,7 +64,7 @@ async function startFixture({ effect = "atOnce" }: { effect?: "atOnce" | "reboot
   const ports = { talos, kubernetes: HEALTHY_KUBERNETES, clock: systemClock } as ConfigStatusPorts;
   const harness = startHarness(
     clusterMachineConfigStatusController(ports),
-    ...effect === "reboots" ? [] : disruptionControllers(ports),
+    ...effect === "reboots" ? [observerController(ports)] : disruptionControllers(ports),
   );
   const specOf = (...fields: string[]) => ({ data: new TextEncoder().encode(configOf(...fields)) });
   const until = (check: (spec: Status) => void) =>

@@ -17,7 +17,6 @@ import type { TalosApi } from "../../../talos/api.ts";
 import type { NodePort } from "../../clusters/allocation/node_port.ts";
 import { gatherRepairFacts, REPAIR_INPUTS } from "./repair_facts.ts";
 import { planRepair, type RepairAction } from "./repair_plan.ts";
-import { createHealthGate } from "../../rollout/gate/gate.ts";
 import { type FinalCheckPorts, UNCHECKED } from "../../rollout/disruption/final_check.ts";
 
 /** The dependencies of auto-repair. */
@@ -30,7 +29,6 @@ export interface RepairPorts {
 
 export function clusterRepairStatusController(ports: RepairPorts): Controller {
   const { talos, nodes, clock } = ports;
-  const gate = createHealthGate(ports);
   const startedMs = clock.nowMs();
   return defineController({
     name: "repair.ClusterRepairStatusController",
@@ -39,7 +37,7 @@ export function clusterRepairStatusController(ports: RepairPorts): Controller {
     output: ClusterRepairStatus,
     gather: async (maintenance, reader, { signal }) => ({
       found: maintenance.spec.repair &&
-        await gatherRepairFacts(maintenance, reader, { ports, gate, signal }),
+        await gatherRepairFacts(maintenance, reader, { ports, signal }),
       nowMs: clock.nowMs(),
       // A clock jump restarts the timeouts, as a server restart does.
       startedMs: clock.bounds?.().steadySinceMs ?? startedMs,

@@ -32,6 +32,7 @@ import {
   HEALTHY_KUBERNETES,
 } from "../../safety/evidence/testing.ts";
 import { clusterRepairStatusController } from "./cluster_repair_status.ts";
+import { observerController } from "../../rollout/observer/testing.ts";
 
 Deno.test("a repair waits for a restore, and skips a machine that is upgraded or has returned", async () => {
   const unasked = () => Promise.reject(new Error("Nothing is to be done"));
@@ -156,7 +157,7 @@ Deno.test("a repair skips a machine that is out of service, or may be since a ba
 Deno.test("a rebooted machine that Talos reports ready must still pass the health gate", async () => {
   const unasked = () => Promise.reject(new Error("Nothing is to be done"));
   let kubelet = { startedMs: 2, isHealthy: false };
-  await using harness = startHarness(clusterRepairStatusController({
+  const ports = {
     clock: systemClock,
     talos: {
       reboot: unasked,
@@ -166,7 +167,11 @@ Deno.test("a rebooted machine that Talos reports ready must still pass the healt
     },
     kubernetes: HEALTHY_KUBERNETES,
     nodes: { edit: unasked },
-  }));
+  };
+  await using harness = startHarness(
+    clusterRepairStatusController(ports),
+    observerController(ports),
+  );
   const labels = { [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "w", [LABEL_CONNECTED]: "" };
   await createRunningMachine(harness, "a");
   await harness.create(ClusterMachine, "a", {}, { labels });

@@ -47,7 +47,6 @@ import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { machineLockOf } from "../../safety/guards/slot_state.ts";
 import { findTarget, OTHER_TARGETS } from "../../shared/talos_target.ts";
-import { HEALTH_SOURCES, type HealthGate } from "../../rollout/gate/gate.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import {
@@ -62,6 +61,7 @@ import { isRemovalCancelable } from "../../../resources/cluster/node_removal.ts"
 import { memberStateOf, staysInCluster } from "../../../resources/cluster/member_state.ts";
 import { findHold, type HoldState } from "../../../resources/maintenance/hold.ts";
 import { CLUSTER_HOLDS } from "../../shared/holds.ts";
+import { LAST_CALL, readVerdict, VERDICTS } from "../../rollout/observer/verdict.ts";
 
 /** The inputs that are read only for clusters with a repair rule. */
 export const REPAIR_INPUTS = {
@@ -74,7 +74,7 @@ export const REPAIR_INPUTS = {
   budget: unread(one(ClusterDisruptions)),
   settings: unread(quiet(MACHINE_SETTINGS)),
   targets: OTHER_TARGETS,
-  health: HEALTH_SOURCES,
+  verdicts: unread(quiet(VERDICTS)),
   finalCheck: FINAL_CHECK_SOURCES,
 };
 
@@ -142,7 +142,7 @@ const CHANGED = "it was healthy until a rollout changed it: fix or revert the ch
 export async function gatherRepairFacts(
   maintenance: Resource<typeof ClusterMaintenance>,
   reader: Reader,
-  { ports, gate, signal }: Omit<FinalCheckContext, "reader"> & { readonly gate: HealthGate },
+  { ports, signal }: Omit<FinalCheckContext, "reader">,
 ): Promise<Omit<RepairFacts, "nowMs" | "startedMs">> {
   const inputs = await readInputs(REPAIR_INPUTS, maintenance, reader);
   const current = inputs.stored?.spec ?? { cases: [], events: [] };
@@ -160,11 +160,12 @@ export async function gatherRepairFacts(
     const node = nodes.get(id);
     const reason = annotations[ANNOTATION_NOT_READY_REASON] ?? "the machine is not ready";
     const isAsked = ANNOTATION_REPLACE in (node?.metadata.annotations ?? {});
-    const step = current.cases.find(({ machine }) => machine === id)?.step;
+    const repair = current.cases.find(({ machine }) => machine === id);
+    const step = repair?.step;
     const evidence = step === "failed" &&
       await readConditionEvidence(ports, status, reader, signal);
-    const verdict = step === "rebooted" && status.spec.ready
-      ? await gate.check(id, { change: REPAIR_PURPOSE }, reader, signal)
+    const verdict = repair?.step === "rebooted" && status.spec.ready
+      ? await readVerdict(id, LAST_CALL.ofRepair(repair), reader)
       : undefined;
     const slot = slots.get(id);
     const doubt = status.spec.ready ? undefined : findIdentityDoubt(await reader.find(Link, id));

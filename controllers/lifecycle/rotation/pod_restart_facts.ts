@@ -3,7 +3,14 @@
 /** Reads what the current phase of a rotation's pod restarts needs. @module */
 
 import type { Clock } from "../../../lib/base/clock.ts";
-import { type FactsOf, lookup, one, quiet, type ReaderOf } from "../../../lib/cosi/inputs.ts";
+import {
+  type FactsOf,
+  lookup,
+  one,
+  quiet,
+  type ReaderOf,
+  unread,
+} from "../../../lib/cosi/inputs.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
@@ -23,7 +30,7 @@ import {
 } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { PodRestartStatus, SecretRotation } from "../../../resources/rotation/rotation.ts";
-import { HEALTH_SOURCES, type HealthGate, type HealthPorts } from "../../rollout/gate/gate.ts";
+import { HEALTH_SOURCES, type HealthPorts } from "../../rollout/gate/gate.ts";
 import { machineLockOf } from "../../safety/guards/slot_state.ts";
 import { listNetworkProbes } from "../../safety/probes/network_tests.ts";
 import { lacksBaseline, withoutSkipped } from "../../safety/probes/results.ts";
@@ -37,6 +44,8 @@ import { type RestartFacts, type RestartMember, selectRestart } from "./restart_
 import { rotationOf } from "../../shared/rotation_steps.ts";
 import { listOldPods, listRestarts, type OldPod, readSystemPods } from "./system_pods.ts";
 import { CLUSTER_HOLDS } from "../../shared/holds.ts";
+import { type BaselineReader } from "../../rollout/gate/preflight.ts";
+import { LAST_CALL, readVerdict, VERDICTS } from "../../rollout/observer/verdict.ts";
 
 /** The external dependencies of the restarts. */
 export type PodRestartPorts = HealthPorts & ProbePorts & {
@@ -52,6 +61,7 @@ export const INPUTS = {
   holds: CLUSTER_HOLDS,
   members: lookup(ClusterMachineStatus, MachineSetNode),
   health: HEALTH_SOURCES,
+  verdicts: unread(quiet(VERDICTS)),
   subjects: SUBJECT_SOURCES,
 };
 
@@ -70,7 +80,7 @@ export type Work =
 
 interface Context extends FactsOf<typeof INPUTS> {
   readonly ports: PodRestartPorts;
-  readonly gate: HealthGate;
+  readonly readBaseline: BaselineReader;
   readonly target: KubernetesTarget;
   readonly reader: ReaderOf<typeof INPUTS>;
   readonly signal: AbortSignal;
@@ -155,8 +165,8 @@ async function observeRestart(
   members: Members,
   context: Context,
 ): Promise<Work> {
-  const { ports: { kubernetes, clock }, gate, target, reader, signal } = context;
-  const { machine, node, since, tolerated, baseline, pods: [outdated] } = restart;
+  const { ports: { kubernetes, clock }, readBaseline, target, reader, signal } = context;
+  const { machine, node, since, pods: [outdated] } = restart;
   const member = members.get(machine);
   if (member?.isLocked && since === undefined) {
     return { kind: "blocked", text: `machine ${machine} is locked: unlock it` };
@@ -164,14 +174,14 @@ async function observeRestart(
   const path = restart.isDaemon || outdated === undefined
     ? `${ALL_PODS}?fieldSelector=${encodeURIComponent(`spec.nodeName=${node}`)}`
     : `/api/v1/namespaces/${encodeURIComponent(outdated.namespace)}/pods`;
-  const change = { change: String(instantMs(since)), tolerated, baseline };
   return {
     kind: "restart",
     restart,
     subject: member && await findSubject(member, reader),
     pods: readSystemPods(await kubernetes.list(target, path, { signal })),
-    ...since === undefined && { baseline: await gate.baseline(machine, reader, signal) },
-    ...outdated === undefined && { verdict: await gate.check(machine, change, reader, signal) },
+    ...since === undefined && { baseline: await readBaseline(machine, reader, signal) },
+    ...outdated === undefined &&
+      { verdict: await readVerdict(machine, LAST_CALL.ofPodRestart(restart), reader) },
     nowMs: clock.nowMs(),
   };
 }

@@ -31,7 +31,7 @@ import { findHold } from "../../../resources/maintenance/hold.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
 import { PodRestartStatus } from "../../../resources/rotation/rotation.ts";
 import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
-import { createHealthGate, HEALTH_POLL_MS } from "../../rollout/gate/gate.ts";
+import { HEALTH_POLL_MS } from "../../rollout/gate/gate.ts";
 import { findWriteBlocker } from "../../kubernetes/write_blocker.ts";
 import {
   isUntested,
@@ -43,6 +43,7 @@ import { createProbeRunner, PROBE_POLL_MS, type ProbeRunner } from "../../safety
 import { findWork, INPUTS, type PodRestartPorts, type Work } from "./pod_restart_facts.ts";
 import { planRestart, type RestartStep } from "./restart_plan.ts";
 import { KUBE_PROXY } from "./system_pods.ts";
+import { createBaselineReader } from "../../rollout/gate/preflight.ts";
 
 type WorkOf<Kind> = Extract<Work, { kind: Kind }>;
 type Action =
@@ -58,7 +59,7 @@ const { CARotationBlocked, CARotationInProgress, PodRestartStalled, PodsPredateC
   OperationReason;
 
 export function podRestartStatusController(ports: PodRestartPorts): Controller {
-  const gate = createHealthGate(ports);
+  const readBaseline = createBaselineReader(ports);
   const runner = createProbeRunner(ports, "rotation");
   return defineController({
     name: "rotation.PodRestartStatusController",
@@ -77,7 +78,7 @@ export function podRestartStatusController(ports: PodRestartPorts): Controller {
         ? await findKubernetesTarget(cluster.metadata.id, reader)
         : undefined;
       const work = spec && target &&
-        await findWork(spec, { ...inputs, ports, gate, target, reader, signal })
+        await findWork(spec, { ...inputs, ports, readBaseline, target, reader, signal })
           .catch((error): Work => ({ kind: "wait", text: messageOf(error, signal) }));
       return { spec, hold, target, work, nowMs };
     },

@@ -7,7 +7,7 @@ import type { Reason } from "../../../lib/base/reason.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import type { PodRestart } from "../../../proto/gen/batuta/rotation_pb.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
-import type { Baseline } from "../../rollout/gate/gate.ts";
+import type { Baseline } from "../../rollout/gate/preflight.ts";
 import type { Verdict } from "../../rollout/gate/stabilization.ts";
 import { describeOpen, hasFailed, isOpen, reopen } from "../../safety/probes/results.ts";
 import { listRestarts, replicasOf, type SystemPod } from "./system_pods.ts";

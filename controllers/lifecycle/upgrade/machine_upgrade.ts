@@ -48,7 +48,6 @@ import {
   installSourceOf,
   namesSchematic,
 } from "../../config/install/install_image.ts";
-import { createHealthGate, type GatedChange, HEALTH_SOURCES } from "../../rollout/gate/gate.ts";
 import { WRITTEN_NODE_TOKEN } from "../../machines/inventory/written_node_token.ts";
 import { PRESENT_STATUS } from "../../machines/inventory/present_status.ts";
 import type { NodeReference } from "../../rollout/disruption/drain.ts";
@@ -62,7 +61,7 @@ import { REBOOT_ADMISSION } from "../../rollout/verification/reboot_plan.ts";
 import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
 import { rememberedTalos } from "../../config/image/earlier_images.ts";
 import { isTooOld, pinsEtcdImage, whyUnfit } from "./fitness.ts";
-import { type Image, isSameImage } from "../../config/image/system_image.ts";
+import { type Image } from "../../config/image/system_image.ts";
 import { type CallFacts, runUpgradeCall, type UpgradePorts } from "./upgrade_calls.ts";
 import { admissionKeyOf, machineOfKey } from "./upgrade_facts.ts";
 import { planMachineUpgrade } from "./upgrade_plan.ts";
@@ -74,6 +73,8 @@ import {
   runFinalCheck,
 } from "../../rollout/disruption/final_check.ts";
 import { upgradeIdOf } from "../../safety/guards/operation_ids.ts";
+import { type Verdict } from "../../rollout/gate/stabilization.ts";
+import { isUpgradeGated, LAST_CALL, verdictOf, VERDICTS } from "../../rollout/observer/verdict.ts";
 
 const INPUTS = {
   current: one(MachineUpgrade),
@@ -100,7 +101,7 @@ const INPUTS = {
   live: LIVE_STATUS,
   slotState: slotStateOf(MachineUpgrade, "upgrade"),
   target: TARGET,
-  healthSources: HEALTH_SOURCES,
+  verdicts: VERDICTS,
   finalCheck: FINAL_CHECK_SOURCES,
   offered: lookup(OfferedTalosVersion),
   signed: quiet(RUNS_SIGNED_IMAGE),
@@ -120,7 +121,6 @@ export function machineUpgradeController(
     readonly schematics?: SchematicPort;
   },
 ): Controller {
-  const gate = createHealthGate(ports);
   const read = createSchematicReader(ports);
   return defineController({
     name: "upgrade.MachineUpgradeController",
@@ -131,9 +131,7 @@ export function machineUpgradeController(
     actTimeoutMs: ACT_TIMEOUT_MS,
     gather: async (machine, reader, { inputs, signal }) => {
       const { id } = machine.metadata;
-      const change = gatedChange(inputs);
-      const health = change &&
-        withProbes(await gate.check(id, change, reader, signal), inputs.probes);
+      const health = findVerdict(inputs);
       const source = installSourceOf(inputs.contract, ports.installImages, inputs.settings);
       const facts = await gatherFacts(id, inputs, reader, source, ports.clock.nowMs());
       if (facts === undefined) return { upgrade: undefined };
@@ -158,15 +156,9 @@ export function machineUpgradeController(
   });
 }
 
-/** The change that the health gate checks: after the reboot, and after the gate has failed. */
-function gatedChange(
-  { current, slotState }: FactsOf<typeof INPUTS>,
-): GatedChange | undefined {
-  if (current === undefined) return undefined;
-  const { step, failure, installed, target } = current.spec;
-  const isGated = step === Step.RECOVER ||
-    step === Step.NONE && failure !== "" && isSameImage(installed, target);
-  return isGated ? { ...slotState.slot, change: admissionKeyOf(current) } : undefined;
+function findVerdict({ current, verdicts, probes }: FactsOf<typeof INPUTS>): Verdict | undefined {
+  if (current === undefined || !isUpgradeGated(current.spec)) return undefined;
+  return withProbes(verdictOf(verdicts, LAST_CALL.ofUpgrade(current.spec)), probes);
 }
 
 async function gatherFacts(

@@ -36,7 +36,7 @@ import {
   TalosUpgradeStatus,
   UpgradeRollout,
 } from "../../../resources/talos/talos_version.ts";
-import { createHealthGate, type HealthPorts } from "../../rollout/gate/gate.ts";
+import { type HealthPorts } from "../../rollout/gate/gate.ts";
 import {
   type ClusterRegression,
   type Recheck,
@@ -79,7 +79,6 @@ export function upgradeRolloutController(
   ports: HealthPorts & { readonly clock: Clock },
 ): Controller {
   const { talos, clock } = ports;
-  const gate = createHealthGate(ports);
   return defineController({
     name: "upgrade.UpgradeRolloutController",
     primary: Cluster,
@@ -117,7 +116,7 @@ export function upgradeRolloutController(
         nowMs: clock.nowMs(),
       };
       const recheck = recheckOf(cluster, { ...inputs, ...found });
-      const regression = recheck && await recheckCluster(recheck, { gate, reader, signal });
+      const regression = recheck && await recheckCluster(recheck, { ports, reader, signal });
       return { ...found, isRechecked: recheck !== undefined, regression };
     },
     plan: planUpgradeRollout,

@@ -49,17 +49,18 @@ import type { ClearedTarget } from "../../../talos/target.ts";
 import type { TeardownPort } from "../../shared/teardown_port.ts";
 import { markUnavailable, withEtcdMutex } from "../../safety/etcd/mutex.ts";
 import {
-  createHealthGate,
   HEALTH_SOURCES,
-  type HealthGate,
   type HealthPorts,
+  inspect,
+  observe,
+  type Observing,
 } from "../gate/gate.ts";
 import type { EtcdPort } from "../scheduling/etcd_check.ts";
 import { LIVE_STATUS } from "../../shared/live_status.ts";
 import { OBSERVED } from "../../shared/observed.ts";
 import { TARGET } from "../../shared/talos_target.ts";
 import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
-import { type Admission, withProbes } from "../verification/admission.ts";
+import { withProbes } from "../verification/admission.ts";
 import { REBOOT_ADMISSION } from "../verification/reboot_plan.ts";
 import {
   findNeededDrain,
@@ -89,6 +90,8 @@ import {
   type ProcedureFacts,
 } from "./procedure_facts.ts";
 import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
+import { LAST_CALL, verdictOf, VERDICTS } from "../observer/verdict.ts";
+import { baselineOf } from "../../safety/evidence/outcomes.ts";
 
 /** The external dependencies of the procedure. */
 export interface ProcedurePorts extends HealthPorts {
@@ -104,6 +107,7 @@ export interface ProcedurePorts extends HealthPorts {
 /** These inputs are read only for a machine that is being disrupted. */
 const DETAILS = {
   probes: REBOOT_ADMISSION,
+  verdicts: VERDICTS,
   budget: partitioned(ClusterDisruptions, LABEL_CLUSTER, (spec) => ({
     own: [...spec?.grants ?? [], ...spec?.waits ?? []].map((each) => [each.machine, each] as const),
   })),
@@ -141,7 +145,6 @@ const MAX_ERROR_LENGTH = 1_000;
 const CONCURRENCY = 256;
 
 export function machineDisruptionController(ports: ProcedurePorts): Controller {
-  const gate = createHealthGate(ports);
   const reboots: Reboots = new Map();
   return defineController({
     name: "disruption.MachineDisruptionController",
@@ -158,9 +161,7 @@ export function machineDisruptionController(ports: ProcedurePorts): Controller {
       const isIdle = inputs.current === undefined && inputs.request === undefined &&
         listPendingOperations(machine, inputs).length === 0;
       return {
-        found: isIdle
-          ? undefined
-          : await gatherFacts(ports, gate, machine, reader, { inputs, signal }),
+        found: isIdle ? undefined : await gatherFacts(ports, machine, reader, { inputs, signal }),
       };
     },
     plan: (machine, { found }) =>
@@ -182,7 +183,6 @@ export function machineDisruptionController(ports: ProcedurePorts): Controller {
 
 async function gatherFacts(
   ports: ProcedurePorts,
-  gate: HealthGate,
   machine: Member,
   reader: Reader,
   { inputs, signal }: Omit<GatherOptions<typeof INPUTS>, "inputs"> & { readonly inputs: Inputs },
@@ -206,7 +206,7 @@ async function gatherFacts(
     { kubernetes: ports.kubernetes, node, record: current.spec, nowMs, signal };
   return {
     ...inputs,
-    ...await checkReboot(gate, id, { ...inputs, probes: details.probes }, reader, signal),
+    ...await checkReboot(id, inputs, details, { ports, reader, signal }),
     baselineWait: details.probes.baselineWait,
     budget: details.budget?.spec,
     settings,
@@ -223,7 +223,7 @@ async function gatherFacts(
       ...details.recovery?.spec.phase && { etcdRestoredMs: writtenMs(details.recovery.metadata) },
     },
     cordonUse: node && hasWorkingKubelet(live) && isBack(id, operations, inputs)
-      ? await judgeCordon({ ...ports, gate }, machine, { ...inputs, node }, reader, signal)
+      ? await judgeCordon(ports, machine, { ...inputs, node }, reader, signal)
       : undefined,
     holds: await readHolds(machine, purpose, reader, inputs.nowMs),
     reader,
@@ -232,7 +232,7 @@ async function gatherFacts(
 
 /** Whether the cordon of a machine that is back still protects pods, or holds them or the gate up. */
 async function judgeCordon(
-  { kubernetes, gate }: ProcedurePorts & { readonly gate: HealthGate },
+  ports: ProcedurePorts,
   machine: Member,
   inputs: Inputs & { readonly node: MachineNode },
   reader: Reader,
@@ -242,32 +242,32 @@ async function judgeCordon(
   const record = inputs.current?.spec;
   if (!record?.cordoned || record.step !== Step.READY) return undefined;
   const isHarmful = record.isUncordonedEarly ||
-    await hasStrandedPods(kubernetes, inputs.node, record, signal) ||
+    await hasStrandedPods(ports.kubernetes, inputs.node, record, signal) ||
     await awaitsOnlyWorkloads(
       { id, isControlPlane: LABEL_CONTROL_PLANE_ROLE in labels },
       { ...inputs, ...await readInputs(GATE_INPUTS, machine, reader) },
-      () => gate.inspect(id, reader, signal),
+      () => inspect(id, { ports, reader, signal }),
     );
   return isHarmful ? "harmful" : "useful";
 }
 
 /** The health of a machine before and after its requested reboot. */
 async function checkReboot(
-  gate: HealthGate,
   id: string,
-  { current, request, boot, probes }: Inputs & { readonly probes: Admission },
-  reader: Reader,
-  signal: AbortSignal,
+  { current, request, boot }: Inputs,
+  { probes, verdicts }: FactsOf<typeof DETAILS>,
+  observing: Observing,
 ) {
   if (current?.spec.step !== Step.READY || request?.spec.purpose !== Purpose.REBOOT) return {};
   const { reboot } = current.spec;
   if (reboot?.ticket !== request.spec.ticket) {
-    const { findings, outcomes } = await gate.baseline(id, reader, signal);
-    return { failing: findings.map(({ check }) => check), baseline: outcomes };
+    const { observation: { findings }, evidence } = await observe(id, observing, {
+      baseline: "new",
+    });
+    return { failing: findings.map(({ check }) => check), baseline: baselineOf(evidence) };
   }
   if (reboot.boot === boot) return {};
-  const change = { ...reboot, change: reboot.ticket };
-  return { verdict: withProbes(await gate.check(id, change, reader, signal), probes) };
+  return { verdict: withProbes(verdictOf(verdicts, LAST_CALL.ofReboot(reboot)), probes) };
 }
 
 function blockerOf(reason: Reason | undefined): Changes {

@@ -11,12 +11,12 @@ import {
   MachineDisruptionSpec_Step as Step,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { Settings } from "../../../resources/cluster/settings.ts";
-import type { GatedChange } from "../gate/gate.ts";
 import type { Verdict } from "../gate/stabilization.ts";
 import type { OperationFacts, PendingOperation } from "../../safety/guards/pending_operations.ts";
 import type { Cordon } from "./machine_node.ts";
 import type { ConditionEvidence } from "../../safety/evidence/condition.ts";
 import type { Holds } from "../../safety/guards/holds.ts";
+import { type OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
 
 /** The inputs of the procedure, in addition to the ClusterMachine. */
 export interface ProcedureFacts extends OperationFacts {
@@ -40,7 +40,7 @@ export interface ProcedureFacts extends OperationFacts {
   readonly hasStartingPods?: boolean;
   /** Before a requested reboot: the health checks that fail. */
   readonly failing?: readonly string[];
-  readonly baseline?: GatedChange["baseline"];
+  readonly baseline?: OutcomeBaseline | undefined;
   /** After a requested reboot: the verdict of the health gate. */
   readonly verdict?: Verdict;
   /** Set while the probes run before the reboot. */

@@ -9,6 +9,7 @@ import { machineDisruptionController, type ProcedurePorts } from "./machine_disr
 import type { FinalCheck } from "./final_check.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { clear } from "../../safety/guards/guards.ts";
+import { observerController } from "../observer/testing.ts";
 
 /** Kubernetes calls for a cluster without nodes. */
 export const NOTHING_TO_DRAIN: DrainPort = {
@@ -20,7 +21,7 @@ export const NOTHING_TO_DRAIN: DrainPort = {
   evict: () => Promise.resolve({ kind: "evicted" }),
 };
 
-/** Both controllers. Without `teardown`, no request is ever deleted. */
+/** Both controllers, and the observer. Without `teardown`, no request is ever deleted. */
 export function disruptionControllers(
   { kubernetes, teardown = { tearDown: () => Promise.resolve() }, ...others }:
     & Pick<ProcedurePorts, "talos" | "clock">
@@ -37,7 +38,11 @@ export function disruptionControllers(
     teardown,
     kubernetes: { ...NOTHING_TO_DRAIN, ...kubernetes },
   };
-  return [clusterDisruptionsController(ports), machineDisruptionController(ports)];
+  return [
+    clusterDisruptionsController(ports),
+    machineDisruptionController(ports),
+    observerController(ports),
+  ];
 }
 
 /** A final check in which only this refusal, or the quorum of a removal, holds the call. */

@@ -19,6 +19,8 @@ import { clusterDisruptionsController } from "../scheduling/cluster_disruptions.
 import { machineDisruptionController, type ProcedurePorts } from "./machine_disruption.ts";
 import { NOTHING_TO_DRAIN } from "./testing.ts";
 import { createWorld, reconcile } from "./testing_world.ts";
+import { observerController } from "../observer/testing.ts";
+import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 
 /** A machine with one pod. `calls` lists the changes that the machine and its node have seen. */
 export function start(id: string, members?: string) {
@@ -59,10 +61,12 @@ export function start(id: string, members?: string) {
     machineDisruptionController(ports),
     clusterDisruptionsController(ports),
   ];
+  const observer = observerController(ports);
   /** Runs both controllers for a while, and assigns the rollout slot of a reboot. */
   const run = async (stepMs = 0) => {
     let record;
     for (let round = 0; round < 10; round++) {
+      await reconcile(world, observer, MachineObservation, id);
       record = (await reconcile(world, procedure, MachineDisruption, id))?.spec;
       if (record?.rebootSlot === RebootSlot.REQUESTED) {
         world.put(MachineSetSlots, "s", { reboots: [id] });

@@ -6,12 +6,13 @@ import { startHarness } from "../../../lib/cosi/testing.ts";
 import { decoded, listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { fakeEtcd } from "../../safety/etcd/testing.ts";
-import { createHealthGate, type HealthReader } from "./gate.ts";
+import { type HealthReader } from "./gate.ts";
 import {
   createRunningMachine,
   fakeComponents,
   HEALTHY_KUBERNETES,
 } from "../../safety/evidence/testing.ts";
+import { createStabilityCheck } from "./preflight.ts";
 
 /** Checks a worker once a second. Its watches always show it as healthy. */
 async function run(isSilent: (second: number) => boolean, changeAt = (_second: number) => "a") {
@@ -26,7 +27,7 @@ async function run(isSilent: (second: number) => boolean, changeAt = (_second: n
   };
   const asked: number[] = [];
   let second = 0;
-  const gate = createHealthGate({
+  const check = createStabilityCheck({
     clock: { nowMs: () => second * 1_000 },
     kubernetes: HEALTHY_KUBERNETES,
     talos: {
@@ -41,7 +42,7 @@ async function run(isSilent: (second: number) => boolean, changeAt = (_second: n
   });
   const { signal } = new AbortController();
   for (; second < 60; second++) {
-    if ((await gate.check("m", { change: changeAt(second) }, reader, signal)).isPassed) break;
+    if ((await check("m", { call: changeAt(second) }, reader, signal)).verdict.isPassed) break;
   }
   return { passedAt: second < 60 ? second : undefined, asked };
 }

@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * The health gate that every disruptive operation uses.
+ * One observation of a machine, by the checks of the health gate. It keeps no history.
  *
  * Evidence is collected on demand, so a machine that is not part of an operation costs nothing.
  * Watches supply it, but an observation that lets a machine pass needs answers from the machine and
  * from the API server, because a silent watch may be dead.
- *
- * Progress is kept in memory only: after a server restart the stabilization period starts again.
  *
  * @module
  */
@@ -25,7 +23,6 @@ import {
 } from "../../../lib/cosi/inputs.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
-import type { OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
 import { AppliedPatches } from "../../../resources/config/config_rollback.ts";
@@ -45,7 +42,6 @@ import {
   type Evidence,
   type Finding,
   type Observation,
-  regressions,
 } from "../../safety/evidence/checks.ts";
 import { HEALTH_CHECK_INPUTS, withHealthChecks } from "../../safety/evidence/check_evidence.ts";
 import type { CheckCalls } from "../../safety/evidence/health_checks.ts";
@@ -54,10 +50,9 @@ import {
   type EvidencePorts,
   type Subject,
 } from "../../safety/evidence/evidence.ts";
-import { baselineOf, hasFailedCall, withOutcomes } from "../../safety/evidence/outcomes.ts";
+import { withOutcomes } from "../../safety/evidence/outcomes.ts";
 import { isCanaryDrain } from "../../safety/guards/operation_ids.ts";
 import { hasHadGoodPatches } from "./restored_patches.ts";
-import { advance, isMidPeriod, type Progress, type Verdict } from "./stabilization.ts";
 
 /** The external dependencies of the health gate. */
 export interface HealthPorts extends EvidencePorts {
@@ -92,208 +87,31 @@ export const HEALTH_POLL_MS = 1_000;
 /** How long watches alone stand for an observation that lets no machine pass, in ms. */
 export const WATCHED_MS = 15_000;
 
-/** Observations that are further apart do not prove continuous health, in ms. */
-const MAX_GAP_MS = 120_000;
+/** What a caller lends to an observation. */
+export interface Observing {
+  readonly ports: HealthPorts;
+  readonly reader: HealthReader;
+  readonly signal: AbortSignal;
+}
+
+/** The result of {@linkcode observe}. */
+export interface Observed {
+  readonly evidence: Evidence;
+  readonly observation: Observation;
+  readonly boot: string;
+  readonly stabilizationMs: number;
+}
 
 /**
- * A failure before a change counts as persistent after two stabilization periods, but at least
- * after this time, in ms.
+ * The checks that fail now. An unreachable machine fails them, and causes no exception. A caller that
+ * only reports them passes {@linkcode WATCHED_MS}.
  */
-const MIN_SETTLE_MS = 3_000;
-
-/** A machine that has not passed after this time, counted within one boot, may need a fix, in ms. */
-const OVERDUE_MS = 60_000;
-
-/** A machine that has passed may fail for this long while something restarts, in ms. */
-const RESTART_GRACE_MS = 120_000;
-
-/** A change that a machine has received. */
-export interface GatedChange {
-  /** Identifies the change. Evidence about another change, or another boot, does not count. */
-  readonly change: string;
-  /** The checks that failed before the change. */
-  readonly tolerated?: readonly string[] | undefined;
-  /** Without it, the outcome checks are not run. */
-  readonly baseline?: OutcomeBaseline | undefined;
-  /** Makes `assess` return a baseline. */
-  readonly takesBaseline?: boolean;
-}
-
-/** The failed checks of a machine, and whether the failures are persistent. */
-export interface Baseline {
-  readonly findings: readonly Finding[];
-  /** False while the failures are new: a component may only be starting. */
-  readonly isSettled: boolean;
-  /** Before a change: what the outcome checks will compare the machine with. */
-  readonly outcomes?: OutcomeBaseline | undefined;
-}
-
-/** Checks machines by ID. An unreachable machine fails its checks; it causes no exception. */
-export interface HealthGate {
-  /** The checks that fail now. A caller that only reports them passes {@linkcode WATCHED_MS}. */
-  inspect(
-    machine: string,
-    reader: HealthReader,
-    signal: AbortSignal,
-    maxAgeMs?: number,
-  ): Promise<readonly Finding[]>;
-  /**
-   * Like `inspect`, but called before a change, to find the failures that the change did not cause.
-   */
-  baseline(machine: string, reader: HealthReader, signal: AbortSignal): Promise<Baseline>;
-  /** Whether a machine has been healthy for the stabilization period. Call it repeatedly. */
-  check(
-    machine: string,
-    change: GatedChange,
-    reader: HealthReader,
-    signal: AbortSignal,
-  ): Promise<Verdict>;
-  /** The results of `check` and `inspect`, from one observation. */
-  assess(
-    machine: string,
-    change: GatedChange,
-    reader: HealthReader,
-    signal: AbortSignal,
-  ): Promise<{ readonly verdict: Verdict } & Omit<Baseline, "isSettled">>;
-  /**
-   * Like `inspect` for a machine that has passed the gate. A failure is reported until the machine
-   * has passed again, so that a component in a crash loop is not healthy between two crashes.
-   */
-  recheck(
-    machine: string,
-    change: GatedChange,
-    reader: HealthReader,
-    signal: AbortSignal,
-    maxAgeMs?: number,
-  ): Promise<Baseline>;
-}
-
-interface Tracked {
-  readonly key: string;
-  readonly firstObservedMs: number;
-  readonly observedMs: number;
-  readonly progress: Progress;
-  readonly stabilizationMs: number;
-  /** The last regressions that a recheck found, until the machine passes again. */
-  failures: readonly Finding[];
-  /** When the first of these regressions was found. */
-  failedMs: number | undefined;
-}
-
-/** Creates a gate. Each controller has its own. */
-export function createHealthGate(ports: HealthPorts): HealthGate {
-  const tracked = new Map<string, Tracked>();
-  const failing = new Map<string, { readonly sinceMs: number; readonly observedMs: number }>();
-  const track = async (
-    id: string,
-    gated: GatedChange,
-    maxAgeMs: number,
-    ...rest: [HealthReader, AbortSignal]
-  ) => {
-    const { evidence, observation, boot, stabilizationMs } = await observe(
-      ports,
-      id,
-      ...rest,
-      gated.takesBaseline ? "new" : gated.baseline,
-      maxAgeMs,
-    );
-    const { change, tolerated = [] } = gated;
-    const nowMs = ports.clock.nowMs();
-    prune(tracked, nowMs);
-    const key = `${boot} ${change}`;
-    const before = tracked.get(id)?.key === key ? tracked.get(id) : undefined;
-    const criteria = { tolerated, stabilizationMs };
-    const { progress, verdict: own } = advance(
-      before?.progress ?? {},
-      observation,
-      criteria,
-      nowMs,
-    );
-    const flapping = own.isPassed ? await readFlapping(id, rest[0]) : undefined;
-    const verdict = flapping === undefined ? own : { isPassed: false, reason: flapping };
-    const { firstObservedMs = nowMs, failures = [], failedMs } = before ?? {};
-    const entry = {
-      key,
-      firstObservedMs,
-      observedMs: nowMs,
-      progress,
-      stabilizationMs,
-      failures,
-      failedMs,
-    };
-    tracked.delete(id);
-    tracked.set(id, entry);
-    const found = regressions(observation.findings, tolerated);
-    return { entry, evidence, verdict, findings: observation.findings, failures: found };
-  };
-  const assess: HealthGate["assess"] = async (id, change, reader, signal) => {
-    const last = tracked.get(id);
-    const isWatched = last !== undefined && !change.takesBaseline &&
-      isMidPeriod(last.progress, last.stabilizationMs, ports.clock.nowMs());
-    const watched = isWatched ? await track(id, change, WATCHED_MS, reader, signal) : undefined;
-    // The period may have ended, or begun again, during that observation.
-    const isDecisive = watched === undefined || watched.verdict.isPassed ||
-      watched.entry.progress.healthy?.sinceMs === watched.entry.observedMs;
-    if (isDecisive && isWatched) tracked.set(id, last);
-    const { entry, evidence, verdict, findings } = isDecisive
-      ? await track(id, change, 0, reader, signal)
-      : watched;
-    const isOverdue = !verdict.isPassed && entry.observedMs - entry.firstObservedMs >= OVERDUE_MS;
-    const outcomes = change.takesBaseline ? baselineOf(evidence) : undefined;
-    return { verdict: isOverdue ? { ...verdict, isOverdue } : verdict, findings, outcomes };
-  };
-  return {
-    inspect: async (id, reader, signal, maxAgeMs) =>
-      (await observe(ports, id, reader, signal, undefined, maxAgeMs)).observation.findings,
-    baseline: async (id, reader, signal) => {
-      const { evidence, observation: { findings }, stabilizationMs } = await observe(
-        ports,
-        id,
-        reader,
-        signal,
-        "new",
-      );
-      const outcomes = baselineOf(evidence);
-      const nowMs = ports.clock.nowMs();
-      prune(failing, nowMs);
-      const { sinceMs = nowMs } = failing.get(id) ?? {};
-      failing.delete(id);
-      // Without a CNI no Node is ready, and the other checks still guard the change.
-      if (findings.every(({ check }) => check === "node") && !hasFailedCall(evidence)) {
-        return { findings, outcomes, isSettled: true };
-      }
-      failing.set(id, { sinceMs, observedMs: nowMs });
-      const settleMs = Math.max(2 * stabilizationMs, MIN_SETTLE_MS);
-      return { findings, outcomes, isSettled: Math.abs(nowMs - sinceMs) >= settleMs };
-    },
-    assess,
-    check: async (...request) => (await assess(...request)).verdict,
-    recheck: async (id, change, reader, signal, maxAgeMs = 0) => {
-      const ageMs = tracked.get(id)?.failures.length ? 0 : maxAgeMs;
-      const { entry, verdict, failures } = await track(id, change, ageMs, reader, signal);
-      if (failures.length > 0 || verdict.isPassed) entry.failures = failures;
-      const { observedMs, stabilizationMs, failedMs = observedMs } = entry;
-      entry.failedMs = entry.failures.length > 0 ? failedMs : undefined;
-      const isSettled = observedMs - failedMs >= RESTART_GRACE_MS + stabilizationMs;
-      return { findings: entry.failures, isSettled };
-    },
-  };
-}
-
-/** A check that keeps failing with the present configuration is also healthy for a period now and then. */
-async function readFlapping(id: string, reader: HealthReader): Promise<string | undefined> {
-  const failure = (await reader.find(HealthGateFailure, id))?.spec;
-  if (!failure?.isIntermittent) return undefined;
-  const status = (await reader.find(ClusterMachineConfigStatus, id))?.spec;
-  return status?.clusterMachineConfigSha256 === failure.configSha256 ? failure.summary : undefined;
-}
-
-/** Forgets the machines that are no longer observed. The entries are in the order of observation. */
-function prune(entries: Map<string, { readonly observedMs: number }>, nowMs: number): void {
-  for (const [id, { observedMs }] of entries) {
-    if (Math.abs(nowMs - observedMs) <= MAX_GAP_MS) break;
-    entries.delete(id);
-  }
+export async function inspect(
+  id: string,
+  observing: Observing,
+  maxAgeMs = 0,
+): Promise<readonly Finding[]> {
+  return (await observe(id, observing, { maxAgeMs })).observation.findings;
 }
 
 async function acceptsMisfits(cluster: string, reader: HealthReader): Promise<boolean> {
@@ -306,15 +124,11 @@ async function acceptsMisfits(cluster: string, reader: HealthReader): Promise<bo
 
 /** Observes a machine once, without recording anything. */
 export async function observe(
-  ports: HealthPorts,
   id: string,
-  reader: HealthReader,
-  signal: AbortSignal,
-  before?: Subject["baseline"],
-  maxAgeMs = 0,
-): Promise<
-  { evidence: Evidence; observation: Observation; boot: string; stabilizationMs: number }
-> {
+  { ports, reader, signal }: Observing,
+  options: Partial<Pick<Subject, "baseline" | "maxAgeMs" | "onChange">> = {},
+): Promise<Observed> {
+  const { baseline: before, maxAgeMs = 0, onChange } = options;
   const { labels = {} } = (await reader.find(ClusterMachine, id))?.metadata ?? {};
   const facts = await readInputs(INPUTS, { metadata: { id, labels } }, reader);
   const isControlPlane = LABEL_CONTROL_PLANE_ROLE in labels;
@@ -333,6 +147,7 @@ export async function observe(
   const collected = await collectEvidence(ports, {
     baseline,
     maxAgeMs,
+    onChange,
     isControlPlane,
     live: facts.machine?.spec.connected === true ? facts.live : undefined,
     target: facts.target,

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
 import { createWorld } from "../disruption/testing_world.ts";
-import { createHealthGate, type GatedChange, WATCHED_MS } from "./gate.ts";
 import { liveStatus } from "../../safety/evidence/testing.ts";
+import { type Question } from "./assessment.ts";
+import { createBaselineReader, createStabilityCheck } from "./preflight.ts";
 
 /** The gate of the worker `w`, whose stabilization period is 10 seconds. */
 function start() {
@@ -23,25 +22,25 @@ function start() {
       kubelet: { startedMs: seen.kubeletMs, isHealthy: true },
     };
   };
-  const gate = createHealthGate(world.ports);
+  const gate = createStabilityCheck(world.ports);
   const after = (seconds: number) => {
     world.nowMs += seconds * 1000;
     return [world.reader, new AbortController().signal] as const;
   };
   const setReady = (isReady: boolean) => world.put(TalosMachineStatus, "w", liveStatus(isReady));
   /** The sources of the evidence, and the verdict. */
-  const check = async (seconds: number, change: GatedChange = { change: "1" }) => {
-    const { isPassed, isOverdue } = await gate.check("w", change, ...after(seconds));
+  const check = async (seconds: number, question: Question = { call: "1" }) => {
+    const { isPassed, isOverdue } = (await gate("w", question, ...after(seconds))).verdict;
     return [...seen.sources.splice(0), isPassed && "passed", isOverdue && "overdue"].filter(Boolean)
       .join(" ");
   };
-  return { world, gate, seen, after, setReady, check };
+  return { world, seen, after, setReady, check };
 }
 
 Deno.test("watches serve only in the middle of a stabilization period", async () => {
   const { check, seen } = start();
   deepStrictEqual([await check(0), await check(1)], ["call", "watch"]);
-  strictEqual(await check(1, { change: "1", takesBaseline: true }), "call");
+  strictEqual(await check(1, { call: "1", baseline: "new" }), "call");
   seen.kubeletMs++;
   strictEqual(await check(1), "watch call");
   seen.callMs = 1_000;
@@ -58,23 +57,14 @@ Deno.test("a period that a watch sees begin again counts from the call that conf
 });
 
 Deno.test("a new change, a long gap and a clock that is set back each start the period again", async () => {
-  for (const [seconds, change] of [[10, "2"], [121, "1"], [-1, "1"]] as const) {
+  for (const [seconds, call] of [[10, "2"], [121, "1"], [-1, "1"]] as const) {
     const { check } = start();
     await check(0);
-    deepStrictEqual([await check(seconds, { change }), await check(10, { change })], [
+    deepStrictEqual([await check(seconds, { call }), await check(10, { call })], [
       "call",
       "call passed",
     ]);
   }
-});
-
-Deno.test("a machine whose check keeps returning does not pass between two failures", async () => {
-  const { check, world } = start();
-  world.put(ClusterMachineConfigStatus, "w", { clusterMachineConfigSha256: "bad" });
-  world.put(HealthGateFailure, "w", { configSha256: "bad", isIntermittent: true });
-  deepStrictEqual([await check(0), await check(10)], ["call", "call"]);
-  world.put(ClusterMachineConfigStatus, "w", { clusterMachineConfigSha256: "fixed" });
-  strictEqual(await check(10), "call passed");
 });
 
 Deno.test("a disconnected machine is not called, and is overdue after a minute", async () => {
@@ -84,9 +74,10 @@ Deno.test("a disconnected machine is not called, and is overdue after a minute",
 });
 
 Deno.test("a failure before a change is tolerated only after two stabilization periods", async () => {
-  const { gate, after, setReady } = start();
+  const { world, after, setReady } = start();
+  const readBaseline = createBaselineReader(world.ports);
   const isSettled = async (seconds: number) =>
-    (await gate.baseline("w", ...after(seconds))).isSettled;
+    (await readBaseline("w", ...after(seconds))).isSettled;
   strictEqual(await isSettled(0), true);
   setReady(false);
   deepStrictEqual([await isSettled(30), await isSettled(19), await isSettled(1)], [
@@ -94,24 +85,4 @@ Deno.test("a failure before a change is tolerated only after two stabilization p
     false,
     true,
   ]);
-});
-
-Deno.test("a recheck reports a failure until calls show that the machine has passed again", async () => {
-  const { gate, after, setReady, seen } = start();
-  const recheck = async (seconds: number) => {
-    const { findings, isSettled } = await gate.recheck(
-      "w",
-      { change: "1" },
-      ...after(seconds),
-      WATCHED_MS,
-    );
-    return [seen.sources.pop(), findings.length, isSettled];
-  };
-  deepStrictEqual(await recheck(0), ["watch", 0, false]);
-  setReady(false);
-  deepStrictEqual(await recheck(100), ["watch", 1, false]);
-  deepStrictEqual(await recheck(100), ["call", 1, false]);
-  setReady(true);
-  deepStrictEqual(await recheck(30), ["call", 1, true]);
-  strictEqual((await recheck(10))[1], 0);
 });

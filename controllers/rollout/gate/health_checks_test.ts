@@ -17,8 +17,9 @@ import { createWorld } from "../disruption/testing_world.ts";
 import { findLastingFault, trackFaults } from "../../safety/evidence/lasting_faults.ts";
 import { fakeComponents, liveStatus } from "../../safety/evidence/testing.ts";
 import { SUSPECT_MS } from "../../safety/timers.ts";
-import { createHealthGate, type HealthPorts, observe } from "./gate.ts";
+import { type HealthPorts, observe } from "./gate.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { createBaselineReader, createStabilityCheck } from "./preflight.ts";
 
 const CONDITION = "[{name: app, apiVersion: v1, resource: pods, condition: object.isUp}]";
 const QUERY =
@@ -58,14 +59,14 @@ function start(checks: string | undefined) {
       },
     },
   };
-  const gate = createHealthGate(ports);
+  const gate = createStabilityCheck(ports);
   const wait = (seconds: number) => world.nowMs += seconds * 1_000;
   const configure = (id = "w") =>
     world.put(ClusterMachineConfigStatus, id, { lastChange: { time: timestampFromMs(wait(1)) } });
   /** Takes the baseline, and applies a change after which the application has this state. */
   const change = async (state: typeof app.state, id = "w"): Promise<OutcomeBaseline> => {
     wait(5);
-    const { outcomes } = await gate.baseline(id, world.reader, signal);
+    const { outcomes } = await createBaselineReader(ports)(id, world.reader, signal);
     ok(outcomes);
     configure(id);
     app.state = state;
@@ -73,7 +74,7 @@ function start(checks: string | undefined) {
   };
   const observeAfter = async (seconds: number, baseline: OutcomeBaseline, id = "w") => {
     wait(seconds);
-    return (await observe(ports, id, world.reader, signal, baseline)).observation;
+    return (await observe(id, { ports, reader: world.reader, signal }, { baseline })).observation;
   };
   const judge = async (...request: Parameters<typeof observeAfter>): Promise<string> => {
     const { findings: [finding], awaited } = await observeAfter(...request);
@@ -99,7 +100,7 @@ Deno.test("a check that passed before and keeps failing is a lasting fault", asy
   let faults = trackFaults(new Map(), [], {}, 0);
   for (let count = 0; count < 12; count++) {
     faults = trackFaults(faults, (await observeAfter(3, baseline)).findings, {}, world.nowMs);
-    ok(!(await gate.check("w", { change: "1", baseline }, world.reader, signal)).isPassed);
+    ok(!(await gate("w", { call: "1", baseline }, world.reader, signal)).verdict.isPassed);
   }
   match(findLastingFault(faults, false)?.message ?? "", /^health check "app" fails: the condition/);
 });
@@ -146,10 +147,10 @@ Deno.test("a check is judged after the uncordon and a time to recover", async ()
   const baseline = await change("down");
   drain("w");
   match(await judge(600, baseline), /^awaited: .* while the machine is drained/);
-  const check = () => gate.check("w", { change: "1", baseline }, world.reader, signal);
+  const check = () => gate("w", { call: "1", baseline }, world.reader, signal);
   await check();
   world.nowMs += 60_000;
-  const { isPassed, awaited } = await check();
+  const { isPassed, awaited } = (await check()).verdict;
   ok(isPassed && awaited, "the gate does not keep the node cordoned for the check");
   uncordon("w");
   match(await judge(50, baseline), /^awaited: .* may still recover/);

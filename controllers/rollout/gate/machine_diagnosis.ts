@@ -119,11 +119,11 @@ export function machineDiagnosisController(ports: HealthPorts & LogPorts): Contr
       if (delayMs !== 0) return { found: undefined, retryAfterMs: delayMs };
       const tenthMs = (nowMs - instantMs(spec.unreadySince ?? spec.degradedSince)) / 10;
       const retryAfterMs = Math.min(POLL_MS.most, Math.max(POLL_MS.least, tenthMs));
-      const first = await observe(ports, id, reader, signal, undefined, WATCHED_MS);
+      const first = await observe(id, { ports, reader, signal }, { maxAgeMs: WATCHED_MS });
       const isFlannelOff = lacksNetwork(first.evidence, first.observation.findings) &&
         await readsNoFlannel(labels[LABEL_CLUSTER] ?? "", reader);
       const { evidence, observation: { findings } } = isFlannelOff
-        ? await observe(ports, id, reader, signal, "new", WATCHED_MS)
+        ? await observe(id, { ports, reader, signal }, { baseline: "new", maxAgeMs: WATCHED_MS })
         : first;
       const reason = diagnose(evidence, findings, isFlannelOff);
       const [{ components }, { current, target }] = [evidence, inputs];

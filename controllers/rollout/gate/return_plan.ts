@@ -10,7 +10,7 @@
  */
 
 import type { Reason } from "../../../lib/base/reason.ts";
-import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
+import { type Instant, instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { HealthGateFailureSpec_Evidence as Evidence } from "../../../proto/gen/batuta/incident_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
@@ -25,6 +25,7 @@ import type { LiveStatus } from "../../shared/live_status.ts";
 import { describeLastChange } from "../../config/last_change.ts";
 import { ANNOUNCED_REBOOT_MS, FAILED_MS, LOST_MS, SKIPPED_MS } from "../../safety/timers.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
+import { type MachineObservationSpec } from "../../../proto/gen/batuta/observation_pb.ts";
 
 type Status = Resource<typeof ClusterMachineConfigStatus>;
 
@@ -36,6 +37,8 @@ export interface ReturnFacts {
   readonly slotState: SlotState;
   /** The result of the health gate; absent if the gate was not run. */
   readonly verdict?: Verdict | undefined;
+  /** Has the time from which the timeouts count. */
+  readonly observation?: MachineObservationSpec | undefined;
   /** What the machine's last failure was. It changes the reason, and never releases the slot. */
   readonly failure?: Resource<typeof HealthGateFailure> | undefined;
   /** The machine is not ready, and its Talos upgrade or rollback waits for a rollout slot. */
@@ -57,7 +60,7 @@ interface Return {
   readonly retryAfterMs?: number;
 }
 
-/** The polling interval for a machine that is unreachable or has failed, in ms. */
+/** The interval at which the timeouts are checked, in ms. */
 const SLOW_POLL_MS = 10_000;
 
 /** Whether Talos reports the machine as running and ready. This alone does not prove health. */
@@ -81,28 +84,48 @@ export function wasSkippedByRollout(
     isTalosReady(live);
 }
 
-/** The status was last written when the configuration was applied. */
-function msSinceChange({ metadata: { updated } }: Status, nowMs: number): number {
-  return updated === undefined ? 0 : nowMs - Number(updated.seconds) * 1000;
+/** Identifies a step of a change. Each step has its own timeouts, which no other write restarts. */
+export function stepOfChange({ spec }: Status): string {
+  return [
+    spec.clusterMachineConfigSha256,
+    spec.applyingSha256,
+    instantMs(spec.lastChange?.time),
+    spec.returnedSlot,
+    spec.gate,
+  ].join(" ");
+}
+
+/** When the step began. Until the observer has stored that, the last write of the status began it. */
+export function stepStartOf(
+  status: Status,
+  { observation }: Pick<ReturnFacts, "observation">,
+): Instant | undefined {
+  const step = stepOfChange(status);
+  return observation?.verdicts.find((each) => each.step === step)?.since ?? status.metadata.updated;
+}
+
+function msSinceChange(status: Status, facts: Pick<ReturnFacts, "observation" | "nowMs">): number {
+  const start = stepStartOf(status, facts);
+  return start === undefined ? 0 : facts.nowMs - instantMs(start);
 }
 
 /** Whether a changed machine has used up its time to pass the health gate. */
 export function isGateOverdue(
   status: Status,
-  { live, nowMs }: Pick<ReturnFacts, "live" | "nowMs">,
+  { live, ...facts }: Pick<ReturnFacts, "live" | "observation" | "nowMs">,
 ): boolean {
   const { gate, preRebootBootId } = status.spec;
   const limitMs = live !== undefined && preRebootBootId === "" ? FAILED_MS : LOST_MS;
-  return gate === GateState.LOST || msSinceChange(status, nowMs) > limitMs;
+  return gate === GateState.LOST || msSinceChange(status, facts) > limitMs;
 }
 
 /** Whether a change's reboot is still to come. Some machines keep their WireGuard key across one. */
 export function awaitsReboot(
   status: Status,
-  { live, boot, nowMs }: Pick<ReturnFacts, "live" | "boot" | "nowMs">,
+  { live, boot, ...facts }: Pick<ReturnFacts, "live" | "observation" | "boot" | "nowMs">,
 ): boolean {
   const { preRebootBootId, isRebootUnsent } = status.spec;
-  const isBack = isBooted(live) && msSinceChange(status, nowMs) > ANNOUNCED_REBOOT_MS;
+  const isBack = isBooted(live) && msSinceChange(status, facts) > ANNOUNCED_REBOOT_MS;
   return preRebootBootId === boot && (isRebootUnsent || !isBack);
 }
 
@@ -114,7 +137,7 @@ export function planReturn(status: Status, facts: ReturnFacts): Return {
   const changes = { slotRequest: SlotRequest.NONE, gate: GateState.NONE, preRebootBootId: "" };
   const atRest = { changes: { ...changes, returnedSlot: slot?.number ?? returnedSlot } };
   if (gate === GateState.NONE || wasSkippedByRollout(gate, facts)) return atRest;
-  const elapsedMs = msSinceChange(status, facts.nowMs);
+  const elapsedMs = msSinceChange(status, facts);
   const isRebooting = !status.spec.isRebootUnsent && awaitsReboot(status, facts);
   const isPassed = live !== undefined && !isRebooting && verdict?.isPassed === true;
   if (isPassed && verdict.awaited === undefined) return atRest;
@@ -141,10 +164,12 @@ export function planReturn(status: Status, facts: ReturnFacts): Return {
     : isRebooting
     ? "the machine is rebooting"
     : verdict?.reason ?? "the machine has not been checked yet";
+  // The observer's verdict triggers a reconcile, but the final check of a waiting call does not.
+  const awaitsCall = status.spec.applyingSha256 !== "" && live !== undefined && !isOverdue;
   return {
     changes: open,
     waiting: reasonOf(status, finding + describeUndrained(status), isOverdue, facts),
-    retryAfterMs: isOverdue || live === undefined ? SLOW_POLL_MS : HEALTH_POLL_MS,
+    retryAfterMs: awaitsCall ? HEALTH_POLL_MS : SLOW_POLL_MS,
   };
 }
 

@@ -74,6 +74,12 @@ export function isMidPeriod(
     nowMs - healthy.sinceMs < stabilizationMs;
 }
 
+/** The rest of the stabilization period; 0 if none is running. */
+export function remainingMs({ healthy }: Progress, stabilizationMs: number, nowMs: number): number {
+  if (healthy === undefined) return 0;
+  return Math.max(0, healthy.sinceMs + Math.max(stabilizationMs, MIN_STABILIZATION_MS) - nowMs);
+}
+
 /** Adds an observation. */
 export function advance(
   before: Progress,

@@ -1,15 +1,23 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Watches the machines that are in the health gate after a configuration change, and records a
- * failure with the component's log and the suspect patches. Other machines are not called.
+ * Records a configuration that has failed in the health gate, with the component's log and the
+ * suspect patches. The failure itself is the observer's.
  *
  * @module
  */
 
 import { fromBinary } from "@bufbuild/protobuf";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
-import { type FactsOf, many, one, parent, quiet } from "../../../lib/cosi/inputs.ts";
+import {
+  derived,
+  type FactsOf,
+  many,
+  narrowed,
+  one,
+  outside,
+  quiet,
+} from "../../../lib/cosi/inputs.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import { HealthGateFailureSpec_Evidence as Evidence } from "../../../proto/gen/batuta/incident_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
@@ -19,19 +27,21 @@ import {
 } from "../../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { AppliedPatches, changedPatches } from "../../../resources/config/config_rollback.ts";
-import { ConfigVerification } from "../../../resources/config/config_verification.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
-import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
-import { LABEL_CLUSTER, LABEL_MACHINE } from "../../../resources/labels.ts";
+import { LABEL_MACHINE } from "../../../resources/labels.ts";
 import type { HistoryPort } from "../../shared/change_port.ts";
-import { HEALTH_SOURCES, type HealthPorts, observe, WATCHED_MS } from "../gate/gate.ts";
+import { type HealthPorts, WATCHED_MS } from "../gate/gate.ts";
 import { SLOT_STATE } from "../../safety/guards/slot_state.ts";
 import { LIVE_STATUS } from "../../shared/live_status.ts";
-import { BOOT, TARGET } from "../../shared/talos_target.ts";
-import { advanceWatch, type Diagnosis, isInGate, planFailure, type Watch } from "./failure_plan.ts";
+import { TARGET } from "../../shared/talos_target.ts";
+import { type Diagnosis, planFailure } from "./failure_plan.ts";
 import { type LogPorts, orNothing, readExcerpt } from "../../safety/evidence/component_log.ts";
 import { findSuspects } from "./suspects.ts";
-import { isGateSuspended } from "../gate/return_plan.ts";
+import { isFailedPhase } from "./phases.ts";
+import { failedChecksOf } from "./verdict.ts";
+import { isStaticPod } from "../../safety/evidence/crash_loops.ts";
+import { type Excerpt } from "../../safety/evidence/log_excerpt.ts";
+import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 
 /** The external dependencies of this controller. */
 export interface FailurePorts extends HealthPorts, LogPorts {
@@ -42,70 +52,30 @@ export interface FailurePorts extends HealthPorts, LogPorts {
 
 type Status = Resource<typeof ClusterMachineConfigStatus>;
 
-// A machine in the gate is polled, so no input but its status triggers a reconcile.
 const INPUTS = {
   status: one(ClusterMachineConfigStatus),
   current: quiet(one(HealthGateFailure)),
-  verification: quiet(one(ConfigVerification)),
+  observation: derived(
+    { own: narrowed(MachineObservation, (spec) => isFailedPhase(spec?.phase) && spec) },
+    ({ own }) => own?.spec,
+  ),
   patches: quiet(one(AppliedPatches)),
   diffs: quiet(many(MachineConfigDiff, LABEL_MACHINE)),
-  kubernetes: quiet(parent(KubernetesStatus, LABEL_CLUSTER)),
   slotState: quiet(SLOT_STATE),
   live: quiet(LIVE_STATUS),
-  boot: quiet(BOOT),
   target: quiet(TARGET),
-  health: HEALTH_SOURCES,
 };
 
-type Facts = FactsOf<typeof INPUTS> & { readonly watch: NodeWatch | undefined };
-type NodeWatch = Watch & { readonly key: string; readonly node: string };
+type Facts = FactsOf<typeof INPUTS>;
 
 export function healthGateFailureController(ports: FailurePorts): Controller {
-  const watches = new Map<string, NodeWatch>();
   return defineController({
     name: "incident.HealthGateFailureController",
-    // A finalizer on the status would restart the timeouts that count from its last write.
+    // A finalizer on the status would restart the stabilization period, like any other write.
     primary: ClusterMachine,
-    inputs: INPUTS,
+    inputs: { ...INPUTS, nowMs: outside(() => ports.clock.nowMs()) },
     output: HealthGateFailure,
-    gather: async ({ metadata: { id } }, reader, { inputs, signal }) => {
-      const { status, target, live, boot, slotState } = inputs;
-      const tolerated = slotState.slot?.tolerated ?? [];
-      // A machine that has failed may recover while its next change waits.
-      const isPending = status?.spec.applyingSha256
-        ? inputs.current === undefined
-        : status?.spec.preRebootBootId === boot;
-      const isSuspended = isGateSuspended(inputs);
-      if (!isInGate(status) || isPending || isSuspended || target === undefined) {
-        watches.delete(id);
-        return { tolerated, isSuspended, watch: undefined, nowMs: ports.clock.nowMs() };
-      }
-      const [{ evidence: { components }, observation }, exits] = await Promise.all([
-        observe(ports, id, reader, signal, slotState.slot?.baseline, WATCHED_MS),
-        live && orNothing(ports.talos.readServiceExits(target, { signal }), signal),
-      ]);
-      const { staticPods: pods = [], nodename: node = "", kubelet } = typeof components === "string"
-        ? {}
-        : components;
-      const [key, nowMs] = [
-        `${boot} ${status.spec.clusterMachineConfigSha256}`,
-        ports.clock.nowMs(),
-      ];
-      const before = watches.get(id)?.key === key ? watches.get(id) : undefined;
-      const others = inputs.kubernetes?.spec.nodes.filter(({ nodename }) => nodename !== node);
-      const sample = {
-        ...observation,
-        exits,
-        pods,
-        isKubeletUnhealthy: kubelet?.isHealthy === false,
-        areOthersReady: others !== undefined &&
-          2 * others.filter(({ ready }) => ready).length >= others.length,
-      };
-      const next = advanceWatch(before, status, sample, { ...inputs, tolerated, nowMs });
-      watches.set(id, { ...next, key, node });
-      return { tolerated, isSuspended, watch: watches.get(id), nowMs };
-    },
-    plan: (_machine, facts) => planFailure(facts.status, facts),
+    plan: (_machine, facts) => planFailure(facts),
     act: async (_machine, diagnosis: Diagnosis, { facts, signal }) => ({
       ...await readFailureLog(ports, diagnosis, facts, signal),
       ...diagnosis.isNew && facts.status && { patches: suspectsOf(ports, facts.status, facts) },
@@ -113,15 +83,26 @@ export function healthGateFailureController(ports: FailurePorts): Controller {
   });
 }
 
-function readFailureLog(
+async function readFailureLog(
   ports: FailurePorts,
   { component, evidence }: Diagnosis,
-  { target, watch }: Facts,
+  { target, live, observation }: Facts,
   signal: AbortSignal,
-) {
-  const hasExited = evidence === Evidence.CRASH_LOOP;
-  return target && watch &&
-    readExcerpt(ports, target, { ...watch.sample, node: watch.node, component, hasExited }, signal);
+): Promise<Excerpt | undefined> {
+  if (target === undefined || live === undefined) return undefined;
+  const components = isStaticPod(component)
+    ? await orNothing(
+      ports.talos.readComponents(target, true, { signal, maxAgeMs: WATCHED_MS }),
+      signal,
+    )
+    : undefined;
+  return await readExcerpt(ports, target, {
+    component,
+    node: components?.nodename ?? "",
+    pods: components?.staticPods ?? [],
+    findings: failedChecksOf(observation),
+    hasExited: evidence === Evidence.CRASH_LOOP,
+  }, signal);
 }
 
 /** A machine keeps its slot through further changes, so its last good change is older than the slot. */

@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Keeps checking machines after a patch has passed their health gate, against the same baseline.
- * The watch holds no slot, so it delays nothing. A cluster without a recent change is not called.
+ * Relates the failures that the observer finds after the health gate to the patches that a cluster
+ * has got lately. It calls no machine and holds no slot, so it delays nothing.
  *
  * @module
  */
 
-import { create, fromBinary } from "@bufbuild/protobuf";
-import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { fromBinary } from "@bufbuild/protobuf";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import {
   type FactsOf,
   lookup,
   many,
+  narrowedMany,
   one,
   quiet,
   type ReaderOf,
@@ -21,12 +21,7 @@ import {
   unread,
 } from "../../../lib/cosi/inputs.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
-import {
-  LateFailure_Verdict as Verdict,
-  type SuspectPatch,
-  type WatchedMachine,
-  WatchedMachineSchema,
-} from "../../../proto/gen/batuta/incident_pb.ts";
+import { type SuspectPatch, type WatchedMachine } from "../../../proto/gen/batuta/incident_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
@@ -43,67 +38,52 @@ import {
   versionsOfChange,
 } from "../../../resources/config/patch_versions.ts";
 import { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
-import {
-  LABEL_CLUSTER,
-  LABEL_CONTROL_PLANE_ROLE,
-  LABEL_MACHINE_SET,
-} from "../../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import type { HistoryPort } from "../../shared/change_port.ts";
 import { BOOT } from "../../shared/talos_target.ts";
-import { baselineOf } from "../../safety/evidence/outcomes.ts";
-import { toleratedOf } from "../../safety/guards/slot_state.ts";
-import { HEALTH_SOURCES, type HealthPorts, observe, WATCHED_MS } from "../gate/gate.ts";
 import { findSuspects } from "./suspects.ts";
-import { planWatch, WATCH_POLL_MS, type WatchFacts } from "./watch_plan.ts";
-import {
-  hasReachedAll,
-  isDisturbed,
-  machineOf,
-  type Member,
-  type SampleFacts,
-  selectUnchanged,
-  updateSample,
-} from "./watch_sample.ts";
-import { advanceSymptoms, hasLeftNode, type Symptoms } from "./watch_symptoms.ts";
+import { planWatch, type WatchFacts } from "./watch_plan.ts";
+import { machineOf, type Member, updateSample } from "./watch_sample.ts";
 import { staysInCluster } from "../../../resources/cluster/member_state.ts";
+import { type Clock } from "../../../lib/base/clock.ts";
+import { MachineObservation } from "../../../resources/config/machine_observation.ts";
+import { MachineProblems } from "../../../resources/machine/machine_problems.ts";
 
 /** The external dependencies of this controller. */
-export interface WatchPorts extends HealthPorts {
+export interface WatchPorts {
+  readonly clock: Pick<Clock, "nowMs">;
   readonly history: HistoryPort;
   readonly patchText: (patch: Resource<typeof ConfigPatch>) => string;
 }
 
-// A watch is polled. These inputs only start it, and follow its verdict.
 const INPUTS = {
   current: quiet(one(RolloutWatch)),
   applied: many(AppliedPatches, LABEL_CLUSTER),
   rollbacks: many(ConfigRollback, LABEL_CLUSTER),
   maintenance: one(ClusterMaintenance),
+  observations: unread(
+    narrowedMany(
+      MachineObservation,
+      LABEL_CLUSTER,
+      (spec) => spec?.failure && [spec.phase, spec.fault],
+    ),
+  ),
   others: lookup(
+    MachineProblems,
     ClusterMachineConfigStatus,
     ClusterMachineStatus,
     MachineDisruption,
     MachineSetSlots,
   ),
   boot: unread(quiet(BOOT)),
-  health: HEALTH_SOURCES,
 };
 
 type Inputs = FactsOf<typeof INPUTS>;
 type Reader = ReaderOf<typeof INPUTS>;
-type Seen = ReadonlyMap<string, Symptoms & { readonly key: string }>;
-
-interface Observing extends SampleFacts {
-  readonly ports: WatchPorts;
-  readonly reader: Reader;
-  readonly signal: AbortSignal;
-}
 
 export function rolloutWatchController(ports: WatchPorts): Controller {
-  const startedMs = ports.clock.nowMs();
-  const seen = new Map<string, Seen>();
   return defineController({
     name: "incident.RolloutWatchController",
     primary: Cluster,
@@ -111,9 +91,8 @@ export function rolloutWatchController(ports: WatchPorts): Controller {
     output: RolloutWatch,
     keepsPrimary: false,
     isEager: true,
-    gather: async ({ metadata: { id } }, reader, { inputs, signal }): Promise<WatchFacts> => {
-      const { machines: stored = [], failure } = inputs.current?.spec ?? {};
-      const suspect = failure?.verdict === Verdict.SUSPECTED ? failure : undefined;
+    gather: async (_cluster, reader, { inputs }): Promise<WatchFacts> => {
+      const { machines: stored = [], failures = [] } = inputs.current?.spec ?? {};
       const members = await readMembers(inputs, reader);
       const boots = new Map<string, string>();
       for (const machine of stored.map(machineOf)) {
@@ -121,31 +100,13 @@ export function rolloutWatchController(ports: WatchPorts): Controller {
         boots.set(machine, (await readInputs({ boot: BOOT }, subject, reader)).boot);
       }
       const nowMs = ports.clock.nowMs();
-      const observing = { ports, reader, signal, members, boots, suspect: suspect?.machine, nowMs };
-      const sample = updateSample(stored, observing);
-      const [symptoms, added] = await Promise.all([
-        observeSample(sample, seen.get(id), observing, { startedMs, fault: suspect?.fault }),
-        Promise.all(
-          selectUnchanged(sample, observing).map((each) => takeBaseline(each, observing)),
-        ),
-      ]);
-      if (symptoms.size > 0) seen.set(id, symptoms);
-      else seen.delete(id);
-      const late = inputs.rollbacks.filter(({ spec }) => spec.isLate);
       return {
-        sample: [...sample, ...added.flat()],
-        failure,
+        sample: updateSample(stored, { members, boots, nowMs }),
+        stored: failures,
         members,
-        symptoms,
-        lateRollbacks: new Map(late.map(({ metadata, spec }) => [metadata.id, spec])),
-        restoredMs: await findRestoredMs(
-          late.find(({ metadata }) => metadata.id === suspect?.machine),
-          reader,
-        ),
         policy: inputs.maintenance?.spec,
-        suspectsOf: (entry) => suspectsOf(ports, entry, inputs),
-        startedMs,
-        nowMs: ports.clock.nowMs(),
+        suspectsOf: (machine, entry) => suspectsOf(ports, machine, entry, inputs),
+        nowMs,
       };
     },
     plan: (_cluster, facts) => planWatch(facts),
@@ -167,6 +128,8 @@ async function readMembers(
   const summaries = byId(await reader.list(ClusterMachineStatus, options));
   const disruptions = byId(await reader.list(MachineDisruption, options));
   const restored = byId(rollbacks.filter(({ spec }) => pinsAllPatches(spec)));
+  const observations = byId(await reader.list(MachineObservation, options));
+  const problems = byId(await reader.list(MachineProblems, options));
   for (const { metadata: { id, labels }, spec } of applied) {
     const [status, summary] = [statuses.get(id)?.spec, summaries.get(id)?.spec];
     const set = labels[LABEL_MACHINE_SET] ?? "";
@@ -174,7 +137,9 @@ async function readMembers(
     const slots = isPending ? (await reader.find(MachineSetSlots, set))?.spec.slots : undefined;
     members.set(id, {
       set,
-      isControlPlane: LABEL_CONTROL_PLANE_ROLE in labels,
+      observation: observations.get(id)?.spec,
+      problems: problems.get(id)?.spec.problems.map(({ item }) => item),
+      unreadySinceMs: summary?.unreadySince && instantMs(summary.unreadySince),
       applied: spec,
       isReady: summary?.ready === true,
       silentSinceMs: summary?.silentSince && instantMs(summary.silentSince),
@@ -189,83 +154,14 @@ async function readMembers(
   return members;
 }
 
-/** Observes the machines of the sample that have passed the health gate. */
-async function observeSample(
-  sample: readonly WatchedMachine[],
-  before: Seen | undefined,
-  { ports, reader, signal, members, suspect, nowMs }: Observing,
-  { startedMs, fault }: { readonly startedMs: number; readonly fault: string | undefined },
-): Promise<Seen> {
-  const observed = sample.filter(({ boot }) => boot !== "").map(async (entry) => {
-    const { slot, configSha256, boot } = entry;
-    const [id, key] = [machineOf(entry), `${boot} ${configSha256}`];
-    const last = before?.get(id)?.key === key ? before.get(id) : undefined;
-    // Each machine that a large rollout changes triggers a reconcile.
-    if (last && Math.abs(nowMs - last.observedMs) < WATCH_POLL_MS / 2) return [id, last] as const;
-    // Watches are enough to find a fault. Calls must confirm it, and that it has healed.
-    const maxAgeMs = last?.faults.size || id === suspect ? 0 : WATCHED_MS;
-    // The health gate has judged the room. Later, only users and other changes take it away.
-    const baseline = slot?.baseline && { ...slot.baseline, scheduling: undefined };
-    const { evidence, observation } = await observe(
-      ports,
-      id,
-      reader,
-      signal,
-      baseline,
-      maxAgeMs,
-    );
-    const symptoms = advanceSymptoms(last, observation, {
-      tolerated: slot ? toleratedOf(slot) : [],
-      isDisturbed: id !== suspect && isDisturbed(entry, members),
-      hasReachedAll: hasReachedAll(entry, sample, { members, suspect }),
-      isResumed: instantMs(slot?.since) < startedMs,
-      ...id === suspect && fault !== undefined &&
-        { suspected: fault, hasLeft: hasLeftNode(fault, evidence, baseline) },
-      nowMs: ports.clock.nowMs(),
-    });
-    return [id, { ...symptoms, key }] as const;
-  });
-  return new Map(await Promise.all(observed));
-}
-
-/** The entry of an unchanged machine; none if it does not answer. */
-async function takeBaseline(
-  machine: string,
-  { ports, reader, signal, members, nowMs }: Observing,
-): Promise<WatchedMachine[]> {
-  const { evidence, observation, boot } = await observe(ports, machine, reader, signal, "new");
-  const tolerated = observation.findings.map(({ check }) => check);
-  if (tolerated.includes("talos-api")) return [];
-  const slot = {
-    machine,
-    tolerated,
-    wasWell: tolerated.length === 0,
-    baseline: baselineOf(evidence),
-    since: timestampFromMs(nowMs),
-  };
-  const configSha256 = members.get(machine)?.applied.configSha256 ?? "";
-  return [create(WatchedMachineSchema, { slot, boot, configSha256 })];
-}
-
-async function findRestoredMs(
-  rollback: Resource<typeof ConfigRollback> | undefined,
-  reader: Reader,
-): Promise<number | undefined> {
-  if (rollback?.spec.restored === undefined) return undefined;
-  const status = (await reader.find(ClusterMachineConfigStatus, rollback.metadata.id))?.spec;
-  return status?.lastChange &&
-      status.clusterMachineConfigSha256 !== rollback.spec.failure?.configSha256
-    ? instantMs(status.lastChange.time)
-    : undefined;
-}
-
 /** The latest change of each patch that the machine has got. */
 function suspectsOf(
   { history, patchText }: WatchPorts,
+  machine: string,
   entry: WatchedMachine,
   { applied }: Inputs,
 ): SuspectPatch[] {
-  const metadata = applied.find(({ metadata }) => metadata.id === machineOf(entry))?.metadata;
+  const metadata = applied.find(({ metadata }) => metadata.id === machine)?.metadata;
   const changedMs = instantMs(entry.slot?.since);
   return metadata === undefined ? [] : findSuspects({
     machine: metadata,

@@ -100,7 +100,9 @@ export function recordPatches(
   // The gate of the next change opens before its configuration is applied.
   const hasPassed = gate === GateState.NONE || same?.passed !== undefined && !same.pending;
   const isChange = changedPatches(before?.passed, patches).length > 0;
-  const earlier = isChange && hasPassed ? before?.passed : before?.earlier;
+  // A configuration that changes no patch, such as a new Kubernetes version, ends their watch.
+  const kept = isChange || same !== undefined ? before?.earlier : undefined;
+  const earlier = isChange && hasPassed ? before?.passed : kept;
   const hasRebooted = isChange && !hasPassed
     ? Boolean(same?.hasRebooted || status.preRebootBootId && same === undefined)
     : before?.hasRebooted === true;

@@ -5,7 +5,6 @@
 import { type Found, partitioned } from "../../../lib/cosi/inputs.ts";
 import {
   type HealthGateFailureSpec,
-  type LateFailure,
   LateFailure_Verdict as Verdict,
 } from "../../../proto/gen/batuta/incident_pb.ts";
 import {
@@ -34,10 +33,11 @@ import {
   type SettingChange,
 } from "../../../talos/config/effects/settings.ts";
 
-/** The input for the watch of a machine's cluster. Only a new verdict triggers a reconcile. */
+/** The input for the watch of a machine's cluster. Only its own verdict triggers a reconcile. */
 export const LATE_VERDICT = partitioned(RolloutWatch, LABEL_CLUSTER, (spec) => ({
-  shared: spec?.failure && `${spec.failure.verdict} ${spec.failure.decided?.seconds}`,
-  own: [],
+  own: spec?.failures.map(({ machine, verdict, decided }) =>
+    [machine, [verdict, decided]] as const
+  ) ?? [],
 }));
 
 /** The state of one machine. */
@@ -58,12 +58,10 @@ export interface FailedChange extends PatchChange {
 /** The change of a machine that the watch blames, unless a user has edited its patches since. */
 export function findLateFailure(id: string, facts: LateFacts): FailedChange | undefined {
   const { watch, applied, desired, status, maintenance } = facts;
-  const late = watch?.spec.failure;
+  const late = watch?.spec.failures.find(({ machine, verdict }) =>
+    machine === id && verdict === Verdict.CONFIRMED
+  );
   if (!late?.failure || !desired || !status || isRetried(late, maintenance?.spec)) return undefined;
-  const isOwn = late.machine === id;
-  if (late.verdict === Verdict.UNRELATED || late.verdict === Verdict.SUSPECTED && !isOwn) {
-    return undefined;
-  }
   const { clusterMachineConfigSha256: configSha256, lastChange } = status.spec;
   const change = lastPatchChange(applied?.spec);
   if (!change || applied?.spec.configSha256 !== configSha256) return undefined;
@@ -72,27 +70,7 @@ export function findLateFailure(id: string, facts: LateFacts): FailedChange | un
   if (changedPatches(change.before, change.after).some((patch) => edited.includes(patch))) {
     return undefined;
   }
-  const elsewhere = {
-    summary: "the same change has failed on another machine",
-    detail: `${late.machine}: ${late.failure.summary}`,
-  };
-  const failure = {
-    ...late.failure,
-    ...!isOwn && elsewhere,
-    configSha256,
-    since: lastChange?.time,
-  };
-  return { ...change, failure };
-}
-
-/** Whether the rollback of a suspect has not healed it, so that it gets the change again. */
-export function isCleared(
-  id: string,
-  failure: HealthGateFailureSpec | undefined,
-  late: LateFailure | undefined,
-): boolean {
-  return late?.verdict === Verdict.UNRELATED && late.machine === id &&
-    late.failure?.detected?.seconds === failure?.detected?.seconds;
+  return { ...change, failure: { ...late.failure, configSha256, since: lastChange?.time } };
 }
 
 /** Whether these changes may reboot a machine, also as the canary of the rollback. */

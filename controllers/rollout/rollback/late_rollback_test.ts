@@ -34,7 +34,7 @@ const [good, bad] = [toPatchSet(patches({ a: "good" })), toPatchSet(patches({ a:
 function watch(verdict: Verdict, machine = "w1") {
   const changes = versionsOfChange({ before: good, after: bad });
   const failure = { summary: "shop is down", detected: { seconds: 20n } };
-  return fakeResource(RolloutWatch, "c", { failure: { verdict, machine, changes, failure } });
+  return fakeResource(RolloutWatch, "c", { failures: [{ verdict, machine, changes, failure }] });
 }
 
 function applied(fields: object) {
@@ -66,12 +66,12 @@ function decide(facts: Partial<RollbackFacts>): string {
   return spec?.restored?.texts.join() ?? spec?.skipReason ?? "nothing";
 }
 
-Deno.test("a verdict rolls back the machines that have the blamed version, and a suspicion only one", () => {
+Deno.test("only the machine that has failed is rolled back, and none on a suspicion", () => {
   const other = toPatchSet(patches({ a: "fixed" }));
   const retried = fakeResource(ClusterMaintenance, "c", { patchAttempt: 1 });
   const cases: Readonly<Record<string, readonly [Partial<RollbackFacts>, string]>> = {
-    "confirmed elsewhere": [{ watch: watch(Verdict.CONFIRMED, "w2") }, "good"],
-    "suspected": [{ watch: watch(Verdict.SUSPECTED) }, "good"],
+    "confirmed elsewhere": [{ watch: watch(Verdict.CONFIRMED, "w2") }, "nothing"],
+    "suspected": [{ watch: watch(Verdict.SUSPECTED) }, "nothing"],
     "suspected elsewhere": [{ watch: watch(Verdict.SUSPECTED, "w2") }, "nothing"],
     "unrelated": [{ watch: watch(Verdict.UNRELATED) }, "nothing"],
     "in the health gate": [applied({ earlier: undefined, passed: good, pending: bad }), "good"],
@@ -98,11 +98,12 @@ Deno.test("a late rollback that reboots or must wait is proposed, and holds only
   deepStrictEqual([reboots("env: {A: b}"), reboots("nodeLabels: {a: b}")], [true, false]);
 });
 
-Deno.test("only the suspect that was not healed gets the change again", () => {
+Deno.test("a trial rollback that release 0.5.0 has stored changes no further machine", () => {
   const current = fakeResource(ConfigRollback, "w1", plan({}) ?? {});
-  strictEqual(decide({ current, watch: watch(Verdict.UNRELATED) }), "nothing");
-  strictEqual(decide({ current, watch: watch(Verdict.UNRELATED, "w2") }), "good");
-  strictEqual(decide({ current, watch: undefined }), "good");
+  for (const verdict of [Verdict.SUSPECTED, Verdict.CONFIRMED, Verdict.UNRELATED]) {
+    const old = fakeResource(RolloutWatch, "c", { failure: watch(verdict).spec.failures[0] });
+    deepStrictEqual([decide({ watch: old }), decide({ watch: old, current })], ["nothing", "good"]);
+  }
 });
 
 Deno.test("the patches before a change are kept only while the cluster is watched", () => {
@@ -119,5 +120,6 @@ Deno.test("the patches before a change are kept only while the cluster is watche
   const passed = recordPatches(gated, at("bad"), bad, true);
   deepStrictEqual([passed.earlier, passed.hasRebooted], [good, true]);
   deepStrictEqual(recordPatches(passed, at("bad"), bad, true), passed);
+  strictEqual(recordPatches(passed, at("upgraded"), bad, true).earlier, undefined);
   strictEqual(recordPatches(passed, at("bad"), bad).earlier, undefined);
 });

@@ -42,7 +42,7 @@ import { isRetried } from "../../../resources/config/patch_versions.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { isRefused } from "../../config/last_change.ts";
 import type { Risk } from "../../safety/risk_decision.ts";
-import { type FailedChange, findLateFailure, isCleared, type LateFacts } from "./late_rollback.ts";
+import { type FailedChange, findLateFailure, type LateFacts } from "./late_rollback.ts";
 import { isProven, isUndoDue, UNDO_POLL_MS, type UndoFacts } from "./undo.ts";
 
 /** The risks of the configuration that the earlier patches generate now, or why they generate none. */
@@ -73,14 +73,13 @@ export function planRollback(machine: Machine, facts: RollbackFacts): Plan<typeo
   const { id } = machine.metadata;
   const attempt = facts.maintenance?.spec.patchAttempt ?? 0;
   const stored = listRollbacks(facts.current?.spec).filter(({ restored }) => restored);
-  const lasting = stored.filter((each) => !hasEnded(id, each, facts))
+  const lasting = stored.filter((each) => !hasEnded(each, facts))
     .map((each): ConfigRollbackSpec => ({ ...each, attempt }));
   const earlier = lasting.map(toEarlierRollback);
   const last = lasting.at(-1);
   const keep = () => last && follow(machine, { ...last, earlier: earlier.slice(0, -1) }, facts);
   if (lasting.length < stored.length) {
-    const reason =
-      "the patches were changed or retried, or the rollback has not healed the machine";
+    const reason = "the patches were changed or retried";
     return { ...keep() ?? { kind: "destroy", reason }, retryAfterMs: 0 };
   }
   const change = pinsAllPatches(last) ? undefined : findFailedChange(id, facts);
@@ -90,11 +89,10 @@ export function planRollback(machine: Machine, facts: RollbackFacts): Plan<typeo
   return keep() ?? { kind: "destroy", reason: "no patch has failed on the machine" };
 }
 
-function hasEnded(id: string, rollback: ConfigRollbackSpec, facts: RollbackFacts): boolean {
-  const { desired, written = desired, maintenance, watch } = facts;
+function hasEnded(rollback: ConfigRollbackSpec, facts: RollbackFacts): boolean {
+  const { desired, written = desired, maintenance } = facts;
   const isEdited = written !== undefined && !isStillDesired(rollback, written);
-  return isEdited || isRetried(rollback, maintenance?.spec) ||
-    isCleared(id, rollback.failure, watch?.spec.failure);
+  return isEdited || isRetried(rollback, maintenance?.spec);
 }
 
 function planNewRollback(

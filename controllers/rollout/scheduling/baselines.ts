@@ -23,11 +23,11 @@ export async function withBaselines(
   const next = facts.etcd !== undefined && candidates.length > 0
     ? facts.members
     : selectForBaseline(candidates, facts);
-  const { gate, reader, signal } = checking;
+  const { readBaseline, reader, signal } = checking;
   const baselines = await Promise.all(
     next.slice(0, BATCH).map(async ({ id }) => ({
       id,
-      ...await gate.baseline(id, reader, signal),
+      ...await readBaseline(id, reader, signal),
     })),
   );
   return {

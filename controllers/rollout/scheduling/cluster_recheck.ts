@@ -24,16 +24,19 @@ import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { describeFindings } from "../../safety/evidence/checks.ts";
-import { HEALTH_SOURCES, type HealthGate } from "../gate/gate.ts";
-import { machineLockOf, toleratedOf } from "../../safety/guards/slot_state.ts";
+import { HEALTH_SOURCES, type HealthPorts } from "../gate/gate.ts";
+import { machineLockOf } from "../../safety/guards/slot_state.ts";
 import { SKIPPED_MS } from "../../safety/timers.ts";
 import { isExemptFromChecks } from "../../../resources/cluster/member_state.ts";
+import { findRegressions } from "../observer/recheck.ts";
+import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 
 const INPUTS = {
   nodes: many(MachineSetNode, LABEL_CLUSTER),
   summaries: many(ClusterMachineStatus, LABEL_CLUSTER),
   slots: lookup(MachineSetSlots),
   health: HEALTH_SOURCES,
+  observations: lookup(MachineObservation),
 };
 
 /** The input that lets a `gather` call {@linkcode recheckCluster}. It triggers no reconciliation. */
@@ -62,7 +65,7 @@ export interface ClusterRegression {
 }
 
 interface Checking {
-  readonly gate: HealthGate;
+  readonly ports: HealthPorts;
   readonly reader: ReaderOf<typeof INPUTS>;
   readonly signal: AbortSignal;
 }
@@ -75,7 +78,7 @@ const RECENT = 3;
 /** Returns the regression that must keep the next machines from starting, if there is one. */
 export async function recheckCluster(
   recheck: Recheck,
-  { gate, reader, signal }: Checking,
+  { ports, reader, signal }: Checking,
 ): Promise<ClusterRegression | undefined> {
   const facts = await readInputs(INPUTS, { metadata: { id: recheck.cluster } }, reader);
   const readChanged = (sets: readonly string[]) =>
@@ -89,17 +92,19 @@ export async function recheckCluster(
   );
   const results = await Promise.all(
     select(changed, recheck, facts).map(async (slot) => {
-      const change = {
-        change: String(slot.number),
-        tolerated: toleratedOf(slot),
-        baseline: slot.baseline,
+      const question = {
+        changed: [slot],
+        holders: [],
+        isDecisive: true,
+        nowMs: ports.clock.nowMs(),
       };
-      const { findings, isSettled } = await gate.recheck(slot.machine, change, reader, signal);
+      const [failed] = await findRegressions(question, { ports, reader, signal });
+      const { findings = [], isRecent = true } = failed ?? {};
       if (findings.length === 0) return [];
       const failure = describeFindings(findings);
       return [{
         message: `${slot.machine} is unhealthy after ${recheck.change}: ${failure}`,
-        isSettled,
+        isSettled: !isRecent,
       }];
     }),
   );

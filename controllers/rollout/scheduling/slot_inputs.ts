@@ -43,6 +43,7 @@ import { HOLDS } from "../../shared/holds.ts";
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
+import { type BaselineReader } from "../gate/preflight.ts";
 
 /** The inputs of the scheduler. */
 export const SLOT_INPUTS = {
@@ -83,7 +84,10 @@ export type SlotInputs = FactsOf<typeof SLOT_INPUTS>;
 export type SlotReader = ReaderOf<typeof SLOT_INPUTS>;
 
 /** The dependencies of the scheduler's health checks. */
-export type Checking = Rechecking & { readonly reader: SlotReader };
+export type Checking = Rechecking & {
+  readonly reader: SlotReader;
+  readonly readBaseline: BaselineReader;
+};
 
 /** Indexes the resources of machines. */
 export function byId<R extends Identified>(resources: readonly R[]): Map<string, R> {

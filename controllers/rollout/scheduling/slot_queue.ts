@@ -9,7 +9,7 @@ import type { TalosTarget } from "../../../talos/target.ts";
 import { type Finding, servesApi } from "../../safety/evidence/checks.ts";
 import type { SlotPurpose } from "../../safety/guards/slot_state.ts";
 import { revertsWave, selectWave, type WaveMember } from "./waves.ts";
-import { RECENT } from "../observer/recheck.ts";
+import { RECENT } from "../observer/changes.ts";
 
 /** The state of one machine of the set. */
 export interface SlotMember extends WaveMember {

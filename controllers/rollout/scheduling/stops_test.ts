@@ -31,6 +31,7 @@ import {
 } from "../../safety/evidence/testing.ts";
 import { machineSetSlotsController } from "../scheduler.ts";
 import type { SlotFields } from "../../safety/guards/slot_state.ts";
+import { observerController } from "../observer/testing.ts";
 
 const LABELS = { [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "s", [LABEL_CONNECTED]: "" };
 const WANTS = { slotRequest: SlotRequest.HEALTHY };
@@ -38,7 +39,7 @@ const WANTS = { slotRequest: SlotRequest.HEALTHY };
 /** A rolling set of the ready workers a, b and c, in which `a` holds the slot and `b` waits. */
 async function startFixture() {
   const world = { crashed: "", offsetMs: 0 };
-  const harness = startHarness(machineSetSlotsController({
+  const ports: Parameters<typeof machineSetSlotsController>[0] = {
     talos: {
       ...fakeEtcd("a"),
       readComponents: ({ machineId }) =>
@@ -49,7 +50,8 @@ async function startFixture() {
     },
     kubernetes: HEALTHY_KUBERNETES,
     clock: { ...systemClock, nowMs: () => systemClock.nowMs() + world.offsetMs },
-  }));
+  };
+  const harness = startHarness(machineSetSlotsController(ports), observerController(ports));
   for (const id of "abc") {
     await createRunningMachine(harness, id);
     await harness.create(ClusterMachine, id, {}, { labels: LABELS });
@@ -81,8 +83,9 @@ Deno.test("a machine that crashes after the health gate stops the rollout", asyn
   world.crashed = "a";
   await report(harness, "a", { returnedSlot: 1n });
   await untilSlots(harness, "", "WaitingForHealthyMachine", /a is unhealthy .*kubelet is not/);
+  await harness.settled();
   for (const id of "bc") {
-    world.offsetMs += 70_000;
+    world.offsetMs += 80_000;
     await report(harness, id, { slotRequest: SlotRequest.UNHEALTHY });
     await harness.settled();
   }

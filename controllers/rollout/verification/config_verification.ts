@@ -15,13 +15,13 @@ import {
   type FactsOf,
   first,
   type Found,
-  type GatherOptions,
+  narrowed,
   one,
   parent,
   quiet,
   type ReaderOf,
 } from "../../../lib/cosi/inputs.ts";
-import type { Resource } from "../../../lib/cosi/resource.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import {
   ConfigVerificationSpec_Phase as Phase,
   type Probe,
@@ -53,14 +53,9 @@ import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { documentsOf } from "../../config/config_text.ts";
-import { type Check, describeFindings, regressions } from "../../safety/evidence/checks.ts";
+import { describeFindings, type Finding, TOLERABLE_CHECKS } from "../../safety/evidence/checks.ts";
 import { storedCondition } from "../../safety/evidence/condition.ts";
-import {
-  createHealthGate,
-  HEALTH_SOURCES,
-  type HealthGate,
-  type HealthPorts,
-} from "../gate/gate.ts";
+import { type HealthPorts } from "../gate/gate.ts";
 import { CONFIG_RISK_SOURCES, findConfigHold } from "../../safety/config_risk/machine_facts.ts";
 import { SLOT_STATE } from "../../safety/guards/slot_state.ts";
 import { LIVE_STATUS, type LiveStatus } from "../../shared/live_status.ts";
@@ -85,6 +80,16 @@ import {
 import type { VerificationAction, VerificationFacts } from "./verification_facts.ts";
 import { planVerification } from "./verification_plan.ts";
 import { isExemptFromChecks } from "../../../resources/cluster/member_state.ts";
+import { settleMsOf } from "../gate/preflight.ts";
+import {
+  failedChecksOf,
+  isFailureSettled,
+  LAST_CALL,
+  verdictOf,
+  VERDICTS,
+} from "../observer/verdict.ts";
+import { MachineObservation } from "../../../resources/config/machine_observation.ts";
+import { stabilizationMsOf } from "../../../resources/maintenance/timings.ts";
 
 /** The external dependencies of this controller. */
 export type VerificationPorts = HealthPorts & ProbePorts & { readonly clock: Clock };
@@ -123,16 +128,17 @@ const INPUTS = {
   hasCanaryReboots: quiet(
     derived({ policy: first(every(RiskPolicy)) }, ({ policy }) => !!policy?.spec.canaryReboots),
   ),
-  health: HEALTH_SOURCES,
+  verdicts: VERDICTS,
+  observation: derived(
+    { own: narrowed(MachineObservation, (spec) => spec?.failedChecks ?? []) },
+    ({ own }) => own?.spec,
+  ),
   risks: CONFIG_RISK_SOURCES,
   status: quiet(one(ClusterMachineStatus)),
   subject: SUBJECT_SOURCES,
 };
 
-const KUBELET_CHECKS: readonly Check[] = ["talos-api", "kubelet", "node-lease"];
-
 export function configVerificationController(ports: VerificationPorts): Controller {
-  const gate = createHealthGate(ports);
   const runner = createProbeRunner(ports, "config");
   return defineController({
     name: "verification.ConfigVerificationController",
@@ -141,7 +147,9 @@ export function configVerificationController(ports: VerificationPorts): Controll
     output: ConfigVerification,
     gather: async (machine, reader, options) => {
       const isNeeded = progressOf(options.inputs).isNeeded;
-      const health: Health = isNeeded ? await checkHealth(gate, machine, reader, options) : {};
+      const health: Health = isNeeded
+        ? readHealth(machine, options.inputs, ports.clock.nowMs())
+        : {};
       const holdsSlot = isNeeded && options.inputs.slotState.slot !== undefined;
       const [status, nowMs] = [options.inputs.status, ports.clock.nowMs()];
       return {
@@ -180,13 +188,9 @@ type Health = Pick<VerificationFacts, "verdict" | "hasKubelet" | "regression"> &
 };
 
 /** Whether the machine's last change has failed, and the gate's verdict once it has the new one. */
-export async function checkHealth(
-  gate: HealthGate,
-  { metadata: { id } }: Member,
-  reader: ReaderOf<typeof INPUTS>,
-  { inputs, signal }: GatherOptions<typeof INPUTS>,
-): Promise<Health> {
-  const { current, live, slotState: { slot, stoppedSlot } } = inputs;
+export function readHealth(machine: Member, inputs: FactsOf<typeof INPUTS>, nowMs: number): Health {
+  const { id } = machine.metadata;
+  const { current, live, applied, observation } = inputs;
   const { isApplied, isSettling, sha256 } = progressOf(inputs);
   const { phase, probes = [], configSha256 } = current?.spec ?? {};
   const running = inputs.applied?.spec.clusterMachineConfigSha256;
@@ -195,34 +199,51 @@ export async function checkHealth(
   if (live === undefined) return { hasFailedChange };
   if (isApplied && phase === Phase.PASSED && inputs.canaries?.spec.watched.includes(id)) {
     if (inputs.slotState.isExemptFromChecks) return {};
-    const change = { ...current?.spec.slot, change: `${sha256} passed` };
-    const { findings, isSettled } = await gate.recheck(id, change, reader, signal);
+    const [findings, isSettled] = [
+      failedChecksOf(observation),
+      isFailureSettled(observation, nowMs),
+    ];
     const text = describeFindings(findings.filter(({ isInconclusive }) => !isInconclusive));
     return text === "" ? {} : { regression: { text, isSettled } };
   }
   if (isApplied) {
-    if (phase === Phase.PASSED || !isSettling) return {};
-    const change = { ...slot, change: sha256 };
-    const { verdict, findings } = await gate.assess(id, change, reader, signal);
-    const hasKubelet = findings.every(({ check }) => !KUBELET_CHECKS.includes(check));
+    if (phase === Phase.PASSED || !isSettling || applied === undefined) return {};
+    const { hasKubelet = false, ...verdict } = verdictOf(
+      inputs.verdicts,
+      LAST_CALL.ofConfig(applied),
+    );
     return { hasFailedChange, verdict, hasKubelet };
   }
   const isPrepared = phase === Phase.VERIFYING && configSha256 === sha256;
   if (hasFailedChange || isPrepared) return { hasFailedChange };
   // A stopped rollout gives slots only to the machines that it broke, so no canary could get one.
-  const last = isSettling ? { tolerated: [...slot?.tolerated ?? [], "node"] } : stoppedSlot;
-  if (last === undefined) return {};
-  if (stoppedSlot?.baseline !== undefined) {
-    // Outcomes, such as disk pressure, exist only in comparison with the slot's baseline.
-    const change = { ...stoppedSlot, change: "stopped" };
-    const { findings } = await gate.assess(id, change, reader, signal);
-    if (findings.some((each) => each.item !== undefined && !each.isInconclusive)) {
-      return { hasFailedChange: true };
-    }
+  if (inputs.slotState.stoppedSlot !== undefined && !isSettling) {
+    const isOwn = ({ check, item, isInconclusive }: Finding): boolean =>
+      item === undefined ? check !== "talos-api" : !isInconclusive;
+    return {
+      hasFailedChange: failedChecksOf(observation).some(isOwn) && hasLasted(machine, inputs, nowMs),
+    };
   }
-  const { findings, isSettled } = await gate.baseline(id, reader, signal);
-  const own = regressions(findings, last.tolerated).filter(({ check }) => check !== "talos-api");
-  return { hasFailedChange: isSettled && own.length > 0 };
+  if (!isSettling) return {};
+  const isOfComponent = ({ check }: Finding): boolean =>
+    check !== "node" && TOLERABLE_CHECKS.some((each) => each === check);
+  return {
+    hasFailedChange: failedChecksOf(observation).some(isOfComponent) &&
+      hasLasted(machine, inputs, nowMs),
+  };
+}
+
+/** Whether the machine has failed its checks for longer than a component needs to start. */
+function hasLasted(
+  { metadata }: Member,
+  { observation, maintenance }: FactsOf<typeof INPUTS>,
+  nowMs: number,
+): boolean {
+  const periodMs = stabilizationMsOf(
+    maintenance?.spec,
+    LABEL_CONTROL_PLANE_ROLE in metadata.labels,
+  );
+  return nowMs - instantMs(observation?.failingSince) >= settleMsOf(periodMs);
 }
 
 /** Without a CNI every machine counts as broken, but each change still needs its canary. */

@@ -15,15 +15,15 @@ import {
   ClusterMachineConfigStatus,
 } from "../../../resources/config/machine_config.ts";
 import { ANNOTATION_ETCD_HEALTH } from "../../../resources/labels.ts";
-import { checkHealth, isBroken } from "./config_verification.ts";
+import { isBroken, readHealth } from "./config_verification.ts";
 import { isDispensable } from "../../safety/probes/deferred.ts";
+import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 
-type Arguments = Parameters<typeof checkHealth>;
+type Arguments = Parameters<typeof readHealth>;
 
 /** A machine that Talos reports as ready, whose scheduler is down, and that has a change pending. */
-async function hasFailedChange(tolerated: string[] | undefined): Promise<boolean> {
-  const findings = [{ check: "kube-scheduler", message: "it is not ready" }];
-  const gate = { baseline: () => Promise.resolve({ findings, isSettled: true }) };
+function hasFailedChange(failing: string[] | undefined, seconds = 60): boolean {
+  const failedChecks = (failing ?? ["kube-scheduler"]).map((check) => ({ check }));
   const data = new TextEncoder().encode("version: v1alpha1\nmachine: {type: controlplane}\n");
   const inputs = {
     config: fakeResource(ClusterMachineConfig, "m", { data }),
@@ -32,17 +32,20 @@ async function hasFailedChange(tolerated: string[] | undefined): Promise<boolean
       stage: Stage.MACHINE_STAGE_RUNNING,
       status: { ready: true },
     }),
-    slotState: { stoppedSlot: tolerated && create(MachineSlotSchema, { tolerated }) },
+    slotState: { stoppedSlot: failing && create(MachineSlotSchema) },
+    observation: create(MachineObservation.schema, { failedChecks, failingSince: { seconds: 0n } }),
   };
   // The check reads only these parts of its arguments.
-  const args = [gate, fakeResource(ClusterMachine, "m", {}), {}, { inputs }] as unknown;
-  return (await checkHealth(...args as Arguments)).hasFailedChange === true;
+  const args = [fakeResource(ClusterMachine, "m", {}), inputs, seconds * 1000] as unknown;
+  return (readHealth(...args as Arguments)).hasFailedChange === true;
 }
 
-Deno.test("a machine that has stopped the rollout does not wait for a canary", async () => {
-  strictEqual(await hasFailedChange([]), true);
-  strictEqual(await hasFailedChange(["kube-scheduler"]), false);
-  strictEqual(await hasFailedChange(undefined), false);
+Deno.test("a machine that has stopped the rollout does not wait for a canary", () => {
+  strictEqual(hasFailedChange([]), false);
+  strictEqual(hasFailedChange(["kube-scheduler"]), true);
+  strictEqual(hasFailedChange(["kube-scheduler"], 5), false);
+  strictEqual(hasFailedChange(["talos-api"]), false);
+  strictEqual(hasFailedChange(undefined), false);
 });
 
 Deno.test("a broken machine does not wait for a canary, but one that lacks only a CNI does", () => {

@@ -66,7 +66,10 @@ export function verify(
     // System pods that cannot start look like slow ones. A container without a download tells them apart.
     const isStuck = verdict?.isOverdue && facts.hasKubelet && probes.some(IS_DUE.early);
     return {
-      ...pending(verdict?.reason ?? "the machine has not been checked yet"),
+      ...pending(
+        verdict?.reason ?? "the machine has not been checked yet",
+        isStuck ? HEALTH_POLL_MS : SLOW_POLL_MS,
+      ),
       ...isStuck && { action: { kind: "early", probes, run } },
     };
   }
@@ -77,7 +80,7 @@ export function verify(
   };
 }
 
-/** Checks a canary that has passed, while other machines still wait for its changes. */
+/** Probes a canary that has passed, while others wait for its changes. The observer has its health. */
 export function watch(machine: Member, spec: Spec, facts: VerificationFacts): VerificationPlan {
   const { live, slotState, regression: found, maintenance, boot } = facts;
   if (live === undefined || slotState.machineLock !== undefined) return write(machine, spec);
@@ -94,6 +97,6 @@ export function watch(machine: Member, spec: Spec, facts: VerificationFacts): Ve
     }),
     ...found === undefined &&
       { action: { kind: "watch", probes, run: `${spec.configSha256} ${boot}` } },
-    retryAfterMs: found === undefined ? SLOW_POLL_MS : HEALTH_POLL_MS,
+    retryAfterMs: SLOW_POLL_MS,
   };
 }

@@ -21,6 +21,7 @@ import type { SlotState } from "../../safety/guards/slot_state.ts";
 import type { ProbeAction } from "../../safety/probes/runner.ts";
 import type { VerificationInputs } from "./progress.ts";
 import type { Verdict } from "../gate/stabilization.ts";
+import { type MachineObservationSpec } from "../../../proto/gen/batuta/observation_pb.ts";
 
 export type Spec = SpecOf<typeof ConfigVerification>;
 export type Member = Resource<typeof ClusterMachine>;
@@ -42,6 +43,7 @@ export interface VerificationFacts extends VerificationInputs {
   readonly needsFix?: boolean;
   /** A risk or Talos itself keeps the configuration from this machine. */
   readonly isRefused?: boolean;
+  readonly observation?: MachineObservationSpec | undefined;
   /** The result of the health checks, once the machine has the configuration. */
   readonly verdict?: Verdict | undefined;
   /** The kubelet is healthy and reaches the API, although the verdict may not have passed. */

@@ -35,6 +35,8 @@ export interface Subject {
   readonly baseline?: OutcomeBaseline | "new" | undefined;
   /** Accepts evidence that only watches have confirmed for this long, in ms. */
   readonly maxAgeMs: number;
+  /** Called when one of those watches reports a change. */
+  readonly onChange?: (() => void) | undefined;
 }
 
 /** The deadline of one call, in ms. A machine that is slower counts as unreachable for now. */
@@ -43,7 +45,7 @@ const CALL_MS = 5_000;
 /** Collects evidence. A failed call is evidence too, so only an abort throws. */
 export async function collectEvidence(
   ports: EvidencePorts,
-  { isControlPlane, live, target, cluster, baseline, maxAgeMs }: Subject,
+  { isControlPlane, live, target, cluster, baseline, maxAgeMs, onChange }: Subject,
   signal: AbortSignal,
 ): Promise<Evidence> {
   if (target === undefined || !isBooted(live)) return { isControlPlane, live, components: "" };
@@ -54,7 +56,12 @@ export async function collectEvidence(
   };
   const options = { signal, timeoutMs: CALL_MS };
   const outcomes = baseline === "new" ? "before" : baseline && "after";
-  const wanted = { outcomes, maxAgeMs, withPendingServices: waitsForServices(live) } as const;
+  const wanted = {
+    outcomes,
+    maxAgeMs,
+    onChange,
+    withPendingServices: waitsForServices(live),
+  } as const;
   const [components, etcd] = await Promise.all([
     talos.readComponents(target, isControlPlane, { ...options, ...wanted }).catch(asText),
     isControlPlane ? talos.etcdStatus(target, options).catch(asText) : undefined,
@@ -74,7 +81,7 @@ export async function collectEvidence(
     ? undefined
     : nodename === ""
     ? "the machine has no node name"
-    : await kubernetes.readNodeEvidence(api, query, { signal, maxAgeMs }).catch(asText);
+    : await kubernetes.readNodeEvidence(api, query, { signal, maxAgeMs, onChange }).catch(asText);
   // Check /readyz after the mirror pod: once that pod is current, the previous API server can no
   // longer answer.
   const readyz = isControlPlane ? await kubernetes.health(api, { signal }) : undefined;

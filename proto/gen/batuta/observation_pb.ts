@@ -22,7 +22,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/observation.proto.
  */
 export const file_batuta_observation: GenFile = /*@__PURE__*/
-  fileDesc("ChhiYXR1dGEvb2JzZXJ2YXRpb24ucHJvdG8SBmJhdHV0YSK+BAoWTWFjaGluZU9ic2VydmF0aW9uU3BlYxIzCgVwaGFzZRgBIAEoDjIkLmJhdHV0YS5NYWNoaW5lT2JzZXJ2YXRpb25TcGVjLlBoYXNlEikKBXNpbmNlGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBI7CglvcGVyYXRpb24YAyABKA4yKC5iYXR1dGEuTWFjaGluZU9ic2VydmF0aW9uU3BlYy5PcGVyYXRpb24SDgoGY2hhbmdlGAQgASgJEgwKBGJvb3QYBSABKAkSEwoLc2xvdF9udW1iZXIYBiABKAQSEQoJdG9sZXJhdGVkGAcgAygJEikKCGJhc2VsaW5lGAggASgLMhcuYmF0dXRhLk91dGNvbWVCYXNlbGluZRIqCg1mYWlsZWRfY2hlY2tzGAkgAygLMhMuYmF0dXRhLkZhaWxlZENoZWNrEg4KBnJlYXNvbhgKIAEoCRIPCgdhd2FpdGVkGAsgASgJEi4KB2ZhaWx1cmUYDCABKAsyHS5iYXR1dGEuSGVhbHRoR2F0ZUZhaWx1cmVTcGVjIkoKBVBoYXNlEgwKCEFQUExZSU5HEAASDQoJVkVSSUZZSU5HEAESCgoGUEFTU0VEEAISCgoGRkFJTEVEEAMSDAoIREVHUkFERUQQBCJNCglPcGVyYXRpb24SCgoGQ09ORklHEAASCwoHVVBHUkFERRABEgoKBlJFQk9PVBACEgoKBlJFUEFJUhADEg8KC1BPRF9SRVNUQVJUEAQiegoLRmFpbGVkQ2hlY2sSDQoFY2hlY2sYASABKAkSEQoEaXRlbRgCIAEoCUgAiAEBEg8KB21lc3NhZ2UYAyABKAkSFwoPaXNfaW5jb25jbHVzaXZlGAQgASgIEhYKDmlzX3VucmVhY2hhYmxlGAUgASgIQgcKBV9pdGVtYgZwcm90bzM", [file_batuta_incident, file_batuta_rollout, file_google_protobuf_timestamp]);
+  fileDesc("ChhiYXR1dGEvb2JzZXJ2YXRpb24ucHJvdG8SBmJhdHV0YSKPBgoWTWFjaGluZU9ic2VydmF0aW9uU3BlYxIzCgVwaGFzZRgBIAEoDjIkLmJhdHV0YS5NYWNoaW5lT2JzZXJ2YXRpb25TcGVjLlBoYXNlEikKBXNpbmNlGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBI7CglvcGVyYXRpb24YAyABKA4yKC5iYXR1dGEuTWFjaGluZU9ic2VydmF0aW9uU3BlYy5PcGVyYXRpb24SDgoGY2hhbmdlGAQgASgJEgwKBGJvb3QYBSABKAkSEwoLc2xvdF9udW1iZXIYBiABKAQSEQoJdG9sZXJhdGVkGAcgAygJEikKCGJhc2VsaW5lGAggASgLMhcuYmF0dXRhLk91dGNvbWVCYXNlbGluZRIqCg1mYWlsZWRfY2hlY2tzGAkgAygLMhMuYmF0dXRhLkZhaWxlZENoZWNrEg4KBnJlYXNvbhgKIAEoCRIPCgdhd2FpdGVkGAsgASgJEi4KB2ZhaWx1cmUYDCABKAsyHS5iYXR1dGEuSGVhbHRoR2F0ZUZhaWx1cmVTcGVjEg0KBWZhdWx0GA0gASgJEjEKDWZhaWxpbmdfc2luY2UYDiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhYKDmlzX3N0YWJpbGl6aW5nGA8gASgIEiUKCHZlcmRpY3RzGBAgAygLMhMuYmF0dXRhLkdhdGVWZXJkaWN0Eg8KB3Nlc3Npb24YESABKAkSEgoKZ2F0ZWRfYm9vdBgSIAEoCRIpCgV1bnRpbBgTIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiSgoFUGhhc2USDAoIQVBQTFlJTkcQABINCglWRVJJRllJTkcQARIKCgZQQVNTRUQQAhIKCgZGQUlMRUQQAxIMCghERUdSQURFRBAEIk0KCU9wZXJhdGlvbhIKCgZDT05GSUcQABILCgdVUEdSQURFEAESCgoGUkVCT09UEAISCgoGUkVQQUlSEAMSDwoLUE9EX1JFU1RBUlQQBCLuAQoLR2F0ZVZlcmRpY3QSOwoJb3BlcmF0aW9uGAEgASgOMiguYmF0dXRhLk1hY2hpbmVPYnNlcnZhdGlvblNwZWMuT3BlcmF0aW9uEgwKBGNhbGwYAiABKAkSEQoJaXNfcGFzc2VkGAMgASgIEg4KBnJlYXNvbhgEIAEoCRIPCgdhd2FpdGVkGAUgASgJEhIKCmlzX292ZXJkdWUYBiABKAgSEwoLaGFzX2t1YmVsZXQYByABKAgSDAoEc3RlcBgIIAEoCRIpCgVzaW5jZRgJIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiegoLRmFpbGVkQ2hlY2sSDQoFY2hlY2sYASABKAkSEQoEaXRlbRgCIAEoCUgAiAEBEg8KB21lc3NhZ2UYAyABKAkSFwoPaXNfaW5jb25jbHVzaXZlGAQgASgIEhYKDmlzX3VucmVhY2hhYmxlGAUgASgIQgcKBV9pdGVtYgZwcm90bzM", [file_batuta_incident, file_batuta_rollout, file_google_protobuf_timestamp]);
 
 /**
  * The health of a machine since its last change.
@@ -103,10 +103,61 @@ export type MachineObservationSpec = Message<"batuta.MachineObservationSpec"> & 
 
   /**
    * The evidence that this change has failed. It has neither a log nor patches.
+   * In FAILED and DEGRADED, it is absent while the machine recovers or tries a further change.
+   * In PASSED, it describes a workload or a health check that has failed after the rollout.
    *
    * @generated from field: batuta.HealthGateFailureSpec failure = 12;
    */
   failure?: HealthGateFailureSpec | undefined;
+
+  /**
+   * The check behind `failure`, as CHECK/ITEM; empty for a timeout and a probe.
+   *
+   * @generated from field: string fault = 13;
+   */
+  fault: string;
+
+  /**
+   * When the first of `failed_checks` failed.
+   *
+   * @generated from field: google.protobuf.Timestamp failing_since = 14;
+   */
+  failingSince?: Timestamp | undefined;
+
+  /**
+   * No check fails now, but the machine has not passed again.
+   *
+   * @generated from field: bool is_stabilizing = 15;
+   */
+  isStabilizing: boolean;
+
+  /**
+   * One for each operation that waits for the health gate, such as a patch and a requested reboot.
+   *
+   * @generated from field: repeated batuta.GateVerdict verdicts = 16;
+   */
+  verdicts: GateVerdict[];
+
+  /**
+   * Identifies the Talos session of the verdicts, so that none outlasts the server process.
+   *
+   * @generated from field: string session = 17;
+   */
+  session: string;
+
+  /**
+   * The boot in which the machine has left the health gate.
+   *
+   * @generated from field: string gated_boot = 18;
+   */
+  gatedBoot: string;
+
+  /**
+   * When the observation ends, unless the machine has failed; absent during the rollout.
+   *
+   * @generated from field: google.protobuf.Timestamp until = 19;
+   */
+  until?: Timestamp | undefined;
 };
 
 /**
@@ -203,6 +254,73 @@ export const MachineObservationSpec_OperationSchema: GenEnum<MachineObservationS
   enumDesc(file_batuta_observation, 0, 1);
 
 /**
+ * Whether a machine passes the health gate of one operation.
+ *
+ * @generated from message batuta.GateVerdict
+ */
+export type GateVerdict = Message<"batuta.GateVerdict"> & {
+  /**
+   * @generated from field: batuta.MachineObservationSpec.Operation operation = 1;
+   */
+  operation: MachineObservationSpec_Operation;
+
+  /**
+   * Identifies the operation's last call. All evidence is newer.
+   *
+   * @generated from field: string call = 2;
+   */
+  call: string;
+
+  /**
+   * @generated from field: bool is_passed = 3;
+   */
+  isPassed: boolean;
+
+  /**
+   * @generated from field: string reason = 4;
+   */
+  reason: string;
+
+  /**
+   * @generated from field: string awaited = 5;
+   */
+  awaited: string;
+
+  /**
+   * The machine takes longer to pass than a healthy machine usually does.
+   *
+   * @generated from field: bool is_overdue = 6;
+   */
+  isOverdue: boolean;
+
+  /**
+   * The kubelet is healthy and reaches the API.
+   *
+   * @generated from field: bool has_kubelet = 7;
+   */
+  hasKubelet: boolean;
+
+  /**
+   * For a configuration: the step that the gate's timeouts belong to, and when it began.
+   *
+   * @generated from field: string step = 8;
+   */
+  step: string;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp since = 9;
+   */
+  since?: Timestamp | undefined;
+};
+
+/**
+ * Describes the message batuta.GateVerdict.
+ * Use `create(GateVerdictSchema)` to create a new message.
+ */
+export const GateVerdictSchema: GenMessage<GateVerdict> = /*@__PURE__*/
+  messageDesc(file_batuta_observation, 1);
+
+/**
  * A failed check of the health gate.
  *
  * @generated from message batuta.FailedCheck
@@ -245,5 +363,5 @@ export type FailedCheck = Message<"batuta.FailedCheck"> & {
  * Use `create(FailedCheckSchema)` to create a new message.
  */
 export const FailedCheckSchema: GenMessage<FailedCheck> = /*@__PURE__*/
-  messageDesc(file_batuta_observation, 1);
+  messageDesc(file_batuta_observation, 2);
 

@@ -179,13 +179,16 @@ export const CLUSTER_RULES: readonly Rule[] = [
   }),
 
   rule(RolloutWatch, "cluster", ({ before, after }) => {
-    const late = after?.spec.failure;
-    if (late === undefined || late.verdict === before?.spec.failure?.verdict) return [];
-    const { machine, verdict } = late;
-    const text = verdict === Verdict.CONFIRMED
-      ? `A late failure of ${machine} is blamed on the change, so it is rolled back on all machines`
-      : `The rollback has not healed ${machine}, so it gets the change again`;
-    return [verdict !== Verdict.SUSPECTED && say("rollback", "LateFailure", text, { machine })];
+    const known = before?.spec.failures ?? [];
+    const added = (after?.spec.failures ?? []).filter(({ machine, verdict }) =>
+      !known.some((each) => each.machine === machine && each.verdict === verdict)
+    );
+    return added.map(({ machine, verdict }) => {
+      const text = verdict === Verdict.CONFIRMED
+        ? `A component of ${machine} has failed after the health gate, so its change is to be rolled back`
+        : `A check of ${machine} has failed after the health gate; its change is a suspect, and stays`;
+      return say("rollback", "LateFailure", text, { machine });
+    });
   }),
 
   rule(MachineUpgrade, "machine", ({ before, after, id }) => {

@@ -7,7 +7,7 @@ import {
   mayServeApi,
   servesApi,
 } from "../../../controllers/safety/evidence/checks.ts";
-import { createHealthGate } from "../../../controllers/rollout/gate/gate.ts";
+import { inspect } from "../../../controllers/rollout/gate/gate.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
@@ -29,9 +29,10 @@ export async function whyApiWouldStop(
       .some((resource) => resource?.metadata.phase === "tearingDown")
   );
   const staying = remaining.filter((machine) => !leaving.includes(machine));
-  const gate = createHealthGate(operation);
   const [own = [], ...others] = await Promise.all(
-    [id, ...staying].map((machine) => gate.inspect(machine, reader, call.signal)),
+    [id, ...staying].map((machine) =>
+      inspect(machine, { ports: operation, reader, signal: call.signal })
+    ),
   );
   if (!mayServeApi(own) || others.some(servesApi)) return undefined;
   const details = [

@@ -3,12 +3,13 @@
 /** Runs the health gate for machine operations. @module */
 
 import { TOLERABLE_CHECKS } from "../../../controllers/safety/evidence/checks.ts";
-import type { HealthGate } from "../../../controllers/rollout/gate/gate.ts";
 import type { Reader } from "../../../lib/cosi/reader.ts";
 import { refOf, type ResourceType } from "../../../lib/cosi/resource.ts";
 import { decoded, listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import type { OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { type Operation, refusal } from "./operation.ts";
+import { type StabilityCheck } from "../../../controllers/rollout/gate/preflight.ts";
+import { baselineOf } from "../../../controllers/safety/evidence/outcomes.ts";
 
 /** Lets the health gate read the server's state. */
 export function healthReaderOf({ state }: Operation): Reader<ResourceType> {
@@ -22,7 +23,7 @@ export function healthReaderOf({ state }: Operation): Reader<ResourceType> {
 /** Runs the health gate once. The gate tracks the stabilization period across calls. */
 export async function checkHealth(
   operation: Operation,
-  gate: HealthGate,
+  checkStability: StabilityCheck,
   failedBefore: readonly string[],
   baseline: OutcomeBaseline | undefined,
 ): Promise<
@@ -32,17 +33,13 @@ export async function checkHealth(
   if (cluster === undefined) throw refusal(operation, "it is in no cluster");
   const reader = healthReaderOf(operation);
   const tolerated = TOLERABLE_CHECKS.filter((check) => failedBefore.includes(check));
-  const change = { change: "reboot", tolerated, baseline, takesBaseline: baseline === undefined };
-  const { findings, outcomes, verdict: { isPassed, reason } } = await gate.assess(
-    id,
-    change,
-    reader,
-    signal,
-  );
+  const question = { call: "reboot", tolerated, baseline: baseline ?? "new" } as const;
+  const { evidence, observation: { findings }, verdict: { isPassed, reason } } =
+    await checkStability(id, question, reader, signal);
   return {
     passed: isPassed,
     reason,
     failing: findings.map(({ check }) => check),
-    baseline: outcomes,
+    baseline: baseline === undefined ? baselineOf(evidence) : undefined,
   };
 }

@@ -11,7 +11,6 @@ import { parseMachineId } from "../../../lib/base/ids.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { retryOnConflict } from "../../../lib/base/retry.ts";
 import { withEtcdMutex } from "../../../controllers/safety/etcd/mutex.ts";
-import { createHealthGate } from "../../../controllers/rollout/gate/gate.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import {
   MachineOperationService,
@@ -39,6 +38,7 @@ import { createDestructiveCalls } from "./destructive_calls.ts";
 import { readmitAs } from "./readmit_as.ts";
 import { describeErasedStorage } from "./erased_storage.ts";
 import { readopt } from "./readopt.ts";
+import { createStabilityCheck } from "../../../controllers/rollout/gate/preflight.ts";
 
 interface Request {
   readonly machine: string;
@@ -111,7 +111,7 @@ export function createOperationService(parts: OperationParts): Service {
         request.fingerprint,
         (operation) => work(operation, request),
       );
-  const healthGate = createHealthGate(parts);
+  const healthGate = createStabilityCheck(parts);
   return implementService(MachineOperationService, {
     checkHealth: ({ machine, tolerated, baseline }, call) => {
       const request = { machine: readId("machine", machine), dryRun: true };

@@ -38,7 +38,7 @@ const UNRELATED = codesOf(
   ...Object.values(KubernetesReason),
   ...Object.values(GitSourceReason),
   DisruptionReason.MachineDrained,
-  RolloutReason.RollbackDidNotHeal,
+  RolloutReason.PatchSuspected,
   IndependenceReason.ClockUnconfirmed,
   BackupReason.EtcdBackupFailed,
   BackupReason.EtcdBackupScheduleDisabled,

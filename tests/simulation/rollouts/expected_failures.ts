@@ -5,15 +5,8 @@
 import { ok } from "node:assert/strict";
 
 const EXPECTED_FAILURES: readonly string[] = [
-  "Talos upgrade: a machine fails now and then",
   "Talos upgrade: an exception to a pause",
-  "extensions: a machine fails now and then",
   "extensions: an exception to a pause",
-  "Kubernetes upgrade: a machine fails now and then",
-  "requested reboot: a machine fails now and then",
-  "CA rotation: a machine fails now and then",
-  "Talos upgrade: workers that all fail now and then stop it without any hold",
-  "requested reboot: workers that all fail now and then stop it without any hold",
   "CA rotation: the pod restarts stop if a machine fails late",
 ];
 

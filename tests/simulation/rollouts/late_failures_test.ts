@@ -25,6 +25,7 @@ import { itemAt } from "./cell.ts";
 import { startCluster } from "./cluster.ts";
 import { MINUTE_MS, type RolloutSite } from "./site.ts";
 import { IN_CLUSTER } from "./user.ts";
+import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 
 const MARK = "4711";
 const SYSCTL = `{apiVersion: v1alpha1, kind: SysctlConfig, params: {fs.aio-max-nr: "${MARK}"}}`;
@@ -76,7 +77,7 @@ async function start(automaticRollback = true, defaults: DefaultsRelease = "none
   };
 }
 
-Deno.test("after a rollout, one machine is rolled back first, and the others once that has healed it", async () => {
+Deno.test("after a rollout, each machine whose kubelet fails gets its patches back", async () => {
   await using site = await start();
   const { live, changed, until, stays } = site;
   await site.rollOut();
@@ -84,10 +85,9 @@ Deno.test("after a rollout, one machine is rolled back first, and the others onc
   live.server?.crashAfter(0);
   await stays(1, "m4,m5");
   live.isUnhealthy = hasPatch;
-  await until("the first rollback", () => changed() !== "m4,m5");
-  await stays(0.4, "m4");
-  await until("the second rollback", () => changed() === "");
+  await until("both rollbacks", () => changed() === "");
   await until("the end of the watch", () => live.list(RolloutWatch).length === 0);
+  await until("the gates", () => site.slots().length === 0);
   deepStrictEqual(live.list(ConfigRollback).map(({ spec }) => spec.isComplete), [true, true]);
   live.isUnhealthy = () => false;
   await site.maintain({ patchAttempt: 1 });
@@ -112,17 +112,14 @@ Deno.test("a changed machine that degrades beside an unchanged one is rolled bac
   await until("the end", () => site.isSettled() && live.list(ConfigRollback).length === 0);
 });
 
-Deno.test("a machine that the rollback does not heal gets the patch again, and no other loses it", async () => {
+Deno.test("a machine that works keeps the patch that another has lost", async () => {
   await using site = await start();
   const { live, changed, until } = site;
   await site.rollOut();
   live.isUnhealthy = ({ id }) => id === site.m4.id;
   await until("the rollback", () => changed() !== "m4,m5");
-  await site.stays(2, "m5");
-  await until("the return of the patch", () => changed() !== "m5");
-  await site.stays(3, "m4,m5");
-  ok(live.waitCodes.includes("RollbackDidNotHeal"));
-  deepStrictEqual(live.list(ConfigRollback), []);
+  await site.stays(6, "m5");
+  ok(live.waitCodes.includes("PatchRolledBack"));
 });
 
 Deno.test("a late rollback that needs a reboot is only proposed", async () => {
@@ -133,6 +130,7 @@ Deno.test("a late rollback that needs a reboot is only proposed", async () => {
   live.isUnhealthy = hasPatch;
   await site.stays(3, "m4,m5");
   deepStrictEqual(live.list(ConfigRollback).map(({ spec }) => spec.skipReason), [
+    "it needs a reboot",
     "it needs a reboot",
   ]);
   await live.user.delete(ConfigPatch, "late");
@@ -154,6 +152,7 @@ Deno.test("a reboot stops nothing, and after ten minutes nothing is stored or ca
   // The server diagnoses any machine that is not ready.
   live.isUnhealthy = () => false;
   await stays(0.5, "m4,m5");
+  deepStrictEqual(live.list(MachineObservation), []);
   let reads = 0;
   for (const { components } of site.world.machines) {
     ok(components);

@@ -55,6 +55,7 @@ import type { Api } from "./api.ts";
 import { INSTALL_IMAGES, type Ports } from "./ports.ts";
 import { recordControllers } from "../../../controllers/rollout/records/controllers.ts";
 import type { Network } from "./network.ts";
+import { machineObservationController } from "../../../controllers/rollout/observer/machine_observation.ts";
 
 /** The controllers of everything that changes a machine or takes it down. */
 export function controllersOf(
@@ -82,6 +83,7 @@ export function controllersOf(
     clusterMachineIdentityController(),
     clusterMachineStatusController(ports),
     clusterMachineConfigStatusController(ports),
+    machineObservationController(ports),
     healthGateFailureController(ports),
     machineSetSlotsController(ports),
     ...recordControllers(ports),

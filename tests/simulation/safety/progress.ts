@@ -175,7 +175,7 @@ const ADVICE: Readonly<Record<string, Advice>> = {
   },
   ConfigDrift: acknowledgeRisk,
   ChangeFailedOnCanary: correctChange,
-  RollbackDidNotHeal: revertOrRevive,
+  PatchSuspected: revertOrRevive,
   MachineOutOfService: endDrains,
   PatchHeld: revertOrRetry,
   PatchRolledBack: revertOrRetry,

@@ -1,20 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { create } from "@bufbuild/protobuf";
-import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import { fakeResource, type SpecInit } from "../../../lib/cosi/testing.ts";
-import { GateState } from "../../../proto/gen/batuta/controller_state_pb.ts";
-import { HealthGateFailureSpec_Evidence as Evidence } from "../../../proto/gen/batuta/incident_pb.ts";
-import { Probe_Result as Result } from "../../../proto/gen/batuta/verification_pb.ts";
-import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
-import { MachineStatusSpecSchema } from "../../../proto/gen/talos/resource/runtime_pb.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
-import { ConfigVerification } from "../../../resources/config/config_verification.ts";
-import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import type { Check, Finding } from "../../safety/evidence/checks.ts";
-import { advanceWatch, type FailureFacts, planFailure, type Watch } from "./failure_plan.ts";
+import { type Failure, findGateFailure, findLateFailure } from "./failures.ts";
+import { advanceHistory, type History } from "./history.ts";
 import type { Circumstances } from "../../safety/evidence/lasting_faults.ts";
+import { ProbeSchema } from "../../../proto/gen/batuta/verification_pb.ts";
 
 /** A machine in one second after its change. */
 interface Moment extends Circumstances {
@@ -25,36 +17,27 @@ interface Moment extends Circumstances {
   readonly pods?: Readonly<Record<string, { restarts: number; isDown: boolean }>>;
   readonly instances?: { readonly kubelet: string };
   readonly readySince?: string;
-  readonly isSuspended?: boolean;
+  readonly awaited?: string;
+  readonly isTimedOut?: boolean;
+  readonly isAfterGate?: boolean;
+  readonly isDisturbed?: boolean;
   readonly isProbeFailed?: boolean;
-  readonly status?: SpecInit<typeof ClusterMachineConfigStatus>;
+  readonly hasRebooted?: boolean;
+  readonly isNewChange?: boolean;
   readonly isServerRestarted?: boolean;
 }
 
-const live = create(MachineStatusSpecSchema, { stage: Stage.MACHINE_STAGE_RUNNING });
-
-/** Polls like the controller, and returns each change of the reported failure with its second. */
+/** Polls like the observer, and returns each change of the failure with its second. */
 function reports(at: (second: number) => Moment, tolerated: string[] = [], seconds = 280) {
-  const seen: { second: number; summary: string; since: number }[] = [];
-  let [watch, current]: [Watch | undefined, FailureFacts["current"]] = [undefined, undefined];
+  const seen: { second: number; summary: string }[] = [];
+  let history: History | undefined;
+  let stored: Failure | undefined;
   for (let second = 0; second < seconds; second += 3) {
-    const { failing = [], exits = {}, pods = {}, ...moment } = at(second);
-    const status = fakeResource(ClusterMachineConfigStatus, "a", {
-      gate: GateState.PENDING,
-      clusterMachineConfigSha256: "bad",
-      lastChange: { time: { seconds: 0n } },
-      ...moment.status as object,
-    });
-    const result = moment.isProbeFailed ? Result.FAILED : Result.PASSED;
-    const verification = fakeResource(ConfigVerification, "a", {
-      configSha256: "bad",
-      probes: [
-        { kind: "dns", baseline: Result.FAILED, result: Result.FAILED },
-        { kind: "pull", baseline: Result.PASSED, result },
-      ],
-    });
-    const facts = { verification, live, tolerated, nowMs: second * 1000 };
-    watch = advanceWatch(moment.isServerRestarted ? undefined : watch, status, {
+    const { failing = [], exits = {}, pods = {}, isTimedOut = false, ...moment } = at(second);
+    const nowMs = second * 1000;
+    const probe = moment.isProbeFailed ? create(ProbeSchema, { kind: "pull" }) : undefined;
+    const isNew = moment.isServerRestarted || moment.isNewChange;
+    history = advanceHistory(isNew ? undefined : history, {
       ...moment,
       findings: [...failing.map((check) => ({ check, message: check })), ...moment.outcomes ?? []],
       exits: new Map(Object.entries(exits)),
@@ -62,17 +45,20 @@ function reports(at: (second: number) => Moment, tolerated: string[] = [], secon
         ...{ name, image: "", versions: {}, isRendered: true },
         status: { restarts, isReady: !isDown, reason: isDown ? "CrashLoopBackOff" : "" },
       })),
-    }, { ...facts, current });
-    const plan = planFailure(status, {
-      ...facts,
-      watch,
-      current,
-      isSuspended: moment.isSuspended === true,
+    }, {
+      stage: moment.isAfterGate ? "inRollout" : "inGate",
+      tolerated,
+      beginsInRecovery: moment.hasRebooted === true || stored !== undefined,
+      isRunning: true,
+      hasFailedProbe: probe !== undefined,
+      isDisturbed: moment.isDisturbed === true,
+      nowMs,
     });
-    current = plan.kind === "write" ? fakeResource(HealthGateFailure, "a", plan.spec) : undefined;
-    const summary = current?.spec.configSha256 ? current.spec.summary : "";
-    if (summary === (seen.at(-1)?.summary ?? "")) continue;
-    seen.push({ second, summary, since: Number(current?.spec.since?.seconds) });
+    if (moment.isNewChange) stored = undefined;
+    const find = moment.isAfterGate ? findLateFailure : findGateFailure;
+    stored = find({ stored, history, tolerated, probe, isTimedOut, nowMs });
+    const { summary = "" } = stored ?? {};
+    if (summary !== (seen.at(-1)?.summary ?? "")) seen.push({ second, summary });
   }
   return seen;
 }
@@ -99,7 +85,6 @@ Deno.test("a service that keeps exiting is reported within half a minute", () =>
   deepStrictEqual(reports(kubeletLoop), [{
     second: 21,
     summary: "kubelet keeps exiting",
-    since: 0,
   }]);
   const both = (second: number): Moment => ({
     failing: ["kubelet", "services"],
@@ -170,25 +155,16 @@ Deno.test("a failure outlasts a server restart, and ends when the component runs
   ]);
 });
 
-Deno.test("a further change gets a fresh verdict, and the failure keeps its start time", () => {
-  const status = { clusterMachineConfigSha256: "next", lastChange: { time: { seconds: 60n } } };
-  const found = reports((second) => ({
-    ...kubeletLoop(second),
-    ...second >= 60 && { status, isServerRestarted: second === 60 },
-  }));
-  deepStrictEqual(found.map(({ second, since }) => [second, since]), [[21, 0], [60, 0], [81, 0]]);
-});
-
 Deno.test("a probe that passed before the change must keep failing to be reported", () => {
   deepStrictEqual(reports((second) => ({ isProbeFailed: second < 12 })), []);
   deepStrictEqual(
     reports((second) => ({ isProbeFailed: true, isServerRestarted: second === 60 })),
-    [{ second: 15, summary: "the pull probe fails", since: 0 }],
+    [{ second: 15, summary: "the pull probe fails" }],
   );
 });
 
 Deno.test("without evidence, a rebooted machine fails five minutes after its boot", () => {
-  const [first] = reports(() => ({ failing: ["node"], status: { preRebootBootId: "1" } }), [], 400);
+  const [first] = reports(() => ({ failing: ["node"], hasRebooted: true }), [], 400);
   strictEqual(first?.second, 300);
 });
 
@@ -197,7 +173,6 @@ const FAULT: Finding = { check: "daemon-sets", item: "cni", message: "cni is dow
 Deno.test("a failed outcome check is reported once it has lasted, and until it is disproved", () => {
   const outcomes = [FAULT];
   const unknown = [{ ...FAULT, isInconclusive: true }];
-  const rebooted = { preRebootBootId: "old" };
   const cases: Readonly<Record<string, readonly [(second: number) => Moment, number[]]>> = {
     "lasting": [() => ({ outcomes }), [30]],
     "ready between crashes": [(second) => second % 9 === 6 ? {} : { outcomes }, [30]],
@@ -209,12 +184,11 @@ Deno.test("a failed outcome check is reported once it has lasted, and until it i
     "unknown later": [(second) => ({ outcomes: second < 60 ? outcomes : unknown }), [30]],
     "a restarted server": [(second) => ({ outcomes, isServerRestarted: second === 60 }), [30]],
     "without etcd": [() => ({ outcomes, failing: ["etcd"] }), []],
-    "after a boot": [() => ({ outcomes, status: rebooted }), [180]],
-    "a slow start": [() => ({ outcomes: [{ ...FAULT, isStarting: true }], status: rebooted }), []],
+    "after a boot": [() => ({ outcomes, hasRebooted: true }), [180]],
+    "a slow start": [() => ({ outcomes: [{ ...FAULT, isStarting: true }], hasRebooted: true }), []],
     "a back-off that outlasts the revert": [(second) => ({
       outcomes: second < 150 ? outcomes : [],
-      status: { clusterMachineConfigSha256: second < 60 ? "bad" : "good" },
-      isServerRestarted: second === 60,
+      isNewChange: second === 60,
     }), [30, 60]],
   };
   for (const [name, [at, seconds]] of Object.entries(cases)) {
@@ -227,7 +201,7 @@ Deno.test("failed calls do not shorten the time that a rebooted machine has", ()
     reports(
       () => ({
         outcomes: [{ check: "node", message: "", isInconclusive }],
-        status: { preRebootBootId: "old" },
+        hasRebooted: true,
       }),
       [],
       400,
@@ -239,14 +213,14 @@ Deno.test("failed calls do not shorten the time that a rebooted machine has", ()
 Deno.test("a kubelet or a Node that stays unready fails, unless something else explains it", () => {
   const node = { failing: ["node", "node-lease"], areOthersReady: true } as const;
   const kubelet = { ...node, failing: ["kubelet", "node"], isKubeletUnhealthy: true } as const;
-  deepStrictEqual(reports(() => node), [{ second: 45, summary: "node", since: 0 }]);
-  deepStrictEqual(reports(() => kubelet), [{ second: 45, summary: "kubelet", since: 0 }]);
+  deepStrictEqual(reports(() => node), [{ second: 45, summary: "node" }]);
+  deepStrictEqual(reports(() => kubelet), [{ second: 45, summary: "kubelet" }]);
   deepStrictEqual(reports((second) => second < 90 ? node : {}).at(-1)?.summary, "");
   deepStrictEqual(reports((second) => second < 40 ? kubelet : {}), []);
   deepStrictEqual(reports(() => node, ["node"]), []);
   deepStrictEqual(reports(() => ({ ...node, areOthersReady: false })), []);
   deepStrictEqual(reports(() => ({ ...kubelet, isKubeletUnhealthy: false })), []);
-  deepStrictEqual(reports(() => ({ ...node, status: { preRebootBootId: "boot" } })), []);
+  deepStrictEqual(reports(() => ({ ...node, hasRebooted: true })), []);
 });
 
 Deno.test("a Node that is unready again after a recovery fails, unless a restart explains it", () => {
@@ -275,7 +249,7 @@ Deno.test("a Node that is unready again after a recovery fails, unless a restart
       (second) => second === 141 ? { failing: ["kube-apiserver-readyz"] } : twice(second),
       [],
     ],
-    "after a boot": [(second) => ({ ...twice(second), status: { preRebootBootId: "old" } }), []],
+    "after a boot": [(second) => ({ ...twice(second), hasRebooted: true }), []],
     "like most other Nodes": [(second) => ({ ...twice(second), areOthersReady: false }), []],
     "through a server restart": [
       (second) => ({ ...twice(second), isServerRestarted: second === 180 }),
@@ -290,57 +264,35 @@ Deno.test("a Node that is unready again after a recovery fails, unless a restart
   }
 });
 
-Deno.test("a failure ends if the machine recovers while its next change waits", () => {
-  const status = fakeResource(ClusterMachineConfigStatus, "a", {
-    gate: GateState.PENDING,
-    applyingSha256: "next",
-  });
-  const current = fakeResource(HealthGateFailure, "a", {
-    evidence: Evidence.CRASH_LOOP,
-    component: "kubelet",
-  });
-  let watch: Watch | undefined;
-  const plans = [0, 20, 40, 45, 50].map((second) => {
-    const facts = { verification: undefined, live, tolerated: [], current, nowMs: second * 1000 };
-    const findings: Finding[] = second < 40 ? [{ check: "kubelet", message: "" }] : [];
-    watch = advanceWatch(watch, status, { findings, exits: new Map(), pods: [] }, facts);
-    return planFailure(status, { ...facts, watch }).kind;
-  });
-  deepStrictEqual(plans, ["write", "write", "write", "write", "destroy"]);
-});
-
 Deno.test("a machine that only awaits a health check has not failed at the gate's timeout", () => {
-  const status = fakeResource(ClusterMachineConfigStatus, "a", { gate: GateState.PENDING });
-  const late = { ...status, metadata: { ...status.metadata, updated: timestampFromMs(0) } };
-  const facts = { verification: undefined, live, tolerated: [], current: undefined, nowMs: 1e6 };
-  const kinds = ["a rebuild", undefined].map((awaited) => {
-    const sample = { findings: [], exits: new Map(), pods: [], awaited };
-    return planFailure(late, { ...facts, watch: advanceWatch(undefined, late, sample, facts) })
-      .kind;
-  });
-  deepStrictEqual(kinds, ["destroy", "write"]);
+  strictEqual(reports(() => ({ isTimedOut: true, awaited: "a rebuild" })).length, 0);
+  strictEqual(reports(() => ({ isTimedOut: true })).length, 1);
 });
 
-Deno.test("a failure says whether a health check of the whole cluster has found it", () => {
-  const status = fakeResource(ClusterMachineConfigStatus, "a", { gate: GateState.PENDING });
-  const results = (["health-checks", "pods"] as const).map((check) => {
-    const facts = { verification: undefined, live, tolerated: [], current: undefined };
-    const sample = { findings: [{ check, item: "a", message: "" }], exits: new Map(), pods: [] };
-    let watch: Watch | undefined;
-    for (let nowMs = 0; nowMs <= 60_000; nowMs += 3_000) {
-      watch = advanceWatch(watch, status, sample, { ...facts, nowMs });
-    }
-    const plan = planFailure(status, { ...facts, watch, nowMs: 60_000 });
-    return plan.kind === "write" ? plan.spec.isOfCluster : plan.kind;
-  });
-  deepStrictEqual(results, [true, false]);
-});
-
-Deno.test("a machine that is off for maintenance gets no new failure, and keeps an earlier one", () => {
-  const off: Moment = { isSuspended: true, status: { gate: GateState.LOST } };
-  deepStrictEqual(reports(() => off), []);
-  const summaries = reports((second) => second < 60 ? kubeletLoop(second) : off).map((
-    { summary },
-  ) => summary);
-  deepStrictEqual(summaries, ["kubelet keeps exiting"]);
+Deno.test("after the gate, a fault counts unless it is short or an outage explains it", () => {
+  const app: Finding = { check: "pods", item: "shop", message: "shop is down" };
+  const noApi: Finding = { check: "node", message: "", isInconclusive: true };
+  const cases: Readonly<Record<string, readonly [(second: number) => Moment, number[]]>> = {
+    "lasting": [() => ({ outcomes: [app] }), [30]],
+    "short": [(second) => second < 25 ? { outcomes: [app] } : {}, []],
+    "inconclusive": [() => ({ outcomes: [{ ...app, isInconclusive: true }] }), []],
+    "another machine is drained": [() => ({ outcomes: [app], isDisturbed: true }), []],
+    "a DaemonSet during that drain": [() => ({ outcomes: [FAULT], isDisturbed: true }), [30]],
+    "after an outage of the API": [
+      (second) => second < 200 ? { outcomes: [second < 60 ? noApi : app] } : {},
+      [],
+    ],
+    "a stopped API server": [
+      () => ({ failing: ["kube-apiserver", "kube-apiserver-readyz"], outcomes: [noApi] }),
+      [180],
+    ],
+    "a workload, and then the kubelet": [
+      (second) => ({ outcomes: [app], failing: second < 60 ? [] : ["kubelet"] }),
+      [30, 105],
+    ],
+  };
+  for (const [name, [at, seconds]] of Object.entries(cases)) {
+    const found = reports((second) => ({ ...at(second), isAfterGate: true }));
+    deepStrictEqual(found.map(({ second }) => second), seconds, name);
+  }
 });
