@@ -173,6 +173,7 @@ export interface Resources {
   "machineinstalldiskstatuses": Schemas["MachineInstallDiskStatuses.omni.sidero.dev"];
   "machinelabels": Schemas["MachineLabels.omni.sidero.dev"];
   "machinemaintenanceconfigs": Schemas["MachineMaintenanceConfigs.batuta.altlinux.org"];
+  "machineobservations": Schemas["MachineObservations.batuta.altlinux.org"];
   "machinependingupdates": Schemas["MachinePendingUpdates.omni.sidero.dev"];
   "machineproblems": Schemas["MachineProblems.batuta.altlinux.org"];
   "machinereadmissions": Schemas["MachineReadmissions.batuta.altlinux.org"];
@@ -569,6 +570,7 @@ export interface Schemas {
   "MachineInstallations.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineInstallationSpec"]; protoSpec?: string; yamlSpec?: string };
   "MachineLabels.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachineLabelsSpec"]; protoSpec?: string; yamlSpec?: string };
   "MachineMaintenanceConfigs.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineMaintenanceConfigSpec"]; protoSpec?: string; yamlSpec?: string };
+  "MachineObservations.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineObservationSpec"]; protoSpec?: string; yamlSpec?: string };
   "MachinePendingUpdates.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.MachinePendingUpdatesSpec"]; protoSpec?: string; yamlSpec?: string };
   "MachineProblems.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineProblemsSpec"]; protoSpec?: string; yamlSpec?: string };
   "MachineReadmissions.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.MachineReadmissionSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -780,6 +782,8 @@ export interface Schemas {
   "batuta.ExportedCluster": { secrets: string; contract: string; kubernetesVersion: string };
   "batuta.ExportedMachine": { id: string; hostname: string; address: string; config: string; patches: Schemas["batuta.ExportedPatch"][]; schematic: string };
   "batuta.ExportedPatch": { id: string; text: string };
+  "batuta.FailedCheck": { check: string; item?: string; message: string; isInconclusive: boolean; isUnreachable: boolean };
+  "batuta.GateVerdict": { operation: "CONFIG" | "UPGRADE" | "REBOOT" | "REPAIR" | "POD_RESTART"; call: string; isPassed: boolean; reason: string; awaited: string; isOverdue: boolean; hasKubelet: boolean; step: string; since?: string };
   "batuta.GetPodLogRequest": { cluster: string; namespace: string; name: string; container: string; previous: boolean; follow: boolean; tailLines: number };
   "batuta.GetPodRequest": { cluster: string; namespace: string; name: string };
   "batuta.GetRecoveryKeyReply": { recoveryKey: string };
@@ -850,6 +854,7 @@ export interface Schemas {
   "batuta.MachineEventsRequest": { machine: string };
   "batuta.MachineInstallationSpec": { systemDisk: string; installingInBoot: string; installed: boolean; failures: number; failedInBoot: string; retryAt?: string; retryInBoot: string; error: string; wipedInBoot: string };
   "batuta.MachineMaintenanceConfigSpec": { boot: string; sha256: string; siteRevision: string };
+  "batuta.MachineObservationSpec": { phase: "APPLYING" | "VERIFYING" | "PASSED" | "FAILED" | "DEGRADED"; since?: string; operation: "CONFIG" | "UPGRADE" | "REBOOT" | "REPAIR" | "POD_RESTART"; change: string; boot: string; slotNumber: string; tolerated: string[]; baseline?: Schemas["batuta.OutcomeBaseline"]; failedChecks: Schemas["batuta.FailedCheck"][]; reason: string; awaited: string; failure?: Schemas["batuta.HealthGateFailureSpec"]; fault: string; failingSince?: string; isStabilizing: boolean; verdicts: Schemas["batuta.GateVerdict"][]; session: string; gatedBoot: string; until?: string };
   "batuta.MachineProbes": { machine: string; probes: Schemas["batuta.Probe"][] };
   "batuta.MachineProblem": { code: string; item: string; message: string; since?: string; isLasting: boolean };
   "batuta.MachineProblemsSpec": { problems: Schemas["batuta.MachineProblem"][] };
@@ -951,7 +956,7 @@ export interface Schemas {
   "batuta.RolloutChange": { kind: "CONFIG" | "PATCH" | "SECRET" | "SETTINGS" | "TALOS" | "IMAGE" | "KUBERNETES" | "REBOOT" | "ROTATION"; subject: string; revision: string };
   "batuta.RolloutSpec": { id: string; change?: Schemas["batuta.RolloutChange"]; cause?: Schemas["batuta.RolloutCause"]; outcome: "PROGRESSING" | "FAILED" | "ROLLED_BACK" | "SUCCEEDED" | "PARTIAL" | "SUPERSEDED"; started?: string; ended?: string; machines: Schemas["batuta.RolloutSpec.Machine"][] };
   "batuta.RolloutSpec.Machine": { id: string; phase: "QUEUED" | "APPLYING" | "VERIFYING" | "PASSED" | "UNCHANGED" | "REJECTED" | "FAILED" | "DEGRADED" | "ROLLING_BACK" | "ROLLED_BACK"; hasReceived: boolean };
-  "batuta.RolloutWatchSpec": { machines: Schemas["batuta.WatchedMachine"][]; failure?: Schemas["batuta.LateFailure"] };
+  "batuta.RolloutWatchSpec": { machines: Schemas["batuta.WatchedMachine"][]; failure?: Schemas["batuta.LateFailure"]; failures: Schemas["batuta.LateFailure"][] };
   "batuta.RunRequest": { scale?: Schemas["batuta.ScaleOperation"]; upgrade?: Schemas["batuta.UpgradeOperation"]; revert?: Schemas["batuta.RevertOperation"]; dryRun: boolean; fingerprint: string; acceptRisks: string[] };
   "batuta.ScaleOperation": { cluster: string; set: string; controlPlanes?: number; workers?: number; selector: string; add: string[]; remove: string[]; move: string[]; createSet: boolean; machineClass: string; takeAll: boolean; autoscaleBy?: number };
   "batuta.SchedulingBaseline": { taints: string[]; selectedLabels: string[]; labels: Record<string, string>; allocatable: Record<string, number>; takenMs: number };
@@ -1169,7 +1174,7 @@ export interface Schemas {
   "specs.ClusterKubernetesManifestsStatusSpec.ManifestStatus": { phase: "UNKNOWN" | "PENDING" | "APPLIED" | "DELETING"; kind: string; name: string; namespace: string; group: string };
   "specs.ClusterKubernetesNodesSpec": { nodes: string[] };
   "specs.ClusterMachineConfigPatchesSpec": { patches: string[]; compressedPatches?: string[]; patchIds: string[]; missingVariables: string[]; templates: Record<string, string> };
-  "specs.ClusterMachineConfigStatusSpec": { clusterMachineConfigVersion: string; clusterMachineConfigSha256: string; lastConfigError: string; talosVersion: string; schematicId: string; redactedCurrentMachineConfig: string; compressedRedactedMachineConfig?: string; preRebootBootId: string; appliedHighPriorityConfigHash: string; imageFactoryHost: string; appliedInBoot?: string; applyingSha256: string; slotRequest: "SLOT_REQUEST_NONE" | "SLOT_REQUEST_HEALTHY" | "SLOT_REQUEST_UNHEALTHY"; returnedSlot?: string; gate: "GATE_STATE_NONE" | "GATE_STATE_PENDING" | "GATE_STATE_SKIPPED" | "GATE_STATE_LOST"; trial?: Schemas["batuta.ConfigTrial"]; lastChange?: Schemas["batuta.LastConfigChange"]; importCheck?: Schemas["batuta.ImportCheck"]; removal?: Schemas["batuta.MachineRemoval"]; disruptionTicket: string; undrainedReason: string; isRebootUnsent: boolean; plannedTaints: string[]; setsNodeLabels: boolean; secretHashes: Record<string, string>; secretHashesSha256: string; drift?: Schemas["batuta.ConfigDrift"]; expectedSha256s: string[]; addressUpdate?: Schemas["batuta.AddressUpdate"] };
+  "specs.ClusterMachineConfigStatusSpec": { clusterMachineConfigVersion: string; clusterMachineConfigSha256: string; lastConfigError: string; talosVersion: string; schematicId: string; redactedCurrentMachineConfig: string; compressedRedactedMachineConfig?: string; preRebootBootId: string; appliedHighPriorityConfigHash: string; imageFactoryHost: string; appliedInBoot?: string; applyingSha256: string; slotRequest: "SLOT_REQUEST_NONE" | "SLOT_REQUEST_HEALTHY" | "SLOT_REQUEST_UNHEALTHY"; returnedSlot?: string; gate: "GATE_STATE_NONE" | "GATE_STATE_PENDING" | "GATE_STATE_SKIPPED" | "GATE_STATE_LOST"; trial?: Schemas["batuta.ConfigTrial"]; lastChange?: Schemas["batuta.LastConfigChange"]; importCheck?: Schemas["batuta.ImportCheck"]; removal?: Schemas["batuta.MachineRemoval"]; disruptionTicket: string; undrainedReason: string; isRebootUnsent: boolean; plannedTaints: string[]; setsNodeLabels: boolean; secretHashes: Record<string, string>; secretHashesSha256: string; drift?: Schemas["batuta.ConfigDrift"]; expectedSha256s: string[]; addressUpdate?: Schemas["batuta.AddressUpdate"]; isApplyDeferred: boolean };
   "specs.ClusterMachineIdentitySpec": { nodeIdentity: string; etcdMemberId: string; nodename: string; nodeIps: string[]; discoveryServiceEndpoint: string; discoveryServiceEndpoints: string[] };
   "specs.ClusterMachineRequestStatusSpec": { status: string; machineUuid: string; providerId: string; stage: "UNKNOWN" | "PENDING" | "PROVISIONING" | "PROVISIONED" | "DEPROVISIONING" | "FAILED"; error: string };
   "specs.ClusterMachineSpec": { kubernetesVersion: string; components?: Schemas["batuta.ComponentVersions"] };
