@@ -104,16 +104,23 @@ function verdictOf(
     : RiskVerdict.WARNING;
 }
 
+/** The ID by which a risk is acknowledged. */
+export function riskIdOf(cluster: string, { reason, isCertain, change, needsAdmin }: Risk): string {
+  const hash = createHash("sha256").update(
+    JSON.stringify([cluster, reason.code, isCertain, change]),
+  );
+  return `${cluster}-${needsAdmin ? ADMIN_MARK : ""}${
+    hash.digest("hex").slice(0, RISK_HASH_LENGTH)
+  }`;
+}
+
 /** Merges the machines of equal risks, and gives each its ID and verdict. The worst come first. */
 export function assessRisks(found: readonly LocatedRisk[], acceptance: Acceptance): AssessedRisk[] {
   const { cluster } = acceptance;
   const byId = new Map<string, AssessedRisk>();
   for (const { risk, machines } of found) {
-    const { reason: { code, message }, advice, isCertain, change } = risk;
-    const hash = createHash("sha256").update(JSON.stringify([cluster, code, isCertain, change]));
-    const id = `${cluster}-${risk.needsAdmin ? ADMIN_MARK : ""}${
-      hash.digest("hex").slice(0, RISK_HASH_LENGTH)
-    }`;
+    const { reason: { code, message }, advice } = risk;
+    const id = riskIdOf(cluster, risk);
     const verdict = verdictOf(risk, id, acceptance);
     const merged = byId.get(id) ??
       create(RiskSchema, { id, cluster, code, message, advice, verdict });

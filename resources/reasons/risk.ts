@@ -142,8 +142,8 @@ export const RiskReason = defineReasons({
     "Use images with the present keys, or enroll the new keys and acknowledge the risk.",
   ),
   UnrequestedDowngrade: risk(
-    "The cluster's Talos or Kubernetes version was set below the running one, for example by an outdated template.",
-    "Restore the running version, or acknowledge the risk to downgrade.",
+    "The cluster's Talos or Kubernetes version is below the running one, for example because of an outdated template or an upgrade by another tool.",
+    "Set the cluster to the running version, or acknowledge the risk to downgrade.",
   ),
   ManifestDataLoss: risk(
     "A manifest group would delete a Namespace, a CRD, a volume or its claim, or all its objects.",

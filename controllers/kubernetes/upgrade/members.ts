@@ -39,10 +39,15 @@ import {
 } from "../../../resources/labels.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { parseDocuments } from "../../../talos/config/documents.ts";
-import { COMPONENTS, settingsOf } from "../../../talos/config/kubernetes_components.ts";
+import {
+  type Component,
+  COMPONENTS,
+  settingsOf,
+} from "../../../talos/config/kubernetes_components.ts";
 import type { Finding } from "../../safety/evidence/checks.ts";
 import { machineLockOf } from "../../safety/guards/slot_state.ts";
 import { desiredComponents } from "./desired_versions.ts";
+import { listExternalVersions } from "../../safety/config_risk/external_upgrade.ts";
 
 /** A Kubernetes component as the cluster's API reports it. */
 export interface Running {
@@ -70,6 +75,8 @@ export interface Member {
   readonly queueReason: Reason | undefined;
   /** The components that its configuration disables. */
   readonly disabled: readonly string[];
+  /** The components that another tool has upgraded, with their versions. */
+  readonly externalVersions: readonly (readonly [Component, string])[];
   /** The running components by name. kube-proxy is never included. */
   readonly running: Readonly<Record<string, Running | undefined>>;
   /** The findings of the health gate. Absent unless the current or the next step depends on them. */
@@ -138,6 +145,7 @@ function memberOf(
       isDeepStrictEqual(config?.spec.components, desiredComponents(rollout, id, isControlPlane)),
     isSettling: Boolean(applied?.spec.gate),
     configError,
+    externalVersions: listExternalVersions(applied?.spec),
     changedMs: applied === undefined ? 0 : writtenMs(applied.metadata),
     queueReason: slots?.spec.reason
       ? storedReason(slots.spec.reasonCode, slots.spec.reason)

@@ -34,7 +34,15 @@ import { whyNoKubernetesStep } from "../../../resources/talos/compatibility.ts";
 import { COMPONENTS } from "../../../talos/config/kubernetes_components.ts";
 import type { ClusterRegression } from "../../rollout/scheduling/cluster_recheck.ts";
 import { hasPassed, type Member } from "./members.ts";
-import { listCompanions, listMoves, minorOf, type Move, selectMoves, whyLeftOut } from "./order.ts";
+import {
+  byVersion,
+  listCompanions,
+  listMoves,
+  minorOf,
+  type Move,
+  selectMoves,
+  whyLeftOut,
+} from "./order.ts";
 import {
   APPLYING,
   describeStep,
@@ -81,6 +89,7 @@ function advance(rollout: Rollout, facts: RolloutFacts): Progress {
     return { activity: "pre-checks", error };
   }
   if (rollout.target !== wanted) return changeTarget(rollout, facts);
+  keepExternalVersions(rollout, members);
   const going = rollout.step && followStep(rollout, rollout.step, facts);
   if (going !== undefined) return going;
   delete rollout.step;
@@ -158,13 +167,33 @@ function changeTarget(rollout: Rollout, { wanted, members }: RolloutFacts): Prog
 }
 
 function startStep(rollout: Rollout, step: Step): void {
-  const { version } = rollout;
   for (const component of componentsOfStep(step)) {
-    const told = rollout.components[component] ??= create(ComponentSchema, { version });
-    for (const machine of machinesOfStep(step)) told.machines[machine] = step.to;
+    setVersion(rollout, component, machinesOfStep(step), step.to);
   }
-  rollout.knownVersions = [...new Set([...rollout.knownVersions, version, step.to])];
   rollout.step = step;
+}
+
+function setVersion(
+  rollout: Rollout,
+  component: string,
+  machines: readonly string[],
+  to: string,
+): void {
+  const { version } = rollout;
+  const desired = rollout.components[component] ??= create(ComponentSchema, { version });
+  for (const machine of machines) desired.machines[machine] = to;
+  rollout.knownVersions = [...new Set([...rollout.knownVersions, version, to])];
+}
+
+/** Otherwise the step of an API server would downgrade the other components of its machine. */
+function keepExternalVersions(rollout: Rollout, members: readonly Member[]): void {
+  for (const { id, externalVersions } of members) {
+    for (const [component, version] of externalVersions) {
+      const isAhead = byVersion(version, desiredVersion(rollout, component, id)) > 0;
+      const isWanted = byVersion(version, rollout.target) <= 0;
+      if (isAhead && isWanted) setVersion(rollout, component, [id], version);
+    }
+  }
 }
 
 function whyNotNow(rollout: Rollout, move: Move, members: readonly Member[]): string | undefined {

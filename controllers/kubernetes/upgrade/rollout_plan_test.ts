@@ -21,6 +21,7 @@ const PLANE: Member = {
   changedMs: 0,
   queueReason: undefined,
   disabled: [],
+  externalVersions: [],
   findings: [],
   running: Object.fromEntries(
     COMPONENTS.map((each) => [each, { version: "1.34.1", isReady: true }]),
@@ -230,4 +231,12 @@ Deno.test("a machine that a pause exempts goes first, unless the order forbids i
   const { step, reason } = begin({ members, holdOf: pausedExcept("w1") });
   strictEqual(step, undefined);
   match(reason, /paused.*; w1 is exempt, but kube-apiserver on a must change first/);
+});
+
+Deno.test("an upgrade keeps the versions that another tool has set, up to its target", () => {
+  const kubeletAfter = (external: string) => {
+    const externalVersions = COMPONENTS.map((each) => [each, external] as const);
+    return desiredVersion(advance({ members: [{ ...PLANE, externalVersions }] }), "kubelet", "a");
+  };
+  deepStrictEqual(["1.34.5", NEW, "1.35.1"].map(kubeletAfter), ["1.34.5", NEW, OLD]);
 });

@@ -94,3 +94,16 @@ Deno.test("findDriftRisks() lets only a configuration pass that keeps the change
   deepStrictEqual([risks(), risks(LABEL), risks(SYSCTL.replace("524288", "1"))], [1, 1, 1]);
   deepStrictEqual([risks(SYSCTL), risks(SYSCTL, LABEL)], [0, 0]);
 });
+
+Deno.test("findDriftRisks() holds a downgrade of a kubelet that another tool has upgraded", () => {
+  const at = (version: string) =>
+    applyPatches(BASE, [`machine: {kubelet: {image: "r.test/kubelet:v${version}"}}`]);
+  const spec = observe(statusOf(at("1.34.1")), at("1.34.1"), at("1.35.0"));
+  const status = { metadata: newMetadata(ClusterMachineConfigStatus, "m"), spec };
+  const risksOf = (version: string) => findDriftRisks(status, redactedText(bytesOf(at(version))));
+  const [risk] = risksOf("1.34.2");
+  ok(risk?.isStrict);
+  match(risk.reason.message, /installed Kubernetes 1.35.0, and this is a downgrade to 1.34.2/);
+  deepStrictEqual(risksOf("1.35.0"), []);
+  strictEqual(findDriftRisks(status, "").length, 1);
+});

@@ -37,7 +37,7 @@ import {
   type SlotFields,
 } from "../../safety/guards/slot_state.ts";
 import { rememberImage } from "../../config/image/earlier_images.ts";
-import { whyNewerThanDesired } from "./newer_than_desired.ts";
+import { findExternalVersion, whyNewerThanDesired } from "./newer_than_desired.ts";
 import { identify, isSameImage, mayBeRunning } from "../../config/image/system_image.ts";
 import {
   type Changes,
@@ -119,7 +119,11 @@ function whileIdle(before: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDeci
   const observed = observeImage(before, facts);
   // A machine that boots another image by itself has that image as its default.
   const hasChanged = !isSameImage(before.installed, changed(before, observed).installed);
-  const learnt = { ...hasChanged && { needsReinstall: false }, ...observed };
+  const learnt = {
+    ...hasChanged && { needsReinstall: false },
+    ...observed,
+    externalVersion: observeExternalVersion(before, facts),
+  };
   const record = changed(before, learnt);
   const move = record.installed === undefined
     ? planMaintenanceUpgrade(record, facts)
@@ -136,6 +140,13 @@ function whileIdle(before: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDeci
     return { ...move, changes };
   }
   return { ...move, changes, call: "cleanUp", retryAfterMs: move.retryAfterMs ?? REQUEUE_MS };
+}
+
+/** After a restore, a newer version may be this server's own. */
+function observeExternalVersion(record: MachineUpgradeSpec, facts: UpgradeFacts): string {
+  const { seen, wanted, slotState } = facts;
+  const isComparable = isUp(facts) && slotState.restoreHold === undefined;
+  return seen && isComparable ? findExternalVersion(record, seen, wanted) : record.externalVersion;
 }
 
 /** Updates the record from the machine's reported image and the desired image. */

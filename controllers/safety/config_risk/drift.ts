@@ -10,6 +10,7 @@ import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { differences } from "../../../talos/config/adoption/compare.ts";
 import { loadConfig } from "../../../talos/config/config_load.ts";
 import type { Risk } from "../risk_decision.ts";
+import { findExternalKubernetesDowngrade, readComponentVersions } from "./external_upgrade.ts";
 
 /** @param isKnown A user asks for a change while the drift is reported. Others wait on every server. */
 export function driftRisk({ sha256, settings }: ConfigDrift, isKnown = false): Risk {
@@ -37,7 +38,11 @@ export function findDriftRisks(
   const isUndone = drift.isPartial || wanted === "" ||
     differences(loadConfig(wanted), loadConfig(running))
       .some((path) => drift.settings.some((setting) => overlaps(path, setting)));
-  return isUndone ? [driftRisk(drift, origin?.knownDriftSha256 === drift.sha256)] : [];
+  if (!isUndone) return [];
+  return [
+    ...findExternalKubernetesDowngrade(status.spec, readComponentVersions(wanted)),
+    driftRisk(drift, origin?.knownDriftSha256 === drift.sha256),
+  ];
 }
 
 function overlaps(one: string, other: string): boolean {

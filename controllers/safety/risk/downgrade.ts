@@ -2,7 +2,8 @@
 
 /**
  * Finds a desired Talos or Kubernetes version that is lower than the running one. The commands that
- * ask for a downgrade or a rollback acknowledge this risk themselves.
+ * ask for a downgrade or a rollback acknowledge this risk themselves, unless it undoes the upgrade of
+ * another tool.
  *
  * @module
  */
@@ -16,9 +17,12 @@ import {
 import type { TalosUpgradeStatusSpec } from "../../../proto/gen/omni/specs_pb.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import type { Image } from "../../config/image/system_image.ts";
-import type { Risk } from "../risk_decision.ts";
+import { type Risk, riskIdOf } from "../risk_decision.ts";
+import { externalUpgradeRisk } from "../config_risk/external_upgrade.ts";
 
-function downgrade(product: string, running: string, wanted: string): Risk {
+type Product = "Talos" | "Kubernetes";
+
+function downgrade(product: Product, running: string, wanted: string): Risk {
   return {
     reason: RiskReason.UnrequestedDowngrade(
       `this is a downgrade of ${product} from ${running} to ${wanted}`,
@@ -29,6 +33,21 @@ function downgrade(product: string, running: string, wanted: string): Risk {
   };
 }
 
+/** The ID of the risk that a user acknowledges by asking for this version. */
+export function requestedDowngradeId(cluster: string, product: Product, wanted: string): string {
+  return riskIdOf(cluster, downgrade(product, "", wanted));
+}
+
+/** The risk of installing an image on a machine that another tool has upgraded. */
+export function findExternalTalosDowngrade(
+  { externalVersion }: MachineUpgradeSpec,
+  wanted: Pick<Image, "talos">,
+): Risk[] {
+  return isLowerVersion(wanted.talos, externalVersion)
+    ? [externalUpgradeRisk("Talos", externalVersion, wanted.talos)]
+    : [];
+}
+
 /**
  * The risk of a machine that runs, or is getting, a newer Talos than its cluster specifies.
  *
@@ -36,10 +55,13 @@ function downgrade(product: string, running: string, wanted: string): Risk {
  * gets the cluster's version, as its user has asked.
  */
 export function findTalosDowngrade(
-  { installed, target, step, rounds }: MachineUpgradeSpec,
+  record: MachineUpgradeSpec,
   wanted: Pick<Image, "version" | "talos">,
   status: TalosUpgradeStatusSpec | undefined,
 ): Risk[] {
+  const external = findExternalTalosDowngrade(record, wanted);
+  if (external.length > 0) return external;
+  const { installed, target, step, rounds } = record;
   const had = [status?.lastUpgradeVersion, status?.currentUpgradeVersion];
   if (installed === undefined || rounds === 0 && !had.includes(installed.version)) return [];
   const newer = [installed, step === Step.NONE ? undefined : target]

@@ -8,7 +8,8 @@ import {
   MachineUpgradeSpecSchema,
 } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { TalosUpgradeStatusSpecSchema } from "../../../proto/gen/omni/specs_pb.ts";
-import { findKubernetesDowngrade, findTalosDowngrade } from "./downgrade.ts";
+import { findKubernetesDowngrade, findTalosDowngrade, requestedDowngradeId } from "./downgrade.ts";
+import { findRiskHold } from "../risk_decision.ts";
 
 const OLD = { version: "1.12.9", talos: "1.12.9" };
 const NEW = { version: "1.12.11", talos: "1.12.11" };
@@ -46,4 +47,16 @@ Deno.test("a Kubernetes downgrade is found while any component is newer", () => 
     [count("1.34.10"), count("1.34.9"), count("1.33.11"), count("1.34.9", { m: "1.35.0" })],
     [1, 0, 0, 1],
   );
+});
+
+Deno.test("undoing another tool's Talos upgrade waits on every server, whichever version is asked for", () => {
+  const record = create(MachineUpgradeSpecSchema, { installed: NEW, externalVersion: NEW.talos });
+  const acceptance = {
+    cluster: "c",
+    acknowledged: [requestedDowngradeId("c", "Talos", OLD.version)],
+    requiresAcknowledgement: false,
+  };
+  const holdOf = (wanted: typeof OLD) =>
+    findRiskHold(findTalosDowngrade(record, wanted, undefined), acceptance)?.code;
+  deepStrictEqual([OLD, NEW].map(holdOf), ["UnrequestedDowngrade", undefined]);
 });

@@ -4,6 +4,10 @@
 
 import { derived, every, many, one } from "../../../lib/cosi/inputs.ts";
 import type { MachineUpgradeSpec_ImageRisk as StoredRisk } from "../../../proto/gen/batuta/upgrade_pb.ts";
+import {
+  type MachineUpgradeSpec,
+  MachineUpgradeSpec_Standing as UpgradeState,
+} from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
@@ -34,6 +38,15 @@ export const PENDING_IMAGE_RISKS = derived(
     ),
 );
 
+/** A machine that another tool has upgraded stays as it is until a user asks for an image. */
+function keepsExternalVersion(
+  { externalVersion, target, standing }: MachineUpgradeSpec,
+  version: string,
+): boolean {
+  const isIdle = standing === UpgradeState.CURRENT || standing === UpgradeState.FAILED;
+  return externalVersion !== "" && target?.version === version && isIdle;
+}
+
 /** The downgrades that a cluster's versions ask for. */
 export const PENDING_DOWNGRADES = derived({
   cluster: one(Cluster),
@@ -51,6 +64,7 @@ export const PENDING_DOWNGRADES = derived({
     : [];
   return [
     ...upgrades.flatMap((upgrade) => {
+      if (keepsExternalVersion(upgrade.spec, version)) return [];
       const talos = offer ? talosOf(offer) : rememberedTalos(upgrade, version);
       return findTalosDowngrade(upgrade.spec, { version, talos }, status?.spec)
         .map((risk) => ({ risk, machines: [upgrade.metadata.id] }));

@@ -17,7 +17,6 @@ import { preCheckEnforcement } from "../../../resources/cluster/upgrade_request.
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
 import { howToOffer } from "../../../resources/kubernetes/kubernetes_release.ts";
 import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/upgrade.ts";
-import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { hasSameMinors, leavesPatchesToChannel } from "../../../resources/release/channel.ts";
 import { whyNoKubernetesOn } from "../../../resources/talos/compatibility.ts";
 import { matchVersion } from "../../../resources/talos/default_versions.ts";
@@ -26,6 +25,7 @@ import { isSameVersions, type Versions } from "../../../resources/talos/upgrade_
 import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
 import { viewOf } from "../../view/progress/blockers.ts";
 import type { Expansion } from "./expansion.ts";
+import { requestedDowngradeId } from "../../../controllers/safety/risk/downgrade.ts";
 
 type ClusterResource = Resource<typeof Cluster>;
 
@@ -115,12 +115,20 @@ function annotationsOf(
 }
 
 /** The risks that a request acknowledges by itself, because it asks for that downgrade. */
-function requestedDowngrades(risks: readonly Risk[], request: UpgradeOperation): Risk[] {
-  return risks.filter(({ code, verdict, count }) =>
-    code === RiskReason.UnrequestedDowngrade.code && verdict !== RiskVerdict.ACKNOWLEDGED &&
-    // A downgrade of Talos concerns machines, and one of Kubernetes the whole cluster.
-    (request.abort || (count > 0 ? request.talos : request.kubernetes) !== "")
-  );
+function requestedDowngrades(
+  risks: readonly Risk[],
+  { abort, talos, kubernetes }: UpgradeOperation,
+  wanted: Versions,
+): Risk[] {
+  const isRequested = ({ id, cluster }: Risk): boolean => {
+    if (id === requestedDowngradeId(cluster, "Talos", wanted.talosVersion)) {
+      return abort || talos !== "";
+    }
+    const isOfKubernetes =
+      id === requestedDowngradeId(cluster, "Kubernetes", wanted.kubernetesVersion);
+    return isOfKubernetes && (abort || kubernetes !== "");
+  };
+  return risks.filter((risk) => risk.verdict !== RiskVerdict.ACKNOWLEDGED && isRequested(risk));
 }
 
 /** Expands an upgrade of a cluster that the caller may read. */
@@ -152,7 +160,7 @@ export function expandUpgrade(
     ].flatMap((text) => text ? { ref, text, weight: Weight.REBOOTS } : []),
     // The machines that have no risk must not wait for the others to roll back.
     isForced: request.abort,
-    accepts: (risks) => requestedDowngrades(risks, request),
+    accepts: (risks) => requestedDowngrades(risks, request, wanted),
     async check() {
       if (preCheckEnforcement(cluster, view, spec) !== "binding") return;
       const problems = await preCheck(metadata.id, spec.kubernetesVersion);

@@ -31,6 +31,7 @@ import { PENDING_DOWNGRADES } from "../../../controllers/safety/risk/pending_upg
 import type { Risk } from "../../../controllers/safety/risk_decision.ts";
 import { readInputs } from "../../../lib/cosi/inputs.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
+import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { MachineJoinConfig } from "../../../resources/link/join_config.ts";
@@ -45,6 +46,12 @@ import {
   stayingIn,
 } from "./context.ts";
 import type { PredictedRisk } from "./risks.ts";
+import {
+  findExternalKubernetesDowngrade,
+  listExternalVersions,
+} from "../../../controllers/safety/config_risk/external_upgrade.ts";
+import { findExternalTalosDowngrade } from "../../../controllers/safety/risk/downgrade.ts";
+import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 
 const CAUSES = [Cluster, MachineSet, MachineSetNode, ExtensionsConfiguration, KernelArgs];
 
@@ -56,6 +63,9 @@ export async function predictUpgradeRisks(context: PreviewContext): Promise<Pred
     const [from, to] = [before, after].map((state) => peekResource(state, Cluster, cluster));
     if (from === undefined || to?.metadata.phase !== "running") continue;
     const isNewTalos = from.spec.talosVersion !== to.spec.talosVersion;
+    const { upgradeAttempt } = settingsOf(to.metadata);
+    const isRetry = upgradeAttempt !== undefined &&
+      upgradeAttempt !== settingsOf(from.metadata).upgradeAttempt;
     if (isNewTalos || from.spec.kubernetesVersion !== to.spec.kubernetesVersion) {
       const downgrades = await PENDING_DOWNGRADES.read(to, readerOf(after));
       predicted.push(...downgrades.map((found) => ({ ...found, cluster, change })));
@@ -64,15 +74,33 @@ export async function predictUpgradeRisks(context: PreviewContext): Promise<Pred
       await context.pause();
       const machines = [member.metadata.id];
       const risks = await predictImageRisks(context, member, to.spec.talosVersion, isNewTalos);
-      const drift = peekResource(before, ClusterMachineConfigStatus, member.metadata.id)?.spec
-        .drift;
-      if (drift && from.spec.kubernetesVersion !== to.spec.kubernetesVersion) {
-        risks.push(driftRisk(drift, isUpgradedByUsers(to)));
+      if (!isNewTalos) risks.push(...await predictExternalDowngrade(context, member, isRetry));
+      const status = peekResource(before, ClusterMachineConfigStatus, member.metadata.id)?.spec;
+      if (status?.drift && from.spec.kubernetesVersion !== to.spec.kubernetesVersion) {
+        risks.push(...findExternalKubernetesDowngrade(status, () => to.spec.kubernetesVersion));
+        // The upgrade keeps the versions that another tool has set.
+        const hasOtherDrift = status.drift.isPartial ||
+          status.drift.settings.length > listExternalVersions(status).length;
+        if (hasOtherDrift) risks.push(driftRisk(status.drift, isUpgradedByUsers(to)));
       }
       predicted.push(...risks.map((risk) => ({ risk, machines, cluster, change })));
     }
   }
   return predicted;
+}
+
+/** Other extensions or kernel arguments, and a retry, install the cluster's Talos version. */
+async function predictExternalDowngrade(
+  { before, after }: PreviewContext,
+  member: Member,
+  isRetry: boolean,
+): Promise<Risk[]> {
+  const upgrade = peekResource(before, MachineUpgrade, member.metadata.id)?.spec;
+  const risks = upgrade?.target ? findExternalTalosDowngrade(upgrade, upgrade.target) : [];
+  if (risks.length === 0 || isRetry) return risks;
+  const earlier = await IMAGE_SETTINGS.read(memberIn(before, member), readerOf(before));
+  const requested = await IMAGE_SETTINGS.read(member, readerOf(after));
+  return settingsKey(earlier) === settingsKey(requested) ? [] : risks;
 }
 
 async function predictImageRisks(
