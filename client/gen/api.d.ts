@@ -862,11 +862,7 @@ export interface Schemas {
   "batuta.MachineRemoval": { step: "REMOVAL_STEP_NONE" | "REMOVAL_STEP_CORDON" | "REMOVAL_STEP_DRAIN" | "REMOVAL_STEP_ETCD" | "REMOVAL_STEP_RESET" | "REMOVAL_STEP_NODE" | "REMOVAL_STEP_END"; since?: string; resetInBoot?: string; resetAt?: string; resetBoots: number; isCleared: boolean };
   "batuta.MachineRestoreCheckSpec": { answer: "NONE" | "MAINTENANCE" | "MEMBER" | "UNKNOWN_CLUSTER" | "SILENT"; cluster: string; isControlPlane: boolean; etcdMemberId: string; error: string; allocation: string; readoptInto: string };
   "batuta.MachineRevocationSpec": { reason: string };
-<<<<<<< HEAD
   "batuta.MachineRollout": { change?: Schemas["batuta.RolloutChange"]; phase: "QUEUED" | "APPLYING" | "VERIFYING" | "PASSED" | "UNCHANGED" | "REJECTED" | "FAILED" | "DEGRADED" | "ROLLING_BACK" | "ROLLED_BACK"; queued?: string; received?: string; isSuperseded: boolean; isHeld: boolean; isCanary: boolean; previousRevision?: string; configSha256: string; target: string; isSkipped: boolean };
-=======
-  "batuta.MachineRollout": { change?: Schemas["batuta.RolloutChange"]; phase: "QUEUED" | "APPLYING" | "VERIFYING" | "PASSED" | "UNCHANGED" | "REJECTED" | "FAILED" | "DEGRADED" | "ROLLING_BACK" | "ROLLED_BACK"; queued?: string; received?: string; isSuperseded: boolean; isHeld: boolean; isCanary: boolean; previousRevision?: string; configSha256: string; target: string };
->>>>>>> bdd8ce95 (safety/risk: hold a change that undoes another tool's upgrade)
   "batuta.MachineRolloutStatusSpec": { rollouts: Schemas["batuta.MachineRollout"][]; availability: "AVAILABLE" | "UNREACHABLE" | "LOCKED" | "OUT_OF_SERVICE"; desired: Schemas["batuta.RolloutChange"][]; appliedSha256: string };
   "batuta.MachineSetAllocationSpec": { wanted: number; missing: number; reason: string; misfits: string[]; former: string[]; departureReason: string; departureReasonCode: string; unnamedSurplus?: number };
   "batuta.MachineSetSlotsSpec": { slots: Schemas["batuta.MachineSlot"][]; reason: string; lastNumber: string; changed: Schemas["batuta.MachineSlot"][]; reasonCode: string; reboots: string[]; rebooted: Schemas["batuta.MachineSlot"][] };
@@ -956,11 +952,7 @@ export interface Schemas {
   "batuta.RiskAcknowledgementSpec": { comment: string };
   "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; canaryDrains: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; automaticDefragmentation: boolean; confirmDisruptions: boolean; rolloutWaves: boolean; parallelKubeletUpgrades: boolean; confirmDiskOverwrite: boolean; confirmUnrecognizedDisks: boolean; automaticPresets: boolean; defaults: string; missingSettings: string[]; strictSettings: boolean; bootWithoutServer: boolean; confirmUntestedChanges: boolean };
   "batuta.RolloutBlocker": { kind: "RECONCILE" | "CONFIG" | "UPGRADE" | "HEALTH_GATE" | "MANIFESTS" | "CA_ROTATION" | "READINESS" | "REMOVAL"; id: string; message: string; isFailure: boolean };
-<<<<<<< HEAD
   "batuta.RolloutCause": { type: string; id: string; name: string; verb: string; number: string; author: string; timeMs: number; manager: string; cluster: string };
-=======
-  "batuta.RolloutCause": { type: string; id: string; name: string; verb: string; number: string; author: string; timeMs: number; manager: string; labels: Record<string, string> };
->>>>>>> bdd8ce95 (safety/risk: hold a change that undoes another tool's upgrade)
   "batuta.RolloutChange": { kind: "CONFIG" | "PATCH" | "SECRET" | "SETTINGS" | "TALOS" | "IMAGE" | "KUBERNETES" | "REBOOT" | "ROTATION"; subject: string; revision: string };
   "batuta.RolloutSpec": { id: string; change?: Schemas["batuta.RolloutChange"]; cause?: Schemas["batuta.RolloutCause"]; outcome: "PROGRESSING" | "FAILED" | "ROLLED_BACK" | "SUCCEEDED" | "PARTIAL" | "SUPERSEDED"; started?: string; ended?: string; machines: Schemas["batuta.RolloutSpec.Machine"][] };
   "batuta.RolloutSpec.Machine": { id: string; phase: "QUEUED" | "APPLYING" | "VERIFYING" | "PASSED" | "UNCHANGED" | "REJECTED" | "FAILED" | "DEGRADED" | "ROLLING_BACK" | "ROLLED_BACK"; hasReceived: boolean };
