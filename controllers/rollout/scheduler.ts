@@ -20,14 +20,14 @@ import { checkEtcd, type EtcdPort } from "./scheduling/etcd_check.ts";
 import { type HealthPorts } from "./gate/gate.ts";
 import { type EtcdCheck, listEnded, planSlots, withWaveReleased } from "./scheduling/slot_plan.ts";
 import { withYieldedRepair } from "./scheduling/repair_slot.ts";
-import { queueOf, type SlotFacts } from "./scheduling/slot_queue.ts";
+import { listUnstarted, queueOf, type SlotFacts } from "./scheduling/slot_queue.ts";
 import { markUnavailable, withEtcdMutex } from "../safety/etcd/mutex.ts";
 import { withBaselines } from "./scheduling/baselines.ts";
 import { withRebooted } from "./scheduling/reboot_slots.ts";
 import { withRolloutEnd } from "./scheduling/rollout_end.ts";
 import { readSlotFacts } from "./scheduling/slot_facts.ts";
 import { type Checking, SLOT_INPUTS, type SlotInputs } from "./scheduling/slot_inputs.ts";
-import { withRegressions } from "./scheduling/stops.ts";
+import { withRegressions, withStoppedSlots } from "./scheduling/stops.ts";
 import { withClusterStops, withFailedReboots } from "./scheduling/cluster_stops.ts";
 import { createBaselineReader } from "./gate/preflight.ts";
 
@@ -57,10 +57,11 @@ async function schedule(
   const isChangeDue = queue.some(({ hold }) => hold === undefined);
 
   // Stop while a changed machine is unhealthy, in this set or another. Broken machines go on.
-  if (isChangeDue) {
+  if (isChangeDue || listUnstarted(facts).length > 0) {
     facts = await withRegressions(facts, inputs, checking);
     facts = await withClusterStops(facts, set, inputs, checking);
   }
+  facts = withStoppedSlots(facts);
   facts = await withFailedReboots(facts, set, inputs, checking);
 
   // Record the health of the next machines, so that the observer can compare it after the change.

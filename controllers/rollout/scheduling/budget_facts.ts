@@ -204,7 +204,8 @@ async function listCandidates(
     const set = await reader.find(MachineSet, labels[LABEL_MACHINE_SET] ?? "");
     const limit = purpose === Purpose.REMOVAL && set?.metadata.phase === "running" &&
       parallelismOf(set.spec.deleteStrategy, set.spec.deleteStrategyConfig);
-    const turn = lacksRolloutSlot(spec) ? RolloutReason.WaitingForRolloutSlot() : undefined;
+    const slots = await reader.find(MachineSetSlots, labels[LABEL_MACHINE_SET] ?? "");
+    const turn = findSlotWait(spec, slots?.spec.stoppedSlots[id]);
     candidates.push({
       machine: id,
       disruption: spec.id,
@@ -224,6 +225,14 @@ async function listCandidates(
     });
   }
   return candidates;
+}
+
+/** Why the scheduler does not let the machine go down. */
+function findSlotWait(record: MachineDisruptionSpec, stop: string | undefined): Reason | undefined {
+  if (lacksRolloutSlot(record)) return RolloutReason.WaitingForRolloutSlot();
+  return stop === undefined || record.isBroken
+    ? undefined
+    : RolloutReason.WaitingForHealthyMachine(stop);
 }
 
 /**

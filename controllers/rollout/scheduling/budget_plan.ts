@@ -45,7 +45,7 @@ export interface Candidate {
   readonly isControlPlane: boolean;
   /** How many machines may be down, this one included. */
   readonly limit: number;
-  /** `turn` is set for a requested reboot that has no rollout slot. */
+  /** `turn` is set for a requested reboot that has no rollout slot, and in a stopped rollout. */
   readonly holds?: Partial<Refusals>;
   /** For a removal: its machine set, and how many of its machines may leave at once. */
   readonly leaving?: { readonly set: string; readonly limit: number } | undefined;

@@ -26,6 +26,7 @@ import {
 } from "./slot_inputs.ts";
 import {
   candidatesOf,
+  listUnstarted,
   queueOf,
   type Regression,
   type SlotFacts,
@@ -71,9 +72,11 @@ export async function withClusterStops(
   inputs: SlotInputs,
   checking: Checking,
 ): Promise<SlotFacts> {
-  // While the set is busy or stopped itself, the other sets change nothing.
-  if (candidatesOf(facts).length === 0) return facts;
-  const queue = queueOf(facts).filter((member) => isStoppable(member, inputs));
+  // While the set is busy or stopped itself, the other sets change nothing for its queue.
+  const isDecisive = candidatesOf(facts).length > 0;
+  const queue = [...isDecisive ? queueOf(facts) : [], ...listUnstarted(facts)]
+    .filter((member) => isStoppable(member, inputs));
+  if (queue.length === 0) return facts;
   const labels = { [LABEL_CLUSTER]: set.metadata.labels[LABEL_CLUSTER] ?? "" };
   const statuses = byId(await checking.reader.list(MachineRolloutStatus, { labels }));
   const recordsOf = (machine: string): Records => statuses.get(machine)?.spec;
@@ -89,7 +92,7 @@ export async function withClusterStops(
     const recheck = {
       changed: (await listChanged(other, checking.reader, facts.nowMs)).filter(isSameRollout),
       holders: listRunningHolders(other).filter(isSameRollout),
-      isDecisive: true,
+      isDecisive,
       nowMs: facts.nowMs,
     };
     return (await findRegressions(recheck, checking)).map((failed) => ({
@@ -117,7 +120,10 @@ export async function withFailedReboots(
   checking: Checking,
 ): Promise<SlotFacts> {
   const { current: { reboots: holders = [] }, reboots = [], nowMs } = facts;
-  if (reboots.every(({ id }) => holders.includes(id))) return facts;
+  const unstarted = new Set(
+    facts.members.filter(({ isUnstarted }) => isUnstarted).map(({ id }) => id),
+  );
+  if (reboots.every(({ id }) => holders.includes(id) && !unstarted.has(id))) return facts;
   const isDecisive = assignReboots(facts).some((id) => !holders.includes(id));
   const sets = [inputs, ...await readOtherSets(set, checking.reader)];
   const failed = await Promise.all(sets.map(async (each) => {

@@ -12,7 +12,7 @@ import { machineSetSlotsController } from "../scheduler.ts";
 import { liveStatus } from "../../safety/evidence/testing.ts";
 import { systemClock } from "../../../lib/base/clock.ts";
 import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
-import { RebootSlot } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { DisruptionPurpose, RebootSlot } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   ClusterMachine,
@@ -25,10 +25,14 @@ import { MachineObservation } from "../../../resources/config/machine_observatio
 import { KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
 import { ANNOTATION_MACHINE_LOCKED, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
-import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
+import {
+  ClusterDisruptions,
+  MachineDisruption,
+} from "../../../resources/maintenance/disruption.ts";
 import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
+import { clusterDisruptionsController } from "./cluster_disruptions.ts";
 
 // The worker "x" of the set "other" has received a change and is unready. "w" of the set "s" is next.
 const CHANGE = { kind: Kind.PATCH, subject: "p", revision: "2" };
@@ -70,7 +74,7 @@ function editPatch(world: World, earlierPhase: Phase): void {
 
 async function schedule(
   prepare: (world: World) => unknown,
-): Promise<{ started: number; reason: string }> {
+): Promise<{ started: number; reason: string; world: World }> {
   const world = createWorld();
   for (const id of ["s", "other"]) world.put(MachineSet, id, {});
   world.put(MachineSetSlots, "other", { changed: [SLOT] });
@@ -98,7 +102,7 @@ async function schedule(
     "s",
   );
   const { slots = [], reboots = [], reason = "" } = result?.spec ?? {};
-  return { started: slots.length + reboots.length, reason };
+  return { started: slots.length + reboots.length, reason, world };
 }
 
 const STOPPED: Readonly<Record<string, (world: World) => unknown>> = {
@@ -154,3 +158,25 @@ for (const [name, prepare] of Object.entries(NOT_STOPPED)) {
     strictEqual((await schedule(prepare)).started, 1);
   });
 }
+
+Deno.test("a slot holder that waits for the budget gets none after its rollout has stopped", async () => {
+  for (const isHealthy of [true, false]) {
+    const { world } = await schedule((world) => {
+      world.put(TalosMachineStatus, "x", liveStatus(isHealthy));
+      const failedChecks = isHealthy
+        ? []
+        : [{ check: "kubelet", message: "kubelet is not running" }];
+      world.put(MachineObservation, "x", { phase: Health.PASSED, failedChecks });
+      world.put(MachineSetSlots, "s", { slots: [{ machine: "w", number: 1n, wasWell: true }] });
+      world.put(MachineDisruption, "w", { purpose: DisruptionPurpose.CONFIG });
+    });
+    const budget = await reconcile(
+      world,
+      clusterDisruptionsController(world.ports),
+      ClusterDisruptions,
+      "c",
+    );
+    strictEqual(budget?.spec.grants.length, Number(isHealthy));
+    strictEqual(budget.spec.waits.some(({ mustYield }) => mustYield), !isHealthy);
+  }
+});

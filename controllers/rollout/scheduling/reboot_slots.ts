@@ -10,7 +10,13 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { type SlotInputs, type SlotReader } from "./slot_inputs.ts";
-import { allowedOf, busyMachines, type SlotFacts, trimBaselines } from "./slot_queue.ts";
+import {
+  allowedOf,
+  busyMachines,
+  type SlotFacts,
+  type SlotMember,
+  trimBaselines,
+} from "./slot_queue.ts";
 import { RebootSlot } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { MachineSlotSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
@@ -23,10 +29,13 @@ import { MachineDisruption } from "../../../resources/maintenance/disruption.ts"
 export function assignReboots(facts: SlotFacts): string[] {
   const { reboots = [], failedReboots = [], limit, rebootLimit = limit } = facts;
   if (reboots.length === 0) return [];
-  const busy = new Set(busyMachines(facts));
   const room = allowedOf(facts).length === 0 ? rebootLimit : 0;
   const failed = new Set(failedReboots.map(({ machine }) => machine));
   const allowed = reboots.filter(({ id }) => failed.size === 0 || failed.has(id));
+  const busy = new Set(busyMachines(facts));
+  const isStopped = ({ id, isUnstarted }: SlotMember) =>
+    isUnstarted && failed.size > 0 && !failed.has(id);
+  for (const { id } of facts.members.filter(isStopped)) busy.delete(id);
   for (const { id, isBroken } of reboots) if (isBroken) busy.add(id);
   for (const { id } of allowed) if (busy.size < room) busy.add(id);
   return reboots.map(({ id }) => id).filter((id) => busy.has(id)).sort();

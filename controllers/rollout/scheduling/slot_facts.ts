@@ -4,6 +4,7 @@
 
 import {
   DisruptionPurpose,
+  type MachineDisruptionSpec,
   MachineDisruptionSpec_Step as Step,
   RebootSlot,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
@@ -92,6 +93,16 @@ function lastNumberOf({ stored, statuses, upgrades }: SlotInputs): bigint {
   );
 }
 
+/** The operations that hold a rollout slot while they wait for the disruption budget. */
+const BUDGETED = [DisruptionPurpose.CONFIG, DisruptionPurpose.UPGRADE, DisruptionPurpose.REBOOT];
+
+function isUnstarted(
+  { step, purpose, cordoned, hasStarted, isBroken }: MachineDisruptionSpec,
+): boolean {
+  const isDown = cordoned || hasStarted || isBroken;
+  return step === Step.QUEUED && BUDGETED.includes(purpose) && !isDown;
+}
+
 function listMembers(
   set: Resource<typeof MachineSet>,
   inputs: SlotInputs,
@@ -112,6 +123,7 @@ function listMembers(
   );
   const step = inputs.kubernetesRollout?.spec.step;
   const upgrading = new Set(machinesOfStep(step));
+  const unstarted = byId(inputs.disruptions.filter(({ spec }) => isUnstarted(spec)));
   const maySkip = createSkipRule(inputs);
   const members = inputs.machines.map(({ metadata }): SlotMember => {
     const { id } = metadata;
@@ -137,6 +149,7 @@ function listMembers(
       isNew: !(ANNOTATION_WAS_READY in (summary?.metadata.annotations ?? {})),
       isBroken: summary !== undefined && storedCondition(summary.spec, nowMs) === "broken",
       isWaiting: waiting.has(id),
+      isUnstarted: unstarted.has(id),
       goesFirst: rebootFree.has(id),
       configVersion,
       sentVersion: Number(sentVersion ?? 0),

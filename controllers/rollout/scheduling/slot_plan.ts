@@ -31,6 +31,7 @@ import {
   apiDependents,
   busyMachines,
   candidatesOf,
+  describeRegression,
   findStop,
   queueOf,
   type Regression,
@@ -75,6 +76,7 @@ export function planSlots(facts: SlotFacts): SlotPlan {
   }
   const plan = {
     ...(facts.current.rebooted ?? []).length > 0 && { retryAfterMs: IDLE_MS },
+    ...members.some(({ isUnstarted }) => isUnstarted) && { retryAfterMs: RECHECK_MS },
     ...reboots.length < (facts.reboots?.length ?? 0) && { retryAfterMs: RECHECK_MS },
     ...ended.length === 0 ? assignSlots(facts) : releaseSlots(ended, facts),
   };
@@ -222,7 +224,7 @@ function blocked(queue: readonly SlotMember[], facts: SlotFacts): SlotPlan {
   if (stop !== undefined) return stopped(stop, facts);
   const [unhealthy] = regressions;
   if (unhealthy !== undefined) {
-    return waitFor(RolloutReason.WaitingForHealthyMachine(describe(unhealthy)), facts);
+    return waitFor(RolloutReason.WaitingForHealthyMachine(describeRegression(unhealthy)), facts);
   }
   const plan = waitFor(RolloutReason.WaitingForRolloutSlot(busyMachines(facts)), facts);
   return isFinishingOnTime(facts) ? { ...plan, retryAfterMs: WAVE_END_MS } : plan;
@@ -232,11 +234,10 @@ function stopped(stop: Regression, facts: SlotFacts): SlotPlan {
   const { RolloutStopped, WaitingForHealthyMachine } = RolloutReason;
   // After a restart of the server every failure looks recent.
   const mayBeRestart = stop.isRecent && facts.current.reasonCode !== RolloutStopped.code;
-  return waitFor((mayBeRestart ? WaitingForHealthyMachine : RolloutStopped)(describe(stop)), facts);
-}
-
-function describe({ machine, change, findings }: Regression): string {
-  return `${machine} is unhealthy after ${change}: ${describeFindings(findings)}`;
+  return waitFor(
+    (mayBeRestart ? WaitingForHealthyMachine : RolloutStopped)(describeRegression(stop)),
+    facts,
+  );
 }
 
 function waitFor(waiting: Reason, facts: SlotFacts): SlotPlan {
@@ -296,6 +297,12 @@ function write(
     reboots: [...reboots],
     rebooted: [...rebooted],
   };
-  const spec = { ...lists, reason, lastNumber, ...changes };
+  const spec = {
+    ...lists,
+    stoppedSlots: { ...current.stoppedSlots },
+    reason,
+    lastNumber,
+    ...changes,
+  };
   return { kind: "write", spec: spec.reason === "" ? spec : { reasonCode, ...spec } };
 }

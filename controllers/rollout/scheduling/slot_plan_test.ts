@@ -139,7 +139,12 @@ Deno.test("planSlots() asks for an operator when a control plane stays down, and
   const current = { ...FACTS.current, slots: held("a"), changed: [], reason, reasonCode };
   const members = [member("a"), member("b", WANTS)];
   const plan = planSlots({ ...FACTS, members, current, etcd: ETCD, changedMs: 0, nowMs: 1e10 });
-  deepStrictEqual(plan.kind === "write" && plan.spec, { ...current, reboots: [], rebooted: [] });
+  deepStrictEqual(plan.kind === "write" && plan.spec, {
+    ...current,
+    reboots: [],
+    rebooted: [],
+    stoppedSlots: {},
+  });
   match(
     messageOf(plan.kind === "write" ? plan.waiting : undefined),
     /^needs a person.*a must finish.*replace/,
@@ -316,6 +321,11 @@ const REBOOT_CASES: Readonly<Record<string, readonly [Partial<SlotFacts>, string
     { failedReboots: [{ machine: "a", change: "", findings: [] }] },
     "",
   ],
+  "are taken back then, unless the drain has begun": [{
+    ...holding("", "bc"),
+    members: [member("b"), member("c", { isUnstarted: true })],
+    failedReboots: [{ machine: "a", change: "", findings: [] }],
+  }, "b"],
   "still go to that machine": [
     { failedReboots: [{ machine: "b", change: "", findings: [] }] },
     "b",

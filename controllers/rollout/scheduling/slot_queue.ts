@@ -6,7 +6,7 @@ import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import type { MachineSlot, OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
 import type { Hold } from "../../../resources/maintenance/hold.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
-import { type Finding, servesApi } from "../../safety/evidence/checks.ts";
+import { describeFindings, type Finding, servesApi } from "../../safety/evidence/checks.ts";
 import type { SlotPurpose } from "../../safety/guards/slot_state.ts";
 import { revertsWave, selectWave, type WaveMember } from "./waves.ts";
 import { RECENT } from "../observer/changes.ts";
@@ -32,6 +32,8 @@ export interface SlotMember extends WaveMember {
   readonly isNew?: boolean;
   /** It waits for the disruption budget, and may be waiting for the fix of another machine. */
   readonly isWaiting?: boolean;
+  /** Its operation has not cordoned the node yet, because it has no budget slot. */
+  readonly isUnstarted?: boolean;
   /** Its change needs no reboot, and a machine whose change does has returned its slot. */
   readonly goesFirst?: boolean;
   /** The newest version that the machine may have received. */
@@ -56,6 +58,7 @@ export interface SlotFacts {
     readonly changed?: readonly MachineSlot[];
     readonly reboots?: readonly string[];
     readonly rebooted?: readonly MachineSlot[];
+    readonly stoppedSlots?: Readonly<Record<string, string>>;
     readonly reason: string;
     readonly reasonCode?: string;
     readonly lastNumber: bigint;
@@ -115,6 +118,24 @@ export function queueOf(facts: SlotFacts): SlotMember[] {
   )
     .map((member) => ({ member, rank: rankOf(member) }))
     .sort((a, b) => a.rank - b.rank).map(({ member }) => member);
+}
+
+/** The slot holders that a stop can still spare. A machine that was changed before may need its fix. */
+export function listUnstarted(
+  { members, current: { slots, changed = [] } }: SlotFacts,
+): SlotMember[] {
+  const purposes = new Map(slots.map(({ machine, purpose }) => [machine, purpose]));
+  for (const { machine } of changed) purposes.delete(machine);
+  return members.flatMap((member) => {
+    const purpose = purposes.get(member.id);
+    const isChange = purpose === "" || purpose === "upgrade";
+    return member.isUnstarted && isChange ? { ...member, purpose } : [];
+  });
+}
+
+/** Names the machine, its change and its failed checks. */
+export function describeRegression({ machine, change, findings }: Regression): string {
+  return `${machine} is unhealthy after ${change}: ${describeFindings(findings)}`;
 }
 
 /** The machines that count against the limit. */

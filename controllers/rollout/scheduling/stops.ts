@@ -5,7 +5,14 @@
 import { describeLastChange } from "../../config/last_change.ts";
 import { type FailedSlot, findRegressions } from "../observer/recheck.ts";
 import { byId, type Checking, findById, listLocked, type SlotInputs } from "./slot_inputs.ts";
-import { candidatesOf, type Regression, type SlotFacts } from "./slot_queue.ts";
+import {
+  candidatesOf,
+  describeRegression,
+  findStop,
+  listUnstarted,
+  type Regression,
+  type SlotFacts,
+} from "./slot_queue.ts";
 import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { type MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../../proto/gen/batuta/upgrade_pb.ts";
@@ -35,6 +42,18 @@ export async function withRegressions(
     nowMs,
   }, checking);
   return { ...facts, regressions: failed.map((each) => regressionOf(each, inputs)) };
+}
+
+/** Keeps the slot holders of a stopped rollout from getting a budget slot. */
+export function withStoppedSlots(facts: SlotFacts): SlotFacts {
+  const ownStop = findStop(facts);
+  const regressed = new Set(facts.regressions?.map(({ machine }) => machine));
+  const stoppedSlots: Record<string, string> = {};
+  for (const { id } of listUnstarted(facts)) {
+    const stop = ownStop ?? facts.stoppedBy?.get(id);
+    if (stop !== undefined && !regressed.has(id)) stoppedSlots[id] = describeRegression(stop);
+  }
+  return { ...facts, current: { ...facts.current, stoppedSlots } };
 }
 
 /** A machine that a user has locked, removed or taken out of service stops no rollout. */
