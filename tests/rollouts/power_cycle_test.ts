@@ -9,7 +9,7 @@ Deno.test("after any finished rollout, the cluster survives a power cycle of all
   simulateSeeds("power-cycle", 12));
 
 fullTest(
-  "a restore, or a second bad change on a broken machine, breaks no further machine",
+  "a bad change reaches one more canary after a restore, and none after a second bad change",
   async () => {
     for (const mistake of ["restore", "patch"] as const) {
       deepStrictEqual((await simulateSecondMistake(mistake)).problems, []);

@@ -20,8 +20,9 @@ export function isInBadPhase(ageMs: number): boolean {
   return ageMs % FLAPPING.periodMs >= FLAPPING.periodMs - FLAPPING.unhealthyMs;
 }
 
+/** The machine stays ready, so the disruption budget cannot stop the rollout in place of the gate. */
 function breakByChange(cell: Cell, victim: Machine): void {
-  cell.site.isUnhealthy = (machine) => machine === victim && cell.runs(machine);
+  cell.site.lacksNetwork = (machine) => machine === victim && cell.runs(machine);
 }
 
 /** What follows the stop of a rollout. */
@@ -45,7 +46,7 @@ async function expectOutcome(
   // "Upgrades, CA rotations and secret values are not rolled back."
   site.expect("no machine is rolled back", cell.changed.every((each) => cell.has(each)));
   // "The upgrade continues by itself if the machine recovers."
-  site.isUnhealthy = () => false;
+  site.isUnhealthy = site.lacksNetwork = () => false;
   await cell.reaches(1, cell.untouched);
 }
 
@@ -53,7 +54,7 @@ async function expectOutcome(
 export async function failsAtOnce(cell: Cell): Promise<void> {
   await cell.start();
   const victim = await cell.reaches(1, cell.site.workers);
-  breakByChange(cell, victim);
+  cell.site.isUnhealthy = (machine) => machine === victim && cell.runs(machine);
   if (cell.name === "patch that reboots") {
     // After a boot, an unhealthy kubelet looks like a slow one, and a timeout causes no rollback.
     await cell.site.until(`${victim.id} boots`, () => cell.runs(victim));

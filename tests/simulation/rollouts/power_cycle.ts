@@ -95,8 +95,15 @@ export function simulateSecondMistake(mistake: "restore" | "patch"): Promise<Sim
       "the canary is broken",
       site.workers.some(({ bootError }) => bootError !== undefined),
     );
-    await (mistake === "restore" ? site.restore(backup) : writers.patch("mirror", true));
+    await (mistake === "restore" ? life.restore(backup) : writers.patch("mirror", true));
     await life.finish();
+    // A restored server has forgotten the failure, so after the resume it selects one more canary.
+    const reached = site.calls.all.filter(({ config }) => config?.text.includes(FATAL_PARAMETER));
+    const most = mistake === "restore" ? 2 : 1;
+    site.expect(
+      `at most ${most} machines get the patch`,
+      new Set(reached.map(({ machine }) => machine)).size <= most,
+    );
   });
 }
 
@@ -182,16 +189,16 @@ class Life {
       () => writers.changeSite(isBad()),
       () => writers.moveServer(isBad()),
       () => writers.followChannel(),
-      () => this.#restore(),
+      () => this.restore(),
     ])();
   }
 
-  async #restore(): Promise<void> {
+  async restore(backup = this.#backup): Promise<void> {
     const { world } = this;
-    if (this.#backup === undefined) return;
+    if (backup === undefined) return;
     world.note("the state is restored");
     for (const value of this.#storedBadValues().flat()) this.#forgotten.add(value);
-    await this.site.restore(this.#backup);
+    await this.site.restore(backup);
   }
 
   async steps(count: number): Promise<void> {

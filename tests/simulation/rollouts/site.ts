@@ -21,6 +21,8 @@ import { listResources } from "../../../lib/cosi/typed.ts";
 import { beginRestoreChecks } from "../../../server/restore/restore_checks.ts";
 import type { Ports } from "../safety/ports.ts";
 import type { SimulationResult } from "../simulation.ts";
+import type { Node } from "../safety/nodes.ts";
+import { withOutcomes } from "./outcomes.ts";
 
 /** One minute of virtual time. */
 export const MINUTE_MS = 60_000;
@@ -43,6 +45,8 @@ export class RolloutSite implements AsyncDisposable {
   downtimeMs = 0;
   /** Decides whose kubelet fails its health check. */
   isUnhealthy: (machine: Machine) => boolean = () => false;
+  /** Decides whose Node has the condition `NetworkUnavailable`, which Talos does not notice. */
+  lacksNetwork: (machine: Machine) => boolean = () => false;
   /** Changes the ports of the next server process, for example to hide evidence from it. */
   wrapPorts: (ports: Ports) => Ports = (ports) => ports;
   readonly #crypto = new PendingCrypto();
@@ -88,11 +92,13 @@ export class RolloutSite implements AsyncDisposable {
         world,
         this.calls,
         noMetrics,
-        (state, ports, ...rest) => listRolloutControllers(state, this.wrapPorts(ports), ...rest),
+        (state, ports, ...rest) =>
+          listRolloutControllers(state, this.wrapPorts(withOutcomes(ports, world)), ...rest),
       );
     }
     world.advance();
     for (const machine of world.machines) this.#setHealth(machine);
+    for (const node of world.nodes.values()) this.#setNetwork(node);
     for (const hook of this.onStep) hook();
     if (this.server !== undefined) {
       await Promise.all([this.server.adapters.report(this.lateShare), reportCluster(world)]);
@@ -162,6 +168,12 @@ export class RolloutSite implements AsyncDisposable {
     if (components === undefined || components.failsHealthCheck === fails) return;
     components.failsHealthCheck = fails;
     this.world.fault(fails ? "unhealthy kubelet" : "ended", id);
+  }
+
+  #setNetwork(node: Node): void {
+    if (node.lacksNetwork === this.lacksNetwork(node.machine)) return;
+    node.lacksNetwork = !node.lacksNetwork;
+    this.world.fault(node.lacksNetwork ? "NetworkUnavailable" : "ended", node.machine.id);
   }
 
   #listWaits(): ItemWait[] {

@@ -125,3 +125,9 @@ for (const [when, count] of [["at once", 1], ["late", 2]] as const) {
     await cell.finishes();
   });
 }
+
+cellTest("patch that reboots: a failure stops a machine that waits for the budget", async () => {
+  await using cell = await startCell("patch that reboots");
+  await cell.site.user.setBudget(1);
+  await failures.failsLate(cell);
+});

@@ -20,12 +20,13 @@ export function observeCluster(world: World): ObservedCluster | UnobservedCluste
   );
   if (!answers || world.areWatchesBroken) return { error: "the Kubernetes API is not ready" };
   return {
-    nodes: [...world.nodes].map(([name, { components }]) => ({
+    nodes: [...world.nodes].map(([name, { components, lacksNetwork }]) => ({
       name,
       version: versionOfImage(components.postedKubeletImage) ?? "",
       isReady: components.isNodeReady,
       silentSinceMs: undefined,
       skipsAudit: false,
+      ...lacksNetwork && { pressure: ["NetworkUnavailable"] },
     })),
     pods: [...world.nodes].flatMap(([node, { components }]) =>
       Object.entries(components.readNodeEvidence().pods).flatMap(([app, pod]) =>
@@ -44,9 +45,10 @@ export async function reportCluster(world: World): Promise<void> {
     spec: { healthy: "nodes" in seen },
   });
   if ("error" in seen) return;
-  const nodes = seen.nodes.map(({ name, version, isReady }) => ({
+  const nodes = seen.nodes.map(({ name, version, isReady, pressure = [] }) => ({
     nodename: name,
     kubeletVersion: version,
+    pressure: [...pressure],
     ready: isReady,
   }));
   const staticPods = [...Map.groupBy(seen.pods, ({ node }) => node)].map(([nodename, pods]) => ({

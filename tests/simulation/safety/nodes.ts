@@ -27,6 +27,8 @@ export class Node {
   isProtected = false;
   /** The other nodes have no room for its application. */
   isPinned = false;
+  /** Its CNI has set the condition `NetworkUnavailable`. The Node stays Ready. */
+  lacksNetwork = false;
   /** How often its kube-proxy has been replaced. */
   proxyRestarts = 0;
   readonly pods = new Map<PodKind, Pod>();
@@ -62,7 +64,12 @@ export class Node {
     return {
       metadata: { name: this.machine.id },
       spec: { unschedulable: this.isCordoned },
-      status: { conditions: [{ type: "Ready", status }] },
+      status: {
+        conditions: [{ type: "Ready", status }, {
+          type: "NetworkUnavailable",
+          status: this.lacksNetwork ? "True" : "False",
+        }],
+      },
     };
   }
 
