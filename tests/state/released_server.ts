@@ -9,6 +9,8 @@ import { TALOS_VERSION } from "../support/server_process.ts";
 import { startSite } from "../support/site.ts";
 import { PACE } from "../support/talos_site.ts";
 import { run } from "./release.ts";
+import { APPLY_DRY_RUN } from "../../lab/api/apply.ts";
+import type { EmulatedMachine } from "../../lab/machine.ts";
 
 /** The Talos version to which clusters can be upgraded. */
 export const NEXT = "1.12.12";
@@ -34,4 +36,16 @@ export async function startRelease(cleanup: AsyncDisposableStack, source: string
     run(source, old, "ctl", ...command.split(" "), "--endpoint", endpoint);
   const install = () => writeProgram(program, `#!/bin/sh\nexec ${BATUTA_IN_SHELL} "$@"\n`);
   return { site, ctl, install };
+}
+
+/** How many calls have changed or rebooted a machine. */
+export function countChanges(
+  { calls }: EmulatedMachine,
+): Record<"configurations" | "reboots" | "upgrades", number> {
+  const count = (name: string): number => calls.get(name) ?? 0;
+  return {
+    configurations: count("ApplyConfiguration") - count(APPLY_DRY_RUN),
+    reboots: count("Reboot"),
+    upgrades: count("Upgrade"),
+  };
 }

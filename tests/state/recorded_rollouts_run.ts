@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Starts this server on a recorded state with its emulated machines, and finishes its rollouts.
+ * `recorded_rollouts_test.ts` runs it in a network namespace, with a release and its recording.
+ *
+ * @module
+ */
+
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { parse } from "yaml";
+import { type EmulatedMachine, startMachine } from "../../lab/machine.ts";
+import { hardwareOf } from "../../lab/hardware.ts";
+import { startImageFactory } from "../../lab/images/image_factory.ts";
+import { DEADLINE_MS } from "../support/emulated_cluster.ts";
+import { within } from "../support/server_process.ts";
+import { batutaIn, makeHome } from "../support/sign_in_server.ts";
+import { PACE } from "../support/talos_site.ts";
+import { countChanges } from "./released_server.ts";
+import { DEFAULT_SEED } from "../../lab/fleet/fleet.ts";
+import { decodeMemory } from "../../lab/fleet/memory.ts";
+import { createWorld } from "../../lab/world.ts";
+import { findResources } from "../../lib/cosi/typed.ts";
+import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
+import { ConnectionParam } from "../../resources/link/join_config.ts";
+import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
+import { type Secured, startSecured } from "../support/secured_server.ts";
+
+const KEY = new TextEncoder().encode("batuta-state-of-a-released-main!");
+const PORTS = { join: 24_001, tunnel: 24_002, factory: 24_003, healthChecks: 24_011 };
+
+/** The machines that the recording of 0.5.0 describes. */
+const MACHINES = {
+  onNewHardware: "83ebfc35-06cf-4baf-a041-47cb58bcf573",
+  switchedOff: "33c8f396-4209-435e-a095-7b3d1f0dec0c",
+  patchedWorker: "cbaa8904-da64-4ca0-abdc-6e185ed230f6",
+  queuedWorker: "d9c33bc7-618e-4112-ac4a-11da48bc3593",
+};
+
+async function startServerOn(
+  cleanup: AsyncDisposableStack,
+  folder: string,
+  home: string,
+): Promise<Secured> {
+  await Deno.writeFile(`${home}/state.sqlite`, await Deno.readFile(`${folder}/state.sqlite`));
+  await Deno.writeTextFile(`${home}/key`, KEY.toBase64(), { mode: 0o600 });
+  const { api: _, ...recorded } = parse(await Deno.readTextFile(`${folder}/batuta.yaml`));
+  return cleanup.use(
+    await startSecured({
+      ...recorded,
+      machineApiAdvertisedUrl: `grpc://127.0.0.1:${PORTS.join}`,
+      siderolink: { ...recorded.siderolink, bindAddress: `127.0.0.1:${PORTS.join}` },
+      wireguard: {
+        mode: "user",
+        port: PORTS.tunnel,
+        advertisedEndpoint: `127.0.0.1:${PORTS.tunnel}`,
+      },
+      state: { sqlite: { path: `${home}/state.sqlite` }, key: { file: `${home}/key` } },
+      machineStore: { ...recorded.machineStore, path: `${home}/machines.sqlite` },
+      etcdBackup: { ...recorded.etcdBackup, folder: `${home}/backups` },
+      ui: { enabled: false },
+    }),
+  );
+}
+
+function startMachines(
+  cleanup: AsyncDisposableStack,
+  folder: string,
+  kernelArgs: string,
+  off?: string,
+): EmulatedMachine[] {
+  const { disks, clusters } = decodeMemory(
+    Deno.readTextFileSync(`${folder}/extra/lab-machines.json`),
+  );
+  const world = createWorld();
+  for (const [id, members] of clusters) world.cluster(id).etcd.restore(members);
+  return [...disks].flatMap(([id, disk], at) => {
+    if (id === off || disk.config === undefined) return [];
+    const original = hardwareOf(DEFAULT_SEED, at + 1);
+    const { uuid, mac, serialNumber } = id === MACHINES.onNewHardware
+      ? hardwareOf("spare", 1)
+      : original;
+    const hardware = { ...original, uuid, mac, serialNumber };
+    const machine = startMachine({
+      kernelArgs,
+      world,
+      disk,
+      hardware,
+      pace: PACE,
+      bindAddress: "127.0.0.1",
+    });
+    return cleanup.adopt(machine, () => machine.close());
+  });
+}
+
+/** Passes both the HTTP check and the Prometheus check. */
+function answerHealthCheck(): Response {
+  return Response.json({
+    status: "success",
+    data: { resultType: "vector", result: [{ metric: {}, value: [Date.now() / 1000, "0"] }] },
+  });
+}
+
+async function main([release, folder = ""]: string[]): Promise<void> {
+  await using cleanup = new AsyncDisposableStack();
+  const hasPausedRollout = release === "0.5.0";
+  const home = await makeHome(cleanup);
+  cleanup.adopt(await startImageFactory({ port: PORTS.factory }), (factory) => factory.close());
+  cleanup.use(
+    Deno.serve(
+      { hostname: "127.0.0.1", port: PORTS.healthChecks, onListen() {} },
+      answerHealthCheck,
+    ),
+  );
+  const server = await startServerOn(cleanup, folder, home);
+  const { state, endpoint } = server;
+  const [params] = await findResources(state, ConnectionParam);
+  const machines = startMachines(
+    cleanup,
+    folder,
+    params?.spec.args ?? "",
+    hasPausedRollout ? MACHINES.switchedOff : undefined,
+  );
+  const { serviceKey } = await server.as("operator", "Admin");
+  const batuta = batutaIn(cleanup, home, {
+    OMNI_SERVICE_ACCOUNT_KEY: serviceKey,
+    BATUTA_ENDPOINT: endpoint,
+  });
+  const ctl = async (command: string, expectedCode = 0): Promise<string> => {
+    const { code, out, errors } = await batuta("ctl", ...command.split(" ")).ended;
+    strictEqual(code, expectedCode, `${command}: ${out}${errors}`);
+    return out + errors;
+  };
+  const expectConfigurations = (counts: Readonly<Record<string, number>>): void =>
+    deepStrictEqual(
+      machines.map((each) => ({ uuid: each.uuid, ...countChanges(each) })),
+      machines.map(({ uuid }) => ({
+        uuid,
+        configurations: counts[uuid] ?? 0,
+        reboots: 0,
+        upgrades: 0,
+      })),
+    );
+  await within(DEADLINE_MS, "all machines are ready", async () => {
+    const sessions = (await findResources(state, TalosSessionStatus)).filter(({ spec }) =>
+      spec.connected
+    );
+    const ready = (await findResources(state, ClusterMachineStatus)).filter(({ spec }) =>
+      spec.ready
+    );
+    // Under 0.4.0, the removal of one worker waits.
+    const staying = machines.length - (hasPausedRollout ? 0 : 1);
+    return sessions.length === machines.length && ready.length >= staying;
+  });
+  match(await ctl("rollout status shop", 1), /rolled back/);
+  expectConfigurations({});
+  if (!hasPausedRollout) {
+    await ctl("delete configpatch 600-shop-bad");
+    await ctl("rollout status shop");
+    return expectConfigurations({});
+  }
+
+  await ctl("cluster resume edge");
+  await ctl("rollout status edge");
+  expectConfigurations({ [MACHINES.queuedWorker]: 1 });
+  await ctl("fleet approve patch-3");
+  match(await ctl("fleet status patch-3 --wait"), /^Phase: +completed$/m);
+  expectConfigurations({ [MACHINES.queuedWorker]: 2, [MACHINES.patchedWorker]: 1 });
+}
+
+if (import.meta.main) await main(Deno.args);

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
+
+// The recorded machines have fixed ports in their configurations, so each run has a network namespace.
+
+import { fileURLToPath } from "node:url";
+import { ROOT } from "../../scripts/tree.ts";
+import { hasProgram, runProgram } from "../support/run_program.ts";
+import { RELEASES } from "./release.ts";
+import { recordingTest } from "../../lib/base/testing_recordings.ts";
+
+for (const release of ["0.4.0", "0.5.0"] as const) {
+  recordingTest(
+    `the half-finished rollouts of ${release} go on`,
+    `data/released/${RELEASES[release]}/sqlite`,
+    async (recording, t) => {
+      await t.step({
+        name: "with the recorded machines",
+        ignore: !["unshare", "ip"].every(hasProgram),
+        async fn() {
+          await runProgram("unshare", [
+            ...["--map-root-user", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"],
+            ...[Deno.execPath(), "run", "-A", "--no-check", "tests/state/recorded_rollouts_run.ts"],
+            ...[release, fileURLToPath(recording.url("."))],
+          ], { cwd: ROOT });
+        },
+      });
+    },
+  );
+}
