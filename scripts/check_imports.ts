@@ -24,6 +24,7 @@ import {
   ROOT,
 } from "./tree.ts";
 import { findHoldEvaluations } from "./check_holds.ts";
+import { findRolloutBypasses } from "./check_rollout.ts";
 
 /** What a folder may import besides itself: path prefixes, or exact files. */
 interface Rule {
@@ -354,6 +355,7 @@ export async function checkImports(root: string): Promise<Finding[]> {
     ...findDeepFolders(files),
     ...findBarrels(sources),
     ...findHoldEvaluations(sources),
+    ...findRolloutBypasses(edges),
   ];
 }
 

@@ -7,7 +7,6 @@ import {
   type MachineRollout,
   MachineRollout_Phase as Phase,
   type MachineRolloutStatusSpec,
-  MachineRolloutStatusSpec_Availability as Availability,
   type RolloutChange,
   RolloutChange_Kind as Kind,
 } from "../../proto/gen/batuta/rollout_record_pb.ts";
@@ -78,10 +77,4 @@ export function lastRollouts(status: Status, operation?: RolloutOperation): Roll
   const all = listOf(status, operation).filter(({ received }) => received !== undefined);
   const lastMs = Math.max(...all.map(({ received }) => instantMs(received)));
   return all.filter(({ received }) => instantMs(received) === lastMs).map(scheduledKeyOf);
-}
-
-/** The rollouts that still have a reachable, unlocked machine to change. */
-export function rolloutsUnderWay(statuses: readonly Status[]): Set<RolloutKey> {
-  const available = statuses.filter((status) => status?.availability === Availability.AVAILABLE);
-  return new Set(available.flatMap((status) => queuedRollouts(status)));
 }

@@ -73,7 +73,7 @@ import {
   runFinalCheck,
 } from "../../rollout/disruption/final_check.ts";
 import { upgradeIdOf } from "../../safety/guards/operation_ids.ts";
-import { type Verdict } from "../../rollout/gate/stabilization.ts";
+import type { Verdict } from "../../rollout/gate/stabilization.ts";
 import { isUpgradeGated, LAST_CALL, verdictOf, VERDICTS } from "../../rollout/observer/verdict.ts";
 
 const INPUTS = {

@@ -12,7 +12,12 @@ import { awaitsReboot, isGateOverdue, stepOfChange, stepStartOf } from "../gate/
 import { isFailedPhase } from "./phases.ts";
 import { isUpgradeGated, LAST_CALL, type LastCall, OBSERVATION } from "./verdict.ts";
 import { upgradeIdOf } from "../../safety/guards/operation_ids.ts";
-import { type SlotFields, type SlotPurpose, toleratedOf } from "../../safety/guards/slot_state.ts";
+import {
+  CONFIG_PURPOSE,
+  type SlotFields,
+  type SlotPurpose,
+  toleratedOf,
+} from "../../safety/guards/slot_state.ts";
 import { LOST_MS } from "../../safety/timers.ts";
 import { LIVE_STATUS } from "../../shared/live_status.ts";
 import { BOOT } from "../../shared/talos_target.ts";
@@ -207,7 +212,7 @@ function ofConfig(facts: ChangeFacts): Change | undefined {
   const own = {
     operation: Operation.CONFIG,
     change,
-    ...criteriaOf(findHeldSlot(facts, "", config.spec)),
+    ...criteriaOf(findHeldSlot(facts, CONFIG_PURPOSE, config.spec)),
   };
   const gate = {
     ...LAST_CALL.ofConfig(config),

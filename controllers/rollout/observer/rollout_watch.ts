@@ -50,6 +50,7 @@ import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 import { type Clock } from "../../../lib/base/clock.ts";
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 import { MachineProblems } from "../../../resources/machine/machine_problems.ts";
+import { CONFIG_PURPOSE } from "../../safety/guards/slot_state.ts";
 
 /** The external dependencies of this controller. */
 export interface WatchPorts {
@@ -148,7 +149,7 @@ async function readMembers(
         summary !== undefined && !staysInCluster({ spec: summary }),
       isRolledBack: restored.has(id),
       changes: isPending ? versionsOfChange(lastPatchChange({ ...spec, earlier: undefined })) : [],
-      slot: slots?.find(({ machine, purpose }) => machine === id && purpose === ""),
+      slot: slots?.find(({ machine, purpose }) => machine === id && purpose === CONFIG_PURPOSE),
     });
   }
   return members;

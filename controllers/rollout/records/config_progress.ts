@@ -31,6 +31,7 @@ import { hashAttempt, hashUserInputs } from "../../config/generate/config_inputs
 import { type NewChange, revisionOfPatch, rolloutChange } from "./desired_changes.ts";
 import { GateState, RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
+import { CONFIG_PURPOSE } from "../../safety/guards/slot_state.ts";
 
 /** The step of a Kubernetes upgrade or a CA rotation that the generated configuration has. */
 interface Step {
@@ -168,7 +169,8 @@ function pendingPhaseOf(
     return isExplained ? Phase.QUEUED : Phase.REJECTED;
   }
   const hasSlot = slots?.spec.slots.some((slot) =>
-    slot.machine === machine.metadata.id && slot.purpose === "" && slot.number !== spec.returnedSlot
+    slot.machine === machine.metadata.id && slot.purpose === CONFIG_PURPOSE &&
+    slot.number !== spec.returnedSlot
   );
   const isInEarlierGate = isInGate(facts) && spec.applyingSha256 === "";
   return isInConfig && hasSlot && !isInEarlierGate && !waitsForBudget(facts)

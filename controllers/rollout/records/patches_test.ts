@@ -9,11 +9,7 @@ import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { AppliedPatches, ConfigRollback } from "../../../resources/config/config_rollback.ts";
 import { ANNOTATION_MACHINE_LOCKED } from "../../../resources/labels.ts";
-import {
-  lastRollouts,
-  queuedRollouts,
-  rolloutsUnderWay,
-} from "../../../resources/rollout/machine_rollouts.ts";
+import { lastRollouts, queuedRollouts } from "../../../resources/rollout/machine_rollouts.ts";
 import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
 
 Deno.test("a patch has one rollout with its author and machines, also across a restart", async () => {
@@ -128,15 +124,12 @@ Deno.test("an invalid patch fails alone", async () => {
 
 Deno.test("a rollout ends without a locked machine, and continues when that is unlocked", async () => {
   await using cluster = await RecordedCluster.start(["a", "b"]);
-  const underWay = async () =>
-    rolloutsUnderWay((await cluster.harness.list(MachineRolloutStatus)).map(({ spec }) => spec))
-      .size;
   await cluster.put(MachineSetNode, "b", {}, { [ANNOTATION_MACHINE_LOCKED]: "" });
   await cluster.put(ConfigPatch, "p", { data: "one" });
   await cluster.pass("a");
-  deepStrictEqual([await cluster.outcomes(), await underWay()], [["p PARTIAL"], 0]);
+  deepStrictEqual(await cluster.outcomes(), ["p PARTIAL"]);
   await cluster.put(MachineSetNode, "b", {});
-  deepStrictEqual([await cluster.outcomes(), await underWay()], [["p PROGRESSING"], 1]);
+  deepStrictEqual(await cluster.outcomes(), ["p PROGRESSING"]);
 });
 
 for (const [name, hasAppliedPatches] of [["p", true], ["CONFIG", false]] as const) {

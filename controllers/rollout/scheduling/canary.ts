@@ -14,7 +14,7 @@ import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
 import type { Finding } from "../../safety/evidence/checks.ts";
 import type { SlotFacts, SlotMember } from "./slot_queue.ts";
-import { toleratedOf } from "../../safety/guards/slot_state.ts";
+import { CONFIG_PURPOSE, toleratedOf } from "../../safety/guards/slot_state.ts";
 
 /** How many ready machines are checked to find a healthy canary. */
 const CANARY_CHOICES = 5;
@@ -80,7 +80,7 @@ function changingSlots({ members, current: { slots } }: SlotFacts): MachineSlot[
     // A worker that takes a newer change than its slot was assigned for is the canary of that change.
     const isFirst = isCanary || configVersion !== "" && sentVersion > Number(configVersion);
     // The change may be the reason why a canary is disconnected.
-    return purpose === "" && !isSkipped &&
+    return purpose === CONFIG_PURPOSE && !isSkipped &&
       (isFirst || isConnected && !tolerated.includes("kubelet"));
   });
 }

@@ -56,6 +56,7 @@ import {
 import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 import { createSkipRule } from "./slot_facts.ts";
 import { GateState } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import { CONFIG_PURPOSE } from "../../safety/guards/slot_state.ts";
 
 type Records = MachineRolloutStatusSpec | undefined;
 
@@ -197,7 +198,7 @@ async function listChanged(
     .map(({ metadata: { id: machine }, spec: { operation, tolerated, baseline } }) =>
       create(MachineSlotSchema, {
         machine,
-        purpose: operation === Operation.UPGRADE ? "upgrade" : "",
+        purpose: operation === Operation.UPGRADE ? "upgrade" : CONFIG_PURPOSE,
         tolerated,
         baseline,
         wasWell: tolerated.length === 0,
@@ -216,7 +217,7 @@ function listRunningHolders(inputs: SlotInputs): MachineSlot[] {
   const maySkip = createSkipRule(inputs);
   return listAccountable(inputs.stored?.spec.slots ?? [], inputs).filter(({ machine, purpose }) => {
     const { gate, preRebootBootId } = statuses.get(machine)?.spec ?? {};
-    if (purpose !== "" || preRebootBootId !== "") return false;
+    if (purpose !== CONFIG_PURPOSE || preRebootBootId !== "") return false;
     return gate === GateState.LOST ? !maySkip(machine) : gate === GateState.PENDING;
   });
 }

@@ -11,6 +11,8 @@ import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 import { isKubernetesUpgrading } from "../../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { isPending, MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
+import { queuedRollouts } from "../../../resources/rollout/machine_rollouts.ts";
+import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 
 /** Adds whether their rollout goes on. */
 export async function withRolloutEnd(
@@ -19,14 +21,18 @@ export async function withRolloutEnd(
   reader: SlotReader,
 ): Promise<SlotFacts> {
   const isClusterUpgrading = await hasUnfinishedUpgrade(facts, inputs, reader);
-  return { ...facts, isOngoing: isOngoing(facts, inputs), isClusterUpgrading };
+  return { ...facts, isOngoing: await isOngoing(facts, inputs, reader), isClusterUpgrading };
 }
 
 /**
  * Whether the rollout continues although no machine requests a slot. Upgrades request one slot at a
  * time, and right after a server restart no machine requests one.
  */
-function isOngoing({ current: { changed = [] }, nowMs }: SlotFacts, members: SlotInputs): boolean {
+async function isOngoing(
+  { current: { changed = [] }, nowMs }: SlotFacts,
+  members: SlotInputs,
+  reader: SlotReader,
+): Promise<boolean> {
   if (changed.length === 0) return false;
   const rollout = members.kubernetesRollout?.spec;
   // A rollback must not be stopped by the machines that it is meant to fix.
@@ -34,10 +40,15 @@ function isOngoing({ current: { changed = [] }, nowMs }: SlotFacts, members: Slo
   if (isKubernetesUpgrading(rollout)) return true;
   if (members.upgrades.some(({ spec }) => spec.standing === UpgradeState.DUE)) return true;
   const settled = new Set([...listLocked(members), ...changed.map(({ machine }) => machine)]);
-  return members.summaries.filter(staysInCluster).some(({ metadata: { id }, spec }) =>
-    !settled.has(id) && !spec.configUpToDate && spec.lastConfigError === "" &&
-    (!spec.silentSince || nowMs - instantMs(spec.silentSince) < LOST_MS)
-  );
+  for (const { metadata: { id }, spec } of members.summaries.filter(staysInCluster)) {
+    const isLost = spec.silentSince !== undefined && nowMs - instantMs(spec.silentSince) >= LOST_MS;
+    if (settled.has(id) || isLost || spec.lastConfigError !== "") continue;
+    // Right after the upgrade from an older release, a machine has no record.
+    const records = (await reader.find(MachineRolloutStatus, id))?.spec;
+    const isQueued = records ? queuedRollouts(records, "config").length > 0 : !spec.configUpToDate;
+    if (isQueued) return true;
+  }
+  return false;
 }
 
 /**

@@ -16,7 +16,7 @@ import { type SlotFacts, type SlotMember } from "./slot_queue.ts";
 import { findWaveChange } from "./wave_change.ts";
 import { listConnected } from "../../safety/etcd/survey.ts";
 import { storedCondition } from "../../safety/evidence/condition.ts";
-import { machineLockOf } from "../../safety/guards/slot_state.ts";
+import { CONFIG_PURPOSE, machineLockOf } from "../../safety/guards/slot_state.ts";
 import { type Clock } from "../../../lib/base/clock.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
@@ -180,7 +180,7 @@ function requestOf(
     !config.redactedCurrentMachineConfig.includes(`:v${kubernetes}`);
   const ofConfig = {
     slotRequest: config?.slotRequest || undefined,
-    purpose: "",
+    purpose: CONFIG_PURPOSE,
     hold: holdOf(bringsKubernetes ? { kind: "kubernetes", version: kubernetes } : undefined),
   } as const;
   if (!upgrade?.slotRequest) return ofConfig;

@@ -38,6 +38,7 @@ import { createWorld, gather, reconcile, type World } from "../disruption/testin
 import { liveStatus } from "../../safety/evidence/testing.ts";
 import { machineSetSlotsController } from "../scheduler.ts";
 import type { SlotFacts, SlotMember } from "./slot_queue.ts";
+import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 
 const { HEALTHY, UNHEALTHY } = SlotRequest;
 const SLOT = { machine: "w", number: 1n, wasWell: true };
@@ -84,6 +85,8 @@ const CHANGES = {
   dueAgain: (w) => w.put(MachineUpgrade, "w", { standing: UpgradeState.DUE, ill: true }),
   otherPatched: (w) => w.put(ClusterMachineConfigStatus, "x", { slotRequest: HEALTHY }),
   otherChanged: (w) => w.put(MachineSetSlots, "s", { changed: [{ machine: "x" }] }),
+  otherQueued: (w) => w.put(MachineRolloutStatus, "x", { rollouts: [{}] }),
+  otherHeld: (w) => w.put(MachineRolloutStatus, "x", { rollouts: [{ isHeld: true }] }),
   otherReady: (w) => w.put(ClusterMachineStatus, "x", { ready: true }),
   otherCurrent: (w) => w.put(ClusterMachineStatus, "x", { configUpToDate: true }),
   otherRemoved: (w) => w.put(ClusterMachineStatus, "x", { isRemoved: true }),
@@ -233,6 +236,8 @@ testFact("a rollout goes on while a machine can still get its change", (f) => f.
   [["otherReady"], false],
   [["changed"], false],
   [["changed", "otherReady"], true],
+  [["changed", "otherReady", "otherQueued"], true],
+  [["changed", "otherReady", "otherHeld"], false],
   [["changed", "otherSilent"], true],
   [["changed", "otherDue"], true],
   [["changed", "kubernetesUpgrade"], true],

@@ -40,7 +40,7 @@ import {
   trimBaselines,
 } from "./slot_queue.ts";
 import { isFinishingOnTime } from "./waves.ts";
-import { toleratedOf } from "../../safety/guards/slot_state.ts";
+import { CONFIG_PURPOSE, toleratedOf } from "../../safety/guards/slot_state.ts";
 import { assignReboots } from "./reboot_slots.ts";
 
 /** The action that checks etcd before a slot is assigned or released. */
@@ -256,7 +256,7 @@ function etcdWait(message: string, { current }: SlotFacts): Reason {
 }
 
 function slotFor(
-  { id, slotRequest, purpose = "", marks }: SlotMember,
+  { id, slotRequest, purpose = CONFIG_PURPOSE, marks }: SlotMember,
   number: bigint,
   { baselines, outcomes, regressions, unsettled, current, nowMs }: SlotFacts,
 ): MachineSlot {

@@ -7,7 +7,7 @@ import type { MachineSlot, OutcomeBaseline } from "../../../proto/gen/batuta/rol
 import type { Hold } from "../../../resources/maintenance/hold.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { describeFindings, type Finding, servesApi } from "../../safety/evidence/checks.ts";
-import type { SlotPurpose } from "../../safety/guards/slot_state.ts";
+import { CONFIG_PURPOSE, type SlotPurpose } from "../../safety/guards/slot_state.ts";
 import { revertsWave, selectWave, type WaveMember } from "./waves.ts";
 import { RECENT } from "../observer/changes.ts";
 
@@ -128,7 +128,7 @@ export function listUnstarted(
   for (const { machine } of changed) purposes.delete(machine);
   return members.flatMap((member) => {
     const purpose = purposes.get(member.id);
-    const isChange = purpose === "" || purpose === "upgrade";
+    const isChange = purpose === CONFIG_PURPOSE || purpose === "upgrade";
     return member.isUnstarted && isChange ? { ...member, purpose } : [];
   });
 }

@@ -43,8 +43,11 @@ import { isExemptFromChecks, memberStateOf } from "../../../resources/cluster/me
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { HOLDS } from "../../shared/holds.ts";
 
-/** The operation that uses a slot; empty for a configuration change. Stored. */
-export type SlotPurpose = "" | "upgrade" | "repair";
+/** The stored purpose of a slot for a configuration change. */
+export const CONFIG_PURPOSE = "";
+
+/** The operation that uses a slot. Stored. */
+export type SlotPurpose = typeof CONFIG_PURPOSE | "upgrade" | "repair";
 
 /** The rollout slot and the locks of one machine. */
 export interface SlotState {
@@ -105,7 +108,7 @@ export const CLUSTER_LOCK = derived(
 );
 
 /** The input for a ClusterMachine's configuration changes. */
-export const SLOT_STATE = slotStateOf(ClusterMachineConfigStatus, "");
+export const SLOT_STATE = slotStateOf(ClusterMachineConfigStatus, CONFIG_PURPOSE);
 
 type SlotUser = typeof ClusterMachineConfigStatus | typeof MachineUpgrade;
 

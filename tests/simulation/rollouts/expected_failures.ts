@@ -8,9 +8,6 @@ const EXPECTED_FAILURES: readonly string[] = [
   "Talos upgrade: an exception to a pause",
   "extensions: an exception to a pause",
   "CA rotation: the pod restarts stop if a machine fails late",
-  "requested reboot: a machine fails late",
-  "patch that reboots: a failure stops a machine that waits for the budget",
-  "requested reboot: a machine fails in another set",
 ];
 
 /** Declares a test. A listed one must fail, unless `BATUTA_ALL_CELLS` is set. */
