@@ -48,6 +48,8 @@ import type { Finding } from "../../safety/evidence/checks.ts";
 import { machineLockOf } from "../../safety/guards/slot_state.ts";
 import { desiredComponents } from "./desired_versions.ts";
 import { listExternalVersions } from "../../safety/config_risk/external_upgrade.ts";
+import { failedChecksOf } from "../../rollout/observer/verdict.ts";
+import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 
 /** A Kubernetes component as the cluster's API reports it. */
 export interface Running {
@@ -79,8 +81,8 @@ export interface Member {
   readonly externalVersions: readonly (readonly [Component, string])[];
   /** The running components by name. kube-proxy is never included. */
   readonly running: Readonly<Record<string, Running | undefined>>;
-  /** The findings of the health gate. Absent unless the current or the next step depends on them. */
-  readonly findings?: readonly Finding[];
+  /** The failed checks since its last change. Between their steps, all those of the control planes. */
+  readonly findings: readonly Finding[];
 }
 
 const OF_MACHINE = {
@@ -88,6 +90,7 @@ const OF_MACHINE = {
   status: one(ClusterMachineStatus),
   config: one(ClusterMachineConfig),
   applied: one(ClusterMachineConfigStatus),
+  observation: one(MachineObservation),
   slots: parent(MachineSetSlots, LABEL_MACHINE_SET),
 };
 
@@ -96,7 +99,7 @@ export const MEMBER_INPUTS = {
   memberNodes: unread(many(MachineSetNode, LABEL_CLUSTER)),
   memberStatuses: unread(many(ClusterMachineStatus, LABEL_CLUSTER)),
   memberConfigs: unread(many(ClusterMachineConfigStatus, LABEL_CLUSTER)),
-  memberRest: lookup(ClusterMachine, ClusterMachineConfig, MachineSetSlots),
+  memberRest: lookup(ClusterMachine, ClusterMachineConfig, MachineObservation, MachineSetSlots),
 };
 
 /** Reads the machines, control planes first. */
@@ -145,6 +148,7 @@ function memberOf(
       isDeepStrictEqual(config?.spec.components, desiredComponents(rollout, id, isControlPlane)),
     isSettling: Boolean(applied?.spec.gate),
     configError,
+    findings: failedChecksOf(facts.observation?.spec),
     externalVersions: listExternalVersions(applied?.spec),
     changedMs: applied === undefined ? 0 : writtenMs(applied.metadata),
     queueReason: slots?.spec.reason
@@ -159,8 +163,9 @@ function absenceOf({ node, status }: FactsOf<typeof OF_MACHINE>): Member["absenc
   return status?.metadata.labels[LABEL_CONNECTED] === undefined ? "offline" : undefined;
 }
 
-/** Whether the node is known to be unready, for another reason than a missing CNI. */
-export function isFailing({ running: { kubelet } }: Member): boolean {
+/** Whether the machine fails a check, or its node is unready for another reason than a missing CNI. */
+export function isFailing({ running: { kubelet }, findings }: Member): boolean {
+  if (findings.some(({ isInconclusive }) => !isInconclusive)) return true;
   return kubelet !== undefined && !kubelet.isReady && !kubelet.lacksCni;
 }
 

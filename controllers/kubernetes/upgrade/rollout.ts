@@ -33,7 +33,6 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import {
-  desiredVersion,
   ImagePullRequest,
   ImagePullStatus,
   KubernetesRollout,
@@ -45,16 +44,11 @@ import { OperationReason } from "../../../resources/reasons/operation.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { ClusterSecretsRotationStatus } from "../../../resources/rotation/rotation.ts";
 import { isTalosUpgrading, TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
-import { type HealthPorts, inspect, WATCHED_MS } from "../../rollout/gate/gate.ts";
+import { HEALTH_SOURCES, type HealthPorts, inspect } from "../../rollout/gate/gate.ts";
 import { findKubernetesDowngrade } from "../../safety/risk/downgrade.ts";
 import { findUntestedUpgrade, nameUpgrade } from "../../safety/risk/untested_upgrades.ts";
 import { ClusterProbeStatus } from "../../../resources/config/config_verification.ts";
 import { CLUSTER_ACCEPTANCE, findRiskHold } from "../../safety/risk_decision.ts";
-import {
-  type Recheck,
-  RECHECK_SOURCES,
-  recheckCluster,
-} from "../../rollout/scheduling/cluster_recheck.ts";
 import { type Member, MEMBER_INPUTS, readMembers } from "./members.ts";
 import { listMoves } from "./order.ts";
 import { CHECK_INPUTS, checkUpgrade } from "./pre_checks.ts";
@@ -74,14 +68,13 @@ const INPUTS = {
   rotation: one(ClusterSecretsRotationStatus),
   pullRequest: one(ImagePullRequest),
   pullStatus: one(ImagePullStatus),
-  recheck: RECHECK_SOURCES,
+  health: HEALTH_SOURCES,
   acceptance: CLUSTER_ACCEPTANCE,
   policy: first(every(RiskPolicy)),
   probeStatus: one(ClusterProbeStatus),
 };
 
-interface Facts
-  extends FactsOf<typeof INPUTS>, Pick<RolloutFacts, "apiError" | "nowMs" | "regression"> {
+interface Facts extends FactsOf<typeof INPUTS>, Pick<RolloutFacts, "apiError" | "nowMs"> {
   readonly before: Rollout;
   /** Not read while every machine has the desired version. */
   readonly members: readonly Member[] | undefined;
@@ -100,7 +93,7 @@ export function kubernetesRolloutController(
     primary: Cluster,
     inputs: { ...INPUTS, nowMs: outside(() => clock.nowMs()) },
     output: KubernetesRollout,
-    gather: async (cluster, reader, { inputs: { current, nowMs }, signal }) => {
+    gather: async (cluster, reader, { inputs: { current }, signal }) => {
       const { metadata: { id }, spec } = cluster;
       const before = current?.spec ?? await firstRollout(cluster, reader);
       const isAtRest = before.version === spec.kubernetesVersion && before.activity === "" &&
@@ -109,13 +102,11 @@ export function kubernetesRolloutController(
       const members = seen === undefined ? undefined : await withFindings(
         before,
         await readMembers(id, before, seen, reader),
-        (machine, maxAgeMs) => inspect(machine, { ports, reader, signal }, maxAgeMs),
+        (machine) => inspect(machine, { ports, reader, signal }),
       );
-      const recheck = members && recheckOf(cluster, before, members, nowMs);
       return {
         before,
         members,
-        regression: recheck && await recheckCluster(recheck, { ports, reader, signal }),
         apiError: seen !== undefined && "error" in seen ? seen.error : undefined,
         reader,
       };
@@ -151,46 +142,24 @@ function isStepOpen({ step }: Rollout, members: readonly Member[]): boolean {
   );
 }
 
-/** Inspects the machine of the current step, and all control planes before the step of one. */
-function withFindings(
-  rollout: Rollout,
-  members: readonly Member[],
-  inspect: (machine: string, maxAgeMs: number) => Promise<readonly Finding[]>,
-): Promise<Member[]> {
-  const isControlPlaneNext = !isStepOpen(rollout, members) &&
-    listMoves(rollout, members)[0]?.member.isControlPlane;
-  return Promise.all(members.map(async (member) => {
-    const { id, isControlPlane, hasConfig } = member;
-    const isNeeded = id === rollout.step?.machine || isControlPlane && isControlPlaneNext;
-    // Until the machine has passed the gate, its findings only explain the wait.
-    const maxAgeMs = member.isSettling && !isControlPlaneNext ? WATCHED_MS : 0;
-    return isNeeded && hasConfig ? { ...member, findings: await inspect(id, maxAgeMs) } : member;
-  }));
-}
-
 /**
- * Describes the health recheck that runs before a worker's step. Control plane steps need none,
- * because the plan checks the control planes itself. A rollback gets none, because the machines
- * that it fixes must not stop it.
+ * Inspects the control planes between their steps. The health gate tolerates a component that was
+ * unhealthy before its change, but the upgrade must not go on beside it.
  */
-function recheckOf(
-  { metadata, spec }: Resource<typeof Cluster>,
+async function withFindings(
   rollout: Rollout,
   members: readonly Member[],
-  nowMs: number,
-): Recheck | undefined {
-  const { version, target } = rollout;
-  if (target !== spec.kubernetesVersion || target === version) return undefined;
-  // A component that restarts for the current step is no regression.
-  const [move] = isStepOpen(rollout, members) ? [] : listMoves(rollout, members);
-  if (move === undefined || move.member.isControlPlane) return undefined;
-  return {
-    cluster: metadata.id,
-    next: [move.member.id],
-    change: `the Kubernetes upgrade to ${target}`,
-    isUpgraded: ({ machine }) => desiredVersion(rollout, "kubelet", machine) === target,
-    nowMs,
-  };
+  inspect: (machine: string) => Promise<readonly Finding[]>,
+): Promise<readonly Member[]> {
+  if (isStepOpen(rollout, members)) return members;
+  const isControlPlaneNext = listMoves(rollout, members)[0]?.member.isControlPlane;
+  return await Promise.all(members.map(async (member) => {
+    const { id, isControlPlane, hasConfig } = member;
+    const isNeeded = isControlPlaneNext || id === rollout.step?.machine;
+    return isControlPlane && hasConfig && isNeeded
+      ? { ...member, findings: await inspect(id) }
+      : member;
+  }));
 }
 
 /** A cluster from an older release starts from the version of its ClusterMachines. */
@@ -241,7 +210,6 @@ function planKubernetesRollout(
     hasParallelWorkers: facts.policy?.spec.parallelKubeletUpgrades === true,
     blockingOperation: findBlockingOperation(cluster, facts),
     pulled: pulledOf(facts),
-    regression: facts.regression,
   });
   const { activity, reason, error } = rollout;
   const words = [activity, error || reason].filter((text) => text !== "").join(": ");

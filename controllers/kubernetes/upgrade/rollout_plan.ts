@@ -32,7 +32,6 @@ import {
 } from "../../../resources/kubernetes/upgrade.ts";
 import { whyNoKubernetesStep } from "../../../resources/talos/compatibility.ts";
 import { COMPONENTS } from "../../../talos/config/kubernetes_components.ts";
-import type { ClusterRegression } from "../../rollout/scheduling/cluster_recheck.ts";
 import { hasPassed, type Member } from "./members.ts";
 import {
   byVersion,
@@ -61,8 +60,6 @@ export interface RolloutFacts extends StepFacts {
   readonly blockingOperation: string | undefined;
   /** The progress of pre-pulling images. */
   readonly pulled: ImagePullStatusSpec | undefined;
-  /** Set if a worker is next, and an upgraded machine of another set has become unhealthy. */
-  readonly regression?: ClusterRegression | undefined;
 }
 
 const CHECK_AGAIN_MS = 30_000;
@@ -122,12 +119,6 @@ function advance(rollout: Rollout, facts: RolloutFacts): Progress {
   if (hold !== undefined) return { activity, reason: describeHold(hold, move, moves, facts), hold };
   const blocker = whyNotNow(rollout, move, members);
   if (blocker !== undefined) return { activity, reason: blocker };
-  const { regression } = facts;
-  if (regression?.isSettled) {
-    const advice = `fix it, or set the version back to ${rollout.version}`;
-    return { activity, error: `${regression.message}; ${advice}` };
-  }
-  if (regression !== undefined) return { activity, reason: regression.message };
   moveDefaults(rollout, moves, members);
   startStep(rollout, step);
   return { activity, reason: APPLYING };

@@ -80,13 +80,6 @@ Deno.test("advanceRollout() fails a step after five minutes, and undoes it for a
   strictEqual(advance({ wanted: "1.35.9" }, failed).step?.to, "1.34.1");
 });
 
-Deno.test("advanceRollout() fails for a lasting regression, and continues after the recovery", () => {
-  const failed = advance({ regression: { message: "b is unhealthy", isSettled: true } });
-  strictEqual(failed.step, undefined);
-  match(failed.error, /b is unhealthy; fix it, or set the version back to 1.34.1/);
-  strictEqual(advance({}, failed).step?.machine, "a");
-});
-
 Deno.test("advanceRollout() upgrades the control planes and workers of a cluster without a CNI", () => {
   const member: Member = {
     ...PLANE,

@@ -179,8 +179,10 @@ function whyIncomplete(step: Step, member: Member, isReverting: boolean): string
   }
   // A worker that is unhealthy for another reason must not block a rollback.
   if (isReverting && !member.isControlPlane) return undefined;
-  if (!member.isSettling) return isParallel(step) ? undefined : whyUnhealthy(member, components);
-  return describeFindings(member.findings ?? []) ||
+  if (!member.isSettling) {
+    return member.isControlPlane ? whyUnhealthy(member, components) : undefined;
+  }
+  return describeFindings(member.findings) ||
     "the machine has not passed the health gate yet";
 }
 
@@ -204,7 +206,6 @@ export function whyUnhealthy(
   { findings }: Member,
   components: readonly string[],
 ): string | undefined {
-  if (findings === undefined) return "the machine has not been checked yet";
   return describeFindings(
     findings.filter(({ check }) => check === "talos-api" || components.includes(check)),
   ) || undefined;

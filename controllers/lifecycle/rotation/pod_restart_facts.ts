@@ -46,6 +46,7 @@ import { listOldPods, listRestarts, type OldPod, readSystemPods } from "./system
 import { CLUSTER_HOLDS } from "../../shared/holds.ts";
 import { type BaselineReader } from "../../rollout/gate/preflight.ts";
 import { LAST_CALL, readVerdict, VERDICTS } from "../../rollout/observer/verdict.ts";
+import { FAILURE_SOURCES, listFailedMachines } from "./failed_machines.ts";
 
 /** The external dependencies of the restarts. */
 export type PodRestartPorts = HealthPorts & ProbePorts & {
@@ -63,6 +64,7 @@ export const INPUTS = {
   health: HEALTH_SOURCES,
   verdicts: unread(quiet(VERDICTS)),
   subjects: SUBJECT_SOURCES,
+  failures: FAILURE_SOURCES,
 };
 
 /** What there is to do. */
@@ -97,7 +99,10 @@ export async function findWork(spec: Spec, context: Context): Promise<Work> {
   const members = await readMembers(context);
   if (spec.phase >= Phase.RESTARTING || rotation === undefined) {
     const restart = selectRestart(spec.restarts, members);
-    if (restart !== undefined) return await observeRestart(restart, members, context);
+    if (restart !== undefined) {
+      return await findStop(spec, restart, members, context) ??
+        await observeRestart(restart, members, context);
+    }
     const pods = await kubernetes.list(target, ALL_PODS, { signal });
     return { kind: "report", pods: listOldPods(pods, instantMs(spec.switched)) };
   }
@@ -158,6 +163,26 @@ async function findBaseline(
     };
   }
   return { kind: "prepared" };
+}
+
+/** No restart begins while a machine fails whose DaemonSet pods have the new CA. */
+async function findStop(
+  { restarts }: Spec,
+  next: PodRestart,
+  members: Members,
+  { target, reader }: Context,
+): Promise<Work | undefined> {
+  if (next.since !== undefined) return undefined;
+  const waiting = new Set(
+    restarts.filter(({ isDaemon }) => isDaemon).map(({ machine }) => machine),
+  );
+  const failed = (await listFailedMachines(target.cluster, reader))
+    .find(({ id }) => !waiting.has(id) && members.get(id)?.isLocked === false);
+  return failed &&
+    {
+      kind: "blocked",
+      text: `${failed.message}; fix it, or lock it to restart the pods of the others`,
+    };
 }
 
 async function observeRestart(

@@ -60,6 +60,7 @@ import { describeAbsentMember } from "../../../resources/rotation/absent_members
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { CLUSTER_HOLDS } from "../../shared/holds.ts";
+import { type FailedMachine, FAILURE_SOURCES, listFailedMachines } from "./failed_machines.ts";
 
 const INPUTS = {
   os: one(RotateTalosCA),
@@ -74,10 +75,13 @@ const INPUTS = {
   taint: one(ClusterTaint),
   pods: one(PodRestartStatus),
   sources: BLOCKER_SOURCES,
+  failures: FAILURE_SOURCES,
 };
 
 interface RotationFacts extends FactsOf<typeof INPUTS> {
   readonly blockers: readonly Reason[];
+  /** Read only when a step is complete, and another follows. */
+  readonly failed: readonly FailedMachine[];
   /** Read only while a rotation waits to begin. */
   readonly absence: string | undefined;
   readonly nowMs: number;
@@ -115,7 +119,12 @@ export function secretRotationController(
         AUTHORITIES.some(({ name }) => findNewRequest(name, options.inputs));
       const labels = { [LABEL_CLUSTER]: cluster.metadata.id };
       const members = isRequested ? await reader.list(ClusterMachineStatus, { labels }) : [];
-      return { blockers, absence: describeAbsentMember(members), nowMs: clock.nowMs() };
+      const hasNextStep = rotation !== undefined &&
+        stepsOf(rotation.authority, rotation.step).length > 0;
+      const failed = hasNextStep && blockers.length === 0
+        ? await listFailedMachines(cluster.metadata.id, reader)
+        : [];
+      return { blockers, failed, absence: describeAbsentMember(members), nowMs: clock.nowMs() };
     },
     plan: planSecretRotation,
     act: async ({ metadata: { id } }, action, { signal }) => {
@@ -135,7 +144,10 @@ function planSecretRotation(cluster: Resource<typeof Cluster>, facts: RotationFa
   const podWait = authority === "k8s" && facts.blockers.length === 0
     ? findPodWait(step, facts)
     : undefined;
-  const [blockers, awaitsPods] = podWait ? [[podWait], true] : [facts.blockers, false];
+  const awaitsPods = podWait !== undefined;
+  // The pod restarts come before the failures, because they may end them.
+  const failures = facts.failed.map(({ message }) => OperationReason.CARotationBlocked(message));
+  const blockers = awaitsPods ? [podWait] : [...facts.blockers, ...failures];
   const at = (
     { name: rotationStep, phase }: Step,
     blockers = "",

@@ -27,6 +27,7 @@ import { clusterSecretsRotationStatusController } from "./cluster_secrets_rotati
 import { secretRotationController } from "./secret_rotation.ts";
 import { withoutPods } from "./testing.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 
 /** A cluster without machines, so that nothing blocks a step. */
 function start(others = [withoutPods()]): Harness {
@@ -146,4 +147,22 @@ Deno.test("a rotation begins only when an absent member is back, so it blocks no
     await harness.restart();
     await harness.eventually(SecretRotation, "c", ({ spec }) => ok(spec.started.os));
   }
+});
+
+Deno.test("a machine whose own component fails stops the next step, and a workload does not", async () => {
+  await using harness = start();
+  await createCluster(harness);
+  const failing = (check: string) => ({ failedChecks: [{ check, message: "it crashes" }] });
+  await harness.create(MachineObservation, "w", failing("kubelet"), {
+    labels: { [LABEL_CLUSTER]: "c" },
+  });
+  await harness.create(RotateTalosCA, "c", {});
+  const { spec } = await harness.eventually(
+    SecretRotation,
+    "c",
+    ({ spec }) => match(spec.blockers, /w is unhealthy/),
+  );
+  strictEqual(spec.rotationStep, RotationStep.ACCEPT_FIRST);
+  await harness.update(MachineObservation, "w", failing("pods"));
+  await harness.eventually(SecretRotation, "c", ({ spec }) => strictEqual(spec.phase, 0));
 });

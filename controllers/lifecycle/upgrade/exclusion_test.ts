@@ -84,10 +84,10 @@ function createCluster(harness: Harness): Promise<void> {
   return harness.create(Cluster, "c", { talosVersion: "1.13.0", kubernetesVersion: "1.35.0" });
 }
 
-for (const { name, type, words, begin } of [RESTORE, PAUSE, WINDOW, ROTATION, STEP]) {
+for (const { name, type, words, begin } of [RESTORE, ROTATION, STEP]) {
   Deno.test(`an upgrade of Talos waits for ${name}`, async () => {
     await using harness = await start(
-      upgradeRolloutController({ clock, talos, kubernetes }),
+      upgradeRolloutController({ clock, talos }),
     );
     const rollout = async () => {
       await harness.settled();

@@ -81,8 +81,10 @@ function planTalosUpgradeStatus(
   const failed = listFailed(machines, version);
   const error = describeMachines(failed);
   const { admitted, heldBy, heldByCode } = rollout?.spec ?? {};
+  // `heldBy` says why the machines that are next cannot start.
+  const starting = new Set(heldBy ? [] : admitted);
   const active = pending.filter((machine) =>
-    machine.spec.step !== Step.NONE || admitted?.includes(admissionKeyOf(machine))
+    machine.spec.step !== Step.NONE || starting.has(admissionKeyOf(machine))
   );
   const isAllAway = pending.every(({ spec }) => spec.standing === UpgradeState.AWAY);
   const isChecking = heldByCode === UpgradeReason.UpgradeCheckFailed.code;

@@ -17,27 +17,25 @@ import {
   MachineUpgradeSpec_Standing as UpgradeState,
   MachineUpgradeSpec_Step as Step,
 } from "../../../proto/gen/batuta/upgrade_pb.ts";
-import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
-import { type DisruptionBudget, limitOfSet } from "../../../resources/cluster/disruption_budget.ts";
-import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { TWO_CONTROL_PLANES } from "../../../resources/cluster/version_change.ts";
 import { LABEL_CONTROL_PLANE_ROLE, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { isPending, type MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import { listed } from "../../shared/listed.ts";
 import { upgradeLimitOf } from "../../rollout/scheduling/parallelism.ts";
+import { admitWorkers, type UpgradeLimits } from "../../rollout/scheduling/upgrade_admission.ts";
 type Upgrade = Resource<typeof MachineUpgrade>;
 
 /** The inputs of the upgrade order. */
-export interface OrderFacts {
+export interface OrderFacts extends UpgradeLimits {
   readonly version: string;
   readonly machines: readonly Upgrade[];
-  readonly sets: readonly Resource<typeof MachineSet>[];
   /** The cluster is rolling back to its previous version, which only a failure can block. */
   readonly isReverting: boolean;
   /** The machine that is the etcd leader, if known. */
   readonly leader?: string | undefined;
-  readonly budget?: DisruptionBudget;
+  /** The machines that would get no slot now. Those that a pause exempts go before them. */
+  readonly heldMachines?: ReadonlySet<string>;
   /** The machines that are down and use up the budget. */
   readonly unavailable?: readonly string[];
 }
@@ -126,13 +124,18 @@ function dueOf(machines: readonly Upgrade[]): Upgrade[] {
 
 function nextControlPlane(
   pending: readonly Upgrade[],
-  { machines, isReverting, leader }: OrderFacts,
+  { machines, isReverting, leader, heldMachines }: OrderFacts,
 ): Order {
   if (inPhase(pending, UpgradeState.UPGRADING).length > 0) return { next: [] };
   const due = dueOf(pending);
   const away = inPhase(pending, UpgradeState.AWAY);
-  const next = due.find(({ metadata, spec }) => spec.ill || metadata.id !== leader) ??
-    (away.length === 0 || isReverting ? due[0] : undefined);
+  const mayLeaderGo = away.length === 0 || isReverting;
+  const isLeader = ({ metadata }: Upgrade): boolean => metadata.id === leader;
+  const allowed = [
+    ...due.filter((each) => !isLeader(each)),
+    ...mayLeaderGo ? due.filter(isLeader) : [],
+  ];
+  const next = due.find(({ spec }) => spec.ill) ?? heldLast(allowed, heldMachines)[0];
   if (next === undefined) {
     const { TalosUpgradeInProgress, UpgradeWaitsForMachine } = UpgradeReason;
     const lost = away.filter(({ spec }) => spec.reasonCode !== TalosUpgradeInProgress.code);
@@ -154,20 +157,19 @@ function nextControlPlane(
     : { next: [next] };
 }
 
-/** A healthy worker starts only if the budget has room, so that a failure stops those after it. */
-function nextWorkers(pending: readonly Upgrade[], { sets, budget }: OrderFacts): Order {
-  const bySet = Map.groupBy(pending, ({ metadata }) => metadata.labels[LABEL_MACHINE_SET]);
-  const started = inPhase(pending, UpgradeState.UPGRADING).length;
-  const next: Upgrade[] = [];
-  for (const set of sets) {
-    const own = bySet.get(set.metadata.id) ?? [];
-    const room = upgradeLimitOf(set) - inPhase(own, UpgradeState.UPGRADING).length;
-    const limit = budget === undefined ? Infinity : limitOfSet(budget, set, Purpose.UPGRADE);
-    for (const machine of dueOf(own).slice(0, Math.max(room, 0))) {
-      // A machine that cannot pull its image keeps its place, and nothing else starts meanwhile.
-      const isExempt = machine.spec.ill || machine.spec.error !== "";
-      if (isExempt || started + next.length < limit) next.push(machine);
-    }
-  }
-  return { next };
+function nextWorkers(pending: readonly Upgrade[], facts: OrderFacts): Order {
+  const bySet = Map.groupBy(dueOf(pending), ({ metadata }) => metadata.labels[LABEL_MACHINE_SET]);
+  const order = facts.sets.flatMap(({ metadata }) => bySet.get(metadata.id) ?? []);
+  const started = inPhase(pending, UpgradeState.UPGRADING);
+  return { next: admitWorkers(heldLast(order, facts.heldMachines), started, facts) };
+}
+
+/** A machine whose pull has failed keeps its place, because no other may start before it. */
+function heldLast(
+  machines: readonly Upgrade[],
+  heldMachines: OrderFacts["heldMachines"],
+): Upgrade[] {
+  const yields = ({ metadata, spec }: Upgrade): boolean =>
+    heldMachines?.has(metadata.id) === true && spec.error === "";
+  return machines.toSorted((a, b) => Number(yields(a)) - Number(yields(b)));
 }

@@ -88,3 +88,18 @@ Deno.test("listUpNext() names the machines of the next turn, while others are be
     "w3,w4",
   ]);
 });
+
+Deno.test("orderUpgrades() takes a machine that a pause exempts first, where the order allows it", () => {
+  const cases = [["... ...", "c0", "c0"], ["..i ...", "c1", "c2"], ["... ...", "w2", "c1"], [
+    "+++ ...",
+    "w2",
+    "w2",
+  ]] as const;
+  for (const [picture, exempt, first] of cases) {
+    const facts = factsOf(picture);
+    const heldMachines = new Set(facts.machines.map(({ metadata }) => metadata.id));
+    heldMachines.delete(exempt);
+    const { next } = orderUpgrades({ ...facts, isReverting: false, heldMachines });
+    strictEqual(next[0]?.metadata.id, first, `${picture} except ${exempt}`);
+  }
+});

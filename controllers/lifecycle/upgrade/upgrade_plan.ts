@@ -317,6 +317,7 @@ function planDueUpgrade(
       ? { changes: { ...changes, hasPulledAhead: true }, call: "pullAhead" }
       : { changes };
   }
+  if (!mayRequestSlot(slotState)) return { changes: statusOf(findChangeBlocker(slotState)) };
   // A machine that has just booted is not unhealthy, and is drained once it is ready.
   if (isUnready && (!record.ill || elapsedMs(record, facts) < BROKEN_MS)) {
     return {

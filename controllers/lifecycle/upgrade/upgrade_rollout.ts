@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Allows the machines of a cluster to start their Talos upgrades in order, while the upgraded
- * machines are healthy.
+ * Publishes which machines of a cluster are next in its Talos upgrade. They pull their image and
+ * request a rollout slot, which the scheduler withholds for a hold or an unhealthy machine.
  *
  * @module
  */
@@ -27,7 +27,7 @@ import { KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { isPending, MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
-import { findHold, type Hold } from "../../../resources/maintenance/hold.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import { ClusterSecretsRotationStatus } from "../../../resources/rotation/rotation.ts";
@@ -36,17 +36,13 @@ import {
   TalosUpgradeStatus,
   UpgradeRollout,
 } from "../../../resources/talos/talos_version.ts";
-import { type HealthPorts } from "../../rollout/gate/gate.ts";
-import {
-  type ClusterRegression,
-  type Recheck,
-  RECHECK_SOURCES,
-  recheckCluster,
-} from "../../rollout/scheduling/cluster_recheck.ts";
 import { findTarget, OTHER_TARGETS } from "../../shared/talos_target.ts";
+import { listed } from "../../shared/listed.ts";
 import { admissionKeyOf } from "./upgrade_facts.ts";
 import { hasEtcd, listUpNext, type Order, orderUpgrades } from "./upgrade_order.ts";
 import { CLUSTER_HOLDS } from "../../shared/holds.ts";
+import { BackupReason } from "../../../resources/reasons/backup.ts";
+import type { TalosApi } from "../../../talos/api.ts";
 
 const INPUTS = {
   machines: many(MachineUpgrade, LABEL_CLUSTER),
@@ -60,25 +56,20 @@ const INPUTS = {
   policy: first(every(RiskPolicy)),
   disruptions: one(ClusterDisruptions),
   peers: OTHER_TARGETS,
-  recheck: RECHECK_SOURCES,
 };
 
 type RolloutFacts = FactsOf<typeof INPUTS> & {
   readonly order: Order;
   readonly isReverting: boolean;
-  readonly nowMs: number;
-  /** The upgraded machines were rechecked, because workers are next. */
-  readonly isRechecked?: boolean;
-  readonly regression?: ClusterRegression | undefined;
+  readonly heldMachines: ReadonlySet<string>;
 };
 
-/** The interval between two rechecks of the upgraded machines, in ms. */
-const RECHECK_MS = 5_000;
+/** A pause ends and a maintenance window opens without a watch event, in ms. */
+const REORDER_MS = 60_000;
 
 export function upgradeRolloutController(
-  ports: HealthPorts & { readonly clock: Clock },
+  { talos, clock }: { readonly talos: Pick<TalosApi, "etcdStatus">; readonly clock: Clock },
 ): Controller {
-  const { talos, clock } = ports;
   return defineController({
     name: "upgrade.UpgradeRolloutController",
     primary: Cluster,
@@ -90,6 +81,7 @@ export function upgradeRolloutController(
       const facts = {
         ...inputs,
         version,
+        heldMachines: listHeld(inputs, clock.nowMs()),
         isReverting: isReverting(version, inputs.status),
         budget: disruptionBudgetOf(
           settingsOf(cluster.metadata),
@@ -110,61 +102,22 @@ export function upgradeRolloutController(
       const leader = member !== undefined && member.leader === member.memberId
         ? machine?.metadata.id
         : undefined;
-      const found = {
+      return {
         order: orderUpgrades({ ...facts, leader }),
         isReverting: facts.isReverting,
-        nowMs: clock.nowMs(),
+        heldMachines: facts.heldMachines,
       };
-      const recheck = recheckOf(cluster, { ...inputs, ...found });
-      const regression = recheck && await recheckCluster(recheck, { ports, reader, signal });
-      return { ...found, isRechecked: recheck !== undefined, regression };
     },
     plan: planUpgradeRollout,
   });
 }
 
-/** The recheck before workers start. A rollback must not be stopped by the machines that it fixes. */
-function recheckOf(cluster: Resource<typeof Cluster>, facts: RolloutFacts): Recheck | undefined {
-  const { order: { next }, machines, isReverting, nowMs } = facts;
-  if (isReverting || next.length === 0 || next.some(hasEtcd)) return undefined;
-  if (findBlocker(facts) !== undefined) return undefined;
-  const { talosVersion } = cluster.spec;
-  const upgraded = new Set(
-    machines.filter(({ spec }) =>
-      spec.standing === UpgradeState.CURRENT && spec.target?.version === talosVersion
-    ).map(({ metadata }) => metadata.id),
-  );
-  return {
-    cluster: cluster.metadata.id,
-    next: next.map(({ metadata }) => metadata.id),
-    change: `the Talos upgrade to ${talosVersion}`,
-    isUpgraded: ({ machine, purpose }) => purpose === "upgrade" && upgraded.has(machine),
-    nowMs,
-  };
-}
-
-function findUpgradeHold({ holds, nowMs }: RolloutFacts): Hold | undefined {
-  return findHold(holds, "startOperation", { nowMs });
-}
-
-function findBlocker(facts: RolloutFacts): Reason | undefined {
-  return facts.order.reason ?? findUpgradeHold(facts)?.blocker ?? whyBusy(facts);
-}
-
-function whyRegressed({ regression }: RolloutFacts): Reason | undefined {
-  if (regression === undefined) return undefined;
-  return regression.isSettled
-    ? RolloutReason.RolloutStopped(regression.message)
-    : UpgradeReason.TalosUpgradeInProgress(`waiting, because ${regression.message}`);
-}
-
-/**
- * The already upgraded machines that may get another image despite a regression, since it may fix
- * them.
- */
-function fixesOf(version: string, { order, regression }: RolloutFacts): Order["next"] {
-  return order.next.filter(({ metadata, spec }) =>
-    regression?.upgradedBefore?.includes(metadata.id) && spec.installed?.version === version
+function listHeld({ machines, holds }: FactsOf<typeof INPUTS>, nowMs: number): Set<string> {
+  const due = machines.filter(({ spec }) => spec.standing === UpgradeState.DUE);
+  return new Set(
+    due.map(({ metadata }) => metadata.id).filter((machine) =>
+      findHold(holds, "start", { nowMs, machine })
+    ),
   );
 }
 
@@ -177,10 +130,9 @@ function planUpgradeRollout(
   if (!machines.some(({ spec }) => isPending(spec, talosVersion))) {
     return { kind: "destroy", reason: "no machine needs a Talos upgrade" };
   }
-  const hold = findUpgradeHold(facts);
-  const blocker = findBlocker(facts) ?? whyRegressed(facts);
-  const admitted = blocker === undefined ? order.next : fixesOf(talosVersion, facts);
-  const reason = blocker ?? whyWaiting(facts);
+  const blocker = order.reason ?? whyBusy(facts);
+  const admitted = blocker === undefined ? order.next : [];
+  const reason = blocker ?? whyNoSlot(facts) ?? whyWaiting(facts);
   const quotas = sets.map(({ metadata: { id } }) =>
     [
       id,
@@ -196,18 +148,16 @@ function planUpgradeRollout(
       heldBy: messageOf(reason),
       heldByCode: reason?.code ?? "",
     },
-    // A maintenance window opens and closes without a watch event.
-    ...(facts.holds.maintenance === undefined
-      ? {}
-      : { retryAfterMs: hold?.retryAfterMs ?? 60_000 }),
-    ...(facts.isRechecked ? { retryAfterMs: RECHECK_MS } : {}),
+    ...facts.holds.maintenance && { retryAfterMs: REORDER_MS },
   };
 }
 
 function whyBusy(
-  { bootstrap, rotation, kubernetes, machines, order, isReverting }: RolloutFacts,
+  { bootstrap, rotation, kubernetes, machines, order, isReverting, holds }: RolloutFacts,
 ): Reason | undefined {
   const busy = UpgradeReason.UpgradeWaitsForOtherOperation;
+  // The scheduler still assigns slots, because the restore may need a configuration change.
+  if (holds.isRestoringEtcd) return busy(BackupReason.EtcdRestoreInProgress().message);
   if (bootstrap?.spec.bootstrapped !== true) return busy("etcd is not bootstrapped yet");
   // Wait while the API server of that control plane may be down, unless that machine is next: it
   // may need the new Talos version.
@@ -219,6 +169,24 @@ function whyBusy(
     return busy("a Kubernetes upgrade is updating a control plane");
   }
   return rotation?.spec.phase ? busy("the CA rotation must finish first") : undefined;
+}
+
+/** Why the scheduler blocks a machine that is next. The machine reports the reason of its set. */
+function whyNoSlot({ order: { next }, machines, heldMachines }: RolloutFacts): Reason | undefined {
+  const blocker = next.map(({ spec }) => storedReason(spec.reasonCode, spec.status))
+    .find(({ severity }) => severity === "blocked");
+  if (blocker === undefined) return undefined;
+  const exempt = machines.filter(({ metadata, spec }) =>
+    spec.standing === UpgradeState.DUE && !heldMachines.has(metadata.id)
+  );
+  const areNextHeld = next.every(({ metadata }) => heldMachines.has(metadata.id));
+  if (blocker.code !== RolloutReason.ClusterPaused.code || !areNextHeld || exempt.length === 0) {
+    return blocker;
+  }
+  const order = `despite the exception for ${listed(exempt)}, ${
+    listed(next)
+  } must be upgraded first`;
+  return { ...blocker, message: `${blocker.message}; ${order}` };
 }
 
 /** What blocks a machine that has started, and waits for the disruption budget or a health check. */

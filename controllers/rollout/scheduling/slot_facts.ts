@@ -27,7 +27,12 @@ import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { ANNOTATION_WAS_READY, LABEL_CONNECTED } from "../../../resources/labels.ts";
 import { needsSlot, REPAIR_PURPOSE } from "../../../resources/maintenance/cluster_repair_status.ts";
 import { findHold, type HeldChange, type Hold } from "../../../resources/maintenance/hold.ts";
+import type { KubernetesRolloutSpec_Step } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import { machinesOfStep } from "../../../resources/kubernetes/upgrade.ts";
+import { storedReason } from "../../../resources/reasons/catalogue.ts";
+
+/** The end of a Kubernetes step's hold also wakes the scheduler. */
+const STEP_HOLD_POLL_MS = 60_000;
 
 /** The facts that need no health check. */
 export async function readSlotFacts(
@@ -138,7 +143,7 @@ function listMembers(
     return {
       id,
       ...requestOf(
-        { config, upgrade, kubernetes: upgrading.has(id) ? step?.to : undefined },
+        { config, upgrade, kubernetes: upgrading.has(id) ? step : undefined },
         (change) => findHold(inputs.holds, "start", { nowMs, machine: id, change }),
       ),
       ...isLeaving && { slotRequest: undefined },
@@ -166,22 +171,31 @@ function listMembers(
   });
 }
 
+/** A step of many workers is interrupted by a risk, an etcd restore or an unreadable Kubernetes API. */
+function holdOfStep({ hold, holdCode }: KubernetesRolloutSpec_Step): SlotMember["hold"] {
+  return hold === ""
+    ? undefined
+    : { blocker: storedReason(holdCode, hold), retryAfterMs: STEP_HOLD_POLL_MS };
+}
+
 /** The upgrade goes first, unless it alone is held: the configuration may need the new Talos version. */
 function requestOf(
   { config, upgrade, kubernetes }: {
-    /** The version of the Kubernetes upgrade whose present step has the machine. */
-    readonly kubernetes: string | undefined;
+    /** The present step of a Kubernetes upgrade, if it has the machine. */
+    readonly kubernetes: KubernetesRolloutSpec_Step | undefined;
     readonly config: SlotInputs["statuses"][number]["spec"] | undefined;
     readonly upgrade: SlotInputs["upgrades"][number]["spec"] | undefined;
   },
   holdOf: (change?: HeldChange) => Hold | undefined,
 ): Pick<SlotMember, "slotRequest" | "purpose" | "hold"> {
   const bringsKubernetes = kubernetes !== undefined && config?.slotRequest &&
-    !config.redactedCurrentMachineConfig.includes(`:v${kubernetes}`);
+    !config.redactedCurrentMachineConfig.includes(`:v${kubernetes.to}`);
   const ofConfig = {
     slotRequest: config?.slotRequest || undefined,
     purpose: CONFIG_PURPOSE,
-    hold: holdOf(bringsKubernetes ? { kind: "kubernetes", version: kubernetes } : undefined),
+    hold: bringsKubernetes
+      ? holdOf({ kind: "kubernetes", version: kubernetes.to }) ?? holdOfStep(kubernetes)
+      : holdOf(),
   } as const;
   if (!upgrade?.slotRequest) return ofConfig;
   const version = upgrade.target?.version;

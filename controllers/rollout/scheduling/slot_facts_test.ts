@@ -55,6 +55,10 @@ const CHANGES = {
   closed: (w) =>
     w.put(ClusterMaintenance, "c", { windows: [{ cron: "0 2 1 6 *", duration: "1h" }] }),
   kubernetesUpgrade: (w) => w.put(KubernetesRollout, "c", { step: {} }),
+  heldKubelet: (w) =>
+    w.put(KubernetesRollout, "c", {
+      step: { machine: "x", furtherMachines: ["w"], to: "1.35.0", hold: "untested" },
+    }),
   kubernetesRollback: (w) => w.put(KubernetesRollout, "c", { isReverting: true }),
   patched: (w) => w.put(ClusterMachineConfigStatus, "w", { slotRequest: HEALTHY }),
   applied: (w) => w.put(ClusterMachineConfigStatus, "w", { clusterMachineConfigVersion: "1" }),
@@ -274,3 +278,12 @@ Deno.test("a control plane gets its slot only if etcd can spare it", async () =>
     );
   }
 });
+
+testFact(
+  "the hold of a Kubernetes step keeps its workers from a slot",
+  (_, { hold }) => hold?.blocker.message,
+  [
+    [["patched", "heldKubelet"], "untested"],
+    [["patched", "kubernetesUpgrade"], undefined],
+  ],
+);

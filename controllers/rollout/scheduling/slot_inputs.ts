@@ -3,7 +3,7 @@
 /** The resources that the scheduler reads for a machine set. @module */
 
 import { type Rechecking } from "../observer/recheck.ts";
-import { RECHECK_SOURCES } from "./cluster_recheck.ts";
+import { RECHECK_SOURCES } from "../observer/recheck.ts";
 import { machineLockOf } from "../../safety/guards/slot_state.ts";
 import { OTHER_TARGETS } from "../../shared/talos_target.ts";
 import {

@@ -21,7 +21,7 @@ export interface SlotMember extends WaveMember {
   /** The operation that the slot is requested for; absent for a configuration change. */
   readonly purpose?: SlotPurpose;
   /** The machine can return its slot, but gets none. */
-  readonly hold?: Hold | undefined;
+  readonly hold?: Pick<Hold, "blocker" | "retryAfterMs"> | undefined;
   /** The number of the slot that it returned last. */
   readonly returned: bigint | undefined;
   /** The machine did not come back after a change, and the rollout continues without it. */

@@ -4,11 +4,7 @@
 
 import { ok } from "node:assert/strict";
 
-const EXPECTED_FAILURES: readonly string[] = [
-  "Talos upgrade: an exception to a pause",
-  "extensions: an exception to a pause",
-  "CA rotation: the pod restarts stop if a machine fails late",
-];
+const EXPECTED_FAILURES: readonly string[] = [];
 
 /** Declares a test. A listed one must fail, unless `BATUTA_ALL_CELLS` is set. */
 export function cellTest(name: string, run: () => Promise<void>): void {
