@@ -10,7 +10,6 @@
 
 import * as failures from "./failures.ts";
 import * as holds from "./holds.ts";
-import { cellTest } from "./expected_failures.ts";
 import * as interruptions from "./interruptions.ts";
 import type { Machine } from "../safety/machine.ts";
 import type { Call } from "./calls.ts";
@@ -46,7 +45,7 @@ const WORKER_EVENTS = [
 
 for (const operation of Object.keys(OPERATIONS) as OperationName[]) {
   for (const [event, expectation] of Object.entries(EVENTS)) {
-    cellTest(`${operation}: ${event}`, async () => {
+    Deno.test(`${operation}: ${event}`, async () => {
       const isOneEnough = CONTROL_PLANES_FIRST.includes(operation) &&
         WORKER_EVENTS.includes(expectation);
       await using cell = await startCell(operation, { controlPlanes: isOneEnough ? 1 : 3 });
@@ -56,7 +55,7 @@ for (const operation of Object.keys(OPERATIONS) as OperationName[]) {
 }
 
 for (const [defaults, together] of [[LATEST_DEFAULTS, 2], ["0.5", 1]] as const) {
-  cellTest(
+  Deno.test(
     `Kubernetes upgrade: maxParallelism 2 changes ${together} at once with defaults ${defaults}`,
     async () => {
       await using cell = await startCell("Kubernetes upgrade", { defaults, controlPlanes: 1 }, 2);
@@ -75,7 +74,7 @@ for (const [defaults, together] of [[LATEST_DEFAULTS, 2], ["0.5", 1]] as const) 
 }
 
 for (const operation of ["patch that reboots", "Talos upgrade", "requested reboot"] as const) {
-  cellTest(
+  Deno.test(
     `${operation}: workers that all fail now and then stop it without any hold`,
     async () => {
       await using cell = await startCell(operation, { workers: 8 });
@@ -94,7 +93,7 @@ for (const operation of ["patch that reboots", "Talos upgrade", "requested reboo
   );
 }
 
-cellTest("plain patch: another patch rolls out while it is held", async () => {
+Deno.test("plain patch: another patch rolls out while it is held", async () => {
   await using cell = await startCell("plain patch");
   const { site } = cell;
   await failures.failsAtOnce(cell);
@@ -111,7 +110,7 @@ cellTest("plain patch: another patch rolls out while it is held", async () => {
 });
 
 for (const [when, count] of [["at once", 1], ["late", 2]] as const) {
-  cellTest(`CA rotation: the pod restarts stop if a machine fails ${when}`, async () => {
+  Deno.test(`CA rotation: the pod restarts stop if a machine fails ${when}`, async () => {
     await using cell = await startCell("CA rotation", { controlPlanes: 1 });
     const { site } = cell;
     const listRestarts = (): Call[] =>
@@ -126,7 +125,7 @@ for (const [when, count] of [["at once", 1], ["late", 2]] as const) {
   });
 }
 
-cellTest("patch that reboots: a failure stops a machine that waits for the budget", async () => {
+Deno.test("patch that reboots: a failure stops a machine that waits for the budget", async () => {
   await using cell = await startCell("patch that reboots");
   await cell.site.user.setBudget(1);
   await failures.failsLate(cell);
