@@ -26,7 +26,7 @@ async function startCluster() {
     },
   };
   const watches = new ClusterWatches({ api, clock, findTarget: () => Promise.resolve(TARGET) });
-  const nodes = new NodeWatches({ api, clock, markNode: (id, name) => watches.markNode(id, name) });
+  const nodes = new NodeWatches({ api, clock, markNode: (...mark) => watches.markNode(...mark) });
   watches.follow("c", { isServing: true, withServices: false });
   await clock.pass(1);
   return {
@@ -36,9 +36,10 @@ async function startCluster() {
     /** Changes an object, or without a name breaks the watch. */
     send: (path: string, name?: string) => (events.emit(path, name), clock.pass(1)),
     /** The number of the read that answers. */
-    read: async (maxAgeMs = 15_000) =>
+    read: async (maxAgeMs = 15_000, onChange?: () => void) =>
       Number(
-        (await nodes.readNodeEvidence(TARGET, { node: "n", pods: [] }, { maxAgeMs })).renewTime,
+        (await nodes.readNodeEvidence(TARGET, { node: "n", pods: [] }, { maxAgeMs, onChange }))
+          .renewTime,
       ),
     [Symbol.dispose]: () => (nodes.close(), watches.close()),
   };
@@ -79,4 +80,17 @@ Deno.test("the pods of a node are watched only while a gate waits for it", async
   strictEqual(cluster.podWatches(), 1);
   await cluster.clock.pass(30_000);
   strictEqual(cluster.podWatches(), 0);
+});
+
+Deno.test("a reader is told once when its node or one of its pods changes", async () => {
+  for (
+    const [path, name, expected] of [[NODES, "n", 1], [PODS, "a", 1], [NODES, "b", 0]] as const
+  ) {
+    using cluster = await startCluster();
+    let changes = 0;
+    await cluster.read(15_000, () => changes++);
+    await cluster.send(path, name);
+    await cluster.send(path, name);
+    strictEqual(changes, expected, name);
+  }
 });

@@ -55,11 +55,12 @@ import { awaitingGate } from "../../safety/guards/awaiting_gate.ts";
 import { findUntested } from "../../safety/probes/results.ts";
 import { type ChangeObservation, type Observation, type Rollout, viewOf } from "./observation.ts";
 import { staysInCluster } from "../../../resources/cluster/member_state.ts";
+import { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
 
 /** The types that {@linkcode withChange} and {@linkcode isGenerated} read. */
 export const CHANGE_TYPES = [
   ...[ClusterMachineConfig, ClusterMachineConfigStatus, MachineSet, MachineSetSlots],
-  ...[ConfigRollback, HealthGateFailure, ClusterRiskStatus, RiskPolicy],
+  ...[ConfigRollback, HealthGateFailure, RolloutWatch, ClusterRiskStatus, RiskPolicy],
   ...[ClusterProbeStatus, ConfigVerification],
   ...[ClusterSite, ConfigPatch, StagedWrites],
 ];
@@ -113,11 +114,12 @@ function contentOf(
 }
 
 /**
- * Describes a machine's rollback or failed health gate. After a rollback the machine is ready again,
- * so its readiness shows nothing. Readers see the text, so it has no detail of a patch.
+ * Describes a machine's rollback, failed health gate or late failure. After a rollback the machine is
+ * ready again, so its readiness shows nothing. Readers see the text, so it has no detail of a patch.
  */
 export function findFailure(state: StateView, cluster: string, sinceMs = 0): string | undefined {
   const labels = { [LABEL_CLUSTER]: cluster };
+  const late = peekResource(state, RolloutWatch, cluster)?.spec.failure;
   const found = [
     ...listResources(state, ConfigRollback, labels).map(({ metadata: { id }, spec }) => (
       { id, failure: spec.failure, verb: spec.restored ? "was rolled back" : "has failed" }
@@ -125,6 +127,9 @@ export function findFailure(state: StateView, cluster: string, sinceMs = 0): str
     ...listResources(state, HealthGateFailure, labels).map(({ metadata: { id }, spec }) => (
       { id, failure: spec, verb: "has failed its health gate" }
     )),
+    ...late
+      ? [{ id: late.machine, failure: late.failure, verb: "has failed after its health gate" }]
+      : [],
   ].find(({ failure }) => failure && instantMs(failure.detected) >= sinceMs);
   return found &&
     `${nameOf(viewOf(state, cluster), found.id)} ${found.verb}: ${found.failure?.summary}`;

@@ -123,3 +123,12 @@ Deno.test("the patches before a change are kept only while the cluster is watche
   strictEqual(recordPatches(passed, at("upgraded"), bad, true).earlier, undefined);
   strictEqual(recordPatches(passed, at("bad"), bad).earlier, undefined);
 });
+
+Deno.test("a proposal of release 0.5.0 holds its patch until an edit or a retry", () => {
+  const spec = { proposed: good, failed: bad, isLate: true, skipReason: "it needs a reboot" };
+  const old = { current: fakeResource(ConfigRollback, "w1", spec), watch: undefined };
+  const maintenance = fakeResource(ClusterMaintenance, "c", { patchAttempt: 1 });
+  strictEqual(decide(old), "it needs a reboot");
+  strictEqual(decide({ ...old, desired: patches({ a: "fixed" }) }), "nothing");
+  strictEqual(decide({ ...old, maintenance }), "nothing");
+});

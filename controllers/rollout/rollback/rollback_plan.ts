@@ -82,6 +82,12 @@ export function planRollback(machine: Machine, facts: RollbackFacts): Plan<typeo
     const reason = "the patches were changed or retried";
     return { ...keep() ?? { kind: "destroy", reason }, retryAfterMs: 0 };
   }
+  // The watch has no evidence for a proposal of 0.5.0, and its end would release the patch.
+  const current = facts.current?.spec;
+  const isOldProposal = current?.proposed !== undefined && !current.admitsOtherChanges;
+  if (isOldProposal && !hasEnded({ ...current, restored: current.proposed }, facts)) {
+    return propose(machine, current);
+  }
   const change = pinsAllPatches(last) ? undefined : findFailedChange(id, facts);
   // The failure of an upgrade or a rotation does not displace the report of a rollback.
   const isReported = change && (!last || changedPatches(change.before, change.after).length > 0);
@@ -103,8 +109,6 @@ function planNewRollback(
 ): Write<typeof ConfigRollback> {
   const { labels } = machine.metadata;
   const { patchAttempt: attempt = 0, networkTrial = "" } = facts.maintenance?.spec ?? {};
-  // A server upgrade alone must not release the changes that wait behind a proposal of 0.5.0.
-  const admitsOtherChanges = !facts.current?.spec.proposed || facts.current.spec.admitsOtherChanges;
   const { failure, before, after: failed, isLate } = change;
   const blocker = findSkipReason(change, facts);
   const skipReason = blocker ??
@@ -120,21 +124,31 @@ function planNewRollback(
     failed,
     isLate,
     earlier,
-    admitsOtherChanges,
+    admitsOtherChanges: true,
   });
   if (skipReason === "") return follow(machine, { ...spec, restored: before }, facts);
   if (!isLate) {
     return { kind: "write", labels, spec: { skipReason, earlier }, retryAfterMs: UNDO_POLL_MS };
   }
-  // The machine holds no slot, so only this record stops the rollout and reports the failure.
-  const reason = RolloutReason.RollbackProposed(failure.summary, failure.detail, skipReason);
+  return {
+    ...propose(machine, { ...spec, skipReason, proposed: before }),
+    retryAfterMs: blocker === undefined ? UNDO_POLL_MS : PROPOSAL_POLL_MS,
+  };
+}
+
+/** The machine holds no slot, so only this record stops the rollout and reports the failure. */
+function propose(
+  { metadata: { labels } }: Machine,
+  spec: ConfigRollbackSpec,
+): Write<typeof ConfigRollback> {
+  const { summary = "", detail = "", since } = spec.failure ?? {};
+  const reason = RolloutReason.RollbackProposed(summary, detail, spec.skipReason);
   return {
     kind: "write",
     labels,
-    spec: { ...spec, skipReason, proposed: before },
-    waiting: { ...reason, sinceMs: instantMs(failure.since) },
-    blockers: changedPatches(before, failed).map((patch) => refOf(ConfigPatch, patch)),
-    retryAfterMs: blocker === undefined ? UNDO_POLL_MS : PROPOSAL_POLL_MS,
+    spec,
+    waiting: { ...reason, sinceMs: instantMs(since) },
+    blockers: changedPatches(spec.proposed, spec.failed).map((patch) => refOf(ConfigPatch, patch)),
   };
 }
 
