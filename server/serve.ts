@@ -205,9 +205,7 @@ async function startParts(
   watchDisks(context, state, report, audit);
   const isIdle = (): boolean => runtime.isIdle;
   const writes = openWritePath(context, apiPort.authorizer, state, machines, kubernetes, isIdle);
-  startEvents(context, state, writes.events, {
-    progressOf: (output, id) => runtime.progressOf(output, id),
-  });
+  startEvents(context, state, writes.events);
   const runtime = startControllers(context, { state, backend }, machines, kubernetes, {
     ...writes,
     apiUrl: apiPort.url,

@@ -6,6 +6,7 @@
  * @module
  */
 
+import type { Subjects } from "./rollout/subjects.ts";
 import type { Signer } from "../../access/signature/signer.ts";
 import { CodedError, codeOf, detailOf } from "../../lib/base/errors.ts";
 import { sh } from "../../lib/base/shell.ts";
@@ -28,6 +29,8 @@ import { findKeyCa, findKeyVariable, findSigner, openLogin } from "./login/crede
 
 /** The options that select a server. */
 export type ConnectOptions = {
+  /** Set for a command with `--wait`. */
+  readonly subjects?: Subjects | undefined;
   readonly endpoint?: string | undefined;
   /** The name of a saved context. */
   readonly context?: string | undefined;
@@ -140,9 +143,10 @@ export async function withState<T>(
   options: ConnectOptions,
   work: (state: State, channel: Channel) => Promise<T>,
 ): Promise<T> {
-  const channel = await openChannel(options);
+  const { subjects } = options;
+  const channel = Object.assign(await openChannel(options), { subjects });
   try {
-    return await work(createRemoteState(channel), channel);
+    return await work(Object.assign(createRemoteState(channel), { subjects }), channel);
   } catch (cause) {
     if (codeOf(cause) !== "unauthenticated") throw cause;
     if (findKeyVariable() !== undefined && !usesOwnLogin(options)) throw cause;

@@ -6,3 +6,13 @@
 export function isRollout(kind: string): boolean {
   return ["config", "talos", "kubernetes", "reboot", "rotation"].includes(kind);
 }
+
+/** Tells an operation from the others of its cluster, some of which may have the same kind. */
+export function keyOfOperation<T extends { readonly kind: string }>(
+  operation: T,
+  all: readonly T[],
+): string {
+  return `${operation.kind}/${
+    all.filter(({ kind }) => kind === operation.kind).indexOf(operation)
+  }`;
+}

@@ -52,3 +52,14 @@ export function participantsOf(
 export function hasWorkLeft(record: MachineRollout): boolean {
   return isUnfinished(record) && record.phase !== Phase.DEGRADED;
 }
+
+/** Whether the rollout has to wait for this machine. */
+export function isAwaited(record: MachineRollout): boolean {
+  return hasWorkLeft(record) && !record.isSkipped;
+}
+
+/** An ended rollout continues with a late rollback, and when a skipped machine is available again. */
+export function continues({ ended }: RolloutSpec, all: readonly Participant[]): boolean {
+  return ended === undefined ||
+    all.some(({ record }) => isAwaited(record) && instantMs(record.queued) <= instantMs(ended));
+}

@@ -9,7 +9,7 @@ import type { Service } from "../../lib/rpc/grpc/service.ts";
 import { createPolicy, type PolicyOptions } from "../api/policy.ts";
 import { ChangeHistory } from "../changes/history/change_history.ts";
 import { machineOfChange } from "../changes/events/change_text.ts";
-import { EventRecorder, type RecorderOptions } from "../changes/events/recorder.ts";
+import { EventRecorder } from "../changes/events/recorder.ts";
 import { EventPages } from "../changes/history/event_pages.ts";
 import { withRecording } from "../changes/history/recording.ts";
 import { createHistoryService } from "../services/history/service.ts";
@@ -66,14 +66,12 @@ export function startEvents(
   context: Context,
   state: StateCore,
   pages: EventPages,
-  runtime: RecorderOptions["runtime"],
 ): void {
   const { clock, log, cleanup } = context;
   cleanup.use(
     new EventRecorder({
       state,
       pages,
-      runtime,
       clock,
       log,
       fleet: sharedFleet(context, state),

@@ -9,7 +9,7 @@ import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb
 import { confirm, type ConfirmOptions, willAsk } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { resolveMachines } from "../machine/name.ts";
-import { subjects } from "../rollout/subjects.ts";
+import { subjectsOf } from "../rollout/subjects.ts";
 
 interface ReadoptOptions extends ConnectOptions, ConfirmOptions {
   readonly set?: string;
@@ -24,7 +24,7 @@ export function runClusterReadopt(
   words: readonly string[],
   options: ReadoptOptions,
 ): Promise<void> {
-  subjects.clusters.add(cluster);
+  subjectsOf(options).clusters.add(cluster);
   return withState(options, async (state, channel) => {
     const operations = createClient(MachineOperationService, channel);
     const { set = "", install = false, forgetMissing = false } = options;
@@ -32,7 +32,7 @@ export function runClusterReadopt(
       state,
       words.flatMap((word) => word.split(/[\s,]+/)).filter(Boolean),
     );
-    for (const id of machines) subjects.machines.add(id);
+    for (const id of machines) subjectsOf(options).machines.add(id);
     const request = { cluster, machines, set, install, forgetMissing };
     const { effects, fingerprint } = await operations.readopt({ ...request, dryRun: true });
     const check = sh`batuta ctl get restorechecks ${cluster} -o yaml`;

@@ -18,7 +18,7 @@ import type { Resource } from "../../../lib/cosi/resource.ts";
 import { readSelection } from "../usage.ts";
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import type { Channel } from "../../../lib/rpc/client.ts";
-import { subjects } from "../rollout/subjects.ts";
+import { subjectsOf } from "../rollout/subjects.ts";
 import { describeVersion } from "../../../resources/cluster/running_versions.ts";
 import { findOnlyOutOfService } from "./out_of_service.ts";
 import { readProblems, warnOfProblems } from "../problems.ts";
@@ -113,7 +113,7 @@ export async function getCluster(state: State, word: string | undefined): Promis
   const names = (await findResources(state, Cluster)).map(({ metadata }) => metadata.id);
   const name = word?.trim() ?? (names.length === 1 ? names[0] : undefined);
   if (name !== undefined && names.includes(name)) {
-    subjects.clusters.add(name);
+    subjectsOf(state).clusters.add(name);
     return name;
   }
   const there = `existing clusters: ${names.slice(0, 10).join(", ") || "none"}${

@@ -11,9 +11,10 @@ import {
 } from "../../../proto/gen/batuta/progress_pb.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { writeOutput } from "../../output_write.ts";
-import { progressFrames, type Server } from "../answers.ts";
+import { type Server } from "../answers.ts";
 import { acrossRestarts } from "../live_view.ts";
 import { readHostNames } from "../machine/name.ts";
+import { followRollout } from "../rollout/follow.ts";
 
 /** The end of an operation. A scaling does not wait for the sets and machines that it left alone. */
 type Goal =
@@ -56,7 +57,7 @@ export async function followProgress(
     writeOutput(`${new Date().toTimeString().slice(0, 8)} ${oneLine(names.inText(text))}\n`);
   };
   let shown: ReadonlyMap<string, string> | undefined;
-  for await (const { view } of progressFrames(server, cluster)) {
+  const display = (view: ClusterProgress): void => {
     const machines = view.tree?.parts.flatMap(({ parts }) => parts).filter(({ id }) => id !== "");
     const stages = new Map(machines?.map(({ id, stage }) => [id, stage]));
     // Stages from before the operation are not printed.
@@ -76,24 +77,36 @@ export async function followProgress(
       }
       if (needsPerson && nextStep) say(`next step: ${nextStep}`);
     }
-    if (goal.state !== "deleted" && view.phase !== "running") {
-      throw new CodedError("notFound", `Cluster "${cluster}" is being deleted`);
-    }
-    if (isReached(view, goal)) return;
-    const invalid = view.longWaits.find(({ code, machine, refs }) =>
-      goal.state !== "deleted" && machine && INVALID.includes(code) &&
-      refs.some(({ id }) => isAwaited(goal, id))
-    );
-    if (invalid !== undefined) {
-      throw new CodedError(
-        "failedPrecondition",
-        `Cluster "${cluster}" waits until its configuration is fixed: ${invalid.reason}`,
-      );
-    }
-    if (Date.now() < untilMs) continue;
-    throw new CodedError(
-      "deadlineExceeded",
-      `Cluster "${cluster}" is not ${goal.state} yet; the server continues, see "${sh`batuta ctl explain cluster ${cluster}`}"`,
-    );
+  };
+  const { outcome } = await followRollout(server, cluster, {
+    untilMs,
+    isReached(view) {
+      const error = findError(view, cluster, goal);
+      if (error === undefined) return isReached(view, goal);
+      display(view);
+      throw error;
+    },
+  }, display);
+  if (outcome === "reached") return;
+  throw new CodedError(
+    "deadlineExceeded",
+    `Cluster "${cluster}" is not ${goal.state} yet; the server continues, see "${sh`batuta ctl explain cluster ${cluster}`}"`,
+  );
+}
+
+/** Why the goal cannot be reached. */
+function findError(view: ClusterProgress, cluster: string, goal: Goal): CodedError | undefined {
+  if (goal.state === "deleted") return undefined;
+  if (view.phase !== "running") {
+    return new CodedError("notFound", `Cluster "${cluster}" is being deleted`);
   }
+  if (isReached(view, goal)) return undefined;
+  const invalid = view.longWaits.find(({ code, machine, refs }) =>
+    machine && INVALID.includes(code) && refs.some(({ id }) => isAwaited(goal, id))
+  );
+  return invalid &&
+    new CodedError(
+      "failedPrecondition",
+      `Cluster "${cluster}" waits until its configuration is fixed: ${invalid.reason}`,
+    );
 }

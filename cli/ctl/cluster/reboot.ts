@@ -21,8 +21,8 @@ import { readBootId } from "../machine/power.ts";
 import { readTimeout } from "../usage.ts";
 import { getCluster } from "./list.ts";
 import type { ClusterProgress } from "../../../proto/gen/batuta/progress_pb.ts";
-import { type Server, SERVER_AWAY } from "../answers.ts";
-import { checkEnding, followRollout } from "../rollout/follow.ts";
+import { type Server } from "../answers.ts";
+import { checkEnding, followRollout, isCurrent } from "../rollout/follow.ts";
 
 interface RebootOptions extends ConnectOptions, ConfirmOptions {
   readonly set?: string;
@@ -117,7 +117,7 @@ async function followReboots(
   const ending = await followRollout(server, cluster, {
     untilMs,
     isReached: (progress) =>
-      !progress.blockers.includes(SERVER_AWAY) &&
+      isCurrent(progress) &&
       reboots(progress).flatMap(({ machines }) => machines)
         .every(({ id, phase }) => phase === "done" || !own.has(id)),
   });

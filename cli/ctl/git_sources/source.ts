@@ -18,7 +18,7 @@ import { readSeconds, readTimeout } from "../usage.ts";
 import { formatStatus, rowOf } from "./status.ts";
 import type { Format, OutputOptions } from "../output/formats.ts";
 import { print } from "../output/print.ts";
-import { subjects } from "../rollout/subjects.ts";
+import { subjectsOf } from "../rollout/subjects.ts";
 
 type SourceClient = Client<typeof GitSourceService>;
 
@@ -118,6 +118,7 @@ export async function runAdd(name: string, url: string, options: AddOptions): Pr
       console.log(`Webhook URL: ${reply.webhookUrl}`);
       console.log(`Webhook secret (shown only once): ${reply.webhookSecret}`);
     }
+    subjectsOf(options).sources.add(name);
     await syncAndShow(client, name, "", timeoutMs);
   });
 }
@@ -125,6 +126,7 @@ export async function runAdd(name: string, url: string, options: AddOptions): Pr
 /** Syncs a source now. */
 export async function runSync(name: string, options: SyncOptions): Promise<void> {
   const timeoutMs = timeoutMsOf(options);
+  subjectsOf(options).sources.add(name);
   await withSources(
     options,
     (client) => syncAndShow(client, name, options.confirm ?? "", timeoutMs),
@@ -137,7 +139,6 @@ async function syncAndShow(
   confirmation: string,
   timeoutMs: number,
 ): Promise<void> {
-  subjects.sources.add(name);
   const info = await client.sync({ name, confirmation }, { timeoutMs }).catch((error) => {
     if (codeOf(error) !== "deadlineExceeded") throw error;
     throw new CodedError(

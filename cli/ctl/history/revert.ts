@@ -11,7 +11,7 @@ import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { withState } from "../connect.ts";
 import { readHostNames } from "../machine/name.ts";
-import { noteLabels, subjects } from "../rollout/subjects.ts";
+import { subjectsOf } from "../rollout/subjects.ts";
 import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";
 import { shortNameOf } from "../resource/type_names.ts";
 import { revertSecretChange } from "../secret/write.ts";
@@ -46,8 +46,8 @@ export async function runRevert(
       return await revertSecretChange(channel, change, options);
     }
     const { before, after } = change;
-    subjects.clusters.add(change.cluster);
-    noteLabels(after?.labels);
+    subjectsOf(state).clusters.add(change.cluster);
+    subjectsOf(state).addLabels(after?.labels);
     const title = `${shortNameOf(change)}/${shownIdOf(change, await readHostNames(state))}`;
     writeOutput(
       `# revert of change ${number}: ${title} ${change.verb}\n${await diffOf(after, before)}`,

@@ -17,7 +17,7 @@ import {
 } from "../../../resources/machine/machine_names.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { usageError } from "../../usage.ts";
-import { subjects } from "../rollout/subjects.ts";
+import { subjectsOf } from "../rollout/subjects.ts";
 
 /** The types whose IDs are the UUIDs of machines. */
 const OF_MACHINES = new RegExp(
@@ -49,7 +49,7 @@ export async function resolveMachines(state: State, words: readonly string[]): P
   return names.map((name) => {
     const found = parseMachineId(name) ?? find(name);
     if (found !== undefined) {
-      subjects.machines.add(found);
+      subjectsOf(state).machines.add(found);
       return found;
     }
     const nearest = findNearest(name, machines.map(({ spec }) => spec.network?.hostname ?? ""));

@@ -24,7 +24,7 @@ import { resolveMachine } from "../machine/name.ts";
 import { applyChange, deleteChange } from "../plan/change_set.ts";
 import { creationOf, reviewAndApply, type ReviewOptions } from "../plan/review.ts";
 import { getPatch, type PatchOptions, textOfPatch } from "./read.ts";
-import { noteLabels } from "../rollout/subjects.ts";
+import { subjectsOf } from "../rollout/subjects.ts";
 
 type WriteOptions = PatchOptions & ReviewOptions & { readonly wait?: boolean };
 
@@ -151,7 +151,7 @@ export async function runPatchEdit(
 export async function runPatchDelete(word: string, options: WriteOptions): Promise<void> {
   await withState(options, async (state, channel) => {
     const { metadata } = await getPatch(state, word, options);
-    noteLabels(metadata.labels);
+    subjectsOf(state).addLabels(metadata.labels);
     const confirmation = { question: `Delete patch ${metadata.id}?`, alwaysAsks: true };
     if (await reviewAndApply(channel, [deleteChange(metadata)], confirmation, options)) {
       report(metadata, "deleted", options);

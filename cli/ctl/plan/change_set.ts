@@ -24,7 +24,7 @@ import {
 import type { Channel } from "../../../lib/rpc/channel.ts";
 import { createClient } from "../../../lib/rpc/client.ts";
 import { errorCodeOfStatus } from "../../../lib/rpc/grpc/status.ts";
-import { notePlan } from "../rollout/subjects.ts";
+import { subjectsOf } from "../rollout/subjects.ts";
 import { confirmRisks, parseRiskIds, type RiskOptions } from "./risks.ts";
 
 /** The most changes that the server accepts in one set. */
@@ -75,7 +75,7 @@ export async function planChanges(
 ): Promise<ChangePlan> {
   await warnOfOwners(channel, changes);
   return await createClient(ChangeSetService, channel).plan({ changes: [...changes] }).then(
-    notePlan,
+    (plan) => subjectsOf(channel).addPlan(plan),
     explainOldServer,
   );
 }
@@ -91,7 +91,7 @@ export async function planOperation(
       explainOldServer,
     );
   if (plan === undefined) throw new CodedError("internal", "The server's reply has no plan");
-  return { plan: notePlan(plan), changes };
+  return { plan: subjectsOf(channel).addPlan(plan), changes };
 }
 
 /**
@@ -125,7 +125,7 @@ export async function applyChanges(
     const accepted = [...acceptRisk, ...risks.map(({ id }) => id)];
     return await applyChanges(channel, work, { ...options, acceptRisk: accepted });
   }
-  if (failure === undefined) return notePlan(plan);
+  if (failure === undefined) return subjectsOf(channel).addPlan(plan);
   const total = plan.resources.filter(({ outcome }) => outcome !== "unchanged").length;
   const progress = written.length === 0
     ? "nothing was changed"

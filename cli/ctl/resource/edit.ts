@@ -18,7 +18,7 @@ import { findReadOnlyChanges, readDocuments } from "../../../resources/text/docu
 import { resolveType } from "./type_names.ts";
 import { yamlDocument } from "../../../resources/text/print.ts";
 import { resolveIds } from "../machine/name.ts";
-import { noteResource } from "../rollout/subjects.ts";
+import { subjectsOf } from "../rollout/subjects.ts";
 
 /** Edits one resource; if the edit is refused, the error names the file that keeps it. */
 export async function runEdit(
@@ -32,7 +32,7 @@ export async function runEdit(
     const [id = name] = await resolveIds(state, kind, [name]);
     const stored = await state.get({ ...kind, id });
     const before = yamlDocument(stored);
-    noteResource(stored.metadata);
+    subjectsOf(state).addResource(stored.metadata);
     await editText(before, async (after, path) => {
       const [draft, ...more] = readDocuments(after, path);
       if (draft === undefined || more.length > 0) {

@@ -8,7 +8,7 @@ import { outputOption } from "../output/formats.ts";
 import { readTimeout } from "../usage.ts";
 import { timeoutOption, waitingCommand } from "../wait_options.ts";
 import type { Aftermath } from "./goal.ts";
-import { forgetSubjects } from "./subjects.ts";
+import { Subjects } from "./subjects.ts";
 
 /** The command `rollout`. */
 export function rolloutCommand(): CommandUnknownOpts {
@@ -97,7 +97,7 @@ export function addWait(command: CommandUnknownOpts, words: string): void {
   if (!has("--timeout")) command.addOption(timeout.implies({ wait: true }));
   let timeoutMs = 0;
   command.hook("preAction", () => {
-    forgetSubjects();
+    command.setOptionValue("subjects", new Subjects());
     timeoutMs = readTimeout(String(command.opts().timeout));
   }).hook("postAction", async () => {
     const { wait, dryRun } = command.opts();

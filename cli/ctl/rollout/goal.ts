@@ -5,6 +5,7 @@
 import { listedNames, oneLine } from "../../../lib/base/words.ts";
 import {
   type ClusterProgress,
+  type Operation,
   RolloutBlocker_Kind as Blocker,
 } from "../../../proto/gen/batuta/progress_pb.ts";
 import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
@@ -16,11 +17,33 @@ export type Scope = "rollouts" | "all";
 /** What the server does after a command has returned. */
 export type Aftermath = Scope | "powerOff" | "readoption" | "stages";
 
-/** The watch after a rollout is not awaited, nor are the manifests that a user may apply. */
-export function settledGoal(scope: Scope, untilMs: number): Required<Goal> {
+/** Whether an operation is the completed rollback of other patches than those that a command wrote. */
+function isOtherRollback(
+  { phase, changes, machines }: Operation,
+  written: readonly string[],
+): boolean {
+  if (phase !== "rolled-back" || written.length === 0 || changes.length === 0) return false;
+  const isComplete = machines.every((machine) =>
+    machine.state !== "failed" || machine.phase === "rolled-back"
+  );
+  return isComplete && changes.every(({ id }) => !written.includes(id));
+}
+
+/**
+ * The watch after a rollout is not awaited, nor are the manifests that a user may apply.
+ *
+ * @param patches The IDs of the patches that the command has written. They roll out beside a held one.
+ */
+export function settledGoal(
+  scope: Scope,
+  untilMs: number,
+  patches: readonly string[] = [],
+): Required<Goal> {
+  const isInScope = (kind: string): boolean =>
+    isRollout(kind) || (scope === "all" && kind !== "manifests");
   const awaited = ({ operations }: ClusterProgress) =>
-    operations.filter(({ kind, phase }) =>
-      phase !== "watching" && (isRollout(kind) || scope === "all" && kind !== "manifests")
+    operations.filter((one) =>
+      one.phase !== "watching" && isInScope(one.kind) && !isOtherRollback(one, patches)
     );
   const manifests = ({ blockers }: ClusterProgress) =>
     blockers.filter(({ kind }) => scope === "all" && kind === Blocker.MANIFESTS);
@@ -38,6 +61,10 @@ export function settledGoal(scope: Scope, untilMs: number): Required<Goal> {
 
 /** The last line of a wait. Rollouts go on without locked machines, and it names them. */
 export function describeSettled(cluster: string, progress: ClusterProgress): string {
+  const held = progress.operations.find(({ phase }) => phase === "rolled-back");
+  if (held) {
+    return oneLine(`the change is rolled out in cluster ${cluster}; still held: ${held.headline}`);
+  }
   const machines = progress.tree?.parts.flatMap(({ parts }) => parts) ?? [];
   const skipped = progress.blockers.filter(({ kind }) => kind === Blocker.CONFIG)
     .map(({ id }) => machines.find((machine) => machine.id === id)?.text.split(" ")[0] ?? id);

@@ -5,6 +5,7 @@
 import { aboutDuration, oneLine } from "../../../lib/base/words.ts";
 import type { ClusterProgress, Operation } from "../../../proto/gen/batuta/progress_pb.ts";
 import { describeChange, describeCheck, listAdvice, nameOf, phaseOf } from "./render.ts";
+import { keyOfOperation } from "../../../resources/cluster/operation_kinds.ts";
 
 /** Something whose lines are printed whenever its value changes. */
 interface Entry {
@@ -13,18 +14,27 @@ interface Entry {
   readonly lines: readonly string[];
 }
 
-function entriesOf(operation: Operation, secondsLeft: number, isFirst: boolean): Entry[] {
-  const { kind, title, phase, headline, obstacle, changes, machines, detail } = operation;
+function entriesOf(
+  operation: Operation,
+  key: string,
+  secondsLeft: number,
+  isFirst: boolean,
+): Entry[] {
+  const { title, phase, headline, obstacle, changes, machines, detail } = operation;
   const left = secondsLeft > 0 ? ` (${aboutDuration(secondsLeft)} left)` : "";
   const isNormal = phase === "progressing";
   const overall = {
-    key: kind,
+    key,
     value: isNormal ? title : `${phase} ${obstacle?.code} ${obstacle ? headline : ""}`,
     lines: isNormal
       ? [oneLine(headline) + left]
       : [oneLine(headline), ...listAdvice(operation).map((one) => `  ${one}`)],
   };
-  const once = (key: string, line: string): Entry => ({ key, value: "", lines: [oneLine(line)] });
+  const once = (own: string, line: string): Entry => ({
+    key: own,
+    value: "",
+    lines: [oneLine(line)],
+  });
   const ofMachines = machines.flatMap((machine): Entry[] => {
     const { id, phase, checks, isCanary, text, step } = machine;
     const isSilent = phase === "queued" || phase === "done" && isFirst;
@@ -36,21 +46,21 @@ function entriesOf(operation: Operation, secondsLeft: number, isFirst: boolean):
     return [
       ...results.map((check) =>
         once(
-          `${kind} ${id} ${check.name} ${check.result}`,
+          `${key} ${id} ${check.name} ${check.result}`,
           `${machine.name}: ${describeCheck(check)}`,
         )
       ),
-      { key: `${kind} ${id}`, value: `${phase} ${step}`, lines: isSilent ? [] : [oneLine(line)] },
+      { key: `${key} ${id}`, value: `${phase} ${step}`, lines: isSilent ? [] : [oneLine(line)] },
     ];
   });
   return [
     ...isNormal ? [overall] : [],
     ...changes.filter(({ number }) => number > 0n).map((change) =>
-      once(`${kind} ${change.number}`, describeChange(operation, change))
+      once(`${key} ${change.number}`, describeChange(operation, change))
     ),
     ...ofMachines,
     ...detail && machines.every(({ state }) => state !== "active") && isNormal
-      ? [once(`${kind} ${detail}`, detail)]
+      ? [once(`${key} ${detail}`, detail)]
       : [],
     ...isNormal ? [] : [overall],
   ];
@@ -62,7 +72,10 @@ export function createRolloutLog(): (progress: ClusterProgress) => string[] {
   return ({ operations, secondsLeft }) =>
     // The watch of an earlier patch would interrupt the lines of the present rollout.
     operations.filter(({ phase }) => phase !== "watching" || operations.length === 1)
-      .flatMap((operation) => entriesOf(operation, secondsLeft, !values.has(operation.kind)))
+      .flatMap((operation) => {
+        const key = keyOfOperation(operation, operations);
+        return entriesOf(operation, key, secondsLeft, !values.has(key));
+      })
       .flatMap(({ key, value, lines }) => {
         if (values.get(key) === value) return [];
         values.set(key, value);

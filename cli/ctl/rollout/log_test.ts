@@ -98,3 +98,26 @@ Deno.test("a released wait outlasts every state that can end by itself", () => {
     message: "Patch was rolled back on w1: kubelet [2J exits",
   });
 });
+
+Deno.test("the wait for a patch ignores the completed rollback of another patch, but not its own", () => {
+  const endOf = (phase: string, written: string[]) => {
+    const progress = create(ClusterProgressSchema, {
+      operations: [{
+        ...ROLLED_BACK,
+        kind: "config",
+        changes: [{ id: "bad" }],
+        machines: [{ phase, state: "failed" }],
+      }],
+    });
+    const goal = settledGoal("rollouts", Infinity, written);
+    return {
+      isReached: goal.isReached(progress),
+      isStopped: goal.findStop(progress) !== undefined,
+    };
+  };
+  deepStrictEqual(endOf("rolled-back", ["urgent"]), { isReached: true, isStopped: false });
+  const stopped = { isReached: false, isStopped: true };
+  deepStrictEqual(endOf("rolled-back", ["urgent", "bad"]), stopped);
+  deepStrictEqual(endOf("rolled-back", []), stopped);
+  deepStrictEqual(endOf("rolling-back", ["urgent"]), stopped);
+});

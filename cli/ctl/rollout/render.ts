@@ -2,7 +2,7 @@
 
 /** Renders the operations of a cluster as a whole, for a terminal. @module */
 
-import { aboutDuration, oneLine } from "../../../lib/base/words.ts";
+import { aboutDuration, listedNames, oneLine } from "../../../lib/base/words.ts";
 import type {
   ClusterProgress,
   Operation,
@@ -105,9 +105,10 @@ function renderMachines(operation: Operation, isBrief: boolean): string[] {
 }
 
 function renderOperation(operation: Operation, isBrief: boolean): string[] {
-  const { headline, changes, detail, watchUntilMs, phase } = operation;
+  const { headline, changes, detail, watchUntilMs, phase, rollouts } = operation;
   const facts = [
     ...changes.map((change) => describeChange(operation, change)),
+    ...rollouts.length > 0 ? [`Rollout: ${listedNames(rollouts)}`] : [],
     ...detail ? [detail] : [],
     ...watchUntilMs > 0 ? [`Watched until ${timeOf(watchUntilMs)}`] : [],
   ];

@@ -27,7 +27,7 @@ import { isData, type OutputOptions } from "../output/formats.ts";
 import { checkEnding, createLogDisplay, followRollout, type Goal, isCurrent } from "./follow.ts";
 import { type Aftermath, describeSettled, settledGoal } from "./goal.ts";
 import { untilReadopted } from "./readoption.ts";
-import { subjects } from "./subjects.ts";
+import { type Subjects, subjectsOf } from "./subjects.ts";
 
 /** How often the clusters are looked at that are not being followed yet, and how many at once. */
 const SURVEY_MS = 10_000;
@@ -36,6 +36,7 @@ const SOURCE_POLL_MS = 5_000;
 
 /** The cluster or the machine that a resource belongs to. A deleted one is known from the plan. */
 async function noteOwner(state: State, ref: Ref): Promise<void> {
+  const subjects = subjectsOf(state);
   if ([Cluster, ClusterMaintenance].some(({ type }) => type === ref.type)) {
     return void subjects.clusters.add(ref.id);
   }
@@ -49,7 +50,7 @@ async function noteOwner(state: State, ref: Ref): Promise<void> {
 }
 
 async function listClusters(state: State): Promise<string[]> {
-  const { clusters, machines, sources, resources } = subjects;
+  const { clusters, machines, sources, resources } = subjectsOf(state);
   const refs = resources.values();
   await Promise.all(Array.from({ length: SURVEY_SIZE }, async () => {
     for (const ref of refs) await noteOwner(state, ref);
@@ -66,6 +67,10 @@ async function listClusters(state: State): Promise<string[]> {
   for (const { metadata } of related) clusters.add(metadata.labels[LABEL_CLUSTER] ?? "");
   return existing.filter((one) => clusters.has(one.metadata.id) || isManaged(one))
     .map(({ metadata }) => metadata.id);
+}
+
+function listWrittenPatches({ resources }: Subjects): string[] {
+  return [...resources.values()].flatMap(({ type, id }) => type === ConfigPatch.type ? id : []);
 }
 
 /** The first of some clusters that needs a person. */
@@ -86,7 +91,7 @@ async function findStoppedCluster(server: Server, clusters: readonly string[], g
 /** Follows one cluster after another, and turns to a later one that needs a person. */
 async function followAll(server: Server, clusters: string[], goal: Goal, isQuiet: boolean) {
   const say = isQuiet ? (text: string) => console.error(text.trimEnd()) : writeOutput;
-  if (clusters.length + subjects.stagedUpgrades.size === 0) {
+  if (clusters.length + subjectsOf(server.state).stagedUpgrades.size === 0) {
     say("the command has left no rollout to wait for\n");
   }
   for (let [cluster, ...others] = clusters; cluster !== undefined; [cluster, ...others] = others) {
@@ -108,7 +113,7 @@ async function followAll(server: Server, clusters: string[], goal: Goal, isQuiet
 }
 
 async function untilPoweredOff(state: State, untilMs: number): Promise<void> {
-  for (const id of subjects.machines) {
+  for (const id of subjectsOf(state).machines) {
     const isOff = async (watched: State) =>
       !(await findResource(watched, MachineStatus, id))?.spec.connected;
     if (await waitFor(state, untilMs, isOff)) continue;
@@ -157,11 +162,12 @@ export function waitAfter(
   untilMs: number,
 ): Promise<void> {
   return withState(options, async (state, channel) => {
+    const subjects = subjectsOf(options);
     if (aftermath === "powerOff") return await untilPoweredOff(state, untilMs);
     if (aftermath === "readoption") return await untilReadopted(state, subjects, untilMs);
     for (const source of subjects.sources) await untilStagesEnd(channel, source, untilMs);
     const isQuiet = options.output !== undefined && isData(options.output);
-    const goal = settledGoal(aftermath, untilMs);
+    const goal = settledGoal(aftermath, untilMs, listWrittenPatches(subjects));
     await followAll({ state, channel }, await listClusters(state), goal, isQuiet);
   });
 }

@@ -21,7 +21,7 @@ import { applyChanges, hasChanges, refusalOf } from "../plan/change_set.ts";
 import { formatEffects, printPlan } from "../plan/print.ts";
 import type { ReviewOptions } from "../plan/review.ts";
 import { checkDryRun, confirmRisks, parseRiskIds } from "../plan/risks.ts";
-import { subjects } from "../rollout/subjects.ts";
+import { subjectsOf } from "../rollout/subjects.ts";
 
 /** The options of a command that changes a secret's value. */
 export interface SecretWriteOptions extends ReviewOptions {
@@ -40,7 +40,7 @@ export async function setSecret(
 ): Promise<void> {
   const secrets = createClient(SecretService, channel);
   const subject = describeSecret(request);
-  subjects.clusters.add(request.cluster);
+  subjectsOf(channel).clusters.add(request.cluster);
   // An older server has no plans, but can still store a value.
   const plan = await secrets.plan(request).catch((error) => {
     if (options.dryRun || codeOf(error) !== "unimplemented") throw error;

@@ -20,7 +20,7 @@ import { confirm } from "../confirm.ts";
 import { checkPatchText } from "../patch/write.ts";
 import type { ReviewOptions } from "../plan/review.ts";
 import { parseRiskIds } from "../plan/risks.ts";
-import { subjects } from "../rollout/subjects.ts";
+import { subjectsOf } from "../rollout/subjects.ts";
 import { readCount, readList, readTimeout, readWait } from "../usage.ts";
 import type { WaveOptions } from "../wave_options.ts";
 import { formatChangePlan } from "./print.ts";
@@ -112,7 +112,7 @@ export async function startChange(
   writeOutput(
     `staged upgrade "${name}" ${outcome}; see "${sh`batuta ctl fleet status ${name}`}"\n`,
   );
-  subjects.stagedUpgrades.add(name);
+  subjectsOf(options).stagedUpgrades.add(name);
   // A repeated command must not report success for a change that has stopped.
   const hasStopped = spec.phase === Phase.FAILED;
   if (hasStopped || options.wait && !options.dryRun) await follow(client, name, "text", timeoutMs);

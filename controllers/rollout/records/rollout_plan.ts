@@ -27,7 +27,8 @@ import {
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import {
-  hasWorkLeft,
+  continues,
+  isAwaited,
   latestRollouts,
   type Participant,
   participantsByChange,
@@ -72,13 +73,13 @@ export function planRollouts(
     }
     const coveredMs = last ? instantMs(last.ended) : prunedMs;
     const fresh = all.filter(({ record }) =>
-      isActive(record) || instantMs(record.queued) > coveredMs
+      isAwaited(record) || instantMs(record.queued) > coveredMs
     );
     if (fresh.length === 0) continue;
     const isRecent = fresh.some(({ record }) =>
       Math.abs(nowMs - instantMs(record.queued)) < GATHERING_MS
     );
-    if (isRecent && !fresh.some(({ record }) => isActive(record))) retryAfterMs = GATHERING_MS;
+    if (isRecent && !fresh.some(({ record }) => isAwaited(record))) retryAfterMs = GATHERING_MS;
     else added.push(withOutcome(start(key, fresh, last), fresh, nowMs));
   }
   const surplus = new Set(listEnded([...next.values(), ...added]).slice(0, -MAX_ENDED));
@@ -91,16 +92,6 @@ function listEnded(rollouts: readonly RolloutSpec[]): RolloutSpec[] {
   return rollouts.filter(({ ended }) => ended).sort((a, b) =>
     instantMs(a.ended) - instantMs(b.ended)
   );
-}
-
-function isActive(record: MachineRollout): boolean {
-  return hasWorkLeft(record) && !record.isSkipped;
-}
-
-/** An ended rollout continues with a late rollback, and when a skipped machine is available again. */
-function continues({ ended }: RolloutSpec, all: readonly Participant[]): boolean {
-  return ended === undefined ||
-    all.some(({ record }) => isActive(record) && instantMs(record.queued) <= instantMs(ended));
 }
 
 function start(

@@ -13,7 +13,7 @@ import { OpenConditionSchema } from "../../../proto/gen/batuta/history_pb.ts";
 import type { EventPages } from "../history/event_pages.ts";
 import { type Condition, conditionsOf, endOf, outcomeOf, type Scanned } from "./condition_text.ts";
 import { storedOf, type Wording } from "./draft.ts";
-import { ROLLOUT_KEY } from "./rollouts.ts";
+import { FORMER_ROLLOUT_KEY } from "./rollouts.ts";
 
 /** A problem becomes an event when it has lasted this long, and so does its end. @limit Server */
 export const EVENT_DELAY_MS = 15_000;
@@ -59,7 +59,11 @@ export class ConditionTracker {
     for (const [cluster, conditions] of pages.conditions) {
       for (const [key, open] of conditions) {
         const name = `${cluster} ${key}`;
-        if (key === ROLLOUT_KEY || present.has(name)) continue;
+        if (present.has(name)) continue;
+        if (key === FORMER_ROLLOUT_KEY) {
+          pages.close(cluster, key);
+          continue;
+        }
         const sinceMs = previous.get(name) ?? nowMs;
         const outcome = outcomeOf(scanned, cluster, open);
         const isUnconfirmed = this.#inherited.has(name) && nowMs < observedMs + REDISCOVERY_MS;

@@ -26,20 +26,18 @@ import { ClusterReleaseStatus } from "../../../resources/release/cluster_release
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import type { Fleet, Lease } from "../../view/fleet/table.ts";
 import { readerOf } from "../../view/preview/context.ts";
-import type { RolloutSources } from "../../view/progress/blockers.ts";
 import { listen } from "../../view/subscription.ts";
 import type { EventPages } from "../history/event_pages.ts";
 import { ConditionTracker } from "./conditions.ts";
 import { type Draft, storedOf, type Wording } from "./draft.ts";
-import { finishRollouts, followRollout, ROLLOUT_TYPES } from "./rollouts.ts";
 import type { Transition } from "./rule.ts";
 import { STAGED_UPGRADE_RULE } from "./staged_upgrades.ts";
 import { CLUSTER_RULES } from "./transitions.ts";
+import { ROLLOUT_RULE } from "./rollouts.ts";
 
 /** The dependencies of the recorder. */
 export interface RecorderOptions extends Pick<Wording, "secretsOf"> {
   readonly state: StateCore;
-  readonly runtime: RolloutSources["runtime"];
   readonly pages: EventPages;
   readonly fleet: Fleet;
   readonly scan: Scan;
@@ -69,7 +67,7 @@ const SCANNED_TYPES: readonly ResourceType[] = [
   MachineSetSlots,
   TalosUpgradeStatus,
 ];
-const RULES = [...CLUSTER_RULES, STAGED_UPGRADE_RULE];
+const RULES = [...CLUSTER_RULES, ROLLOUT_RULE, STAGED_UPGRADE_RULE];
 const RULE_OF = new Map(RULES.map((rule) => [rule.type.type, rule]));
 
 /** Records events until it is disposed of. */
@@ -90,7 +88,7 @@ export class EventRecorder implements AsyncDisposable {
     this.#options = options;
     this.#tracker = new ConditionTracker(options.pages);
     this.#lease = options.fleet({ wake: () => this.#wake() });
-    const followed = new Set([...RULES.map(({ type }) => type), ...ROLLOUT_TYPES]);
+    const followed = new Set(RULES.map(({ type }) => type));
     for (const type of new Set([...followed, ...SCANNED_TYPES])) {
       const hear = followed.has(type) ? this.#enqueue.bind(this) : () => this.#wake();
       // The watch starts before the call returns, and is refused only when the server stops.
@@ -160,21 +158,20 @@ export class EventRecorder implements AsyncDisposable {
       if (pause !== undefined) await pause;
       try {
         RULE_OF.get(transition.type)?.derive(transition, { state, ...wording }).forEach(record);
-        followRollout(transition, state, pages).forEach(record);
       } catch (error) {
         log.warn("events not recorded", { error });
       }
     }
     try {
       // A server that stops loses its machines, which is no outage.
-      if (!isLast && this.#untilScanMs <= 0) await this.#scan(wording, record);
+      if (!isLast && this.#untilScanMs <= 0) await this.#scan(wording);
     } finally {
       await pages.save();
     }
   }
 
-  async #scan(wording: Wording, record: (draft: Draft) => void): Promise<void> {
-    const { state, runtime, pages, scan, clock } = this.#options;
+  async #scan(wording: Wording): Promise<void> {
+    const { state, scan, clock } = this.#options;
     const atMs = clock.nowMs();
     this.#isChanged = false;
     this.#scanned = { atMs, restMs: 0, nextMs: SCAN_MS.pending };
@@ -183,19 +180,12 @@ export class EventRecorder implements AsyncDisposable {
     }
     const scanned = await scan(atMs - JOINED_MS);
     const isPending = this.#tracker.track(scanned, wording, latestMs(clock), this.#observedMs);
-    // `finishRollouts` needs the start of a tick, and every earlier transition.
-    await clock.sleep(1, this.#stop.signal);
-    const isBehind = this.#queue.some(({ type }) => ROLLOUT_TYPES.some((one) => one.type === type));
-    const { drafts = [], isDue = true } = isBehind
-      ? {}
-      : finishRollouts({ state, runtime }, pages, latestMs(clock));
-    drafts.forEach(record);
     const { machines, waits } = this.#lease.suspects;
     const idleMs = machines.size + waits.size > 0 ? WAITING_SCAN_MS : SCAN_MS.idle;
     this.#scanned = {
       atMs,
       restMs: REST_MS_PER_ITEM * (machines.size + waits.size + wording.rows.size / 5),
-      nextMs: isPending || isDue || this.#observedMs === Infinity ? SCAN_MS.pending : idleMs,
+      nextMs: isPending || this.#observedMs === Infinity ? SCAN_MS.pending : idleMs,
     };
   }
 }

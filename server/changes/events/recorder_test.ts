@@ -56,7 +56,6 @@ async function startRecording(cleanup: AsyncDisposableStack) {
     const problems = () => readOpenProblems({ state, fleet, clock });
     const recorder = new EventRecorder({
       ...{ state, clock, fleet, pages: open(), log: silentLogger },
-      runtime: { progressOf: () => ({ isReconciling: false, wait: undefined }) },
       scan: createScan({ state, clock, fleet: () => fleet({}), problems, expiries: () => [] }),
       secretsOf: () => [SECRET],
     });

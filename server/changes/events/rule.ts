@@ -37,11 +37,11 @@ export type Sentence = Omit<Draft, "cluster" | "timeMs"> & { readonly timeMs?: n
 /**
  * Defines the events of a resource type.
  *
- * @param subject What the ID of a resource names.
+ * @param subject What the ID of a resource names. With "inCluster", its label names the cluster.
  */
 export function rule<T extends ResourceType>(
   type: T,
-  subject: "machine" | "cluster" | "server",
+  subject: "machine" | "cluster" | "inCluster" | "server",
   describe: (
     change: Transition<Resource<T>> & { readonly id: string; readonly state: StateView },
   ) => readonly (Sentence | false | undefined)[],
@@ -55,7 +55,7 @@ export function rule<T extends ResourceType>(
       const { id = "", labels = {} } = (after ?? before)?.metadata ?? {};
       const about = subject === "machine"
         ? { machine: id, cluster: labels[LABEL_CLUSTER] ?? rows.get(id)?.cluster ?? "" }
-        : { cluster: subject === "cluster" ? id : "" };
+        : { cluster: { cluster: id, inCluster: labels[LABEL_CLUSTER] ?? "", server: "" }[subject] };
       return describe({ before, after, timeMs, id, state })
         .flatMap((sentence) => sentence ? { timeMs, ...about, ...sentence } : []);
     },

@@ -2,6 +2,8 @@
 
 /** Lists what keeps a cluster from its desired state. @module */
 
+import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
+import { isUnfinished } from "../../../resources/rollout/machine_rollouts.ts";
 import { create } from "@bufbuild/protobuf";
 import { redactParameters } from "../../../lib/base/redact.ts";
 import { digestOfGroup } from "../../../controllers/shared/group_digest.ts";
@@ -86,6 +88,7 @@ const DERIVED: Readonly<Record<"machine" | "set" | "cluster", readonly ResourceT
     ClusterMachineConfig,
     MachineUpgrade,
     ClusterMachineStatus,
+    MachineRolloutStatus,
   ],
   set: [MachineSetAllocation, MachineSetStatus],
   cluster: [
@@ -95,6 +98,7 @@ const DERIVED: Readonly<Record<"machine" | "set" | "cluster", readonly ResourceT
     KubernetesUpgradeStatus,
     TalosUpgradeStatus,
     ClusterStatus,
+    Rollout,
   ],
 };
 
@@ -178,7 +182,11 @@ function ofConfigs(facts: Facts): RolloutBlocker[] {
     const image = waitOf(facts, SchematicConfiguration, id);
     const stale = waitOf(facts, ConfigRollback, id) ?? waitOf(facts, ClusterMachineConfig, id) ??
       (image?.state === "waiting" && image.severity === "progress" ? undefined : image);
-    if (stale === undefined && spec.configUpToDate) return [];
+    if (stale === undefined && spec.configUpToDate) {
+      const records = facts.view(MachineRolloutStatus).get(id)?.spec.rollouts ?? [];
+      const lacksPatch = records.some((record) => record.isHeld && isUnfinished(record));
+      return lacksPatch ? blocker(Kind.CONFIG, id, `${id}: one of its patches is held`) : [];
+    }
     const wait = stale ?? waitOf(facts, ClusterMachineConfigStatus, id);
     return ofMachine(Kind.CONFIG, id, wait, "its configuration is not applied yet");
   });

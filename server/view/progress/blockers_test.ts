@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
 import { deepStrictEqual } from "node:assert/strict";
 import { GateState } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { listBlockers } from "./blockers.ts";
@@ -109,4 +110,12 @@ Deno.test("a machine that has not left and a set that lacks machines block", asy
     spec: { machineAllocation: { name: "any", machineCount: 1 } },
   });
   deepStrictEqual(site.blockers(), ["REMOVAL old", "READINESS s"]);
+});
+
+Deno.test("a cluster is not settled while the record of a change may be unwritten", async () => {
+  for (const type of [MachineRolloutStatus, Rollout]) {
+    await using cluster = await start();
+    cluster.queued.add(type);
+    deepStrictEqual(cluster.blockers(), ["RECONCILE "]);
+  }
 });

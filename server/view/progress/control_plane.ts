@@ -5,32 +5,30 @@
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import { EtcdRecoveryStatusSpec_Phase as Phase } from "../../../proto/gen/batuta/recovery_pb.ts";
 import {
-  type ClusterMachineStatusSpec,
   SecretRotationSpec_Component as Component,
   SecretRotationSpec_Phase as RotationPhase,
 } from "../../../proto/gen/omni/specs_pb.ts";
 import { EtcdRecoveryStatus, isRestoring } from "../../../resources/backup/etcd_recovery.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
-import {
-  ClusterSecretsRotationStatus,
-  RotateKubernetesCA,
-  RotateTalosCA,
-} from "../../../resources/rotation/rotation.ts";
+import { ClusterSecretsRotationStatus } from "../../../resources/rotation/rotation.ts";
 import { counted } from "../preview/context.ts";
-import { describeChange, findClusterChange } from "./changes.ts";
+import {
+  MachineRollout_Phase as RecordPhase,
+  RolloutChange_Kind as Kind,
+} from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { hasHealthyEtcd } from "./membership.ts";
 import {
   DONE,
   isControlPlane,
-  listSlots,
   machineAt,
   type OperationDraft,
   type Position,
   type ProgressFacts,
+  reasonOf,
   stepsOf,
   summarize,
-  taskStartMs,
 } from "./operation.ts";
+import { describeRollouts, mergeRecords, positionOfRecord, rolloutsOfKind } from "./records.ts";
 
 const RESTORE_PHASES = [Phase.SAVING, Phase.WIPING, Phase.RESTORING, Phase.JOINING];
 const RESTORE_STEPS = stepsOf("Safety copy", "Wiping", "Restoring", "Joining etcd", "Ready");
@@ -70,6 +68,10 @@ export function restoreOperation(facts: ProgressFacts): OperationDraft | undefin
 
 const ROTATION_PHASES = [RotationPhase.PRE_ROTATE, RotationPhase.ROTATE, RotationPhase.POST_ROTATE];
 const ROTATION_STEPS = stepsOf("Trust new CA", "Switch to new CA", "Drop old CA", "Ready");
+const ROTATION_TEXTS: Partial<Record<RecordPhase, string>> = {
+  [RecordPhase.APPLYING]: "applying the configuration",
+  [RecordPhase.VERIFYING]: "waiting for the health gate",
+};
 
 /** A rotation of the Talos CA or the Kubernetes CA. All machines take each step together. */
 export function rotationOperation(facts: ProgressFacts): OperationDraft | undefined {
@@ -77,21 +79,19 @@ export function rotationOperation(facts: ProgressFacts): OperationDraft | undefi
   const status = view(ClusterSecretsRotationStatus).get(cluster.metadata.id)?.spec;
   const step = ROTATION_PHASES.indexOf(status?.phase ?? RotationPhase.OK);
   if (status === undefined || step < 0) return undefined;
-  const holders = new Set(listSlots(facts).map(({ machine }) => machine));
-  const positionOf = (
-    id: string,
-    { configUpToDate, ready }: ClusterMachineStatusSpec,
-  ): Position => {
-    if (configUpToDate && (holders.has(id) || !ready)) {
-      return { state: "active", phase: "verifying", step, text: "waiting for the health gate" };
+  const rollouts = rolloutsOfKind(facts, Kind.ROTATION).filter(({ isOpen }) => isOpen);
+  const records = mergeRecords(rollouts);
+  const machines = [...view(ClusterMachineStatus)].map(([id, member]) => {
+    const record = records.get(id);
+    const turn = member.spec.configUpToDate
+      ? "for the whole cluster to finish this step"
+      : "for its turn";
+    if (record === undefined || record.phase === RecordPhase.QUEUED) {
+      return machineAt(facts, member, { state: "waiting", step, text: turn });
     }
-    if (holders.has(id)) return { state: "active", step, text: "applying the configuration" };
-    const text = configUpToDate ? "for the whole cluster to finish this step" : "for its turn";
-    return { state: "waiting", step, text };
-  };
-  const machines = [...view(ClusterMachineStatus)].map(([id, member]) =>
-    machineAt(facts, member, positionOf(id, member.spec))
-  );
+    const text = ROTATION_TEXTS[record.phase] ?? reasonOf(facts, id);
+    return machineAt(facts, member, positionOfRecord(facts, id, record, { step, text }));
+  });
   const isTalos = status.component === Component.TALOS_CA;
   return {
     kind: "rotation",
@@ -99,11 +99,7 @@ export function rotationOperation(facts: ProgressFacts): OperationDraft | undefi
     summary: `step ${step + 1} of ${ROTATION_PHASES.length} on ${counted(machines)}`,
     steps: ROTATION_STEPS,
     machines,
-    startedMs: taskStartMs(view, "secretsRotation"),
     detail: status.step,
-    changes: describeChange(
-      facts,
-      findClusterChange(facts, [isTalos ? RotateTalosCA : RotateKubernetesCA]),
-    ),
+    ...describeRollouts(facts, rollouts),
   };
 }

@@ -181,9 +181,13 @@ export function assignFaults(
   const others: Obstacle[] = [];
   for (const operation of operations) if (!operation.isQueued) markMachines(operation, rows);
   for (const problem of problems) {
-    if (!isOutdated(problem, operations)) {
-      (locate(problem, operations)?.faults ?? others).push(problem);
-    }
+    if (isOutdated(problem, operations)) continue;
+    const step = locate(problem, operations);
+    (step?.faults ?? others).push(problem);
+    // The same fault can stop the patches that roll out beside a failed one.
+    const [first, ...beside] = operations.filter(({ kind }) => kind === "config");
+    if (step === undefined || !first?.steps.includes(step)) continue;
+    for (const operation of beside) locate(problem, [operation])?.faults.push(problem);
   }
   for (const operation of operations) {
     operation.steps = countSteps(operation).map((step, at) =>

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Streams the progress of a cluster. It is derived from the resources, and never stored. @module */
+/** Streams the progress of a cluster. Its rollouts come from their stored records. @module */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { SHOW_WAIT_AFTER_MS } from "../../../lib/base/reason.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import type { StateCore } from "../../../lib/cosi/state/core.ts";
-import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
-import type { PastChange } from "../../../proto/gen/batuta/history_pb.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import {
   ClusterProgressSchema,
   type RolloutBlocker,
@@ -19,7 +18,6 @@ import {
   ClusterStatus,
 } from "../../../resources/cluster/cluster_statuses.ts";
 import { withNames } from "../../../resources/cluster/upgrade_summary.ts";
-import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
@@ -35,10 +33,8 @@ import type { ExplainReader } from "../explain/walk.ts";
 import { createFilteredView, readRef } from "../filtered_view.ts";
 import type { Feed, Subscription } from "../subscription.ts";
 import { listBlockers, machinesOf, type RolloutSources, viewOf } from "./blockers.ts";
-import { readRecentChanges } from "./changes.ts";
-import { readConfigState } from "./configs.ts";
 import { assignFaults, findProblems, withRebootGrace } from "./faults.ts";
-import type { History, ProgressFacts } from "./operation.ts";
+import type { ProgressFacts } from "./operation.ts";
 import { listOperations } from "./operations.ts";
 import { listPatchStatuses } from "./patches.ts";
 import { estimateSecondsLeft } from "./time_left.ts";
@@ -46,6 +42,7 @@ import { statusTree } from "./tree.ts";
 import { progressOf } from "./upgrades.ts";
 import { conclude } from "./verdict.ts";
 import { isControlPlaneChanging } from "../fleet/row.ts";
+import { readRollouts } from "./records.ts";
 
 /** The dependencies of a progress feed. */
 export interface ProgressSource extends RolloutSources {
@@ -55,7 +52,7 @@ export interface ProgressSource extends RolloutSources {
 }
 
 /** Filters past changes by the permissions of the feed's caller. */
-type Readable = History["readable"];
+type Readable = ProgressFacts["readable"];
 
 /** While only the controllers are behind, the first answer waits, so that it is usually final. */
 const FIRST_LOOKS = 20;
@@ -102,26 +99,6 @@ export function progressFeed(
   });
 }
 
-function historyOf(state: StateView, readable: Readable): History {
-  let all: PastChange[] | undefined;
-  let ofPatches: PastChange[] | undefined;
-  const recent = () => all ??= readRecentChanges(state);
-  return {
-    recent,
-    ofPatches: () => ofPatches ??= recent().filter(({ type }) => type === ConfigPatch.type),
-    readable,
-  };
-}
-
-function listUnconfigured(blockers: readonly RolloutBlocker[]): ProgressFacts["unconfigured"] {
-  const ofKind = <Cause>(wanted: Kind, cause: Cause) =>
-    blockers.filter(({ kind }) => kind === wanted).map(({ id }) => [id, cause] as const);
-  return new Map<string, "gate" | "config">([
-    ...ofKind(Kind.HEALTH_GATE, "gate" as const),
-    ...ofKind(Kind.CONFIG, "config" as const),
-  ]);
-}
-
 async function describeCluster(
   sources: RolloutSources,
   reader: ExplainReader,
@@ -147,12 +124,12 @@ async function describeCluster(
     rows: new Map(machines.map((row) => [row.id, row])),
     state: sources.state,
     mayRead: reader.has,
-    history: historyOf(sources.state, readable),
-    unconfigured: listUnconfigured(blockers),
+    readable,
+    rollouts: readRollouts(sources.state, id),
+    unconfigured: new Set(blockers.flatMap((one) => one.kind === Kind.CONFIG ? one.id : [])),
     nowMs,
   };
-  const configs = readConfigState(facts);
-  const operations = listOperations(facts, configs);
+  const operations = listOperations(facts);
   const isRunning = operations.some(({ phase }) => phase !== "watching");
   const rows = isRunning ? withRebootGrace(facts, nowMs) : facts.rows;
   const isIdle = !isRunning && blockers.every(({ kind }) => kind === Kind.RECONCILE);
@@ -171,7 +148,7 @@ async function describeCluster(
     tree: statusTree(facts, reader, blockers),
     upgrade: progressOf(view, cluster),
     secondsLeft: isIdle || isHeld ? 0 : estimateSecondsLeft(facts),
-    patches: listPatchStatuses(facts, configs, operations),
+    patches: listPatchStatuses(facts, operations),
     milestones: [
       ...view(ClusterBootstrapStatus).get(id)?.spec.bootstrapped ? ["etcd is bootstrapped"] : [],
       ...status?.kubernetesAPIReady ? ["the Kubernetes API is ready"] : [],

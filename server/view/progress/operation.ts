@@ -10,7 +10,7 @@ import {
   type Resource,
   type ResourceType,
 } from "../../../lib/cosi/resource.ts";
-import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
+import { type StateView } from "../../../lib/cosi/typed.ts";
 import type { PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import {
   type Operation,
@@ -18,15 +18,16 @@ import {
   Operation_MachineSchema,
   type OperationSchema,
 } from "../../../proto/gen/batuta/progress_pb.ts";
-import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
 import type { OngoingTaskSpec } from "../../../proto/gen/omni/specs_pb.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
-import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { withHostNames } from "../../../resources/machine/host_names.ts";
 import type { Row } from "../fleet/row.ts";
+import { type Reason } from "../../../lib/base/reason.ts";
+import { type Obstacle, ObstacleSchema } from "../../../proto/gen/batuta/view_pb.ts";
+import { findReason } from "../../../resources/reasons/catalogue.ts";
+import { type RecordedRollout } from "./records.ts";
 
 /** The cluster's machines, by UUID. */
 export type Rows = ReadonlyMap<
@@ -34,14 +35,6 @@ export type Rows = ReadonlyMap<
   & Pick<Row, "name" | "state" | "stage" | "reason" | "flags">
   & Partial<Pick<Row, "cause" | "isDiagnosed">>
 >;
-
-/** The end of the change history, newest first. It is read only when an operation needs it. */
-export interface History {
-  recent(): readonly PastChange[];
-  ofPatches(): readonly PastChange[];
-  /** The changes as the caller may read them. */
-  readable(changes: PastChange[]): PastChange[];
-}
 
 /** The resources of one cluster, from which its progress is derived. */
 export interface ProgressFacts {
@@ -52,9 +45,11 @@ export interface ProgressFacts {
   /** All resources, so that every caller gets the same verdict. Their texts are not for every caller. */
   readonly state: StateView;
   readonly mayRead: (metadata: Metadata) => boolean;
-  readonly history: History;
-  /** The machines that lack their configuration, or only hold a slot or await the health gate. */
-  readonly unconfigured: ReadonlyMap<string, "config" | "gate">;
+  /** The changes as the caller may read them. */
+  readonly readable: (changes: PastChange[]) => PastChange[];
+  readonly rollouts: readonly RecordedRollout[];
+  /** The machines that lack their desired configuration. */
+  readonly unconfigured: ReadonlySet<string>;
   readonly nowMs: number;
 }
 
@@ -77,12 +72,6 @@ const PHASES: Readonly<Record<Position["state"], string>> = {
   skipped: "skipped",
   done: "done",
 };
-
-/** The rollout slots that the cluster's machines hold. */
-export function listSlots({ state, view }: ProgressFacts): MachineSlot[] {
-  return [...view(MachineSet).keys()]
-    .flatMap((id) => peekResource(state, MachineSetSlots, id)?.spec.slots ?? []);
-}
 
 /** Why a machine is not idle, as the lists of machines say it. */
 export function reasonOf({ rows }: ProgressFacts, id: string): string {
@@ -152,5 +141,18 @@ export function countSteps(operation: Operation): Operation["steps"] {
     const isPassed = total === 0 ? at < current : passed > 0 && passed + skipped === total;
     const state = isQueued ? "pending" : isActive ? "active" : isPassed ? "done" : "pending";
     return { ...step, state, passed, total };
+  });
+}
+
+/** The obstacle for a reason that no wait has published. */
+export function blockerOf(reason: Reason, machine?: MachineProgress): Obstacle {
+  return create(ObstacleSchema, {
+    code: reason.code,
+    severity: reason.severity,
+    reason: reason.message,
+    needsPerson: reason.severity === "actionRequired",
+    nextStep: findReason(reason.code)?.nextStep ?? "",
+    isFault: true,
+    ...machine && { machine: machine.id, machineNames: [machine.name], count: 1 },
   });
 }

@@ -4,7 +4,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { type Operation, OperationSchema } from "../../../proto/gen/batuta/progress_pb.ts";
-import { configOperation, type ConfigState, readConfigState } from "./configs.ts";
+import { configOperations } from "./configs.ts";
 import { restoreOperation, rotationOperation } from "./control_plane.ts";
 import { joinOperation, leaveOperation } from "./membership.ts";
 import type { OperationDraft, ProgressFacts } from "./operation.ts";
@@ -18,7 +18,6 @@ function complete(...drafts: (OperationDraft | undefined)[]): Operation[] {
 /** The cluster's operations. An operation that others wait for comes first. */
 export function listOperations(
   facts: ProgressFacts,
-  configs: ConfigState = readConfigState(facts),
 ): Operation[] {
   if (facts.cluster.metadata.phase === "tearingDown") return complete(leaveOperation(facts));
   const others = complete(
@@ -32,5 +31,5 @@ export function listOperations(
       manifestOperation,
     ].map((operationOf) => operationOf(facts)),
   );
-  return [...others, ...complete(configOperation(facts, configs, others), rebootOperation(facts))];
+  return [...others, ...complete(...configOperations(facts, others), rebootOperation(facts))];
 }

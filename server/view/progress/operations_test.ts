@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+import {
+  MachineRollout_Phase as Phase,
+  RolloutChange_Kind as Kind,
+} from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { EtcdRecoveryStatusSpec_Phase as Restore } from "../../../proto/gen/batuta/recovery_pb.ts";
@@ -36,7 +40,16 @@ import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterSecretsRotationStatus } from "../../../resources/rotation/rotation.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { listOperations } from "./operations.ts";
-import { at, factsOf, machineLines, machineOf, resourceOf, stepLines } from "./testing.ts";
+import {
+  at,
+  factsOf,
+  machineLines,
+  machineOf,
+  recordsOf,
+  resourceOf,
+  type RolloutInit,
+  stepLines,
+} from "./testing.ts";
 
 const BOOTSTRAPPED = resourceOf(ClusterBootstrapStatus, "prod", { bootstrapped: true });
 const HEALTHY = { [ANNOTATION_ETCD_HEALTH]: "healthy" };
@@ -129,8 +142,10 @@ Deno.test("a removal and a deletion follow the stored step of each machine", () 
   ]);
 });
 
-function kubernetesOf(rollout: object) {
+function kubernetesOf(rollout: object, phases?: RolloutInit["machines"]) {
+  const change = { kind: Kind.KUBERNETES, revision: "1.35.0" };
   return [
+    ...phases ? recordsOf({ spec: { change }, machines: phases }) : [],
     resourceOf(KubernetesUpgradeStatus, "prod", { phase: Kubernetes.Upgrading }),
     resourceOf(KubernetesRollout, "prod", { version: "1.34.1", target: "1.35.0", ...rollout }),
   ];
@@ -144,6 +159,16 @@ Deno.test("a Talos upgrade has its own count, and the Kubernetes upgrade is queu
     ...["w2", "w3"].flatMap((id) => machineOf(id, "ready")),
     ...kubernetesOf({}),
     resourceOf(TalosUpgradeStatus, "prod", { phase: Talos.Upgrading }),
+    ...recordsOf({
+      spec: { change: { kind: Kind.TALOS } },
+      machines: {
+        cp1: Phase.PASSED,
+        cp2: Phase.APPLYING,
+        w1: Phase.QUEUED,
+        w2: { isSkipped: true },
+        w3: Phase.FAILED,
+      },
+    }),
     upgrade("cp1", UpgradeState.CURRENT),
     upgrade("cp2", UpgradeState.UPGRADING, { step: Step.RETURN }),
     upgrade("w1", UpgradeState.DUE),
@@ -171,7 +196,16 @@ Deno.test("a Kubernetes upgrade moves through its components, and a rollback rev
     "kube-controller-manager": { version: "1.34.1", machines: { cp1: "1.35.0" } },
   };
   const step = { machine: "cp1", component: "kube-controller-manager" };
-  const [upgrade] = listOperations(factsOf([...RUNNING, ...kubernetesOf({ components, step })]));
+  const [upgrade] = listOperations(
+    factsOf([
+      ...RUNNING,
+      ...kubernetesOf({ components, step }, {
+        cp1: Phase.APPLYING,
+        cp2: Phase.QUEUED,
+        w1: Phase.QUEUED,
+      }),
+    ]),
+  );
   deepStrictEqual(stepLines(upgrade).slice(0, 4), [
     "Pre-checks done 3/3",
     "API server done 2/2",
@@ -184,7 +218,7 @@ Deno.test("a Kubernetes upgrade moves through its components, and a rollback rev
       version: "1.35.0",
       isReverting: true,
       components: { "kube-apiserver": { version: "1.35.0", machines: { cp2: "1.36.0" } } },
-    }),
+    }, { cp1: Phase.UNCHANGED, cp2: Phase.QUEUED, w1: Phase.UNCHANGED }),
   ]));
   strictEqual(rollback?.title, "Rolling Kubernetes back to 1.35.0");
   deepStrictEqual(machineLines(rollback), [

@@ -20,29 +20,42 @@ import {
 } from "../../../resources/labels.ts";
 import { counted } from "../preview/context.ts";
 import { machinesOf } from "./blockers.ts";
-import type { ConfigState, OpenMachine } from "./configs.ts";
+import {
+  isFailing,
+  isRolledBack,
+  isUnfinished,
+} from "../../../resources/rollout/machine_rollouts.ts";
+import {
+  type MachineRollout,
+  MachineRollout_Phase as Phase,
+  RolloutChange_Kind as Kind,
+} from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import type { ProgressFacts } from "./operation.ts";
+import { hasWorkLeft, type Participant } from "../../../resources/rollout/participants.ts";
+import { readWatch } from "./configs.ts";
+import { type RecordedRollout, rolloutsOfKind } from "./records.ts";
 
 type Verdict = Pick<PatchStatus, "phase" | "text">;
 
 function verdictOf(
   { rows }: ProgressFacts,
-  open: readonly OpenMachine[],
+  open: readonly Participant[],
   count: string,
   rollout: Operation | undefined,
 ): Verdict {
-  const where = (...phases: string[]): string =>
+  const where = (test: (record: MachineRollout) => boolean): string =>
     listedNames(
-      open.filter(({ position }) => phases.includes(position.phase ?? position.state))
-        .map(({ id }) => rows.get(id)?.name || id),
+      open.filter(({ record }) => test(record)).map(({ id }) => rows.get(id)?.name || id),
     );
-  const [rolledBack, failed] = [where("rolled-back", "rolling-back"), where("failed")];
+  const rolledBack = where(isRolledBack);
+  const failed = where((record) =>
+    !record.isSkipped && (isFailing(record) || record.phase === Phase.REJECTED)
+  );
   if (rolledBack) return { phase: "rolled-back", text: `rolled back on ${rolledBack}` };
   if (failed) return { phase: "failed", text: `failed on ${failed}` };
-  if (open.every(({ position }) => position.state === "skipped")) {
-    return { phase: "partial", text: `on ${count}; skipped: ${where("skipped")}` };
+  if (open.every(({ record }) => record.isSkipped)) {
+    return { phase: "partial", text: `on ${count}; skipped: ${where(() => true)}` };
   }
-  // The failure of another patch holds this one too.
   const { phase = "progressing" } = rollout ?? {};
   return ["progressing", "watching"].includes(phase)
     ? { phase: "progressing", text: `rolling out, on ${count}` }
@@ -51,20 +64,23 @@ function verdictOf(
     : { phase: "blocked", text: `blocked, on ${count}` };
 }
 
+/** A machine that fails after the end of the rollout is a problem of its own. */
+function listUnfinished({ records, isOpen }: RecordedRollout): Participant[] {
+  return [...records].map(([id, record]) => ({ id, record })).filter(({ record }) =>
+    isOpen ? isUnfinished(record) : hasWorkLeft(record)
+  );
+}
+
 /** The patches of the cluster and of its machines that the caller may read. */
 export function listPatchStatuses(
   facts: ProgressFacts,
-  configs: ConfigState,
   operations: readonly Operation[],
 ): PatchStatus[] {
   const machines = new Map(machinesOf(facts.view).map((machine) => [machine.id, machine]));
-  const rollout = operations.find(({ kind }) => kind === "config");
+  const watched = readWatch(facts).patches;
   const joining = operations.find(({ kind }) => kind === "join")?.machines
     .filter(({ phase }) => phase !== "done").map(({ id }) => id) ?? [];
-  const pending = Map.groupBy(
-    configs.open.flatMap((machine) => machine.patches.map((patch) => ({ patch, machine }))),
-    ({ patch }) => patch,
-  );
+  const byPatch = Map.groupBy(rolloutsOfKind(facts, Kind.PATCH), ({ change }) => change.subject);
   const select = ({ labels }: Metadata): Set<string> => {
     const only = labels[LABEL_CLUSTER_MACHINE] ?? labels[LABEL_MACHINE];
     const candidates = only === undefined ? [...machines.values()] : [machines.get(only)];
@@ -78,7 +94,11 @@ export function listPatchStatuses(
   ).map((patch) => {
     const { id, labels } = patch;
     const selected = select(patch);
-    const open = pending.get(id)?.map(({ machine }) => machine) ?? [];
+    const rollouts = byPatch.get(id) ?? [];
+    const open = rollouts.flatMap(listUnfinished);
+    const rollout = operations.find((operation) =>
+      rollouts.some(({ stored }) => stored && operation.rollouts.includes(stored.id))
+    );
     const lacking = new Set([...open.map((one) => one.id), ...joining]).intersection(selected);
     const [done, total] = [selected.size - lacking.size, selected.size];
     const count = `${done} of ${counted({ length: total })}`;
@@ -90,7 +110,7 @@ export function listPatchStatuses(
       ? { phase: "unused", text: "selects no machine" }
       : done < total
       ? { phase: "progressing", text: `rolling out, on ${count}` }
-      : configs.watched.includes(id)
+      : watched.has(id)
       ? { phase: "watching", text: "applied, and watched for late failures" }
       : { phase: "applied", text: "applied" };
     return create(PatchStatusSchema, { id, done, total, ...verdict });

@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { create, toBinary } from "@bufbuild/protobuf";
+import { Rollout } from "../../../resources/rollout/rollout.ts";
+import {
+  MachineRollout_Phase as Phase,
+  RolloutChange_Kind as Kind,
+} from "../../../proto/gen/batuta/rollout_record_pb.ts";
+import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
-import { GateState } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import {
   DisruptionPurpose as Purpose,
   MachineDisruptionSpec_Step as Step,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
-import { type PastChange, PastChangeSchema } from "../../../proto/gen/batuta/history_pb.ts";
 import {
   MachineUpgradeSpec_Standing as UpgradeState,
   MachineUpgradeSpec_Step as UpgradeStep,
@@ -18,36 +21,23 @@ import { type Obstacle, ObstacleSchema } from "../../../proto/gen/batuta/view_pb
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
-import { AppliedPatches, ConfigRollback } from "../../../resources/config/config_rollback.ts";
-import {
-  ClusterCanaries,
-  ConfigVerification,
-} from "../../../resources/config/config_verification.ts";
-import {
-  ClusterMachineConfigPatch,
-  ClusterMachineConfigStatus,
-} from "../../../resources/config/machine_config.ts";
+import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
+import { ConfigVerification } from "../../../resources/config/config_verification.ts";
 import { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
-import {
-  ANNOTATION_MACHINE_LOCKED,
-  ANNOTATION_WAS_READY,
-  LABEL_CLUSTER,
-} from "../../../resources/labels.ts";
+import { ANNOTATION_WAS_READY, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import {
   ClusterDisruptions,
-  DisruptionRequest,
   MachineDisruption,
 } from "../../../resources/maintenance/disruption.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
-import { readConfigState } from "./configs.ts";
 import { assignFaults } from "./faults.ts";
 import type { ProgressFacts } from "./operation.ts";
 import { listOperations } from "./operations.ts";
 import { listPatchStatuses } from "./patches.ts";
-import { at, factsOf, machineOf, resourceOf } from "./testing.ts";
+import { at, factsOf, machineOf, recordsOf, resourceOf, type RolloutInit } from "./testing.ts";
 import { conclude } from "./verdict.ts";
 
 type Resources = Resource<ResourceType>[];
@@ -59,35 +49,26 @@ const PATCH = resourceOf(ConfigPatch, "p", {}, {
   annotations: { name: "no-forward" },
   created: at(2_000),
 });
-const CREATION = create(PastChangeSchema, {
+const CAUSE = {
   number: 7n,
-  timeMs: 2_000_000,
-  actor: "alice",
+  author: "alice",
   verb: "created",
   type: ConfigPatch.type,
   id: "p",
-  cluster: "prod",
-  after: { labels, annotations: { name: "no-forward" } },
-});
+  name: "no-forward",
+};
+const SPEC = { change: { kind: Kind.PATCH, subject: "p" }, cause: CAUSE };
 
-/** A machine that the patch selects. It got its present configuration at `seconds`. */
-function member(id: string, stage: "queued" | "locked" | "verifying" | "done", seconds = 1_500) {
-  const configUpToDate = stage === "verifying" || stage === "done";
-  const annotations = stage === "locked" ? { [ANNOTATION_MACHINE_LOCKED]: "" } : {};
-  return [
-    resourceOf(MachineSetNode, id, {}, { labels, annotations }),
-    resourceOf(ClusterMachineStatus, id, { ready: true, configUpToDate }, {
+/** The patch, its machines and its rollout, and further rollouts. */
+function patching(machines: RolloutInit["machines"], ...others: RolloutInit[]): Resources {
+  const members = Object.keys(machines).flatMap((id) => [
+    resourceOf(MachineSetNode, id, {}, { labels }),
+    resourceOf(ClusterMachineStatus, id, { ready: true, configUpToDate: true }, {
       labels,
       annotations: { [ANNOTATION_WAS_READY]: "" },
     }),
-    resourceOf(ClusterMachineConfigStatus, id, {
-      clusterMachineConfigSha256: "sha",
-      gate: stage === "verifying" ? GateState.PENDING : GateState.NONE,
-      lastChange: { time: at(seconds) },
-    }),
-    resourceOf(ClusterMachineConfigPatch, id, { patchIds: ["p"], patches: ["text"] }),
-    resourceOf(AppliedPatches, id, { passed: stage === "done" ? WITH_PATCH : {} }),
-  ];
+  ]);
+  return [PATCH, ...members, ...recordsOf({ spec: SPEC, machines }, ...others)];
 }
 
 function obstacle(code: string, id: string): Obstacle {
@@ -103,45 +84,30 @@ function obstacle(code: string, id: string): Obstacle {
   });
 }
 
-/** Derives the view; `open` are the machines that have a blocker. */
 function derive(
   resources: Resources,
-  open: readonly string[],
-  { problems = [], changes = [CREATION], ...own }: Partial<
-    ProgressFacts & { problems: Obstacle[]; changes: PastChange[] }
-  > = {},
+  { problems = [], ...own }: Partial<ProgressFacts & { problems: Obstacle[] }> = {},
 ) {
-  const facts: ProgressFacts = {
-    ...factsOf(resources),
-    unconfigured: new Map(open.map((id) => [id, "config"])),
-    history: { recent: () => changes, ofPatches: () => changes, readable: (all) => all },
-    ...own,
-  };
-  const configs = readConfigState(facts);
-  const operations = listOperations(facts, configs);
+  const facts: ProgressFacts = { ...factsOf(resources), ...own };
+  const operations = listOperations(facts);
   assignFaults(operations, problems, facts.rows);
   for (const operation of operations) conclude(facts, operation);
   const [operation] = operations;
   return {
     operation,
+    headlines: operations.map(({ headline }) => headline),
     machines: operation?.machines.map(({ id, phase, isCanary }) =>
       `${id} ${phase}${isCanary ? " canary" : ""}`
     ),
     actions: operation?.actions.map(({ command }) => command.replace("batuta ctl ", "")),
-    patches: listPatchStatuses(facts, configs, operations).map(({ phase, text }) =>
-      `${phase}: ${text}`
-    ),
+    patches: listPatchStatuses(facts, operations).map(({ phase, text }) => `${phase}: ${text}`),
   };
 }
 
-const TESTING: Resources = [
-  PATCH,
-  ...member("cp1", "queued"),
-  ...member("w1", "queued"),
-  ...member("w2", "verifying", 2_010),
-  resourceOf(ClusterCanaries, "prod", { canaries: [{ machine: "w2" }] }),
-];
-const ALL = ["cp1", "w1", "w2"];
+const CANARY = { phase: Phase.VERIFYING, received: at(2_010), isCanary: true };
+const QUEUED = { cp1: Phase.QUEUED, w1: Phase.QUEUED };
+const TESTING = patching({ ...QUEUED, w2: CANARY });
+const ROLLED_BACK = { ...QUEUED, w2: { ...CANARY, phase: Phase.ROLLED_BACK } };
 
 Deno.test("a patch shows its author, its canary with each check, and the queued machines", () => {
   const probes = [
@@ -151,7 +117,6 @@ Deno.test("a patch shows its author, its canary with each check, and the queued 
   ];
   const { operation, machines, actions, patches } = derive(
     [...TESTING, resourceOf(ConfigVerification, "w2", { probes })],
-    ALL,
   );
   strictEqual(operation?.headline, "Rolling out patch no-forward: 0 of 3 machines done");
   deepStrictEqual(operation.changes.map(({ author, number }) => [author, number]), [["alice", 7n]]);
@@ -173,7 +138,7 @@ Deno.test("a rollback names its machine, counts the untouched ones, and needs a 
     isComplete: true,
     failure: { summary: "the network probe fails", since: at(2_010) },
   });
-  const { operation, machines, actions, patches } = derive([...TESTING, rollback], ALL);
+  const { operation, machines, actions, patches } = derive([...patching(ROLLED_BACK), rollback]);
   strictEqual(
     operation?.headline,
     "Patch no-forward was rolled back on host-w2; the other 2 machines are untouched",
@@ -189,31 +154,65 @@ Deno.test("a rollback names its machine, counts the untouched ones, and needs a 
 });
 
 Deno.test("a caller who may not read patches gets the same machines, and no name", () => {
-  const { operation, machines, patches } = derive(TESTING, ALL, { mayRead: () => false });
+  const { operation, machines, patches } = derive(TESTING, { mayRead: () => false });
   strictEqual(operation?.title, "Rolling out a configuration change");
   deepStrictEqual([operation.changes, patches], [[], []]);
-  deepStrictEqual(machines, derive(TESTING, ALL).machines);
+  deepStrictEqual(machines, derive(TESTING).machines);
 });
 
-Deno.test("without recorded patches and a history, the time of the write names the patch", () => {
-  const resources = [PATCH, ...member("w1", "queued"), ...member("w2", "done", 2_010)]
-    .filter(({ metadata }) => metadata.type !== AppliedPatches.type);
-  const { operation, machines, actions } = derive(resources, ["w1"], { changes: [] });
-  strictEqual(operation?.headline, "Rolling out patch no-forward: 1 of 2 machines done");
-  deepStrictEqual([machines, actions], [["w2 done", "w1 queued"], ["cluster pause prod"]]);
+Deno.test("a patch beside a rolled back one has its own operation and status", () => {
+  const urgent = {
+    spec: {
+      change: { kind: Kind.PATCH, subject: "urgent" },
+      cause: { ...CAUSE, id: "urgent", name: "urgent" },
+    },
+    machines: { ...QUEUED, w2: Phase.QUEUED },
+  };
+  const resources = [
+    ...patching(ROLLED_BACK, urgent),
+    resourceOf(ConfigPatch, "urgent", {}, { labels }),
+  ];
+  const { headlines, patches } = derive(resources, {
+    problems: [obstacle("PatchRolledBack", "w2")],
+  });
+  deepStrictEqual(headlines, [
+    "Patch no-forward was rolled back on host-w2; the other 2 machines are untouched",
+    "Rolling out patch urgent: 0 of 3 machines done",
+  ]);
+  deepStrictEqual(patches, [
+    "rolled-back: rolled back on host-w2",
+    "progressing: rolling out, on 0 of 3 machines",
+  ]);
+  strictEqual(
+    derive(resources, { problems: [obstacle("SecretNotFound", "w1")] }).patches[1],
+    "blocked: blocked, on 0 of 3 machines",
+  );
+});
+
+Deno.test("a change is an operation before its Rollout is written, and while it cannot be generated", () => {
+  const early = TESTING.filter(({ metadata }) => metadata.type !== Rollout.type);
+  deepStrictEqual(derive(early).machines, derive(TESTING).machines);
+  deepStrictEqual(
+    derive(patching({ w1: Phase.PASSED }), { unconfigured: new Set(["w1"]) }).machines,
+    ["w1 queued"],
+  );
 });
 
 Deno.test("a finished patch is watched, and a locked machine keeps no rollout open", () => {
-  const done = [PATCH, ...member("w1", "done", 2_020), ...member("w2", "done", 2_010)];
+  const passed = {
+    w1: { phase: Phase.PASSED, received: at(2_020) },
+    w2: { phase: Phase.PASSED, received: at(2_010) },
+  };
+  const done = patching(passed);
   const watch = resourceOf(RolloutWatch, "prod", {
     machines: [{ changes: ["p@1"], until: at(2_620) }],
   });
-  const { operation, machines, patches } = derive([...done, watch], []);
+  const { operation, machines, patches } = derive([...done, watch]);
   deepStrictEqual([operation?.phase, operation?.watchUntilMs], ["watching", 2_620_000]);
   deepStrictEqual(machines, ["w2 done", "w1 done"]);
   deepStrictEqual(patches, ["watching: applied, and watched for late failures"]);
-  deepStrictEqual(derive(done, []).patches, ["applied: applied"]);
-  const partial = derive([...done, ...member("w3", "locked")], ["w3"]);
+  deepStrictEqual(derive(done).patches, ["applied: applied"]);
+  const partial = derive(patching({ ...passed, w3: { isSkipped: true } }));
   strictEqual(partial.operation, undefined);
   deepStrictEqual(partial.patches, ["partial: on 2 of 3 machines; skipped: host-w3"]);
 });
@@ -221,10 +220,10 @@ Deno.test("a finished patch is watched, and a locked machine keeps no rollout op
 Deno.test("only a pause without an end needs a person, and only after the running step", () => {
   const verdictOf = (resources: Resources, pause: { until?: ReturnType<typeof at> }) => {
     const maintenance = resourceOf(ClusterMaintenance, "prod", { pause });
-    const { operation, actions } = derive([...resources, maintenance], ALL);
+    const { operation, actions } = derive([...resources, maintenance]);
     return [operation?.phase, operation?.needsPerson, actions?.[0]];
   };
-  const queued = [PATCH, ...member("w1", "queued")];
+  const queued = patching({ w1: Phase.QUEUED });
   deepStrictEqual(verdictOf(queued, {}), ["paused", true, "cluster resume prod"]);
   deepStrictEqual(verdictOf(queued, { until: at(20_000) }), [
     "paused",
@@ -236,8 +235,8 @@ Deno.test("only a pause without an end needs a person, and only after the runnin
 
 Deno.test("a fault that the change may fix, or of a machine whose turn is later, stops nothing", () => {
   const phaseOf = (resources: Resources, code: string) =>
-    derive(resources, ALL, { problems: [obstacle(code, "w1")] }).operation?.phase;
-  const queued = [PATCH, ...member("w1", "queued")];
+    derive(resources, { problems: [obstacle(code, "w1")] }).operation?.phase;
+  const queued = patching({ w1: Phase.QUEUED });
   deepStrictEqual(
     ["MachineUnhealthy", "HealthGateFailed", "SecretNotFound"].map((code) => phaseOf(queued, code)),
     ["progressing", "progressing", "blocked"],
@@ -250,6 +249,7 @@ Deno.test("an upgrade that waits for a drained machine is blocked, and offers th
   const { operation, machines, actions } = derive(
     [
       ...["cp1", "w1"].flatMap((id) => machineOf(id, "ready")),
+      ...recordsOf({ spec: { change: { kind: Kind.TALOS } }, machines: QUEUED }),
       resourceOf(TalosUpgradeStatus, "prod", { lastUpgradeVersion: "1.12.11" }),
       resourceOf(MachineUpgrade, "w1", { standing: UpgradeState.DUE }),
       resourceOf(MachineUpgrade, "cp1", upgrade),
@@ -258,7 +258,6 @@ Deno.test("an upgrade that waits for a drained machine is blocked, and offers th
         grants: [{ machine: "w1", purpose: Purpose.DRAIN }],
       }),
     ],
-    [],
     { problems: [obstacle("DrainUsesBudget", "cp1")] },
   );
   deepStrictEqual([operation?.phase, operation?.needsPerson], ["blocked", true]);
@@ -267,27 +266,35 @@ Deno.test("an upgrade that waits for a drained machine is blocked, and offers th
 });
 
 Deno.test("a rolling reboot lists the machines that are back, and not those that were withdrawn", () => {
-  const request = { purpose: Purpose.REBOOT };
-  const protoSpec = toBinary(DisruptionRequest.schema, create(DisruptionRequest.schema, request));
-  const change = (id: string, isDeletion = false) =>
-    create(PastChangeSchema, {
-      type: DisruptionRequest.type,
-      id,
-      timeMs: 1_000_000,
-      actor: "bob",
-      ...!isDeletion && { after: { protoSpec } },
-    });
-  const { operation, machines } = derive(
-    [
-      ...["w1", "w2", "w3", "w4"].flatMap((id) => machineOf(id, "ready")),
-      ...["w1", "w2"].map((id) => resourceOf(DisruptionRequest, id, request)),
-      resourceOf(MachineDisruption, "w2", { ...request, step: Step.DRAIN }),
-    ],
-    [],
-    { changes: [change("w4", true), ...["w4", "w3", "w2", "w1"].map((id) => change(id))] },
-  );
+  const { operation, machines } = derive([
+    ...["w1", "w2", "w3", "w4"].flatMap((id) => machineOf(id, "ready")),
+    ...recordsOf({
+      spec: { change: { kind: Kind.REBOOT }, cause: { author: "bob" } },
+      machines: {
+        w1: Phase.QUEUED,
+        w2: Phase.APPLYING,
+        w3: Phase.PASSED,
+        w4: { isSuperseded: true },
+      },
+    }),
+  ]);
   ok(operation);
   strictEqual(operation.headline, "Rebooting machines: 1 of 3 machines rebooted");
   deepStrictEqual(machines, ["w3 done", "w2 applying", "w1 queued"]);
   strictEqual(operation.changes[0]?.author, "bob");
+});
+
+Deno.test("a rebooted machine that fails keeps its rollout open, but does not open an ended one", () => {
+  const headlinesOf = (end: object) =>
+    derive([
+      ...["w1", "w2"].flatMap((id) => machineOf(id, "ready")),
+      ...recordsOf({
+        spec: { change: { kind: Kind.REBOOT }, ...end },
+        machines: { w1: Phase.DEGRADED, w2: Phase.PASSED },
+      }),
+    ]).headlines;
+  deepStrictEqual(headlinesOf({}), [
+    "The reboot has failed on host-w1; 1 other machine has the change",
+  ]);
+  deepStrictEqual(headlinesOf({ ended: at(3_000) }), []);
 });

@@ -2,6 +2,11 @@
 
 /** Builds the resources of a cluster for the tests of its progress. @module */
 
+import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
+import type {
+  MachineRollout_Phase as Phase,
+  MachineRolloutSchema,
+} from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { ok } from "node:assert/strict";
 import type { LiveView, Metadata, Resource, ResourceType } from "../../../lib/cosi/resource.ts";
@@ -14,10 +19,15 @@ import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
-import { ANNOTATION_WAS_READY, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
+import {
+  ANNOTATION_WAS_READY,
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+} from "../../../resources/labels.ts";
 import { viewOf } from "../explain/testing.ts";
 import type { Row } from "../fleet/row.ts";
 import { countSteps, type ProgressFacts } from "./operation.ts";
+import { readRollouts } from "./records.ts";
 
 /** A point in time. */
 export function at(seconds: number) {
@@ -57,6 +67,34 @@ export function machineOf(
   ];
 }
 
+type RecordInit = Omit<MessageInitShape<typeof MachineRolloutSchema>, "$typeName">;
+
+/** A rollout, and the phase or the record of each machine. */
+export interface RolloutInit {
+  readonly spec: MessageInitShape<typeof Rollout.schema>;
+  readonly machines: Readonly<Record<string, Phase | RecordInit>>;
+}
+
+/** The stored resources of some rollouts. Their IDs are r0, r1 and so on. */
+export function recordsOf(...all: RolloutInit[]): Resource<ResourceType>[] {
+  const metadata = { labels: { [LABEL_CLUSTER]: "prod" } };
+  const ids = new Set(all.flatMap(({ machines }) => Object.keys(machines)));
+  const rolloutsOf = (id: string): RecordInit[] =>
+    all.flatMap(({ spec: { change }, machines: { [id]: record } }) =>
+      record === undefined
+        ? []
+        : { change, ...typeof record === "object" ? record : { phase: record } }
+    );
+  return [
+    ...all.map(({ spec }, at) =>
+      resourceOf(Rollout, `prod-r${at}`, { ...spec, id: `r${at}` }, metadata)
+    ),
+    ...[...ids].map((id) =>
+      resourceOf(MachineRolloutStatus, id, { rollouts: rolloutsOf(id) }, metadata)
+    ),
+  ];
+}
+
 function rawOf({ metadata, spec }: Resource<ResourceType>): RawResource {
   const type = CATALOGUE.find((each) => each.type === metadata.type);
   ok(type, metadata.type);
@@ -81,8 +119,9 @@ export function factsOf(
   return {
     state,
     mayRead: () => true,
-    history: { recent: () => [], ofPatches: () => [], readable: (changes) => changes },
-    unconfigured: new Map(),
+    readable: (changes) => changes,
+    rollouts: readRollouts(state, "prod"),
+    unconfigured: new Set(),
     nowMs: 10_000_000,
     cluster: resourceOf(Cluster, "prod", versions, cluster),
     view,

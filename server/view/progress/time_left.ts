@@ -39,9 +39,10 @@ import type { SetDuration } from "../preview/context.ts";
 import { disruptionOf } from "../preview/disruptions.ts";
 import { assumeTurnMs, SHORTEST_ESTIMATE_MS, totalMsOf, type Work } from "../preview/duration.ts";
 import { isControlPlane } from "./operation.ts";
-import { listOpenReboots } from "./reboots.ts";
 import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 import { peekHolds } from "../../../controllers/shared/holds.ts";
+import { queuedRollouts } from "../../../resources/rollout/machine_rollouts.ts";
+import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 
 /** The state from which the time left is derived. */
 export interface TimeFacts {
@@ -70,14 +71,13 @@ export function estimateSecondsLeft(facts: TimeFacts): number {
   );
   const bySet = Map.groupBy(present, (member) => member.metadata.labels[LABEL_MACHINE_SET]);
   const durations: SetDuration[] = [];
-  const reboots = listOpenReboots(facts);
   for (const [id, set] of view(MachineSet)) {
     const { slots = [], changed = [], reason = "", reasonCode = "" } =
       peekResource(state, MachineSetSlots, id)?.spec ?? {};
     if (reason !== "" && storedReason(reasonCode, reason).severity !== "progress") return 0;
     const ofSet = { ...facts, set, members: bySet.get(id) ?? [], slots: [...changed, ...slots] };
     durations.push(ofTalos(ofSet), ofKubernetes(ofSet) ?? ofConfigs(ofSet));
-    durations.push(ofReboots(ofSet, reboots));
+    durations.push(ofReboots(ofSet));
   }
   const ms = totalMsOf(durations);
   return ms < SHORTEST_ESTIMATE_MS ? 0 : 60 * Math.round(ms / 60_000);
@@ -96,9 +96,12 @@ function ofTalos(facts: SetFacts): SetDuration {
   };
 }
 
-function ofReboots(facts: SetFacts, open: ReadonlyMap<string, number>): SetDuration {
+function ofReboots(facts: SetFacts): SetDuration {
   const { state, cluster, set, members } = facts;
-  const { length } = members.filter(({ metadata }) => open.has(metadata.id));
+  const { length } = members.filter(({ metadata }) =>
+    queuedRollouts(peekResource(state, MachineRolloutStatus, metadata.id)?.spec, "reboot").length >
+      0
+  );
   if (length === 0) return { ms: 0, isInSequence: false };
   const isOfPlanes = isControlPlane(set);
   const { atOnce, limit } = disruptionOf(state, set, Purpose.REBOOT, isOfPlanes ? 1 : length);

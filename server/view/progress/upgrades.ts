@@ -4,8 +4,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { oneLine } from "../../../lib/base/words.ts";
-import { instantMs, type LiveView, type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
-import { MachineDisruptionSpec_Step as DisruptionStep } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { instantMs, type LiveView, type Resource } from "../../../lib/cosi/resource.ts";
 import type { KubernetesRolloutSpec } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import {
   type UpgradeProgress,
@@ -20,7 +19,6 @@ import {
   TalosUpgradeStatusSpec_Phase as TalosPhase,
 } from "../../../proto/gen/omni/specs_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { withNames } from "../../../resources/cluster/upgrade_summary.ts";
 import {
   componentsOfStep,
@@ -28,6 +26,7 @@ import {
   hasBegun,
   KubernetesRollout,
   KubernetesUpgradeStatus,
+  machinesOfStep,
 } from "../../../resources/kubernetes/upgrade.ts";
 import { manifestStepOf } from "../../../resources/kubernetes/manifest_step.ts";
 import {
@@ -41,7 +40,12 @@ import {
   isTalosUpgrading,
   TalosUpgradeStatus,
 } from "../../../resources/talos/talos_version.ts";
-import { describeVersionChange } from "./changes.ts";
+import { isFailing } from "../../../resources/rollout/machine_rollouts.ts";
+import {
+  type MachineRollout,
+  MachineRollout_Phase as Phase,
+  RolloutChange_Kind as Kind,
+} from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import {
   DONE,
   isControlPlane,
@@ -51,9 +55,8 @@ import {
   type ProgressFacts,
   stepsOf,
   summarize,
-  taskStartMs,
 } from "./operation.ts";
-import { machineLockOf } from "../../../controllers/safety/guards/slot_state.ts";
+import { describeRollouts, mergeRecords, positionOfRecord, rolloutsOfKind } from "./records.ts";
 
 const TALOS_STEPS = stepsOf("Draining", "Installing", "Rebooting", "Health check", "Ready");
 
@@ -69,40 +72,33 @@ const TALOS_POSITIONS: Readonly<Record<Step, number>> = {
   [Step.RELEASE]: 3,
 };
 
-const LOCKED: Position = { state: "skipped", step: 0, text: "locked" };
 const JOINING: Position = { state: "skipped", step: 0, text: "being installed" };
 
 function talosPosition(
-  { cluster, view }: ProgressFacts,
-  { metadata, spec }: Resource<typeof MachineUpgrade>,
+  facts: ProgressFacts,
+  { metadata: { id }, spec }: Resource<typeof MachineUpgrade>,
+  record: MachineRollout | undefined,
 ): Position {
-  const version = cluster.spec.talosVersion;
-  const { standing, step, failure, error, target } = spec;
-  if (standing === UpgradeState.LOCKED) return LOCKED;
-  if (standing === UpgradeState.NEW) return JOINING;
-  if (!isPending(spec, version)) return { ...DONE, sinceMs: instantMs(spec.since) };
-  const at = {
+  if (spec.standing === UpgradeState.NEW) return JOINING;
+  const text = describeUpgrade(spec);
+  if (record === undefined) {
+    // A machine has a record only once its image is known.
+    if (!isPending(spec, facts.cluster.spec.talosVersion)) return DONE;
+    return { state: spec.error || spec.failure ? "failed" : "waiting", step: 0, text };
+  }
+  if (record.phase === Phase.QUEUED) {
+    const budget = spec.step === Step.NONE ? undefined : facts.view(MachineDisruption).get(id);
+    return positionOfRecord(facts, id, record, { step: 0, text: budget?.spec.reason ?? "" });
+  }
+  // A failure is detected after the reboot. An image is pulled before the first stored step.
+  const isPulling = spec.step === Step.NONE && spec.standing === UpgradeState.DUE;
+  const isAfterReboot = isFailing(record) && spec.step === Step.NONE;
+  const step = isAfterReboot ? Step.RECOVER : isPulling ? Step.INSTALL : spec.step;
+  return positionOfRecord(facts, id, record, {
     step: TALOS_POSITIONS[step],
-    text: describeUpgrade(spec),
+    text,
     sinceMs: instantMs(spec.since),
-  };
-  if (target?.version === version && (failure || error)) {
-    // A failure is detected after the reboot. An image is pulled before the first stored step.
-    const isPulling = step === Step.NONE && standing === UpgradeState.DUE;
-    return {
-      ...at,
-      state: "failed",
-      step: failure ? TALOS_POSITIONS[Step.RECOVER] : isPulling ? 1 : at.step,
-    };
-  }
-  if (step === Step.NONE) return { state: "waiting", step: 0 };
-  // A machine that has its rollout slot may still wait for the disruption budget.
-  const disruption = view(MachineDisruption).get(metadata.id)?.spec;
-  if (at.step === 0 && disruption?.step === DisruptionStep.QUEUED) {
-    return { state: "waiting", step: 0, text: disruption.reason };
-  }
-  const isBack = at.step === TALOS_POSITIONS[Step.RECOVER];
-  return { ...at, state: "active", phase: isBack ? "verifying" : "applying" };
+  });
 }
 
 /** A change of the Talos version, the system extensions or the kernel arguments. */
@@ -110,8 +106,10 @@ export function talosOperation(facts: ProgressFacts): OperationDraft | undefined
   const { cluster, cluster: { metadata: { id }, spec: { talosVersion } }, view } = facts;
   const status = view(TalosUpgradeStatus).get(id);
   if (status === undefined || !isTalosUpgrading(cluster, status)) return undefined;
+  const rollouts = rolloutsOfKind(facts, Kind.TALOS, Kind.IMAGE).filter(({ isOpen }) => isOpen);
+  const records = mergeRecords(rollouts);
   const machines = [...view(MachineUpgrade)].map(([, upgrade]) =>
-    machineAt(facts, upgrade, talosPosition(facts, upgrade))
+    machineAt(facts, upgrade, talosPosition(facts, upgrade, records.get(upgrade.metadata.id)))
   );
   const isIdle = machines.every(({ state }) => state !== "active" && state !== "failed");
   const isRollback = isReverting(talosVersion, status);
@@ -125,11 +123,8 @@ export function talosOperation(facts: ProgressFacts): OperationDraft | undefined
     summary: summarize(machines, isRollback ? "rolled back" : "upgraded"),
     steps: TALOS_STEPS,
     machines,
-    startedMs: taskStartMs(view, "talosUpgrade") || writtenMs(cluster.metadata),
     detail: isIdle ? status.spec.step : "",
-    changes: status.spec.phase === TalosPhase.UpdatingMachineSchematics
-      ? []
-      : describeVersionChange(facts, "talosVersion"),
+    ...describeRollouts(facts, rollouts),
   };
 }
 
@@ -148,27 +143,37 @@ const PRE_CHECKS = { label: "Pre-checks" };
 const MANIFESTS = { label: "Manifests", isForCluster: true };
 
 function kubernetesPosition(
+  facts: ProgressFacts,
   rollout: KubernetesRolloutSpec,
-  order: typeof COMPONENT_STEPS,
   member: Resource<typeof ClusterMachineStatus>,
+  record: MachineRollout | undefined,
 ): Position {
   const { id } = member.metadata;
+  if (record === undefined) return { state: "waiting", step: 0 };
   const { step, target, error, reason, isReverting } = rollout;
-  if (step?.machine === id) {
-    return {
-      state: error ? "failed" : "active",
-      phase: error ? "failed" : step.appliedMs > 0 ? "verifying" : "applying",
-      step: 1 + order.findIndex(({ components }) => components.includes(step.component)),
-      text: error || [componentsOfStep(step).join(", "), reason].filter(Boolean).join(": "),
-      sinceMs: step.appliedMs,
-    };
+  const order = orderOf(rollout);
+  if (step === undefined || !machinesOfStep(step).includes(id)) {
+    const next = order.findIndex(({ isForControlPlanes, components }) =>
+      (isControlPlane(member) || !isForControlPlanes) &&
+      components.some((component) => desiredVersion(rollout, component, id) !== target)
+    );
+    const at = next < 0 ? order.length : 1 + next;
+    return positionOfRecord(facts, id, record, { step: isReverting || hasBegun(rollout) ? at : 0 });
   }
-  const next = order.findIndex(({ isForControlPlanes, components }) =>
-    (isControlPlane(member) || !isForControlPlanes) &&
-    components.some((component) => desiredVersion(rollout, component, id) !== target)
+  const at = 1 + order.findIndex(({ components }) => components.includes(step.component));
+  // The upgrade itself checks that the components run the new version.
+  const isOnlyMachine = step.furtherMachines.length === 0;
+  if (error && (isOnlyMachine || isFailing(record))) {
+    return { state: "failed", step: at, text: error };
+  }
+  const text = [componentsOfStep(step).join(", "), isOnlyMachine && reason].filter(Boolean).join(
+    ": ",
   );
-  if (next < 0) return DONE;
-  return { state: "waiting", step: isReverting || hasBegun(rollout) ? 1 + next : 0 };
+  return positionOfRecord(facts, id, record, { step: at, text });
+}
+
+function orderOf({ isReverting }: KubernetesRolloutSpec): typeof COMPONENT_STEPS {
+  return isReverting ? COMPONENT_STEPS.toReversed() : COMPONENT_STEPS;
 }
 
 /** A change of the Kubernetes version. It waits for a Talos upgrade that has started before. */
@@ -180,13 +185,13 @@ export function kubernetesOperation(facts: ProgressFacts): OperationDraft | unde
   const isDone = status.phase === KubernetesPhase.Done;
   if (isDone && status.lastUpgradeVersion === kubernetesVersion) return undefined;
   const rollout = { ...stored, target: kubernetesVersion };
-  const order = rollout.isReverting ? COMPONENT_STEPS.toReversed() : COMPONENT_STEPS;
-  const machines = [...view(ClusterMachineStatus)].map(([machine, member]) => {
-    const position = kubernetesPosition(rollout, order, member);
-    const isSkipped = position.state === "waiting" && !isControlPlane(member) &&
-      machineLockOf(view(MachineSetNode).get(machine)?.metadata) !== undefined;
-    return machineAt(facts, member, isSkipped ? LOCKED : position);
-  });
+  const rollouts = rolloutsOfKind(facts, Kind.KUBERNETES).filter(({ change }) =>
+    change.revision === kubernetesVersion
+  );
+  const records = mergeRecords(rollouts);
+  const machines = [...view(ClusterMachineStatus)].map(([machine, member]) =>
+    machineAt(facts, member, kubernetesPosition(facts, rollout, member, records.get(machine)))
+  );
   const isQueued = !hasBegun(rollout) &&
     isTalosUpgrading(cluster, view(TalosUpgradeStatus).get(id));
   return {
@@ -197,14 +202,13 @@ export function kubernetesOperation(facts: ProgressFacts): OperationDraft | unde
     summary: isQueued
       ? "starts after the Talos upgrade"
       : summarize(machines, rollout.isReverting ? "rolled back" : "upgraded"),
-    steps: [PRE_CHECKS, ...order, MANIFESTS],
+    steps: [PRE_CHECKS, ...orderOf(rollout), MANIFESTS],
     machines,
-    startedMs: taskStartMs(view, "kubernetesUpgrade") || writtenMs(cluster.metadata),
     detail: rollout.step || rollout.error
       ? ""
       : [rollout.activity, rollout.reason].filter(Boolean).join(": "),
     isQueued,
-    changes: describeVersionChange(facts, "kubernetesVersion"),
+    ...describeRollouts(facts, rollouts),
   };
 }
 

@@ -2,18 +2,15 @@
 
 /** Sums an operation up: the order of its machines, its phase, its blocker and its headline. @module */
 
-import { create } from "@bufbuild/protobuf";
-import type { Reason } from "../../../lib/base/reason.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import type {
   Operation,
   Operation_Machine as MachineProgress,
 } from "../../../proto/gen/batuta/progress_pb.ts";
-import { type Obstacle, ObstacleSchema } from "../../../proto/gen/batuta/view_pb.ts";
+import { type Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
 import { withHostNames } from "../../../resources/machine/host_names.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
-import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
@@ -29,7 +26,7 @@ import { listActions } from "./actions.ts";
 import { addChecks } from "./checks.ts";
 import { subjectOfChanges } from "./configs.ts";
 import { codesOf } from "./faults.ts";
-import type { ProgressFacts } from "./operation.ts";
+import { blockerOf, type ProgressFacts } from "./operation.ts";
 import { peekHolds } from "../../../controllers/shared/holds.ts";
 
 /** A user's decisions. They are read from the cluster, because a wait for them may not exist yet. */
@@ -90,18 +87,6 @@ function isActive({ phase }: MachineProgress): boolean {
   return phase === "applying" || phase === "verifying";
 }
 
-function blockerOf(reason: Reason, machine?: MachineProgress): Obstacle {
-  return create(ObstacleSchema, {
-    code: reason.code,
-    severity: reason.severity,
-    reason: reason.message,
-    needsPerson: reason.severity === "actionRequired",
-    nextStep: findReason(reason.code)?.nextStep ?? "",
-    isFault: true,
-    ...machine && { machine: machine.id, machineNames: [machine.name], count: 1 },
-  });
-}
-
 /** The fault of a machine that has failed. Its wait may not be published yet. */
 function findFailure(failed: MachineProgress, faults: readonly Obstacle[]): Obstacle {
   const own = faults.filter(({ machine, refs }) =>
@@ -138,6 +123,7 @@ function findVerdict(
 ): Pick<Operation, "phase" | "obstacle" | "needsPerson"> {
   const { kind, machines, steps, isQueued, phase } = operation;
   if (isQueued || phase === "watching") return { phase: phase || "queued", needsPerson: false };
+  if (operation.obstacle) return { phase, obstacle: operation.obstacle, needsPerson: true };
   const faults = steps.flatMap((step) => step.faults).sort((a, b) => rank(b) - rank(a));
   const failed = machines.find(isRolledBack) ?? machines.find((one) => one.phase === "failed");
   if (failed !== undefined) {

@@ -7,7 +7,7 @@ import {
   type Operation,
   RolloutBlocker_Kind as Blocker,
 } from "../../../proto/gen/batuta/progress_pb.ts";
-import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
+import { isRollout, keyOfOperation } from "../../../resources/cluster/operation_kinds.ts";
 import { path, useHost } from "../../core/hooks/host.ts";
 import { Badge } from "../../core/parts/badge.tsx";
 import { Card } from "../../core/parts/card.tsx";
@@ -54,7 +54,7 @@ export function ClusterProgress({ id, only, controlOf, otherwise }: ProgressProp
     <>
       {shown.map((operation) => (
         <OperationCard
-          key={operation.kind}
+          key={keyOfOperation(operation, shown)}
           cluster={id}
           operation={operation}
           secondsLeft={operation === timed ? secondsLeft : 0}

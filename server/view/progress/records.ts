@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reads the stored rollouts of a cluster, and turns their records into the parts of an operation. @module */
+
+import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
+import { create } from "@bufbuild/protobuf";
+import {
+  type Operation_Change as Change,
+  Operation_ChangeSchema as ChangeSchema,
+} from "../../../proto/gen/batuta/progress_pb.ts";
+import {
+  continues,
+  isAwaited,
+  latestRollouts,
+  participantsByChange,
+  participantsOf,
+} from "../../../resources/rollout/participants.ts";
+import { DONE, type Position, type ProgressFacts } from "./operation.ts";
+import { isDone, isFailing, isUnfinished } from "../../../resources/rollout/machine_rollouts.ts";
+import {
+  type MachineRollout,
+  MachineRollout_Phase as Phase,
+  type RolloutCause,
+  type RolloutChange,
+  type RolloutChange_Kind as Kind,
+  type RolloutSpec,
+} from "../../../proto/gen/batuta/rollout_record_pb.ts";
+import { instantMs, refOf } from "../../../lib/cosi/resource.ts";
+import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
+import { PastChangeSchema } from "../../../proto/gen/batuta/history_pb.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+
+/** The latest rollout of one change. */
+export interface RecordedRollout {
+  readonly change: RolloutChange;
+  /** Absent in the moment between the first record of a machine and the Rollout. */
+  readonly stored: RolloutSpec | undefined;
+  /** By UUID, the records of the machines for which the change is still desired. */
+  readonly records: ReadonlyMap<string, MachineRollout>;
+  readonly isOpen: boolean;
+}
+
+/** The rollouts whose changes are still desired, oldest first. */
+export function readRollouts(state: StateView, cluster: string): RecordedRollout[] {
+  const labels = { [LABEL_CLUSTER]: cluster };
+  const latest = latestRollouts(listResources(state, Rollout, labels).map(({ spec }) => spec));
+  return [...participantsByChange(listResources(state, MachineRolloutStatus, labels))].flatMap(
+    ([key, all]) => {
+      const last = latest.get(key);
+      const isRepeated = last !== undefined && !continues(last, all) &&
+        all.some(({ record }) => isAwaited(record));
+      const stored = isRepeated ? undefined : last;
+      const own = stored
+        ? participantsOf(stored, all)
+        : all.filter(({ record }) => isUnfinished(record));
+      const records = new Map(
+        own.flatMap(({ id, record }) => record.isSuperseded ? [] : [[id, record] as const]),
+      );
+      const isUnended = stored !== undefined && stored.ended === undefined;
+      const isOpen = records.values().some((record) =>
+        isAwaited(record) || (isUnended && isFailing(record) && !record.isSkipped)
+      );
+      const change = records.values().next().value?.change;
+      return change ? { change, stored, records, isOpen } : [];
+    },
+  ).sort((a, b) => startMsOf(a) - startMsOf(b));
+}
+
+function startMsOf({ stored, records }: RecordedRollout): number {
+  return instantMs(stored?.started ?? records.values().next().value?.queued);
+}
+
+/** The rollouts of some kinds. */
+export function rolloutsOfKind(
+  { rollouts }: Pick<ProgressFacts, "rollouts">,
+  ...kinds: Kind[]
+): RecordedRollout[] {
+  return rollouts.filter(({ change }) => kinds.includes(change.kind));
+}
+
+/** A machine that is in several rollouts of one operation shows the first of these phases. */
+const URGENCY: readonly Phase[] = [
+  Phase.ROLLING_BACK,
+  Phase.ROLLED_BACK,
+  Phase.FAILED,
+  Phase.DEGRADED,
+  Phase.REJECTED,
+  Phase.APPLYING,
+  Phase.VERIFYING,
+  Phase.QUEUED,
+  Phase.PASSED,
+  Phase.UNCHANGED,
+];
+
+/** By UUID, the most urgent record of each machine. */
+export function mergeRecords(rollouts: readonly RecordedRollout[]): Map<string, MachineRollout> {
+  const merged = new Map<string, MachineRollout>();
+  for (const [id, record] of rollouts.flatMap(({ records }) => [...records])) {
+    const known = merged.get(id);
+    if (!known || URGENCY.indexOf(record.phase) < URGENCY.indexOf(known.phase)) {
+      merged.set(id, record);
+    }
+  }
+  return merged;
+}
+
+const POSITIONS: Readonly<Record<Phase, Pick<Position, "state" | "phase">>> = {
+  [Phase.QUEUED]: { state: "waiting" },
+  [Phase.APPLYING]: { state: "active" },
+  [Phase.VERIFYING]: { state: "active", phase: "verifying" },
+  [Phase.PASSED]: DONE,
+  [Phase.UNCHANGED]: DONE,
+  [Phase.REJECTED]: { state: "failed" },
+  [Phase.FAILED]: { state: "failed" },
+  [Phase.DEGRADED]: { state: "failed" },
+  [Phase.ROLLING_BACK]: { state: "failed", phase: "rolling-back" },
+  [Phase.ROLLED_BACK]: { state: "failed", phase: "rolled-back" },
+};
+
+/** The position of a machine. Its record has the phase, and its operation the step and the text. */
+export function positionOfRecord(
+  { view }: ProgressFacts,
+  id: string,
+  record: MachineRollout,
+  detail: Pick<Position, "step" | "text" | "sinceMs">,
+): Position {
+  const sinceMs = instantMs(record.received);
+  if (isDone(record)) return { ...DONE, sinceMs };
+  if (record.isSkipped) {
+    const isOutOfService = view(ClusterMachineStatus).get(id)?.spec.outOfService !== undefined;
+    return { state: "skipped", step: 0, text: isOutOfService ? "out of service" : "locked" };
+  }
+  return { sinceMs, ...detail, ...POSITIONS[record.phase] };
+}
+
+/** The IDs, the start and the causes of the rollouts that an operation shows. */
+export function describeRollouts(
+  facts: ProgressFacts,
+  rollouts: readonly RecordedRollout[],
+): { rollouts: string[]; startedMs: number; changes: Change[] } {
+  const stored = rollouts.flatMap((each) => each.stored ?? []);
+  return {
+    rollouts: stored.map(({ id }) => id),
+    startedMs: rollouts[0] ? startMsOf(rollouts[0]) : 0,
+    changes: stored.flatMap(({ cause }) => cause ? describeCause(facts, cause) : []).sort((a, b) =>
+      b.timeMs - a.timeMs
+    ),
+  };
+}
+
+/** A cause has the permissions of its entry in the change history. */
+function describeCause({ readable, state, mayRead }: ProgressFacts, cause: RolloutCause): Change[] {
+  const { type, id, name, verb, number, author, timeMs, manager, cluster } = cause;
+  const [past] = readable([create(PastChangeSchema, { type, id, cluster, timeMs, actor: author })]);
+  const patch = type === ConfigPatch.type ? state.peek(refOf(ConfigPatch, id)) : undefined;
+  const isReadable = patch ? mayRead(patch.metadata) : past !== undefined;
+  if (!isReadable) return [];
+  const inHistory = past && { number, author: past.actor };
+  return [create(ChangeSchema, { type, id, name, verb, timeMs, manager, ...inHistory })];
+}
