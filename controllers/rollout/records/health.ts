@@ -2,7 +2,12 @@
 
 /** Attributes the failure of a machine to the changes that it has received. @module */
 
-import { derived, one } from "../../../lib/cosi/inputs.ts";
+import {
+  type MachineObservationSpec,
+  MachineObservationSpec_Operation as Operation,
+  MachineObservationSpec_Phase as ObservedPhase,
+} from "../../../proto/gen/batuta/observation_pb.ts";
+import { derived, narrowed, one } from "../../../lib/cosi/inputs.ts";
 import {
   isFailing,
   operationOf,
@@ -14,8 +19,9 @@ import {
   RolloutChange_Kind as Kind,
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
-import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import { isFailedPhase } from "../observer/phases.ts";
+import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 
 /** The stored health of a changed machine. */
 interface Health {
@@ -25,16 +31,38 @@ interface Health {
   readonly blamed?: { readonly operation: RolloutOperation; readonly phase: Phase };
 }
 
-/** The input for a machine's health. */
-export const MACHINE_HEALTH = derived(
-  { failure: one(HealthGateFailure), status: one(ClusterMachineConfigStatus) },
-  ({ failure, status }): Health => {
-    const isUnhealthy = failure !== undefined;
-    return isUnhealthy && failure.spec.configSha256 === status?.spec.clusterMachineConfigSha256
-      ? { isUnhealthy, blamed: { operation: "config", phase: Phase.FAILED } }
-      : { isUnhealthy };
-  },
-);
+/** A repair belongs to no rollout. */
+const OPERATIONS: Partial<Record<Operation, RolloutOperation>> = {
+  [Operation.CONFIG]: "config",
+  [Operation.POD_RESTART]: "config",
+  [Operation.UPGRADE]: "upgrade",
+  [Operation.REBOOT]: "reboot",
+};
+
+/** The input for a machine's health, as its observer has stored it. */
+export const MACHINE_HEALTH = derived({
+  observation: narrowed(MachineObservation, (spec) => spec && [healthOf(spec), spec.change]),
+  status: one(ClusterMachineConfigStatus),
+}, ({ observation, status }): Health => {
+  if (observation === undefined) return { isUnhealthy: false };
+  const { operation, change } = observation.spec;
+  const health = healthOf(observation.spec);
+  const isOfEarlierConfig = operation === Operation.CONFIG &&
+    change !== status?.spec.clusterMachineConfigSha256;
+  return isOfEarlierConfig ? { isUnhealthy: health.isUnhealthy } : health;
+});
+
+function healthOf(spec: MachineObservationSpec): Health {
+  const [isUnhealthy, operation] = [isFailedPhase(spec.phase), OPERATIONS[spec.operation]];
+  // Without a failure, the phase is inherited from an earlier change while its fix is verified.
+  const hasFailed = isUnhealthy && spec.failure !== undefined;
+  // Reboots can end before a fault has lasted long enough to count, and must not succeed over it.
+  const failsAfterReboot = operation === "reboot" && spec.phase === ObservedPhase.PASSED &&
+    spec.failedChecks.some(({ isInconclusive, isUnreachable }) => !isInconclusive || isUnreachable);
+  if (operation === undefined || !(hasFailed || failsAfterReboot)) return { isUnhealthy };
+  const phase = spec.phase === ObservedPhase.FAILED ? Phase.FAILED : Phase.DEGRADED;
+  return { isUnhealthy, blamed: { operation, phase } };
+}
 
 /** A record before and after the progress of its operation. */
 export interface Progressed {

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+import {
+  MachineObservationSpec_Operation as Operation,
+  MachineObservationSpec_Phase as ObservedPhase,
+} from "../../../proto/gen/batuta/observation_pb.ts";
 import { deepStrictEqual } from "node:assert/strict";
 import { RecordedCluster, VERSIONS } from "./testing.ts";
 import {
@@ -22,6 +26,7 @@ import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { SecretRotation } from "../../../resources/rotation/rotation.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
+import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 
 const OLD = { version: VERSIONS.talosVersion, schematic: "plain" };
 const NEW = { ...OLD, version: "1.14.0" };
@@ -119,4 +124,18 @@ Deno.test("the open reboots of a cluster are one rollout, which a withdrawal end
   await cluster.put(DisruptionRequest, "b", { purpose: Purpose.REBOOT, ticket: "b" });
   await reboot(cluster, "b");
   deepStrictEqual(await cluster.outcomes(), ["REBOOT SUPERSEDED", "REBOOT SUCCEEDED"]);
+});
+
+Deno.test("a reboot does not succeed while a rebooted machine fails a check", async () => {
+  await using cluster = await RecordedCluster.start(["a", "b"]);
+  for (const id of ["a", "b"]) {
+    await cluster.put(DisruptionRequest, id, { purpose: Purpose.REBOOT, ticket: id });
+  }
+  await reboot(cluster, "a");
+  const passed = { operation: Operation.REBOOT, phase: ObservedPhase.PASSED };
+  await cluster.put(MachineObservation, "a", { ...passed, failedChecks: [{ check: "node" }] });
+  await reboot(cluster, "b");
+  deepStrictEqual(await cluster.outcomes(), ["REBOOT FAILED"]);
+  await cluster.put(MachineObservation, "a", passed);
+  deepStrictEqual(await cluster.outcomes(), ["REBOOT SUCCEEDED"]);
 });

@@ -160,3 +160,13 @@ Deno.test("the history keeps the last 20 ended rollouts, and a pruned one does n
   deepStrictEqual(await cluster.outcomes(), Array(20).fill("p SUCCEEDED"));
   strictEqual((await cluster.harness.find(MachineRolloutStatus, "a"))?.spec.rollouts.length, 22);
 });
+
+Deno.test("the fix of a failed patch does not inherit its failure", async () => {
+  await using cluster = await RecordedCluster.start(["a"]);
+  await cluster.put(ConfigPatch, "p", { data: "bad" });
+  await cluster.apply("a");
+  await cluster.fail("a");
+  await cluster.put(ConfigPatch, "p", { data: "fixed" });
+  await cluster.apply("a");
+  deepStrictEqual(await cluster.phases("a"), ["p VERIFYING"]);
+});

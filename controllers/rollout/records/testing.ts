@@ -2,6 +2,7 @@
 
 /** Runs the record controllers beside a small generator. The test plays the operations. @module */
 
+import { MachineObservationSpec_Phase as ObservedPhase } from "../../../proto/gen/batuta/observation_pb.ts";
 import { type Harness, type SpecInit, startHarness } from "../../../lib/cosi/testing.ts";
 import { CONFIG_INPUTS, hashAttempt, hashUserInputs } from "../../config/generate/config_inputs.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
@@ -20,13 +21,13 @@ import { GateState, RotationStep } from "../../../proto/gen/batuta/controller_st
 import { type PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import {
   ClusterMachineConfig,
   ClusterMachineConfigStatus,
 } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
+import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 
 /** The first versions of the cluster. */
 export const VERSIONS = { talosVersion: "1.13.0", kubernetesVersion: "1.34.0" };
@@ -154,9 +155,8 @@ export class RecordedCluster implements AsyncDisposable {
   /** The machine fails with the configuration that it runs. */
   async fail(id: string): Promise<void> {
     const status = await this.harness.find(ClusterMachineConfigStatus, id);
-    await this.put(HealthGateFailure, id, {
-      configSha256: status?.spec.clusterMachineConfigSha256 ?? "",
-    });
+    const change = status?.spec.clusterMachineConfigSha256 ?? "";
+    await this.put(MachineObservation, id, { phase: ObservedPhase.FAILED, change, failure: {} });
   }
 
   /** A machine's phase in each desired change, such as "tuning FAILED". "-" marks a removal. */

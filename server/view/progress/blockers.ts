@@ -3,7 +3,6 @@
 /** Lists what keeps a cluster from its desired state. @module */
 
 import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
-import { isUnfinished } from "../../../resources/rollout/machine_rollouts.ts";
 import { create } from "@bufbuild/protobuf";
 import { redactParameters } from "../../../lib/base/redact.ts";
 import { digestOfGroup } from "../../../controllers/shared/group_digest.ts";
@@ -182,11 +181,7 @@ function ofConfigs(facts: Facts): RolloutBlocker[] {
     const image = waitOf(facts, SchematicConfiguration, id);
     const stale = waitOf(facts, ConfigRollback, id) ?? waitOf(facts, ClusterMachineConfig, id) ??
       (image?.state === "waiting" && image.severity === "progress" ? undefined : image);
-    if (stale === undefined && spec.configUpToDate) {
-      const records = facts.view(MachineRolloutStatus).get(id)?.spec.rollouts ?? [];
-      const lacksPatch = records.some((record) => record.isHeld && isUnfinished(record));
-      return lacksPatch ? blocker(Kind.CONFIG, id, `${id}: one of its patches is held`) : [];
-    }
+    if (stale === undefined && spec.configUpToDate) return [];
     const wait = stale ?? waitOf(facts, ClusterMachineConfigStatus, id);
     return ofMachine(Kind.CONFIG, id, wait, "its configuration is not applied yet");
   });

@@ -24,7 +24,11 @@ import type {
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
-import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
+import {
+  ConfigRollback,
+  heldPatches,
+  listRollbacks,
+} from "../../../resources/config/config_rollback.ts";
 import { errorOf, HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
 import { patchOfVersion } from "../../../resources/config/patch_versions.ts";
@@ -36,6 +40,7 @@ import {
   type OperationDraft,
   type ProgressFacts,
   reasonOf,
+  type RecordedRollout,
   stepsOf,
   summarize,
 } from "./operation.ts";
@@ -44,13 +49,7 @@ import { peekHolds } from "../../../controllers/shared/holds.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
-import {
-  describeRollouts,
-  mergeRecords,
-  positionOfRecord,
-  type RecordedRollout,
-  rolloutsOfKind,
-} from "./records.ts";
+import { describeRollouts, mergeRecords, positionOfRecord, rolloutsOfKind } from "./records.ts";
 
 const [APPLYING, VERIFYING] = [0, 1];
 const STEPS = stepsOf("Applying", "Health check", "Ready");
@@ -86,7 +85,10 @@ export function configOperations(
       !isDone(record) && !record.isSkipped && !joining.has(id)
     )
   );
-  const { failed, held, proceeding } = Object.groupBy(open, groupOf);
+  const hasHold = open.some(({ records }) =>
+    records.values().some((record) => record.isHeld || isRolledBack(record))
+  );
+  const { failed, held, proceeding } = Object.groupBy(open, (each) => groupOf(each, hasHold));
   const describe = (rollouts: readonly RecordedRollout[]): OperationDraft =>
     draftOf(facts, rollouts, listMachines(facts, rollouts).filter(({ id }) => !joining.has(id)));
   if (open.length > 0) {
@@ -108,13 +110,16 @@ export function configOperations(
   return watched.length > 0 ? [{ ...describe(watched), phase: "watching", watchUntilMs }] : [];
 }
 
-function groupOf({ records }: RecordedRollout): "failed" | "held" | "proceeding" {
+function groupOf({ records }: RecordedRollout, hasHold: boolean): "failed" | "held" | "proceeding" {
   const awaited = [...records.values()].filter((record) => !isDone(record) && !record.isSkipped);
   const hasFailed = awaited.some((record) =>
     isFailing(record) || isRolledBack(record) || record.phase === Phase.REJECTED
   );
   if (hasFailed) return "failed";
-  return awaited.every(({ isHeld }) => isHeld) ? "held" : "proceeding";
+  // No configuration is generated for a change that is invalid without the held patch.
+  const waits = ({ isHeld, configSha256 }: MachineRollout): boolean =>
+    isHeld || (hasHold && configSha256 === "");
+  return awaited.every(waits) ? "held" : "proceeding";
 }
 
 /** A patch is held by its staged upgrade, or else by the rollback of another version or patch. */
@@ -171,7 +176,9 @@ function textOf(facts: ProgressFacts, id: string, record: MachineRollout): strin
   }
   const rollback = peekResource(state, ConfigRollback, id)?.spec;
   if (!isFailing(record) && !isRolledBack(record)) return rollback ? "" : reasonOf(facts, id);
-  const undone = rollback?.restored || rollback?.proposed ? rollback.failure : undefined;
+  const undone = listRollbacks(rollback).find((each) =>
+    heldPatches(each).includes(record.change?.subject ?? "")
+  )?.failure;
   if (undone) return [undone.summary, undone.detail].filter(Boolean).join(": ");
   const failure = peekResource(state, HealthGateFailure, id)?.spec;
   if (!failure?.summary) return reasonOf(facts, id);

@@ -27,6 +27,7 @@ import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import { countSteps, currentStepOf, type ProgressFacts, type Rows } from "./operation.ts";
 import { isControlPlaneChanging } from "../fleet/row.ts";
+import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
 
 /** The codes of some reasons. */
 export function codesOf(...reasons: readonly { readonly code: string }[]): ReadonlySet<string> {
@@ -62,6 +63,12 @@ const NO_BLOCKER_OF_REMOVAL = codesOf(
   RolloutReason.RollbackProposed,
   RolloutReason.PatchHeld,
   OperationReason.KubernetesUpgradeFailed,
+);
+/** These hold one patch, and not those that roll out beside it. */
+const OF_HELD_PATCH = codesOf(
+  RolloutReason.PatchHeld,
+  RolloutReason.PatchRolledBack,
+  StagedUpgradeReason.StagedChangeStopped,
 );
 /** The reasons that can belong to only one kind of operation. */
 const OWN_CODES: Partial<Record<Operation["kind"], ReadonlySet<string>>> = {
@@ -187,6 +194,7 @@ export function assignFaults(
     // The same fault can stop the patches that roll out beside a failed one.
     const [first, ...beside] = operations.filter(({ kind }) => kind === "config");
     if (step === undefined || !first?.steps.includes(step)) continue;
+    if (OF_HELD_PATCH.has(problem.code)) continue;
     for (const operation of beside) locate(problem, [operation])?.faults.push(problem);
   }
   for (const operation of operations) {

@@ -11,6 +11,11 @@ import {
   type ResourceType,
 } from "../../../lib/cosi/resource.ts";
 import { type StateView } from "../../../lib/cosi/typed.ts";
+import type {
+  MachineRollout,
+  RolloutChange,
+  RolloutSpec,
+} from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import type { PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import {
   type Operation,
@@ -27,7 +32,6 @@ import type { Row } from "../fleet/row.ts";
 import { type Reason } from "../../../lib/base/reason.ts";
 import { type Obstacle, ObstacleSchema } from "../../../proto/gen/batuta/view_pb.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
-import { type RecordedRollout } from "./records.ts";
 
 /** The cluster's machines, by UUID. */
 export type Rows = ReadonlyMap<
@@ -35,6 +39,16 @@ export type Rows = ReadonlyMap<
   & Pick<Row, "name" | "state" | "stage" | "reason" | "flags">
   & Partial<Pick<Row, "cause" | "isDiagnosed">>
 >;
+
+/** The latest rollout of one change. */
+export interface RecordedRollout {
+  readonly change: RolloutChange;
+  /** Absent in the moment between the first record of a machine and the Rollout. */
+  readonly stored: RolloutSpec | undefined;
+  /** By UUID, the records of the machines for which the change is still desired. */
+  readonly records: ReadonlyMap<string, MachineRollout>;
+  readonly isOpen: boolean;
+}
 
 /** The resources of one cluster, from which its progress is derived. */
 export interface ProgressFacts {
@@ -144,7 +158,7 @@ export function countSteps(operation: Operation): Operation["steps"] {
   });
 }
 
-/** The obstacle for a reason that no wait has published. */
+/** The blocker for a reason that no wait has published. */
 export function blockerOf(reason: Reason, machine?: MachineProgress): Obstacle {
   return create(ObstacleSchema, {
     code: reason.code,

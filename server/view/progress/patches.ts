@@ -30,10 +30,10 @@ import {
   MachineRollout_Phase as Phase,
   RolloutChange_Kind as Kind,
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
-import type { ProgressFacts } from "./operation.ts";
+import { type ProgressFacts, type RecordedRollout } from "./operation.ts";
 import { hasWorkLeft, type Participant } from "../../../resources/rollout/participants.ts";
 import { readWatch } from "./configs.ts";
-import { type RecordedRollout, rolloutsOfKind } from "./records.ts";
+import { rolloutsOfKind } from "./records.ts";
 
 type Verdict = Pick<PatchStatus, "phase" | "text">;
 

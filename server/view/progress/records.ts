@@ -15,15 +15,13 @@ import {
   participantsByChange,
   participantsOf,
 } from "../../../resources/rollout/participants.ts";
-import { DONE, type Position, type ProgressFacts } from "./operation.ts";
+import { DONE, type Position, type ProgressFacts, type RecordedRollout } from "./operation.ts";
 import { isDone, isFailing, isUnfinished } from "../../../resources/rollout/machine_rollouts.ts";
 import {
   type MachineRollout,
   MachineRollout_Phase as Phase,
   type RolloutCause,
-  type RolloutChange,
   type RolloutChange_Kind as Kind,
-  type RolloutSpec,
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { instantMs, refOf } from "../../../lib/cosi/resource.ts";
 import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
@@ -31,16 +29,8 @@ import { PastChangeSchema } from "../../../proto/gen/batuta/history_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-
-/** The latest rollout of one change. */
-export interface RecordedRollout {
-  readonly change: RolloutChange;
-  /** Absent in the moment between the first record of a machine and the Rollout. */
-  readonly stored: RolloutSpec | undefined;
-  /** By UUID, the records of the machines for which the change is still desired. */
-  readonly records: ReadonlyMap<string, MachineRollout>;
-  readonly isOpen: boolean;
-}
+import { isFailedPhase } from "../../../controllers/rollout/observer/phases.ts";
+import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 
 /** The rollouts whose changes are still desired, oldest first. */
 export function readRollouts(state: StateView, cluster: string): RecordedRollout[] {
@@ -132,7 +122,14 @@ export function positionOfRecord(
     const isOutOfService = view(ClusterMachineStatus).get(id)?.spec.outOfService !== undefined;
     return { state: "skipped", step: 0, text: isOutOfService ? "out of service" : "locked" };
   }
-  return { sinceMs, ...detail, ...POSITIONS[record.phase] };
+  const position = { sinceMs, ...detail, ...POSITIONS[record.phase] };
+  const observed = isFailing(record) ? view(MachineObservation).get(id)?.spec : undefined;
+  if (observed === undefined) return position;
+  const cause = observed.failure?.summary || observed.failedChecks[0]?.message || observed.reason;
+  if (record.phase !== Phase.DEGRADED) return { ...position, text: detail.text || cause };
+  // A check that has only just failed needs no person yet.
+  const phase = isFailedPhase(observed.phase) ? Phase.DEGRADED : Phase.VERIFYING;
+  return { ...position, ...POSITIONS[phase], text: cause };
 }
 
 /** The IDs, the start and the causes of the rollouts that an operation shows. */

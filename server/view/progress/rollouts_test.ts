@@ -166,14 +166,14 @@ Deno.test("a patch beside a rolled back one has its own operation and status", (
       change: { kind: Kind.PATCH, subject: "urgent" },
       cause: { ...CAUSE, id: "urgent", name: "urgent" },
     },
-    machines: { ...QUEUED, w2: Phase.QUEUED },
+    machines: Object.fromEntries(["cp1", "w1", "w2"].map((id) => [id, { configSha256: "sha" }])),
   };
   const resources = [
     ...patching(ROLLED_BACK, urgent),
     resourceOf(ConfigPatch, "urgent", {}, { labels }),
   ];
   const { headlines, patches } = derive(resources, {
-    problems: [obstacle("PatchRolledBack", "w2")],
+    problems: [obstacle("PatchRolledBack", "w2"), obstacle("PatchHeld", "w1")],
   });
   deepStrictEqual(headlines, [
     "Patch no-forward was rolled back on host-w2; the other 2 machines are untouched",
