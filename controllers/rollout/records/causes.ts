@@ -16,7 +16,7 @@ import {
   type RolloutSpec,
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
-import { type PastChange } from "../../../proto/gen/batuta/history_pb.ts";
+import type { PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";

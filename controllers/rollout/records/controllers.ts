@@ -16,7 +16,7 @@ import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollou
 import { planMachineRollouts } from "./machine_plan.ts";
 import { RECORD_INPUTS } from "./record_facts.ts";
 import { planRollouts } from "./rollout_plan.ts";
-import { type HistoryPort } from "../../shared/change_port.ts";
+import type { HistoryPort } from "../../shared/change_port.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";

@@ -11,8 +11,8 @@ import {
   RolloutChangeSchema,
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { hashUserInputs } from "../../config/generate/config_inputs.ts";
-import { type RecordFacts } from "./record_facts.ts";
-import { type PatchSet } from "../../../proto/gen/batuta/incident_pb.ts";
+import type { RecordFacts } from "./record_facts.ts";
+import type { PatchSet } from "../../../proto/gen/batuta/incident_pb.ts";
 import { sourceOfPatch, toPatchSet } from "../../../resources/config/config_rollback.ts";
 import { secretId, selectSecrets } from "../../../resources/config/config_secret.ts";
 

@@ -30,8 +30,8 @@ import { advanceConfig, findOtherConfigChange } from "./config_progress.ts";
 import { attributeFailure } from "./health.ts";
 import { advanceReboot, findRebootRequest } from "./reboot_progress.ts";
 import { advanceUpgrade, findImageChange } from "./upgrade_progress.ts";
-import { type FactsOf } from "../../../lib/cosi/inputs.ts";
-import { type Resource } from "../../../lib/cosi/resource.ts";
+import type { FactsOf } from "../../../lib/cosi/inputs.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 

@@ -13,7 +13,7 @@ import {
   RolloutChange_Kind as Kind,
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { type NewChange, rolloutChange } from "./desired_changes.ts";
-import { type RecordFacts } from "./record_facts.ts";
+import type { RecordFacts } from "./record_facts.ts";
 import { isRequestFor } from "../../safety/guards/pending_operations.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { hasWorkLeft } from "../../../resources/rollout/participants.ts";

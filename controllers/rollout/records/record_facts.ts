@@ -19,7 +19,7 @@ import { MachineDisruptionSpec_Step as DisruptionStep } from "../../../proto/gen
 import { MACHINE_HEALTH } from "./health.ts";
 import { machineLockOf } from "../../safety/guards/slot_state.ts";
 import { BOOT } from "../../shared/talos_target.ts";
-import { type Resource } from "../../../lib/cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   ClusterMachine,

@@ -18,7 +18,7 @@ import { recordControllers } from "./controllers.ts";
 import { defineController } from "../../../lib/cosi/controller.ts";
 import { instantMs, type ResourceType } from "../../../lib/cosi/resource.ts";
 import { GateState, RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
-import { type PastChange } from "../../../proto/gen/batuta/history_pb.ts";
+import type { PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import {

@@ -10,7 +10,7 @@ import {
   type Resource,
   type ResourceType,
 } from "../../../lib/cosi/resource.ts";
-import { type StateView } from "../../../lib/cosi/typed.ts";
+import type { StateView } from "../../../lib/cosi/typed.ts";
 import type {
   MachineRollout,
   RolloutChange,
@@ -29,7 +29,7 @@ import { OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
 import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { withHostNames } from "../../../resources/machine/host_names.ts";
 import type { Row } from "../fleet/row.ts";
-import { type Reason } from "../../../lib/base/reason.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
 import { type Obstacle, ObstacleSchema } from "../../../proto/gen/batuta/view_pb.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 

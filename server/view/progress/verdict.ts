@@ -7,7 +7,7 @@ import type {
   Operation,
   Operation_Machine as MachineProgress,
 } from "../../../proto/gen/batuta/progress_pb.ts";
-import { type Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
+import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
 import { withHostNames } from "../../../resources/machine/host_names.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
