@@ -29,7 +29,7 @@ import { PastChangeSchema } from "../../../proto/gen/batuta/history_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { isFailedPhase } from "../../../controllers/rollout/observer/phases.ts";
+import { MachineObservationSpec_Phase as ObservedPhase } from "../../../proto/gen/batuta/observation_pb.ts";
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 
 /** The rollouts whose changes are still desired, oldest first. */
@@ -128,7 +128,7 @@ export function positionOfRecord(
   const cause = observed.failure?.summary || observed.failedChecks[0]?.message || observed.reason;
   if (record.phase !== Phase.DEGRADED) return { ...position, text: detail.text || cause };
   // A check that has only just failed needs no person yet.
-  const phase = isFailedPhase(observed.phase) ? Phase.DEGRADED : Phase.VERIFYING;
+  const phase = observed.phase === ObservedPhase.PASSED ? Phase.VERIFYING : Phase.DEGRADED;
   return { ...position, ...POSITIONS[phase], text: cause };
 }
 
