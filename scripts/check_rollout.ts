@@ -33,6 +33,7 @@ const INTERFACE = [
   "scheduling/budget_plan.ts",
   "scheduling/parallelism.ts",
   "scheduling/reboot_free.ts",
+  "scheduling/upgrade_admission.ts",
   "scheduling/wave_change.ts",
   "scheduling/waves.ts",
 ].map((file) => ROLLOUT + file);

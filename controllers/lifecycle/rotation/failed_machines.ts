@@ -10,10 +10,8 @@
 import { lookup, type ReaderOf } from "../../../lib/cosi/inputs.ts";
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { isOwnFault } from "../../rollout/observer/failures.ts";
-import { failedChecksOf } from "../../rollout/observer/verdict.ts";
 import { describeFindings } from "../../safety/evidence/checks.ts";
-import { keyOfFault } from "../../safety/evidence/lasting_faults.ts";
+import { ownFaultsOf } from "../../rollout/observer/verdict.ts";
 
 /** Lets a `gather` call {@linkcode listFailedMachines}. */
 export const FAILURE_SOURCES = lookup(MachineObservation);
@@ -33,9 +31,7 @@ export async function listFailedMachines(
     labels: { [LABEL_CLUSTER]: cluster },
   });
   return observations.flatMap(({ metadata: { id }, spec }) => {
-    const faults = failedChecksOf(spec).filter((each) =>
-      !each.isInconclusive && isOwnFault(keyOfFault(each))
-    );
+    const faults = ownFaultsOf(spec);
     if (faults.length === 0) return [];
     return { id, message: `machine ${id} is unhealthy: ${describeFindings(faults)}` };
   });

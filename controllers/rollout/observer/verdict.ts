@@ -35,6 +35,8 @@ import {
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
+import { isOwnFault } from "./failures.ts";
+import { keyOfFault } from "../../safety/evidence/lasting_faults.ts";
 
 /** A machine that has passed may fail for this long while something restarts. @limit Rollouts */
 const RESTART_GRACE_MS = 150_000;
@@ -133,6 +135,13 @@ export function failedChecksOf(observation: MachineObservationSpec | undefined):
     ...isInconclusive && { isInconclusive },
     ...isUnreachable && { isUnreachable },
   }));
+}
+
+/** Those that are certain, and concern the machine's own components instead of its workloads. */
+export function ownFaultsOf(observation: MachineObservationSpec): Finding[] {
+  return failedChecksOf(observation).filter((each) =>
+    !each.isInconclusive && isOwnFault(keyOfFault(each))
+  );
 }
 
 /** Whether the failed checks have lasted or returned, so that no normal restart explains them. */
