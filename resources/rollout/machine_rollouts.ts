@@ -78,3 +78,12 @@ export function lastRollouts(status: Status, operation?: RolloutOperation): Roll
   const lastMs = Math.max(...all.map(({ received }) => instantMs(received)));
   return all.filter(({ received }) => instantMs(received) === lastMs).map(scheduledKeyOf);
 }
+
+/** The rollouts that a machine stops while it is unhealthy: all that it runs, but no rollback. */
+export function runningRollouts(status: Status): RolloutKey[] {
+  const last = lastRollouts(status);
+  return listOf(status)
+    .filter((each) => each.received !== undefined && !isRolledBack(each))
+    .filter((each) => !each.isSuperseded || last.includes(scheduledKeyOf(each)))
+    .map(scheduledKeyOf);
+}

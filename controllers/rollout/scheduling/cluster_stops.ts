@@ -11,10 +11,10 @@
 
 import {
   MachineObservationSpec_Operation as Operation,
-  MachineObservationSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/observation_pb.ts";
 import { isReverting } from "../../../resources/talos/talos_version.ts";
 import { create } from "@bufbuild/protobuf";
+import { isFailedPhase } from "../observer/phases.ts";
 import { findRegressions } from "../observer/recheck.ts";
 import { assignReboots } from "./reboot_slots.ts";
 import {
@@ -52,6 +52,7 @@ import {
   lastRollouts,
   queuedRollouts,
   type RolloutKey,
+  runningRollouts,
 } from "../../../resources/rollout/machine_rollouts.ts";
 import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 import { createSkipRule } from "./slot_facts.ts";
@@ -64,6 +65,7 @@ type Records = MachineRolloutStatusSpec | undefined;
 interface Failure {
   readonly regression: Regression;
   readonly records: Records;
+  readonly rollouts: readonly RolloutKey[];
 }
 
 /** Marks the waiting machines whose rollout has failed on a machine of another set. */
@@ -87,7 +89,7 @@ export async function withClusterStops(
   if (waiting.size === 0) return facts;
 
   const isSameRollout = ({ machine }: MachineSlot): boolean =>
-    lastRollouts(recordsOf(machine)).some((key) => waiting.has(key));
+    runningRollouts(recordsOf(machine)).some((key) => waiting.has(key));
   const sets = await readOtherSets(set, checking.reader);
   const found = await Promise.all(sets.map(async (other): Promise<Failure[]> => {
     const recheck = {
@@ -99,13 +101,15 @@ export async function withClusterStops(
     return (await findRegressions(recheck, checking)).map((failed) => ({
       regression: regressionOf(failed, other),
       records: recordsOf(failed.slot.machine),
+      rollouts: runningRollouts(recordsOf(failed.slot.machine)),
     }));
   }));
   const failures = found.flat();
   const stoppedBy = new Map<string, Regression>();
   for (const member of queue) {
-    const failure = failures.find(({ records }) =>
-      lastRollouts(records).some((key) => rolloutsOf(member).includes(key)) &&
+    const queued = rolloutsOf(member);
+    const failure = failures.find(({ records, rollouts }) =>
+      rollouts.some((key) => queued.includes(key)) &&
       !runsWithdrawnFault(recordsOf(member.id), records)
     );
     if (failure !== undefined) stoppedBy.set(member.id, failure.regression);
@@ -129,13 +133,22 @@ export async function withFailedReboots(
   const sets = [inputs, ...await readOtherSets(set, checking.reader)];
   const failed = await Promise.all(sets.map(async (each) => {
     const { rebooted = [] } = (each === inputs ? facts.current : each.stored?.spec) ?? {};
-    const disruptions = byId(each.disruptions);
-    const changed = listAccountable(rebooted, each)
-      .filter(({ machine }) => disruptions.get(machine)?.spec.rebootSlot !== RebootSlot.HELD);
+    const rebooting = await listRebooting(each, checking.reader);
+    const changed = listAccountable(rebooted, each).filter(({ machine }) => !rebooting.has(machine));
     const found = await findRegressions({ changed, holders: [], isDecisive, nowMs }, checking);
     return found.map((failure) => regressionOf(failure, each));
   }));
   return { ...facts, failedReboots: failed.flat() };
+}
+
+/** The machines whose requested reboot has neither ended nor failed. They are meant to be down. */
+async function listRebooting({ disruptions }: SlotInputs, reader: SlotReader): Promise<Set<string>> {
+  const rebooting = new Set<string>();
+  for (const { metadata: { id }, spec } of disruptions) {
+    if (spec.rebootSlot !== RebootSlot.HELD) continue;
+    if (!isFailedPhase((await reader.find(MachineObservation, id))?.spec.phase)) rebooting.add(id);
+  }
+  return rebooting;
 }
 
 async function readOtherSets(
@@ -193,7 +206,7 @@ async function listChanged(
   const labels = { [LABEL_MACHINE_SET]: inputs.stored?.metadata.id ?? "" };
   const failed = (await reader.list(MachineObservation, { labels }))
     .filter(({ metadata, spec }) =>
-      [Phase.FAILED, Phase.DEGRADED].includes(spec.phase) && !known.has(metadata.id)
+      isFailedPhase(spec.phase) && !known.has(metadata.id)
     )
     .map(({ metadata: { id: machine }, spec: { operation, tolerated, baseline } }) =>
       create(MachineSlotSchema, {

@@ -58,6 +58,14 @@ function reboot(world: World): void {
   world.put(MachineDisruption, "w", { rebootSlot: RebootSlot.REQUESTED });
 }
 
+function holdReboot(world: World, phase: Health): void {
+  reboot(world);
+  world.put(MachineSetSlots, "other", { rebooted: [{ ...SLOT, purpose: "reboot" }] });
+  world.put(MachineDisruption, "x", { rebootSlot: RebootSlot.HELD });
+  world.edit(MachineDisruption, "x", { labels: { [LABEL_MACHINE_SET]: "other" } });
+  world.put(MachineObservation, "x", { phase });
+}
+
 function enterGate(world: World, preRebootBootId: string): void {
   world.put(MachineSetSlots, "other", { slots: [SLOT] });
   world.put(ClusterMachineConfigStatus, "x", { gate: GateState.PENDING, preRebootBootId });
@@ -114,6 +122,11 @@ const STOPPED: Readonly<Record<string, (world: World) => unknown>> = {
     world.put(MachineSetSlots, "other", { changed: [] });
     world.put(MachineObservation, "x", { phase: Health.DEGRADED });
   },
+  "the patch after it has got a further change": (world) => {
+    const further = { change: { kind: Kind.REBOOT }, received: timestampFromMs(3) };
+    world.put(MachineRolloutStatus, "x", { rollouts: [RECEIVED, further] });
+  },
+  "reboots if it fails the health gate of its reboot": (world) => holdReboot(world, Health.FAILED),
   "reboots after its reboot": (world) => {
     reboot(world);
     world.put(MachineSetSlots, "other", { rebooted: [{ ...SLOT, purpose: "reboot" }] });
@@ -143,6 +156,11 @@ const NOT_STOPPED: Readonly<Record<string, (world: World) => unknown>> = {
     world.put(MachineRolloutStatus, "w", { rollouts: [{ change: { ...CHANGE, subject: "q" } }] }),
   "a reboot is next": reboot,
   "the fix of both machines is next": (world) => editPatch(world, Phase.FAILED),
+  "its requested reboot is under way": (world) => holdReboot(world, Health.VERIFYING),
+  "the patch is rolled back on both machines": (world) => {
+    const rollouts = [{ ...RECEIVED, phase: Phase.ROLLING_BACK }];
+    for (const id of ["x", "w"]) world.put(MachineRolloutStatus, id, { rollouts });
+  },
   "Kubernetes is rolled back": (world) => world.put(KubernetesRollout, "c", { isReverting: true }),
   "Talos is rolled back": (world) => {
     upgrade(world);
