@@ -251,3 +251,19 @@ Deno.test("a write of the status does not restart the timeout of its step", () =
   };
   deepStrictEqual([isOverdue(stepOfChange(status)), isOverdue("earlier")], [true, false]);
 });
+
+Deno.test("a machine that flaps after an upgrade has not recovered by passing the gate of a patch", async () => {
+  const site = await pass(OPERATIONS["an upgrade"]);
+  const { run, phaseAfter, recheck } = site;
+  await run(15, false);
+  await run(75);
+  await run(15, false);
+  site.configure("unrelated");
+  deepStrictEqual([(await run(15))?.verdicts[0]?.isPassed, await site.gateFailure()], [
+    true,
+    undefined,
+  ]);
+  site.returnSlot();
+  deepStrictEqual([await phaseAfter(200), await recheck(true)], ["DEGRADED", "stops"]);
+  deepStrictEqual([await phaseAfter(300), await recheck(true)], ["PASSED", "goes on"]);
+});

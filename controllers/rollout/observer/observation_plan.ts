@@ -2,6 +2,7 @@
 
 /** Turns the observations of a changed machine into its stored phase and verdicts. @module */
 
+import { hasStayedHealthy } from "../../safety/evidence/flapping.ts";
 import {
   FailedCheckSchema,
   type GateVerdict,
@@ -73,7 +74,7 @@ export function nextObservation(facts: ObservationFacts): Spec {
     spec = (isAfterGate(stage) ? judgeAfterGate : judgeInGate)(before, assessment, facts);
   }
   return {
-    ...spec,
+    ...withEarlierFlapping(spec, before, facts),
     boot,
     session: gates.length > 0 ? session : "",
     verdicts: gates.map((gate) => storedVerdict(gate, spec)),
@@ -98,11 +99,26 @@ function withChange({ stored, change: next, gateFailure, nowMs }: ObservationFac
   const fresh = create(MachineObservationSpecSchema, { ...subject, since: timestampFromMs(nowMs) });
   if (stored !== undefined) {
     const { phase, since, failedChecks, reason } = stored;
-    return isFailedPhase(phase) ? { ...fresh, phase, since, failedChecks, reason } : fresh;
+    if (!isFailedPhase(phase)) return fresh;
+    const flapping = stored.failure?.isIntermittent ? stored.failure.summary : "";
+    // A further change by the operation that has failed may be its undo, and must not be slowed down.
+    const earlierFlapping = stored.operation === operation ? stored.earlierFlapping : flapping;
+    return { ...fresh, phase, since, failedChecks, reason, earlierFlapping };
   }
   if (isAfterGate(stage)) return { ...fresh, phase: Phase.PASSED };
   if (operation !== Operation.CONFIG || gateFailure?.configSha256 !== change) return fresh;
   return withEvent(withFailure(fresh, { ...gateFailure, fault: "" }, nowMs), "failedInGate", nowMs);
+}
+
+/** The new change passes its own health gate, but a healthy moment does not end the earlier failure. */
+function withEarlierFlapping(spec: Spec, before: Spec, { history, nowMs }: ObservationFacts): Spec {
+  const { earlierFlapping: message, phase, since, failingSince } = before;
+  if (message === "" || spec.failedChecks.length > 0) return spec;
+  if (history && hasStayedHealthy(history.recoveries, nowMs)) {
+    return { ...spec, earlierFlapping: "" };
+  }
+  const failed = { ...spec, phase, since, failingSince, reason: message };
+  return withFailedChecks(failed, [{ check: "node", message }], nowMs);
 }
 
 function judgeInGate(

@@ -134,7 +134,9 @@ export async function withFailedReboots(
   const failed = await Promise.all(sets.map(async (each) => {
     const { rebooted = [] } = (each === inputs ? facts.current : each.stored?.spec) ?? {};
     const rebooting = await listRebooting(each, checking.reader);
-    const changed = listAccountable(rebooted, each).filter(({ machine }) => !rebooting.has(machine));
+    const changed = listAccountable(rebooted, each).filter(({ machine }) =>
+      !rebooting.has(machine)
+    );
     const found = await findRegressions({ changed, holders: [], isDecisive, nowMs }, checking);
     return found.map((failure) => regressionOf(failure, each));
   }));
@@ -142,7 +144,10 @@ export async function withFailedReboots(
 }
 
 /** The machines whose requested reboot has neither ended nor failed. They are meant to be down. */
-async function listRebooting({ disruptions }: SlotInputs, reader: SlotReader): Promise<Set<string>> {
+async function listRebooting(
+  { disruptions }: SlotInputs,
+  reader: SlotReader,
+): Promise<Set<string>> {
   const rebooting = new Set<string>();
   for (const { metadata: { id }, spec } of disruptions) {
     if (spec.rebootSlot !== RebootSlot.HELD) continue;
@@ -205,9 +210,7 @@ async function listChanged(
   const known = new Set(returned.map(({ machine }) => machine));
   const labels = { [LABEL_MACHINE_SET]: inputs.stored?.metadata.id ?? "" };
   const failed = (await reader.list(MachineObservation, { labels }))
-    .filter(({ metadata, spec }) =>
-      isFailedPhase(spec.phase) && !known.has(metadata.id)
-    )
+    .filter(({ metadata, spec }) => isFailedPhase(spec.phase) && !known.has(metadata.id))
     .map(({ metadata: { id: machine }, spec: { operation, tolerated, baseline } }) =>
       create(MachineSlotSchema, {
         machine,

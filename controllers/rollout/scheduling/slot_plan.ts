@@ -206,9 +206,10 @@ function hasBaseline({ id, purpose }: SlotMember, { unsettled, current }: SlotFa
 function idle(facts: SlotFacts): SlotPlan {
   const { slots, changed = [] } = facts.current;
   if (slots.length > 0 || changed.length === 0) return write(facts, { reason: "" });
-  const kept = changed.filter(({ purpose }) =>
-    facts.isOngoing || facts.isClusterUpgrading && purpose === "upgrade"
+  const upgraded = changed.filter(({ purpose }) =>
+    facts.isClusterUpgrading && purpose === "upgrade"
   );
+  const kept = facts.isOngoing ? [...changed] : upgraded;
   const plan = write(facts, { reason: "", changed: kept });
   const retryAfterMs = facts.reboots?.length ? RECHECK_MS : IDLE_MS;
   return kept.length > 0 ? { ...plan, retryAfterMs } : plan;
@@ -269,7 +270,12 @@ function slotFor(
   const before = isKnown
     ? { tolerated, wasWell: tolerated.length === 0 }
     : earlier ?? { tolerated, wasWell: slotRequest === SlotRequest.HEALTHY };
-  const isWorse = unsettled?.includes(id) || regressions?.some(({ machine }) => machine === id);
+  const isRegressed = regressions?.some(({ machine }) => machine === id);
+  // A set that has finished its upgrade lists no regression, but the fault stops the other sets.
+  const followsUpgrade = earlier?.purpose === "upgrade" && purpose !== "upgrade";
+  const stopsUpgrade = followsUpgrade &&
+    outcomes?.get(id)?.faults.some((fault) => !earlier.baseline?.faults.includes(fault));
+  const isWorse = unsettled?.includes(id) || isRegressed || stopsUpgrade;
   return create(MachineSlotSchema, {
     machine: id,
     purpose,

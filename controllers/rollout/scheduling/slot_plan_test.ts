@@ -375,3 +375,15 @@ Deno.test("a wave that goes on releases and assigns slots in one plan, and its e
   // The next wave starts only after the end of this one is stored.
   deepStrictEqual(plan({ ...done, returned: 4n }, 11_000).holders, []);
 });
+
+Deno.test("a patch does not tolerate a fault that has stopped the Talos upgrade of other sets", () => {
+  const changed = [create(MachineSlotSchema, { machine: "a", purpose: "upgrade", baseline: {} })];
+  const { baseline } = create(MachineSlotSchema, { baseline: { faults: ["pods/cni"] } });
+  const { spec } = planSlots({
+    ...FACTS,
+    members: [member("a", WANTS)],
+    current: { ...FACTS.current, changed },
+    outcomes: new Map([["a", baseline]]),
+  });
+  deepStrictEqual(spec.slots?.[0]?.baseline?.faults, []);
+});
