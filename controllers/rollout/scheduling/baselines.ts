@@ -34,9 +34,11 @@ export async function withBaselines(
     ...facts,
     baselines: new Map(baselines.map(({ id, findings }) => [id, findings])),
     outcomes: new Map(baselines.map(({ id, outcomes }) => [id, outcomes])),
-    unsettled: baselines.filter(({ id, findings, isSettled }) =>
-      !isSettled || findings.some(({ check }) => check === "etcd") && isStarting(id, facts, members)
-    ).map(({ id }) => id),
+    unsettled: baselines.filter(({ id, findings, isSettled }) => {
+      const isEtcdStarting = findings.some(({ check }) => check === "etcd") &&
+        isStarting(id, facts, members);
+      return !isSettled || isEtcdStarting;
+    }).map(({ id }) => id),
   };
 }
 

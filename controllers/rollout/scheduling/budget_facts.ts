@@ -162,9 +162,9 @@ export async function gatherBudgetFacts(
     ),
   );
   // A machine that has joined with a bad configuration needs its fix too.
-  const unready = statuses.filter((status) =>
-    down.includes(status) || !status.spec.ready && !isDown(status) && staysInCluster(status)
-  );
+  const isUnreadyButUp = (status: Status): boolean =>
+    !status.spec.ready && !isDown(status) && staysInCluster(status);
+  const unready = statuses.filter((status) => down.includes(status) || isUnreadyButUp(status));
   const wanted = await findSlotRequests(id, inputs, unready, reader);
   return {
     ...facts,
@@ -184,9 +184,10 @@ export async function gatherBudgetFacts(
 /** A new machine holds no data yet, and one that is being removed counts through its slot. */
 function isDown(status: Status): boolean {
   const { metadata: { annotations }, spec } = status;
+  const hasStoppedServing = ANNOTATION_NOT_READY_REASON in annotations &&
+    spec.degradedSince === undefined;
   // A status stays ready through the first seconds of a silence, again after each server start.
-  const isAway = ANNOTATION_NOT_READY_REASON in annotations && spec.degradedSince === undefined ||
-    spec.silentSince !== undefined;
+  const isAway = hasStoppedServing || spec.silentSince !== undefined;
   return isAway && staysInCluster(status) && ANNOTATION_WAS_READY in annotations;
 }
 

@@ -231,9 +231,8 @@ function whyOverBudget(candidate: Candidate, ledger: Ledger): Reason | undefined
   const { slots, candidateOf, down, excused } = ledger;
   const { WaitingForDisruptionBudget, DisruptionBudgetExhausted } = DisruptionReason;
   const isLimited = isGoverned(candidate, ledger);
-  if (candidate.hasStarted || !isLimited && !candidate.isControlPlane && !candidate.leaving) {
-    return undefined;
-  }
+  const mayHaveToWait = isLimited || candidate.isControlPlane || candidate.leaving !== undefined;
+  if (candidate.hasStarted || !mayHaveToWait) return undefined;
   const isOther = (machine: string) => machine !== candidate.machine && !excused.includes(machine);
   const others = [...slots.values()].filter(({ machine }) => isOther(machine));
   const hasSlot = slots.has(candidate.machine);
@@ -354,9 +353,10 @@ function mayYield({ purpose, sinceMs }: Candidate, nowMs: number): boolean {
 
 function mustYield(candidate: Candidate, reason: Reason, nowMs: number): boolean {
   const { purpose, slotWantedBy, holds = {} } = candidate;
-  const isWanted = slotWantedBy === "fix" ||
-    slotWantedBy === "patch" && purpose === Purpose.UPGRADE && reason.severity === "blocked";
-  return mayYield(candidate, nowMs) && (isWanted || Object.values(holds).includes(reason));
+  const blocksPatch = slotWantedBy === "patch" && purpose === Purpose.UPGRADE &&
+    reason.severity === "blocked";
+  const hasCause = slotWantedBy === "fix" || blocksPatch || Object.values(holds).includes(reason);
+  return hasCause && mayYield(candidate, nowMs);
 }
 
 function rememberSuspect(
@@ -368,8 +368,9 @@ function rememberSuspect(
   const { current, nowMs } = facts;
   if (!suspect || !hasChecks(facts) || checked.includes(undefined)) return {};
   // The time is extended in large steps, so that a failing check causes few writes.
-  const isExtended = isNew ||
-    checked.length > 0 && instantMs(current?.lastMachineUntil) - nowMs < SUSPECT_MS / 2;
+  const needsMoreTime = checked.length > 0 &&
+    instantMs(current?.lastMachineUntil) - nowMs < SUSPECT_MS / 2;
+  const isExtended = isNew || needsMoreTime;
   return {
     lastMachine: suspect,
     lastMachineUntil: isExtended ? timestampFromMs(nowMs + SUSPECT_MS) : current?.lastMachineUntil,

@@ -78,10 +78,11 @@ function changingSlots({ members, current: { slots } }: SlotFacts): MachineSlot[
   return slots.filter(({ machine, purpose, isCanary, tolerated, configVersion }) => {
     const { isSkipped = true, isConnected = false, sentVersion = 0 } = byId.get(machine) ?? {};
     // A worker that takes a newer change than its slot was assigned for is the canary of that change.
-    const isFirst = isCanary || configVersion !== "" && sentVersion > Number(configVersion);
+    const hasNewerChange = configVersion !== "" && sentVersion > Number(configVersion);
+    const canTestChange = isConnected && !tolerated.includes("kubelet");
     // The change may be the reason why a canary is disconnected.
-    return purpose === CONFIG_PURPOSE && !isSkipped &&
-      (isFirst || isConnected && !tolerated.includes("kubelet"));
+    const isAwaited = isCanary || hasNewerChange || canTestChange;
+    return purpose === CONFIG_PURPOSE && !isSkipped && isAwaited;
   });
 }
 

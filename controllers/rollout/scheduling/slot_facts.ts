@@ -136,6 +136,7 @@ function listMembers(
     const [summary, node] = [summaries.get(id), nodes.get(id)?.metadata];
     const { gate, returnedSlot: returned } = (held.get(id) === "upgrade" ? upgrade : config) ?? {};
     const isLeaving = isBeingRemoved(metadata, node);
+    const maySkipLostWorker = gate === GateState.LOST && !hasEtcd && maySkip(id);
     const configVersion = String(configs.get(id)?.metadata.version ?? "");
     const sentVersion = config?.applyingSha256
       ? configVersion
@@ -149,7 +150,7 @@ function listMembers(
       ...isLeaving && { slotRequest: undefined },
       returned,
       isLeaving,
-      isSkipped: gate === GateState.SKIPPED || gate === GateState.LOST && !hasEtcd && maySkip(id),
+      isSkipped: gate === GateState.SKIPPED || maySkipLostWorker,
       isConnected: LABEL_CONNECTED in (summary?.metadata.labels ?? {}),
       isNew: !(ANNOTATION_WAS_READY in (summary?.metadata.annotations ?? {})),
       isBroken: summary !== undefined && storedCondition(summary.spec, nowMs) === "broken",

@@ -213,10 +213,10 @@ function selectNext(allowed: readonly SlotMember[], facts: SlotFacts): SlotMembe
   // No slot is free, but a machine whose kubelet or etcd this rollout broke still gets one: it is
   // down anyway, and the slot holder may be unable to recover before it does.
   const vital = etcd === undefined ? "kubelet" : "etcd";
-  return allowed.filter((member) =>
-    member.isBroken && regressions.get(member.id)?.some(({ check }) => check === vital) ||
-    regressions.size > 0 && failedToJoin(member, facts)
-  ).slice(0, 1);
+  const isBrokenByRollout = ({ id, isBroken }: SlotMember) =>
+    isBroken && regressions.get(id)?.some(({ check }) => check === vital);
+  const mayShareFault = (member: SlotMember) => regressions.size > 0 && failedToJoin(member, facts);
+  return allowed.filter((member) => isBrokenByRollout(member) || mayShareFault(member)).slice(0, 1);
 }
 
 /** The other etcd members whose API server is down, if no API server but this machine's is up. */
