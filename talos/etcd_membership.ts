@@ -49,7 +49,7 @@ const ETCD_DATA = "/var/lib/etcd/member";
 const MISSING = /no such file or directory/;
 
 /** Creates the calls. */
-export function etcdMembershipCalls(sessions: TalosSessions): EtcdMembershipCalls {
+export function etcdMembershipCalls(sessions: Pick<TalosSessions, "open">): EtcdMembershipCalls {
   const machine = (target: TalosTarget) => sessions.open(target).machine;
   return {
     hasEtcdData: async (target, options) => {

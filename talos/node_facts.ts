@@ -73,13 +73,24 @@ export async function readNodeConfig({ state }: TalosSession, id = "v1alpha1"): 
   return new TextDecoder().decode(specOf(MachineConfigSpecSchema, found).yamlMarshalled);
 }
 
-/** Reads a node. It needs the role `os:admin`. */
-export async function readNodeFacts(session: TalosSession): Promise<NodeFacts> {
+/** Options of {@linkcode readNodeFacts}. */
+export interface NodeReadOptions {
+  /** Leaves both configurations empty. Only the role `os:admin` may read them. */
+  readonly skipsConfig?: boolean;
+  /** How long the node may take for its first answer. */
+  readonly answerMs?: number;
+}
+
+/** Reads a node. */
+export async function readNodeFacts(
+  session: TalosSession,
+  { skipsConfig, answerMs = DEADLINE.timeoutMs }: NodeReadOptions = {},
+): Promise<NodeFacts> {
   const find = (...ref: [string, string, string]) => findOnMachine(session.state, ref, DEADLINE);
-  const { tag } = await readTalosVersion(session, DEADLINE);
+  const { tag } = await readTalosVersion(session, { timeoutMs: answerMs });
   const [config, stored, members, system, identity, name, node, status, disk] = await Promise.all([
-    readNodeConfig(session),
-    readNodeConfig(session, "persistent"),
+    skipsConfig ? "" : readNodeConfig(session),
+    skipsConfig ? "" : readNodeConfig(session, "persistent"),
     readMembers(session),
     find("hardware", "SystemInformations.hardware.talos.dev", "systeminformation"),
     find("cluster", "Identities.cluster.talos.dev", "local"),

@@ -2,7 +2,6 @@
 
 /** Reads where the CoreDNS replicas of a cluster run. @module */
 
-import type { KubernetesApi } from "../../adapters/kubernetes/api.ts";
 import { asText, asTrees, type Tree, valueAt } from "../../adapters/kubernetes/objects.ts";
 import { blockerOf } from "../../adapters/kubernetes/placement.ts";
 import {
@@ -11,7 +10,6 @@ import {
   readPlacementNode,
   readPlacementPod,
 } from "../../adapters/kubernetes/placement_objects.ts";
-import type { KubernetesTarget } from "../../adapters/kubernetes/target.ts";
 import { codeOf } from "../../lib/base/errors.ts";
 
 const PODS = "/api/v1/namespaces/kube-system/pods?labelSelector=k8s-app%3Dkube-dns";
@@ -25,20 +23,17 @@ export type DnsPlacement =
 
 /** @param knownNode Other nodes than this one are known to fit, which spares a long list of Nodes. */
 export async function readDnsPlacement(
-  kubernetes: Pick<KubernetesApi, "list">,
-  target: KubernetesTarget,
-  { knownNode, signal }: { readonly knownNode: string | undefined; readonly signal: AbortSignal },
+  list: (path: string) => Promise<readonly Tree[]>,
+  knownNode?: string,
 ): Promise<DnsPlacement> {
   try {
-    const pods = (await kubernetes.list(target, PODS, { signal })).map(readPlacementPod)
+    const pods = (await list(PODS)).map(readPlacementPod)
       .filter((pod) => occupiesNode(pod) && pod.owners.includes("ReplicaSet") && pod.node !== "");
     const pod = pods.find(({ isReady }) => !isReady) ?? pods.at(-1);
     if (pod === undefined || pods.length === 1) return { kind: "nothingToMove" };
     if (pods.some(({ node }) => node !== pod.node)) return { kind: "spread" };
     const canMove = pod.node === knownNode ||
-      (await kubernetes.list(target, "/api/v1/nodes", { signal })).some((node) =>
-        canTake(node, pod)
-      );
+      (await list("/api/v1/nodes")).some((node) => canTake(node, pod));
     return canMove ? { kind: "shared", pod } : { kind: "nothingToMove" };
   } catch (error) {
     // Other controllers report an API that does not answer.

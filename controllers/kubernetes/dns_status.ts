@@ -75,7 +75,7 @@ export function clusterDnsStatusController({ kubernetes, clock }: {
         ? undefined
         : inputs.current?.spec.sharedNode;
       const placement: DnsPlacement = target && hasSeveralNodes(inputs.nodes?.spec)
-        ? await readDnsPlacement(kubernetes, target, { knownNode, signal })
+        ? await readDnsPlacement((path) => kubernetes.list(target, path, { signal }), knownNode)
         : { kind: "nothingToMove" };
       return { target, placement, nowMs };
     },

@@ -202,7 +202,7 @@ async function serveClient(
   await serveKubernetes(stream, {
     certificate,
     authority: trustOf(boot),
-    onRequest: () => countCall(core, "Kubernetes"),
+    onRequest: (method) => countCall(core, method === "GET" ? "Kubernetes" : "KubernetesWrite"),
     state: {
       nodes: cluster.nodes,
       pods: cluster.pods,

@@ -17,7 +17,7 @@ export interface KubernetesServerOptions {
   /** The CA of client certificates, PEM. */
   readonly authority: string;
   readonly state: KubernetesState;
-  readonly onRequest?: () => void;
+  readonly onRequest?: (method: string) => void;
 }
 
 /** Serves a connection until either side ends it. Never rejects. */
@@ -35,7 +35,7 @@ export async function serveKubernetes(
     });
     const user = userOf(secure.peerCertificate, authority, state.nowMs());
     await serveHttp(secure, ({ method, target, headers, body }) => {
-      onRequest?.();
+      onRequest?.(method);
       const [path = "/", query = ""] = target.split("?", 2);
       const name = headers.get("impersonate-user");
       if (name !== undefined && user?.groups.includes("system:masters") === false) {

@@ -11,6 +11,7 @@ import { type NodeRoute, parseNodeAddress } from "../../../talos/direct.ts";
 import { readDecrypted } from "../../sops.ts";
 import { usageError } from "../../usage.ts";
 import { readList } from "../usage.ts";
+import { type NodeReadOptions } from "../../../talos/node_facts.ts";
 
 /** The options that lead to the nodes. */
 export interface AccessOptions {
@@ -18,6 +19,8 @@ export interface AccessOptions {
   readonly talosContext?: string;
   readonly fromControlplaneConfig?: string;
   readonly nodes?: readonly string[];
+  /** Also accepts a talosconfig that cannot read machine configurations. */
+  readonly allowsAnyRole?: boolean;
 }
 
 /** The credentials of a cluster, and the known addresses. */
@@ -28,6 +31,7 @@ export interface ClusterAccess extends Pick<NodeRoute, "credentials"> {
   readonly knownNodes: readonly string[];
   /** The nodes of the command line. */
   readonly nodes: readonly string[];
+  readonly reading?: NodeReadOptions;
 }
 
 const HOUR_MS = 3_600_000;
@@ -38,7 +42,7 @@ export async function readAccess(options: AccessOptions, nowMs: number): Promise
   const nodes = [...new Set(readList(options.nodes))];
   nodes.forEach(parseNodeAddress);
   if (talosconfig !== undefined) {
-    return { ...await fromTalosconfig(talosconfig, options.talosContext, nowMs), nodes };
+    return { ...await fromTalosconfig(talosconfig, options, nowMs), nodes };
   }
   if (fromControlplaneConfig === undefined) {
     throw usageError(
@@ -64,9 +68,9 @@ function unusable(file: string, reason: string): CodedError {
   return new CodedError("invalidArgument", `Cannot use "${file}": ${reason}`);
 }
 
-async function fromTalosconfig(file: string, wanted: string | undefined, nowMs: number) {
+async function fromTalosconfig(file: string, options: AccessOptions, nowMs: number) {
   const { context, contexts } = parseTalosconfig(await readDecrypted(file));
-  const name = wanted ?? context;
+  const name = options.talosContext ?? context;
   const { ca, client, endpoints = [], nodes = [] } = contexts.get(name) ?? {};
   if (!contexts.has(name)) {
     throw unusable(
@@ -76,7 +80,7 @@ async function fromTalosconfig(file: string, wanted: string | undefined, nowMs: 
   }
   const problem = ca === undefined || client === undefined
     ? "has no client certificate, as in a talosconfig that a management server issued"
-    : problemOf(client.crt, nowMs);
+    : problemOf(client.crt, options, nowMs);
   if (ca !== undefined && client !== undefined && problem === undefined) {
     return { credentials: { ca, ...client }, endpoints, knownNodes: nodes };
   }
@@ -86,7 +90,16 @@ async function fromTalosconfig(file: string, wanted: string | undefined, nowMs: 
   );
 }
 
-function problemOf(crt: string, nowMs: number): string | undefined {
+/** The Talos roles in a client certificate. */
+export function talosRolesOf(certificate: X509Certificate): string[] {
+  return certificate.subject?.match(/os:[\w:]+/g) ?? [];
+}
+
+function problemOf(
+  crt: string,
+  { allowsAnyRole }: AccessOptions,
+  nowMs: number,
+): string | undefined {
   let certificate: X509Certificate;
   try {
     certificate = new X509Certificate(crt);
@@ -95,8 +108,8 @@ function problemOf(crt: string, nowMs: number): string | undefined {
   }
   const endMs = Date.parse(certificate.validTo);
   if (endMs <= nowMs) return `has a certificate that expired on ${new Date(endMs).toISOString()}`;
-  const roles = certificate.subject?.match(/os:[\w:]+/g) ?? [] as string[];
-  if (roles.includes("os:admin")) return undefined;
+  const roles = talosRolesOf(certificate);
+  if (allowsAnyRole || roles.includes("os:admin")) return undefined;
   return `needs the role os:admin to read machine configurations, but has ${
     roles.join(", ") || "no role"
   }`;

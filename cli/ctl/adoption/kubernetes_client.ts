@@ -5,7 +5,7 @@
 import { CodedError } from "../../../lib/base/errors.ts";
 import { openHttpConnection, readText } from "../../../lib/rpc/http1/client.ts";
 import { dialTcp } from "../../../lib/rpc/stream/tcp.ts";
-import { wrapTlsClient } from "../../../lib/rpc/stream/tls.ts";
+import { type TlsClientOptions, wrapTlsClient } from "../../../lib/rpc/stream/tls.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
 import { issueKubernetesAdminCertificate } from "../../../talos/config/secrets/certificates.ts";
 import { parseNodeAddress } from "../../../talos/direct.ts";
@@ -16,6 +16,7 @@ import {
   type Tree,
   valueAt,
 } from "../../../adapters/kubernetes/objects.ts";
+import { formatHostPort } from "../../../lib/lang/host_port.ts";
 
 /** A Talos node, with its machine configuration. */
 export interface ConfiguredNode {
@@ -28,11 +29,25 @@ const LIST_TIMEOUT_MS = 60_000;
 const MAX_PAGE_BYTES = 32 << 20;
 const HOUR_MS = 3_600_000;
 
+/** The way to an API server. */
+export interface KubernetesAccess {
+  readonly host: string;
+  readonly port: number;
+  readonly tls: TlsClientOptions;
+  /** The path of the server's URL, without a final slash. */
+  readonly prefix?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
 /** Lists a collection at the API server of a control plane. Throws `notFound` for an unknown kind. */
-export async function listFromNode(
+export async function listFromNode(node: ConfiguredNode, path: string): Promise<Tree[]> {
+  return await listCollection(await kubernetesAccessOf(node), path);
+}
+
+/** Issues a short-lived certificate for the API server of a control plane. */
+export async function kubernetesAccessOf(
   { address, config }: ConfiguredNode,
-  path: string,
-): Promise<Tree[]> {
+): Promise<KubernetesAccess> {
   const { kubernetesCa: { crt, key } = {}, apiServerPort: port } = configFacts(
     parseDocuments(config),
   );
@@ -41,20 +56,20 @@ export async function listFromNode(
   }
   const validity = { nowMs: Date.now() - HOUR_MS, lifetimeMs: 2 * HOUR_MS };
   const client = await issueKubernetesAdminCertificate({ crt, key }, validity);
+  const tls = { ca: crt, cert: client.crt, key: client.key, serverName: "kubernetes" };
+  return { host: parseNodeAddress(address).host, port, tls };
+}
+
+/** Lists a collection. Throws `notFound` for an unknown kind. */
+export async function listCollection(
+  { host, port, tls, prefix = "", headers = {} }: KubernetesAccess,
+  path: string,
+): Promise<Tree[]> {
   using cleanup = new DisposableStack();
-  const [hostname, signal] = [
-    parseNodeAddress(address).host,
-    AbortSignal.timeout(DIAL_TIMEOUT_MS),
-  ];
-  const tls = {
-    ca: crt,
-    cert: client.crt,
-    key: client.key,
-    serverName: "kubernetes",
-    alpn: ["http/1.1"],
-  };
-  const stream = await wrapTlsClient(await dialTcp({ hostname, port, signal }), tls);
-  const connection = openHttpConnection(stream, "kubernetes");
+  const signal = AbortSignal.timeout(DIAL_TIMEOUT_MS);
+  const socket = await dialTcp({ hostname: host, port, signal });
+  const stream = await wrapTlsClient(socket, { ...tls, alpn: ["http/1.1"] });
+  const connection = openHttpConnection(stream, formatHostPort({ host, port }));
   cleanup.defer(() => connection.close());
   cleanup.adopt(setTimeout(() => connection.close(), LIST_TIMEOUT_MS), clearTimeout);
 
@@ -62,12 +77,12 @@ export async function listFromNode(
   let next = "";
   do {
     const query = `limit=200${next && `&continue=${encodeURIComponent(next)}`}`;
-    const target = `${path}${path.includes("?") ? "&" : "?"}${query}`;
-    const response = await connection.send({ method: "GET", target });
+    const target = `${prefix}${path}${path.includes("?") ? "&" : "?"}${query}`;
+    const response = await connection.send({ method: "GET", target, headers });
     if (response.status !== 200) {
       throw new CodedError(
         response.status === 404 ? "notFound" : "unavailable",
-        `The API server of ${address} answered ${response.status}`,
+        `The API server of ${host} answered ${response.status}`,
       );
     }
     const page = parseTree(await readText(response, MAX_PAGE_BYTES));

@@ -57,7 +57,7 @@ export async function mapNodes<T, R>(
 
 /** Reads a node directly, or else through an endpoint. Returns the reason if that fails. */
 async function readNode(
-  { credentials, endpoints }: ClusterAccess,
+  { credentials, endpoints, reading }: ClusterAccess,
   { addresses, hostname, nodeId }: Wanted,
 ): Promise<ReadNode | string> {
   const reasons: string[] = [];
@@ -65,7 +65,7 @@ async function readNode(
     for (const address of addresses.filter((address) => address !== via)) {
       const session = openNode({ address, via, credentials });
       try {
-        const facts = await readNodeFacts(session);
+        const facts = await readNodeFacts(session, reading);
         if ((nodeId ?? facts.nodeId) === facts.nodeId) {
           const id = facts.uuid.toLowerCase();
           return { ...facts, id, name: oneLine(facts.hostname) || address, address, session };

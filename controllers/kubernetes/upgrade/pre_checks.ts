@@ -31,6 +31,7 @@ import { REMOVALS } from "./removals.ts";
 import { REMOVED_FEATURE_GATES } from "./removed_feature_gates.ts";
 import { desiredVersion } from "../../../resources/kubernetes/upgrade.ts";
 import { componentsOf } from "./desired_versions.ts";
+import { type Tree } from "../../../adapters/kubernetes/objects.ts";
 
 /** The inputs of the checks. */
 export const CHECK_INPUTS = {
@@ -157,34 +158,41 @@ interface DaemonSet {
 async function checkObjects(
   { cluster, rollout, reader, kubernetes, signal }: UpgradeCheckInput,
 ): Promise<string[]> {
-  const minor = minorOf(rollout.target);
   const target = await findKubernetesTarget(cluster, reader);
-  if (target === undefined || minor === minorOf(rollout.version)) return [];
+  if (target === undefined) return [];
+  const list = (path: string) => kubernetes.list(target, path, { signal });
+  return findObjectProblems(list, cluster, rollout).catch((error) => [formatError(error)]);
+}
+
+/** The Kubernetes objects that the target version cannot use. Throws if they cannot be listed. */
+export async function findObjectProblems(
+  listAt: (path: string) => Promise<readonly Tree[]>,
+  cluster: string,
+  rollout: KubernetesRolloutSpec,
+): Promise<string[]> {
+  const minor = minorOf(rollout.target);
+  if (minor === minorOf(rollout.version)) return [];
   const list = (path: string) =>
-    kubernetes.list(target, `/apis/${path}`, { signal }).catch((error) => {
+    listAt(`/apis/${path}`).catch((error) => {
       if (codeOf(error) === "notFound") return [];
       throw error;
     });
   const problems: string[] = [];
-  try {
-    for (const path of wordsOf(REMOVALS[minor]?.resources)) {
-      const { length } = await list(path);
-      if (length > 0) {
-        problems.push(
-          `1.${minor} has no ${path}, and the cluster has ${length}: migrate or delete them`,
-        );
-      }
-    }
-    const daemons: readonly DaemonSet[] = await list("apps/v1/namespaces/kube-system/daemonsets");
-    const pod = daemons.find(({ metadata }) => metadata?.name === "kube-proxy")?.spec?.template;
-    const proxy = versionOfImage(pod?.spec?.containers?.[0]?.image ?? "");
-    if (proxy !== undefined && minor - minorOf(proxy) > MAX_LAG) {
+  for (const path of wordsOf(REMOVALS[minor]?.resources)) {
+    const { length } = await list(path);
+    if (length > 0) {
       problems.push(
-        `kube-proxy ${proxy} would be more than ${MAX_LAG} minor versions behind: run "${sh`batuta ctl cluster manifests ${cluster} --apply`}" first`,
+        `1.${minor} has no ${path}, and the cluster has ${length}: migrate or delete them`,
       );
     }
-  } catch (error) {
-    problems.push(formatError(error));
+  }
+  const daemons: readonly DaemonSet[] = await list("apps/v1/namespaces/kube-system/daemonsets");
+  const pod = daemons.find(({ metadata }) => metadata?.name === "kube-proxy")?.spec?.template;
+  const proxy = versionOfImage(pod?.spec?.containers?.[0]?.image ?? "");
+  if (proxy !== undefined && minor - minorOf(proxy) > MAX_LAG) {
+    problems.push(
+      `kube-proxy ${proxy} would be more than ${MAX_LAG} minor versions behind: run "${sh`batuta ctl cluster manifests ${cluster} --apply`}" first`,
+    );
   }
   return problems;
 }

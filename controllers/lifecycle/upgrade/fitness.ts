@@ -31,10 +31,19 @@ export function whyUnfit(
   if (systemDiskOf(status) === "") {
     return "the machine runs from boot media and has no installed Talos to upgrade";
   }
-  return whyNoTalosStep(seen.talos, wanted.talos) ??
-    whyLosesKernelArgs(wanted, status, config) ??
-    whyStopsControllerManager(config, seen.talos, wanted.talos) ??
-    whyUnreadable(config, seen.talos, wanted.talos);
+  const bootsUki = status?.spec.securityState?.bootedWithUki === true;
+  return whyVersionUnfit(wanted.talos, { talos: seen.talos, bootsUki, config });
+}
+
+/** Why a Talos version would fail on an installed machine; absent if the version fits. */
+export function whyVersionUnfit(
+  wanted: string,
+  { talos, bootsUki, config }: Readonly<{ talos: string; bootsUki: boolean; config: string }>,
+): string | undefined {
+  return whyNoTalosStep(talos, wanted) ??
+    whyLosesKernelArgs(wanted, bootsUki, config) ??
+    whyStopsControllerManager(config, talos, wanted) ??
+    whyUnreadable(config, talos, wanted);
 }
 
 /** The value at a path in the `v1alpha1` document of a machine configuration. */
@@ -53,12 +62,12 @@ export function pinsEtcdImage(config: string): boolean {
  * the configuration has no `machine.install`. The machine would not find the server after a reset.
  */
 function whyLosesKernelArgs(
-  { talos }: Image,
-  status: Found<typeof MachineStatus>,
+  talos: string,
+  bootsUki: boolean,
   config: string,
 ): string | undefined {
   const isAffected = /^1\.14\.0-(?:alpha\.|beta\.|rc\.[01]$)/.test(talos) && config !== "" &&
-    status?.spec.securityState?.bootedWithUki !== true &&
+    !bootsUki &&
     configValue(config, "machine", "install") === undefined;
   return isAffected
     ? `the installer of Talos ${talos} drops the image's kernel arguments on a machine that boots ` +

@@ -77,7 +77,7 @@ function isMovable(pod: PlacementPod, replicas: readonly PlacementPod[]): boolea
 }
 
 /** A kept pod counts too: after a restart it could not return to the cordoned node. */
-function whyNoRoom(
+export function whyNoRoom(
   cluster: Placement,
   node: string,
   leaving: readonly PlacementPod[],
@@ -95,7 +95,11 @@ function whyNoRoom(
     : undefined;
 }
 
-function whyProtected(budgets: readonly Tree[], pods: readonly PlacementPod[]): string | undefined {
+/** Names the budgets that allow no eviction of these pods now. */
+export function whyProtected(
+  budgets: readonly Tree[],
+  pods: readonly PlacementPod[],
+): string | undefined {
   const names = budgets.flatMap(({ metadata, spec, status }) => {
     const selector = valueAt(spec, "selector");
     const namespace = asText(valueAt(metadata, "namespace"));

@@ -58,6 +58,16 @@ export function uniqueValuesOf(documents: readonly ConfigDocument[]): string[] {
   ];
 }
 
+/** Whether a machine has a value in its configuration, or among its reported addresses. */
+export function holdsValue(
+  value: string,
+  configured: readonly string[],
+  reported: readonly string[],
+): boolean {
+  return configured.includes(value) ||
+    reported.some((prefix) => value === `the address ${prefix.split("/")[0]}`);
+}
+
 /** Every machine of a rollout reads the values of all others. */
 const BY_DATA = new WeakMap<Uint8Array, readonly string[]>();
 
@@ -77,10 +87,7 @@ export async function findSharedValues(
       uniqueValuesOf(documentsOf(new TextDecoder().decode(data)) ?? []);
     BY_DATA.set(data, own);
     const reported = (await reader.find(MachineStatus, metadata.id))?.spec.network?.addresses ?? [];
-    const shared = values.filter((value) =>
-      own.includes(value) ||
-      reported.some((prefix) => value === `the address ${prefix.split("/")[0]}`)
-    );
+    const shared = values.filter((value) => holdsValue(value, own, reported));
     const member = shared.length > 0 ? await reader.find(MachineSetNode, metadata.id) : undefined;
     for (const value of member?.metadata.phase === "running" ? shared : []) {
       holders.set(value, (holders.get(value) ?? 0) + Number(own.includes(value)));

@@ -76,7 +76,8 @@ export function runningQuotaOf(
   return { quotaBytes: configuredQuotaOf(config), boot: isSettled ? boot : "" };
 }
 
-function configuredQuotaOf(config: string): number {
+/** etcd's quota according to a machine configuration. */
+export function configuredQuotaOf(config: string): number {
   const documents = config.includes(QUOTA_FLAG) ? documentsOf(config) : undefined;
   const main = documents?.find(({ kind }) => kind === MAIN_KIND)?.value;
   const bytes = Number([pick(main, `cluster.etcd.extraArgs.${QUOTA_FLAG}`)].flat().at(-1));

@@ -43,10 +43,29 @@ export async function readApiServer(
   planned?: BootFacts,
 ): Promise<ApiServer> {
   const config = planned ?? runningFactsOf(await reader.find(ClusterMachineConfigStatus, id));
-  const { port, staticAddresses = [], virtualIps = [] } = config?.apiServer ?? {};
-  const { network, connected, maintenance } = (await reader.find(MachineStatus, id))?.spec ?? {};
-  const { hostname = "", domainname = "", addresses = [] } = network ?? {};
+  const status = (await reader.find(MachineStatus, id))?.spec;
   const { nodeIps = [] } = (await reader.find(ClusterMachineIdentity, id))?.spec ?? {};
+  return apiServerOf(id, config, { ...status, nodeIps });
+}
+
+/** What a control plane has reported. */
+export interface ReportedControlPlane {
+  readonly network?:
+    | { hostname: string; domainname: string; addresses: readonly string[] }
+    | undefined;
+  readonly connected?: boolean;
+  readonly maintenance?: boolean;
+  readonly nodeIps: readonly string[];
+}
+
+/** Describes a control plane by its configuration and its report. */
+export function apiServerOf(
+  id: string,
+  config: BootFacts | undefined,
+  { network, connected, maintenance, nodeIps }: ReportedControlPlane,
+): ApiServer {
+  const { port, staticAddresses = [], virtualIps = [] } = config?.apiServer ?? {};
+  const { hostname = "", domainname = "", addresses = [] } = network ?? {};
   const { floating = [], fixed = [] } = Object.groupBy(
     addresses,
     (prefix) => WITHOUT_SUBNET.test(prefix) && addresses.length > 1 ? "floating" : "fixed",

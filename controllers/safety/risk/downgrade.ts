@@ -22,7 +22,8 @@ import { externalUpgradeRisk } from "../config_risk/external_upgrade.ts";
 
 type Product = "Talos" | "Kubernetes";
 
-function downgrade(product: Product, running: string, wanted: string): Risk {
+/** The risk of a lower version. */
+export function downgrade(product: Product, running: string, wanted: string): Risk {
   return {
     reason: RiskReason.UnrequestedDowngrade(
       `this is a downgrade of ${product} from ${running} to ${wanted}`,

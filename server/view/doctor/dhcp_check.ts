@@ -4,19 +4,15 @@
 
 import { sh } from "../../../lib/base/shell.ts";
 import { listedNames } from "../../../lib/base/words.ts";
-import { peerAddressesOf } from "../../../controllers/safety/etcd/peer_addresses.ts";
 import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { formatIp } from "../../../lib/lang/ip.ts";
-import { NetworkConfigLayer } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { EtcdRoster } from "../../../resources/cluster/control_plane.ts";
 import { LABEL_CACHED_MACHINE, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { DoctorReason } from "../../../resources/reasons/doctor.ts";
 import { TalosAddressSpec } from "../../../resources/talos_cache/network.ts";
 import { type Finding, findingOf } from "./finding.ts";
-
-/** The platforms on which the site's own DHCP server answers. A cloud ties an address to its machine. */
-const OWN_NETWORKS = ["metal", "nocloud", "vmware"];
+import { findLeasedPeers } from "../../../controllers/safety/etcd/peer_addresses.ts";
 
 /** The finding is never serious, because the server cannot see a reservation. */
 export function checkLeases(state: StateView, cluster: string): Finding[] {
@@ -24,12 +20,12 @@ export function checkLeases(state: StateView, cluster: string): Finding[] {
     .flatMap(({ spec }) => spec.members);
   const leases = members.flatMap(({ machine, peerUrls }) => {
     const status = peekResource(state, MachineStatus, machine)?.spec;
-    if (!OWN_NETWORKS.includes(status?.platformMetadata?.platform ?? "")) return [];
-    const peers = peerAddressesOf(peerUrls);
-    return listResources(state, TalosAddressSpec, { [LABEL_CACHED_MACHINE]: machine })
-      .filter(({ spec }) => spec.configLayer === NetworkConfigLayer.CONFIG_OPERATOR)
-      .flatMap(({ spec: { address } }) => address ?? [])
-      .filter(({ ip }) => peers.includes(formatIp(ip))).slice(0, 1)
+    const addresses = listResources(state, TalosAddressSpec, { [LABEL_CACHED_MACHINE]: machine })
+      .map(({ spec }) => spec);
+    return findLeasedPeers(status?.platformMetadata?.platform ?? "", addresses, peerUrls).slice(
+      0,
+      1,
+    )
       .map(({ ip, prefixLength }) => ({
         name: status?.network?.hostname || machine,
         command: sh`batuta ctl machine set ${machine} --static-ip ${`${

@@ -17,7 +17,7 @@ function isLiftedByOperator(budget: Tree, databases: readonly Tree[]): boolean {
 }
 
 /** Whether a budget allows no eviction even when all its pods are healthy. */
-function needsEveryPod(budget: Tree): boolean {
+export function needsEveryPod(budget: Tree): boolean {
   const expected = Number(valueAt(budget, "status", "expectedPods"));
   return expected > 0 && Number(valueAt(budget, "status", "desiredHealthy")) >= expected;
 }
@@ -37,6 +37,13 @@ export async function warnOfPodBudgets(
       if (codeOf(error) === undefined && !signal.aborted) throw error;
       return [];
     });
+  return await describeStrictBudgets(list);
+}
+
+/** Names the budgets that never allow an eviction. `list` returns nothing for an unknown kind. */
+export async function describeStrictBudgets(
+  list: (path: string) => Promise<readonly Tree[]>,
+): Promise<string | undefined> {
   const strict = (await list("/apis/policy/v1/poddisruptionbudgets")).filter(needsEveryPod);
   const databases = strict.length > 0 ? await list("/apis/postgresql.cnpg.io/v1/clusters") : [];
   const names = strict.filter((budget) => !isLiftedByOperator(budget, databases)).map(nameOf);

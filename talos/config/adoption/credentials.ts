@@ -35,8 +35,9 @@ function isFreeText(kind: string, path: readonly string[]): boolean {
   return type?.form === "scalar" && ["str", "trimmed", "any", "arg"].includes(type.scalar);
 }
 
-function credentialsAt(
-  document: YamlValue,
+/** The credentials in the text at a path of a document. */
+export function credentialsAt(
+  document: unknown,
   kind: string,
   path: readonly string[],
   text: string,
