@@ -26,6 +26,7 @@ function underHeading(heading: string, subcommands: Subcommands): Subcommands {
 /** The loader of each subcommand. */
 export const SUBCOMMANDS: Subcommands = {
   ...underHeading("Clusters on Talos Linux", {
+    check: async () => plain((await import("./check/command.ts")).checkCommand()),
     ctl: async (next) => plain((await import("./ctl/command.ts")).ctlCommand(next)),
     config: async () => plain((await import("./config/command.ts")).configCommand()),
     schema: async () => plain((await import("./schema.ts")).schemaCommand()),

@@ -27,7 +27,11 @@ export async function decryptWithUserKeys(text: string): Promise<SopsFile> {
 
 /** Reads a file as text, and decrypts it if SOPS has encrypted it. */
 export async function readDecrypted(path: string): Promise<string> {
-  const text = readText(path);
+  return await decryptIfSops(readText(path), path);
+}
+
+/** Decrypts the text of a file if SOPS has encrypted it. */
+export async function decryptIfSops(text: string, path: string): Promise<string> {
   if (!isSops(text)) return text;
   const file = await decryptWithUserKeys(text).catch((error) => {
     throw new CodedError("invalidArgument", `${path}: ${formatError(error)}`);

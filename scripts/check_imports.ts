@@ -208,6 +208,16 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
       "controllers/safety/risk_decision.ts",
     ],
   }],
+  // `check` runs the server's own checks without a server.
+  ["cli/check/", {
+    any: [
+      ...CLI_RULE.any,
+      "talos/",
+      "adapters/kubernetes/",
+      "controllers/",
+      "server/view/preview/pod_budgets.ts",
+    ],
+  }],
   // A detach must prove that the nodes answer without the server.
   ["cli/ctl/export/", { any: [...CLI_RULE.any, "talos/"] }],
   // `serve` loads its threads only after it has validated the configuration.

@@ -17,7 +17,7 @@ import {
 } from "../../proto/gen/talos/machine_pb.ts";
 import { validateConfig } from "../../talos/config/validate/validate.ts";
 import { type Boot, isConfigured } from "../boot/boot.ts";
-import { rebootingChanges, sameConfig } from "./config_change.ts";
+import { rebootingChanges, sameConfig } from "../../talos/config/effects/config_change.ts";
 import { type MachineConfig, readMachineConfig } from "../machine_config.ts";
 import { countCall } from "../machine_core.ts";
 import { publishConfig } from "../network/network.ts";

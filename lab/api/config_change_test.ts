@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { rebootingChanges, sameConfig } from "./config_change.ts";
+import { rebootingChanges, sameConfig } from "../../talos/config/effects/config_change.ts";
 import { readMachineConfig } from "../machine_config.ts";
 
 const BASE = `version: v1alpha1

@@ -42,6 +42,7 @@ const OWN_EVENTS: readonly string[] = [
 const DAY_MS = 86_400_000;
 /** A CA rotation must be planned. Other certificates are normally renewed 30 days early. */
 const WARNING_DAYS = { authority: 90, other: 14 };
+const URGENT_DAYS = 7;
 /** A reminder is sent when fewer days than one of these are left. */
 const REMINDER_DAYS = [30, 7, 1, 0];
 
@@ -127,4 +128,9 @@ export function expiryFindings(expiries: readonly Expiry[], nowMs: number): Find
       revision: String(REMINDER_DAYS.filter((days) => leftDays <= days).length),
     }];
   });
+}
+
+/** Whether an expiry is a serious finding, and no longer a warning. */
+export function isExpiryUrgent({ expiresMs }: Expiry, nowMs: number): boolean {
+  return expiresMs - nowMs < URGENT_DAYS * DAY_MS;
 }

@@ -247,7 +247,10 @@ export function findDatabaseProblem(
     : undefined;
 }
 
-function describeSizes({ machine, sizeBytes, inUseBytes, quotaBytes }: EtcdDatabase): string {
+/** The sizes of a database, for a message. */
+export function describeSizes(
+  { machine, sizeBytes, inUseBytes, quotaBytes }: EtcdDatabase,
+): string {
   return `the database on ${machine} takes ${formatSize(sizeBytes)} of its quota of ` +
     `${formatSize(quotaBytes)}, and ${formatSize(inUseBytes)} is in use`;
 }

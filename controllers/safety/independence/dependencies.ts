@@ -36,7 +36,7 @@ export interface MachineBoot {
  */
 export function findDependencies(machine: MachineBoot, serverUrls: readonly string[]): Reason[] {
   return [
-    ...checkEndpoint(machine),
+    ...checkBootEndpoint(machine),
     ...machine.running.waitsForTime ? [IndependenceReason.BootWaitsForTime()] : [],
     ...checkDisks(machine),
     ...checkMirrors(machine.running, serverUrls),
@@ -49,7 +49,8 @@ export function isUnverified({ code }: Pick<Reason, "code">): boolean {
   return code === EndpointNotVerified.code || code === RunningConfigUnknown.code;
 }
 
-function checkEndpoint(machine: MachineBoot): Reason[] {
+/** The reasons that concern the machine's way to the Kubernetes API. */
+export function checkBootEndpoint(machine: MachineBoot): Reason[] {
   const { running, controlPlanes = [] } = machine;
   const { endpointHost: host, endpointAddresses, hasKubePrism, isControlPlane } = running;
   // A control plane's KubePrism also has the API server on localhost.

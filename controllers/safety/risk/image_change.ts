@@ -119,8 +119,7 @@ function isExtensionChoice({ schematic }: RunningImage, { stored, imported }: Im
   return schematic === original || uses.length > 0;
 }
 
-/** The arguments in `machine.install.extraKernelArgs`. */
-export function installArgsOf(config: string): string[] {
+function installArgsOf(config: string): string[] {
   if (!config.includes("extraKernelArgs")) return [];
   const main = documentsOf(config)?.find(({ kind }) => kind === MAIN_KIND)?.value;
   const { extraKernelArgs } = treeOf(treeOf(treeOf(main).machine).install);

@@ -3,7 +3,11 @@
 /** The doctor's check of certificates and keys, with the limits of the notifications. @module */
 
 import { sh } from "../../../lib/base/shell.ts";
-import { type Expiry, expiryFindings } from "../../../controllers/fleet/alerts/server.ts";
+import {
+  type Expiry,
+  expiryFindings,
+  isExpiryUrgent,
+} from "../../../controllers/fleet/alerts/server.ts";
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { PublicKey } from "../../../resources/auth/accounts.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -11,8 +15,6 @@ import { DefaultJoinToken, JoinToken } from "../../../resources/link/join_token.
 import { DoctorReason } from "../../../resources/reasons/doctor.ts";
 import { BackendStatus } from "../../../resources/system/server.ts";
 import { type DoctorFacts, type Finding, findingOf } from "./finding.ts";
-
-const SERIOUS_MS = 7 * 86_400_000;
 
 function isVisible({ state, readsAll }: DoctorFacts, { kind, cluster }: Expiry): boolean {
   if (kind === "cluster_ca") return peekResource(state, Cluster, cluster) !== undefined;
@@ -54,7 +56,7 @@ export function checkExpiries(facts: DoctorFacts): Finding[] {
     expiryFindings([expiry], facts.nowMs).map(({ name, message, cluster }) =>
       findingOf(DoctorReason.CredentialExpiring(`the ${name} ${message}`), {
         cluster,
-        isSerious: expiry.expiresMs - facts.nowMs < SERIOUS_MS,
+        isSerious: isExpiryUrgent(expiry, facts.nowMs),
         ...fixOf(facts, expiry),
       })
     )

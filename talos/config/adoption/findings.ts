@@ -88,7 +88,7 @@ export function findReplaced(running: ConfigModel, systemDisk: string): string[]
     .filter(([, text]) => hostOf(text) === SERVER_TUNNEL_ADDRESS);
   return [
     install("image") !== undefined &&
-    "machine.install.image: the server names the installer, by the settings above",
+    "machine.install.image: the server names the installer, and keeps the extensions",
     image !== "" && !isStockInstaller(image) &&
     "the installer is a custom image: the node keeps its image, and without the setting " +
       "installer-image, a Talos upgrade waits until you acknowledge that it replaces it",

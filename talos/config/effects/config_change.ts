@@ -9,8 +9,15 @@
  * @module
  */
 
-import { MAIN_KIND } from "../../talos/config/schema/schema.ts";
-import { isTree, type MachineConfig, type Tree } from "../machine_config.ts";
+import { type ConfigDocument, isRecord } from "../documents.ts";
+import { MAIN_KIND } from "../schema/schema.ts";
+
+type Tree = ConfigDocument["value"];
+
+/** A parsed machine configuration. */
+export interface MachineConfig {
+  readonly documents: readonly ConfigDocument[];
+}
 
 /** Fields of the v1alpha1 document that take effect at once. */
 const IMMEDIATE: readonly string[] = [
@@ -64,14 +71,14 @@ function collect(before: Tree, after: Tree, prefix: string, into: Set<string>): 
     const path = prefix === "" ? key : `${prefix}.${key}`;
     if (IMMEDIATE.includes(path)) continue;
     const [left, right] = [before[key], after[key]];
-    if (isTree(left) && isTree(right)) collect(left, right, path, into);
+    if (isRecord(left) && isRecord(right)) collect(left, right, path, into);
     else if (JSON.stringify(sorted(left)) !== JSON.stringify(sorted(right))) into.add(path);
   }
 }
 
 function sorted(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(sorted);
-  if (!isTree(value)) return value;
+  if (!isRecord(value)) return value;
   return Object.fromEntries(
     // Talos decodes a missing mode of a file as 0.
     Object.entries(value).filter(([key, item]) => key !== "permissions" || Number(item) !== 0).sort(

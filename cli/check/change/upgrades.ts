@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Runs the pre-checks of Talos and Kubernetes upgrades. @module */
+
+import { downgrade } from "../../../controllers/safety/risk/downgrade.ts";
+import {
+  checkMachine,
+  findObjectProblems,
+} from "../../../controllers/kubernetes/upgrade/pre_checks.ts";
+import { byVersion } from "../../../controllers/kubernetes/upgrade/order.ts";
+import {
+  COMPONENTS,
+  settingsOf,
+  withVersions,
+} from "../../../talos/config/kubernetes_components.ts";
+import { create } from "@bufbuild/protobuf";
+import { readPlacementNode } from "../../../adapters/kubernetes/placement_objects.ts";
+import { type PatchedNode } from "./patches.ts";
+import { type LiveCluster, type LiveNode } from "../live_cluster.ts";
+import {
+  attemptCheck,
+  type CheckLine,
+  lineOf,
+  linesOf,
+  notChecked,
+  onEachNode,
+} from "../report.ts";
+import { pinsEtcdImage, whyVersionUnfit } from "../../../controllers/lifecycle/upgrade/fitness.ts";
+import { tryList } from "../../../controllers/safety/presets/detection.ts";
+import { isLowerVersion, versionOfImage } from "../../../lib/lang/version.ts";
+import { KubernetesRolloutSpecSchema } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
+import {
+  changesEtcd,
+  whyNoKubernetesOn,
+  whyNoKubernetesStep,
+} from "../../../resources/talos/compatibility.ts";
+import { describeNewerRelease } from "../../../server/seed/version_notices.ts";
+import { parseDocuments } from "../../../talos/config/documents.ts";
+
+/** The versions of a node's Kubernetes components, the oldest first. */
+function componentVersionsOf(config: string): string[] {
+  const documents = parseDocuments(config);
+  return COMPONENTS.map((component) => settingsOf(documents, component))
+    .filter(({ isDisabled }) => !isDisabled)
+    .flatMap(({ image }) => versionOfImage(image) ?? []).sort(byVersion);
+}
+
+/** The configuration after a Kubernetes upgrade. */
+export function withKubernetesVersion(config: string, version: string): string {
+  const versions = Object.fromEntries(COMPONENTS.map((component) => [component, version]));
+  return withVersions(config, { versions, known: componentVersionsOf(config) });
+}
+
+/** The running Kubernetes versions, the oldest first. Without configurations, those of the kubelets. */
+export async function readKubernetesVersions({ nodes, list }: LiveCluster): Promise<string[]> {
+  const configured = nodes.flatMap(({ config }) => componentVersionsOf(config));
+  const objects = configured.length > 0 ? [] : await tryList(list, "/api/v1/nodes");
+  const kubelets = typeof objects === "string"
+    ? []
+    : objects.map((each) => readPlacementNode(each).kubeletVersion.replace(/^v/, ""));
+  return [...new Set([...configured, ...kubelets])].sort(byVersion);
+}
+
+function checkDowngrade(
+  product: "Talos" | "Kubernetes",
+  running: string,
+  wanted: string,
+): CheckLine[] {
+  return isLowerVersion(wanted, running)
+    ? [lineOf("serious", downgrade(product, running, wanted).reason)]
+    : [];
+}
+
+/** The user chooses the installer, so the report can only name what that image must keep. */
+function describeImage({ image: { schematic, extensions } }: LiveNode): string | undefined {
+  if (extensions.length === 0) return undefined;
+  const source = schematic === "" ? "" : `, as the schematic ${schematic} does`;
+  return `the new installer image must contain ${extensions.join(", ")}${source}`;
+}
+
+export function reportTalosUpgrade(
+  nodes: readonly PatchedNode[],
+  target: string,
+  kubernetes: readonly string[],
+): CheckLine[] {
+  const refused = (problem: string | undefined) =>
+    linesOf("serious", "TalosPreCheckFailed", problem);
+  return [
+    ...kubernetes.flatMap((version) => refused(whyNoKubernetesOn(target, version))),
+    ...kubernetes.length > 0
+      ? []
+      : [notChecked("the support for Kubernetes", "its running version is unknown")],
+    ...linesOf("warning", "TalosNewerThanServer", describeNewerRelease(target)),
+    ...onEachNode(nodes, (node) => {
+      const { talosVersion: talos, wanted: config, image: { bootsUki }, role } = node;
+      if (talos === target) return linesOf("info", "NoChange", `Talos ${target} runs already`);
+      const hasOtherEtcd = role === "controlplane" && changesEtcd(talos, target) &&
+        !pinsEtcdImage(config);
+      return [
+        ...refused(whyVersionUnfit(target, { talos, bootsUki, config })),
+        ...checkDowngrade("Talos", talos, target),
+        ...linesOf(
+          "info",
+          "RebootRequired",
+          `the node reboots from Talos ${talos} into ${target}`,
+        ),
+        ...hasOtherEtcd
+          ? linesOf(
+            "warning",
+            "EtcdVersionChanges",
+            "etcd may get another minor version, and an older etcd does not start on newer data",
+            "Take an etcd snapshot first.",
+          )
+          : [],
+        ...linesOf("info", "InstallerImage", describeImage(node)),
+      ];
+    }),
+  ];
+}
+
+/** Kubernetes is upgraded after Talos, so `talos` replaces the running version. */
+export async function reportKubernetesUpgrade(
+  nodes: readonly PatchedNode[],
+  { list }: LiveCluster,
+  { running, target, talos }: Readonly<
+    { running: string[]; target: string; talos: string | undefined }
+  >,
+): Promise<readonly CheckLine[]> {
+  const refused = (problem: string) => linesOf("serious", "KubernetesPreCheckFailed", problem);
+  const [version] = running;
+  if (version === undefined) {
+    return [notChecked("the Kubernetes upgrade", "the running version is unknown")];
+  }
+  if (running.every((each) => each === target)) {
+    return linesOf("info", "NoChange", `Kubernetes ${target} runs already`);
+  }
+  const step = whyNoKubernetesStep(version, target);
+  if (step !== undefined) return refused(step);
+  const rollout = create(KubernetesRolloutSpecSchema, {
+    version,
+    target,
+    knownVersions: [...running, target],
+  });
+  return [
+    ...checkDowngrade("Kubernetes", running.at(-1) ?? version, target),
+    ...onEachNode(nodes, ({ id, role, wanted, talosVersion }) => {
+      const member = {
+        id,
+        isControlPlane: role === "controlplane",
+        absence: undefined,
+        running: {},
+      };
+      return checkMachine(member, parseDocuments(wanted), talos ?? talosVersion, rollout).flatMap(
+        refused,
+      );
+    }),
+    ...await attemptCheck(
+      "removed APIs",
+      async () => (await findObjectProblems(list, "CLUSTER", rollout)).flatMap(refused),
+    ),
+    ...linesOf(
+      "info",
+      "NoReboot",
+      `the upgrade from Kubernetes ${version} to ${target} restarts its components, and reboots no node`,
+    ),
+  ];
+}

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import assert from "node:assert/strict";
+import { CodedError } from "../../lib/base/errors.ts";
+import { readKubernetesAccess } from "./kubeconfig.ts";
+import { concealedConfig, decryptedValuesOf } from "./secrets.ts";
+import { reportDrains } from "./sections/drains.ts";
+
+Deno.test("a kubeconfig may have a token and a path, but no credential plugin", async () => {
+  using cleanup = new DisposableStack();
+  const file = cleanup.adopt(Deno.makeTempFileSync(), Deno.removeSync);
+  const read = (user: object) => {
+    Deno.writeTextFileSync(
+      file,
+      JSON.stringify({
+        "current-context": "a",
+        contexts: [{ name: "a", context: { cluster: "b", user: "c" } }],
+        clusters: [{ name: "b", cluster: { server: "https://[::1]/k8s/" } }],
+        users: [{ name: "c", user }],
+      }),
+    );
+    return readKubernetesAccess(file);
+  };
+  assert.deepEqual(await read({ token: "t\n" }), {
+    host: "::1",
+    port: 443,
+    prefix: "/k8s",
+    headers: { authorization: "Bearer t" },
+    tls: { verifyAddress: "::1", insecure: false },
+  });
+  await assert.rejects(read({ exec: { command: "login" } }), /credential plugins are not run/);
+});
+
+Deno.test("a diff hides the values that SOPS had encrypted", () => {
+  const config = "version: v1alpha1\nmachine: {nodeLabels: {a: public, b: pin}}";
+  const secrets = decryptedValuesOf(config.replace("pin", "'ENC[x]'"), config);
+  assert.match(concealedConfig(config, secrets), /a: public\s+b: '\*+'/);
+});
+
+Deno.test("a degraded database is serious, and a forbidden list is not checked", async () => {
+  const database = {
+    metadata: { namespace: "shop", name: "db" },
+    spec: { instances: 3 },
+    status: { readyInstances: 1 },
+  };
+  const list = (path: string) => {
+    if (path.endsWith("/poddisruptionbudgets")) {
+      return Promise.reject(new CodedError("unavailable", "403"));
+    }
+    return Promise.resolve(path.includes("cnpg.io") ? [database] : []);
+  };
+  const lines = await reportDrains({
+    list,
+    isAdmin: false,
+    nodes: [],
+    controlPlanes: [],
+    failures: [],
+    etcd: "",
+  }, 0);
+  assert.deepEqual(lines.map(({ status }) => status), ["notChecked", "serious"]);
+  assert.match(lines[1]?.message ?? "", /cloudnative-pg: .*shop\/db/);
+});

@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reads the facts that the sections of a report share. @module */
+
+import { MachineType, MachineTypeSpecSchema } from "../../proto/gen/talos/config_pb.ts";
+import { findOnMachine, listAllOnMachine, specOf } from "../../talos/components.ts";
+import { type Survey, surveyEtcd } from "../../controllers/safety/etcd/survey.ts";
+import { readVolumes, type ReportedVolume } from "../../talos/volumes.ts";
+import { type Tree } from "../../adapters/kubernetes/objects.ts";
+import { readPlacementNode } from "../../adapters/kubernetes/placement_objects.ts";
+import {
+  type KubernetesAccess,
+  kubernetesAccessOf,
+  listCollection,
+} from "../ctl/adoption/kubernetes_client.ts";
+import { type FoundNodes, mapNodes, type ReadNode } from "../ctl/adoption/nodes.ts";
+import { tryList } from "../../controllers/safety/presets/detection.ts";
+import { CodedError, codeOf, formatError } from "../../lib/base/errors.ts";
+import { listedNames } from "../../lib/base/words.ts";
+import { formatIp } from "../../lib/lang/ip.ts";
+import {
+  type AddressSpecSpec,
+  AddressSpecSpecSchema,
+  HostnameStatusSpecSchema,
+  LinkStatusSpecSchema,
+  NodeAddressSpecSchema,
+} from "../../proto/gen/talos/resource/network_pb.ts";
+import { SecurityStateSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
+import { etcdMembershipCalls } from "../../talos/etcd_membership.ts";
+
+/** `batuta check` waits this long for a node's first answer on each route. @limit Clusters */
+export const NODE_ANSWER_MS = 5_000;
+
+const DEADLINE = { timeoutMs: 3 * NODE_ANSWER_MS };
+
+/** A node that has answered. Without the role `os:admin`, its configuration is empty. */
+export interface LiveNode extends ReadNode {
+  readonly role: "controlplane" | "worker";
+  readonly domainname: string;
+  /** With their prefix lengths. */
+  readonly addresses: readonly string[];
+  readonly addressSpecs: readonly AddressSpecSpec[];
+  readonly links: readonly { readonly name: string; readonly otherNames: readonly string[] }[];
+  readonly volumes: ReadonlyMap<string, ReportedVolume>;
+  /** Its image has no PCR signing key. */
+  readonly isUnsigned: boolean;
+}
+
+export interface LiveCluster {
+  readonly isAdmin: boolean;
+  readonly nodes: readonly LiveNode[];
+  readonly controlPlanes: readonly LiveNode[];
+  /** One line for each node that did not answer. */
+  readonly failures: readonly string[];
+  /** Its machine IDs are the nodes' names. A text says why no member has answered. */
+  readonly etcd: Survey | string;
+  /** Lists a Kubernetes collection once. Throws a `CodedError`. */
+  readonly list: (path: string) => Promise<readonly Tree[]>;
+}
+
+async function readLiveNode(node: ReadNode): Promise<LiveNode> {
+  const { state } = node.session;
+  const [type, name, routed, specs, links, volumes, security] = await Promise.all([
+    findOnMachine(state, ["config", "MachineTypes.config.talos.dev", "machine-type"], DEADLINE),
+    findOnMachine(state, ["network", "HostnameStatuses.net.talos.dev", "hostname"], DEADLINE),
+    findOnMachine(state, ["network", "NodeAddresses.net.talos.dev", "routed-no-k8s"], DEADLINE),
+    listAllOnMachine(state, ["network", "AddressSpecs.net.talos.dev"], DEADLINE),
+    listAllOnMachine(state, ["network", "LinkStatuses.net.talos.dev"], DEADLINE),
+    readVolumes(state, DEADLINE),
+    findOnMachine(state, ["runtime", "SecurityStates.talos.dev", "securitystate"], DEADLINE),
+  ]);
+  const { secureBoot, pcrSigningKeyFingerprint } = specOf(SecurityStateSpecSchema, security);
+  return {
+    ...node,
+    role: specOf(MachineTypeSpecSchema, type).machineType === MachineType.WORKER
+      ? "worker"
+      : "controlplane",
+    domainname: specOf(HostnameStatusSpecSchema, name).domainname,
+    addresses: specOf(NodeAddressSpecSchema, routed).addresses.map(({ ip, prefixLength }) =>
+      `${formatIp(ip)}/${prefixLength}`
+    ),
+    addressSpecs: specs.map((each) => specOf(AddressSpecSpecSchema, each)),
+    links: links.map((each) => {
+      const { alias, altNames } = specOf(LinkStatusSpecSchema, each);
+      return { name: each.metadata?.id ?? "", otherNames: [alias, ...altNames] };
+    }),
+    volumes,
+    isUnsigned: security !== undefined && !secureBoot && pcrSigningKeyFingerprint === "",
+  };
+}
+
+function causeOf(error: unknown): string {
+  if (codeOf(error) === undefined) throw error;
+  return formatError(error);
+}
+
+async function readEtcd(controlPlanes: readonly LiveNode[]): Promise<Survey | string> {
+  if (controlPlanes.length === 0) return "no control plane was read";
+  const calls = etcdMembershipCalls({
+    open: ({ address }) => {
+      const node = controlPlanes.find((each) => each.address === address);
+      if (node === undefined) throw new TypeError(`${address} is no control plane`);
+      return node.session;
+    },
+  });
+  const targets = controlPlanes.map(({ name, address }) => ({
+    machineId: name,
+    address,
+    boot: "",
+  }));
+  // Each call has a timeout of its own.
+  return await surveyEtcd(calls, targets, new AbortController().signal).catch(causeOf);
+}
+
+/** Uses the API server that answers first. */
+async function connectKubernetes(
+  routes: readonly KubernetesAccess[],
+): Promise<LiveCluster["list"]> {
+  const route = await Promise.any(routes.map(async (each) => {
+    await listCollection(each, "/version");
+    return each;
+  })).catch(({ errors: [first] }: AggregateError) =>
+    first ? `cannot read Kubernetes (${causeOf(first)})` : "pass --kubeconfig to read Kubernetes"
+  );
+  const lists = new Map<string, Promise<readonly Tree[]>>();
+  return (path) => {
+    if (typeof route === "string") return Promise.reject(new CodedError("unavailable", route));
+    const list = lists.get(path) ?? listCollection(route, path);
+    lists.set(path, list);
+    return list;
+  };
+}
+
+export async function readLiveCluster(
+  found: FoundNodes,
+  { isAdmin, kubeconfig }: {
+    readonly isAdmin: boolean;
+    readonly kubeconfig: KubernetesAccess | undefined;
+  },
+): Promise<LiveCluster> {
+  const results = await mapNodes(
+    found.nodes,
+    (node) => readLiveNode(node).catch((error) => `${node.name}: ${causeOf(error)}`),
+  );
+  const nodes = results.filter((each) => typeof each !== "string");
+  const failures = [...found.failures, ...results.filter((each) => typeof each === "string")];
+  const controlPlanes = nodes.filter(({ role }) => role === "controlplane");
+  const routes = kubeconfig
+    ? [kubeconfig]
+    : await mapNodes(isAdmin ? controlPlanes : [], kubernetesAccessOf);
+  const [etcd, list] = await Promise.all([readEtcd(controlPlanes), connectKubernetes(routes)]);
+  const cluster = { isAdmin, nodes, controlPlanes, failures, etcd, list };
+  if (kubeconfig !== undefined) await requireSameCluster(cluster);
+  return cluster;
+}
+
+/** The current context of a kubeconfig easily belongs to another cluster. */
+async function requireSameCluster({ nodes, list }: LiveCluster): Promise<void> {
+  const objects = await tryList(list, "/api/v1/nodes");
+  if (typeof objects === "string" || nodes.length === 0) return;
+  const names = objects.map((each) => readPlacementNode(each).name);
+  if (nodes.some(({ nodename }) => names.includes(nodename))) return;
+  throw new CodedError(
+    "invalidArgument",
+    `Cannot use --kubeconfig: its cluster has none of the Talos nodes, but ${
+      listedNames(names) || "no node"
+    }; change its current context`,
+  );
+}
+
+/** Whether etcd has members on nodes that `--nodes` or discovery has left out. */
+export function lacksControlPlanes({ etcd, controlPlanes, failures }: LiveCluster): boolean {
+  if (typeof etcd === "string") return controlPlanes.length === 0;
+  return etcd.members.length > controlPlanes.length + failures.length;
+}

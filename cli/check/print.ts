@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Formats the report of `batuta check` for people. @module */
+
+import { type CheckReport, type CheckStatus, SECTIONS } from "./report.ts";
+import { createTable } from "../ctl/output/table.ts";
+import { listedNames, oneLine } from "../../lib/base/words.ts";
+
+const LABELS: Readonly<Record<CheckStatus, string>> = {
+  serious: "SERIOUS",
+  warning: "warning",
+  notChecked: "not checked",
+  info: "info",
+  ok: "ok",
+};
+const MAX_NAMED_NODES = 6;
+
+function row(label: string, text: string): string {
+  return `  ${label.padEnd(LABELS.notChecked.length)}  ${oneLine(text)}`;
+}
+
+export function formatCheckReport({ nodes, findings, diffs }: CheckReport): string {
+  const where = (names: readonly string[]): string => {
+    const isAll = names.length > 2 && names.length === nodes.length;
+    return isAll ? `all ${names.length} nodes` : listedNames(names, MAX_NAMED_NODES);
+  };
+  const sections = [...Map.groupBy(findings, ({ section }) => section)].map(([section, lines]) =>
+    [
+      SECTIONS[section],
+      ...lines.flatMap(({ status, message, nextStep, nodes: names }) => [
+        row(LABELS[status], names.length > 0 ? `${where(names)}: ${message}` : message),
+        ...nextStep === "" ? [] : [row("", nextStep)],
+      ]),
+    ].join("\n")
+  );
+  const count = (wanted: CheckStatus) => findings.filter(({ status }) => status === wanted).length;
+  const rows = nodes.map(({ name, address, role, talos }) => [name, address, role, talos]);
+  return [
+    createTable(["node", "address", "role", "talos"], { bold: false }).render(rows).trimEnd(),
+    ...sections,
+    ...diffs.map(({ nodes: names, diff }) => `Diff of ${where(names)}\n${diff.trimEnd()}`),
+    `Serious: ${count("serious")}, warnings: ${count("warning")}, not checked: ${
+      count("notChecked")
+    }. Nothing was changed.\n`,
+  ].join("\n\n");
+}

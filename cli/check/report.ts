@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The result of `batuta check`, which is also its JSON output. @module */
+
+import { codeOf, formatError } from "../../lib/base/errors.ts";
+import { type Reason } from "../../lib/base/reason.ts";
+import { type Risk } from "../../controllers/safety/risk_decision.ts";
+import { findReason } from "../../resources/reasons/catalogue.ts";
+
+/** The parts of a report, in their order, with their headings. */
+export const SECTIONS = {
+  nodes: "Nodes",
+  boot: "Boot after a power cut",
+  controlPlane: "Loss of a control plane",
+  etcd: "etcd",
+  certificates: "Certificates",
+  drains: "Drains",
+  adoption: "Adoption by a Batuta server",
+  change: "The change",
+} as const;
+
+export type Section = keyof typeof SECTIONS;
+
+/** From the most to the least urgent. */
+export const STATUSES = ["serious", "warning", "notChecked", "info", "ok"] as const;
+
+export type CheckStatus = typeof STATUSES[number];
+
+/** One result of a check. */
+export interface CheckLine {
+  readonly status: CheckStatus;
+  readonly code: string;
+  readonly message: string;
+  readonly nextStep: string;
+  /** Empty if the line concerns the cluster. */
+  readonly nodes: readonly string[];
+}
+
+/** The nodes whose configurations change in the same lines. */
+export interface NodeDiff {
+  readonly nodes: readonly string[];
+  readonly diff: string;
+}
+
+export interface CheckReport {
+  readonly nodes: readonly Readonly<Record<"name" | "address" | "role" | "talos", string>>[];
+  readonly findings: readonly (CheckLine & { readonly section: Section })[];
+  readonly diffs: readonly NodeDiff[];
+}
+
+/** The code 2 is that of invalid usage. */
+export const CHECK_EXIT = { passed: 0, serious: 1, impossible: 3 } as const;
+
+export const NEEDS_ADMIN = "only the role os:admin can read machine configurations";
+
+export function lineOf(
+  status: CheckStatus,
+  { code, message }: Pick<Reason, "code" | "message">,
+  nextStep = "",
+): CheckLine {
+  return { status, code, message, nextStep, nodes: [] };
+}
+
+/** A line for the message of a check, if it has returned one. */
+export function linesOf(
+  status: CheckStatus,
+  code: string,
+  message: string | undefined,
+  nextStep = "",
+): CheckLine[] {
+  return message === undefined ? [] : [lineOf(status, { code, message }, nextStep)];
+}
+
+/** A line with the documented next step of its reason. */
+export function lineOfReason(status: CheckStatus, reason: Reason): CheckLine {
+  return lineOf(status, reason, findReason(reason.code)?.nextStep);
+}
+
+/** A risk is serious if a server would refuse it, or wait for its acknowledgement. */
+export function lineOfRisk({ reason, advice, isAccepted }: Risk): CheckLine {
+  const nextStep = advice && `${advice.charAt(0).toUpperCase()}${advice.slice(1)}.`;
+  return lineOf(isAccepted ? "warning" : "serious", reason, nextStep);
+}
+
+export function notChecked(subject: string, cause: string): CheckLine {
+  return lineOf("notChecked", { code: "NotChecked", message: `${subject}: ${cause}` });
+}
+
+/** The lines, or else one that says which check has passed. */
+export function orPassed(lines: readonly CheckLine[], message: string): readonly CheckLine[] {
+  return lines.length > 0 ? lines : linesOf("ok", "Passed", message);
+}
+
+/** Runs a check that calls the cluster. A failed call leaves the subject not checked. */
+export async function attemptCheck(
+  subject: string,
+  check: () => Promise<readonly CheckLine[]>,
+): Promise<readonly CheckLine[]> {
+  try {
+    return await check();
+  } catch (error) {
+    if (codeOf(error) === undefined) throw error;
+    return [notChecked(subject, formatError(error))];
+  }
+}
+
+/** Runs a check on each node, and joins equal lines. */
+export function onEachNode<N extends { readonly name: string }>(
+  nodes: readonly N[],
+  check: (node: N) => readonly CheckLine[],
+): CheckLine[] {
+  const joined = new Map<string, CheckLine>();
+  for (const node of nodes) {
+    for (const line of check(node)) {
+      const earlier = joined.get(line.message)?.nodes ?? [];
+      joined.set(line.message, { ...line, nodes: [...new Set([...earlier, node.name])] });
+    }
+  }
+  return [...joined.values()];
+}
+
+/** A pull request must not pass if its change was only partly checked. */
+export function exitCodeOfReport({ findings }: CheckReport): number {
+  if (findings.some(({ status }) => status === "serious")) return CHECK_EXIT.serious;
+  const isOpen = findings.some(({ section, status }) =>
+    section === "change" && status === "notChecked"
+  );
+  return isOpen ? CHECK_EXIT.impossible : CHECK_EXIT.passed;
+}

@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * `batuta check`: feeds the server's checks with the answers of a cluster that it need not manage.
+ *
+ * It only reads. It sends no dry run either, because Talos then cancels the pending rollback of
+ * another client's try mode.
+ *
+ * @module
+ */
+
+import { X509Certificate } from "node:crypto";
+import { print } from "../ctl/output/print.ts";
+import { type AccessOptions, readAccess, talosRolesOf } from "../ctl/adoption/access.ts";
+import { findNodes, unreachable } from "../ctl/adoption/nodes.ts";
+import { previewProposal } from "./change/preview.ts";
+import { type ProposalOptions, readProposal } from "./change/proposal.ts";
+import { readKubernetesAccess } from "./kubeconfig.ts";
+import { NODE_ANSWER_MS, readLiveCluster } from "./live_cluster.ts";
+import { formatCheckReport } from "./print.ts";
+import {
+  CHECK_EXIT,
+  type CheckLine,
+  type CheckReport,
+  exitCodeOfReport,
+  type Section,
+  STATUSES,
+} from "./report.ts";
+import { createMask } from "./secrets.ts";
+import { reportAdoption } from "./sections/adoption.ts";
+import { reportBoot } from "./sections/boot.ts";
+import { reportCertificates } from "./sections/certificates.ts";
+import { reportControlPlaneLoss } from "./sections/control_plane.ts";
+import { reportDrains } from "./sections/drains.ts";
+import { reportEtcd } from "./sections/etcd.ts";
+import { reportNodes } from "./sections/nodes.ts";
+import { type OutputOptions } from "../ctl/output/formats.ts";
+import { codeOf, formatError } from "../../lib/base/errors.ts";
+
+/** The options of the command. */
+export interface ClusterCheckOptions extends AccessOptions, ProposalOptions {
+  readonly kubeconfig?: string;
+}
+
+/** Prints the report, and sets the exit code. */
+export async function runCheck(options: ClusterCheckOptions & OutputOptions): Promise<void> {
+  try {
+    const report = await reportOnCluster(options, Date.now());
+    print(options.output, report, () => formatCheckReport(report));
+    Deno.exitCode = exitCodeOfReport(report);
+  } catch (error) {
+    if (codeOf(error) === undefined) throw error;
+    console.error(`batuta: ${formatError(error)}`);
+    Deno.exitCode = CHECK_EXIT.impossible;
+  }
+}
+
+/** @throws CodedError if a file is unusable, or if no node answers. */
+export async function reportOnCluster(
+  options: ClusterCheckOptions,
+  nowMs: number,
+): Promise<CheckReport> {
+  const proposal = await readProposal(options);
+  const kubeconfig = options.kubeconfig === undefined
+    ? undefined
+    : await readKubernetesAccess(options.kubeconfig);
+  const access = await readAccess({ ...options, allowsAnyRole: true }, nowMs);
+  const isAdmin = talosRolesOf(new X509Certificate(access.credentials.crt)).includes("os:admin");
+  using found = await findNodes({
+    ...access,
+    reading: { skipsConfig: !isAdmin, answerMs: NODE_ANSWER_MS },
+  });
+  if (found.nodes.length === 0) throw unreachable(found.failures);
+  const cluster = await readLiveCluster(found, { isAdmin, kubeconfig });
+
+  const change = proposal && await previewProposal(cluster, proposal);
+  const sections: readonly (readonly [Section, readonly CheckLine[]])[] = [
+    ["nodes", await reportNodes(cluster)],
+    ["boot", reportBoot(cluster)],
+    ["controlPlane", await reportControlPlaneLoss(cluster)],
+    ["etcd", reportEtcd(cluster)],
+    [
+      "certificates",
+      await reportCertificates(cluster, { ...access.credentials, kubeconfig }, nowMs),
+    ],
+    ["drains", await reportDrains(cluster, nowMs)],
+    ["adoption", await reportAdoption(cluster)],
+    ["change", change?.lines ?? []],
+  ];
+  const mask = createMask(
+    [...cluster.nodes.map(({ config }) => config), ...change?.configs ?? []],
+    proposal?.secrets ?? [],
+  );
+  return {
+    nodes: cluster.nodes.map(({ name, address, role, talosVersion: talos }) => ({
+      name,
+      address,
+      role,
+      talos,
+    })),
+    findings: sections.flatMap(([section, lines]) =>
+      lines.toSorted((a, b) => STATUSES.indexOf(a.status) - STATUSES.indexOf(b.status))
+        .map((line) => ({
+          section,
+          ...line,
+          message: mask(line.message),
+          nextStep: mask(line.nextStep),
+        }))
+    ),
+    diffs: change?.diffs.map(({ nodes, diff }) => ({ nodes, diff: mask(diff) })) ?? [],
+  };
+}

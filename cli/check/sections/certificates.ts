@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reports expiring certificates, with the limits of `doctor`. @module */
+
+import { X509Certificate } from "node:crypto";
+import { type LiveCluster, type LiveNode, NODE_ANSWER_MS } from "../live_cluster.ts";
+import { type CheckLine, lineOf, notChecked, orPassed } from "../report.ts";
+import { type KubernetesAccess } from "../../ctl/adoption/kubernetes_client.ts";
+import { mapNodes } from "../../ctl/adoption/nodes.ts";
+import {
+  type Expiry,
+  expiryFindings,
+  isExpiryUrgent,
+} from "../../../controllers/fleet/alerts/server.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import { dialTcp } from "../../../lib/rpc/stream/tcp.ts";
+import { wrapTlsClient } from "../../../lib/rpc/stream/tls.ts";
+import { DoctorReason } from "../../../resources/reasons/doctor.ts";
+import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
+import { parseNodeAddress } from "../../../talos/direct.ts";
+
+/** The certificates in the user's own files. */
+interface ClientFiles {
+  readonly ca: string;
+  readonly crt: string;
+  readonly kubeconfig: KubernetesAccess | undefined;
+}
+
+interface Certificate extends Pick<Expiry, "kind" | "name"> {
+  readonly pem: string | undefined;
+  readonly nextStep: string;
+  /** Why it was not read. */
+  readonly error?: string;
+}
+
+function leaf(name: string, pem: string | undefined, nextStep: string): Certificate {
+  return { kind: "tls_certificate", name, pem, nextStep };
+}
+
+function authority(
+  name: string,
+  pem: string | undefined,
+  nextStep = 'Rotate it with "talosctl rotate-ca".',
+): Certificate {
+  return { kind: "cluster_ca", name: `the ${name} CA`, pem, nextStep };
+}
+
+/** The handshake sends no credentials, and must also succeed with an expired certificate. */
+async function readServingCertificate({ name, address, config }: LiveNode): Promise<Certificate> {
+  const port = configFacts(parseDocuments(config)).apiServerPort;
+  const certificate = leaf(
+    `the API server's certificate on ${name}`,
+    undefined,
+    "Check the node's clock, and reboot the node.",
+  );
+  try {
+    const socket = await dialTcp({
+      hostname: parseNodeAddress(address).host,
+      port,
+      signal: AbortSignal.timeout(NODE_ANSWER_MS),
+    });
+    const stream = await wrapTlsClient(socket, {
+      insecure: true,
+      alpn: ["http/1.1"],
+      timeoutMs: NODE_ANSWER_MS,
+    });
+    const pem = stream.peerCertificate?.toString();
+    stream.close();
+    return { ...certificate, pem };
+  } catch (error) {
+    if (codeOf(error) === undefined) throw error;
+    return { ...certificate, error: formatError(error) };
+  }
+}
+
+function expiryOf(pem = ""): number {
+  try {
+    return Date.parse(new X509Certificate(pem).validTo);
+  } catch {
+    return NaN;
+  }
+}
+
+function listAuthorities(config: string): Certificate[] {
+  const { kubernetesCa, etcdCa, aggregatorCa } = configFacts(parseDocuments(config));
+  const byHand = "Plan its replacement in time: talosctl cannot rotate this CA.";
+  return [
+    authority("Kubernetes", kubernetesCa?.crt),
+    authority("etcd", etcdCa?.crt, byHand),
+    authority("aggregator", aggregatorCa?.crt, byHand),
+  ];
+}
+
+export async function reportCertificates(
+  { controlPlanes }: LiveCluster,
+  { ca, crt, kubeconfig }: ClientFiles,
+  nowMs: number,
+): Promise<CheckLine[]> {
+  const config = controlPlanes[0]?.config;
+  const all = [
+    leaf("the talosconfig's certificate", crt, 'Issue another with "talosctl config new".'),
+    ...kubeconfig?.tls.cert
+      ? [
+        leaf(
+          "the kubeconfig's certificate",
+          kubeconfig.tls.cert,
+          'Issue another with "talosctl kubeconfig".',
+        ),
+      ]
+      : [],
+    authority("Talos", ca),
+    ...config ? listAuthorities(config) : [],
+    ...await mapNodes(controlPlanes, readServingCertificate),
+  ].map((each) => ({ ...each, cluster: "", expiresMs: expiryOf(each.pem) }));
+  const { read = [], unread = [] } = Object.groupBy(
+    all,
+    ({ expiresMs }) => Number.isNaN(expiresMs) ? "unread" : "read",
+  );
+  const expiring = read.flatMap((each) =>
+    expiryFindings([each], nowMs).map(({ message }) =>
+      lineOf(
+        isExpiryUrgent(each, nowMs) ? "serious" : "warning",
+        DoctorReason.CredentialExpiring(`${each.name} ${message}`),
+        each.nextStep,
+      )
+    )
+  );
+  const first = read.reduce((a, b) => b.expiresMs < a.expiresMs ? b : a);
+  const day = new Date(first.expiresMs).toISOString().slice(0, 10);
+  return [
+    ...orPassed(expiring, `of ${read.length} certificates, ${first.name} expires first, on ${day}`),
+    ...unread.map(({ name, error }) => notChecked(name, error ?? "it is missing or damaged")),
+    ...config
+      ? []
+      : [notChecked("the CAs of Kubernetes and etcd", "no control plane's configuration was read")],
+  ];
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reports whether etcd, the endpoint and DNS survive the loss of one control plane. @module */
+
+import { lacksControlPlanes, type LiveCluster, type LiveNode } from "../live_cluster.ts";
+import { apiServersOf } from "../node_config.ts";
+import {
+  type CheckLine,
+  lineOf,
+  lineOfReason,
+  linesOf,
+  NEEDS_ADMIN,
+  notChecked,
+  onEachNode,
+  orPassed,
+} from "../report.ts";
+import { readDnsPlacement } from "../../../controllers/kubernetes/dns_placement.ts";
+import { faultTolerance, findQuorumRisk } from "../../../controllers/safety/etcd/quorum.ts";
+import { bootFactsOf } from "../../../controllers/safety/independence/boot_facts.ts";
+import { checkBootEndpoint } from "../../../controllers/safety/independence/dependencies.ts";
+import { DoctorReason } from "../../../resources/reasons/doctor.ts";
+import { IndependenceReason } from "../../../resources/reasons/independence.ts";
+
+function checkQuorum({ etcd, controlPlanes }: LiveCluster): readonly CheckLine[] {
+  if (typeof etcd === "string") return [notChecked("etcd's quorum", etcd)];
+  const voters = etcd.members.filter(({ isLearner }) => !isLearner).length;
+  if (faultTolerance(voters) === 0) {
+    const members = voters === 1 ? "its only member" : "either of its two members";
+    return linesOf(
+      "warning",
+      "EtcdNotRedundant",
+      `etcd and the Kubernetes API stop without ${members}`,
+      "Run three control planes, or keep recent etcd snapshots outside the cluster.",
+    );
+  }
+  const serving = [...etcd.alive.values()].map(({ machineId }) => machineId);
+  const risks = controlPlanes.filter(({ name }) => serving.includes(name)).flatMap(({ name }) =>
+    findQuorumRisk(etcd, { reboots: name }) ?? []
+  );
+  return orPassed(
+    risks.map((reason) => lineOf("serious", reason)),
+    `etcd keeps its quorum without any one of its ${voters} members`,
+  );
+}
+
+/** Every node is judged as a worker, because clients such as kubectl need the endpoint too. */
+function checkEndpoint({ config }: LiveNode, { controlPlanes }: LiveCluster): readonly CheckLine[] {
+  const facts = bootFactsOf(config);
+  if (facts === undefined) return [notChecked("the endpoint", NEEDS_ADMIN)];
+  const endpoint = `the endpoint ${facts.endpointHost}`;
+  const { EndpointIsOneControlPlane, EndpointNotVerified } = IndependenceReason;
+  const reasons = checkBootEndpoint({
+    running: { ...facts, isControlPlane: false },
+    apiServers: apiServersOf(controlPlanes),
+  });
+  return orPassed(
+    reasons.flatMap((reason) => {
+      switch (reason.code) {
+        case EndpointIsOneControlPlane.code:
+          return linesOf(
+            "warning",
+            reason.code,
+            `${endpoint} leads to only one control plane`,
+            "Without that node, clients lose the Kubernetes API, and workers boot only with discovery. Use a VIP or a load balancer.",
+          );
+        case EndpointNotVerified.code:
+          return notChecked(
+            endpoint,
+            "it is no address or Talos VIP of a control plane; test it while one is off",
+          );
+        default:
+          return notChecked(endpoint, "a management server provides it");
+      }
+    }),
+    `${endpoint} leads to several control planes`,
+  );
+}
+
+function checkEndpoints(cluster: LiveCluster): readonly CheckLine[] {
+  const { etcd, controlPlanes, nodes } = cluster;
+  const members = typeof etcd === "string" ? controlPlanes.length : etcd.members.length;
+  // No endpoint helps once etcd has stopped.
+  if (faultTolerance(members) === 0) return [];
+  if (controlPlanes.length < members) {
+    return [notChecked("the endpoint", "not all control planes have answered")];
+  }
+  return onEachNode(nodes, (node) => checkEndpoint(node, cluster));
+}
+
+async function checkDns({ list, controlPlanes }: LiveCluster): Promise<CheckLine[]> {
+  const placement = await readDnsPlacement(list);
+  if (placement.kind === "unknown") return [notChecked("CoreDNS", "its pods were not read")];
+  if (placement.kind !== "shared") return [];
+  // The section on drains names a worker that has all replicas.
+  if (!controlPlanes.some(({ nodename }) => nodename === placement.pod.node)) return [];
+  return [
+    lineOfReason(
+      "warning",
+      DoctorReason.CoreDNSOnOneNode(`all CoreDNS replicas run on ${placement.pod.node}`),
+    ),
+  ];
+}
+
+export async function reportControlPlaneLoss(cluster: LiveCluster): Promise<CheckLine[]> {
+  const lines = lacksControlPlanes(cluster)
+    ? [
+      notChecked(
+        "etcd's quorum and the endpoint",
+        'not all members were read; compare "talosctl etcd members" with the nodes above',
+      ),
+    ]
+    : [...checkQuorum(cluster), ...checkEndpoints(cluster)];
+  return [...lines, ...await checkDns(cluster)];
+}

@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reports what would block the drain of a node, or go down in it. @module */
+
+import { isStorage } from "../../../controllers/rollout/disruption/drain.ts";
+import { isEvictedByDrain } from "../../../adapters/kubernetes/objects.ts";
+import { type LiveCluster } from "../live_cluster.ts";
+import {
+  attemptCheck,
+  type CheckLine,
+  linesOf,
+  notChecked,
+  onEachNode,
+  orPassed,
+} from "../report.ts";
+import {
+  type ClusterPods,
+  listEvictable,
+  readClusterPods,
+  whyNoRoom,
+  whyProtected,
+} from "../../../controllers/rollout/disruption/canary_pods.ts";
+import { evaluateObjects } from "../../../controllers/safety/evidence/object_checks.ts";
+import { detectPresets } from "../../../controllers/safety/presets/detection.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import { HEALTH_CHECK_PRESETS } from "../../../resources/cluster/health_check_presets.ts";
+import { describeStrictBudgets, needsEveryPod } from "../../../server/view/preview/pod_budgets.ts";
+
+function checkDrain(cluster: ClusterPods, node: string): CheckLine[] {
+  // The pods of a storage operator belong to their node, and its preset judges them.
+  const leaving = cluster.pods.filter((pod) =>
+    pod.node === node && isEvictedByDrain(pod) && !isStorage(pod)
+  );
+  const serving = leaving.filter(({ owners }) => !owners.includes("Job"));
+  const spared = listEvictable(serving, cluster.pods);
+  const down = serving.filter((pod) => !spared.includes(pod)).map(({ workload }) => workload);
+  const budgets = cluster.budgets.filter((budget) => !needsEveryPod(budget));
+  return [
+    ...linesOf("warning", "DrainBlockedByPDB", whyProtected(budgets, leaving)),
+    ...linesOf("warning", "WorkloadWithoutRoom", whyNoRoom(cluster, node, serving)),
+    ...down.length === 0 ? [] : linesOf(
+      "warning",
+      "WorkloadGoesDown",
+      `a drain evicts every ready pod of ${down.join(", ")}`,
+    ),
+  ];
+}
+
+async function checkPods({ list }: LiveCluster): Promise<readonly CheckLine[]> {
+  const cluster = await readClusterPods(list);
+  if (cluster.nodes.length === 1) {
+    return linesOf(
+      "warning",
+      "WorkloadGoesDown",
+      "the cluster has one node, so every workload stops while it reboots",
+    );
+  }
+  const strict = await describeStrictBudgets((path) =>
+    list(path).catch((error) => {
+      if (codeOf(error) !== "notFound") throw error;
+      return [];
+    })
+  );
+  return orPassed([
+    ...linesOf("warning", "DrainBlockedByPDB", strict),
+    ...onEachNode(cluster.nodes, ({ name }) => checkDrain(cluster, name)),
+  ], "no PodDisruptionBudget blocks a drain, and every workload keeps a ready pod");
+}
+
+async function checkStorage({ list }: LiveCluster, nowMs: number): Promise<CheckLine[]> {
+  const { presets, unchecked } = await detectPresets(list);
+  const [cause] = Object.values(unchecked);
+  const lines = cause ? [notChecked(Object.keys(unchecked).join(", "), cause)] : [];
+  for (const check of HEALTH_CHECK_PRESETS.filter(({ name }) => presets.includes(name))) {
+    lines.push(
+      ...await attemptCheck(check.name, async () => {
+        const failure = await evaluateObjects({ ...check, preset: check.name }, {
+          list,
+          nowMs,
+          sinceMs: 0,
+        });
+        return orPassed(
+          linesOf(
+            "serious",
+            "StorageDegraded",
+            failure && `${check.name}: ${failure}`,
+            "Restore the replicas before a node goes down.",
+          ),
+          `${check.name} has all its configured replicas`,
+        );
+      }),
+    );
+  }
+  return lines;
+}
+
+export async function reportDrains(cluster: LiveCluster, nowMs: number): Promise<CheckLine[]> {
+  return [
+    ...await attemptCheck("pods and PodDisruptionBudgets", () => checkPods(cluster)),
+    ...await checkStorage(cluster, nowMs),
+  ];
+}

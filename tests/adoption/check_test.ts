@@ -1,0 +1,226 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** `batuta check` on an emulated self-managed cluster, which records every call. @module */
+
+import assert from "node:assert/strict";
+import { formatCheckReport } from "../../cli/check/print.ts";
+import { exitCodeOfReport } from "../../cli/check/report.ts";
+import { type ClusterCheckOptions, reportOnCluster } from "../../cli/check/run.ts";
+import { paceAt } from "../../lab/machine_core.ts";
+import { type StandaloneCluster, startStandaloneCluster } from "../../lab/standalone.ts";
+import { batutaCommand } from "../support/program.ts";
+import { fullTest } from "../support/full_tier.ts";
+import { configFacts, parseDocuments } from "../../talos/config/documents.ts";
+import {
+  issueKubernetesAdminCertificate,
+  issueTalosClientCertificate,
+} from "../../talos/config/secrets/certificates.ts";
+import { writeKubeconfig } from "../../talos/config/secrets/kubeconfig.ts";
+import { writeTalosconfig } from "../../talos/config/secrets/talosconfig.ts";
+
+const DAY_MS = 86_400_000;
+const SECRETS_PATCH = `machine:
+  env: {SITE: hidden-in-a-variable}
+  files: [{path: /var/a, op: create, content: hidden-in-a-file}]`;
+
+/** The emulator counts a GET as `Kubernetes`, and any other method as `KubernetesWrite`. */
+const READS = [
+  "EtcdAlarmList",
+  "EtcdMemberList",
+  "EtcdStatus",
+  "Kubernetes",
+  "State/Get",
+  "State/List",
+  "Version",
+];
+/** The emulator also counts the calls that a node makes itself. */
+const OUTGOING = ["discovery", "ntp", "trustd", "refused etcd join"];
+
+type Options = Partial<ClusterCheckOptions>;
+
+function fixtureOf(cluster: StandaloneCluster, folder: string) {
+  const file = (text: string): string => {
+    const path = Deno.makeTempFileSync({ dir: folder });
+    Deno.writeTextFileSync(path, text);
+    return path;
+  };
+  const talosconfig = file(cluster.talosconfig);
+  const config = cluster.machines[0]?.config ?? "";
+  /** Runs the check, and asserts its exit code, some lines, and the absence of secrets. */
+  const expect = async (options: Options, code: number, lines: RegExp[], nowMs = Date.now()) => {
+    const report = await reportOnCluster({ talosconfig, ...options }, nowMs);
+    const text = formatCheckReport(report);
+    for (const line of lines) assert.match(text, line);
+    assert.equal(exitCodeOfReport(report), code, text);
+    const keys = config.match(/(?<=(?:key|token|[sS]ecret): )\S{16,}/g) ?? [];
+    assert.ok(keys.length >= 8);
+    for (const secret of [...keys, "hidden-"]) {
+      assert.ok(!JSON.stringify(report).includes(secret), text);
+    }
+    return text;
+  };
+  return { cluster, file, talosconfig, config, expect };
+}
+
+type Fixture = ReturnType<typeof fixtureOf>;
+
+async function passesHealthyCluster({ cluster, file, expect }: Fixture): Promise<void> {
+  const patch = [file(SECRETS_PATCH.replaceAll("in-a", "in-another"))];
+  await expect({ patch, talos: "1.13.2", kubernetes: "1.35.0" }, 0, [
+    /time server/,
+    /warning +[\w-]+: .*DHCP lease/,
+    /leads to only one control plane/,
+    /of its quota of 2/,
+    /WireGuard tunnel/,
+    /Talos reboots the node/,
+    /not checked: 0/,
+  ]);
+  await expect({ nodes: cluster.addresses.slice(0, 1) }, 0, [/not checked +etcd's quorum/]);
+}
+
+async function previewsPatches({ file, expect }: Fixture): Promise<void> {
+  const cases: [patch: string, code: number, ...RegExp[]][] = [
+    [
+      "machine:\r\n  sysctls: {vm.swappiness: '1'}\r\n",
+      0,
+      /all 4 nodes: .* without a reboot/,
+      /^\+ +vm.swappiness/m,
+    ],
+    ["machine: {}", 0, /change nothing/],
+    ["machine: {kubelet: {extraArgs: {api-token: hidden-in-a-flag}}}", 0, /^\+ +api-token/m],
+    ["machine: {pasword: hidden-by-a-typo}", 1, /SERIOUS .*pasword/],
+    ["machine: {token: hidden-token.0123456789}", 3, /not checked .*machine.token/],
+    ["machine: {nodeLabels: {'a b': c}}", 1, /SERIOUS .*a b/],
+    ["machine: {kubelet: {extraConfig: {maxPods: many}}}", 1, /SERIOUS .*maxPods/],
+    [
+      "machine: {systemDiskEncryption: {state: {provider: luks2, keys: [{slot: 0, static: {passphrase: hidden-phrase}}]}}}",
+      1,
+      /SERIOUS .*STATE/,
+    ],
+    [
+      "machine: {network: {interfaces: [{interface: eth1, addresses: [192.0.2.5/24]}]}}",
+      1,
+      /several machines would have the address 192.0.2.5/,
+    ],
+  ];
+  for (const [patch, code, ...lines] of cases) await expect({ patch: [file(patch)] }, code, lines);
+  const patchWorker = [`@${file("machine: {nodeLabels: {a: b}}")}`];
+  await expect({ patchWorker }, 0, [/^Diff of [\w-]+$/m]);
+}
+
+async function previewsUpgrades({ expect }: Fixture): Promise<void> {
+  await expect({ talos: "v1.13.2", kubernetes: "1.35.0" }, 0, [
+    /reboots from Talos 1.12.11 into 1.13.2/,
+    /^\+.*kubelet:v1.35.0/m,
+  ]);
+  await expect({ talos: "1.12.1", kubernetes: "1.36.0" }, 1, [
+    /SERIOUS .*downgrade of Talos/,
+    /SERIOUS .*cannot skip a minor/,
+  ]);
+  await assert.rejects(expect({ talos: "latest" }, 2, []), /must be a full version/);
+}
+
+async function limitsReaders({ cluster, config, file, expect }: Fixture): Promise<void> {
+  const { osCa, kubernetesCa } = configFacts(parseDocuments(config));
+  assert.ok(osCa?.key && kubernetesCa?.key);
+  const validity = { nowMs: Date.now(), lifetimeMs: 100 * DAY_MS };
+  const client = await issueTalosClientCertificate({ ...osCa, key: osCa.key }, {
+    roles: ["os:reader"],
+    ...validity,
+  });
+  const contexts = new Map([["a", {
+    endpoints: cluster.addresses.slice(0, 1),
+    ca: osCa.crt,
+    client,
+  }]]);
+  const talosconfig = file(writeTalosconfig({ context: "a", contexts }));
+  const text = await expect({ talosconfig }, 0, [
+    /not checked .*disk keys/,
+    /not checked .*PodDisruptionBudgets: pass --kubeconfig/,
+    /not checked +the quota/,
+  ]);
+  assert.deepEqual(text.match(/(?<=^ {2}ok +)\S+ \S+ \w+/gm), [
+    "etcd keeps its",
+    "etcd has no",
+    "of 5 certificates",
+  ]);
+  const admin = await issueKubernetesAdminCertificate(
+    { ...kubernetesCa, key: kubernetesCa.key },
+    validity,
+  );
+  const kubeconfig = file(
+    writeKubeconfig({
+      clusterName: "a",
+      server: cluster.endpoint,
+      ca: kubernetesCa.crt,
+      user: { kind: "certificate", client: admin },
+    }),
+  );
+  await expect({ talosconfig, kubeconfig, kubernetes: "1.35.0" }, 3, [
+    /ok +every node answers/,
+    /not checked .*diff and risks/,
+  ]);
+  await expect(
+    { talosconfig },
+    1,
+    [/SERIOUS +the talosconfig's certificate expires/],
+    Date.now() + 98 * DAY_MS,
+  );
+}
+
+async function findsFaults({ cluster, expect }: Fixture): Promise<void> {
+  const [world] = cluster.world.clusters().values();
+  assert.ok(world);
+  world.pods.deploy({ namespace: "shop", name: "db", replicas: 1, minAvailable: 1 });
+  await expect({}, 0, [
+    /shop\/db can never allow an eviction/,
+    /every ready pod of .*shop\/db/,
+    /no other node .*shop\/db/,
+  ]);
+  world.databases.write(3 * 1024 ** 3);
+  await cluster.machines[0]?.powerOff();
+  await expect({}, 1, [
+    /SERIOUS .*NOSPACE/,
+    /SERIOUS +etcd would lose its quorum/,
+    /its port 50000/,
+  ]);
+}
+
+async function runsAsCommand({ talosconfig }: Fixture): Promise<void> {
+  const run = (...args: string[]) =>
+    batutaCommand({ args: ["check", "--talosconfig", ...args] }).output();
+  const { code, stdout } = await run(talosconfig, "--kubernetes", "1.36.0", "-o", "json");
+  const { findings } = JSON.parse(new TextDecoder().decode(stdout));
+  assert.deepEqual([code, findings.at(-1).code], [1, "KubernetesPreCheckFailed"]);
+  assert.equal((await run(`${talosconfig}.missing`)).code, 3);
+}
+
+/** Runs the steps on a new cluster, and asserts that no call was a write or a dry run. */
+async function onlyReading(...steps: ((fixture: Fixture) => Promise<void>)[]): Promise<void> {
+  await using cleanup = new AsyncDisposableStack();
+  const folder = cleanup.adopt(
+    await Deno.makeTempDir(),
+    (path) => Deno.remove(path, { recursive: true }),
+  );
+  const cluster = cleanup.use(
+    await startStandaloneCluster({
+      controlPlanes: 3,
+      workers: 1,
+      pace: paceAt(100),
+      patches: [SECRETS_PATCH],
+      hardware: ({ index }) => ({ isLeased: index === 1 }),
+    }),
+  );
+  for (const step of steps) await step(fixtureOf(cluster, folder));
+  const calls = new Set(cluster.machines.flatMap(({ calls }) => [...calls.keys()]));
+  assert.deepEqual([...calls.difference(new Set([...READS, ...OUTGOING]))], []);
+  assert.ok(calls.has("Kubernetes") && calls.has("EtcdStatus"));
+}
+
+Deno.test("check reports on a cluster with each role, and only reads", () =>
+  onlyReading(passesHealthyCluster, limitsReaders, findsFaults));
+
+fullTest(
+  "check previews patches and upgrades, and only reads",
+  () => onlyReading(previewsPatches, previewsUpgrades, runsAsCommand),
+);
