@@ -215,6 +215,7 @@ const RULES: readonly (readonly [from: string, rule: Rule])[] = [
       "talos/",
       "adapters/kubernetes/",
       "controllers/",
+      "server/seed/version_notices.ts",
       "server/view/preview/pod_budgets.ts",
     ],
   }],

@@ -40,6 +40,8 @@ import { codeOf, formatError } from "../../lib/base/errors.ts";
 /** The options of the command. */
 export interface ClusterCheckOptions extends AccessOptions, ProposalOptions {
   readonly kubeconfig?: string;
+  /** Replaces the time that a node has for its first answer. */
+  readonly answerMs?: number;
 }
 
 /** Prints the report, and sets the exit code. */
@@ -68,7 +70,7 @@ export async function reportOnCluster(
   const isAdmin = talosRolesOf(new X509Certificate(access.credentials.crt)).includes("os:admin");
   using found = await findNodes({
     ...access,
-    reading: { skipsConfig: !isAdmin, answerMs: NODE_ANSWER_MS },
+    reading: { skipsConfig: !isAdmin, answerMs: options.answerMs ?? NODE_ANSWER_MS },
   });
   if (found.nodes.length === 0) throw unreachable(found.failures);
   const cluster = await readLiveCluster(found, { isAdmin, kubeconfig });

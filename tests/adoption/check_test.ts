@@ -48,7 +48,7 @@ function fixtureOf(cluster: StandaloneCluster, folder: string) {
   const config = cluster.machines[0]?.config ?? "";
   /** Runs the check, and asserts its exit code, some lines, and the absence of secrets. */
   const expect = async (options: Options, code: number, lines: RegExp[], nowMs = Date.now()) => {
-    const report = await reportOnCluster({ talosconfig, ...options }, nowMs);
+    const report = await reportOnCluster({ talosconfig, answerMs: 60_000, ...options }, nowMs);
     const text = formatCheckReport(report);
     for (const line of lines) assert.match(text, line);
     assert.equal(exitCodeOfReport(report), code, text);

@@ -62,7 +62,6 @@ async function readServingCertificate({ name, address, config }: LiveNode): Prom
     const stream = await wrapTlsClient(socket, {
       insecure: true,
       alpn: ["http/1.1"],
-      timeoutMs: NODE_ANSWER_MS,
     });
     const pem = stream.peerCertificate?.toString();
     stream.close();
