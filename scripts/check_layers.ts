@@ -149,6 +149,7 @@ const LAYERS: Readonly<Record<string, Layers>> = {
   "talos/": [["config/"], [LOOSE]],
   "cli/": [[LOOSE], ["ctl/", "soul/", "config/", "init/"], [
     "soulctl/",
+    "check/",
     "bundle/",
     "serve_default.ts",
   ], [
