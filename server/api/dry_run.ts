@@ -32,6 +32,8 @@ import { createPolicy, type PolicyOptions } from "./policy.ts";
 import { isRemovable } from "./removals.ts";
 import { withRunAs } from "./run_as.ts";
 import { cancelsRemoval } from "../../resources/cluster/node_removal.ts";
+import type { StateView } from "../../lib/cosi/typed.ts";
+import { withoutAdoptionLocks } from "./adoption_lock.ts";
 
 export interface DryRunOptions extends PolicyOptions {
   readonly clock: Clock;
@@ -61,6 +63,8 @@ export function createDryRunService(options: DryRunOptions): Service {
 /** A dry run: writes go to an overlay, and throw the same errors as real writes. */
 export interface DryRun {
   readonly overlay: Overlay;
+  /** The clusters that would refuse a write until their adoption has finished. */
+  readonly lockedClusters: ReadonlySet<string>;
   /** Reads a resource as a client would. Otherwise an error could reveal whether it exists. */
   find(ref: Ref): RawResource | undefined;
   /** The draft with the account that the server would store in it. */
@@ -78,9 +82,15 @@ const LIMITS = withNameLimits();
 export function createDryRun(
   { state, clock, extendPolicy = (policy) => policy, ...options }: DryRunOptions,
   context: Caller,
+  { passesAdoptionLocks = false } = {},
 ): DryRun {
   const overlay = createOverlay(state);
-  const policy = extendPolicy(createPolicy({ ...options, state: overlay, committed: state }));
+  const policyOf = (view: StateView): AccessPolicy =>
+    extendPolicy(createPolicy({ ...options, state: view, committed: state }));
+  const lockedClusters = new Set<string>();
+  const policy = passesAdoptionLocks
+    ? withoutAdoptionLocks(policyOf, overlay, lockedClusters)
+    : policyOf(overlay);
   const now = { seconds: BigInt(Math.floor(clock.nowMs() / 1000)), nanos: 0 };
   const accept = async (
     verb: "create" | "update",
@@ -93,6 +103,7 @@ export function createDryRun(
   };
   const trial: DryRun = {
     overlay,
+    lockedClusters,
     find(ref) {
       try {
         policy.check("get", ref, context);

@@ -45,6 +45,7 @@ import { createWriter, type WriterOptions } from "./writer.ts";
 import { TalosExtensions } from "../../resources/media/media.ts";
 import { cancelsRemoval } from "../../resources/cluster/node_removal.ts";
 import { withResizes } from "./resizes.ts";
+import { afterAdoption } from "../api/adoption_lock.ts";
 
 export interface ChangeSetOptions extends Omit<PreviewOptions, "state">, WriterOptions {
   /** Replaces `extendPolicy` before a write, for checks that call other systems. */
@@ -105,10 +106,11 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
   return {
     plan: (changes, requester) =>
       inTurn(requester, async () => {
-        const trial = await tryChanges(options, changes, requester, tryAs(requester)).then(
+        const checks = { ...options, passesAdoptionLocks: requester.isDryRun === true };
+        const trial = await tryChanges(checks, changes, requester, tryAs(requester)).then(
           withResizes,
         );
-        const plan = planOf(trial, replyOf(trial, await predict(trial)));
+        const plan = planOf(trial, replyOf(trial, await predict(asUnlocked(trial))));
         await addResourceDiffs(plan, trial, decompressor);
         return plan;
       }),
@@ -170,6 +172,17 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
       }
       return create(ApplyChangesReplySchema, { plan, ...await write(writes, requester) });
     },
+  };
+}
+
+/** A change that must wait for the end of an adoption has the effects of that time: a removal wipes. */
+function asUnlocked(trial: Trial): Trial {
+  const { context, lockedClusters } = trial;
+  if (lockedClusters.size === 0) return trial;
+  const before = afterAdoption(context.before, lockedClusters);
+  return {
+    ...trial,
+    context: { ...context, before, after: afterAdoption(context.after, lockedClusters) },
   };
 }
 

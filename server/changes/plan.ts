@@ -10,7 +10,12 @@ import { refOf } from "../../lib/cosi/resource.ts";
 import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
 import { peekResource, type StateView } from "../../lib/cosi/typed.ts";
 import { type ChangePlan, ChangePlanSchema } from "../../proto/gen/batuta/change_set_pb.ts";
-import { ActionSchema, type PreviewReply, Weight } from "../../proto/gen/batuta/preview_pb.ts";
+import {
+  type Action,
+  ActionSchema,
+  type PreviewReply,
+  Weight,
+} from "../../proto/gen/batuta/preview_pb.ts";
 import { ConfigSecret } from "../../resources/config/config_secret.ts";
 import { MachineStatus } from "../../resources/machine/machine.ts";
 import { RiskAcknowledgement } from "../../resources/risk/risk.ts";
@@ -19,6 +24,7 @@ import type { Trial } from "../view/preview/trial.ts";
 import { findLiteralReferences } from "./literal_references.ts";
 import { findUnusedPatches } from "./unused_patches.ts";
 import { describeContent, hasNoKnownFormat } from "../../resources/machine/disks.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
 
 /** Builds the plan, without the diffs of its resources. */
 export function planOf(trial: Trial, preview: PreviewReply): ChangePlan {
@@ -28,7 +34,7 @@ export function planOf(trial: Trial, preview: PreviewReply): ChangePlan {
     trial.steps.map(({ index, replaced }) => [index, replaced && managerOf(replaced.metadata)]),
   );
   return create(ChangePlanSchema, {
-    preview: { ...preview, actions: [...preview.actions, ...warnings] },
+    preview: { ...preview, actions: [...preview.actions, ...warnings, ...warnOfLocks(trial)] },
     resources: trial.versions.map(({ ref }, index) => ({
       ...ref && { ref },
       outcome: trial.outcomes[index] ?? "",
@@ -37,6 +43,16 @@ export function planOf(trial: Trial, preview: PreviewReply): ChangePlan {
     hostnames: hostnamesOf(trial, preview),
     fingerprint: fingerprintOf(trial, preview),
   });
+}
+
+function warnOfLocks({ lockedClusters }: Trial): Action[] {
+  return [...lockedClusters].map((name) =>
+    create(ActionSchema, {
+      ref: refOf(Cluster, name),
+      text: `cluster ${name} refuses this change until its adoption is finished`,
+      isWarning: true,
+    })
+  );
 }
 
 function hostnamesOf(

@@ -120,7 +120,8 @@ export async function start(role: "None" | "Admin" = "None") {
       purpose: "a test",
       signal,
     },
-    plan: (changes: Change[]) => changeSets.plan(changes, { caller, signal }),
+    plan: (changes: Change[], { isDryRun = false } = {}) =>
+      changeSets.plan(changes, { caller, signal, isDryRun }),
     apply: (changes: Change[], options: ApplyOptions & { signal?: AbortSignal } = {}) =>
       changeSets.apply(changes, { caller, signal: options.signal ?? signal }, options),
     async setFinalizers(type: ResourceType, id: string, finalizers: string[]) {

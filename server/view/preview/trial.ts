@@ -24,6 +24,8 @@ export interface Requester {
   readonly signal: AbortSignal;
   /** Runs right before each write, and throws to prevent it. */
   readonly precondition?: () => void;
+  /** A client only shows the plan, so the lock of an adoption is a warning in it. */
+  readonly isDryRun?: boolean;
 }
 
 /** A decoded change. */
@@ -60,7 +62,7 @@ export interface PlannedResize {
 }
 
 /** The result of validating changes. */
-export interface Trial {
+export interface Trial extends Pick<DryRun, "lockedClusters"> {
   readonly context: PreviewContext;
   /** In the order in which they must be written. */
   readonly steps: readonly Step[];
@@ -91,7 +93,7 @@ export function tryChange(dryRun: DryRun, change: DecodedChange): string | Promi
  * An invalid change is tried again after each later commit, because it may depend on one.
  */
 export async function tryChanges(
-  options: DryRunOptions,
+  options: DryRunOptions & { readonly passesAdoptionLocks?: boolean },
   changes: readonly Change[],
   { caller, signal }: Requester,
   run = tryChange,
@@ -103,7 +105,7 @@ export async function tryChanges(
     );
   }
   const { authorizer, state, clock } = options;
-  const dryRun = createDryRun(options, caller);
+  const dryRun = createDryRun(options, caller, options);
   const filteredView = createFilteredView(authorizer, state, caller);
   const nowMs = clock.nowMs();
   const limitMs = LONGEST_MS + Math.floor(changes.length / 100) * MS_PER_100_CHANGES;
@@ -162,7 +164,15 @@ export async function tryChanges(
   const refusals = [...errors].sort(([a], [b]) => a - b).slice(0, MAX_PROBLEMS)
     .map(([change, error]) => ({ change, error }));
   const context = { before: state, after: dryRun.overlay, made: steps, filteredView, nowMs, pause };
-  return { context, steps, deletions, refusals, outcomes, versions };
+  return {
+    context,
+    steps,
+    deletions,
+    refusals,
+    outcomes,
+    versions,
+    lockedClusters: dryRun.lockedClusters,
+  };
 }
 
 const WRITES = new Map(
