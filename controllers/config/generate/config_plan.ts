@@ -59,7 +59,7 @@ import {
   hashUserInputs,
   talosOfMachine,
 } from "./config_inputs.ts";
-import { findKeptConfig, nextOrigin, staysRefused } from "./kept_config.ts";
+import { findKeptConfig, nextOrigin, staysRefused, withKeptOrder } from "./kept_config.ts";
 import { decideRoute } from "./worker_route.ts";
 import { knownDriftOf } from "./known_drift.ts";
 import { applyWithEncryption } from "./disk_encryption.ts";
@@ -190,7 +190,7 @@ function planWrite(
   const attempt = hashAttempt(machine, facts);
   try {
     const kept = findKeptConfig(facts);
-    const { text, isOutdated } = complete(patches.spec.patches, kept);
+    const { text, isOutdated } = withKeptOrder(facts, complete(patches.spec.patches, kept));
     if (kept === undefined && staysRefused(facts, attempt)) {
       const error = facts.current?.spec.generationError.replace(NOW_VALID, "") + NOW_VALID;
       return { ...keepLastValid(facts.current, error, undefined, attempt), labels };

@@ -16,6 +16,10 @@ import {
 } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { type ConfigFacts, hashUserInputs } from "./config_inputs.ts";
 import { hashConfig } from "../config_hash.ts";
+import { isReordered } from "../../../talos/config/document_order.ts";
+import type { completeConfig } from "./complete_config.ts";
+
+type Completed = ReturnType<typeof completeConfig>;
 
 function isRunning({ status }: ConfigFacts): boolean {
   return Boolean(status?.spec.clusterMachineConfigSha256 || status?.spec.applyingSha256);
@@ -30,6 +34,13 @@ export function findKeptConfig(facts: ConfigFacts): string | undefined {
   const isSame = origin === undefined ? generationError === "" : origin.inputsSha256 === inputs;
   const kept = isSame ? data : origin?.replacedInputsSha256 === inputs && origin.replaced;
   return kept && kept.length > 0 ? new TextDecoder().decode(kept) : undefined;
+}
+
+/** Keeps the configuration of a running machine, if an edit has only reordered its documents. */
+export function withKeptOrder(facts: ConfigFacts, generated: Completed): Completed {
+  if (facts.current === undefined || !isRunning(facts)) return generated;
+  const text = new TextDecoder().decode(facts.current.spec.data);
+  return isReordered(generated.text, text) ? { text, isOutdated: true } : generated;
 }
 
 /** Whether the same inputs of a running machine were refused before, as by an older release. */

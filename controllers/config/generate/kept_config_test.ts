@@ -140,3 +140,27 @@ Deno.test("the stored hash of user inputs is the same in every release", () => {
     "469fb674a2c7ec3f0f4422e45ba6cb01bbe214ab35af9ed3f63359ff54e69314",
   );
 });
+
+Deno.test("another order of documents is a change only where Talos reads the order", () => {
+  const document = (fields: string) => `{apiVersion: v1alpha1, ${fields}}`;
+  const texts = [
+    ...["a", "b"].map((name) => `kind: ExtensionServiceConfig, name: ${name}, environment: [A=b]`),
+    "kind: WatchdogTimerConfig, device: /dev/watchdog0",
+  ].map(document);
+  const first = generateMember({ texts });
+  const reversed = { texts: texts.toReversed(), status };
+  notStrictEqual(textOf(generateMember(reversed)), textOf(first));
+  const current = generateMember({ ...reversed, current: first });
+  strictEqual(textOf(current), textOf(first));
+  strictEqual(textOf(generateMember({ ...reversed, current })), textOf(first));
+  const changed = generateMember({ texts: [...reversed.texts, LABEL], status, current });
+  match(textOf(changed), / a: b/);
+  strictEqual(textOf(generateMember({ ...reversed, current: changed })), textOf(first));
+
+  const aliases = ["a", "b"].map((name) =>
+    document(`kind: LinkAliasConfig, name: ${name}, selector: {match: "true"}`)
+  );
+  const before = generateMember({ texts: aliases });
+  const after = generateMember({ texts: aliases.toReversed(), status, current: before });
+  match(textOf(after), /name: b\n[^]*name: a\n/);
+});

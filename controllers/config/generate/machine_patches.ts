@@ -103,7 +103,7 @@ export function planClusterMachineConfigPatches(
 
 /** The patches that apply to a machine, first to last. */
 export function patchesOf(
-  { metadata: { id, labels } }: Resource<typeof ClusterMachine>,
+  { metadata: { id, labels } }: { readonly metadata: Pick<Patch["metadata"], "id" | "labels"> },
   { ofMachine, ofCluster }: FactsOf<typeof PATCHES>,
 ): readonly Patch[] {
   const isWhole = ({ metadata }: Patch): boolean =>

@@ -73,8 +73,8 @@ interface Shared {
   readonly config: Resource<typeof ClusterMachineConfig> | undefined;
 }
 
-const HAS_CORRECTIONS = "the diff includes corrections by this version of the server, which " +
-  "running machines get only with a change of yours";
+const HAS_CORRECTIONS = "the diff includes corrections by this version of the server, " +
+  "or an earlier reordering of documents, which running machines get only with a change of yours";
 const ONLY_SECRETS = "@@ -1 +1 @@ only secrets change, which are not shown\n";
 
 /** Generates one configuration for all members that have the same inputs, into the overlay. */

@@ -8,6 +8,7 @@ import type { Fields } from "../schema/decode.ts";
 import { MAIN_KIND } from "../schema/schema.ts";
 import { editsBetween, locationOf } from "./edits.ts";
 import { isJoinDocument } from "./join_documents.ts";
+import { inOrderOf } from "../document_order.ts";
 
 /** The fields of `machine.install` that the server chooses. Talos reads them only to install. */
 export const INSTALLATION = ["disk", "diskSelector", "image", "extensions"];
@@ -46,7 +47,7 @@ export function comparable(
       .map((each) =>
         each.kind === MAIN_KIND ? { ...each, value: ignored.reduce(without, each.value) } : each
       );
-  return [reduced(generated), reduced(running)];
+  return [reduced(generated), inOrderOf(reduced(running), generated)];
 }
 
 /** The places at which two configurations differ. The printed documents decide, not the edits. */
