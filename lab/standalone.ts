@@ -71,6 +71,8 @@ export interface StandaloneCluster extends AsyncDisposable {
   readonly world: World;
   /** The text of a talosconfig with the role `os:admin`; its endpoints are the control planes. */
   readonly talosconfig: string;
+  /** Starts an installed machine with this configuration, as a cloud's autoscaler does. */
+  addMachine(config: string): EmulatedMachine;
   close(): Promise<void>;
 }
 
@@ -90,20 +92,28 @@ export async function startStandaloneCluster(
   const configs = await generateConfigs({ ...options, name }, nodes, installation);
   const talosconfig = await talosconfigOf(name, configs[0], addresses.slice(0, controlPlanes));
   const world = createWorld(Date.now, options.kubernetes);
-  const machines = nodes.map((node) =>
+  const start = (node: StandaloneNode, config: string): EmulatedMachine =>
     startMachine({
       kernelArgs: "",
       hardware: hardwareOf(endpoint, node.index, {
         address: node.address,
         ...options.hardware?.(node),
       }),
-      disk: { ...emptyDisk(), installation, config: configs[node.index] ?? "" },
+      disk: { ...emptyDisk(), installation, config },
       bindAddress: "127.0.0.1",
       world,
       pace,
       ...(log === undefined ? {} : { log }),
-    })
-  );
+    });
+  const machines = nodes.map((node) => start(node, configs[node.index] ?? ""));
+  const addMachine = (config: string): EmulatedMachine => {
+    const index = machines.length;
+    const address = new URL(endpoint).hostname.replace(/\d+$/, String(index + 1));
+    const machine = start({ index, address, endpoint, machineType: "worker" }, config);
+    addresses.push(address);
+    machines.push(machine);
+    return machine;
+  };
   const close = async (): Promise<void> =>
     void await Promise.all(machines.map((machine) => machine.close()));
   try {
@@ -112,7 +122,7 @@ export async function startStandaloneCluster(
     await close();
     throw new CodedError("unavailable", `The emulated cluster "${name}" did not start`, { cause });
   }
-  const cluster = { name, endpoint, addresses, machines, world, talosconfig };
+  const cluster = { name, endpoint, addresses, machines, world, talosconfig, addMachine };
   return { ...cluster, close, [Symbol.asyncDispose]: close };
 }
 

@@ -145,3 +145,17 @@ export async function readEtcdHostnames({ machine }: TalosSession): Promise<stri
   const { messages } = await machine.etcdMemberList({ queryLocal: true }, DEADLINE);
   return messages[0]?.members.map(({ hostname }) => hostname) ?? [];
 }
+
+/** Why Talos does not report the node as ready; `undefined` if it does. */
+export async function readUnreadiness({ state }: TalosSession): Promise<string | undefined> {
+  const found = await findOnMachine(state, [
+    "runtime",
+    "MachineStatuses.runtime.talos.dev",
+    "machine",
+  ], DEADLINE);
+  const { stage, status } = specOf(MachineStatusSpecSchema, found);
+  if (stage !== Stage.MACHINE_STAGE_RUNNING) return 'it is not in the stage "running"';
+  if (status?.ready) return undefined;
+  return status?.unmetConditions.map(({ name, reason }) => `${name}: ${reason}`).join("; ") ||
+    "it names no cause";
+}

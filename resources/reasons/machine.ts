@@ -11,7 +11,8 @@ export const MachineReason = defineReasons({
     message: "the machine is not connected",
     description: "The machine's WireGuard tunnel to the server is down.",
     nextStep:
-      "Check the machine's power and network. Batuta continues when the machine reconnects.",
+      "Check the machine's power and network. Batuta continues when the machine reconnects. " +
+      'If another tool has replaced its configuration, repeat "batuta ctl cluster adopt".',
     command: "batuta ctl machine logs <machine>",
   },
   MachinePoweredOff: {

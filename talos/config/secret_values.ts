@@ -161,15 +161,20 @@ export function withoutSecrets(model: ConfigModel, config: string): ConfigModel 
 
 /** The values of the write-only secrets in a configuration. */
 export function insertedSecretsOf(config: string): string[] {
+  return namedSecretsOf(config).map(([, value]) => value);
+}
+
+/** The names and values of the write-only secrets in a configuration. */
+export function namedSecretsOf(config: string): [name: string, value: string][] {
   const places = placesOf(config);
-  const values: string[] = [];
+  const secrets: [string, string][] = [];
   mapModel(loadConfig(config), (text, path) => {
-    for (const [, , spans] of places.get(path) ?? []) {
-      values.push(...spans.map(([start, end]) => text.slice(start, end)));
+    for (const [start, end, shown] of (places.get(path) ?? []).flatMap(([, , spans]) => spans)) {
+      secrets.push([/:([\w.-]+)@/.exec(shown)?.[1] ?? "", text.slice(start, end)]);
     }
     return text;
   });
-  return values;
+  return secrets;
 }
 
 /** Removes the secrets of a configuration from a machine's message about it. */

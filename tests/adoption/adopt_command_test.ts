@@ -5,16 +5,9 @@
 
 import assert from "node:assert/strict";
 import type { MachineId } from "../../lib/base/ids.ts";
-import { type AdoptOptions, adoptOrAbort } from "../../cli/ctl/adoption/run.ts";
-import { withState } from "../../cli/ctl/connect.ts";
 import type { State } from "../../lib/cosi/state/state.ts";
 import { createResource, findResources } from "../../lib/cosi/typed.ts";
 import { paceAt } from "../../lab/machine_core.ts";
-import {
-  type StandaloneCluster,
-  type StandaloneOptions,
-  startStandaloneCluster,
-} from "../../lab/standalone.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { JoinToken } from "../../resources/link/join_token.ts";
@@ -28,71 +21,13 @@ import { loadConfig } from "../../talos/config/config_load.ts";
 import { issueTalosClientCertificate } from "../../talos/config/secrets/certificates.ts";
 import { writeTalosconfig } from "../../talos/config/secrets/talosconfig.ts";
 import { endChild } from "../support/child_process.ts";
-import { DEADLINE_MS } from "../support/emulated_cluster.ts";
 import { type ServerProcess, startServerProcess } from "../support/server_process.ts";
 import { BATUTA } from "../support/program.ts";
-
-const DISRUPTIVE =
-  /^(?:Bootstrap|Reset|Reboot|Shutdown|Etcd(?:Leave|Remove|Forfeit|Recover))|Upgrade|Install/;
+import type { AdoptOptions } from "../../cli/ctl/adoption/run.ts";
+import type { StandaloneOptions } from "../../lab/standalone.ts";
+import { adopt, type Site, startUnmanagedCluster } from "./unmanaged_cluster.ts";
 
 const PATCH = "{machine: {sysctls: {vm.swappiness: '1'}}, cluster: {proxy: {disabled: true}}}";
-
-/** A self-managed cluster, and the files that its administrator has. */
-interface Site extends StandaloneCluster {
-  readonly server: ServerProcess;
-  readonly file: (text: string) => string;
-  readonly talosconfigFile: string;
-  readonly configs: () => string[];
-  /** Asserts that no machine was rebooted, or received a disruptive call. */
-  readonly assertUndisturbed: () => void;
-}
-
-async function startUnmanagedCluster(
-  server: ServerProcess,
-  options: StandaloneOptions,
-): Promise<Site> {
-  const cluster = await startStandaloneCluster({ workers: 1, pace: paceAt(100), ...options });
-  const folder = await Deno.makeTempDir();
-  const file = (text: string): string => {
-    const path = Deno.makeTempFileSync({ dir: folder });
-    Deno.writeTextFileSync(path, text);
-    return path;
-  };
-  const boots = cluster.machines.map(({ bootId }) => bootId);
-  return {
-    ...cluster,
-    server,
-    file,
-    talosconfigFile: file(cluster.talosconfig),
-    configs: () => cluster.machines.map(({ config }) => config ?? ""),
-    assertUndisturbed: () => {
-      assert.deepEqual(cluster.machines.map(({ bootId }) => bootId), boots);
-      const calls = cluster.machines.flatMap(({ calls }) => [...calls.keys()]);
-      assert.deepEqual(calls.filter((name) => DISRUPTIVE.test(name)), []);
-    },
-    [Symbol.asyncDispose]: async () => {
-      await cluster.close();
-      await Deno.remove(folder, { recursive: true });
-    },
-  };
-}
-
-/** Runs the command in this process, and returns its output. */
-async function adopt(site: Site, options: Partial<AdoptOptions>, wrap = (state: State) => state) {
-  let output = "";
-  const print = (text: string): void => void (output += text);
-  const access = options.fromControlplaneConfig ? {} : { talosconfig: site.talosconfigFile };
-  await withState(
-    { endpoint: `http://127.0.0.1:${site.server.apiPort}` },
-    (state, channel) =>
-      adoptOrAbort(
-        { state: wrap(state), channel },
-        { ...access, yes: true, wait: true, timeout: "", ...options },
-        { print, timeoutMs: DEADLINE_MS },
-      ),
-  );
-  return output;
-}
 
 /** Repeats the command, and stops it after each write to the server or a node. Returns the stops. */
 async function runInSteps(

@@ -11,7 +11,7 @@ import { waitingCommand } from "../wait_options.ts";
 export function adoptCommand(): CommandUnknownOpts {
   return waitingCommand(
     "adopt",
-    "take over a running Talos cluster without a reboot or a reinstall",
+    "take over a running Talos cluster without a reboot or a reinstall; repeat it to reconnect or add nodes",
     { wait: true, until: "the unlocked cluster is ready", timeout: "30m" },
   )
     .option("--talosconfig <file>", "talosconfig of the cluster, with the role os:admin")
@@ -31,6 +31,11 @@ export function adoptCommand(): CommandUnknownOpts {
       collect,
     )
     .option("--name <name>", "name of the cluster on this server (default: its name in Talos)")
+    .option(
+      "--patch <path>",
+      "keep this patch file or directory, and derive only the rest; controlplane=PATH, worker=PATH or NODE=PATH limits it; repeatable",
+      collect,
+    )
     .option("--grpc-tunnel", "send WireGuard packets over gRPC, for networks that block UDP")
     .addOption(
       new Option("--pod-admin <choice>", "what happens to the role os:admin, if pods have it")

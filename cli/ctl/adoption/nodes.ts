@@ -15,6 +15,7 @@ import { type NodeFacts, readEtcdHostnames, readNodeFacts } from "../../../talos
 import type { TalosSession } from "../../../talos/session.ts";
 import type { ClusterAccess } from "./access.ts";
 import { listKubernetesNodes } from "./kubernetes_nodes.ts";
+import type { MachineType } from "../../../talos/config/generate/input.ts";
 
 /** A node that answered. */
 export interface ReadNode extends RunningMachine, NodeFacts {
@@ -153,7 +154,13 @@ export function hasUnfinishedChange({ config, storedConfig }: NodeFacts): boolea
     encodeConfig(loadConfig(config)) !== encodeConfig(loadConfig(storedConfig));
 }
 
-function problemOf(node: ReadNode): string | undefined {
+/** The role in a node's configuration. */
+export function roleOf({ config }: Pick<NodeFacts, "config">): MachineType {
+  return configFacts(parseDocuments(config)).machineType === "worker" ? "worker" : "controlplane";
+}
+
+/** Why a node cannot be adopted. */
+export function problemOf(node: ReadNode): string | undefined {
   if (parseMachineId(node.uuid) === undefined || /^[0-]+$/.test(node.uuid)) {
     return 'has no UUID; set one with "talosctl meta write 0x0f UUID" and reboot';
   }

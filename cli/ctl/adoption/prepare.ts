@@ -26,9 +26,10 @@ import {
   type ReadNode,
 } from "./nodes.ts";
 import { describePodAdmin, POD_ADMIN } from "./print.ts";
-import { type Adoption, changesOf } from "./resources.ts";
+import { type Adoption, changesOf, findStoredFiles } from "./resources.ts";
 import type { AdoptingServer, Target } from "./server.ts";
 import { deriveSettings } from "./settings.ts";
+import { readPatchFiles } from "./patch_files.ts";
 
 /** The option `--grpc-tunnel`. */
 export interface TunnelOptions {
@@ -38,6 +39,7 @@ export interface TunnelOptions {
 /** The options that affect the plan. */
 export interface PrepareOptions extends TunnelOptions {
   readonly podAdmin?: "keep" | "remove";
+  readonly patch?: readonly string[];
 }
 
 /** The documents that connect a node to the server. */
@@ -60,6 +62,12 @@ export async function joinDocumentsOf(
     eventSinkPort: api.spec.eventsPort,
     logServerPort: api.spec.logsPort,
   }).config;
+}
+
+/** Whether the server names installers by their schematic. */
+export async function hasFactory(state: State): Promise<boolean> {
+  const installer = sourcesOf((await findResources(state, FeaturesConfig))[0])?.installerImage;
+  return !installer || installer.includes(".Schematic");
 }
 
 function refusal(name: string, reason: string): CodedError {
@@ -118,17 +126,19 @@ export async function prepareAdoption(
   await checkNodes(found);
   const join = await joinDocumentsOf(state, "dry-run", options);
   const pinned = target.cluster?.metadata.annotations[ANNOTATION_VERSION_CONTRACT];
-  const plan = planAdoption(found.nodes, join, pinned ? parseContract(pinned) : undefined);
+  const files = readPatchFiles(options.patch ?? [], found.nodes);
+  const keepsFiles = !options.patch?.length && isImporting(target.cluster?.metadata);
+  const given = keepsFiles ? await findStoredFiles(state, target.name) : files.given;
+  const plan = planAdoption(found.nodes, join, pinned ? parseContract(pinned) : undefined, given);
   const offered = await findResources(state, OfferedTalosVersion);
   const release = offered.find(({ metadata }) => metadata.id === plan.talosVersion) ??
     offered.find((each) => talosOf(each) === plan.talosVersion);
-  const installer = sourcesOf((await findResources(state, FeaturesConfig))[0])?.installerImage ??
-    "";
   const adoption = {
     ...plan,
     name: target.name,
     release: release?.metadata.id ?? plan.talosVersion,
-    settings: deriveSettings(plan, installer === "" || installer.includes(".Schematic")),
+    settings: deriveSettings(plan, await hasFactory(state)),
+    skippedFiles: files.skipped,
     podAdminChoice: plan.podAdmin && choosePodAdmin(target, options),
   };
   checkTarget(target, adoption);
@@ -152,7 +162,8 @@ export async function prepareAdoption(
 const EMPTY_VALUES =
   '; remove empty values such as "env: {}" or "files: []" from its configuration';
 
-async function whyRefused(
+/** Why a node's dry run refuses a configuration. */
+export async function whyRefused(
   node: ReadNode,
   config: string,
   advice = "",

@@ -8,7 +8,7 @@ import type { DerivedPatch } from "../../../talos/config/adoption/patches.ts";
 import type { Finding } from "../../../talos/config/adoption/plan.ts";
 import { formatContract } from "../../../talos/config/contract.ts";
 import { createTable } from "../output/table.ts";
-import { type Adoption, patchResourceOf } from "./resources.ts";
+import { type Adoption, fileResourceOf, patchResourceOf } from "./resources.ts";
 
 /** One line for each finding, with its nodes. */
 export function formatFindings(findings: readonly Finding[], nodeCount: number): string {
@@ -23,6 +23,7 @@ export const POD_ADMIN = {
   keep: "they can still read the cluster's keys, and upgrade or reset nodes without the server; " +
     "so can everyone who may run a pod there",
   remove: "they lose the role after the unlock, without a reboot, and keep their other roles; " +
+    "the server may drain one node to test that change; " +
     "in-cluster upgrade tools stop working, and the server does the upgrades",
 };
 
@@ -41,7 +42,8 @@ function scopeOf(
   return machines.find(({ id }) => id === machineId)?.name ?? role ?? "all nodes";
 }
 
-function formatSettings(adoption: Adoption): string[] {
+/** The sections about settings and secrets. */
+export function formatSettings(adoption: Adoption): string[] {
   const { settings, secrets, podAdmin, podAdminChoice: choice } = adoption;
   const lines = settings.map((setting) => {
     const { name, items } = setting;
@@ -54,6 +56,7 @@ function formatSettings(adoption: Adoption): string[] {
     lines.push(`pod-admin ${choice}: ${describePodAdmin(podAdmin)}; ${POD_ADMIN[choice]}`);
   }
   const sections = {
+    "Files that are not kept, whose settings are derived": adoption.skippedFiles ?? [],
     "Settings": lines,
     "Credentials, stored as write-only secrets": [...secrets.keys()],
   };
@@ -76,7 +79,12 @@ export function formatAdoption(adoption: Adoption, { dryRun = false }): string {
   const rows = machines.map((
     { name, address, machineType, id },
   ) => [name, address, machineType, id]);
-  const texts = patches.map((patch) => formatPatch(adoption, patch, dryRun));
+  const texts = [
+    ...adoption.given.map((patch) =>
+      `\n  ${fileResourceOf(name, patch).id} (${scopeOf(adoption, patch)}, your file)`
+    ),
+    ...patches.map((patch) => formatPatch(adoption, patch, dryRun)),
+  ];
   return [
     `Cluster ${name} with Talos ${release} and Kubernetes ${kubernetesVersion}\n` +
     `Endpoint ${adoption.endpoint}, version contract ${formatContract(contract)}`,

@@ -3,7 +3,7 @@
 /** Writes the resources of an adopted cluster. Every write can be repeated. @module */
 
 import { CodedError } from "../../../lib/base/errors.ts";
-import type { ResourceType } from "../../../lib/cosi/resource.ts";
+import type { Metadata, ResourceType } from "../../../lib/cosi/resource.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import {
   type Content,
@@ -54,6 +54,7 @@ import { withSecretRedacted } from "../join_token/join_token.ts";
 import { applyChange } from "../plan/change_set.ts";
 import type { ReadNode } from "./nodes.ts";
 import type { DerivedSetting } from "./settings.ts";
+import type { GivenPatch } from "../../../talos/config/adoption/given_patches.ts";
 
 /** A plan, and the names that the cluster gets on the server. */
 export interface Adoption extends AdoptionPlan<ReadNode> {
@@ -61,6 +62,8 @@ export interface Adoption extends AdoptionPlan<ReadNode> {
   /** The ID of the offered Talos version that the nodes run. */
   readonly release: string;
   readonly settings: readonly DerivedSetting[];
+  /** The owner's files that are not kept, each with the reason. */
+  readonly skippedFiles?: readonly string[];
   /** Absent if no pod has the role `os:admin`, or the user has not chosen yet. */
   readonly podAdminChoice: string | undefined;
 }
@@ -79,12 +82,15 @@ const ROLES = {
 /** The weights are lower than those of all patches that users add, so those win in their scope. */
 const PREPARATION = { name: "adopted-deletions", weight: 10 };
 const ADOPTED = { name: "adopted", weight: 20 };
+/** The owner's files come first, because the derived patches complete them. */
+const FILE_WEIGHT = 5;
 
 function wanted<T extends ResourceType>(type: T, id: string, content: Content<T>): Wanted {
   return { type, id, content };
 }
 
-function setOf(cluster: string, machineType: MachineType): string {
+/** The ID of the machine set that an adoption creates for a role. */
+export function setOf(cluster: string, machineType: MachineType): string {
   return setIdOf(cluster, { kind: ROLES[machineType].kind });
 }
 
@@ -110,6 +116,31 @@ export function patchResourceOf(cluster: string, patch: DerivedPatch): Wanted {
       [NAME_ANNOTATION]: name,
       ...secrets.length > 0 && { [ANNOTATION_SECRETS]: secrets.join(",") },
     },
+  });
+}
+
+/** The ConfigPatch for a file of the owner. */
+export function fileResourceOf(cluster: string, patch: GivenPatch): Wanted {
+  const labels = scopeLabelsOf(cluster, patch);
+  return wanted(ConfigPatch, weightedIdOf(FILE_WEIGHT, labels, patch.name), {
+    spec: { data: patch.text },
+    labels,
+    annotations: { [NAME_ANNOTATION]: patch.name },
+  });
+}
+
+function isFile({ id, labels, annotations }: Metadata): boolean {
+  return id === weightedIdOf(FILE_WEIGHT, labels, annotations[NAME_ANNOTATION] ?? "");
+}
+
+/** The owner's files that an earlier run has stored. */
+export async function findStoredFiles(state: State, cluster: string): Promise<GivenPatch[]> {
+  const stored = await findResources(state, ConfigPatch, selectionOf({ [LABEL_CLUSTER]: cluster }));
+  return stored.filter(({ metadata }) => isFile(metadata)).map(({ metadata, spec }) => {
+    const { [LABEL_CLUSTER_MACHINE]: machineId, [LABEL_MACHINE_SET]: set } = metadata.labels;
+    const machineType: MachineType = set === setOf(cluster, "worker") ? "worker" : "controlplane";
+    const name = metadata.annotations[NAME_ANNOTATION] ?? "";
+    return { name, text: spec.data, ...machineId && { machineId }, ...set && { machineType } };
   });
 }
 
@@ -148,7 +179,7 @@ function clusterOf({ name, release, ...plan }: Adoption, marks: Record<string, s
 }
 
 /** The patches come before the machines, so that no configuration is generated without them. */
-function partsOf(adoption: Adoption): Wanted[] {
+export function partsOf(adoption: Adoption): Wanted[] {
   const { name, patches, machines, settings } = adoption;
   const labelsOf = (role: MachineType) => ({ [LABEL_CLUSTER]: name, [ROLES[role].label]: "" });
   return [
@@ -159,6 +190,7 @@ function partsOf(adoption: Adoption): Wanted[] {
         annotations: annotationsOf(settings, { machineType: role }),
       })
     ),
+    ...adoption.given.map((patch) => fileResourceOf(name, patch)),
     ...patches.map((patch) => patchResourceOf(name, patch)),
     ...extensionsOf(adoption),
     ...machines.map(({ id, machineType: role }) =>
@@ -215,8 +247,10 @@ export async function writeResources(
   const parts = partsOf(adoption);
   const ids = new Set(parts.map(({ id }) => id));
   const stored = await findResources(state, ConfigPatch, selectionOf({ [LABEL_CLUSTER]: name }));
-  for (const { metadata: { id, annotations } } of stored) {
-    const isOwn = [PREPARATION.name, ADOPTED.name].includes(annotations[NAME_ANNOTATION] ?? "");
+  for (const { metadata } of stored) {
+    const { id, annotations } = metadata;
+    const isOwn = isFile(metadata) ||
+      [PREPARATION.name, ADOPTED.name].includes(annotations[NAME_ANNOTATION] ?? "");
     if (isOwn && !ids.has(id)) await removeResource(state, ConfigPatch, id);
   }
   const ofCluster = selectionOf({ [LABEL_CLUSTER]: name });
@@ -235,7 +269,10 @@ export async function findJoinToken(state: State, cluster: string) {
 }
 
 /** Creates or updates the join token that admits only the machines of the cluster. */
-export async function writeJoinToken(state: State, { name, machines }: Adoption): Promise<string> {
+export async function writeJoinToken(
+  state: State,
+  { name, machines }: { readonly name: string; readonly machines: readonly { id: string }[] },
+): Promise<string> {
   const stored = await findJoinToken(state, name);
   const problem = stored && whyTokenIsInvalid(stored.spec, Date.now());
   if (problem !== undefined) {

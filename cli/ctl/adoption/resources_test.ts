@@ -38,6 +38,7 @@ function adoptionWith(...patches: DerivedPatch[]): Adoption {
     ...{ name: "old", clusterName: "old", endpoint: "https://192.0.2.1:6443", bundle, contract },
     ...{ release: "1.12.11", kubernetesVersion: "1.34.1", patches, settings: [] },
     machines: [{ id: PLANE, machineType: "controlplane" }, { id: WORKER, machineType: "worker" }],
+    given: [],
   } as unknown as Adoption;
 }
 

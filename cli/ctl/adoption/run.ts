@@ -5,7 +5,7 @@
 import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import { oneLine } from "../../../lib/base/words.ts";
-import { isImporting } from "../../../resources/cluster/adoption.ts";
+import { isDetaching } from "../../../resources/cluster/adoption.ts";
 import { writeOutput } from "../../output_write.ts";
 import { followProgress } from "../cluster/progress.ts";
 import { confirm } from "../confirm.ts";
@@ -24,6 +24,7 @@ import { requireAccepted, reviewSurvey, surveyAdoption } from "./survey.ts";
 import { findResource } from "../../../lib/cosi/typed.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { parseRiskIds } from "../plan/risks.ts";
+import { executeRepetition, planRepetition } from "./repeat.ts";
 
 /** The options of the command. */
 export interface AdoptOptions extends AccessOptions, PrepareOptions, ReviewOptions, WaitOptions {
@@ -70,15 +71,45 @@ function withAdvice(error: unknown, advice: string): never {
   throw code === undefined ? error : new CodedError(code, `${formatError(error)}\n${advice}`);
 }
 
-function isAdopted({ cluster, members }: Target, { nodes }: FoundNodes): boolean {
-  return cluster?.metadata.phase === "running" &&
-    !isImporting(cluster.metadata) &&
-    nodes.length > 0 && nodes.every(({ id }) => members.includes(id));
+/** The cluster, if the server already manages some of these nodes in it. */
+function findManaged({ cluster, members }: Target, { nodes }: FoundNodes): Target["cluster"] {
+  const isManaged = cluster?.metadata.phase === "running" && !isDetaching(cluster.metadata);
+  return isManaged && nodes.some(({ id }) => members.includes(id)) ? cluster : undefined;
 }
 
-async function adopt({ start, print, found, target }: Run, options: AdoptOptions): Promise<void> {
+async function repeat(
+  { start, print, found, target }: Run,
+  cluster: NonNullable<Target["cluster"]>,
+  options: AdoptOptions,
+): Promise<void> {
   const { name } = target;
-  if (isAdopted(target, found)) return print(`cluster ${name} is already adopted\n`);
+  const plan = await planRepetition(start(), found, target, cluster);
+  print([`cluster ${name} is already adopted`, ...plan.lines, ""].join("\n"));
+  if (options.patch?.length) {
+    print('warning: --patch is ignored now; use "batuta ctl patch" or a template\n');
+  }
+  const hasWork = plan.reconnections.length + plan.additions.length > 0;
+  if (hasWork && options.dryRun) print("Dry run: nothing was changed\n");
+  else if (hasWork) {
+    confirm({ question: `Connect these nodes of cluster ${name}?` }, options);
+    const server = start();
+    await executeRepetition(server, target, plan, options).catch((error) =>
+      withAdvice(error, "run the command again to continue")
+    );
+    if (options.wait && plan.additions.length > 0) {
+      await followProgress(server, name, { state: "ready" }, server.untilMs - Date.now());
+    }
+  }
+  if (plan.refusals.length > 0) {
+    throw new CodedError("failedPrecondition", plan.refusals.join("\n"));
+  }
+}
+
+async function adopt(run: Run, options: AdoptOptions): Promise<void> {
+  const { start, print, found, target } = run;
+  const { name } = target;
+  const managed = findManaged(target, found);
+  if (managed !== undefined) return await repeat(run, managed, options);
   const adoption = await prepareAdoption(start(), found, target, options);
   const policy = await findResource(start().state, RiskPolicy, RISK_POLICY_ID);
   const review = reviewSurvey(await surveyAdoption(adoption), name, policy?.spec);

@@ -9,41 +9,30 @@
 
 import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
 import { SERVER_TUNNEL_ADDRESS } from "../../../lib/base/tunnel.ts";
-import type { State } from "../../../lib/cosi/state/state.ts";
 import { findResource, replaceResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { REMOVED_BY_UNLOCK } from "../../../resources/cluster/adoption.ts";
 import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
-import { JoinRefusal } from "../../../resources/link/admission.ts";
-import { Machine } from "../../../resources/machine/machine.ts";
-import { withJoinDocuments } from "../../../talos/config/adoption/join_documents.ts";
 import { hostOf } from "../../../talos/config/generate/input.ts";
-import { mapNodes, reconfigure } from "./nodes.ts";
+import { type ReadNode, roleOf } from "./nodes.ts";
 import { joinDocumentsOf, type TunnelOptions } from "./prepare.ts";
 import { type Adoption, writeJoinToken, writeResources } from "./resources.ts";
 import { writeSecrets } from "./secrets.ts";
 import { type AdoptingServer, waitUntil } from "./server.ts";
 import { verifyOnServer } from "./verify.ts";
-
-type Node = Adoption["machines"][number];
+import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
+import { connectNodes } from "./connect_nodes.ts";
 
 /** Whether the cluster was managed by another server, whose load balancer is its endpoint. */
 export function usesBalancer({ endpoint }: Pick<Adoption, "endpoint">): boolean {
   return hostOf(endpoint) === SERVER_TUNNEL_ADDRESS;
 }
 
-/**
- * The nodes that connect together. One node goes first, to show that nodes reach the server.
- * Control planes go one at a time, and first if the workers need them behind the load balancer.
- */
-function groupsOf(adoption: Adoption): Node[][] {
-  const { worker = [], controlplane = [] } = Object.groupBy(
-    adoption.machines,
-    ({ machineType }) => machineType,
-  );
-  const controlPlanes = controlplane.map((node) => [node]);
-  const workers = [worker.slice(0, 1), worker.slice(1)];
-  return usesBalancer(adoption) ? [...controlPlanes, ...workers] : [...workers, ...controlPlanes];
+/** Workers go first, unless they need the control planes behind the server's load balancer. */
+export function inConnectionOrder(nodes: readonly ReadNode[]): ReadNode[] {
+  const { worker = [], controlplane = [] } = Object.groupBy(nodes, roleOf);
+  const { endpoint = "" } = configFacts(parseDocuments(controlplane[0]?.config ?? ""));
+  return usesBalancer({ endpoint }) ? [...controlplane, ...worker] : [...worker, ...controlplane];
 }
 
 /** Checks that the server's load balancer serves the endpoint that the cluster had elsewhere. */
@@ -61,14 +50,6 @@ export async function checkBalancer(
         "loadBalancer.portRange in the server's configuration",
     );
   });
-}
-
-async function whyNotConnected(state: State, { id, name }: Node) {
-  if ((await findResource(state, Machine, id))?.spec.connected) return undefined;
-  const refusal = await findResource(state, JoinRefusal, id);
-  if (refusal !== undefined) return `the server refuses ${name}: ${refusal.spec.reason}`;
-  return `${name} has not connected; check that it reaches the server's machine API and WireGuard ` +
-    'port, and trusts its certificate ("talosctl logs controller-runtime" shows the error)';
 }
 
 /** The server refuses an unlock while it compares a newer configuration, so this retries. */
@@ -102,13 +83,7 @@ export async function executeAdoption(
   const join = await joinDocumentsOf(state, await writeJoinToken(state, adoption), options);
   say("the cluster is stored on the server, and locked");
   if (usesBalancer(adoption)) await checkBalancer(server, adoption);
-  for (const group of groupsOf(adoption)) {
-    await mapNodes(group, async (node) => {
-      await reconfigure(node, withJoinDocuments(node.config, join));
-      await waitUntil(server, (state) => whyNotConnected(state, node));
-      say(`${node.name}: connected`);
-    });
-  }
+  await connectNodes(server, inConnectionOrder(adoption.machines).map((node) => ({ node, join })));
   await verifyOnServer(server, adoption);
   say("the server generates the configurations that the nodes run");
   if (options.keepLocked) return;

@@ -194,6 +194,14 @@ function runsClusterVersion({ cluster, offered, status }: SchematicFacts): boole
   });
 }
 
+/** An adopted cluster can take further nodes that run already. */
+function mayBeAdopted(
+  { cluster, imported, status }: Partial<Pick<ChangeFacts, "cluster" | "imported" | "status">>,
+): boolean {
+  const runsInAdoptedCluster = imported !== undefined && status?.spec.maintenance === false;
+  return isImporting(cluster?.metadata) || runsInAdoptedCluster;
+}
+
 /** Builds the schematic search. Absent if nothing has changed or machine data is still missing. */
 function questionOf(
   facts: ChangeFacts,
@@ -207,7 +215,7 @@ function questionOf(
   ) return undefined;
   // Until it has reported both, an adopted machine would seem to need a new image.
   const isReported = Boolean(systemDiskOf(status)) && status.spec.talosVersion !== "";
-  if (isImporting(cluster.metadata) && !isReported) return undefined;
+  if (mayBeAdopted(facts) && !isReported) return undefined;
   const version = cluster.spec.talosVersion;
   const talos = offered === undefined ? version : talosOf(offered);
   const { original, earlier } = historyOf(facts);
@@ -322,9 +330,10 @@ export function planSchematicConfiguration(
     return wait(MachineReason.WaitingForMachineData("extensions"));
   }
   const { fullId } = status.spec.schematic;
-  if (isImporting(cluster.metadata)) {
-    return isInstalled ? decided(fullId) : wait(MachineReason.WaitingForMachineData("system disk"));
+  if (mayBeAdopted(facts) && !isInstalled) {
+    return wait(MachineReason.WaitingForMachineData("system disk"));
   }
+  if (isImporting(cluster.metadata)) return decided(fullId);
   // An installed machine with another version is upgraded anyway, and loses its join token then.
   const losesToken = running !== undefined && withoutJoinToken(running) !== running &&
     !runsClusterVersion(facts);

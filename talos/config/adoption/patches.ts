@@ -13,18 +13,19 @@ import type { MachineType } from "../generate/input.ts";
 import { MAIN_KIND } from "../schema/schema.ts";
 import { concealCredentials, type SecretNames } from "./credentials.ts";
 import { type Edit, locationOf, treeOf } from "./edits.ts";
+import { type AppliedPatch, overlaps, type PatchScope, rankOf } from "./given_patches.ts";
 
 /** The edits that a machine needs. */
 export interface MachineEdits {
   readonly id: string;
   readonly machineType: MachineType;
   readonly edits: readonly Edit[];
+  /** The given patches, after which the edits apply. */
+  readonly applied?: readonly AppliedPatch[];
 }
 
 /** A config patch for one machine, for all machines of a role, or else for the whole cluster. */
-export interface DerivedPatch {
-  readonly machineId?: string;
-  readonly machineType?: MachineType;
+export interface DerivedPatch extends PatchScope {
   /** The patch only deletes values, and comes before the other patch of its scope. */
   readonly isPreparation: boolean;
   /** With its credentials. */
@@ -36,8 +37,6 @@ export interface DerivedPatch {
   /** The stored text without any credentials. */
   readonly shown: string;
 }
-
-type Scope = Pick<DerivedPatch, "machineId" | "machineType">;
 
 /** Settings that are usually equal on all nodes, and are valid on a worker. */
 const OF_ALL_NODES = new RegExp(
@@ -73,10 +72,13 @@ export function derivePatches(
   const lifted = new Map(machines.map(({ id }) => [id, new Set<string>()]));
   const left = ({ id, edits }: MachineEdits) =>
     edits.filter(({ key }) => !lifted.get(id)?.has(key));
-  const lift = (group: readonly MachineEdits[], scope: Scope, only?: readonly RegExp[]) => {
+  const lift = (group: readonly MachineEdits[], scope: PatchScope, only?: readonly RegExp[]) => {
     const [first = [], ...others] = group.map(left);
     const keys = others.map((edits) => new Set(edits.map(({ key }) => key)));
-    const shared = first.filter((edit) =>
+    const later = group.flatMap(({ applied = [] }) => applied)
+      .filter((patch) => rankOf(patch) > rankOf(scope)).flatMap(({ edits }) => edits);
+    const movable = first.filter((edit) => !later.some((other) => overlaps(edit, other)));
+    const shared = movable.filter((edit) =>
       keys.every((each) => each.has(edit.key)) &&
       (only?.some((pattern) => pattern.test(locationOf(edit))) ?? true)
     );
@@ -93,20 +95,20 @@ export function derivePatches(
   ];
 }
 
-/** The patches that apply to a machine. */
-export function patchesFor(
-  patches: readonly DerivedPatch[],
+/** The patches that apply to a machine, in their order. */
+export function patchesFor<P extends PatchScope>(
+  patches: readonly P[],
   { id, machineType }: Omit<MachineEdits, "edits">,
-): DerivedPatch[] {
+): P[] {
   return patches.filter((patch) =>
     (patch.machineId ?? id) === id && (patch.machineType ?? machineType) === machineType
-  );
+  ).sort((a, b) => rankOf(a) - rankOf(b));
 }
 
 /** One patch cannot both delete and set a value, so such deletions get a patch of their own. */
-function patchesOf(
+export function patchesOf(
   edits: readonly Edit[],
-  scope: Scope,
+  scope: PatchScope,
   names: SecretNames,
 ): DerivedPatch[] {
   const placeOf = ({ kind, name, path }: Edit) => JSON.stringify([kind, name, path]);

@@ -7,49 +7,52 @@
  * @module
  */
 
-import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
 import { maskValues } from "../../../lib/lang/secret_references.ts";
-import { talosMinor, versionOfImage } from "../../../lib/lang/version.ts";
-import { type ConfigModel, loadConfig } from "../config_load.ts";
+import { talosMinor } from "../../../lib/lang/version.ts";
+import { loadConfig } from "../config_load.ts";
 import { type Contract, contractOf, since } from "../contract.ts";
-import { draftOf } from "../convert/draft.ts";
 import { configFacts, parseDocuments } from "../documents.ts";
 import type { MachineType } from "../generate/input.ts";
 import { type Layout, layoutOf } from "../generate/layout.ts";
 import { generateManagedBase } from "../generate/managed.ts";
-import { routeInText, setHostEntries, setWorkerEndpoint } from "../generate/worker_endpoint.ts";
-import { COMPONENTS, settingsOf } from "../kubernetes_components.ts";
 import { applyPatches } from "../patch/patch.ts";
 import { podAdminNamespaces, withoutPodAdmin, withPodAdmin } from "../pod_admin.ts";
 import { enableReferences, insertSecrets } from "../secret_values.ts";
 import { validateConfig } from "../validate/validate.ts";
-import { comparable, differences, mainValue } from "./compare.ts";
+import { comparable, differences } from "./compare.ts";
 import type { SecretNames } from "./credentials.ts";
-import { editsBetween } from "./edits.ts";
-import {
-  findBootConfig,
-  findForeignKms,
-  findReplaced,
-  isComplete,
-  whyNoPatch,
-} from "./findings.ts";
+import { type Edit, editsBetween } from "./edits.ts";
+import { findBootConfig, findForeignKms, findReplaced, whyNoPatch } from "./findings.ts";
 import { type ClusterIdentity, identityOf } from "./identity.ts";
-import { beforeAdoption } from "./join_documents.ts";
-import { type DerivedPatch, derivePatches, patchesFor } from "./patches.ts";
+import {
+  type DerivedPatch,
+  derivePatches,
+  type MachineEdits,
+  patchesFor,
+  patchesOf,
+} from "./patches.ts";
+import {
+  applyAsServer,
+  applyGiven,
+  findOverridden,
+  type GivenPatch,
+  type PatchedConfig,
+} from "./given_patches.ts";
+import {
+  checkDistinct,
+  componentVersionsOf,
+  load,
+  type Loaded,
+  onlyVersion,
+  reading,
+  refusal,
+  type RunningMachine,
+  usesHostEntries,
+  withLayout,
+} from "./running_machine.ts";
 
-/** A machine of the running cluster. */
-export interface RunningMachine {
-  /** Its UUID. */
-  readonly id: string;
-  /** The name by which messages refer to it. */
-  readonly name: string;
-  /** Without a leading `v`. */
-  readonly talosVersion: string;
-  readonly systemDisk: string;
-  readonly config: string;
-  readonly platform?: string;
-  readonly cmdline?: string;
-}
+export type { RunningMachine };
 
 /** A machine, and the configuration that the server will generate for it. */
 export type PlannedMachine<M extends RunningMachine = RunningMachine> = M & {
@@ -72,6 +75,8 @@ export interface AdoptionPlan<M extends RunningMachine = RunningMachine> extends
   readonly contract: Contract;
   /** That of the first control plane. */
   readonly layout: Layout;
+  /** They apply before the derived patches of their scope. */
+  readonly given: readonly GivenPatch[];
   readonly patches: readonly DerivedPatch[];
   /** The credentials to which the patches refer, by name. */
   readonly secrets: ReadonlyMap<string, string>;
@@ -86,13 +91,7 @@ export interface AdoptionPlan<M extends RunningMachine = RunningMachine> extends
   readonly blockers: readonly Finding[];
 }
 
-interface Loaded extends RunningMachine {
-  readonly machineType: MachineType;
-  readonly model: ConfigModel;
-  readonly layout: Layout;
-}
-
-type Shared = ClusterIdentity & { readonly kubernetesVersion: string };
+type Shared = ClusterIdentity & Pick<AdoptionPlan, "kubernetesVersion" | "given">;
 
 /** The server adds the join documents since this contract. Patches express older defaults. */
 const OLDEST_MINOR = 5;
@@ -102,12 +101,14 @@ const OLDEST_MINOR = 5;
  *
  * @param join The join documents that the server will add.
  * @param contract The contract of an adoption that has begun. The default needs the fewest edits.
+ * @param given The owner's patches. Only the remainder is derived.
  * @throws CodedError `failedPrecondition` if the machines are not one cluster with one version.
  */
 export function planAdoption<M extends RunningMachine>(
   running: readonly M[],
   join: string,
   contract?: Contract,
+  given: readonly GivenPatch[] = [],
 ): AdoptionPlan<M> {
   checkDistinct(running);
   const loaded = running.map((machine) => ({ ...machine, ...load(machine) }));
@@ -116,123 +117,106 @@ export function planAdoption<M extends RunningMachine>(
   const layout = layoutOf(first.model);
   const identity = reading(first, () => identityOf(first.config));
   const bootsWithoutServer = loaded.some(usesHostEntries);
-  const machines = loaded.map((each) => ({
-    ...each,
-    model: usesHostEntries(each) ? withoutRoute(each.model, identity.endpoint) : each.model,
-    layout: layoutOf(each.model, layout),
-  }));
+  const machines = loaded.map((each) => withLayout(each, identity, layout));
   const podAdmin = machines.map(({ model }) => podAdminNamespaces(model)).find(Boolean);
   const versions = machines.map(({ name, talosVersion }) => [talosVersion, name] as const);
   const talosVersion = onlyVersion("Talos", versions);
   const shared = {
     ...identity,
+    given,
     kubernetesVersion: onlyVersion("Kubernetes", machines.flatMap(componentVersionsOf)),
   };
   const chosen = contract ?? bestContract(machines, shared, talosMinor(talosVersion));
-  const changed = editsOf(machines, shared, chosen);
-  const names: SecretNames = new Map();
-  const patches = derivePatches(
-    changed.map((each) => ({ ...each, edits: each.edits.filter((edit) => !whyNoPatch(edit)) })),
-    names,
-  );
-  const secrets = new Map([...names].map(([value, name]) => [name, value]));
-  const planned = changed.map((machine) => {
-    const own = patchesFor(patches, machine);
-    const generated = generate(baseOf(machine, shared, chosen), join, own, secrets, !!podAdmin);
-    const refused = machine.edits.flatMap((edit) => whyNoPatch(edit) ?? []);
-    const problems = refused.length > 0 ? refused : prove(machine, generated, chosen)
-      .map((message) => maskValues(message, [...secrets.values()]));
-    return { ...machine, generated, problems: [...problems, ...findForeignKms(machine.model)] };
-  });
-  return {
+  const cluster = {
     ...shared,
     talosVersion,
     contract: chosen,
     layout,
-    patches,
-    secrets,
     podAdmin,
     bootsWithoutServer,
+  };
+  return completePlan(machines, cluster, join, derivePatches);
+}
+
+/** A cluster that the server manages. */
+export interface ManagedCluster {
+  readonly controlPlane: RunningMachine;
+  readonly contract: Contract;
+  /** Its patches, with the values of their secrets. */
+  readonly given: readonly GivenPatch[];
+  /** The secrets that it has, whose names are taken. */
+  readonly secretNames: SecretNames;
+}
+
+/** Plans the adoption of one more node, at the versions that it runs. Its patches are its own. */
+export function planAddition<M extends RunningMachine>(
+  running: M,
+  join: string,
+  { controlPlane, contract, given, secretNames }: ManagedCluster,
+): AdoptionPlan<M> {
+  const identity = reading(controlPlane, () => identityOf(controlPlane.config));
+  const layout = layoutOf(load(controlPlane).model);
+  const machine = withLayout({ ...running, ...load(running) }, identity, layout);
+  const cluster = {
+    ...identity,
+    given,
+    contract,
+    layout,
+    talosVersion: machine.talosVersion,
+    kubernetesVersion: onlyVersion("Kubernetes", componentVersionsOf(machine)),
+    podAdmin: podAdminNamespaces(machine.model),
+    bootsWithoutServer: usesHostEntries(machine),
+  };
+  const derive: Derivation = (machines, names) =>
+    machines.flatMap(({ id, edits }) => patchesOf(edits, { machineId: id }, names));
+  return completePlan([machine], cluster, join, derive, secretNames);
+}
+
+type Derivation = (machines: readonly MachineEdits[], names: SecretNames) => DerivedPatch[];
+
+function completePlan<M extends Loaded>(
+  machines: readonly M[],
+  cluster: Omit<AdoptionPlan, "patches" | "secrets" | "machines" | "notes" | "blockers">,
+  join: string,
+  derive: Derivation,
+  names: SecretNames = new Map(),
+): AdoptionPlan<M> {
+  const { contract, given, podAdmin } = cluster;
+  const changed = editsOf(machines, cluster, contract);
+  const patches = derive(
+    changed.map((each) => ({ ...each, edits: each.edits.filter((edit) => !whyNoPatch(edit)) })),
+    names,
+  );
+  const secrets = new Map([...names].map(([value, name]) => [name, value]));
+  const derived = patches.map((each) => ({
+    ...each,
+    text: enableReferences(each.stored, each.secrets),
+  }));
+  const planned = changed.map((machine) => {
+    const base = baseOf(machine, cluster, contract);
+    const texts = [join, ...patchesFor([...given, ...derived], machine).map(({ text }) => text)];
+    // Derived patches have the form of the base, so only given ones need a conversion.
+    const patched = given.length === 0
+      ? applyPatches(base, texts)
+      : applyAsServer(base, texts, machine.talosVersion);
+    const generated = withSecrets(podAdmin ? withPodAdmin(patched) : patched, secrets);
+    const refused = machine.edits.flatMap((edit) => whyNoPatch(edit) ?? []);
+    const problems = refused.length > 0 ? refused : prove(machine, generated, contract)
+      .map((message) => maskValues(message, [...secrets.values()]));
+    return { ...machine, generated, problems: [...problems, ...findForeignKms(machine.model)] };
+  });
+  return {
+    ...cluster,
+    patches,
+    secrets,
     machines: planned,
-    notes: findingsOf(
-      planned,
-      (machine) => [...findReplaced(machine.model, machine.systemDisk), ...findBootConfig(machine)],
-    ),
+    notes: findingsOf(planned, (machine) => [
+      ...machine.overridden,
+      ...findReplaced(machine.model, machine.systemDisk),
+      ...findBootConfig(machine),
+    ]),
     blockers: findingsOf(planned, ({ problems }) => problems),
   };
-}
-
-function refusal(reason: string): CodedError {
-  return new CodedError("failedPrecondition", `Cannot adopt the cluster: ${reason}`);
-}
-
-function reading<T>({ name }: RunningMachine, read: () => T): T {
-  try {
-    return read();
-  } catch (error) {
-    if (codeOf(error) !== "invalidArgument") throw error;
-    throw refusal(`cannot use the configuration of ${name}: ${formatError(error)}`);
-  }
-}
-
-function load(machine: RunningMachine): Pick<Loaded, "machineType" | "model"> {
-  const model = reading(machine, () => loadConfig(beforeAdoption(machine.config)));
-  if (!isComplete(model)) throw refusal(`${machine.name} is not configured as a cluster member`);
-  const type = mainValue(model, "machine", "type");
-  return {
-    model,
-    machineType: type === "controlplane" || type === "init" ? "controlplane" : "worker",
-  };
-}
-
-function usesHostEntries({ config, machineType }: Pick<Loaded, "config" | "machineType">): boolean {
-  return machineType === "worker" && routeInText(config) !== undefined;
-}
-
-/** The server adds the route after all patches, so no patch is derived from it. */
-function withoutRoute(model: ConfigModel, endpoint: string): ConfigModel {
-  const draft = draftOf(model);
-  setHostEntries(draft, undefined);
-  setWorkerEndpoint(draft, endpoint);
-  return [...draft.values()];
-}
-
-function checkDistinct(machines: readonly RunningMachine[]): void {
-  for (const [id, same] of Map.groupBy(machines, ({ id }) => id)) {
-    if (same.length === 1) continue;
-    throw refusal(
-      `${
-        same.map(({ name }) => name).join(" and ")
-      } have the same UUID, ${id}; give each machine ` +
-        'its own, in the firmware or with "talosctl meta write 0x0f UUID" and a reboot',
-    );
-  }
-}
-
-function onlyVersion(what: string, users: readonly (readonly [version: string, string])[]): string {
-  const groups = [...Map.groupBy(users, ([version]) => version)];
-  const [first, second] = groups;
-  if (first !== undefined && second === undefined) return first[0];
-  const list = groups.map(([version, names]) =>
-    `${version} (${names.map(([, name]) => name).join(", ")})`
-  );
-  throw refusal(`it runs several ${what} versions: ${list.join(", ")}; finish the upgrade first`);
-}
-
-function componentVersionsOf({ name, config, machineType }: Loaded): [string, string][] {
-  const documents = parseDocuments(config);
-  const components = machineType === "worker" ? ["kubelet"] as const : COMPONENTS;
-  return components.flatMap((component): [string, string][] => {
-    const { image, isDisabled } = settingsOf(documents, component);
-    const version = versionOfImage(image);
-    // A component without an image runs the default version of Talos, unless it is left out.
-    if (isDisabled || image === "" && component === "kube-proxy") return [];
-    if (version !== undefined) return [[version, `${component} on ${name}`]];
-    throw refusal(
-      `the configuration of ${name} has no image with a version tag for ${component}; ` +
-        'run "talosctl upgrade-k8s --to VERSION" with the running version, which sets it',
-    );
-  });
 }
 
 function baseOf(machine: Loaded, shared: Shared, contract: Contract): string {
@@ -243,29 +227,34 @@ function baseOf(machine: Loaded, shared: Shared, contract: Contract): string {
   }, machine.layout);
 }
 
-/** Takes the same steps as the server. */
-function generate(
-  base: string,
-  join: string,
-  patches: readonly DerivedPatch[],
-  secrets: ReadonlyMap<string, string>,
-  hasPodAdmin: boolean,
-): string {
-  const texts = patches.map(({ stored, secrets }) => enableReferences(stored, secrets));
-  const patched = applyPatches(base, [join, ...texts]);
+function withSecrets(config: string, secrets: ReadonlyMap<string, string>): string {
   const values = new Map([...secrets].map(([name, value]) => [name, { value, version: 1 }]));
-  const text = hasPodAdmin ? withPodAdmin(patched) : patched;
-  return values.size === 0 ? text : insertSecrets(text, values);
+  return values.size === 0 ? config : insertSecrets(config, values);
 }
 
 function editsOf<M extends Loaded>(machines: readonly M[], shared: Shared, contract: Contract) {
-  const bases = new Map<string, ConfigModel>();
+  const bases = new Map<string, PatchedConfig>();
   return machines.map((machine) => {
-    const key = `${machine.machineType} ${machine.layout}`;
-    const base = bases.get(key) ?? loadConfig(baseOf(machine, shared, contract));
+    const given = patchesFor(shared.given, machine);
+    const key = `${machine.machineType} ${machine.layout} ${given.at(-1)?.machineId}`;
+    const base = bases.get(key) ?? applyGiven(baseOf(machine, shared, contract), given, machine);
     bases.set(key, base);
-    return { ...machine, edits: editsBetween(...comparable(base, withoutPodAdmin(machine.model))) };
+    const edits = editsBetween(...comparable(base.model, withoutPodAdmin(machine.model)));
+    return { ...machine, edits, applied: base.applied, overridden: findOverridden(base, edits) };
   });
+}
+
+/** `undefined` if a given patch does not fit the contract, as when it deletes a later default. */
+function tryContract(
+  machines: readonly Loaded[],
+  shared: Shared,
+  contract: Contract,
+): Edit[] | undefined {
+  try {
+    return editsOf(machines, shared, contract).flatMap(({ edits }) => edits);
+  } catch (error) {
+    if (codeOf(error) !== "failedPrecondition") throw error;
+  }
 }
 
 /** A hand-written configuration lacks many defaults, and would otherwise get a very old contract. */
@@ -280,7 +269,8 @@ function bestContract(machines: readonly Loaded[], shared: Shared, newest: numbe
   let best = { contract: contractOf(1, newest), refused: Infinity, count: Infinity };
   for (let minor = newest; minor >= oldestMinorOf(machines); minor--) {
     const contract = contractOf(1, minor);
-    const edits = editsOf(machines, shared, contract).flatMap(({ edits }) => edits);
+    const edits = tryContract(machines, shared, contract);
+    if (edits === undefined) continue;
     const refused = edits.filter(whyNoPatch).length;
     if (refused < best.refused || refused === best.refused && edits.length < best.count) {
       best = { contract, refused, count: edits.length };

@@ -247,3 +247,53 @@ Deno.test("planAdoption() keeps a document of a newer Talos in a patch, and show
   assert.match(refused, /not registered/);
   assert.doesNotMatch(refused, /hush/);
 });
+
+const sans = (...certSANs: string[]) => JSON.stringify({ machine: { certSANs } });
+
+Deno.test("planAdoption() derives only the remainder of the given patches, after them", () => {
+  const given = [
+    { name: "workers", text: sans("b"), machineType: "worker" },
+    { name: "all", text: sans("a") },
+    { name: "first", text: hostname("one"), machineId: "id-1" },
+  ] as const;
+  const configs = [
+    configOf("controlplane", [sans("a", "c"), hostname("one"), NO_CNI]),
+    configOf("worker", [sans("a", "b", "c"), NO_CNI]),
+  ];
+  const plan = planAdoption(machinesOf(configs, "1.12.6"), JOIN, undefined, given);
+  assertReproduces(plan);
+  assert.deepEqual(
+    plan.patches.map(({ machineId, text }) => [machineId, text.replace(/\s+/g, " ")]),
+    [
+      [undefined, "cluster: network: cni: name: none "],
+      ["id-1", "machine: certSANs: - c "],
+      ["id-2", "machine: certSANs: - c "],
+    ],
+  );
+  assert.doesNotMatch(JSON.stringify(plan.notes), /of patch/);
+});
+
+Deno.test("planAdoption() names a given patch that a node does not run, or cannot take", () => {
+  const machines = machinesOf([configOf("controlplane", [sans("a")])], "1.12.6");
+  const planWith = (text: string) => planAdoption(machines, JOIN, undefined, [{ name: "p", text }]);
+  const plan = planWith(sans("${NAME}"));
+  assertReproduces(plan);
+  assert.match(
+    plan.notes[0]?.message ?? "",
+    /^machine.certSANs of patch "p": the node runs another/,
+  );
+  assert.throws(() => planWith("machine: {sysctls: {a: {$patch: delete}}}"), /"p" to node-1/);
+  assert.throws(
+    () => planWith("cluster: {apiServer: {admissionControl: {$$patch: delete}}}"),
+    /want a list.*did you mean "\$patch"/,
+  );
+});
+
+Deno.test("planAdoption() derives nothing for another order of the given documents", () => {
+  const texts = ["a", "b"].map((name) =>
+    document("ExtensionServiceConfig", { name, environment: ["A=b"] })
+  );
+  const given = texts.toReversed().map((text) => ({ name: "p", text }));
+  const plan = planAdoption(machinesOf([configOf("controlplane", texts)]), JOIN, undefined, given);
+  assert.deepEqual([plan.patches, plan.blockers], [[], []]);
+});

@@ -51,7 +51,7 @@ export function assertReproduces(plan: AdoptionPlan): void {
       { installDisk, installImage },
       machine.layout,
     );
-    const texts = patchesFor(plan.patches, machine).map(({ text }) => text);
+    const texts = patchesFor([...plan.given, ...plan.patches], machine).map(({ text }) => text);
     // A worker has the cluster's name only since contract 1.8.
     const [generated, running] = [applyPatches(base, texts), machine.config].map((config) =>
       printed(config).replace(machine.machineType === "worker" ? /^ {4}clusterName: .*\n/m : "", "")

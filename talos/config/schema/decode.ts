@@ -268,7 +268,9 @@ function report(
   wanted: string,
 ): void {
   const found = describe(node);
-  reportAt(context, kind, path, node.offset, `${wanted}: got ${found}`);
+  const isEscaped = node.kind === "map" && node.entries.some(({ key }) => key === "$$patch");
+  const hint = isEscaped ? ' with "$$patch"; did you mean "$patch"?' : "";
+  reportAt(context, kind, path, node.offset, `${wanted}: got ${found}${hint}`);
 }
 
 function reportAt(
