@@ -29,6 +29,7 @@ import {
 } from "../../safety/evidence/lasting_faults.ts";
 import { FAILED_MS } from "../../safety/timers.ts";
 import { type Probe } from "../../../proto/gen/batuta/verification_pb.ts";
+import { isOwnFault } from "./own_faults.ts";
 
 /** The evidence of a failure. */
 export interface Failure extends Pick<HealthGateFailureSpec, "evidence" | "component" | "summary"> {
@@ -77,15 +78,6 @@ const LOGS: Readonly<Partial<Record<Check | "container" | "pull", string>>> = {
   "pull": "cri",
 };
 
-/** A deployment, a user or an outage elsewhere can fail these checks on a machine that works. */
-const OF_WORKLOADS: readonly Check[] = [
-  "pods",
-  "daemon-sets",
-  "pressure",
-  "node-settings",
-  "health-checks",
-];
-
 /** While one of these fails, a failed outcome may only be hidden. */
 const OF_OUTCOMES: readonly Check[] = [
   "talos-api",
@@ -101,11 +93,6 @@ const TIMEOUT: Failure = {
   summary: "the health gate fails",
   fault: "",
 };
-
-/** Whether a fault, as CHECK/ITEM, is one of the machine's own components. */
-export function isOwnFault(fault: string): boolean {
-  return fault !== "" && !OF_WORKLOADS.some((check) => fault.startsWith(`${check}/`));
-}
 
 /** The failure of a machine in the health gate. */
 export function findGateFailure(facts: FailureFacts): Failure | undefined {

@@ -25,7 +25,7 @@ import {
 } from "../../../proto/gen/batuta/incident_pb.ts";
 import type { Assessment } from "../gate/assessment.ts";
 import { type Change, isAfterGate } from "./changes.ts";
-import { type Failure, findGateFailure, findLateFailure, isOwnFault } from "./failures.ts";
+import { type Failure, findGateFailure, findLateFailure } from "./failures.ts";
 import type { History } from "./history.ts";
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
@@ -33,6 +33,7 @@ import { isFailedPhase, nextPhase, type PhaseEvent } from "./phases.ts";
 import { failedChecksOf, isFailureSettled } from "./verdict.ts";
 import { keyOfFault } from "../../safety/evidence/lasting_faults.ts";
 import { type Probe } from "../../../proto/gen/batuta/verification_pb.ts";
+import { isOwnFault } from "./own_faults.ts";
 
 type Spec = MachineObservationSpec;
 

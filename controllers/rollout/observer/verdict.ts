@@ -35,7 +35,7 @@ import {
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
-import { isOwnFault } from "./failures.ts";
+import { isOwnFault } from "./own_faults.ts";
 import { keyOfFault } from "../../safety/evidence/lasting_faults.ts";
 
 /** A machine that has passed may fail for this long while something restarts. @limit Rollouts */

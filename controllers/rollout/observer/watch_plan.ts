@@ -24,7 +24,7 @@ import {
 import { isDisturbed, type Member } from "./watch_sample.ts";
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { isOwnFault } from "./failures.ts";
+import { isOwnFault } from "./own_faults.ts";
 import { type Plan, type Write } from "../../../lib/cosi/plan.ts";
 import { instantMs, refOf } from "../../../lib/cosi/resource.ts";
 import { type ClusterMaintenanceSpec } from "../../../proto/gen/batuta/maintenance_pb.ts";
