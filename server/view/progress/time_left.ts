@@ -114,6 +114,8 @@ function ofKubernetes(facts: SetFacts): SetDuration | undefined {
   const wanted = cluster.spec.kubernetesVersion;
   const rollout = view(KubernetesRollout).get(cluster.metadata.id)?.spec;
   if (rollout === undefined || rollout.version === wanted && !rollout.isReverting) return undefined;
+  // The workers of a shared step are paced like any configuration change.
+  if (rollout.step?.furtherMachines.length && !isControlPlane(set)) return undefined;
   const components = isControlPlane(set) ? ["kube-apiserver", "kubelet"] : ["kubelet"];
   const steps = members.flatMap(({ metadata: { id } }) => [
     ...components.filter((component) => desiredVersion(rollout, component, id) !== wanted),

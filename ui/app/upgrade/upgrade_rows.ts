@@ -12,7 +12,7 @@ import type { ClusterSpec } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { type PlannedMachine, planUpgrade } from "../../../resources/cluster/upgrade_summary.ts";
-import { KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
+import { KubernetesRollout, machinesOfStep } from "../../../resources/kubernetes/upgrade.ts";
 import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
 import { ANNOTATION_MACHINE_LOCKED } from "../../../resources/labels.ts";
 import { describeUpgrade, isPending } from "../../../resources/machine/machine_upgrade.ts";
@@ -40,6 +40,7 @@ export function upgradeRows(
   );
   const isWritten = wanted.talosVersion === cluster.spec.talosVersion &&
     wanted.kubernetesVersion === cluster.spec.kubernetesVersion;
+  const inStep = new Set(machinesOfStep(rollout?.step));
   return planUpgrade(view, id, wanted).map((planned) => {
     const { metadata, spec } = planned.machine;
     const kubelet = kubelets.get(planned.name) ?? rollout?.version ??
@@ -62,7 +63,8 @@ export function upgradeRows(
     if (isWritten && (spec.failure || spec.error)) return row("attention", "stopped", progress);
     if (spec.standing === UpgradePhase.UPGRADING) return row("changing", "upgrading", progress);
     if (spec.standing === UpgradePhase.NEW) return row("changing", "installing");
-    if (rollout?.step?.machine === metadata.id) {
+    const hasFinishedSharedStep = inStep.size > 1 && !isBehind;
+    if (rollout && inStep.has(metadata.id) && !hasFinishedSharedStep) {
       return rollout.error
         ? row("attention", "stopped", rollout.error)
         : row("changing", "upgrading", rollout.activity);
