@@ -3,11 +3,13 @@
 
 /** A user works on a stopped rollout. Each remedy must get through, and only a recovery ends the stop. @module */
 
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
-import { LABEL_CLUSTER_MACHINE } from "../../../resources/labels.ts";
+import { LABEL_CLUSTER_MACHINE, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import type { Machine } from "../safety/machine.ts";
+import { setOf } from "../safety/world.ts";
 import { Cell, itemAt, NEXT_MS, startCell, STARTING_MS, STOPPED_MS } from "./cell.ts";
-import { startCluster } from "./cluster.ts";
+import { plugIn, startCluster } from "./cluster.ts";
 import { FLAPPING, isInBadPhase } from "./failures.ts";
 import { hasOtherPatch, OTHER_PATCH } from "./interruptions.ts";
 import type { RolloutSite } from "./site.ts";
@@ -139,4 +141,32 @@ for (
       );
     });
   }
+}
+
+for (const operation of ["Talos upgrade", "Kubernetes upgrade", "requested reboot"] as const) {
+  Deno.test(`${operation}: a failed worker stops a second worker set until it is locked`, async () => {
+    await using site = await startCluster({ controlPlanes: 1, workers: 3 });
+    const { world, user, workers } = site;
+    const { labels } = world.get(MachineSet, setOf(false)).metadata;
+    await user.put(MachineSet, "second", { spec: { updateStrategy: 1 }, labels });
+    const others = Array.from({ length: 4 }, () => plugIn(world));
+    for (const { id } of others) {
+      await user.put(MachineSetNode, id, {
+        spec: {},
+        labels: { ...labels, [LABEL_MACHINE_SET]: "second" },
+      });
+    }
+    await site.until("the set is ready", () => others.every(({ isReady }) => isReady), NEXT_MS);
+    await site.pass(STOPPED_MS);
+    const cell = new Cell(operation, site);
+    await cell.start();
+    await cell.reaches(2, workers);
+    const victim = await cell.reaches(1, workers);
+    site.lacksNetwork = (machine) => machine === victim;
+    await site.pass(STARTING_MS);
+    const queued = others.filter((each) => !cell.has(each) && !cell.isCordoned(each));
+    await cell.spares(queued, STOPPED_MS);
+    await user.setLock(victim, true);
+    await cell.reachesAll();
+  });
 }
