@@ -39,9 +39,3 @@ export function protectsMetaKeys(version: string): boolean {
   const minor = talosMinor(version);
   return minor >= 14 || minor === 13 && parseInt(version.split(".")[2] ?? "") >= 10;
 }
-
-/** The made-up document that emulated releases newer than the server's field tables have added. */
-export const NEWER_DOCUMENT = {
-  kind: "LabExampleConfig",
-  fields: ["apiVersion", "kind", "name", "settings"],
-};

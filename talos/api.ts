@@ -109,7 +109,10 @@ export interface TalosApi
   tryConfiguration(
     target: TalosTarget,
     config: Uint8Array,
-    options?: TalosCallOptions,
+    options?: TalosCallOptions & {
+      /** Leaves a pending try mode rollback alone. Only for Talos 1.14 and later, which never reboots. */
+      readonly keepsTrial?: boolean;
+    },
   ): Promise<ApplyEffect>;
   /** A rejected configuration throws `invalidArgument` with the machine's message. */
   applyConfiguration(
@@ -248,10 +251,12 @@ export function createTalosApi(sessions: TalosSessions, net: TunnelDialer = NO_T
     },
     tryConfiguration: async (target, data, options) => {
       const { messages } = await machine(target).applyConfiguration(
-        { data, mode: ApplyMode.AUTO, dryRun: true },
+        { data, mode: options?.keepsTrial ? ApplyMode.TRY : ApplyMode.AUTO, dryRun: true },
         withTimeout(options),
       );
-      return messages[0]?.mode === ApplyMode.NO_REBOOT ? "atOnce" : "reboots";
+      return options?.keepsTrial || messages[0]?.mode === ApplyMode.NO_REBOOT
+        ? "atOnce"
+        : "reboots";
     },
     applyConfiguration: async (target, data, options) => {
       // Up to Talos 1.12, maintenance mode has no NO_REBOOT.

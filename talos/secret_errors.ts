@@ -1,18 +1,17 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Keeps write-only secrets and the values of unknown documents out of the errors with which a machine rejects a configuration. @module */
+/** Keeps write-only secrets and the values of unknown settings out of the errors with which a machine rejects a configuration. @module */
 
 import { CodedError, codeOf, formatError } from "../lib/base/errors.ts";
 import type { TalosApi } from "./api.ts";
 import { hideSecretsOf, secretsHeaderOf } from "./config/secret_values.ts";
-import { isUnknownKind } from "./config/schema/unknown_document.ts";
+import { hasUnknownSettings } from "./config/documents.ts";
 
 type Calls = Pick<TalosApi, "tryConfiguration" | "applyConfiguration">;
 
 function rethrowWithout(config: Uint8Array, error: unknown): never {
   const [text, code] = [new TextDecoder().decode(config), codeOf(error)];
-  const hasUnknown = text.matchAll(/^kind: (\w+)$/gm).some(([, kind]) => isUnknownKind(kind));
-  if (code === undefined || secretsHeaderOf(text) === "" && !hasUnknown) throw error;
+  if (code === undefined || secretsHeaderOf(text) === "" && !hasUnknownSettings(text)) throw error;
   const message = hideSecretsOf(text, formatError(error));
   throw message === formatError(error) ? error : new CodedError(code, message);
 }

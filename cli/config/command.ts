@@ -168,7 +168,7 @@ function patchCommand(): CommandUnknownOpts {
           "../../talos/config/patch/patch.ts"
         );
         const parsed = patches.map((text, i) => inFile(files[i], () => parsePatchFile(text)));
-        writeOutput(patchConfig(base, parsed));
+        writeOutput(patchConfig(base, parsed, { refusesUnknownFields: true }));
       }),
     );
 }

@@ -21,12 +21,8 @@ import { rebootingChanges, sameConfig } from "../../talos/config/effects/config_
 import { type MachineConfig, readMachineConfig } from "../machine_config.ts";
 import { countCall } from "../machine_core.ts";
 import { publishConfig } from "../network/network.ts";
-import { hasFullMaintenanceApi, isRecentTalos, NEWER_DOCUMENT } from "../versions.ts";
-import { writeYaml, type YamlValue } from "../../lib/lang/yaml/write.ts";
-import { notRegistered } from "../../talos/config/config_load.ts";
-import { parseDocuments } from "../../talos/config/documents.ts";
-import { MAIN_KIND } from "../../talos/config/schema/schema.ts";
-import { isUnknownKind } from "../../talos/config/schema/unknown_document.ts";
+import { hasFullMaintenanceApi, isRecentTalos } from "../versions.ts";
+import { refusalOfNewer } from "../newer_settings.ts";
 
 /** The outcome of an accepted request. */
 interface ApplyDecision {
@@ -113,17 +109,6 @@ function checkConfig(boot: Boot, text: string): CheckedConfig {
     throw new CodedError("invalidArgument", "a configured machine takes no partial configuration");
   }
   return { config, warnings: messagesOf("warning") };
-}
-
-/** Like Talos, the message has the values of unknown keys. */
-function refusalOfNewer(text: string): { readonly message: string } | undefined {
-  for (const { kind, value } of parseDocuments(text).filter(({ kind }) => isUnknownKind(kind))) {
-    if (kind !== NEWER_DOCUMENT.kind) return { message: notRegistered(kind, MAIN_KIND) };
-    const unknown = Object.entries(value).filter(([key]) => !NEWER_DOCUMENT.fields.includes(key));
-    if (unknown.length === 0) continue;
-    const keys = writeYaml(Object.fromEntries(unknown) as YamlValue);
-    return { message: `unknown keys found during decoding:\n${keys}` };
-  }
 }
 
 /** Decides how to apply a valid configuration. Has no side effects. */

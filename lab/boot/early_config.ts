@@ -10,6 +10,7 @@ import { validateConfig } from "../../talos/config/validate/validate.ts";
 import { parseSimpleYaml } from "../../talos/config/yaml_read.ts";
 import type { Boot } from "./boot.ts";
 import { downloadText } from "./network_boot.ts";
+import { refusalOfNewer } from "../newer_settings.ts";
 
 /**
  * Reads the embedded configuration, the user data, `talos.config` and `talos.config.inline`. As in
@@ -35,7 +36,7 @@ export async function readEarlyConfig(boot: Boot): Promise<string | undefined> {
   ];
   for (const text of texts) {
     const error = validateConfig(text, { talosVersion: version, mode: "metal" })
-      .find(({ severity }) => severity === "error");
+      .find(({ severity }) => severity === "error") ?? refusalOfNewer(text);
     if (error) throw new CodedError("invalidArgument", `failed to load config: ${error.message}`);
   }
   return texts.at(-1);

@@ -154,7 +154,7 @@ export const RiskReason = defineReasons({
     "Revert the change, or acknowledge the risk. If you remove the cause first, the next machine is tested.",
   ),
   UnknownConfigDocument: risk(
-    "The configuration has a document that is newer than this Batuta, so only the machine can check it.",
+    "The configuration has a document or a field that is newer than this Batuta, so only the machine can check it.",
     "Upgrade Batuta, or let an Admin acknowledge the risk.",
   ),
   UnusableConfigValue: risk(

@@ -12,8 +12,10 @@ import { REDACTED } from "../../lib/base/redact.ts";
 import { redactTree } from "../../lib/base/redact_tree.ts";
 import { parseValues } from "../../lib/lang/yaml/value.ts";
 import { redactLogLine } from "../../link/logs/log_secrets.ts";
-import { redactUnknown } from "../../talos/config/redact_unknown.ts";
+import { redactUnknown, redactUnknownFields } from "../../talos/config/redact_unknown.ts";
 import { isUnknownDocument } from "../../talos/config/schema/unknown_document.ts";
+import { MAIN_KIND } from "../../talos/config/schema/schema.ts";
+import { listUnknownFields } from "../../talos/config/schema/unknown_fields.ts";
 
 /** Each pattern has one capture group: the text before the secret, which is kept. */
 const PATTERNS: readonly RegExp[] = [
@@ -45,18 +47,25 @@ export function redactText(text: string, known: readonly string[]): string {
 }
 
 function withoutUnknownValues(document: unknown, key?: string): unknown {
-  return isUnknownDocument(document) ? redactUnknown(Object(document), key) : document;
+  return isUnknownDocument(document)
+    ? redactUnknown(Object(document), key)
+    : redactUnknownFields(kindOf(document), document, key);
+}
+
+function kindOf(document: unknown): string {
+  return Object(document).kind ?? MAIN_KIND;
 }
 
 /**
- * Redacts the Talos documents of unknown kinds in a patch. A patch without any keeps its text.
+ * Redacts the unknown Talos documents and fields in a patch. A patch without any keeps its text.
  *
  * @param key A secret. Under one key, the masks of different values differ.
  */
-export function redactUnknownDocuments(text: string, key: string): string {
+export function redactUnknownSettings(text: string, key: string): string {
   try {
     const documents = parseValues(text);
-    if (!documents.some(isUnknownDocument)) return text;
+    const fields = listUnknownFields(documents.map((value) => ({ kind: kindOf(value), value })));
+    if (fields.length === 0 && !documents.some(isUnknownDocument)) return text;
     return documents.map((each) => stringify(withoutUnknownValues(each, key), { lineWidth: 0 }))
       .join("---\n");
   } catch (error) {

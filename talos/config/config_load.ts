@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Strictly parses a Talos machine configuration into typed documents, and prints it again.
+ * Parses a Talos machine configuration into typed documents, and prints it again.
  *
  * Error messages match those of Talos, because users search for them.
  *
@@ -49,14 +49,19 @@ export function documentId({ kind, name, type }: Omit<ModelDocument, "value">): 
 }
 
 /**
- * Loads a configuration. An unknown key is an error. A document of an unknown kind is kept, because
- * only the Talos version decides about it: see {@linkcode refuseUnknownDocuments}.
+ * Loads a configuration. Unknown fields and documents are kept, because only the Talos version
+ * decides about them: see {@linkcode loadOptionsFor} and {@linkcode refuseUnknownDocuments}.
  *
  * @throws CodedError `invalidArgument`
  */
 export function loadConfig(text: string): ConfigModel {
+  return loadConfigWith(text, {});
+}
+
+/** Like {@linkcode loadConfig}, with options. */
+export function loadConfigWith(text: string, options: LoadOptions): ConfigModel {
   const parsed = parseConfigText(text);
-  const documents = loadRoots(parsed, parsed.roots.map(({ node }) => node));
+  const documents = loadRoots(parsed, parsed.roots.map(({ node }) => node), options);
   if (documents.length === 0) throw new CodedError("invalidArgument", "config not found");
   return arrangeDocuments(documents);
 }
@@ -123,20 +128,29 @@ function claimsOf({ kind, name, value }: ModelDocument): string[] {
 export interface LoadOptions {
   /** Patches may name one document several times. */
   readonly allowDuplicates?: boolean;
+  readonly refusesUnknownFields?: boolean;
+}
+
+/** Refuses unknown fields, as Talos does, unless the release is newer than the field tables. */
+export function loadOptionsFor(talosVersion?: string): LoadOptions {
+  return { refusesUnknownFields: !isNewerThanSchema(talosVersion) };
 }
 
 /** Loads the documents of a text, in their order; empty ones are skipped. */
 export function loadRoots(
   text: YamlText,
   roots: readonly YamlNode[],
-  { allowDuplicates = false }: LoadOptions = {},
+  { allowDuplicates = false, refusesUnknownFields = false }: LoadOptions = {},
 ): ModelDocument[] {
-  const seen = new Set<string>();
+  const context = {
+    seen: allowDuplicates ? undefined : new Set<string>(),
+    keepsUnknown: !refusesUnknownFields,
+  };
   const budget = new StepBudget(text);
   const documents: ModelDocument[] = [];
   for (const node of roots) {
     if (isNull(node)) continue;
-    documents.push(loadRoot(text, node, budget, allowDuplicates ? undefined : seen));
+    documents.push(loadRoot(text, node, budget, context));
   }
   return documents;
 }
@@ -145,7 +159,10 @@ function loadRoot(
   text: YamlText,
   node: YamlNode,
   budget: StepBudget,
-  seen: Set<string> | undefined,
+  { seen, keepsUnknown }: {
+    readonly seen: Set<string> | undefined;
+    readonly keepsUnknown: boolean;
+  },
 ): ModelDocument {
   const { line } = text.position(node.offset);
   if (node.kind !== "map") {
@@ -170,7 +187,8 @@ function loadRoot(
     if (document === undefined) throw typeError(text, node, found);
     return document;
   }
-  const { value, problems, unknown } = decodeStruct(found.type, node, budget);
+  const { value, unknown, ...decoded } = decodeStruct(found.type, node, budget, { keepsUnknown });
+  const problems = decoded.problems.filter(({ kind }) => kind !== "keptKey");
   const problem = problems.find(({ kind }) => kind !== "unknownKey");
   if (problem !== undefined) {
     const at = text.position(problem.offset);

@@ -9,7 +9,7 @@
  * @module
  */
 
-import { CodedError } from "../../lib/base/errors.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
 import { isNull } from "../../lib/lang/yaml/resolve.ts";
 import { decodeAny } from "./schema/decode.ts";
 import { pemFromBase64 } from "./secrets/pem.ts";
@@ -17,6 +17,8 @@ import { MAIN_KIND } from "./schema/schema.ts";
 import { StepBudget } from "../../lib/lang/yaml/node.ts";
 import { parseConfigText } from "./config_text.ts";
 import { toPlain } from "./yaml_read.ts";
+import { isUnknownKind } from "./schema/unknown_document.ts";
+import { listUnknownFields } from "./schema/unknown_fields.ts";
 
 /** One document of a configuration. */
 export interface ConfigDocument {
@@ -53,6 +55,18 @@ export function parseDocuments(text: string): ConfigDocument[] {
     });
   }
   return result;
+}
+
+/** Whether a configuration has a document or a field that only its machine can check. */
+export function hasUnknownSettings(config: string): boolean {
+  try {
+    const documents = parseDocuments(config);
+    return documents.some(({ kind }) => isUnknownKind(kind)) ||
+      listUnknownFields(documents).length > 0;
+  } catch (error) {
+    if (codeOf(error) !== "invalidArgument") throw error;
+    return false;
+  }
 }
 
 /** A CA in a machine configuration; workers have no private key. */

@@ -8,7 +8,7 @@
 
 import { CodedError } from "../../lib/base/errors.ts";
 import { bundleFromYaml } from "./secrets/bundle.ts";
-import { loadConfig, refuseUnknownDocuments } from "./config_load.ts";
+import { loadConfigWith, loadOptionsFor, refuseUnknownDocuments } from "./config_load.ts";
 import { parseContract } from "./contract.ts";
 import { diffWithHeader } from "./diff.ts";
 import { generateConfig } from "./generate/generate.ts";
@@ -124,7 +124,9 @@ export async function runOperation(
   if (operation.op === "profile") return { stdout: await profile(operation, readFile) };
   const base = operation.base ?? generate(operation, readFile);
   const patches = (operation.patchFiles ?? []).map(readFile);
-  const config = applyPatches(base, patches);
+  const options = loadOptionsFor(operation.talosVersion);
+  const config = applyPatches(base, patches, options);
+  if (operation.op === "redact" || operation.redact === true) loadConfigWith(config, options);
   for (const patch of patches) {
     if (parsePatch(patch).form === "strategic") {
       refuseUnknownDocuments(patch, operation.talosVersion);
@@ -172,7 +174,7 @@ function generate(operation: Operation, readFile: (name: string) => string): str
 
 function validate(config: string, operation: Operation): OperationOutput {
   // A configuration that cannot be loaded fails with the loader's own message.
-  loadConfig(config);
+  loadConfigWith(config, loadOptionsFor(operation.talosVersion));
   refuseUnknownDocuments(config, operation.talosVersion);
   const findings = validateConfig(config, {
     mode: operation.mode ?? "metal",

@@ -14,7 +14,7 @@ import { encodeQuery } from "./join_config.ts";
 import { REDACTED_VALUE } from "./schema/scalars.ts";
 import { MAIN_KIND } from "./schema/schema.ts";
 import { insertedSecretsOf, withoutSecrets } from "./secret_values.ts";
-import { redactUnknown, valuesOfUnknown } from "./redact_unknown.ts";
+import { redactUnknown, redactUnknownFields, valuesOfUnknown } from "./redact_unknown.ts";
 
 /**
  * Paths of secrets by kind; `*` stands for every item of a list or mapping. A value that is absent
@@ -93,7 +93,7 @@ export function redactModel(model: ConfigModel): ConfigModel {
     if (document.type.isUnknown) {
       return { ...document, value: redactUnknown(document.value, machine?.token as string) };
     }
-    let value: unknown = document.value;
+    let value = redactUnknownFields(document.kind, document.value, machine?.token as string);
     for (const path of SECRET_PATHS[document.kind] ?? []) {
       value = replaceAt(value, path.split("."));
     }

@@ -20,6 +20,7 @@ import type { ApplyAction } from "../config_facts.ts";
 import type { ApplyFacts } from "./apply_steps.ts";
 import { isSameConfig } from "../../config/config_text.ts";
 import { compareRunning } from "./drift.ts";
+import { hasUnknownSettings } from "../../../talos/config/documents.ts";
 
 /** The Talos calls of a configuration change. */
 export type ApplyPort = Pick<
@@ -43,7 +44,7 @@ export async function tryConfig(
   { target, config }: { readonly target: TalosTarget; readonly config: Uint8Array },
   facts: ApplyFacts,
   signal: AbortSignal,
-): Promise<{ preRebootBootId: string } | undefined> {
+): Promise<Partial<SpecOf<typeof ClusterMachineConfigStatus>> | undefined> {
   try {
     const effect = await talos.tryConfiguration(target, config, { signal });
     if (effect === "reboots") return { preRebootBootId: target.boot };
@@ -52,9 +53,13 @@ export async function tryConfig(
     const wanted = new TextDecoder().decode(config);
     return needsReboot(present, wanted, facts) ? { preRebootBootId: target.boot } : undefined;
   } catch (error) {
-    // A rejected configuration is recorded when it is applied.
     const code = codeOf(error);
     if (code !== "invalidArgument" && code !== "unknown") throw error;
+    // Only this dry run validates unknown settings, so their rejection must precede a drain and try
+    // mode. Any other rejection is recorded when the configuration is applied.
+    if (code === "unknown" || !hasUnknownSettings(new TextDecoder().decode(config))) return;
+    const clusterMachineConfigVersion = String(facts.config?.metadata.version);
+    return { lastConfigError: formatError(error), clusterMachineConfigVersion };
   }
 }
 
@@ -97,7 +102,7 @@ export async function apply(
     if (codeOf(error) !== "invalidArgument") throw error;
     // The machine may have been reconfigured since the dry run, so that the change needs a reboot now.
     const isOutdated = !isFirst && !willReboot &&
-      await tryConfig(talos, { target, config }, facts, signal) !== undefined;
+      (await tryConfig(talos, { target, config }, facts, signal))?.preRebootBootId !== undefined;
     return isOutdated
       ? { clusterMachineConfigVersion: "", ...previous }
       : { lastConfigError: formatError(error), ...previous };

@@ -8,7 +8,7 @@
 
 import { listedNames } from "../../../lib/base/words.ts";
 import type { Found } from "../../../lib/cosi/inputs.ts";
-import { talosMinor } from "../../../lib/lang/version.ts";
+import { isLowerVersion, talosMinor } from "../../../lib/lang/version.ts";
 import type { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import type { MachineStatus } from "../../../resources/machine/machine.ts";
 import { whyNoTalosStep } from "../../../resources/talos/compatibility.ts";
@@ -92,7 +92,7 @@ function whyStopsControllerManager(
 
 /** An older Talos may reject a configuration that a newer one accepts, and then not boot. */
 function whyUnreadable(config: string, running: string, talosVersion: string): string | undefined {
-  if (config === "" || talosMinor(talosVersion) >= talosMinor(running)) return undefined;
+  if (config === "" || !isLowerVersion(talosVersion, running)) return undefined;
   const errorsIn = (talosVersion: string) =>
     validateConfig(config, { talosVersion, mode: "cloud" }).filter(({ severity }) =>
       severity === "error"

@@ -68,7 +68,7 @@ export function summarizeRedacted(redacted: string): ConfigSummary {
     uniqueValues: uniqueValuesOf(documents),
     needed: neededDocumentsOf(documents),
     flannelPort: flannelPortOf(documents),
-    unknown: unknownDocumentsOf(documents),
+    unknown: unknownDocumentsOf(written),
     unusable: findUnusableValues(documents),
     unusableSecrets: [],
   };

@@ -25,6 +25,15 @@ export function copyDocuments(
   replace: (text: string) => string = (text) => text,
 ): YamlValue[] {
   const budget = new StepBudget(parsed);
+  return parsed.roots.map(({ node }) => copyNode(node, budget, replace));
+}
+
+/** Copies one node, as {@linkcode copyDocuments} does. */
+export function copyNode(
+  root: YamlNode,
+  budget: StepBudget,
+  replace: (text: string) => string = (text) => text,
+): YamlValue {
   const copy = (node: YamlNode): YamlValue => {
     budget.step();
     if (node.kind === "seq") return node.items.map(copy);
@@ -37,5 +46,5 @@ export function copyDocuments(
       ? new RawScalar(text)
       : exactString(text);
   };
-  return parsed.roots.map(({ node }) => copy(node));
+  return copy(root);
 }

@@ -28,7 +28,7 @@ import { describeEvent } from "../../changes/history/event_text.ts";
 import { getReadable, listReadable } from "../../changes/history/readable.ts";
 import { KEPT_TYPES } from "../../changes/history/recording.ts";
 import { ConfigPatchSpecSchema } from "../../../proto/gen/omni/specs_pb.ts";
-import { redactUnknownDocuments } from "../../api/redaction.ts";
+import { redactUnknownSettings } from "../../api/redaction.ts";
 
 /** How many of a machine's latest events are read, and how many characters of each are shown. */
 const EVENTS = 1_000;
@@ -123,7 +123,7 @@ function shownSpec(
   const text = spec.compressedData.length === 0
     ? spec.data
     : new TextDecoder().decode(decompress(spec.compressedData));
-  const data = redactUnknownDocuments(text, key);
+  const data = redactUnknownSettings(text, key);
   const shown = data === text ? spec : create(ConfigPatchSpecSchema, { data });
   return encodeYamlSpec(schema, shown, decompress);
 }

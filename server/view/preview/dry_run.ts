@@ -6,7 +6,8 @@
  *
  * A dry run cancels the rollback timer of try mode, which could leave a machine unreachable. Try
  * mode is recorded in the state before it starts, so the state is checked in the same tick as the
- * call, and `talos/try_mode_order.ts` orders a later try mode request after the call.
+ * call, and `talos/try_mode_order.ts` orders a later try mode request after the call. From Talos
+ * 1.14 on the dry run is itself sent in try mode, which also spares a trial that `talosctl` started.
  *
  * @module
  */
@@ -29,10 +30,16 @@ import { HealthGateFailure } from "../../../resources/config/health_gate_failure
 import { LABEL_NODE_NAME } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import type { TalosApi } from "../../../talos/api.ts";
-import { changedSettings, needsRebootByServer } from "../../../talos/config/effects/settings.ts";
+import {
+  changedSettings,
+  needsExplicitReboot,
+  needsRebootByServer,
+  type SettingChange,
+} from "../../../talos/config/effects/settings.ts";
 import type { Configs } from "./configs.ts";
 import { type Member, type PreviewContext, readerOf } from "./context.ts";
 import { findLagging } from "./differences.ts";
+import { nameSettings } from "../../../talos/config/effects/warnings.ts";
 
 /** The result of a dry run. */
 export interface DryRunResult {
@@ -52,15 +59,38 @@ function isAtRest(state: StateView, { metadata: { id } }: Member): boolean {
   return peekResource(state, ClusterMachineStatus, id)?.spec.ready === true;
 }
 
-function isRebootedByServer(state: StateView, id: string, data: Uint8Array): boolean {
+function listChanges(state: StateView, id: string, data: Uint8Array): SettingChange[] {
   const stored = peekResource(state, ClusterMachineConfig, id)?.spec.data;
-  if (stored === undefined || stored.length === 0) return false;
+  if (stored === undefined || stored.length === 0) return [];
   const applied = findLagging({ before: state }, id)?.spec.redactedCurrentMachineConfig;
   const [present, wanted] = applied === undefined
     ? [new TextDecoder().decode(stored), new TextDecoder().decode(data)]
     : [applied, redactedText(data)];
-  const version = peekResource(state, MachineStatus, id)?.spec.talosVersion ?? "";
-  return needsRebootByServer(changedSettings(present, wanted), version);
+  return changedSettings(present, wanted);
+}
+
+/** The result for a change that Talos applies without a reboot. */
+function judgeChanges(
+  changes: readonly SettingChange[],
+  version: string,
+  name: string,
+): DryRunResult {
+  if (needsRebootByServer(changes, version)) {
+    return {
+      reboot: Reboot.YES,
+      details: `The change takes effect only at boot, so the server would reboot ${name}.`,
+    };
+  }
+  const unknown = changes.filter(({ effect }) => effect.isRebootUnknown);
+  if (unknown.length === 0) {
+    return { reboot: Reboot.NO, details: `${name} says that it needs no reboot.` };
+  }
+  return {
+    reboot: Reboot.UNKNOWN,
+    details: `${name} accepts the configuration. Its Talos does not tell whether ${
+      nameSettings(unknown)
+    } needs a reboot.`,
+  };
 }
 
 /** Runs the dry run on one idle machine, with that machine's own configuration. */
@@ -85,12 +115,13 @@ export async function dryRun(
     return unasked;
   }
   const name = before.peek(refOf(ClusterMachineStatus, id))?.metadata.labels[LABEL_NODE_NAME] ?? id;
+  const version = peekResource(before, MachineStatus, id)?.spec.talosVersion ?? "";
+  const options = { timeoutMs: TIMEOUT_MS, keepsTrial: needsExplicitReboot(version) };
   try {
     // Not cancelled with the caller: the machine would keep processing it, and a try mode request
     // would stop waiting for it. The machine's summary is dropped, because its diff contains
     // secrets.
-    const reboots =
-      await talos.tryConfiguration(target, made.data, { timeoutMs: TIMEOUT_MS }) === "reboots";
+    const reboots = await talos.tryConfiguration(target, made.data, options) === "reboots";
     const config = peekResource(after, ClusterMachineConfig, id);
     const current = peekResource(before, ClusterMachineConfigStatus, id);
     if (await findNodeChange(member, { config, current }, readerOf(before)) === "identity") {
@@ -99,16 +130,8 @@ export async function dryRun(
         details: `The host name or node IP changes, so the server would drain and reboot ${name}.`,
       };
     }
-    if (!reboots && isRebootedByServer(before, id, made.data)) {
-      return {
-        reboot: Reboot.YES,
-        details: `The change takes effect only at boot, so the server would reboot ${name}.`,
-      };
-    }
-    return {
-      reboot: reboots ? Reboot.YES : Reboot.NO,
-      details: `${name} says that it ${reboots ? "would reboot" : "needs no reboot"}.`,
-    };
+    if (reboots) return { reboot: Reboot.YES, details: `${name} says that it would reboot.` };
+    return judgeChanges(listChanges(before, id, made.data), version, name);
   } catch (error) {
     if (codeOf(error) === undefined) throw error;
     const words = redactParameters(formatError(error));

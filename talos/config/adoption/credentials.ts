@@ -8,6 +8,7 @@ import { isSecretPath } from "../redact.ts";
 import { REDACTED_VALUE } from "../schema/scalars.ts";
 import { type ConfigType, documentType, MAIN_KIND } from "../schema/schema.ts";
 import { findCredentials, type Found, isCredential } from "./credential_search.ts";
+import { mapUnknownFields } from "../schema/unknown_fields.ts";
 
 /** The start of the names of the secrets that an adoption creates. */
 export const SECRET_PREFIX = "adopted-";
@@ -88,5 +89,7 @@ export function concealCredentials(
       }
       return result + text.slice(at);
     }) as YamlValue;
-  return { stored: replace((value) => value), shown: replace(() => REDACTED_VALUE) };
+  const masked = { kind, value: replace(() => REDACTED_VALUE) };
+  const shown = mapUnknownFields(masked, () => REDACTED_VALUE) as YamlValue;
+  return { stored: replace((value) => value), shown };
 }

@@ -14,6 +14,7 @@ import { structFollowsAbsence } from "../patch/merge.ts";
 import type { Fields } from "../schema/decode.ts";
 import { isEmptyField, orderStruct, orderValue } from "../schema/encode.ts";
 import { type ConfigType, MAIN_KIND, type StructType } from "../schema/schema.ts";
+import { fieldsWithUnknown } from "../schema/unknown_fields.ts";
 
 /** A change at one path of a document. An empty path stands for the whole document. */
 export interface Change {
@@ -97,7 +98,7 @@ function compareStructs(
   target: Fields,
   path: readonly string[],
 ): Sequence[] {
-  return [...type.fields.values()].flatMap((field) => {
+  return [...fieldsWithUnknown(type, { ...base, ...target })].flatMap((field) => {
     const [old, wanted] = [base, target].map(({ [field.name]: value }) =>
       isEmptyField(field, value) ? undefined : value
     );

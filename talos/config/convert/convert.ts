@@ -11,7 +11,7 @@
  * @module
  */
 
-import { codeOf } from "../../../lib/base/errors.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
 import { type ConfigModel, encodeConfig, loadConfig } from "../config_load.ts";
 import type { DeleteSelector } from "../patch/delete.ts";
 import { mergePatch, parsePatch, patchConfig, type StrategicPart } from "../patch/patch.ts";
@@ -22,6 +22,7 @@ import { type Draft, draftOf, isControlPlane, put, read, removeKind, take } from
 import { ADMISSION, ADMISSION_KIND, CONTROL_PLANE_ROLE, MOVES } from "./moves.ts";
 import { convertSwitches, moveFields, type Targets, toDocuments } from "./to_documents.ts";
 import { DISCOVERY, EXCLUSIVE_KINDS, hasFields, toFields } from "./to_fields.ts";
+import { listUnknownFields, type UnknownField } from "../schema/unknown_fields.ts";
 
 /** What the patches are applied for. */
 export interface ConvertOptions {
@@ -160,8 +161,11 @@ function convert(
     } catch (error) {
       if (!isRaised || part.kind !== "delete" || codeOf(error) !== "invalidArgument") throw error;
     }
+    const merged = listUnknownFields(draft.values());
     moveFields(draft, targets);
+    refuseLostFields(merged, draft);
   }
+  const unknown = listUnknownFields(draft.values());
   // Without the public service, only a patch adds this kind, such as that of the embedded service.
   if (draft.values().some(({ kind }) => kind === DISCOVERY)) targets.add(DISCOVERY);
   convertSwitches(draft, targets);
@@ -172,7 +176,24 @@ function convert(
   const hasNetwork = foreign.has("KubeNetworkConfig");
   const single = [...foreign].filter((kind) => !hasNetwork || !NETWORK_KINDS.includes(kind));
   const groups = [kubelet, hasNetwork ? NETWORK_KINDS : [], ...single.map((kind) => [kind])];
-  return groups.reduce((done, kinds) => toFields(done, kinds, draftOf(base)) ?? done, draft);
+  draft = groups.reduce((done, kinds) => toFields(done, kinds, draftOf(base)) ?? done, draft);
+  refuseLostFields(unknown, draft);
+  return draft;
+}
+
+/** Some sections are converted as a whole, which would silently drop an unknown field. */
+function refuseLostFields(before: readonly UnknownField[], draft: Draft): void {
+  if (before.length === 0) return;
+  const after = listUnknownFields(draft.values());
+  const lost = before.find(({ name, value }) =>
+    !after.some((kept) => kept.name === name && kept.value === value)
+  );
+  if (lost === undefined) return;
+  throw new CodedError(
+    "invalidArgument",
+    `Cannot convert the unknown field ${lost.id} to the form of this cluster's configuration: ` +
+      'correct its name, or write it in the form that "batuta ctl machine config" shows',
+  );
 }
 
 /** Deletes the converted fields at or below a path. Returns the deletions that remain to be made. */

@@ -17,10 +17,12 @@ import {
   CONTROL_PLANE_ENTRIES_EFFECT,
   type Effect,
   EFFECT_OF_PATH,
+  NEWER_TALOS_EFFECT,
   UNKNOWN_EFFECT,
   WORKER_ENDPOINT_EFFECT,
 } from "./table.ts";
 import { isUnknownKind } from "../schema/unknown_document.ts";
+import { listUnknownFields } from "../schema/unknown_fields.ts";
 
 /** A field that has a value. */
 export interface Setting {
@@ -87,14 +89,21 @@ export function readSettings(config: string): Settings {
 
 function parseSettings(config: string): Settings {
   try {
-    return settingsOfDocuments(normalize(parseDocuments(config)));
+    const documents = parseDocuments(config);
+    const settings = settingsOfDocuments(normalize(documents));
+    // An unknown field does not have the effect of its parent, which may be inert.
+    for (const { id, value } of listUnknownFields(documents)) {
+      const effect = NEWER_TALOS_EFFECT;
+      settings.set(id, { key: id, effect, value: canonical(value), documentName: undefined });
+    }
+    return settings;
   } catch (error) {
     if (codeOf(error) !== "invalidArgument") throw error;
     return new Map();
   }
 }
 
-function settingsOfDocuments(documents: readonly NormalDocument[]): Settings {
+function settingsOfDocuments(documents: readonly NormalDocument[]): Map<string, Setting> {
   const settings = new Map<string, Setting>();
   for (const { kind, name, value, origins = {} } of documents) {
     const { apiVersion: _version, kind: _kind, ...fields } = value;
@@ -107,7 +116,7 @@ function settingsOfDocuments(documents: readonly NormalDocument[]): Settings {
       settings.set(origin && !settings.has(origin) ? origin : id, setting);
     };
     // A document without fields can still turn a feature on.
-    if (kind !== MAIN_KIND && isEmpty(fields)) add(kind, UNKNOWN_EFFECT, "{}");
+    if (kind !== MAIN_KIND && isEmpty(fields)) add(kind, unknownEffect(`${kind}.`), "{}");
     else visit(fields, kind === MAIN_KIND ? "" : `${kind}.`, prefix, add);
   }
   return settings;
@@ -155,10 +164,9 @@ function isWorkerEndpoint(path: string, value: unknown): boolean {
       canonical(value) === canonical({ endpoint: WORKER_ENDPOINT });
 }
 
-/** A document of a newer Talos may configure the network. */
 function unknownEffect(parentPath: string): Effect {
   const isNewer = isUnknownKind(parentPath.slice(0, -1));
-  return isNewer ? { ...UNKNOWN_EFFECT, isTried: true } : UNKNOWN_EFFECT;
+  return isNewer ? NEWER_TALOS_EFFECT : UNKNOWN_EFFECT;
 }
 
 /** The settings that differ. One that only moves to its other form does not. */

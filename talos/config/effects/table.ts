@@ -46,6 +46,8 @@ export interface Effect {
    * earlier value is lost, if the document existed before and still does, or up to Talos 1.13.
    */
   readonly canaryReboot?: "always" | "ifReplaced" | "ifKept" | "before14";
+  /** The change may take effect only at boot, and the dry run of Talos does not tell. */
+  readonly isRebootUnknown?: true;
   /** A wrong value does harm later, and no rollout can test it. Plans say so. */
   readonly isUntested?: true;
   /** `false` means the same as no value. */
@@ -58,6 +60,14 @@ const ROUTING: Effect = { timing: "nextUse", isTried: true, probes: ["time", "pu
 
 /** The effect of a field or a document that this table does not know. */
 export const UNKNOWN_EFFECT: Effect = { timing: "nextUse", probes: ["time", "pull"] };
+
+/** The effect of a document or a field of a newer Talos. It may change the network, or the boot. */
+export const NEWER_TALOS_EFFECT: Effect = {
+  ...UNKNOWN_EFFECT,
+  isTried: true,
+  canaryReboot: "always",
+  isRebootUnknown: true,
+};
 
 /** The effect of the host entries that the server keeps for a worker's control planes. */
 export const CONTROL_PLANE_ENTRIES_EFFECT: Effect = { timing: "nextUse", isInert: true };

@@ -29,9 +29,16 @@ export function nameSettings(changes: readonly { readonly id: string }[]): strin
 /** The warnings about settings that take effect later and that nothing tests. */
 export function listUntestedWarnings(changes: readonly SettingChange[]): string[] {
   const untested = changes.filter(({ effect }) => effect.isUntested);
-  return [...Map.groupBy(untested, ({ effect }) => effect.timing)].map(([timing, own]) =>
+  const warnings = [...Map.groupBy(untested, ({ effect }) => effect.timing)].map(([timing, own]) =>
     `the change of ${nameSettings(own)} takes effect ${WHEN[timing]}, so the rollout cannot test it`
   );
+  const unknown = changes.filter(({ effect }) => effect.isRebootUnknown);
+  if (unknown.length === 0) return warnings;
+  return [
+    ...warnings,
+    `the effects of ${nameSettings(unknown)} are unknown: if the Talos documentation says that ` +
+    'the change needs a reboot, run "batuta ctl cluster reboot" after the rollout',
+  ];
 }
 
 /** Warnings about when try mode cannot roll back a change; empty unless it changes the network. */

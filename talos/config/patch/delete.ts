@@ -172,12 +172,13 @@ function deleteInStruct(
   selector: DeleteSelector,
 ): Outcome<Fields> {
   const field = type.fields.get(step);
-  if (field === undefined) return NOT_FOUND;
+  if (field === undefined && !Object.hasOwn(value, step)) return NOT_FOUND;
   const copy = { ...value };
   if (rest.length === 0) {
     delete copy[step];
     return copy;
   }
+  if (field === undefined) return `Batuta does not know "${step}": write the whole field again`;
   const below = deleteBelow(field.type, value[step], rest, selector);
   if (typeof below === "string") return below;
   copy[step] = below;

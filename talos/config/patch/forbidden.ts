@@ -22,7 +22,7 @@ import { MAIN_KIND } from "../schema/schema.ts";
 import { StepBudget } from "../../../lib/lang/yaml/node.ts";
 import { parseConfigText } from "../config_text.ts";
 import { joinDocuments, PATCH_LAYOUT, writeYaml } from "../../../lib/lang/yaml/write.ts";
-import { refuseUnknownDocuments } from "../config_load.ts";
+import { type LoadOptions, loadOptionsFor, refuseUnknownDocuments } from "../config_load.ts";
 
 const INSTALL_DISK = "machine.install.disk";
 
@@ -121,13 +121,13 @@ export interface PatchFinding {
 /**
  * Checks a user's patch.
  *
- * @param talosVersion The release that the patch is for, which may take documents of unknown kinds.
+ * @param talosVersion The release that the patch is for, which may take unknown documents and fields.
  * @throws CodedError `invalidArgument` if it is not a strategic merge patch; `permissionDenied`,
  * listing every violation, if it sets forbidden fields.
  */
 export function checkUserPatch(text: string, talosVersion?: string): void {
   const findings: PatchFinding[] = [];
-  const documents = readWithVariables(text);
+  const documents = readWithVariables(text, loadOptionsFor(talosVersion));
   refuseUnknownDocuments(text, talosVersion);
   for (const document of documents) {
     const kind = kindOf(document);
@@ -176,6 +176,7 @@ export function checkUserPatch(text: string, talosVersion?: string): void {
  */
 export function sanitizeUserPatch(text: string): string {
   refuseUnknownDocuments(text);
+  parseStrategicPatch(parseConfigText(text), loadOptionsFor());
   return editPatch(text, (document) => {
     const kind = kindOf(document);
     if (FORBIDDEN_DOCUMENTS.has(kind)) return document.clear();
@@ -204,22 +205,22 @@ export function editPatch(text: string, edit: (document: Map<string, unknown>) =
 
 type PatchDocument = Map<string, unknown>;
 
-function readDocuments(text: string): PatchDocument[] {
+function readDocuments(text: string, options: LoadOptions = {}): PatchDocument[] {
   const parsed = parseConfigText(text);
   // Load strictly first, so that a patch that Talos would reject fails with Talos's message.
-  parseStrategicPatch(parsed, { allowDuplicates: false });
+  parseStrategicPatch(parsed, options);
   const budget = new StepBudget(parsed);
   return parsed.roots.filter(({ node }) => !isNull(node))
     .map(({ node }) => decodeAny(node, budget)).filter((value) => value instanceof Map);
 }
 
 /** A field that holds an address cannot be read while it has a reference to a variable. */
-function readWithVariables(text: string): PatchDocument[] {
+function readWithVariables(text: string, options: LoadOptions): PatchDocument[] {
   try {
-    return readDocuments(text);
+    return readDocuments(text, options);
   } catch (error) {
     if (codeOf(error) !== "invalidArgument" || withExampleValues(text) === text) throw error;
-    return readDocuments(withExampleValues(text));
+    return readDocuments(withExampleValues(text), options);
   }
 }
 

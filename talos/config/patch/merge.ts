@@ -24,11 +24,12 @@ import type {
   StructType,
 } from "../schema/schema.ts";
 import { mergeUrls } from "./url_merge.ts";
+import { fieldsWithUnknown } from "../schema/unknown_fields.ts";
 
 /** Merges two struct values without modifying either. */
 export function mergeStruct(type: StructType, left: Fields, right: Fields): Fields {
   const merged: Fields = { ...left };
-  for (const field of type.fields.values()) {
+  for (const field of fieldsWithUnknown(type, right)) {
     const value = mergeField(field, left[field.name], right[field.name]);
     if (value === undefined) delete merged[field.name];
     else merged[field.name] = value;

@@ -14,8 +14,9 @@ import {
   type ConfigModel,
   documentId,
   encodeConfig,
-  loadConfig,
+  loadConfigWith,
   type LoadOptions,
+  loadOptionsFor,
   loadRoots,
   type ModelDocument,
   refuseUnknownDocuments,
@@ -54,8 +55,12 @@ export type StrategicPart =
  *
  * @throws CodedError `invalidArgument` for a patch that cannot be read or applied.
  */
-export function applyPatches(config: string, patches: readonly string[]): string {
-  return patchConfig(config, patches.map(parsePatch));
+export function applyPatches(
+  config: string,
+  patches: readonly string[],
+  options: LoadOptions = {},
+): string {
+  return patchConfig(config, patches.map((text) => parsePatchWith(text, options)), options);
 }
 
 /**
@@ -63,14 +68,18 @@ export function applyPatches(config: string, patches: readonly string[]): string
  *
  * @throws CodedError `invalidArgument` for a patch that cannot be applied.
  */
-export function patchConfig(config: string | ConfigModel, patches: readonly ConfigPatch[]): string {
+export function patchConfig(
+  config: string | ConfigModel,
+  patches: readonly ConfigPatch[],
+  options: LoadOptions = {},
+): string {
   let current = config;
   for (const patch of joinJsonPatches(patches)) {
     if (patch.form === "json") {
       const text = typeof current === "string" ? current : encodeConfig(current);
       current = applyJsonPatch(text, patch.operations);
     } else {
-      const model = typeof current === "string" ? loadConfig(current) : current;
+      const model = typeof current === "string" ? loadConfigWith(current, options) : current;
       current = mergePatch(model, patch.parts);
     }
   }
@@ -78,12 +87,12 @@ export function patchConfig(config: string | ConfigModel, patches: readonly Conf
 }
 
 /**
- * Parses a patch from a command line, where an empty file or an unknown kind is most likely a mistake.
+ * Parses a patch from a command line, where an empty file or an unknown name is most likely a mistake.
  *
  * @throws CodedError `invalidArgument`
  */
 export function parsePatchFile(text: string): ConfigPatch {
-  const patch = parsePatch(text);
+  const patch = parsePatchWith(text, loadOptionsFor());
   if (patch.form === "strategic") refuseUnknownDocuments(text);
   if (patch.form === "strategic" || patch.operations.length > 0) return patch;
   throw new CodedError("invalidArgument", `Cannot use patch: ${EMPTY_PATCH}`);
@@ -108,9 +117,13 @@ function joinJsonPatches(patches: readonly ConfigPatch[]): readonly ConfigPatch[
  * @throws CodedError `invalidArgument` if it is neither.
  */
 export function parsePatch(text: string): ConfigPatch {
+  return parsePatchWith(text, {});
+}
+
+function parsePatchWith(text: string, options: LoadOptions): ConfigPatch {
   let reason: unknown;
   try {
-    const parts = parseStrategicPatch(parseConfigText(text), { allowDuplicates: true });
+    const parts = parseStrategicPatch(parseConfigText(text), { ...options, allowDuplicates: true });
     return { form: "strategic", parts };
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
@@ -137,7 +150,7 @@ export function parsePatch(text: string): ConfigPatch {
  */
 export function parseStrategicPatch(
   parsed: YamlText,
-  options: { readonly allowDuplicates: boolean },
+  options: LoadOptions,
 ): readonly StrategicPart[] {
   // A document's delete directives are applied before the rest of the document is merged.
   const marks: (readonly DeleteSelector[])[] = [];

@@ -15,13 +15,16 @@ import type { StepBudget, YamlNode } from "../../../lib/lang/yaml/node.ts";
 import { isNull } from "../../../lib/lang/yaml/resolve.ts";
 import { showKeyOf } from "../../../lib/lang/yaml/shown.ts";
 import { RawScalar, sortedMap, writeString, type YamlValue } from "../../../lib/lang/yaml/write.ts";
+import { copyNode } from "../../../lib/lang/yaml/copy.ts";
+import { isUnknownField } from "./unknown_fields.ts";
 
 /** A decoded struct. */
 export type Fields = { [name: string]: unknown };
 
 /** A problem found while decoding. */
 export interface DecodeProblem {
-  readonly kind: "unknownKey" | "wrongType" | "tooNew";
+  /** `keptKey`: an unknown key whose value was copied. */
+  readonly kind: "unknownKey" | "keptKey" | "wrongType" | "tooNew";
   /** Path of the field, such as `machine.network.interfaces[0].mtu`. */
   readonly path: string;
   readonly offset: number;
@@ -38,24 +41,30 @@ export interface Decoded {
   readonly unknown: YamlValue | undefined;
 }
 
-interface Context {
+/** The Talos that must accept a value. */
+export interface DecodeOptions {
+  /** The target Talos minor version. Fields from later versions are reported as problems. */
+  readonly minor?: number;
+  /** Copies the fields that a Talos newer than the tables may have. */
+  readonly keepsUnknown?: boolean;
+}
+
+interface Context extends Required<DecodeOptions> {
   readonly problems: DecodeProblem[];
   readonly budget: StepBudget;
-  /** The target Talos minor version. Fields from later versions are reported as problems. */
-  readonly minor: number;
 }
 
 /** The unknown keys below a value, nested as in the input; `undefined` if there are none. */
 type UnknownTree = YamlValue | undefined;
 
-/** Decodes a node as a struct; `minor` is the Talos minor version that must accept it. */
+/** Decodes a node as a struct. */
 export function decodeStruct(
   type: StructType,
   node: YamlNode,
   budget: StepBudget,
-  minor = Infinity,
+  { minor = Infinity, keepsUnknown = false }: DecodeOptions = {},
 ): Decoded {
-  const context: Context = { problems: [], budget, minor };
+  const context: Context = { problems: [], budget, minor, keepsUnknown };
   const [value, unknown] = readStruct(type, node, "", context);
   return { value: (value ?? {}) as Fields, problems: context.problems, unknown };
 }
@@ -118,9 +127,13 @@ function readStruct(
     const shown = field === undefined ? showKeyOf({ key, value: child }) : key;
     const childPath = path === "" ? shown : `${path}.${shown}`;
     if (field === undefined) {
-      unknown.push([shown, nodeToYaml(child, context.budget, PUBLIC_KEYS.has(key))]);
+      // A key without a value may be the rest of a secret that has a comma.
+      const hasValue = child.kind !== "scalar" || !child.isPlain || child.text !== "";
+      const isKept = context.keepsUnknown && hasValue && isUnknownField(type, key);
+      if (isKept) value[key] = copyNode(child, context.budget);
+      else unknown.push([shown, nodeToYaml(child, context.budget, PUBLIC_KEYS.has(key))]);
       context.problems.push({
-        kind: "unknownKey",
+        kind: isKept ? "keptKey" : "unknownKey",
         path: childPath,
         offset: keyOffset,
         message: `unknown key "${shown}"`,

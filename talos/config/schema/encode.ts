@@ -11,6 +11,7 @@ import type { Fields } from "./decode.ts";
 import { isZeroScalar, printScalar, type ScalarValue, zeroScalar } from "./scalars.ts";
 import type { ConfigType, StructField, StructType } from "./schema.ts";
 import { NodeText, sortedMap, writeYaml, type YamlValue } from "../../../lib/lang/yaml/write.ts";
+import { fieldsWithUnknown, isUnknownField } from "./unknown_fields.ts";
 
 /** Prints one document. */
 export function encodeDocument(type: StructType, value: Fields): string {
@@ -20,7 +21,7 @@ export function encodeDocument(type: StructType, value: Fields): string {
 /** Orders the fields of a struct for output, recursively. */
 export function orderStruct(type: StructType, value: Fields): YamlValue {
   const ordered: Record<string, YamlValue> = {};
-  for (const field of type.fields.values()) {
+  for (const field of fieldsWithUnknown(type, value)) {
     const item = value[field.name];
     if (field.isOmittedWhen !== "never" && isEmptyField(field, item)) continue;
     ordered[field.name] = orderValue(field.type, item);
@@ -54,9 +55,10 @@ function isEmptyStruct(type: StructType, value: Fields): boolean {
   // Without a provider and keys, the other encryption settings have no effect.
   if (type.name === "EncryptionSpec") {
     const { provider = "none", keys } = value;
-    return provider === "none" && (!Array.isArray(keys) || keys.length === 0);
+    const hasUnknown = Object.keys(value).some((key) => isUnknownField(type, key));
+    return !hasUnknown && provider === "none" && (!Array.isArray(keys) || keys.length === 0);
   }
-  for (const field of type.fields.values()) {
+  for (const field of fieldsWithUnknown(type, value)) {
     if (!isEmptyField(field, value[field.name])) return false;
   }
   return true;

@@ -44,12 +44,15 @@ export function isFieldName(key: string): boolean {
 
 /** A type with exactly these fields, each of which takes any value. */
 export function unknownType(kind: string, names: readonly string[]): StructType {
-  const fields = names.map((name): [string, StructField] => [name, {
-    name,
-    type: { form: "scalar", scalar: "any", isPointer: false },
-    isOmittedWhen: "never",
-    isReplaced: true,
-    since: 0,
-  }]);
-  return { name: kind, since: 0, fields: new Map(fields), isUnknown: true };
+  const fields = new Map(names.map((name) => [name, untypedField(name, "never")]));
+  return { name: kind, since: 0, fields, isUnknown: true };
+}
+
+/** A field that takes any value, which a patch replaces as a whole. */
+export function untypedField(
+  name: string,
+  isOmittedWhen: StructField["isOmittedWhen"],
+): StructField {
+  const type = { form: "scalar", scalar: "any", isPointer: false } as const;
+  return { name, type, isOmittedWhen, isReplaced: true, since: 0 };
 }

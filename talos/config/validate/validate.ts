@@ -20,7 +20,7 @@ import {
   readUnknownDocument,
 } from "../config_load.ts";
 import { parseContract } from "../contract.ts";
-import { decodeStruct } from "../schema/decode.ts";
+import { type DecodeProblem, decodeStruct } from "../schema/decode.ts";
 import { adviseOnDocument, hintOf, MAX_HINTS, TOO_OLD } from "../schema/mistakes.ts";
 import { documentType, MAIN_KIND } from "../schema/schema.ts";
 import { checkAcrossDocuments, findConflicts } from "./conflicts.ts";
@@ -144,13 +144,15 @@ function readDocuments(
     if (type.since > minor) {
       report(`this document requires Talos 1.${type.since} or later`, { document: id });
     }
-    const { value, problems } = decodeStruct(type, node, budget, minor);
+    const { value, problems } = decodeStruct(type, node, budget, {
+      minor,
+      keepsUnknown: takesUnknown,
+    });
     for (const [i, problem] of problems.entries()) {
       const where = text.position(problem.offset);
-      const hint = i < MAX_HINTS && problem.kind === "unknownKey"
-        ? hintOf(problem) || `; ${TOO_OLD}`
-        : "";
-      report(problem.message + hint, { document: id, path: problem.path, ...where });
+      const severity = problem.kind === "keptKey" ? "warning" : "error";
+      const hint = i < MAX_HINTS ? adviseOnKey(problem) : "";
+      report(problem.message + hint, { severity, document: id, path: problem.path, ...where });
     }
     placed.push({ document: { kind, name, type, value }, node });
   }
@@ -158,6 +160,11 @@ function readDocuments(
     findings.push({ severity: "error", message: "config not found", source: "text" });
   }
   return placed;
+}
+
+function adviseOnKey(problem: DecodeProblem): string {
+  if (problem.kind === "keptKey") return `, which only the machine checks${hintOf(problem)}`;
+  return problem.kind === "unknownKey" ? hintOf(problem) || `; ${TOO_OLD}` : "";
 }
 
 function nameOf(kind: string, name: string): string {
