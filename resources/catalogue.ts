@@ -208,6 +208,7 @@ import { KernelArgs, KernelArgsStatus } from "./talos/kernel_args.ts";
 import { TalosConfig, TalosSession, TalosSessionStatus } from "./talos/talos_session.ts";
 import { STAGED_UPGRADE_TYPES } from "./staged_upgrades/catalogue.ts";
 import { MachineObservation } from "./config/machine_observation.ts";
+import { TalosRelease } from "./talos/talos_release.ts";
 
 /** All declared types, grouped by area. Cached Talos types come last. */
 export const CATALOGUE: readonly ResourceType[] = [
@@ -353,6 +354,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   TalosConfig,
   TalosSession,
   TalosSessionStatus,
+  TalosRelease,
   OfferedTalosVersion,
   ClusterReleaseStatus,
   MachineExtensionsStatus,

@@ -53,6 +53,7 @@ import { rotationRules } from "./rotation/rotation_rules.ts";
 import { stagedUpgradeRules } from "./staged_upgrades/staged_upgrade_rules.ts";
 import { extensionsRules, healthCheckRules, kernelArgsRules } from "./talos/upgrade_rules.ts";
 import { checkNotMoving } from "./cluster/move_rules.ts";
+import { talosReleaseRules } from "./talos/release_rules.ts";
 
 const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
   accessPolicyRules,
@@ -73,6 +74,7 @@ const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
   disruptionRequestRules,
   manifestGroupRules,
   kubernetesReleaseRules,
+  talosReleaseRules,
   configPatchRules,
   extensionsRules,
   kernelArgsRules,

@@ -44,7 +44,7 @@ export interface RuleContext {
       | "account"
       | "caBundle",
       (text: string) => string | undefined
-    > & { patch(text: string, talosVersion: string | undefined): string | undefined }
+    > & { patch(text: string, readers: PatchReaders): string | undefined }
   >;
 }
 
@@ -158,4 +158,10 @@ function stable(value: unknown): string {
 /** The path of an annotation, for a validation error. */
 export function annotationField(name: string): string {
   return `metadata.annotations["${name}"]`;
+}
+
+/** The Talos versions that decide whether a patch may have unknown documents, and unknown fields. */
+export interface PatchReaders {
+  readonly documents: string | undefined;
+  readonly fields: string | undefined;
 }

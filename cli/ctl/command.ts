@@ -46,6 +46,7 @@ import { talosconfigCommand } from "./talosconfig/command.ts";
 import { templateCommand } from "./template/command.ts";
 import { tokenCommand } from "./token/command.ts";
 import { versionCommand } from "./version.ts";
+import { talosReleaseCommand } from "./talos_release.ts";
 
 function completionCommand(): CommandUnknownOpts {
   return new Command("completion").description("print a shell completion script")
@@ -123,6 +124,7 @@ const TASKS: Readonly<Record<string, Readonly<Record<string, Declaration>>>> = {
   "Configure the server": {
     notification: notificationCommand,
     "kubernetes-release": kubernetesReleaseCommand,
+    "talos-release": talosReleaseCommand,
     site: siteCommand,
     address: addressCommand,
   },

@@ -266,6 +266,7 @@ export interface Resources {
   "systeminformations.hardware.talos.dev": Schemas["SystemInformations.hardware.talos.dev"];
   "sysversions": Schemas["SysVersions.system.sidero.dev"];
   "talosextensions": Schemas["TalosExtensions.omni.sidero.dev"];
+  "talosreleases": Schemas["TalosReleases.batuta.altlinux.org"];
   "talossessions": Schemas["TalosSessions.batuta.altlinux.org"];
   "talossessionstatuses": Schemas["TalosSessionStatuses.batuta.altlinux.org"];
   "talosupgradestatuses": Schemas["TalosUpgradeStatuses.omni.sidero.dev"];
@@ -666,6 +667,7 @@ export interface Schemas {
   "SystemDisks.block.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.block.SystemDiskSpec"]; protoSpec?: string; yamlSpec?: string };
   "SystemInformations.hardware.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.hardware.SystemInformationSpec"]; protoSpec?: string; yamlSpec?: string };
   "TalosExtensions.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.TalosExtensionsSpec"]; protoSpec?: string; yamlSpec?: string };
+  "TalosReleases.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.TalosReleaseSpec"]; protoSpec?: string; yamlSpec?: string };
   "TalosSessionStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.TalosSessionStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "TalosSessions.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.TalosSessionSpec"]; protoSpec?: string; yamlSpec?: string };
   "TalosUpgradeStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.TalosUpgradeStatusSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -993,6 +995,7 @@ export interface Schemas {
   "batuta.SuspendGitSourceRequest": { name: string; suspended: boolean };
   "batuta.SyncGitSourceRequest": { name: string; confirmation: string };
   "batuta.SystemImage": { version: string; talos: string; schematic: string };
+  "batuta.TalosReleaseSpec": Record<string, never>;
   "batuta.TalosSessionSpec": { address: string; cluster: string; certificateFingerprint: string };
   "batuta.TalosSessionStatusSpec": { connected: boolean; lastError: string; credentialsRefused: boolean; reconnecting: boolean; architecture: string; boot: string };
   "batuta.TokenExchangeRuleSpec": { issuer: string; audience: string; claims: Record<string, string>; account: string; role: string; clusters: string[]; ttl: string; ca: string; jwks: string; runAs?: Schemas["batuta.StoredAccount"] };

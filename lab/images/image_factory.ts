@@ -31,13 +31,15 @@ export interface ImageFactoryOptions {
   readonly directory?: string;
   /** Whose versions and extensions the factory lists. Defaults to `talos`. */
   readonly distribution?: DistributionId;
+  /** The listed releases, in place of those of the distribution. */
+  readonly versions?: readonly string[];
 }
 
 const VERSIONS = ["v1.12.11", "v1.13.0", "v1.13.9", "v1.14.0-rc.1", "v1.14.0"];
 
 /** Starts a factory on loopback. */
 export async function startImageFactory(
-  { port = 0, directory, distribution = "talos" }: ImageFactoryOptions = {},
+  { port = 0, directory, distribution = "talos", versions }: ImageFactoryOptions = {},
 ): Promise<ImageFactory> {
   // The empty schematic always exists.
   const texts = ["", ...directory === undefined ? [] : await readStoredSchematics(directory)];
@@ -55,7 +57,10 @@ export async function startImageFactory(
     { hostname, port, onListen: () => {} },
     async (request) =>
       await serveImage(request) ??
-        answer(request, hasImages ? known : new Map(), keep, distribution),
+        answer(request, hasImages ? known : new Map(), keep, {
+          distribution,
+          ...versions && { versions },
+        }),
   );
   const close = (): Promise<void> => server.shutdown();
   return {
@@ -106,7 +111,7 @@ async function answer(
   request: Request,
   known: ReadonlyMap<string, Schematic>,
   keep: (schematic: Schematic) => Promise<void>,
-  distribution: DistributionId,
+  { distribution, versions: listed }: ImageFactoryOptions,
 ): Promise<Response> {
   const { pathname, searchParams } = new URL(request.url);
   // A keep-alive connection would block the server's shutdown.
@@ -133,7 +138,7 @@ async function answer(
     });
   }
   if (pathname === "/versions") {
-    const versions = distribution === "alt" ? [...ALT_RELEASES.keys()] : VERSIONS;
+    const versions = listed ?? (distribution === "alt" ? [...ALT_RELEASES.keys()] : VERSIONS);
     return Response.json(searchParams.has("broken") ? ["v1.13.0"] : versions, { headers });
   }
   const schematic = known.get(/^\/schematics\/([0-9a-f]{64})$/.exec(pathname)?.[1] ?? "");

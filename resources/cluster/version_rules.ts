@@ -15,6 +15,7 @@ import { OfferedTalosVersion, TalosUpgradeStatus } from "../talos/talos_version.
 import { ClusterConfigVersion } from "./cluster_identity.ts";
 import { ClusterMachine } from "./cluster_machine.ts";
 import { whyNoKubernetesChange, whyNoTalosChange } from "./version_change.ts";
+import { adviseOnTalosOffer } from "../talos/talos_release.ts";
 
 type ClusterChange = Change<typeof ClusterSpecSchema>;
 
@@ -56,12 +57,13 @@ function checkOffer(change: ClusterChange, refuse: Refuse, context: RuleContext)
   const { talosVersion, kubernetesVersion } = change.spec;
   const offered = context.find(OfferedTalosVersion, talosVersion);
   if (offered === undefined) {
-    const known = context.list(OfferedTalosVersion).map(({ metadata }) => metadata.id).join(", ");
+    const known = context.list(OfferedTalosVersion).map(({ metadata }) => metadata.id);
     refuse(
       "spec.talosVersion",
-      known === ""
+      known.length === 0
         ? "is not offered: talosVersions is empty in the server configuration"
-        : `is not offered; available versions: ${known}`,
+        : `is not offered; available versions: ${known.join(", ")}` +
+          adviseOnTalosOffer(talosVersion, known),
       talosVersion,
     );
     return;

@@ -19,13 +19,21 @@ import {
   LABEL_MACHINE_SET,
 } from "../labels.ts";
 import { ConfigPatchRequest } from "../provider/machine_request.ts";
-import { defineRules, onWrite, requireLabel, type Rule, type RuleContext } from "../rules.ts";
+import {
+  defineRules,
+  onWrite,
+  type PatchReaders,
+  requireLabel,
+  type Rule,
+  type RuleContext,
+} from "../rules.ts";
 import { ConfigPatch } from "./config_patch.ts";
 import { checkSecrets } from "./secret_rules.ts";
 import { compareNames } from "../../lib/base/words.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { talosOf } from "../talos/compatibility.ts";
 import { OfferedTalosVersion } from "../talos/talos_version.ts";
+import { MachineStatus } from "../machine/machine.ts";
 
 const checkScope: Rule<typeof ConfigPatchSpecSchema> = ({ metadata }, refuse) => {
   const has = (name: string): boolean => Object.hasOwn(metadata.labels, name);
@@ -56,14 +64,25 @@ function isSameContent(one: ConfigPatchSpec, other: ConfigPatchSpec): boolean {
   return one.data === other.data && isSameBytes(one.compressedData, other.compressedData);
 }
 
-/** The Talos of the patch's cluster. Without one, any offered release may come to get the patch. */
-function talosOfPatch({ labels }: Metadata, { find, list }: RuleContext): string | undefined {
+/** The Talos of the patch's cluster. */
+function talosOfCluster({ labels }: Metadata, { find }: RuleContext): string | undefined {
   const version = find(Cluster, labels[LABEL_CLUSTER] ?? "")?.spec.talosVersion;
-  if (version === undefined) {
-    return list(OfferedTalosVersion).map(talosOf).sort(compareNames).at(-1);
-  }
+  if (version === undefined) return undefined;
   const offer = find(OfferedTalosVersion, version);
   return offer ? talosOf(offer) : version;
+}
+
+/**
+ * Without a cluster, any offered release may come to get the patch. But an unknown field is mostly a
+ * typing mistake, so it needs a machine that is known to be newer.
+ */
+function talosOfPatch(metadata: Metadata, context: RuleContext): PatchReaders {
+  const version = talosOfCluster(metadata, context);
+  const machine = context.find(MachineStatus, metadata.labels[LABEL_MACHINE] ?? "");
+  return {
+    documents: version ?? context.list(OfferedTalosVersion).map(talosOf).sort(compareNames).at(-1),
+    fields: version ?? machine?.spec.talosVersion,
+  };
 }
 
 const checkContent: Rule<typeof ConfigPatchSpecSchema> = (change, refuse, context) => {

@@ -15,6 +15,14 @@ import { isOlderRelease, parseRelease, talosMinor } from "../../lib/lang/version
 import { ANNOTATION_TALOS_VERSION } from "../labels.ts";
 import type { OfferedTalosVersion } from "./talos_version.ts";
 
+/** The newest minor version of Talos that this release of Batuta was tested with. */
+export const LAST_TESTED_MINOR = 14;
+
+/** Whether a Talos version has a later minor version than any that was tested. */
+export function isUntestedTalos(talos: string): boolean {
+  return talosMinor(talos) > LAST_TESTED_MINOR;
+}
+
 /** The version of Talos inside an offered image. */
 export function talosOf({ metadata }: Resource<typeof OfferedTalosVersion>): string {
   return metadata.annotations[ANNOTATION_TALOS_VERSION] ?? metadata.id;

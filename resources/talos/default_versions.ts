@@ -6,7 +6,7 @@ import { CodedError } from "../../lib/base/errors.ts";
 import { compareNames } from "../../lib/base/words.ts";
 import type { Resource } from "../../lib/cosi/resource.ts";
 import { canInstall } from "../machine/can_install.ts";
-import { talosOf } from "./compatibility.ts";
+import { isUntestedTalos, talosOf } from "./compatibility.ts";
 import type { OfferedTalosVersion } from "./talos_version.ts";
 
 /** Sorts versions. Pre-releases come last, so one is chosen only if there is nothing else. */
@@ -32,11 +32,14 @@ export function defaultTalosVersion(
     able: countIf((version) => canInstall(version, talosOf(offer))),
     same: countIf((version) => version === talosOf(offer)),
     current: Number(!offer.spec.deprecated),
+    tested: Number(!isUntestedTalos(talosOf(offer))),
   }]));
-  const by = (key: "able" | "same" | "current", a: string, b: string): number =>
+  const by = (key: "able" | "same" | "current" | "tested", a: string, b: string): number =>
     (scores.get(b)?.[key] ?? 0) - (scores.get(a)?.[key] ?? 0);
   return newestFirst([...scores.keys()])
-    .sort((a, b) => by("able", a, b) || by("current", a, b) || by("same", a, b))[0] ?? "";
+    .sort((a, b) =>
+      by("able", a, b) || by("current", a, b) || by("same", a, b) || by("tested", a, b)
+    )[0] ?? "";
 }
 
 /** Finds a version, or the newest patch release of a minor version such as `1.34`. */

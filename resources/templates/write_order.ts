@@ -45,6 +45,7 @@ import { recordDraft, recordOf } from "./record.ts";
 import { InfraMachineConfig } from "../provider/infra_machine.ts";
 import { DisruptionRequest } from "../maintenance/disruption.ts";
 import { RotateKubernetesCA, RotateTalosCA } from "../rotation/rotation.ts";
+import { TalosRelease } from "../talos/talos_release.ts";
 
 const STAGES = [
   // These three change no machine, and later changes refer to them.
@@ -137,6 +138,7 @@ type Row = readonly [type: ResourceType, write: Stage | StageOfWrite, deletion: 
 const ROWS: readonly Row[] = [
   [EtcdBackupS3Config, "server", "other"],
   [InfraProvider, "server", "other"],
+  [TalosRelease, "server", "other"],
   [KubernetesRelease, "server", "other"],
   [Cluster, stageOfCluster, "membership"],
   [ClusterTemplateRecord, stageOfRecord, "other"],

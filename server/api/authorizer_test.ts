@@ -104,6 +104,7 @@ const WRITABLE = [
   "ServerBackupRequests.batuta.altlinux.org",
   "SharedUUIDs.batuta.altlinux.org",
   "StagedUpgradeConfigs.batuta.altlinux.org",
+  "TalosReleases.batuta.altlinux.org",
   "TokenExchangeRules.batuta.altlinux.org",
 ];
 

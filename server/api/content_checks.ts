@@ -35,6 +35,7 @@ import type { Decompressor } from "./compression/dictionary.ts";
 import { validateBySchema } from "./provider_schemas.ts";
 import { refuseIfMoving } from "../../resources/cluster/move_rules.ts";
 import { lookupsOf } from "../../controllers/shared/state_lookups.ts";
+import { loadOptionsFor } from "../../talos/config/config_load.ts";
 
 const PROBLEM_OF: Omit<RuleContext["problemOf"], "account" | "patch"> = {
   labelSelector: (text) => refusalOf(() => parseSelector(text)),
@@ -83,9 +84,9 @@ export function createContentChecks(
     faultsBySchema: validateBySchema,
     problemOf: {
       ...PROBLEM_OF,
-      patch: (text, talosVersion) =>
+      patch: (text, readers) =>
         refusalOf(() => {
-          checkUserPatch(text, talosVersion);
+          checkUserPatch(text, readers.documents, loadOptionsFor(readers.fields));
           rejectPaddedAddresses(text);
           // Elsewhere, a script may depend on a passphrase that has the form of a placeholder.
           const policy = peekResource(committed, RiskPolicy, RISK_POLICY_ID);

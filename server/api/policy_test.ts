@@ -8,8 +8,10 @@ import { Controller } from "../../resources/system/meta.ts";
 import { startAuthTestServer } from "./testing_auth_server.ts";
 import { VERSIONS } from "./testing_rules.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
-import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE } from "../../resources/labels.ts";
 import { RiskAcknowledgement } from "../../resources/risk/risk.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
+import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 
 Deno.test("an apply without finalizers neither conflicts with controllers nor removes theirs", async () => {
   await using server = startAuthTestServer({ mode: "loopback" });
@@ -45,4 +47,16 @@ Deno.test("a patch with an unknown document is stored only for a cluster with a 
   };
   await store("newer", "1.14.99");
   await rejects(store("older", "1.14.0"), /not registered/);
+});
+
+Deno.test("a machine's patch with an unknown field is stored only if that machine is newer", async () => {
+  await using server = startAuthTestServer({ mode: "loopback" });
+  await putResource(server.state, OfferedTalosVersion, { id: "1.14.99", spec: {} });
+  const store = async (id: string, talosVersion: string) => {
+    await putResource(server.state, MachineStatus, { id, spec: { talosVersion } });
+    const [labels, spec] = [{ [LABEL_MACHINE]: id }, { data: "machine: {future: 1}" }];
+    await putResource(server.connect().state, ConfigPatch, { id, labels, spec });
+  };
+  await store("newer", "v1.14.99");
+  await rejects(store("older", "v1.14.1"), /unknown key/);
 });

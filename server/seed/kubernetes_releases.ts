@@ -28,6 +28,7 @@ import {
   releaseSourceOf,
 } from "../config/kubernetes_releases_section.ts";
 import { type Offers, seedTalosVersions } from "./versions.ts";
+import { TalosRelease } from "../../resources/talos/talos_release.ts";
 
 const ASK_AGAIN_MS = 6 * 3_600_000;
 const RETRY_MS = 15 * 60_000;
@@ -77,7 +78,10 @@ export function kubernetesReleaseReconcilers(
   return [{ name: "versions.KubernetesDiscovery", keys: () => [id], reconcile: discover }, {
     name: "versions.KubernetesOffers",
     keys: () => ["all"],
-    watches: [[KubernetesRelease, () => ["all"]], [KubernetesReleaseList, () => ["all"]]],
+    watches: [[KubernetesRelease, () => ["all"]], [KubernetesReleaseList, () => ["all"]], [
+      TalosRelease,
+      () => ["all"],
+    ]],
     reconcile: () => seedTalosVersions(state, config),
   }];
 }

@@ -5,17 +5,26 @@
 import { compareNames, listedNames } from "../../lib/base/words.ts";
 import { SCHEMA_VERSION } from "../../talos/config/schema/schema.ts";
 import { isNewerThanSchema } from "../../talos/config/schema/unknown_document.ts";
+import { isUntestedTalos } from "../../resources/talos/compatibility.ts";
+import { adviseOnTalosOffer, isNextTalos } from "../../resources/talos/talos_release.ts";
 
 /** The notice of a Talos version; `undefined` if the server knows all its fields. */
 export function describeNewerRelease(talos: string): string | undefined {
+  if (isUntestedTalos(talos)) {
+    return `Talos ${talos} is untested: this Batuta was tested up to Talos ${SCHEMA_VERSION}`;
+  }
   return isNewerThanSchema(talos)
-    ? `Batuta may be too old for Talos ${talos}: it refuses fields added after ${SCHEMA_VERSION}`
+    ? `Batuta may be too old for Talos ${talos}: only the machines check fields added after ${SCHEMA_VERSION}`
     : undefined;
 }
 
 /** The notice of the factory's releases that are not offered; `undefined` if there are none. */
-export function describeWithheld(releases: readonly string[]): string | undefined {
+export function describeWithheld(
+  talosByRelease: Readonly<Record<string, string>>,
+): string | undefined {
+  const releases = Object.keys(talosByRelease);
   if (releases.length === 0) return undefined;
   const newest = releases.toSorted((a, b) => compareNames(b, a));
-  return `Batuta is too old to offer the image factory's ${listedNames(newest, 3)}`;
+  const advice = adviseOnTalosOffer(Object.values(talosByRelease).find(isNextTalos) ?? "");
+  return `Batuta is too old to offer the image factory's ${listedNames(newest, 3)}${advice}`;
 }

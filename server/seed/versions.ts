@@ -16,7 +16,7 @@ import type { Logger } from "../../lib/base/log.ts";
 import { compareNames } from "../../lib/base/words.ts";
 import type { ResourceType } from "../../lib/cosi/resource.ts";
 import type { State } from "../../lib/cosi/state/state.ts";
-import { findResources, putResource, removeResource } from "../../lib/cosi/typed.ts";
+import { findResource, findResources, putResource, removeResource } from "../../lib/cosi/typed.ts";
 import { talosInside } from "../../lib/lang/distribution.ts";
 import { talosMinor } from "../../lib/lang/version.ts";
 import { compareKeys } from "../../lib/lang/yaml/key_order.ts";
@@ -27,20 +27,24 @@ import {
 import { KubernetesVersion } from "../../resources/kubernetes/upgrade.ts";
 import { ANNOTATION_TALOS_VERSION } from "../../resources/labels.ts";
 import { Quirks } from "../../resources/media/media.ts";
-import { talosOf, whyNoKubernetesOn } from "../../resources/talos/compatibility.ts";
+import {
+  isUntestedTalos,
+  talosOf,
+  whyNoKubernetesOn,
+} from "../../resources/talos/compatibility.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { type ReleaseSettings, releaseSourceOf } from "../config/kubernetes_releases_section.ts";
 import type { Config, OfferedVersion } from "../config/parse_config.ts";
-import { SCHEMA_VERSION } from "../../talos/config/schema/schema.ts";
 import { describeNewerRelease, describeWithheld } from "./version_notices.ts";
+import { isNextTalos, NEXT_TALOS, TalosRelease } from "../../resources/talos/talos_release.ts";
 
 /** The settings that decide the offers. */
 export type Offers =
   & Pick<Config, "talosVersions" | "imageFactory" | "factoryUrls" | "distribution">
   & ReleaseSettings;
 
-/** The Talos minor versions for which the server can generate and validate configurations. */
-const [FIRST_MINOR, LAST_MINOR] = [9, talosMinor(SCHEMA_VERSION)];
+/** The first Talos minor version for which the server can generate and validate configurations. */
+const FIRST_MINOR = 9;
 /** A final release of ALT Orchestra. */
 const ALT_RELEASE = /^[1-9]\d\.\d{1,3}(?:\.\d{1,3})?$/;
 const MAX_RELEASES = 500;
@@ -86,20 +90,23 @@ async function writeVersions(
     new Map([...known, ...inspected]),
     config,
   );
-  const fetched = offersOf(listed, config);
+  const fetched = offersOf(await selectAllowed(state, listed), config);
+  const isWithheld = ({ version, talos }: Release): boolean =>
+    isUntestedTalos(talos) && !fetched.some((offer) => offer.version === version);
   const offered = [...config.talosVersions, ...fetched];
   const newest = offered.toSorted((a, b) => compareNames(a.talos, b.talos)).at(-1);
   const withheld = config.imageFactory.kubernetesVersions.length === 0
     ? []
-    : listed.filter(({ talos }) => talosMinor(talos) > LAST_MINOR).slice(-MAX_WITHHELD);
+    : listed.filter(isWithheld).slice(-MAX_WITHHELD);
   const kubernetesOf = await readReleases(state, config);
   for (const offer of offered) {
     const { version, talos, deprecated } = offer;
     const minor = talosMinor(talos);
     const later = offer === newest ? withheld : [];
+    const withheldReleases = Object.fromEntries(later.map((each) => [each.version, each.talos]));
     const notices = [
       describeNewerRelease(talos),
-      describeWithheld(later.map((each) => each.version)),
+      describeWithheld(withheldReleases),
     ];
     await putResource(state, Quirks, {
       id: version,
@@ -118,7 +125,7 @@ async function writeVersions(
         upgradableTalosVersions: advisedAfter(offer, offered),
         imageFactoryUrl: fetched.includes(offer) ? base : "",
         notice: notices.filter(Boolean).join("; "),
-        withheldReleases: Object.fromEntries(later.map((each) => [each.version, each.talos])),
+        withheldReleases,
       },
       annotations: { [ANNOTATION_TALOS_VERSION]: talos },
     });
@@ -185,10 +192,16 @@ function finalReleasesOf(
     .filter(({ talos }) => /^1\.\d+\.\d{1,3}$/.test(talos));
 }
 
+/** The tested releases, and those of the next minor version if an Admin has opted into it. */
+async function selectAllowed(state: State, listed: readonly Release[]): Promise<Release[]> {
+  const offersNext = await findResource(state, TalosRelease, NEXT_TALOS) !== undefined;
+  return listed.filter(({ talos }) => isNextTalos(talos) ? offersNext : !isUntestedTalos(talos));
+}
+
 /** Selects the releases to offer. */
 function offersOf(releases: readonly Release[], config: Offers): OfferedVersion[] {
   return releases
-    .filter(({ talos }) => talosMinor(talos) >= FIRST_MINOR && talosMinor(talos) <= LAST_MINOR)
+    .filter(({ talos }) => talosMinor(talos) >= FIRST_MINOR)
     .map(({ version, talos }) => ({
       version,
       talos,

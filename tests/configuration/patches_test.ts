@@ -88,7 +88,7 @@ const NOTE = program === undefined ? ` (skipped: ${build.reason})` : "";
 
 function patchOrRefuse(patch: string): string | undefined {
   try {
-    return applyPatches(BASE, [patch]);
+    return applyPatches(BASE, [patch], { refusesUnknownFields: true });
   } catch {
     return undefined;
   }

@@ -54,7 +54,7 @@ Deno.test("an unknown document reaches the machines after an Admin's acknowledge
 
   match(await plan("typo: hush-1"), /refuses the configuration.*unknown keys/s);
   const planned = await plan("settings: {word: hush-2}");
-  match(planned, /2 machines, no reboot.*Tests the change of LabExampleConfig/s);
+  match(planned, /may reboot.*Tests the change of LabExampleConfig/s);
   await store(documentWith("settings: {word: hush-2}"));
   const id = await heldRisk();
   ok(planned.includes(id), planned);

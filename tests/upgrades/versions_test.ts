@@ -7,7 +7,7 @@ import { systemClock } from "../../lib/base/clock.ts";
 import { silentLogger } from "../../lib/base/log.ts";
 import { openState } from "../../lib/cosi/state/core.ts";
 import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
-import { listResources, putResource } from "../../lib/cosi/typed.ts";
+import { listResources, putResource, removeResource } from "../../lib/cosi/typed.ts";
 import { startImageFactory } from "../../lab/images/image_factory.ts";
 import { KubernetesVersion } from "../../resources/kubernetes/upgrade.ts";
 import { Quirks } from "../../resources/media/media.ts";
@@ -18,6 +18,8 @@ import { followFactoryVersions, seedTalosVersions } from "../../server/seed/vers
 import { within } from "../support/server_process.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { checkTalosSupport } from "../../server/view/doctor/talos_support.ts";
+import { TalosRelease } from "../../resources/talos/talos_release.ts";
+import { defaultTalosVersion } from "../../resources/talos/default_versions.ts";
 
 Deno.test("the factory's releases are offered with the configured ones, even while it is unreachable", async () => {
   await using cleanup = new AsyncDisposableStack();
@@ -88,4 +90,29 @@ Deno.test("the version list and the doctor name the releases that are newer than
   deepStrictEqual(checkTalosSupport({ state }).map(({ cluster }) => cluster), ["", "a"]);
   await seedTalosVersions(state, config, ["1.14.0"]);
   deepStrictEqual(notices(), ["1.14.0 "]);
+});
+
+Deno.test("an opt-in offers only the next minor version, which does not become the default", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const state = await openState({ store: openMemoryStore(), clock: systemClock });
+  cleanup.defer(() => state.close());
+  const config = parseConfig(JSON.stringify({
+    machineApiAdvertisedUrl: "grpc://batuta.example.org:1",
+    wireguard: { enabled: false, advertisedEndpoint: "batuta.example.org:1" },
+    state: { kind: "memory" },
+    imageFactory: { kubernetesVersions: ["1.36.0"] },
+  }));
+  const offers = () => listResources(state, OfferedTalosVersion);
+  await seedTalosVersions(state, config, ["1.14.7", "1.15.0", "1.15.1-rc.1", "1.16.0"]);
+  // The second round shows that a withdrawal does not forget the factory's releases.
+  for (let round = 0; round < 2; round++) {
+    deepStrictEqual(offers().map(({ spec }) => spec.version), ["1.14.7"]);
+    match(offers()[0]?.spec.notice ?? "", /talos-release offer 1\.15/);
+    await putResource(state, TalosRelease, { id: "1.15", spec: {} });
+    await seedTalosVersions(state, config);
+    deepStrictEqual(offers().map(({ spec }) => spec.version), ["1.14.7", "1.15.0"]);
+    deepStrictEqual(defaultTalosVersion(offers(), []), "1.14.7");
+    await removeResource(state, TalosRelease, "1.15");
+    await seedTalosVersions(state, config);
+  }
 });

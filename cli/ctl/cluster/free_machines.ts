@@ -14,6 +14,7 @@ import { howToOffer } from "../../../resources/kubernetes/kubernetes_release.ts"
 import { whyNoKubernetesOn } from "../../../resources/talos/compatibility.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { ask, type Server } from "../answers.ts";
+import { adviseOnTalosOffer } from "../../../resources/talos/talos_release.ts";
 
 type Status = Resource<typeof MachineStatus>;
 
@@ -52,7 +53,12 @@ export function chooseVersions(
 ): { talos: string; kubernetes: string } {
   const ids = offers.map(({ metadata }) => metadata.id);
   const best = defaultTalosVersion(offers, candidates.map(({ spec }) => spec.talosVersion));
-  const talos = matchVersion("Talos", given.talos ?? best, ids);
+  const talos = matchVersion(
+    "Talos",
+    given.talos ?? best,
+    ids,
+    (wanted) => adviseOnTalosOffer(wanted, ids),
+  );
   const supported = offers.find(({ metadata }) => metadata.id === talos)?.spec
     .compatibleKubernetesVersions ?? [];
   return {

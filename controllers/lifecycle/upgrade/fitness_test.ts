@@ -43,3 +43,17 @@ Deno.test("whyUnfit() refuses Talos 1.14 for a control plane with --node-cidr-ma
   strictEqual(why("1.14.1", "node-cidr-mask-size-ipv4"), undefined);
   strictEqual(why("1.13.9", "node-cidr-mask-size"), undefined);
 });
+
+Deno.test("whyUnfit() refuses an earlier patch release that lacks a field of the configuration", () => {
+  const why = (config: string) =>
+    whyUnfit(
+      { version: "1.14.1", talos: "1.14.1", schematic: "a" },
+      { talos: "1.14.99", schematic: "a" },
+      fakeResource(MachineStatus, "m", {
+        hardware: { blockdevices: [{ devPath: "/dev/sda", systemDisk: true }] },
+      }),
+      config,
+    );
+  match(why(`${CONFIG}  future: 1\n`) ?? "", /would refuse.*unknown key "future"/);
+  strictEqual(why(CONFIG), undefined);
+});

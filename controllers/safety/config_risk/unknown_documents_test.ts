@@ -31,3 +31,11 @@ Deno.test("each content waits for an Admin, also on a server that only warns of 
   );
   equal(isAdminRisk("a-admin-0123456789"), false);
 });
+
+Deno.test("a new or changed unknown field is a risk, which names a similar known field", () => {
+  const [first, second] = ["machine: {sysctl: {a: 1}}", "machine: {sysctl: {a: 2}}"];
+  match(risksOf([], [first]), /cannot check machine.sysctl \(did you mean sysctls/);
+  match(risksOf([first], [second]), /cannot check machine.sysctl/);
+  equal(risksOf([first], [first, "debug: true"]), "");
+  equal(risksOf([first], []), "");
+});

@@ -18,7 +18,10 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/release.proto.
  */
 export const file_batuta_release: GenFile = /*@__PURE__*/
-  fileDesc("ChRiYXR1dGEvcmVsZWFzZS5wcm90bxIGYmF0dXRhIu4CChhDbHVzdGVyUmVsZWFzZVN0YXR1c1NwZWMSKAoFdGFsb3MYASABKAsyGS5iYXR1dGEuQ29tcG9uZW50UmVsZWFzZXMSLQoKa3ViZXJuZXRlcxgCIAEoCzIZLmJhdHV0YS5Db21wb25lbnRSZWxlYXNlcxIQCghvdXRkYXRlZBgDIAEoCBIPCgdjaGFubmVsGAQgASgJEjUKBXN0YXRlGAUgASgOMiYuYmF0dXRhLkNsdXN0ZXJSZWxlYXNlU3RhdHVzU3BlYy5TdGF0ZRIOCgZyZWFzb24YBiABKAkSNQoRbmV4dF91cGdyYWRlX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIlgKBVN0YXRlEgcKA09GRhAAEg4KClVQX1RPX0RBVEUQARILCgdERUxBWUVEEAISCwoHV0FJVElORxADEg8KC1JFUE9SVF9PTkxZEAQSCwoHU0tJUFBFRBAFIl8KEUNvbXBvbmVudFJlbGVhc2VzEg8KB3ZlcnNpb24YASABKAkSFAoMbmV3ZXN0X3BhdGNoGAIgASgJEhIKCm5leHRfbWlub3IYAyABKAkSDwoHc2tpcHBlZBgEIAEoCSIqChVLdWJlcm5ldGVzUmVsZWFzZVNwZWMSEQoJd2l0aGRyYXduGAEgASgIIl8KGUt1YmVybmV0ZXNSZWxlYXNlTGlzdFNwZWMSDgoGc291cmNlGAEgASgJEhAKCHZlcnNpb25zGAIgAygJEhEKCWxpc3RlZF9tcxgDIAEoARINCgVlcnJvchgEIAEoCWIGcHJvdG8z", [file_google_protobuf_timestamp]);
+  fileDesc(
+    "ChRiYXR1dGEvcmVsZWFzZS5wcm90bxIGYmF0dXRhIu4CChhDbHVzdGVyUmVsZWFzZVN0YXR1c1NwZWMSKAoFdGFsb3MYASABKAsyGS5iYXR1dGEuQ29tcG9uZW50UmVsZWFzZXMSLQoKa3ViZXJuZXRlcxgCIAEoCzIZLmJhdHV0YS5Db21wb25lbnRSZWxlYXNlcxIQCghvdXRkYXRlZBgDIAEoCBIPCgdjaGFubmVsGAQgASgJEjUKBXN0YXRlGAUgASgOMiYuYmF0dXRhLkNsdXN0ZXJSZWxlYXNlU3RhdHVzU3BlYy5TdGF0ZRIOCgZyZWFzb24YBiABKAkSNQoRbmV4dF91cGdyYWRlX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIlgKBVN0YXRlEgcKA09GRhAAEg4KClVQX1RPX0RBVEUQARILCgdERUxBWUVEEAISCwoHV0FJVElORxADEg8KC1JFUE9SVF9PTkxZEAQSCwoHU0tJUFBFRBAFIl8KEUNvbXBvbmVudFJlbGVhc2VzEg8KB3ZlcnNpb24YASABKAkSFAoMbmV3ZXN0X3BhdGNoGAIgASgJEhIKCm5leHRfbWlub3IYAyABKAkSDwoHc2tpcHBlZBgEIAEoCSISChBUYWxvc1JlbGVhc2VTcGVjIioKFUt1YmVybmV0ZXNSZWxlYXNlU3BlYxIRCgl3aXRoZHJhd24YASABKAgiXwoZS3ViZXJuZXRlc1JlbGVhc2VMaXN0U3BlYxIOCgZzb3VyY2UYASABKAkSEAoIdmVyc2lvbnMYAiADKAkSEQoJbGlzdGVkX21zGAMgASgBEg0KBWVycm9yGAQgASgJYgZwcm90bzM",
+    [file_google_protobuf_timestamp],
+  );
 
 /**
  * The newer versions that the server offers for a cluster, and the state of its release channel.
@@ -125,7 +128,9 @@ export enum ClusterReleaseStatusSpec_State {
 /**
  * Describes the enum batuta.ClusterReleaseStatusSpec.State.
  */
-export const ClusterReleaseStatusSpec_StateSchema: GenEnum<ClusterReleaseStatusSpec_State> = /*@__PURE__*/
+export const ClusterReleaseStatusSpec_StateSchema: GenEnum<
+  ClusterReleaseStatusSpec_State
+> = /*@__PURE__*/
   enumDesc(file_batuta_release, 0, 0);
 
 /**
@@ -171,6 +176,20 @@ export const ComponentReleasesSchema: GenMessage<ComponentReleases> = /*@__PURE_
   messageDesc(file_batuta_release, 1);
 
 /**
+ * An Admin's decision to offer a minor version of Talos that the server was not tested with.
+ *
+ * @generated from message batuta.TalosReleaseSpec
+ */
+export type TalosReleaseSpec = Message<"batuta.TalosReleaseSpec"> & {};
+
+/**
+ * Describes the message batuta.TalosReleaseSpec.
+ * Use `create(TalosReleaseSpecSchema)` to create a new message.
+ */
+export const TalosReleaseSpecSchema: GenMessage<TalosReleaseSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_release, 2);
+
+/**
  * An Admin's decision about one Kubernetes version.
  *
  * @generated from message batuta.KubernetesReleaseSpec
@@ -189,7 +208,7 @@ export type KubernetesReleaseSpec = Message<"batuta.KubernetesReleaseSpec"> & {
  * Use `create(KubernetesReleaseSpecSchema)` to create a new message.
  */
 export const KubernetesReleaseSpecSchema: GenMessage<KubernetesReleaseSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_release, 2);
+  messageDesc(file_batuta_release, 3);
 
 /**
  * The Kubernetes releases that a registry has.
@@ -229,5 +248,4 @@ export type KubernetesReleaseListSpec = Message<"batuta.KubernetesReleaseListSpe
  * Use `create(KubernetesReleaseListSpecSchema)` to create a new message.
  */
 export const KubernetesReleaseListSpecSchema: GenMessage<KubernetesReleaseListSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_release, 3);
-
+  messageDesc(file_batuta_release, 4);

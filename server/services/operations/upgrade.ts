@@ -26,6 +26,7 @@ import { changeMessageOf } from "../../../resources/templates/change_messages.ts
 import { viewOf } from "../../view/progress/blockers.ts";
 import type { Expansion } from "./expansion.ts";
 import { requestedDowngradeId } from "../../../controllers/safety/risk/downgrade.ts";
+import { adviseOnTalosOffer } from "../../../resources/talos/talos_release.ts";
 
 type ClusterResource = Resource<typeof Cluster>;
 
@@ -52,6 +53,7 @@ function chooseVersions(state: StateView, spec: Versions, request: UpgradeOperat
         "Talos",
         minor,
         besides(spec.talosVersion, offers.map(({ metadata }) => metadata.id)),
+        adviseOnTalosOffer,
       ),
   );
   const supported = offers.find(({ metadata }) => metadata.id === talosVersion)?.spec

@@ -13,7 +13,7 @@ import { type DoctorFacts, type Finding, findingOf } from "./finding.ts";
 /** One finding for the factory's releases that are not offered, and one for each newer cluster. */
 export function checkTalosSupport({ state }: Pick<DoctorFacts, "state">): Finding[] {
   const withheld = listResources(state, OfferedTalosVersion)
-    .flatMap(({ spec }) => describeWithheld(Object.keys(spec.withheldReleases)) ?? [])
+    .flatMap(({ spec }) => describeWithheld(spec.withheldReleases) ?? [])
     .map((notice) => findingOf(DoctorReason.TalosNewerThanServer(notice), {}));
   const clusters = listResources(state, Cluster).flatMap(({ metadata: { id }, spec }) => {
     const offer = peekResource(state, OfferedTalosVersion, spec.talosVersion);

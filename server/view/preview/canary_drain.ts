@@ -59,7 +59,8 @@ export async function predictCanaryDrains(
   const { before, after } = context;
   const policy = peekResource(after, RiskPolicy, RISK_POLICY_ID);
   const tested = differences.filter(({ reboot, settings = [] }) =>
-    reboot === Reboot.NO && settings.some(({ effect }) => !effect.isInert)
+    reboot !== Reboot.YES &&
+    settings.some(({ effect }) => reboot === Reboot.NO ? !effect.isInert : effect.isRebootUnknown)
   );
   const predicted = [...Map.groupBy(tested, ({ cluster }) => cluster)].map(async ([id, own]) => {
     const cluster = peekResource(after, Cluster, id);

@@ -47,6 +47,7 @@ import { predictUnconfiguredExtensions } from "./extension_configs.ts";
 import { predictEndpointRemovals } from "./endpoint_removal.ts";
 import { predictRemovedChecks } from "./health_checks.ts";
 import { predictHeldChanges } from "./held_changes.ts";
+import { predictUntestedTalos } from "./untested_talos.ts";
 
 type Answered = Difference & DryRunResult;
 
@@ -100,6 +101,7 @@ export async function forecast(
     ...await predictHeldChanges(context),
     ...differences.flatMap((each) => warningsOf(context, each)),
     ...await predictDependencies(context, configs, differences),
+    ...predictUntestedTalos(context),
     ...await predictUpgradeChecks(context),
     ...await predictUnknownExtensions(context),
     ...await predictUnconfiguredExtensions(context, configs),

@@ -297,3 +297,12 @@ Deno.test("planAdoption() derives nothing for another order of the given documen
   const plan = planAdoption(machinesOf([configOf("controlplane", texts)]), JOIN, undefined, given);
   assert.deepEqual([plan.patches, plan.blockers], [[], []]);
 });
+
+Deno.test("planAdoption() keeps a field of a newer Talos in a patch, and shows no value of it", () => {
+  const configs = [configOf("controlplane", ["machine: {features: {future: hush}}"], 14)];
+  const { blockers, patches } = planOf(configs, "1.14.99");
+  assert.deepEqual(blockers, []);
+  assert.match(patches.map(({ text }) => text).join(""), /future: hush/);
+  assert.doesNotMatch(patches.map(({ shown }) => shown).join(""), /hush/);
+  assert.match(JSON.stringify(planOf(configs, "1.14.0").blockers), /unknown key/);
+});

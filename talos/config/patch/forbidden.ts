@@ -125,9 +125,13 @@ export interface PatchFinding {
  * @throws CodedError `invalidArgument` if it is not a strategic merge patch; `permissionDenied`,
  * listing every violation, if it sets forbidden fields.
  */
-export function checkUserPatch(text: string, talosVersion?: string): void {
+export function checkUserPatch(
+  text: string,
+  talosVersion?: string,
+  options: LoadOptions = loadOptionsFor(talosVersion),
+): void {
   const findings: PatchFinding[] = [];
-  const documents = readWithVariables(text, loadOptionsFor(talosVersion));
+  const documents = readWithVariables(text, options);
   refuseUnknownDocuments(text, talosVersion);
   for (const document of documents) {
     const kind = kindOf(document);

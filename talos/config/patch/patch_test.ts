@@ -185,7 +185,10 @@ const REFUSED: readonly (readonly [name: string, patch: string, message: RegExp]
 
 for (const [name, patch, message] of REFUSED) {
   Deno.test(`applyPatches() refuses ${name}`, () => {
-    assert.throws(() => applyPatches(BASE, [patch]), { code: "invalidArgument", message });
+    assert.throws(() => applyPatches(BASE, [patch], { refusesUnknownFields: true }), {
+      code: "invalidArgument",
+      message,
+    });
   });
 }
 
@@ -203,7 +206,7 @@ Deno.test("applyPatches() quotes no text of a patch that may be a secret", () =>
       `apiVersion: v1alpha1\nkind: HCloudVIPConfig\ntoken: ${secret}`,
     ]
   ) {
-    assert.throws(() => applyPatches(BASE, [patch]), (error) => {
+    assert.throws(() => applyPatches(BASE, [patch], { refusesUnknownFields: true }), (error) => {
       assert.ok(error instanceof CodedError, patch);
       assert.ok(!formatError(error).includes(secret), formatError(error));
       assert.ok(!JSON.stringify(error.details).includes(secret), patch);

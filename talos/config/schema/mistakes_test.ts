@@ -40,7 +40,10 @@ for (const [text, message] of MISTAKES) {
       doesNotMatch(said, /hush/);
       return true;
     };
-    throws(() => applyPatches(BASE, [text]), (error) => check(formatError(error)));
+    throws(
+      () => applyPatches(BASE, [text], { refusesUnknownFields: true }),
+      (error) => check(formatError(error)),
+    );
     throws(() => checkUserPatch(text), (error) => check(formatError(error)));
     check(findingsOf(text));
   });

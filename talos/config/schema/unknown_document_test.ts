@@ -47,11 +47,6 @@ Deno.test("only a Talos newer than the field tables takes an unknown document", 
   }
 });
 
-Deno.test("an unknown field is refused on every Talos, with the hint that Batuta may be too old", () => {
-  const [problem] = patchProblems("machine: {quantumLink: true}", "1.14.99");
-  match(problem?.message ?? "", /unknown key "quantumLink"; Batuta may be too old/);
-});
-
 Deno.test("no value of an unknown document is shown, but a change of one is noticed", () => {
   const configOf = (word: string) =>
     applyPatches(BASE, [future(`list: [{${word}-key: ${word}-value}]\npin: 123456\non: true`)]);

@@ -36,6 +36,7 @@ import { formatList } from "../../core/text/format.ts";
 import { ImageLink } from "./image_link.tsx";
 import { useJoinChoice } from "./join_text.tsx";
 import type { TokenStatus } from "./token_plans.ts";
+import { isUntestedTalos, talosOf } from "../../../resources/talos/compatibility.ts";
 
 /** A platform or a single-board computer, with its supported image formats and architectures. */
 interface Target {
@@ -121,7 +122,11 @@ export function BootMedia(
   const [versions = [], all = []] = offered.value ?? [];
   const version = useChoice(
     "talos",
-    versions.map(({ metadata }) => metadata.id).sort(compareNames).reverse(),
+    // The first one is the default, so untested versions come last.
+    versions.toSorted((a, b) =>
+      Number(isUntestedTalos(talosOf(a))) - Number(isUntestedTalos(talosOf(b))) ||
+      compareNames(b.metadata.id, a.metadata.id)
+    ).map(({ metadata }) => metadata.id),
   );
   const targets = all.filter(({ minVersion }) => compareNames(minVersion, version.value) <= 0);
   const platform = useChoice("platform", targets.map(({ value }) => value));

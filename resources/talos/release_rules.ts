@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Validates a TalosRelease. @module */
+
+import { defineRules, onWrite } from "../rules.ts";
+import { talosOf } from "./compatibility.ts";
+import { isNextTalos, NEXT_TALOS, TalosRelease } from "./talos_release.ts";
+import { OfferedTalosVersion } from "./talos_version.ts";
+
+/** Rules of a TalosRelease. One that is stored stays valid after an upgrade of the server. */
+export const talosReleaseRules = defineRules({
+  type: TalosRelease,
+  form: [],
+  meaning: [onWrite(({ metadata: { id }, stored }, refuse, context) => {
+    if (stored !== undefined) return;
+    if (id !== NEXT_TALOS) {
+      const rule =
+        `must be the next minor version, ${NEXT_TALOS}: earlier versions need no opt-in, and later ones need a newer Batuta`;
+      return refuse("metadata.id", rule, id);
+    }
+    const releases = context.list(OfferedTalosVersion)
+      .flatMap((offer) => [talosOf(offer), ...Object.values(offer.spec.withheldReleases)]);
+    if (releases.some(isNextTalos)) return;
+    const rule =
+      "has no final release in the image factory's list, which the server reads hourly " +
+      "if imageFactory.kubernetesVersions is set: wait, or add the release to talosVersions";
+    refuse("metadata.id", rule, id);
+  })],
+});
