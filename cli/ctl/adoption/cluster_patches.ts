@@ -2,7 +2,7 @@
 
 /** Reads the patches and secrets that a managed cluster has for a node that it adopts. @module */
 
-import { patchesOf } from "../../../controllers/config/generate/machine_patches.ts";
+import { patchesOf } from "../../../resources/config/patch_order.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
 import type { Metadata } from "../../../lib/cosi/resource.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";

@@ -29,12 +29,12 @@ import {
   ANNOTATION_SECRETS,
   LABEL_CLUSTER,
   LABEL_CLUSTER_MACHINE,
-  LABEL_DISABLED,
   LABEL_MACHINE,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { enableReferences } from "../../../talos/config/secret_values.ts";
+import { patchesOf } from "../../../resources/config/patch_order.ts";
 
 type Patch = Resource<typeof ConfigPatch>;
 
@@ -101,24 +101,4 @@ export function planClusterMachineConfigPatches(
   };
 }
 
-/** The patches that apply to a machine, first to last. */
-export function patchesOf(
-  { metadata: { id, labels } }: { readonly metadata: Pick<Patch["metadata"], "id" | "labels"> },
-  { ofMachine, ofCluster }: FactsOf<typeof PATCHES>,
-): readonly Patch[] {
-  const isWhole = ({ metadata }: Patch): boolean =>
-    metadata.labels[LABEL_MACHINE_SET] === undefined &&
-    metadata.labels[LABEL_CLUSTER_MACHINE] === undefined;
-  const scopes = [
-    ofMachine,
-    ofCluster.filter(isWhole),
-    ofCluster.filter(({ metadata }) =>
-      metadata.labels[LABEL_CLUSTER_MACHINE] === undefined &&
-      metadata.labels[LABEL_MACHINE_SET] === labels[LABEL_MACHINE_SET]
-    ),
-    ofCluster.filter(({ metadata }) => metadata.labels[LABEL_CLUSTER_MACHINE] === id),
-  ];
-  return scopes.flat().filter(({ metadata }) =>
-    metadata.phase === "running" && metadata.labels[LABEL_DISABLED] === undefined
-  );
-}
+export { patchesOf };
