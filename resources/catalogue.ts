@@ -81,6 +81,7 @@ import { ClusterMaintenance } from "./maintenance/cluster_maintenance.ts";
 import { ClusterRepairStatus } from "./maintenance/cluster_repair_status.ts";
 import {
   ClusterDisruptions,
+  ClusterHookStatus,
   DisruptionRequest,
   MachineDisruption,
 } from "./maintenance/disruption.ts";
@@ -265,6 +266,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   ClusterTemplateRecord,
   ClusterRepairStatus,
   ClusterDisruptions,
+  ClusterHookStatus,
   MachineDisruption,
   DisruptionRequest,
   MachineSetStatus,

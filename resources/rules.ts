@@ -39,6 +39,7 @@ export interface RuleContext {
       | "job"
       | "overlay"
       | "healthChecks"
+      | "hooks"
       | "gitUrl"
       | "hostKeys"
       | "account"

@@ -27,6 +27,8 @@ export const CANARY_REPLACEMENT_MS = 30_000;
 export const CORRECTION_DRAIN_MS = 45_000;
 /** After the stabilization period, a healthy node waits this long for its gate while cordoned. */
 export const CORDONED_GATE_MS = 30_000;
+/** The failed Job of a hook is repeated after this time. */
+export const HOOK_RETRY_MS = 30_000;
 /** A blocked machine keeps its rollout slot for at least this long. */
 export const YIELD_MS = 30_000;
 /** An upgrade that has returned its slot for another change requests none for this long. */

@@ -130,6 +130,13 @@ const checkHealthChecks: ClusterRule = ({ metadata }, refuse, { problemOf }) => 
   if (problem !== undefined) refuse(annotationField(key), problem);
 };
 
+const checkHooks: ClusterRule = ({ metadata }, refuse, { problemOf }) => {
+  const { key } = SETTINGS.hooks;
+  const text = metadata.annotations[key];
+  const problem = text === undefined ? undefined : problemOf.hooks(text);
+  if (problem !== undefined) refuse(annotationField(key), problem);
+};
+
 /** Rules of a Cluster. */
 export const clusterRules = defineRules({
   type: Cluster,
@@ -152,6 +159,7 @@ export const clusterRules = defineRules({
   meaning: [
     onWrite(checkImport),
     onWrite(checkHealthChecks),
+    onWrite(checkHooks),
     checkDetach,
     checkClusterProtection,
     onWrite(checkVersionChoice),

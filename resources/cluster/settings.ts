@@ -23,6 +23,7 @@ import {
   oneOf,
 } from "./setting_syntax.ts";
 import { HEALTH_CHECK_PRESETS } from "./health_check_presets.ts";
+import { HOOK_SETTINGS } from "./hook_settings.ts";
 import { IMAGE_SETTINGS } from "./machine_image_settings.ts";
 
 type Annotated = Pick<Metadata, "annotations"> | undefined;
@@ -323,6 +324,7 @@ export const SETTINGS = {
       (text) => /^(?:always|\d+\.\d+\S*)$/.test(text),
     ],
   },
+  ...HOOK_SETTINGS,
   ...IMAGE_SETTINGS,
 } as const satisfies Record<string, Setting>;
 

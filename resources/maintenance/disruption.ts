@@ -8,6 +8,7 @@ import {
   DisruptionRequestSpecSchema,
   MachineDisruptionSpecSchema,
 } from "../../proto/gen/batuta/disruption_pb.ts";
+import { ClusterHookStatusSpecSchema } from "../../proto/gen/batuta/hook_pb.ts";
 import { writable } from "../access.ts";
 import { readBy } from "../field_policy.ts";
 import { OF_CLUSTER, OF_MACHINE, OF_SERVER } from "../permissions.ts";
@@ -22,6 +23,16 @@ export const ClusterDisruptions = defineResource({
   type: "ClusterDisruptions.batuta.altlinux.org",
   namespace: "default",
   schema: ClusterDisruptionsSpecSchema,
+  writer: "controller",
+  permissions: OF_CLUSTER,
+  access: "readOnly",
+});
+
+/** The hooks whose `after` Job has not succeeded yet; the ID is the cluster's name. */
+export const ClusterHookStatus = defineResource({
+  type: "ClusterHookStatuses.batuta.altlinux.org",
+  namespace: "default",
+  schema: ClusterHookStatusSpecSchema,
   writer: "controller",
   permissions: OF_CLUSTER,
   access: "readOnly",

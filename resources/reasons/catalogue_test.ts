@@ -32,7 +32,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     ClusterSkipped StagedUpgradeInProgress StagedUpgradeSoaking
     TalosAPIUnreachable TalosUpgradeInProgress TargetUnreachable WaitingForBootstrap
     WaitingForDisruptionBudget WaitingForHealthChecks WaitingForVolumeDetach DisruptionCallFailed
-    MachineOutOfService ShutdownPending
+    MachineOutOfService ShutdownPending WaitingForHook
     RebootInProgress HelmHookRunning CniChangeInTest
     WaitingForCanary WaitingForStateStore WaitingForProbeBaseline
     WaitingForControlPlaneHandover WaitingForDependency WaitingForDeprovisioning WaitingForEtcd
@@ -54,7 +54,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     StagedChangeStopped
     StagedUpgradeNotPlanned NotificationDeliveryFailed NotificationTargetInvalid
     EarlierUpgradeUnfinished ManifestsLeftToApply
-    DisruptionBudgetExhausted HealthCheckFailed
+    DisruptionBudgetExhausted HealthCheckFailed HookFailed
     CordonUnknown
     EtcdMemberUnhealthy EtcdDiskTooFull EtcdDefragmentationFailed
     DisabledAddonsRunning PodsPredateCA

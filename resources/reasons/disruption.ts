@@ -61,6 +61,20 @@ export const DisruptionReason = defineReasons({
     nextStep: "Batuta repeats the check. If it keeps failing, fix what it reports, or remove it.",
     command: "batuta ctl cluster show <cluster>",
   },
+  WaitingForHook: {
+    severity: "progress",
+    message: (job: string) => `waiting for ${job}`,
+    description: "The cluster's hooks run before a machine goes down, and after it is back.",
+    nextStep: "Batuta continues when the Job has succeeded.",
+  },
+  HookFailed: {
+    severity: "blocked",
+    message: (detail: string) => detail,
+    description: "The Job of a hook fails, so only broken machines are taken down.",
+    nextStep: "Batuta repeats the Job. Fix the cause, edit the hook, or skip it with the cluster " +
+      "setting skip-hooks.",
+    command: "batuta ctl cluster show <cluster>",
+  },
   DrainingCanary: {
     severity: "progress",
     message: (detail: string) => `draining the canary before its change${detail && `: ${detail}`}`,

@@ -11,6 +11,7 @@ import { fromBinary, type Message } from "@bufbuild/protobuf";
 import { checkPolicy } from "../../access/permissions/policy.ts";
 import { CodedError, formatError } from "../../lib/base/errors.ts";
 import { healthChecksProblem } from "../../controllers/safety/evidence/check_syntax.ts";
+import { hooksProblem } from "../../controllers/rollout/disruption/hooks/syntax.ts";
 import { checkJobProblem } from "../../controllers/safety/evidence/check_job.ts";
 import type { AccessTarget } from "../../lib/cosi/remote/access_policy.ts";
 import type { Change, Ref, ResourceType } from "../../lib/cosi/resource.ts";
@@ -42,6 +43,7 @@ const PROBLEM_OF: Omit<RuleContext["problemOf"], "account" | "patch"> = {
   job: checkJobProblem,
   overlay: (text) => refusalOf(() => parseOverlay(text)),
   healthChecks: healthChecksProblem,
+  hooks: hooksProblem,
   gitUrl: (text) => refusalOf(() => parseGitUrl(text)),
   // A failed `ssh-keyscan` must not result in trusting the first key that is presented.
   hostKeys: (text) =>

@@ -73,6 +73,7 @@ const CHANGES: Readonly<Record<number, readonly string[]>> = {
     "them, or let their provider erase them.",
     "A machine stays out of service during a removal that can still be canceled. An older server " +
     "would end that state, and auto-repair could then wipe the machine.",
+    "Clusters can have hooks. An older server would not run their Jobs.",
   ],
 };
 

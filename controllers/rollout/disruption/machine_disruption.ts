@@ -70,6 +70,7 @@ import {
 import { type DrainPort, drainRound, setCordoned } from "./drain.ts";
 import { drainCanary, hasStartingPods, inspectCanary } from "./canary_drain.ts";
 import { awaitsOnlyWorkloads, GATE_INPUTS, hasStrandedPods, isBack } from "./early_uncordon.ts";
+import { HOOK_STATUS } from "./hooks/procedure_step.ts";
 import { planDisruption, WITHOUT_NODE } from "./procedure_plan.ts";
 import type { RequestPort } from "./request_port.ts";
 import { AWAY_MS } from "../../safety/timers.ts";
@@ -111,6 +112,7 @@ const DETAILS = {
   budget: partitioned(ClusterDisruptions, LABEL_CLUSTER, (spec) => ({
     own: [...spec?.grants ?? [], ...spec?.waits ?? []].map((each) => [each.machine, each] as const),
   })),
+  hooks: HOOK_STATUS,
   live: LIVE_STATUS,
   condition: unread(group(CONDITION_INPUTS)),
   holds: unread(group(HOLD_INPUTS)),
@@ -209,6 +211,7 @@ async function gatherFacts(
     ...await checkReboot(id, inputs, details, { ports, reader, signal }),
     baselineWait: details.probes.baselineWait,
     budget: details.budget?.spec,
+    hookStatus: details.hooks?.spec,
     settings,
     node,
     target: details.target,

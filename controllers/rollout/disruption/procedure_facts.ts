@@ -10,6 +10,7 @@ import {
   type MachineDisruptionSpec,
   MachineDisruptionSpec_Step as Step,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
+import type { ClusterHookStatusSpec } from "../../../proto/gen/batuta/hook_pb.ts";
 import type { Settings } from "../../../resources/cluster/settings.ts";
 import type { Verdict } from "../gate/stabilization.ts";
 import type { OperationFacts, PendingOperation } from "../../safety/guards/pending_operations.ts";
@@ -21,6 +22,7 @@ import { type OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
 /** The inputs of the procedure, in addition to the ClusterMachine. */
 export interface ProcedureFacts extends OperationFacts {
   readonly budget: ClusterDisruptionsSpec | undefined;
+  readonly hookStatus?: ClusterHookStatusSpec | undefined;
   readonly settings: Settings;
   readonly drainMode: NonNullable<Settings["drain"]>;
   /** The machine has a node, and its cluster a Kubernetes endpoint. */

@@ -59,6 +59,12 @@ import {
   lacksRolloutSlot,
 } from "../../safety/guards/operation_ids.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
+import {
+  beginAfterHooks,
+  requeueForHooks,
+  whileQueued,
+  withoutHookRequest,
+} from "./hooks/procedure_step.ts";
 import { drainRulesOf, endOfDrain } from "./drain_rules.ts";
 
 type Member = Resource<typeof ClusterMachine>;
@@ -93,7 +99,9 @@ export function planDisruption(
   if (isOver && stored.cordoned && stored.blocker === "") {
     return planRelease(machine, stored, facts);
   }
-  const begun = isOver ? enqueue(first.operationId, facts.nowMs) : {};
+  const begun = isOver
+    ? { ...enqueue(first.operationId, facts.nowMs), ...withoutHookRequest(stored) }
+    : {};
   const canary = observeCanary(stored, first.purpose, first.operationId, facts.nowMs);
   const observed = { ...stored, ...begun, ...canary, ...observe(stored, operations, facts) };
   const found = { ...facts, id: machine.metadata.id, operations };
@@ -184,12 +192,18 @@ const STEPS: Readonly<Record<Step, (situation: Situation) => Move>> = {
     if (record.purpose === Purpose.CANARY) {
       return planCanaryDrain(situation, { wait: wait?.waiting, hasSlot });
     }
-    if (!wait && hasSlot && !lacksRolloutSlot(record)) return begin(situation);
+    if (!wait && hasSlot && !lacksRolloutSlot(record)) {
+      return beginAfterHooks(situation, begin(situation));
+    }
     // The last uncordon has failed. Without a budget slot, the budget does not count the node.
     const isLeftOver = record.cordoned && slot === undefined && situation.hasNode;
-    return { waiting, ...wait, ...isLeftOver && { call: "uncordon", retryAfterMs: CALL_RETRY_MS } };
+    return whileQueued(situation, {
+      waiting,
+      ...wait,
+      ...isLeftOver && { call: "uncordon", retryAfterMs: CALL_RETRY_MS },
+    });
   },
-  [Step.INSPECT]: drain,
+  [Step.INSPECT]: (situation) => requeueForHooks(situation) ?? drain(situation),
   [Step.DRAIN]: drain,
   [Step.READY]: (situation) => {
     const { record, operations, current, cordon, nowMs } = situation;

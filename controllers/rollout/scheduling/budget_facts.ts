@@ -63,8 +63,9 @@ import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
 import { machineLockOf } from "../../safety/guards/slot_state.ts";
 import { findUnobserved, OBSERVED_SOURCES } from "../../shared/observed.ts";
 import { type BudgetFacts, type Candidate, isGoverned } from "./budget_plan.ts";
+import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import { isDrainBlocker, lacksRolloutSlot } from "../../safety/guards/operation_ids.ts";
+import { isDrainBlocker, isHookWait, lacksRolloutSlot } from "../../safety/guards/operation_ids.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { listRebootFreeRequests } from "./reboot_free.ts";
 import { parallelismOf } from "./parallelism.ts";
@@ -222,10 +223,16 @@ async function listCandidates(
         : {},
       leaving: limit ? { set: set.metadata.id, limit } : undefined,
       drainBlocker: findDrainBlocker(spec),
+      ...hasFailedHook(spec) && { hasFailedHook: true },
       skipsJobs: purpose === Purpose.UPGRADE && isReverting(cluster.spec.talosVersion, upgrade),
     });
   }
   return candidates;
+}
+
+/** A cordoned node keeps its slot, because it still uses the budget. */
+function hasFailedHook({ blockerCode, cordoned }: MachineDisruptionSpec): boolean {
+  return blockerCode === DisruptionReason.HookFailed.code && !cordoned;
 }
 
 /** Why the scheduler does not let the machine go down. */
@@ -241,7 +248,8 @@ function findSlotWait(record: MachineDisruptionSpec, stop: string | undefined): 
  * not come back as a blocker: the two controllers would pass a wait that has ended back and forth.
  */
 function findDrainBlocker(record: MachineDisruptionSpec): Reason | undefined {
-  const { step, reason, reasonCode } = record;
+  const { step, reason, reasonCode, blocker, blockerCode } = record;
+  if (isHookWait(blockerCode)) return storedReason(blockerCode, blocker);
   if (step !== Step.INSPECT && step !== Step.DRAIN) return undefined;
   const wait = storedReason(reasonCode, reason);
   return isDrainBlocker(reasonCode, record) && wait.severity !== "progress" ? wait : undefined;

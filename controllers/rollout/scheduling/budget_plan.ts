@@ -51,6 +51,8 @@ export interface Candidate {
   readonly leaving?: { readonly set: string; readonly limit: number } | undefined;
   /** What its drain cannot get past. */
   readonly drainBlocker?: Reason | undefined;
+  /** The blocker is a failed hook. The machine returns its slot, and is admitted again afterwards. */
+  readonly hasFailedHook?: boolean;
   /** The Jobs may fail because of the version that this rollback removes. */
   readonly skipsJobs?: boolean;
   /** What waits for a rollout slot of its set. A change that needs no reboot counts as a fix. */
@@ -98,6 +100,7 @@ export function assignBudgetSlots(facts: BudgetFacts): BudgetDecision {
     const candidate = candidates.get(slot.machine);
     const isHeld = candidate?.disruption === slot.disruption && !candidate.holds?.turn &&
       (candidate.step !== Step.UNCORDON || nowMs - candidate.sinceMs < SKIPPED_MS);
+    if (candidate?.hasFailedHook) return "unused";
     return isHeld ? "kept" : "ended";
   });
   const slots = new Map(kept.map((slot) => {
@@ -122,6 +125,7 @@ export function assignBudgetSlots(facts: BudgetFacts): BudgetDecision {
     const isAdmitted = candidate.hasStarted || admits(slot, candidate.purpose);
     const guarded = asGuarded(candidate);
     let reason = (isAdmitted ? undefined : findRefusal(guarded, candidate.holds ?? {})) ??
+      (candidate.hasFailedHook ? candidate.drainBlocker : undefined) ??
       whyOverBudget(candidate, { ...facts, slots, candidateOf: candidates });
     if (reason === undefined && !isAdmitted && hasChecks(facts) && applies("jobs", guarded)) {
       // The drain under an earlier slot may fail these checks. The wipe checks the data instead.

@@ -94,6 +94,12 @@ export function isDrainBlocker(
   return reasonCode === blockerCode || reasonCode === RemovalReason.DrainTimedOut.code;
 }
 
+/** Whether a reason is about the Job of a hook. */
+export function isHookWait(reasonCode: string): boolean {
+  const { HookFailed, WaitingForHook } = DisruptionReason;
+  return reasonCode === HookFailed.code || reasonCode === WaitingForHook.code;
+}
+
 /** Whether the node is uncordoned after an operation, or stays down for another one. */
 export function isReleased(disruption: Disruption, operationId: string): boolean {
   return disruption?.step !== Step.UNCORDON && !disruption?.tickets.includes(operationId);

@@ -67,10 +67,11 @@ export async function reboot(
 /** A machine that a user has drained is down already. The queue decides what a broken one skips. */
 async function mustQueue(
   operation: Operation,
-  { budget, drainMode, hasChecks }: DisruptionPolicy,
+  { budget, drainMode, hasChecks, settings }: DisruptionPolicy,
 ): Promise<boolean> {
   const { state, kubernetes, id, call } = operation;
-  if (!isLimited(budget) && !hasChecks && drainMode !== "strict") return false;
+  const hasChecksOrHooks = hasChecks || settings.hooks !== undefined;
+  if (!isLimited(budget) && !hasChecksOrHooks && drainMode !== "strict") return false;
   const record = peekResource(state, MachineDisruption, id)?.spec;
   return record?.purpose !== DisruptionPurpose.DRAIN || !record.isDrained ||
     await readCordon(kubernetes, await findNode(operation), record, call.signal) !== "kept";

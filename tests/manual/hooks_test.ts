@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// Tests the manual's hooks. The commands of the silence run against a real Alertmanager.
+
+import { deepStrictEqual, ok } from "node:assert/strict";
+import { type Hook, readHooks } from "../../controllers/rollout/disruption/hooks/syntax.ts";
+import { HAS_ALERTMANAGER, startAlertmanager } from "../monitoring/notification_receivers.ts";
+
+interface Silence {
+  readonly createdBy: string;
+  readonly status: { readonly state: string };
+  readonly matchers: readonly { readonly value: string }[];
+}
+
+async function readExamples(): Promise<Hook[]> {
+  const page = await Deno.readTextFile(new URL("../../docs/clusters/hooks.md", import.meta.url));
+  const hooks = readHooks(
+    [...page.matchAll(/```yaml.*\n([^]*?)```/g)].map(([, text]) => text).join(""),
+  );
+  ok(typeof hooks !== "string", String(hooks));
+  return hooks;
+}
+
+Deno.test("both examples are valid in one list", async () => {
+  deepStrictEqual((await readExamples()).map(({ name }) => name), ["noout", "silence"]);
+});
+
+Deno.test(
+  "the example ends only its own silences of one node",
+  { ignore: !HAS_ALERTMANAGER },
+  async () => {
+    await using alertmanager = await startAlertmanager();
+    const [, hook] = await readExamples();
+    ok(hook);
+    const run = async (job: string, node: string): Promise<void> => {
+      const [program, ...args] = JSON.parse(job).spec.template.spec.containers[0].command;
+      const env = { URL: alertmanager.url, BATUTA_NODE: node };
+      const { success, stderr } = await new Deno.Command(program, { args, env }).output();
+      ok(success, new TextDecoder().decode(stderr));
+    };
+    await run(hook.after, "worker-1");
+    for (const node of ["worker-1", "worker-1", "worker-10"]) await run(hook.before, node);
+    await run(hook.before.replace("--author=batuta", "--author=user"), "worker-1");
+    await run(hook.after, "worker-1");
+    const silences: Silence[] = await (await fetch(`${alertmanager.url}/api/v2/silences`)).json();
+    deepStrictEqual(
+      silences.filter(({ status }) => status.state === "active")
+        .map(({ createdBy, matchers }) => `${createdBy} ${matchers[0]?.value}`).sort(),
+      ["batuta worker-10", "user worker-1"],
+    );
+  },
+);
