@@ -36,6 +36,7 @@ export interface Resources {
   "clusterdisruptions": Schemas["ClusterDisruptions.batuta.altlinux.org"];
   "clusterdnsstatuses": Schemas["ClusterDnsStatuses.batuta.altlinux.org"];
   "clusterendpoints": Schemas["ClusterEndpoints.omni.sidero.dev"];
+  "clusterhookstatuses": Schemas["ClusterHookStatuses.batuta.altlinux.org"];
   "clusterimportstatuses": Schemas["ClusterImportStatuses.batuta.altlinux.org"];
   "clusterindependences": Schemas["ClusterIndependences.batuta.altlinux.org"];
   "clusterkubernetesmanifestsstatuses": Schemas["ClusterKubernetesManifestsStatuses.omni.sidero.dev"];
@@ -433,6 +434,7 @@ export interface Schemas {
   "ClusterDisruptions.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterDisruptionsSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterDnsStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterDnsStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterEndpoints.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterEndpointSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterHookStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterHookStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterImportStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterImportStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterIndependences.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterIndependenceSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterKubernetesManifestsStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterKubernetesManifestsStatusSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -715,6 +717,7 @@ export interface Schemas {
   "batuta.ClusterDiskKeySpec": { keyId: string; deleted: boolean };
   "batuta.ClusterDisruptionsSpec": { grants: Schemas["batuta.DisruptionGrant"][]; waits: Schemas["batuta.DisruptionWait"][]; unavailable: string[]; checkRound?: string; lastMachine: string; lastMachineUntil?: string };
   "batuta.ClusterDnsStatusSpec": { sharedNode: string; pod: string; isSpreading: boolean; wasSpread: boolean; evicted: string[] };
+  "batuta.ClusterHookStatusSpec": { runs: Schemas["batuta.HookRun"][] };
   "batuta.ClusterImportStatusSpec": { machines: string[]; blockers: string[]; changes: string[]; tainted: boolean; installers: Record<string, string> };
   "batuta.ClusterIndependenceSpec": { machines: number; dependencies: Schemas["batuta.ServerDependency"][]; staleAddresses: string[]; unverified: Schemas["batuta.ServerDependency"][] };
   "batuta.ClusterMaintenanceSpec": { windows: Schemas["batuta.MaintenanceWindow"][]; pause?: Schemas["batuta.MaintenancePause"]; openUntil?: string; networkTrial: string; controlPlaneWatch: string; repair?: Schemas["batuta.RepairRule"]; skippedProbes: string[]; patchAttempt: number };
@@ -803,6 +806,8 @@ export interface Schemas {
   "batuta.HealthCheckBaseline": { passed: string[]; unanswered: string[]; broken: string[]; time?: string; boot: string };
   "batuta.HealthGateFailureSpec": { configSha256: string; evidence: "TIMEOUT" | "CRASH_LOOP" | "PROBE" | "OUTCOME"; component: string; summary: string; detail: string; since?: string; detected?: string; log: string[]; errorLine: string; patches: Schemas["batuta.SuspectPatch"][]; isIntermittent: boolean; isOfCluster: boolean };
   "batuta.HistoryEvent": { id: string; timeMs: number; kind: string; reason: string; cluster: string; machine: string; text: string; isFailure: boolean; evidence: string[]; change: string; actor: string };
+  "batuta.HookMachine": { id: string; request: string; released?: string };
+  "batuta.HookRun": { hook: string; machine: string; node: string; phase: "BEFORE" | "ACTIVE" | "AFTER"; started?: string; machines: Schemas["batuta.HookMachine"][]; beforeJob: string; afterJob: string; failure: string; failedAttempts: number; retryAt?: string };
   "batuta.ImportCheck": { version: number; differences: string[]; reboots: boolean; error: string };
   "batuta.InstallDisk": { id: string; path: string; model: string; size: string; serial: string; content?: Schemas["batuta.DiskContent"] };
   "batuta.InstallDiskChoice": { disk?: Schemas["batuta.InstallDisk"]; inputsSha256: string; isOnlyDisk: boolean; hasChanged: boolean; proposal: "NONE" | "OLD_SYSTEM" | "USED_MACHINE" | "FORMER_DATA_DISK"; usedDisks: Schemas["batuta.InstallDisk"][]; arrays: Schemas["batuta.InstallDisk"][]; wasWiped: boolean };
@@ -850,7 +855,7 @@ export interface Schemas {
   "batuta.ListUsesRequest": Record<string, never>;
   "batuta.MachineAssignmentSpec": { cluster: string; membership: string; variables: Record<string, string>; isProvided: boolean; reason: string; reasonCode: string };
   "batuta.MachineDiagnosisSpec": { code: string; message: string; component: string; log: string[]; errorLine: string };
-  "batuta.MachineDisruptionSpec": { id: string; step: "QUEUED" | "INSPECT" | "DRAIN" | "READY" | "UNCORDON"; since?: string; tickets: string[]; purpose: "DISRUPTION_PURPOSE_UNSPECIFIED" | "DISRUPTION_PURPOSE_REMOVAL" | "DISRUPTION_PURPOSE_REPAIR" | "DISRUPTION_PURPOSE_UPGRADE" | "DISRUPTION_PURPOSE_CONFIG" | "DISRUPTION_PURPOSE_REBOOT" | "DISRUPTION_PURPOSE_DRAIN" | "DISRUPTION_PURPOSE_CANARY"; isBroken: boolean; unreadySince?: string; hasStarted: boolean; cordoned: boolean; isOnlyNode: boolean; pods: string[]; hasListedPods: boolean; isDrained: boolean; blocker: string; blockerCode: string; reason: string; reasonCode: string; mustYield: boolean; reboot?: Schemas["batuta.RequestedReboot"]; etcdDownSince?: string; wasBroken: boolean; hadNoNode: boolean; rebootSlot: "REBOOT_SLOT_UNSPECIFIED" | "REBOOT_SLOT_REQUESTED" | "REBOOT_SLOT_HELD" | "REBOOT_SLOT_RETURNED"; owners: string[]; servingSince?: string; isUncordonedEarly: boolean; canaryDeadline?: string; skipReason: string; isCordonedAsBroken: boolean; shutdown?: Schemas["batuta.SentShutdown"]; hasSeenCordon?: boolean };
+  "batuta.MachineDisruptionSpec": { id: string; step: "QUEUED" | "INSPECT" | "DRAIN" | "READY" | "UNCORDON"; since?: string; tickets: string[]; purpose: "DISRUPTION_PURPOSE_UNSPECIFIED" | "DISRUPTION_PURPOSE_REMOVAL" | "DISRUPTION_PURPOSE_REPAIR" | "DISRUPTION_PURPOSE_UPGRADE" | "DISRUPTION_PURPOSE_CONFIG" | "DISRUPTION_PURPOSE_REBOOT" | "DISRUPTION_PURPOSE_DRAIN" | "DISRUPTION_PURPOSE_CANARY"; isBroken: boolean; unreadySince?: string; hasStarted: boolean; cordoned: boolean; isOnlyNode: boolean; pods: string[]; hasListedPods: boolean; isDrained: boolean; blocker: string; blockerCode: string; reason: string; reasonCode: string; mustYield: boolean; reboot?: Schemas["batuta.RequestedReboot"]; etcdDownSince?: string; wasBroken: boolean; hadNoNode: boolean; rebootSlot: "REBOOT_SLOT_UNSPECIFIED" | "REBOOT_SLOT_REQUESTED" | "REBOOT_SLOT_HELD" | "REBOOT_SLOT_RETURNED"; owners: string[]; servingSince?: string; isUncordonedEarly: boolean; canaryDeadline?: string; skipReason: string; isCordonedAsBroken: boolean; shutdown?: Schemas["batuta.SentShutdown"]; hasSeenCordon?: boolean; hookRequest?: string };
   "batuta.MachineEventsReply": { events: Schemas["batuta.MachineEventsReply.Event"][] };
   "batuta.MachineEventsReply.Event": { timeMs: number; kind: string; text: string; isFailure: boolean };
   "batuta.MachineEventsRequest": { machine: string };
