@@ -134,7 +134,7 @@ import { nodeTokenController, type NodeTokenPort } from "./machines/link/node_to
 import { nodeTokenStatusController } from "./machines/link/node_token_status.ts";
 import { machineController } from "./machines/inventory/machine.ts";
 import { machineStatusController } from "./machines/inventory/machine_status.ts";
-import { clusterHookStatusController } from "./rollout/disruption/hooks/cluster_hook_status.ts";
+import { clusterHookStatusController } from "./rollout/disruption/cluster_hook_status.ts";
 import { clusterDisruptionsController } from "./rollout/scheduling/cluster_disruptions.ts";
 import {
   machineDisruptionController,

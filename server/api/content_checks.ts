@@ -11,7 +11,7 @@ import { fromBinary, type Message } from "@bufbuild/protobuf";
 import { checkPolicy } from "../../access/permissions/policy.ts";
 import { CodedError, formatError } from "../../lib/base/errors.ts";
 import { healthChecksProblem } from "../../controllers/safety/evidence/check_syntax.ts";
-import { hooksProblem } from "../../controllers/rollout/disruption/hooks/syntax.ts";
+import { hooksProblem } from "../../controllers/safety/guards/hook_syntax.ts";
 import { checkJobProblem } from "../../controllers/safety/evidence/check_job.ts";
 import type { AccessTarget } from "../../lib/cosi/remote/access_policy.ts";
 import type { Change, Ref, ResourceType } from "../../lib/cosi/resource.ts";

@@ -3,7 +3,7 @@
 // Tests the manual's hooks. The commands of the silence run against a real Alertmanager.
 
 import { deepStrictEqual, ok } from "node:assert/strict";
-import { type Hook, readHooks } from "../../controllers/rollout/disruption/hooks/syntax.ts";
+import { type Hook, readHooks } from "../../controllers/safety/guards/hook_syntax.ts";
 import { HAS_ALERTMANAGER, startAlertmanager } from "../monitoring/notification_receivers.ts";
 
 interface Silence {

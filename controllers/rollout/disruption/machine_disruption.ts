@@ -70,7 +70,7 @@ import {
 import { type DrainPort, drainRound, setCordoned } from "./drain.ts";
 import { drainCanary, hasStartingPods, inspectCanary } from "./canary_drain.ts";
 import { awaitsOnlyWorkloads, GATE_INPUTS, hasStrandedPods, isBack } from "./early_uncordon.ts";
-import { HOOK_STATUS } from "./hooks/procedure_step.ts";
+import { HOOK_STATUS } from "./hook_step.ts";
 import { planDisruption, WITHOUT_NODE } from "./procedure_plan.ts";
 import type { RequestPort } from "./request_port.ts";
 import { AWAY_MS } from "../../safety/timers.ts";

@@ -64,7 +64,7 @@ import {
   requeueForHooks,
   whileQueued,
   withoutHookRequest,
-} from "./hooks/procedure_step.ts";
+} from "./hook_step.ts";
 import { drainRulesOf, endOfDrain } from "./drain_rules.ts";
 
 type Member = Resource<typeof ClusterMachine>;

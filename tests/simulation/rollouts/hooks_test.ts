@@ -15,7 +15,7 @@ import { HookJobs, HOOKS } from "./hook_jobs.ts";
 import { OPERATIONS } from "./operations.ts";
 import { MINUTE_MS, type RolloutSite } from "./site.ts";
 
-interface Scene {
+interface Fixture {
   readonly site: RolloutSite;
   readonly jobs: HookJobs;
   readonly first: Machine;
@@ -56,7 +56,7 @@ function untilRebooted(site: RolloutSite, machine: Machine): Promise<void> {
 /** Runs a test in a cluster with both hooks. In the end, their effects must be undone. */
 function testHooks(
   name: string,
-  run: (scene: Scene) => Promise<void>,
+  run: (fixture: Fixture) => Promise<void>,
   options?: ClusterOptions,
 ): void {
   Deno.test(name, async () => {

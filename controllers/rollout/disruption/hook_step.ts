@@ -9,27 +9,27 @@
  * @module
  */
 
-import type { Reason } from "../../../../lib/base/reason.ts";
-import { partitioned } from "../../../../lib/cosi/inputs.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { partitioned } from "../../../lib/cosi/inputs.ts";
 import {
   DisruptionPurpose as Purpose,
   MachineDisruptionSpec_Step as Step,
-} from "../../../../proto/gen/batuta/disruption_pb.ts";
-import { HookRun_Phase as Phase } from "../../../../proto/gen/batuta/hook_pb.ts";
-import { LABEL_CLUSTER } from "../../../../resources/labels.ts";
-import { ClusterHookStatus } from "../../../../resources/maintenance/disruption.ts";
-import { DisruptionReason } from "../../../../resources/reasons/disruption.ts";
-import { RemovalReason } from "../../../../resources/reasons/removal.ts";
-import { isHookWait } from "../../../safety/guards/operation_ids.ts";
+} from "../../../proto/gen/batuta/disruption_pb.ts";
+import { HookRun_Phase as Phase } from "../../../proto/gen/batuta/hook_pb.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { ClusterHookStatus } from "../../../resources/maintenance/disruption.ts";
+import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
+import { RemovalReason } from "../../../resources/reasons/removal.ts";
+import { isHookWait } from "../../safety/guards/operation_ids.ts";
 import {
   CALL_RETRY_MS,
   type Changes,
   enter,
   type Move,
   type Situation,
-} from "../procedure_facts.ts";
-import { describeJob, findClusterWait } from "./run_plan.ts";
-import { readHooks } from "./syntax.ts";
+} from "./procedure_facts.ts";
+import { describeJob, findClusterWait } from "./hook_plan.ts";
+import { readHooks } from "../../safety/guards/hook_syntax.ts";
 
 const { HookFailed, WaitingForDisruptionBudget, WaitingForHealthChecks, WaitingForHook } =
   DisruptionReason;

@@ -8,32 +8,32 @@
  */
 
 import { create, equals } from "@bufbuild/protobuf";
-import type { JobCalls } from "../../../../adapters/kubernetes/jobs.ts";
-import type { Clock } from "../../../../lib/base/clock.ts";
-import { type Controller, defineController } from "../../../../lib/cosi/controller.ts";
-import { lookup, narrowedMany, one, type ReaderOf, unread } from "../../../../lib/cosi/inputs.ts";
-import type { Plan } from "../../../../lib/cosi/plan.ts";
+import type { JobCalls } from "../../../adapters/kubernetes/jobs.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
+import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
+import { lookup, narrowedMany, one, type ReaderOf, unread } from "../../../lib/cosi/inputs.ts";
+import type { Plan } from "../../../lib/cosi/plan.ts";
 import {
   type MachineDisruptionSpec,
   MachineDisruptionSpec_Step as Step,
-} from "../../../../proto/gen/batuta/disruption_pb.ts";
-import { type HookRun, HookRun_Phase as Phase } from "../../../../proto/gen/batuta/hook_pb.ts";
-import { Cluster } from "../../../../resources/cluster/cluster.ts";
-import { ClusterMachineIdentity } from "../../../../resources/cluster/cluster_machine.ts";
-import { ClusterMachineStatus } from "../../../../resources/cluster/cluster_machine.ts";
-import { staysInCluster } from "../../../../resources/cluster/member_state.ts";
-import { settingsOf } from "../../../../resources/cluster/settings.ts";
-import { LABEL_CLUSTER } from "../../../../resources/labels.ts";
+} from "../../../proto/gen/batuta/disruption_pb.ts";
+import { type HookRun, HookRun_Phase as Phase } from "../../../proto/gen/batuta/hook_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterMachineIdentity } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { staysInCluster } from "../../../resources/cluster/member_state.ts";
+import { settingsOf } from "../../../resources/cluster/settings.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import {
   ClusterHookStatus,
   MachineDisruption,
-} from "../../../../resources/maintenance/disruption.ts";
+} from "../../../resources/maintenance/disruption.ts";
 import {
   findKubernetesTarget,
   KUBERNETES_TARGET_INPUTS,
-} from "../../../shared/kubernetes_target.ts";
-import { CALL_RETRY_MS } from "../procedure_facts.ts";
-import { pollHookJob } from "./job.ts";
+} from "../../shared/kubernetes_target.ts";
+import { CALL_RETRY_MS } from "./procedure_facts.ts";
+import { pollHookJob } from "./hook_job.ts";
 import {
   findClusterWait,
   type HookRequest,
@@ -41,8 +41,8 @@ import {
   planRuns,
   type RunFacts,
   withResult,
-} from "./run_plan.ts";
-import { readHooks } from "./syntax.ts";
+} from "./hook_plan.ts";
+import { readHooks } from "../../safety/guards/hook_syntax.ts";
 
 const INPUTS = {
   current: one(ClusterHookStatus),

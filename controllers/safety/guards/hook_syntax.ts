@@ -2,11 +2,11 @@
 
 /** Parses and validates the cluster setting `hooks`. @module */
 
-import { asText, asTree } from "../../../../adapters/kubernetes/objects.ts";
-import { codeOf, formatError } from "../../../../lib/base/errors.ts";
-import { isHookName } from "../../../../resources/cluster/hook_settings.ts";
-import { parseSimpleYaml } from "../../../../talos/config/yaml_read.ts";
-import { checkJobProblem } from "../../../safety/evidence/check_job.ts";
+import { asText, asTree } from "../../../adapters/kubernetes/objects.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import { isHookName } from "../../../resources/cluster/hook_settings.ts";
+import { parseSimpleYaml } from "../../../talos/config/yaml_read.ts";
+import { checkJobProblem } from "../evidence/check_job.ts";
 
 /** A pair of Job manifests. An omitted Job is empty. */
 export interface Hook {

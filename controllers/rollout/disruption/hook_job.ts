@@ -3,13 +3,13 @@
 /** Runs the Job of a hook with the runner of the health checks. @module */
 
 import { createHash } from "node:crypto";
-import type { JobCalls, JobResult, JobRun } from "../../../../adapters/kubernetes/jobs.ts";
-import { asTree, asTrees } from "../../../../adapters/kubernetes/objects.ts";
-import type { KubernetesTarget } from "../../../../adapters/kubernetes/target.ts";
-import { codeOf, formatError } from "../../../../lib/base/errors.ts";
-import { instantMs } from "../../../../lib/cosi/resource.ts";
-import { type HookRun, HookRun_Phase as Phase } from "../../../../proto/gen/batuta/hook_pb.ts";
-import { readCheckJob } from "../../../safety/evidence/check_job.ts";
+import type { JobCalls, JobResult, JobRun } from "../../../adapters/kubernetes/jobs.ts";
+import { asTree, asTrees } from "../../../adapters/kubernetes/objects.ts";
+import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
+import { type HookRun, HookRun_Phase as Phase } from "../../../proto/gen/batuta/hook_pb.ts";
+import { readCheckJob } from "../../safety/evidence/check_job.ts";
 
 /** Creates or polls the Job of the run's phase. A failed call counts as a failed attempt. */
 export async function pollHookJob(

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, ok } from "node:assert/strict";
-import type { JobResult } from "../../../../adapters/kubernetes/jobs.ts";
-import { type HookRun, HookRun_Phase as Phase } from "../../../../proto/gen/batuta/hook_pb.ts";
-import { findClusterWait, isDue, planRuns, type RunFacts, withResult } from "./run_plan.ts";
-import { type Hook, hooksProblem } from "./syntax.ts";
+import type { JobResult } from "../../../adapters/kubernetes/jobs.ts";
+import { type HookRun, HookRun_Phase as Phase } from "../../../proto/gen/batuta/hook_pb.ts";
+import { findClusterWait, isDue, planRuns, type RunFacts, withResult } from "./hook_plan.ts";
+import { type Hook, hooksProblem } from "../../safety/guards/hook_syntax.ts";
 
 const HOOK: Hook = { name: "noout", scope: "cluster", before: "set", after: "unset" };
 const IDLE: RunFacts = {

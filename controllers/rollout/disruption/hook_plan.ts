@@ -11,20 +11,20 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { JobResult } from "../../../../adapters/kubernetes/jobs.ts";
-import type { Reason } from "../../../../lib/base/reason.ts";
-import { redactParameters } from "../../../../lib/base/redact.ts";
-import { instantMs } from "../../../../lib/cosi/resource.ts";
+import type { JobResult } from "../../../adapters/kubernetes/jobs.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { redactParameters } from "../../../lib/base/redact.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
 import {
   type HookMachine,
   HookMachineSchema,
   type HookRun,
   HookRun_Phase as Phase,
   HookRunSchema,
-} from "../../../../proto/gen/batuta/hook_pb.ts";
-import { DisruptionReason } from "../../../../resources/reasons/disruption.ts";
-import { AWAY_MS, HOOK_RETRY_MS } from "../../../safety/timers.ts";
-import type { Hook } from "./syntax.ts";
+} from "../../../proto/gen/batuta/hook_pb.ts";
+import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
+import { AWAY_MS, HOOK_RETRY_MS } from "../../safety/timers.ts";
+import type { Hook } from "../../safety/guards/hook_syntax.ts";
 
 /** A machine that is down, or that waits only for the hooks. */
 export interface HookRequest {
