@@ -24,14 +24,8 @@ import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine
 import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import {
-  ClusterHookStatus,
-  MachineDisruption,
-} from "../../../resources/maintenance/disruption.ts";
-import {
-  findKubernetesTarget,
-  KUBERNETES_TARGET_INPUTS,
-} from "../../shared/kubernetes_target.ts";
+import { ClusterHookStatus, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
+import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
 import { CALL_RETRY_MS } from "./procedure_facts.ts";
 import { pollHookJob } from "./hook_job.ts";
 import {

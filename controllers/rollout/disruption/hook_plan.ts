@@ -82,11 +82,12 @@ function advance(stored: HookRun, facts: RunFacts): HookRun | undefined {
   const isSkipped = facts.skipped.includes(stored.hook);
   // An edit corrects a Job that fails.
   const run = { ...stored, afterJob: hook?.after || stored.afterJob };
+  const isJobRunning = run.phase !== Phase.ACTIVE && run.retryAt === undefined;
   if (run.phase === Phase.AFTER) {
-    return isSkipped && run.failedAttempts >= ATTEMPTS_IF_SKIPPED ? undefined : run;
+    const isGivenUp = isSkipped && run.failedAttempts >= ATTEMPTS_IF_SKIPPED;
+    return isGivenUp && !isJobRunning ? undefined : run;
   }
   const machines = listMachines(run, facts);
-  const isJobRunning = run.phase === Phase.BEFORE && run.retryAt === undefined;
   if (machines.length === 0 && !isJobRunning) {
     return { ...run, machines, phase: Phase.AFTER, beforeJob: "", ...NO_FAILURE };
   }

@@ -59,12 +59,7 @@ import {
   lacksRolloutSlot,
 } from "../../safety/guards/operation_ids.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
-import {
-  beginAfterHooks,
-  requeueForHooks,
-  whileQueued,
-  withoutHookRequest,
-} from "./hook_step.ts";
+import { beginAfterHooks, requeueForHooks, whileQueued, withoutHookRequest } from "./hook_step.ts";
 import { drainRulesOf, endOfDrain } from "./drain_rules.ts";
 
 type Member = Resource<typeof ClusterMachine>;
