@@ -9,6 +9,7 @@ import {
   RolloutBlocker_Kind as Blocker,
 } from "../../../proto/gen/batuta/progress_pb.ts";
 import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { findStopped, type Goal, isCurrent, MEMBERSHIP_GRACE_MS } from "./follow.ts";
 
 /** `rollouts` leaves out machines that join or leave, and manifest groups. */
@@ -19,14 +20,18 @@ export type Aftermath = Scope | "powerOff" | "readoption" | "stages";
 
 /** Whether an operation is the completed rollback of other patches than those that a command wrote. */
 function isOtherRollback(
-  { phase, changes, machines }: Operation,
+  { phase, rollouts, changes, machines }: Operation,
   written: readonly string[],
 ): boolean {
-  if (phase !== "rolled-back" || written.length === 0 || changes.length === 0) return false;
+  if (phase !== "rolled-back" || written.length === 0 || rollouts.length === 0) return false;
   const isComplete = machines.every((machine) =>
     machine.state !== "failed" || machine.phase === "rolled-back"
   );
-  return isComplete && changes.every(({ id }) => !written.includes(id));
+  // A rollout without a cause, or of anything but a patch, may be the command's own.
+  const others = changes.filter(({ type, id }) =>
+    type === ConfigPatch.type && !written.includes(id)
+  );
+  return isComplete && others.length === rollouts.length;
 }
 
 /**

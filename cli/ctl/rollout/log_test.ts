@@ -8,6 +8,7 @@ import {
   type OperationSchema,
 } from "../../../proto/gen/batuta/progress_pb.ts";
 import { findRolledBack } from "./follow.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { settledGoal } from "./goal.ts";
 import { createRolloutLog } from "./log.ts";
 import { renderOperations } from "./render.ts";
@@ -100,12 +101,19 @@ Deno.test("a released wait outlasts every state that can end by itself", () => {
 });
 
 Deno.test("the wait for a patch ignores the completed rollback of another patch, but not its own", () => {
-  const endOf = (phase: string, written: string[]) => {
+  const bad = { type: ConfigPatch.type, id: "bad" };
+  const endOf = (
+    phase: string,
+    written: string[],
+    rollouts = ["r0"],
+    changes: { type: string; id: string }[] = [bad],
+  ) => {
     const progress = create(ClusterProgressSchema, {
       operations: [{
         ...ROLLED_BACK,
         kind: "config",
-        changes: [{ id: "bad" }],
+        rollouts,
+        changes,
         machines: [{ phase, state: "failed" }],
       }],
     });
@@ -120,4 +128,8 @@ Deno.test("the wait for a patch ignores the completed rollback of another patch,
   deepStrictEqual(endOf("rolled-back", ["urgent", "bad"]), stopped);
   deepStrictEqual(endOf("rolled-back", []), stopped);
   deepStrictEqual(endOf("rolling-back", ["urgent"]), stopped);
+  // Without a change history, the deletion of a patch has no cause.
+  deepStrictEqual(endOf("rolled-back", ["deleted"], ["r0", "r1"]), stopped);
+  const settings = { type: "Clusters.omni.sidero.dev", id: "prod" };
+  deepStrictEqual(endOf("rolled-back", ["urgent"], ["r0", "r1"], [bad, settings]), stopped);
 });
