@@ -22,6 +22,7 @@ import {
   LABEL_INFRA_PROVIDER_ID,
 } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
+import { ClusterHookStatus } from "../../../resources/maintenance/disruption.ts";
 import { configOfMachine, nameOfMachine } from "./machines.ts";
 import { hashConfig } from "../../../controllers/config/config_hash.ts";
 
@@ -64,6 +65,13 @@ function* findInCluster(state: StateView, { metadata }: Resource<typeof Cluster>
     for (const task of listResources(state, OngoingTask, { [LABEL_CLUSTER]: id })) {
       yield blocker(`an operation is in progress (${task.spec.title}): wait until it ends`);
     }
+    // No other server would run the `after` Job.
+    const runs = peekResource(state, ClusterHookStatus, id)?.spec.runs ?? [];
+    for (const hook of new Set(runs.map(({ hook }) => hook))) {
+      yield blocker(
+        `the hook "${hook}" has not ended: uncordon drained machines, and wait for its "after" Job`,
+      );
+    }
   }
   yield note("kubeconfigs and talosconfigs that connect through the server stop working");
 }
@@ -72,6 +80,8 @@ function hasPendingChange(state: StateView, { metadata }: Resource<typeof Cluste
   const config = peekResource(state, ClusterMachineConfig, metadata.id)?.spec;
   const applied = peekResource(state, ClusterMachineConfigStatus, metadata.id);
   if (metadata.phase !== "running" || !config || !applied || config.generationError) return true;
+  // A hold stays on this server, so the next owner would apply the patch.
+  if (config.origin?.heldPatches.length) return true;
   return Boolean(applied.spec.applyingSha256 || applied.spec.gate) ||
     applied.spec.clusterMachineConfigSha256 !==
       hashConfig(config.data, applied.spec);

@@ -22,7 +22,10 @@ import { decideSources, formatSources } from "../../../resources/cluster/image_s
 import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
-import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import {
+  ClusterMachineConfig,
+  ClusterMachineConfigStatus,
+} from "../../../resources/config/machine_config.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import {
@@ -38,7 +41,11 @@ import {
 import { Link } from "../../../resources/link/link.ts";
 import { MachineRevocation } from "../../../resources/link/admission.ts";
 import { Machine, MachineClass } from "../../../resources/machine/machine.ts";
-import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
+import {
+  ClusterHookStatus,
+  DisruptionRequest,
+  MachineDisruption,
+} from "../../../resources/maintenance/disruption.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { ClusterSite, SiteRevision, SiteSecret } from "../../../resources/site/site.ts";
 import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
@@ -85,12 +92,25 @@ async function assertBlockers(
   }
 }
 
+/** The machine runs its generated configuration, which lacks a patch. */
+function holdPatch(state: StateCore): Promise<void> {
+  const config = peekResource(state, ClusterMachineConfig, "m");
+  assert.ok(config);
+  const spec = { data: config.spec.data, origin: { heldPatches: ["bad"] } };
+  return putResource(state, ClusterMachineConfig, { id: "m", spec });
+}
+
 const COMMON: readonly Case[] = [
   [
     put(OngoingTask, "t", { spec: { title: "upgrade" }, labels: IN_CLUSTER }),
     /in progress \(upgrade/,
   ],
   [put(ClusterMachineConfigStatus, "m", { spec: {} }), /not rolled out/],
+  [holdPatch, /not rolled out/],
+  [
+    put(ClusterHookStatus, "c", { spec: { runs: [{ hook: "noout" }] } }),
+    /hook "noout" has not ended/,
+  ],
   [put(Link, "m", { spec: {}, labels: { [LABEL_INFRA_PROVIDER_ID]: "pve" } }), /provider "pve"/],
   [annotated({ [ANNOTATION_MANAGED_BY_GITOPS]: "git source main" }), /remove the source/],
   [
