@@ -11,6 +11,7 @@ import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { ConfigRollback } from "../../resources/config/config_rollback.ts";
 import { ClusterProbeStatus } from "../../resources/config/config_verification.ts";
 import { HealthGateFailure } from "../../resources/config/health_gate_failure.ts";
+import { RolloutWatch } from "../../resources/config/rollout_watch.ts";
 import { describeRequests } from "../acceptance/application.ts";
 import { MACHINES, type RealCluster, TIMEOUT_MINUTES } from "./cluster.ts";
 
@@ -158,6 +159,9 @@ export async function staysWithoutAlarm(cluster: RealCluster): Promise<void> {
   const endMs = Date.now() + WATCHED_MS;
   await poll("the watch has had its time", async () => {
     await checkNoAlarm(cluster);
+    // A suspected patch is only reported, and leaves no rollback.
+    const watches = await findResources(cluster.state, RolloutWatch);
+    deepStrictEqual(watches.flatMap(({ spec }) => spec.failures), []);
     return Date.now() >= endMs;
   });
 }
