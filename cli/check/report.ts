@@ -52,6 +52,7 @@ export interface CheckReport {
 export const CHECK_EXIT = { passed: 0, serious: 1, impossible: 3 } as const;
 
 export const NEEDS_ADMIN = "only the role os:admin can read machine configurations";
+export const NEEDS_NEWER_BATUTA = "this Batuta does not know all settings of this Talos version";
 
 export function lineOf(
   status: CheckStatus,

@@ -3,12 +3,14 @@
 /** Keeps secrets out of a report, which often ends up in the public log of a CI job. @module */
 
 import { documentsOf } from "../../controllers/config/config_text.ts";
+import { codeOf } from "../../lib/base/errors.ts";
 import { mapStrings, maskValues } from "../../lib/lang/secret_references.ts";
 import { credentialsAt } from "../../talos/config/adoption/credentials.ts";
 import { encodeConfig, loadConfig } from "../../talos/config/config_load.ts";
 import { type ConfigDocument } from "../../talos/config/documents.ts";
 import { redactModel } from "../../talos/config/redact.ts";
 import { REDACTED_VALUE } from "../../talos/config/schema/scalars.ts";
+import { insertedSecretsOf } from "../../talos/config/secret_values.ts";
 
 /** The fields whose free text can hold a credential in any form. */
 const FREE_TEXT = [
@@ -67,6 +69,22 @@ export function credentialsOfText(text: string): string[] {
   );
 }
 
+/** The write-only secrets that a server has inserted, and the texts that contain them. */
+export function writeOnlyValuesOf(config: string): string[] {
+  try {
+    const secrets = insertedSecretsOf(config).filter(Boolean);
+    return collectValues(
+      config,
+      (_document, _path, value) =>
+        secrets.flatMap((secret) => value.includes(secret) ? [value, secret] : []),
+    );
+  } catch (error) {
+    // A configuration that cannot be loaded has no diff.
+    if (codeOf(error) !== "invalidArgument") throw error;
+    return [];
+  }
+}
+
 /** The values that SOPS had encrypted. */
 export function decryptedValuesOf(stored: string, decrypted: string): string[] {
   const valuesOf = (text: string) =>
@@ -79,8 +97,9 @@ export function createMask(
   configs: readonly string[],
   further: readonly string[],
 ): (text: string) => string {
-  const values = [...new Set([...configs.flatMap(credentialsOfText), ...further])].filter((
-    { length },
-  ) => length >= SHORTEST_MASKED);
+  const found = [...configs.flatMap(credentialsOfText), ...configs.flatMap(writeOnlyValuesOf)];
+  const values = [...new Set([...found, ...further])].filter(({ length }) =>
+    length >= SHORTEST_MASKED
+  );
   return (text) => maskValues(text, values, REDACTED_VALUE);
 }

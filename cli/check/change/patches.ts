@@ -12,6 +12,7 @@ import {
   type CheckLine,
   lineOfRisk,
   linesOf,
+  NEEDS_NEWER_BATUTA,
   notChecked,
   onEachNode,
 } from "../report.ts";
@@ -162,6 +163,9 @@ function describeEffect(
       "RebootRequired",
       `${subject} needs a reboot, which Talos does not start by itself`,
     );
+  }
+  if (changes.some(({ effect }) => effect.isRebootUnknown)) {
+    return [notChecked(`whether Talos accepts ${subject} without a reboot`, NEEDS_NEWER_BATUTA)];
   }
   return [
     ...linesOf("info", "NoReboot", `Talos accepts ${subject} without a reboot`),

@@ -12,7 +12,7 @@ import {
 } from "./upgrades.ts";
 import { type LiveCluster } from "../live_cluster.ts";
 import { type CheckLine, type NodeDiff, onEachNode } from "../report.ts";
-import { concealedConfig } from "../secrets.ts";
+import { concealedConfig, writeOnlyValuesOf } from "../secrets.ts";
 import { diffTexts } from "../../../talos/config/diff.ts";
 
 export interface ProposalPreview {
@@ -29,7 +29,8 @@ function listDiffs(nodes: readonly PatchedNode[], { kubernetes, secrets }: Propo
   for (const { name, config, wanted } of nodes.filter(({ errors }) => errors.length === 0)) {
     const final = kubernetes === undefined ? wanted : withKubernetesVersion(wanted, kubernetes);
     if (final === config) continue;
-    const diff = diffTexts(concealedConfig(config, secrets), concealedConfig(final, secrets)) ||
+    const hidden = [...secrets, ...writeOnlyValuesOf(config)];
+    const diff = diffTexts(concealedConfig(config, hidden), concealedConfig(final, hidden)) ||
       ONLY_HIDDEN;
     const key = diff.match(/^[+-].*/gm)?.join("\n") ?? diff;
     groups.set(key, { diff, nodes: [...groups.get(key)?.nodes ?? [], name] });

@@ -10,6 +10,7 @@ import {
   lineOfReason,
   lineOfRisk,
   linesOf,
+  NEEDS_NEWER_BATUTA,
   notChecked,
   onEachNode,
   orPassed,
@@ -60,7 +61,7 @@ function checkDependencies(
 function checkStoredConfig(node: LiveNode, cluster: LiveCluster): CheckLine[] {
   const unread = whyConfigUnread(node) ?? whyConfigUnread({ config: node.storedConfig });
   if (unread !== undefined) return [notChecked("disk keys, time and settings", unread)];
-  const { volumes, unusable } = summaryOfText(node.storedConfig);
+  const { volumes, unusable, unknown } = summaryOfText(node.storedConfig);
   const risks = [
     ...findVolumeRisks(volumes, new Map(), actualVolumesOf(node)),
     ...unusable.map(riskOfValue),
@@ -73,6 +74,7 @@ function checkStoredConfig(node: LiveNode, cluster: LiveCluster): CheckLine[] {
       risks.map((risk) => lineOfRisk({ ...risk, isAccepted: !risk.isCertain && !risk.isStrict })),
       "no disk key or setting is known to fail at the next boot",
     ),
+    ...unknown.keys().map((setting) => notChecked(setting, NEEDS_NEWER_BATUTA)),
     ...needsKms.length === 0 ? [] : [
       notChecked(
         `unlocking ${needsKms.join(", ")}`,

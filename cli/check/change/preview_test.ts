@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import assert from "node:assert/strict";
+import { insertSecrets } from "../../../talos/config/secret_values.ts";
+import type { LiveCluster, LiveNode } from "../live_cluster.ts";
+import { createMask } from "../secrets.ts";
+import { reportBoot } from "../sections/boot.ts";
+import { previewProposal, type ProposalPreview } from "./preview.ts";
+
+const NEWER_TALOS = "1.14.99";
+
+function configWith(fields: string): string {
+  return `version: v1alpha1
+machine: {type: worker, token: abcdef.0123456789abcdef, ${fields}}
+cluster: {controlPlane: {endpoint: "https://a.test:6443"}}
+`;
+}
+
+function clusterOf(config: string, talosVersion: string): LiveCluster {
+  const node: Partial<LiveNode> = {
+    name: "worker-1",
+    nodename: "worker-1",
+    domainname: "",
+    instance: "boot",
+    role: "worker",
+    config,
+    storedConfig: config,
+    talosVersion,
+    addresses: [],
+    links: [],
+    volumes: new Map(),
+  };
+  return {
+    isAdmin: true,
+    nodes: [node as LiveNode],
+    controlPlanes: [],
+    failures: [],
+    etcd: "no control plane was read",
+    list: () => Promise.resolve([]),
+  };
+}
+
+function preview(cluster: LiveCluster, text: string): Promise<ProposalPreview> {
+  const patches = [{ file: "patch.yaml", text, role: undefined, secrets: [] }];
+  return previewProposal(cluster, {
+    patches,
+    talos: undefined,
+    kubernetes: undefined,
+    secrets: [],
+  });
+}
+
+Deno.test("a report hides the write-only secrets that a server has inserted", async () => {
+  const config = insertSecrets(
+    configWith('nodeAnnotations: {a: "id-$(secret:@short)", b: "$(secret:@long)"}'),
+    new Map([["short", { value: "q7z", version: 1 }], ["long", { value: "hunter2", version: 1 }]]),
+  );
+  assert.match(config, /id-q7z/);
+  const { diffs } = await preview(
+    clusterOf(config, "1.13.2"),
+    "machine: {nodeAnnotations: {c: d}}",
+  );
+  assert.match(diffs[0]?.diff ?? "", /^ +a: '\*+'\n +b: '\*+'\n\+ +c: d$/m);
+  assert.doesNotMatch(createMask([config], [])("got hunter2"), /hunter2/);
+});
+
+Deno.test("an unknown field is invalid, or on a newer Talos never called accepted", async () => {
+  const codesOn = async (talos: string): Promise<string[]> => {
+    const { lines } = await preview(clusterOf(configWith(""), talos), "machine: {novelty: a}");
+    return lines.map(({ code }) => code);
+  };
+  assert.deepEqual(await codesOn("1.13.2"), ["InvalidConfigPatch"]);
+  assert.deepEqual(await codesOn(NEWER_TALOS), ["UnknownConfigDocument", "NotChecked"]);
+});
+
+Deno.test("the effect of an unknown field on the next boot is not checked", () => {
+  const lines = reportBoot(clusterOf(configWith("novelty: a"), NEWER_TALOS));
+  assert.equal(
+    lines.find(({ message }) => message.includes("machine.novelty"))?.status,
+    "notChecked",
+  );
+});
