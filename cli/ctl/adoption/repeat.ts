@@ -57,23 +57,33 @@ async function checkNode(node: ReadNode, found: FoundNodes, join: string): Promi
   if (reason !== undefined) throw new CodedError("failedPrecondition", reason);
 }
 
-async function describeReconnection(
+/** @throws CodedError `failedPrecondition` for an unconfirmed wipe or change of the server. */
+async function planReconnection(
   state: State,
-  { id, name, address }: ReadNode,
+  { id, name, address, config }: ReadNode,
+  isUnattended: boolean,
 ): Promise<string> {
   const isLeaving = (await findResource(state, MachineSetNode, id))?.metadata.phase !== "running";
-  return `${name} (${address}) has lost its join documents, and gets them back; ` +
-    (isLeaving
-      ? "its removal then continues, and wipes it"
-      : "the server reports any other change as drift");
+  const otherServer = serverIn(config);
+  const change = otherServer === undefined
+    ? "has lost its join documents, and gets them back"
+    : `has join documents for ${oneLine(otherServer)}, and gets those of this server`;
+  const effect = isLeaving
+    ? "its removal then continues, and wipes it"
+    : "the server reports any other change as drift";
+  const needsConfirmation = isLeaving || otherServer !== undefined;
+  if (needsConfirmation && isUnattended) {
+    throw new CodedError("failedPrecondition", `it ${change}; ${effect}; add --yes to confirm`);
+  }
+  return `${name} (${address}) ${change}; ${effect}`;
 }
 
 /** Compares the nodes with the server's records. It changes nothing. */
 export async function planRepetition(
   server: AdoptingServer,
   found: FoundNodes,
-  { name, members: ids }: Target,
-  cluster: Resource<typeof Cluster>,
+  { name, members: ids, cluster }: Target & { readonly cluster: Resource<typeof Cluster> },
+  { isUnattended }: { readonly isUnattended: boolean },
 ): Promise<Repetition> {
   const { state, channel } = server;
   const join = await joinDocumentsOf(state, "dry-run", {});
@@ -94,8 +104,8 @@ export async function planRepetition(
     try {
       await checkNode(node, found, join);
       if (machine !== undefined) {
+        lines.push(await planReconnection(state, node, isUnattended));
         plan.reconnections.push(node);
-        lines.push(await describeReconnection(state, node));
         continue;
       }
       secrets ??= await readSecrets(channel, name, members);

@@ -8,7 +8,7 @@ import { oneLine } from "../../../lib/base/words.ts";
 import { isDetaching } from "../../../resources/cluster/adoption.ts";
 import { writeOutput } from "../../output_write.ts";
 import { followProgress } from "../cluster/progress.ts";
-import { confirm } from "../confirm.ts";
+import { confirm, willAsk } from "../confirm.ts";
 import { withState } from "../connect.ts";
 import type { ReviewOptions } from "../plan/review.ts";
 import { readTimeout } from "../usage.ts";
@@ -83,7 +83,8 @@ async function repeat(
   options: AdoptOptions,
 ): Promise<void> {
   const { name } = target;
-  const plan = await planRepetition(start(), found, target, cluster);
+  const isUnattended = !options.yes && !options.dryRun && !willAsk(options);
+  const plan = await planRepetition(start(), found, { ...target, cluster }, { isUnattended });
   print([`cluster ${name} is already adopted`, ...plan.lines, ""].join("\n"));
   if (options.patch?.length) {
     print('warning: --patch is ignored now; use "batuta ctl patch" or a template\n');
