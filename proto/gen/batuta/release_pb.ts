@@ -18,10 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/release.proto.
  */
 export const file_batuta_release: GenFile = /*@__PURE__*/
-  fileDesc(
-    "ChRiYXR1dGEvcmVsZWFzZS5wcm90bxIGYmF0dXRhIu4CChhDbHVzdGVyUmVsZWFzZVN0YXR1c1NwZWMSKAoFdGFsb3MYASABKAsyGS5iYXR1dGEuQ29tcG9uZW50UmVsZWFzZXMSLQoKa3ViZXJuZXRlcxgCIAEoCzIZLmJhdHV0YS5Db21wb25lbnRSZWxlYXNlcxIQCghvdXRkYXRlZBgDIAEoCBIPCgdjaGFubmVsGAQgASgJEjUKBXN0YXRlGAUgASgOMiYuYmF0dXRhLkNsdXN0ZXJSZWxlYXNlU3RhdHVzU3BlYy5TdGF0ZRIOCgZyZWFzb24YBiABKAkSNQoRbmV4dF91cGdyYWRlX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIlgKBVN0YXRlEgcKA09GRhAAEg4KClVQX1RPX0RBVEUQARILCgdERUxBWUVEEAISCwoHV0FJVElORxADEg8KC1JFUE9SVF9PTkxZEAQSCwoHU0tJUFBFRBAFIl8KEUNvbXBvbmVudFJlbGVhc2VzEg8KB3ZlcnNpb24YASABKAkSFAoMbmV3ZXN0X3BhdGNoGAIgASgJEhIKCm5leHRfbWlub3IYAyABKAkSDwoHc2tpcHBlZBgEIAEoCSISChBUYWxvc1JlbGVhc2VTcGVjIioKFUt1YmVybmV0ZXNSZWxlYXNlU3BlYxIRCgl3aXRoZHJhd24YASABKAgiXwoZS3ViZXJuZXRlc1JlbGVhc2VMaXN0U3BlYxIOCgZzb3VyY2UYASABKAkSEAoIdmVyc2lvbnMYAiADKAkSEQoJbGlzdGVkX21zGAMgASgBEg0KBWVycm9yGAQgASgJYgZwcm90bzM",
-    [file_google_protobuf_timestamp],
-  );
+  fileDesc("ChRiYXR1dGEvcmVsZWFzZS5wcm90bxIGYmF0dXRhIu4CChhDbHVzdGVyUmVsZWFzZVN0YXR1c1NwZWMSKAoFdGFsb3MYASABKAsyGS5iYXR1dGEuQ29tcG9uZW50UmVsZWFzZXMSLQoKa3ViZXJuZXRlcxgCIAEoCzIZLmJhdHV0YS5Db21wb25lbnRSZWxlYXNlcxIQCghvdXRkYXRlZBgDIAEoCBIPCgdjaGFubmVsGAQgASgJEjUKBXN0YXRlGAUgASgOMiYuYmF0dXRhLkNsdXN0ZXJSZWxlYXNlU3RhdHVzU3BlYy5TdGF0ZRIOCgZyZWFzb24YBiABKAkSNQoRbmV4dF91cGdyYWRlX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIlgKBVN0YXRlEgcKA09GRhAAEg4KClVQX1RPX0RBVEUQARILCgdERUxBWUVEEAISCwoHV0FJVElORxADEg8KC1JFUE9SVF9PTkxZEAQSCwoHU0tJUFBFRBAFIl8KEUNvbXBvbmVudFJlbGVhc2VzEg8KB3ZlcnNpb24YASABKAkSFAoMbmV3ZXN0X3BhdGNoGAIgASgJEhIKCm5leHRfbWlub3IYAyABKAkSDwoHc2tpcHBlZBgEIAEoCSISChBUYWxvc1JlbGVhc2VTcGVjIioKFUt1YmVybmV0ZXNSZWxlYXNlU3BlYxIRCgl3aXRoZHJhd24YASABKAgiXwoZS3ViZXJuZXRlc1JlbGVhc2VMaXN0U3BlYxIOCgZzb3VyY2UYASABKAkSEAoIdmVyc2lvbnMYAiADKAkSEQoJbGlzdGVkX21zGAMgASgBEg0KBWVycm9yGAQgASgJYgZwcm90bzM", [file_google_protobuf_timestamp]);
 
 /**
  * The newer versions that the server offers for a cluster, and the state of its release channel.
@@ -128,9 +125,7 @@ export enum ClusterReleaseStatusSpec_State {
 /**
  * Describes the enum batuta.ClusterReleaseStatusSpec.State.
  */
-export const ClusterReleaseStatusSpec_StateSchema: GenEnum<
-  ClusterReleaseStatusSpec_State
-> = /*@__PURE__*/
+export const ClusterReleaseStatusSpec_StateSchema: GenEnum<ClusterReleaseStatusSpec_State> = /*@__PURE__*/
   enumDesc(file_batuta_release, 0, 0);
 
 /**
@@ -180,7 +175,8 @@ export const ComponentReleasesSchema: GenMessage<ComponentReleases> = /*@__PURE_
  *
  * @generated from message batuta.TalosReleaseSpec
  */
-export type TalosReleaseSpec = Message<"batuta.TalosReleaseSpec"> & {};
+export type TalosReleaseSpec = Message<"batuta.TalosReleaseSpec"> & {
+};
 
 /**
  * Describes the message batuta.TalosReleaseSpec.
@@ -249,3 +245,4 @@ export type KubernetesReleaseListSpec = Message<"batuta.KubernetesReleaseListSpe
  */
 export const KubernetesReleaseListSpecSchema: GenMessage<KubernetesReleaseListSpec> = /*@__PURE__*/
   messageDesc(file_batuta_release, 4);
+
