@@ -108,6 +108,12 @@ export async function planRepetition(
         plan.reconnections.push(node);
         continue;
       }
+      if (isUnattended) {
+        throw new CodedError(
+          "failedPrecondition",
+          "it is new, and may be upgraded and rebooted once it has joined; add --yes to confirm",
+        );
+      }
       secrets ??= await readSecrets(channel, name, members);
       const addition = await prepareAddition({ ...server, cluster, members, secrets }, node, join);
       plan.additions.push(addition);

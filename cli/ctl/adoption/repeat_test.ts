@@ -18,7 +18,7 @@ const STRANDED = "version: v1alpha1\nmachine: {type: worker}\n";
 
 /** The plan for one disconnected member, which accepts every dry run. */
 async function planFor(
-  { config = STRANDED, isLeaving = false, isUnattended = true },
+  { config = STRANDED, isLeaving = false, isUnattended = true, members = [ID] },
 ): Promise<Repetition> {
   await using cleanup = new AsyncDisposableStack();
   const state = cleanup.adopt(await openState({ store: openMemoryStore() }), (it) => it.close());
@@ -47,7 +47,7 @@ async function planFor(
   return await planRepetition(
     { state } as unknown as AdoptingServer,
     { nodes: [node], failures: [] } as unknown as FoundNodes,
-    { name: "prod", members: [ID], cluster: fakeResource(Cluster, "prod", {}) },
+    { name: "prod", members, cluster: fakeResource(Cluster, "prod", {}) },
     { isUnattended },
   );
 }
@@ -67,4 +67,10 @@ Deno.test("a node is taken from another server only with a confirmation that nam
   const { lines, reconnections } = await planFor({ config, isUnattended: false });
   assert.equal(reconnections.length, 1);
   assert.match(lines.join(), /join documents for https:\/\/other.test, /);
+});
+
+Deno.test("a script adds a node only with a confirmation", async () => {
+  const { additions, refusals } = await planFor({ members: [] });
+  assert.deepEqual(additions, []);
+  assert.match(refusals.join(), /worker-1: it is new.*--yes/);
 });
