@@ -41,6 +41,8 @@ stackTest("an incarnation has drift while work is open", async (stack, t) => {
     return `${status} ${drift_check} ${state.release}`;
   };
   const cancelBackup = async () => {
+    // A closed entry leaves the file, which would end the wait below before the run has begun.
+    if (existsSync(`${folder}/paused`)) Deno.removeSync(`${folder}/paused`);
     Deno.writeTextFileSync(`${folder}/slow`, "");
     const apply_id = await start("backup");
     await until("writes are paused", () => existsSync(`${folder}/paused`));
