@@ -27,8 +27,10 @@ type Request = Resource<typeof MachineRequest>;
 export async function runProvider(world: World, oracle: Oracle): Promise<void> {
   for (const request of listResources(world.state, MachineRequest)) {
     const { id, phase, finalizers } = request.metadata;
-    const machine = world.machines.find(({ origin }) => origin[LABEL_MACHINE_REQUEST] === id);
-    if (phase === "running" && machine === undefined && world.chance.happens(0.3)) {
+    const machine = world.machines.findLast(({ origin }) => origin[LABEL_MACHINE_REQUEST] === id);
+    // A restore can bring a request back as new, after its machine was made and destroyed.
+    const isNew = machine === undefined || (machine.isDead && !finalizers.includes(PROVIDER));
+    if (phase === "running" && isNew && world.chance.happens(0.3)) {
       return await provision(world, request, world.addMachine(request.spec.talosVersion));
     }
     if (phase === "running" || String(finalizers) !== PROVIDER || machine === undefined) continue;
