@@ -298,7 +298,7 @@ Deno.test("the connections of concurrent calls are reused until they fail or exp
     return dialled.length - before;
   };
   deepStrictEqual([await dialsOf(3), await dialsOf(3)], [3, 0]);
-  deepStrictEqual([await dialsOf(6), await dialsOf(6)], [3, 2], "at most four are kept");
+  deepStrictEqual([await dialsOf(66), await dialsOf(66)], [63, 2], "at most 64 are kept");
   for (const stream of dialled) stream.close();
   deepStrictEqual([await dialsOf(1), await dialsOf(2)], [1, 1]);
   nowMs += 50_000;
