@@ -89,7 +89,7 @@ export const ANNOTATION_SECRETS = "batuta.altlinux.org/secrets";
 export const ANNOTATION_DRY_RUN = "batuta.altlinux.org/dry-run";
 /** On a KubernetesManifestGroup: a new value runs the Helm hooks of a failed event again. @setting */
 export const ANNOTATION_RETRY_HOOKS = "batuta.altlinux.org/retry-hooks";
-/** On a manifest group: `true` also applies the objects that another tool, such as Flux, manages. */
+/** On a KubernetesManifestGroup: `true` also applies the objects that another tool manages. @setting */
 export const ANNOTATION_OVERWRITE = "batuta.altlinux.org/overwrite";
 /** On a KubernetesUpgradeManifestStatus: the first objects that differ. @status */
 export const ANNOTATION_OUT_OF_SYNC = "batuta.altlinux.org/out-of-sync";
