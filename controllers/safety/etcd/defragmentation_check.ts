@@ -37,6 +37,7 @@ import { type Evidence, findNext, type Members, type Status } from "./defragment
 import { etcdFaultOf, isEtcdRunning } from "./etcd_health.ts";
 import { listAbsences } from "./mutex.ts";
 import { listConnected, memberHex, memberName, type SurveyPort, trySurveyEtcd } from "./survey.ts";
+import { sh } from "../../../lib/base/shell.ts";
 
 /** Lets a controller call {@linkcode checkDefragmentation}. It causes no reconcile. */
 export const CHECK_SOURCES = unread(quiet(group({
@@ -93,7 +94,10 @@ export async function checkDefragmentation(
   });
   if (held !== undefined) return { refusal: held };
   const read = await readMembers(controlPlanes, polled, context);
-  if (typeof read === "string") return { refusal: EtcdReason.EtcdMemberUnhealthy(read) };
+  if (typeof read === "string") {
+    const advice = polled?.alarms.length ? adviseRelease(controlPlanes) : "";
+    return { refusal: EtcdReason.EtcdMemberUnhealthy(read + advice) };
+  }
   const { members, targetOf } = read;
   const next = findNext(status, members);
   const runsMember = ({ metadata }: ControlPlane): boolean =>
@@ -111,6 +115,17 @@ export async function checkDefragmentation(
     refusal: findRefusal(row, refusals),
     clear: (machine) => clear(targetOf(machine), row, refusals),
   };
+}
+
+/** The recovery waits for the removal of a failed member, whose health check Jobs need a writable etcd. */
+function adviseRelease(controlPlanes: readonly ControlPlane[]): string {
+  const stuck = controlPlanes.find((member) =>
+    memberStateOf(member) === "leaving" && !member.spec.ready
+  );
+  if (stuck === undefined) return "";
+  const { id } = stuck.metadata;
+  return `; no Job can start while etcd is full, so if the removal of ${id} waits for one, ` +
+    `"${sh`batuta ctl machine release ${id}`}" wipes it without the health checks`;
 }
 
 /** A run changes every control plane, so a hold of one holds it. */

@@ -191,3 +191,15 @@ Deno.test("after a crash, the stored member is called first, even if it now lead
   site.etcd.leader = 2n;
   strictEqual(await site.pass(150), "b a c");
 });
+
+Deno.test("a full etcd advises the release only of a failed member that is being removed", async () => {
+  for (const isRemoved of [true, false]) {
+    const site = createSite();
+    await site.pass(5);
+    site.etcd.silent = "c";
+    site.world.put(ClusterMachineStatus, "c", { ready: false, isRemoved });
+    site.fill(0.3 * GIB);
+    await site.pass(90);
+    strictEqual((await site.status())?.run?.reason.includes("machine release c"), isRemoved);
+  }
+});
