@@ -182,7 +182,12 @@ const ADVICE: Readonly<Record<string, Advice>> = {
   RollbackProposed: revertOrRetry,
   EtcdNoSpace: ({ user }) => user.profile.hasAutomaticDefragmentation || user.defragment(false),
   EtcdDiskTooFull: ({ world }) => world.databases.freeBytes.clear(),
-  EtcdMemberUnhealthy: reviveControlPlanes,
+  EtcdMemberUnhealthy: async (site, named, message = "") => {
+    await reviveControlPlanes(site, named);
+    const stuck = named.find(({ id }) => message.includes(`"batuta ctl machine release ${id}"`));
+    if (stuck !== undefined) await site.membership.release(stuck);
+  },
+  InstallationNotConfirmed: ({ backups }) => backups.readopt({ install: true }),
   HealthGateFailed: (site, named, message) => {
     fixNamedJob(site, message);
     return revertOrRevive(site, named);

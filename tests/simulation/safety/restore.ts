@@ -163,9 +163,9 @@ export class Backups {
     if (command.startsWith("cluster upgrade")) return;
     switch (id === "" ? command : command.replace(id, "MACHINE")) {
       case `cluster readopt ${CLUSTER}`:
-        return await this.#readopt({});
+        return await this.readopt({});
       case `cluster readopt ${CLUSTER} --install`:
-        return await this.#readopt({ install: true });
+        return await this.readopt({ install: true });
       case `cluster readopt ${CLUSTER} --forget-missing`:
         return await this.#forgetMissing();
       case `cluster scale ${CLUSTER} --remove MACHINE`: {
@@ -183,7 +183,7 @@ export class Backups {
     }
   }
 
-  #readopt(options: { readonly install?: true; readonly forgetMissing?: true }): Promise<Outcome> {
+  readopt(options: { readonly install?: true; readonly forgetMissing?: true }): Promise<Outcome> {
     const { world, client, ledger } = this.#site;
     world.command("readopt", String(Object.keys(options)));
     return client.send(async ({ machines }) => {
@@ -204,7 +204,7 @@ export class Backups {
     await ledger.name(
       missing.map(({ id }) => id),
       "removal",
-      () => this.#readopt({ forgetMissing: true }),
+      () => this.readopt({ forgetMissing: true }),
     );
   }
 }
