@@ -34,10 +34,11 @@ async function expectOutcome(
   const { site, name } = cell;
   // An inert setting "cannot break a machine", so the manual neither promises nor rules out its rollback.
   if (name === "inert patch") return;
-  if (name === "patch that reboots" && when === "later") {
-    return site.expect("a late rollback that needs a reboot is only proposed", cell.has(victim));
+  const isPatch = name === "plain patch" || name === "patch that reboots";
+  if (isPatch && when === "later") {
+    return site.expect("a late NetworkUnavailable is only reported", cell.has(victim));
   }
-  if (name === "plain patch" || name === "patch that reboots") {
+  if (isPatch) {
     const { untouched } = cell;
     await site.until(`${victim.id} is rolled back`, () => !cell.has(victim), NEXT_MS);
     // "The patch is then held."
