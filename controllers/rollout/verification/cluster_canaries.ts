@@ -33,7 +33,7 @@ import { isWaived } from "../../safety/probes/results.ts";
 import { CNI_FAILURE, CONFIRMS_UNTESTED, SKIPPED_PROBES } from "../../safety/risk/untested.ts";
 import { CLUSTER_ACCEPTANCE } from "../../safety/risk_decision.ts";
 import { type Inconclusive, judgeEvidence, listUntestedChanges } from "./untested_changes.ts";
-import { Merit, Rank } from "./verification_facts.ts";
+import { Rank } from "./verification_facts.ts";
 
 type Verification = Resource<typeof ConfigVerification>;
 type Entry = Inconclusive & { readonly regression?: string };
@@ -124,7 +124,7 @@ export function planCanaries(facts: Facts): Plan<typeof ClusterCanaries> {
       untested,
       watched,
     },
-    ...(open.some(isEarly) || isHandingOver(facts)) && { retryAfterMs: HEAD_START_MS },
+    ...open.some(isEarly) && { retryAfterMs: HEAD_START_MS },
   };
 }
 
@@ -222,39 +222,18 @@ function listFailures({ verifications, current }: Facts): Entry[] {
   return [...failures.values()];
 }
 
-/** Whether a machine has just become a canary, and its request for a slot may still be on its way. */
-function isHandingOver({ current, verifications, nowMs }: Facts): boolean {
-  if (!current || Math.abs(nowMs - writtenMs(current.metadata)) >= HEAD_START_MS) return false;
-  return verifications.some((each) =>
-    entryOf(each, current.spec.canaries) && each.spec.canaryRank < Rank.HoldsSlot
-  );
-}
-
-/**
- * The present canary wins a tie. During a handover, slots decide nothing: each selection moves the
- * slot, so two machines would replace each other in a busy loop.
- */
-function scoreOf(each: Verification, { current }: Facts, ignoresSlots: boolean): number {
-  const { canaryRank: rank, regression } = each.spec;
-  if (entryOf(each, current?.spec.canaries) || regression !== "") {
-    const lacksSlot = rank < Rank.HoldsSlot;
-    return 2 * (ignoresSlots && lacksSlot ? ((rank - 1) | Merit.FreeSlot) + 1 : rank) + 1;
-  }
-  if (ignoresSlots && rank === Rank.HoldsSlot) {
-    return 2 * (Rank.MayChangeNow + (isControlPlane(each) ? 0 : Merit.Worker));
-  }
-  return 2 * Math.min(rank, Rank.BestWithoutSlot);
-}
-
 function selectCanaries(
   open: readonly Verification[],
   passed: ReadonlySet<string>,
   failed: readonly Entry[],
-  facts: Facts,
+  { current }: Facts,
 ): Entry[] {
-  const ignoresSlots = isHandingOver(facts);
+  const scoreOf = (each: Verification): number =>
+    entryOf(each, current?.spec.canaries) || each.spec.regression !== ""
+      ? 2 * each.spec.canaryRank + 1
+      : 2 * Math.min(each.spec.canaryRank, Rank.BestWithoutSlot);
   const candidates = open.filter(({ spec }) => spec.canaryRank > 0).sort((a, b) =>
-    scoreOf(b, facts, ignoresSlots) - scoreOf(a, facts, ignoresSlots)
+    scoreOf(b) - scoreOf(a)
   );
   const canaries: Entry[] = [];
   for (const each of candidates) {

@@ -13,7 +13,7 @@ import {
 import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { planCanaries } from "./cluster_canaries.ts";
 import type { UntestedFacts } from "./untested_changes.ts";
-import { Merit, Rank } from "./verification_facts.ts";
+import { Rank } from "./verification_facts.ts";
 
 const CHANGE = { id: "a", before: "1", after: "2" };
 const PASSED = { phase: Phase.PASSED, slot: {} };
@@ -222,14 +222,5 @@ Deno.test("a canary that has just been replaced does not displace its successor 
     const plan = startCluster({ nowMs });
     plan({ w2: successor });
     deepStrictEqual(plan({ w1: replaced, w2: successor }), expected);
-  }
-});
-
-Deno.test("a slot that the last canary is about to return moves the selection only if it lasts", () => {
-  for (const [nowMs, expected] of [[0, "w2"], [10_000, "w1"]] as const) {
-    const plan = startCluster({ nowMs });
-    plan({ w2: {} });
-    const w2 = { canaryRank: Rank.BestWithoutSlot - Merit.FreeSlot };
-    deepStrictEqual(plan({ w1: { canaryRank: Rank.HoldsSlot }, w2 }), expected);
   }
 });

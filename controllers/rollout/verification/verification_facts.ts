@@ -74,9 +74,6 @@ export type VerificationAction =
   | ProbeAction
   | { readonly kind: "cleanUp" };
 
-/** The rank of a machine without a slot is one plus these bits. */
-export const Merit = { MayChangeNow: 8, Worker: 4, FreeSlot: 2, Ready: 1 } as const;
-
 /** The ranks of machines as a canary, above those of machines that have no slot. */
 export const Rank = {
   MayChangeNow: 9,

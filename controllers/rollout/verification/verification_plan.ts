@@ -28,7 +28,6 @@ import { isTestedByReboot, kindsOf, prepare } from "./verification_before.ts";
 import {
   isCanary,
   type Member,
-  Merit,
   Rank,
   SLOW_POLL_MS,
   type VerificationFacts,
@@ -136,11 +135,11 @@ function rankOf({ metadata: { id, labels } }: Member, facts: VerificationFacts):
   if (live === undefined || facts.isRefused) return 0;
   // A machine that is out of service runs no workloads, and its later failure would stop no rollout.
   const isInService = !facts.slotState.isOutOfService;
-  const merits: readonly [number, boolean][] = [
-    [Merit.MayChangeNow, findHold(holds, "start", { nowMs, machine: id }) === undefined],
-    [Merit.Worker, !(LABEL_CONTROL_PLANE_ROLE in labels)],
-    [Merit.FreeSlot, isInService && others.length === 0],
-    [Merit.Ready, isInService && isTalosReady(live)],
+  const merits = [
+    findHold(holds, "start", { nowMs, machine: id }) === undefined,
+    !(LABEL_CONTROL_PLANE_ROLE in labels),
+    isInService && others.length === 0,
+    isInService && isTalosReady(live),
   ];
-  return merits.reduce((rank, [merit, isMet]) => isMet ? rank + merit : rank, 1);
+  return 1 + merits.reduce((sum, merit) => 2 * sum + Number(merit), 0);
 }
