@@ -37,7 +37,7 @@ export function findTerminal(): Terminal | undefined {
   if (!isAttached()) return access?.findTerminal();
   return {
     writeSync: (bytes) => Deno.stderr.writeSync(bytes),
-    readSync: (bytes) => Deno.stdin.readSync(bytes),
+    read: (bytes) => Deno.stdin.read(bytes),
   };
 }
 

@@ -5,7 +5,7 @@
 /** A terminal whose calls return the number of bytes, as those of `Deno.stdin` do. */
 export interface Terminal {
   writeSync(bytes: Uint8Array): number;
-  readSync(bytes: Uint8Array): number | null;
+  read(bytes: Uint8Array): Promise<number | null>;
 }
 
 /** The terminal and the standard input of a process with redirected streams. */

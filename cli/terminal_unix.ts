@@ -12,6 +12,12 @@ const SYMBOLS = {
   getpgrp: { parameters: [], result: "i32" },
   tcgetpgrp: { parameters: ["i32"], result: "i32" },
   read: { parameters: ["i32", "buffer", "usize"], result: "isize" },
+  readAsync: {
+    name: "read",
+    parameters: ["i32", "buffer", "usize"],
+    result: "isize",
+    nonblocking: true,
+  },
   write: { parameters: ["i32", "buffer", "usize"], result: "isize" },
   poll: { parameters: ["buffer", "usize", "i32"], result: "i32" },
   pipe: { parameters: ["buffer"], result: "i32" },
@@ -95,7 +101,8 @@ export function bindUnixTerminal(mayAsk: boolean): TerminalAccess | undefined {
     findTerminal: () =>
       tty < 0 || libc.tcgetpgrp(tty) !== libc.getpgrp() ? undefined : {
         writeSync: (bytes) => Number(libc.write(tty, bytes, BigInt(bytes.length))),
-        readSync: (bytes) => Math.max(0, Number(libc.read(tty, bytes, BigInt(bytes.length)))),
+        read: async (bytes) =>
+          Math.max(0, Number(await libc.readAsync(tty, bytes, BigInt(bytes.length)))),
       },
     peek: (bytes, waitMs) => peek(libc, bytes, waitMs),
   };

@@ -11,7 +11,7 @@ const TRANSFER = {
 } as const;
 
 const SYMBOLS = {
-  ReadConsoleW: TRANSFER,
+  ReadConsoleW: { ...TRANSFER, nonblocking: true },
   WriteConsoleW: TRANSFER,
   ReadFile: TRANSFER,
   GetStdHandle: { parameters: ["i32"], result: "isize" },
@@ -66,9 +66,9 @@ function openConsole(kernel: Library): Terminal | undefined {
       const written = new Uint32Array(1);
       return kernel.WriteConsoleW(output, units, units.length, written, 0n) ? bytes.length : 0;
     },
-    readSync(bytes) {
+    async read(bytes) {
       const [units, count] = [new Uint16Array(bytes.length), new Uint32Array(1)];
-      if (!kernel.ReadConsoleW(input, units, units.length, count, 0n)) return 0;
+      if (!await kernel.ReadConsoleW(input, units, units.length, count, 0n)) return 0;
       const text = String.fromCharCode(...units.subarray(0, count[0]));
       return new TextEncoder().encodeInto(text, bytes).written;
     },

@@ -361,6 +361,20 @@ function quotedCommand(context: Context): Visitor {
   };
 }
 
+/** Without `await`, a destructive command would run while its question is still on the screen. */
+function awaitedConfirmation(context: Context): Visitor {
+  if (!pathOf(context).startsWith("cli/ctl/") || isTestOrTool(context)) return {};
+  return {
+    CallExpression(node) {
+      if (node.callee.type !== "Identifier" || !/^confirm(?:[A-Z]|$)/.test(node.callee.name)) {
+        return;
+      }
+      if (node.parent.type !== "ExpressionStatement") return;
+      context.report({ node, message: `Write "await ${node.callee.name}(…)"` });
+    },
+  };
+}
+
 const plugin: Deno.lint.Plugin = {
   name: "batuta",
   rules: {
@@ -368,6 +382,7 @@ const plugin: Deno.lint.Plugin = {
     "no-message-matching": {
       create: (context) => isTestOrTool(context) ? {} : noMessageMatching(context),
     },
+    "awaited-confirmation": { create: awaitedConfirmation },
     "comment-form": { create: commentForm },
     "file-name": { create: fileName },
     "function-declaration": { create: functionDeclaration },

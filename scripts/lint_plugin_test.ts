@@ -14,6 +14,7 @@ function broken(file: string, source: string): string[] {
 
 /** Rule, file and body of a source that breaks only that rule; the head is put before the body. */
 const VIOLATIONS: readonly (readonly [rule: string, file: string, body: string])[] = [
+  ["awaited-confirmation", "cli/ctl/a.ts", "export function a() { confirm(); wipe(); }"],
   ["comment-form", "link/a.ts", "// TODO: later\n"],
   ["comment-form", "link/a.ts", "// deno-lint-ignore no-explicit-any\nexport const a = 1;"],
   ["file-name", "link/camelCase.ts", ""],

@@ -52,14 +52,15 @@ export function checkNotDeclined({ yes }: ConfirmOptions): void {
 
 /**
  * Shows the effects and asks on the terminal, even if input or output is redirected. With `--yes`
- * or without a terminal, nothing is asked.
+ * or without a terminal, nothing is asked. The event loop runs meanwhile, because the server closes a
+ * connection that does not answer its keepalive.
  *
  * @throws CodedError `cancelled` unless the user agrees.
  */
-export function confirm(
+export async function confirm(
   { question, effects = [], name }: Confirmation,
   options: ConfirmOptions,
-): void {
+): Promise<void> {
   checkNotDeclined(options);
   const terminal = options.yes ? undefined : findTerminal();
   if (terminal === undefined) return;
@@ -67,6 +68,6 @@ export function confirm(
   const hint = name === undefined ? "[y/N]" : `Type "${name}" to confirm:`;
   write(terminal, oneLine(`${question} ${hint} `));
   const line = new Uint8Array(4096);
-  const answer = new TextDecoder().decode(line.subarray(0, terminal.readSync(line) ?? 0)).trim();
+  const answer = new TextDecoder().decode(line.subarray(0, await terminal.read(line) ?? 0)).trim();
   if (name === undefined ? !/^y(?:es)?$/i.test(answer) : answer !== name) throw canceled();
 }

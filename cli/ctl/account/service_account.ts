@@ -107,7 +107,7 @@ export async function runDelete(
   name: string,
   options: ConnectOptions & ConfirmOptions,
 ): Promise<void> {
-  confirm(
+  await confirm(
     { question: `Delete service account "${name}" and revoke its keys and tokens?` },
     options,
   );

@@ -64,7 +64,7 @@ export async function runDelete(
   email: string,
   options: ConnectOptions & ConfirmOptions,
 ): Promise<void> {
-  confirm(
+  await confirm(
     { question: `Delete user "${email}" and revoke the user's keys, sessions and tokens?` },
     options,
   );

@@ -94,7 +94,7 @@ export async function runUpdateImages(word: string, options: ReviewOptions): Pro
     console.log(`These machines are drained, upgraded and rebooted: ${names("image", "kms")}`);
     if (options.dryRun) checkDryRun(plan, options);
     if (options.dryRun) return console.log("Dry run: nothing was changed");
-    confirm({ question: `Update the images of cluster ${id}?` }, options);
+    await confirm({ question: `Update the images of cluster ${id}?` }, options);
     await applyChanges(channel, changes, options);
     console.log(
       `the upgrade has started; to follow it, run "${sh`batuta ctl cluster status ${id}`}"`,

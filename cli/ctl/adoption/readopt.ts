@@ -50,7 +50,7 @@ export function runClusterReadopt(
         "Cannot install or forget machines without confirmation: add --yes to confirm",
       );
     }
-    confirm({ effects, question: `Change the machines of cluster ${cluster}?` }, options);
+    await confirm({ effects, question: `Change the machines of cluster ${cluster}?` }, options);
     await operations.readopt({ ...request, fingerprint });
     console.log(`Confirmed. If the cluster stays paused, see "${check}"`);
   });

@@ -92,7 +92,7 @@ async function repeat(
   const hasWork = plan.reconnections.length + plan.additions.length > 0;
   if (hasWork && options.dryRun) print("Dry run: nothing was changed\n");
   else if (hasWork) {
-    confirm({ question: `Connect these nodes of cluster ${name}?` }, options);
+    await confirm({ question: `Connect these nodes of cluster ${name}?` }, options);
     const server = start();
     await executeRepetition(server, target, plan, options).catch((error) =>
       withAdvice(error, "run the command again to continue")
@@ -126,7 +126,7 @@ async function adopt(run: Run, options: AdoptOptions): Promise<void> {
   if (options.dryRun) return print("Dry run: nothing was changed\n");
   // An adoption that has begun has passed this check.
   if (target.cluster === undefined) requireAccepted(review, parseRiskIds(options.acceptRisk ?? []));
-  confirm({ question: `Adopt cluster ${name}?` }, options);
+  await confirm({ question: `Adopt cluster ${name}?` }, options);
   const server = start();
   await executeAdoption(server, adoption, options).catch((error) =>
     withAdvice(error, "run the command again to continue, or with --abort to undo the adoption")
@@ -147,7 +147,7 @@ async function abort({ start, print, found, target }: Run, options: AdoptOptions
   const names = plan.nodes.map(({ name }) => name).join(", ") || "no node";
   print(`Removes cluster ${plan.name} from the server, and the join documents from ${names}.\n`);
   if (options.dryRun) return print("Dry run: nothing was changed\n");
-  confirm({ question: `Abort the adoption of cluster ${plan.name}?` }, options);
+  await confirm({ question: `Abort the adoption of cluster ${plan.name}?` }, options);
   await executeAbort(start(), plan).catch((error) =>
     withAdvice(error, "run the command again to finish the abort")
   );

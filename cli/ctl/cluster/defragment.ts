@@ -50,7 +50,7 @@ export async function runClusterDefragment(
       const effects = [
         `Cluster ${id} has no spare etcd member, so its Kubernetes API may stall for some seconds.`,
       ];
-      confirm({ effects, question: `Defragment the etcd of cluster ${id}?` }, options);
+      await confirm({ effects, question: `Defragment the etcd of cluster ${id}?` }, options);
     }
     const names = await readHostNames(state);
     const request = crypto.randomUUID();

@@ -47,7 +47,10 @@ async function chooseDeletions(
     .filter(({ path, skipped }) => !skipped && paths.includes(path)).map(({ path }) => path);
   if (options.apply && deleted.length > 0) {
     const effects = deleted.map((path) => `Deletes ${path}, with the data in it.`);
-    confirm({ effects, question: `Delete data in cluster ${cluster}?`, name: "delete" }, options);
+    await confirm(
+      { effects, question: `Delete data in cluster ${cluster}?`, name: "delete" },
+      options,
+    );
   }
   return deleted;
 }
@@ -63,7 +66,7 @@ async function chooseOverwrites(
     .filter(({ managedBy }) => managedBy !== "");
   if (options.apply && released.length > 0) {
     const effects = released.map(({ path, managedBy }) => `Takes ${path} from ${managedBy}.`);
-    confirm({ effects, question: `Overwrite these objects in cluster ${cluster}?` }, options);
+    await confirm({ effects, question: `Overwrite these objects in cluster ${cluster}?` }, options);
   }
   return released.map(({ path }) => path);
 }

@@ -91,7 +91,7 @@ export async function runClusterReboot(name: string, options: RebootOptions): Pr
     }
     const effects = [...Map.groupBy(ids, (id) => effectOf.get(id))]
       .map(([effect, some]) => `${some.length > 1 ? "each of " : ""}${listed(some)}: ${effect}`);
-    confirm({ effects, question: `Reboot cluster ${cluster}?` }, options);
+    await confirm({ effects, question: `Reboot cluster ${cluster}?` }, options);
     for (const machine of ids) await operations.reboot({ ...request, machine });
     for (const effect of effects) console.log(effect);
     const locked = nodes.map(({ id }) => id).filter((id) => !ids.includes(id));

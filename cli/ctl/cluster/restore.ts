@@ -61,7 +61,7 @@ export async function runClusterRestore(
     );
     if (options.dryRun) return console.log("Dry run: nothing was changed");
     if (options.confirm === undefined && (options.yes || willAsk(options))) {
-      confirm({ question: `Replace the etcd data of cluster ${id}?`, name: id }, options);
+      await confirm({ question: `Replace the etcd data of cluster ${id}?`, name: id }, options);
     } else if (options.confirm?.trim() !== id) {
       throw new CodedError(
         "cancelled",

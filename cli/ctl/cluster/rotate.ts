@@ -76,7 +76,7 @@ export async function runClusterRotate(
       if (absence !== undefined) {
         console.error(`Warning: the rotation will not begin while ${absence}`);
       }
-      confirm({
+      await confirm({
         question: `Rotate the ${ca.name} CA of cluster "${id}"?`,
         effects: [...ca.during ?? [], `afterwards, ${ca.after}`],
       }, options);

@@ -64,7 +64,9 @@ export async function runClusterUpgrade(word: string, options: UpgradeOptions): 
     else writeOutput(text);
     if (options.dryRun && !abort) checkDryRun(plan, options);
     if (options.dryRun) return writeOutput("nothing was changed (dry run)\n");
-    if (asks) confirm({ question: `${abort ? "Roll back" : "Upgrade"} cluster ${id}?` }, options);
+    if (asks) {
+      await confirm({ question: `${abort ? "Roll back" : "Upgrade"} cluster ${id}?` }, options);
+    }
     if (hasChanges(plan)) {
       const { fingerprint } = plan;
       await applyChanges(channel, { case: "upgrade", value }, { ...options, fingerprint });

@@ -59,7 +59,7 @@ async function review({ channel, say }: AdoptingServer, cluster: string, options
     say("Dry run: nothing was changed");
     return false;
   }
-  confirm({ question: `Detach cluster ${cluster} from the server?`, name: cluster }, options);
+  await confirm({ question: `Detach cluster ${cluster} from the server?`, name: cluster }, options);
   return true;
 }
 

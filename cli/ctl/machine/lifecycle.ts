@@ -53,7 +53,7 @@ export async function runMachineLifecycle(word: string, options: LifecycleOption
       );
     }
     if (disk !== undefined) {
-      confirm({ question: `Overwrite ${shown} of machine ${word}?` }, options);
+      await confirm({ question: `Overwrite ${shown} of machine ${word}?` }, options);
     } else {await confirmDisruption(
         channel,
         { question: `Upgrade and reboot machine ${word}?` },

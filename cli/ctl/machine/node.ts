@@ -80,7 +80,7 @@ async function cancel(
 ): Promise<void> {
   const planned = await operations.cancelReplacement({ machine, dryRun: true });
   if (planned.alsoWipes !== "") {
-    confirm({ effects: planned.effects, question: `Cancel ${subject}?` }, options);
+    await confirm({ effects: planned.effects, question: `Cancel ${subject}?` }, options);
   }
   const { effects } = await operations.cancelReplacement({ machine, alsoWipes: planned.alsoWipes });
   console.log(`${subject} is canceled: ${effects.join("; ")}`);
@@ -109,7 +109,7 @@ export async function runMachineReplace(word: string, options: LeaveOptions): Pr
     const names = await readHostNames(state);
     const plan = effects.map(names.inText);
     const asked = askToReplace(names.withUuid(machine), leftByRelease, releases);
-    confirm({ ...asked, effects: [...asked.effects ?? [], ...plan] }, options);
+    await confirm({ ...asked, effects: [...asked.effects ?? [], ...plan] }, options);
     const started = await operations.replace({
       machine,
       successor,
@@ -199,7 +199,7 @@ export async function runMachineWipe(word: string, options: LeaveOptions): Promi
           }; add --yes to confirm`,
         );
       }
-      confirm({ effects, question: `Wipe machine ${names.withUuid(machine)}?` }, options);
+      await confirm({ effects, question: `Wipe machine ${names.withUuid(machine)}?` }, options);
     }
     const { effects } = await operations.wipe({
       ...request,

@@ -36,7 +36,7 @@ export async function runOutOfService(word: string, options: OutOfServiceOptions
     const request = { machine, reason, powerOff, now, dryRun };
     if (powerOff && !dryRun) {
       const { effects } = await operations.takeOutOfService({ ...request, dryRun: true });
-      confirm({ effects, question: `Drain machine ${word} and power it off?` }, options);
+      await confirm({ effects, question: `Drain machine ${word} and power it off?` }, options);
     }
     const { effects } = await operations.takeOutOfService(request);
     console.log(`machine ${word}: ${oneLine(effects.join("; "))}`);

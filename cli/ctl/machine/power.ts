@@ -42,7 +42,7 @@ export async function runMachineReboot(word: string, options: RebootOptions): Pr
     const request = { machine: id, now, force, powerCycle };
     if (await asksAlways(channel, options)) {
       const { effects } = await operations.reboot({ ...request, dryRun: true });
-      confirm({ effects, question: `Reboot machine ${word}?` }, options);
+      await confirm({ effects, question: `Reboot machine ${word}?` }, options);
     }
     const machines = createClient(MachineService, channel);
     const before = options.wait ? await readBootId(machines, id).catch(unlessInMaintenance) : "";
@@ -74,7 +74,7 @@ export async function runMachineReboot(word: string, options: RebootOptions): Pr
 export async function runMachineShutdown(word: string, options: PowerOptions): Promise<void> {
   const { now = false, force = false } = options;
   await withMachine(word, options, async ({ operations, machine }) => {
-    confirm({
+    await confirm({
       question: `Shut down machine ${word}?`,
       effects: ["the server can power it on again only through a bare-metal provider"],
     }, options);

@@ -45,7 +45,7 @@ function readmitAs(word: string, as: string, options: ReadmitOptions): Promise<v
         }; add --yes to confirm`,
       );
     }
-    confirm({ effects, question: `Readmit machine ${name} as ${request.uuid}?` }, options);
+    await confirm({ effects, question: `Readmit machine ${name} as ${request.uuid}?` }, options);
     const done = await operations.readmitAs(request);
     print(
       `machine ${name} is readmitted, and connects within two minutes`,

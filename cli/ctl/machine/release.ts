@@ -77,7 +77,7 @@ async function release(
     if (!dryRun) await operations.release({ machine, dryRun: true, loseEtcd });
   }
   if (dryRun || machines.length === 0) return;
-  confirm({ question: `Force-remove ${names.inText(machines.join(", "))}?` }, options);
+  await confirm({ question: `Force-remove ${names.inText(machines.join(", "))}?` }, options);
   for (const machine of machines) {
     const cluster = (await findResource(state, ClusterMachine, machine))?.metadata
       .labels[LABEL_CLUSTER];

@@ -33,7 +33,7 @@ export async function runMachineRemove(
     }
     const names = await readHostNames(state);
     await refuseMember(state, id, names.inText(id));
-    confirm({
+    await confirm({
       effects: ["Deletes the machine's registration and node token. Its disks are not wiped."],
       question: `Remove machine ${names.withUuid(id)} from the server?`,
     }, options);

@@ -38,7 +38,7 @@ async function carryOut(
   options: MoveOptions,
   work: (servers: Servers) => Promise<void>,
 ): Promise<void> {
-  confirm({ question }, options);
+  await confirm({ question }, options);
   const untilMs = Date.now() + readTimeout(options.timeout);
   try {
     await work({
@@ -128,7 +128,7 @@ async function abandon(server: AdoptingServer, name: string, options: MoveOption
   if (move === undefined) {
     return server.say(`cluster ${await getCluster(server.state, name)} is not moving`);
   }
-  confirm({
+  await confirm({
     question: `Abandon the move of cluster ${name}, and leave its machines where they are?`,
     name,
   }, options);

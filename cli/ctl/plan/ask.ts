@@ -65,7 +65,7 @@ export async function confirmDisruption(
   confirmation: Confirmation,
   options: ConfirmOptions,
 ): Promise<void> {
-  if (await asksAlways(channel, options)) confirm(confirmation, options);
+  if (await asksAlways(channel, options)) await confirm(confirmation, options);
 }
 
 /**
@@ -86,7 +86,7 @@ export async function confirmChanges(
   const refusal = refusalOf(plan);
   if (refusal !== undefined && options.force === false) return undefined;
   showBeforeQuestion(formatEffects(plan), options);
-  confirm({ question }, options);
+  await confirm({ question }, options);
   return refusal === undefined || options.force ? plan.fingerprint : undefined;
 }
 

@@ -121,7 +121,7 @@ export async function applyChanges(
   if (refusal !== undefined) throw refusal;
   const risks = unacknowledgedOf(plan.preview);
   if (risks.length > 0) {
-    confirmRisks(risks, options);
+    await confirmRisks(risks, options);
     const accepted = [...acceptRisk, ...risks.map(({ id }) => id)];
     return await applyChanges(channel, work, { ...options, acceptRisk: accepted });
   }

@@ -84,7 +84,7 @@ export async function reviewAndApply(
     console.log("Dry run: nothing was changed");
     return false;
   }
-  if (asks) confirm(confirmation, options);
+  if (asks) await confirm(confirmation, options);
   else checkNotDeclined(options);
   await applyChanges(channel, work, {
     fingerprint: plan.fingerprint,

@@ -37,10 +37,13 @@ function lineOf({ id, message, advice }: Risk): string {
  *
  * @throws CodedError unless the user agrees.
  */
-export function confirmRisks(risks: readonly Risk[], options: RiskOptions): void {
+export async function confirmRisks(risks: readonly Risk[], options: RiskOptions): Promise<void> {
   const effects = risks.map(lineOf);
   if (willAsk(options)) {
-    return confirm({ question: "The change has these risks.", effects, name: "accept" }, options);
+    return await confirm(
+      { question: "The change has these risks.", effects, name: "accept" },
+      options,
+    );
   }
   throw refusalFor(risks, "Cannot apply the changes without an acknowledgement");
 }

@@ -42,7 +42,7 @@ export async function runProviderRemove(id: string, options: RemoveOptions): Pro
         `Cannot find machine request "${request}": see "${sh`batuta ctl provider status ${id}`}"`,
       );
     }
-    confirm({
+    await confirm({
       effects: chosen.map((each) =>
         force
           ? `Abandons request ${each.id}; its machine may keep running.`

@@ -70,7 +70,7 @@ export async function runDelete(
       await showEffects(state, channel, refs);
       const names = (await readHostNames(state)).inText(found.slice(0, MAX_NAMES).join(", "));
       const more = found.length > MAX_NAMES ? ` and ${found.length - MAX_NAMES} more` : "";
-      confirm({
+      await confirm({
         question: `Delete ${definition.displayType} ${names}${more}?`,
         name: kind.type !== Cluster.type
           ? undefined

@@ -98,7 +98,7 @@ export async function runDelete(
   name: string,
   options: ConnectOptions & ConfirmOptions,
 ): Promise<void> {
-  confirm({
+  await confirm({
     effects: ["The value cannot be recovered."],
     question: `Delete ${describeSecret({ cluster, name })}?`,
   }, options);

@@ -55,11 +55,11 @@ export async function setSecret(
     const effects = formatEffects(plan);
     if (effects !== "") showBeforeQuestion(effects, { yes });
     if (yes) checkNotDeclined(options);
-    else confirm({ question: `Change ${subject}?` }, options);
+    else await confirm({ question: `Change ${subject}?` }, options);
     const accepted = parseRiskIds(options.acceptRisk ?? []);
     const risks = unacknowledgedOf(plan.preview);
     const open = risks.filter(({ id }) => !accepted.includes(id));
-    if (open.length > 0) confirmRisks(open, options);
+    if (open.length > 0) await confirmRisks(open, options);
     if (risks.length > 0) {
       await applyChanges(channel, [], { acceptRisk: risks.map(({ id }) => id) });
     }

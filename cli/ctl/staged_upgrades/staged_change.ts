@@ -101,7 +101,7 @@ export async function startChange(
     if (aborts) writeOutput(`This aborts staged upgrade "${aborts}".\n`);
     else if (spec.waves.length === 0) return writeOutput("nothing was changed\n");
     if (options.dryRun) return writeOutput("nothing was changed (dry run)\n");
-    confirm({ question: "Start this staged upgrade?" }, options);
+    await confirm({ question: "Start this staged upgrade?" }, options);
     reply = await client.create({ ...request, fingerprint: reply.fingerprint });
   }
   const { name = "", spec } = reply.upgrade ?? {};

@@ -111,7 +111,7 @@ export async function runUpgrade(options: UpgradeOptions): Promise<void> {
       return writeOutput("nothing was changed\n");
     }
     if (options.dryRun) return writeOutput("nothing was changed (dry run)\n");
-    confirm({ question: "Start this staged upgrade?" }, options);
+    await confirm({ question: "Start this staged upgrade?" }, options);
     const { name = "" } = (await client.create({ ...request, fingerprint })).upgrade ?? {};
     writeOutput(
       `staged upgrade "${name}" has started; see "${sh`batuta ctl fleet status ${name}`}"\n`,

@@ -86,7 +86,7 @@ async function review(
       "Cannot sync without a confirmation, because it would wipe machines or delete Kubernetes objects: run the command in a terminal, or pass --allow-wipe",
     );
   }
-  confirm(
+  await confirm(
     losesData
       ? { question: "The sync destroys the data listed above.", name: "wipe" }
       : { question: "Sync, with the effects listed above?" },
