@@ -27,13 +27,17 @@ import {
   ClusterCanaries,
   ConfigVerification,
 } from "../../../resources/config/config_verification.ts";
-import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
 import { keyOf, openChanges, overlaps, targetOf } from "../../safety/probes/deferred.ts";
 import { isWaived } from "../../safety/probes/results.ts";
 import { CNI_FAILURE, CONFIRMS_UNTESTED, SKIPPED_PROBES } from "../../safety/risk/untested.ts";
 import { CLUSTER_ACCEPTANCE } from "../../safety/risk_decision.ts";
 import { type Inconclusive, judgeEvidence, listUntestedChanges } from "./untested_changes.ts";
-import { Rank } from "./verification_facts.ts";
+import { Rank, withoutFreeSlot } from "./verification_facts.ts";
 
 type Verification = Resource<typeof ConfigVerification>;
 type Entry = Inconclusive & { readonly regression?: string };
@@ -58,7 +62,7 @@ const INPUTS = {
 /** Limits the probe pods of unrelated changes. */
 const MAX_CANARIES = 8;
 
-/** A control plane or a replaced canary waits this long, in ms, so that another machine can go first. */
+/** A control plane waits this long, in ms, so that a worker can go first. */
 const HEAD_START_MS = 3_000;
 
 export function clusterCanariesController({ clock }: { readonly clock: Clock }): Controller {
@@ -96,9 +100,7 @@ export function planCanaries(facts: Facts): Plan<typeof ClusterCanaries> {
   );
   const untested = listUntestedChanges(open, passed, stillInconclusive, facts);
   const held = new Set(untested.filter(({ hold }) => hold !== "").map(({ changeId }) => changeId));
-  const precedesWorkers = createEarlyRule(facts);
-  const isEarly = (each: Verification): boolean =>
-    precedesWorkers(each) || wasJustReplaced(each, facts);
+  const isEarly = createEarlyRule(facts);
   // The machine that has the untested change is the first to get its correction.
   const isHeld = (each: Verification): boolean =>
     held.has(each.spec.changeId) &&
@@ -163,14 +165,23 @@ function createEarlyRule(
 }
 
 /**
- * A replaced canary still has its probe pods, and its slot lowers the rank of its successor. If it were
- * selected again at once, the two would take and return slots in a busy loop.
+ * The rank of a machine that is no canary. The machines of a set share its slots, so a slot is no
+ * reason to replace a canary of the same set: the two would take and return slots in a busy loop.
  */
-function wasJustReplaced(one: Verification, { current, nowMs }: Facts): boolean {
-  const { phase, hasObjects, canary } = one.spec;
-  const hasSuccessor = phase === Phase.WAITING_FOR_CANARY && canary !== "" &&
-    entryOf(one, current?.spec.canaries) === undefined;
-  return hasSuccessor && hasObjects && Math.abs(nowMs - writtenMs(one.metadata)) < HEAD_START_MS;
+function challengerRankOf(one: Verification, canaries: readonly Verification[]): number {
+  const { canaryRank } = one.spec;
+  const rank = Math.min(canaryRank, Rank.BestWithoutSlot);
+  const rival = canaries.find((canary) =>
+    setOf(canary) === setOf(one) && isSameChange(one, canary)
+  );
+  if (rival === undefined || canaryRank === Rank.FailsWithSlot) return rank;
+  const isBetter = canaryRank !== Rank.HoldsSlot &&
+    withoutFreeSlot(rank) > withoutFreeSlot(rival.spec.canaryRank);
+  return isBetter ? rank : Math.min(rank, rival.spec.canaryRank);
+}
+
+function setOf({ metadata }: Verification): string | undefined {
+  return metadata.labels[LABEL_MACHINE_SET];
 }
 
 function isSameChange(one: Verification, other: Verification): boolean {
@@ -228,15 +239,16 @@ function selectCanaries(
   failed: readonly Entry[],
   { current }: Facts,
 ): Entry[] {
+  const eligible = open.filter(({ spec }) => spec.canaryRank > 0);
+  const selected = eligible.filter((each) => entryOf(each, current?.spec.canaries));
   const scoreOf = (each: Verification): number =>
-    entryOf(each, current?.spec.canaries) || each.spec.regression !== ""
+    selected.includes(each) || each.spec.regression !== ""
       ? 2 * each.spec.canaryRank + 1
-      : 2 * Math.min(each.spec.canaryRank, Rank.BestWithoutSlot);
-  const candidates = open.filter(({ spec }) => spec.canaryRank > 0).sort((a, b) =>
-    scoreOf(b) - scoreOf(a)
-  );
+      : 2 * challengerRankOf(each, selected);
+  const candidates = eligible.map((each) => ({ each, score: scoreOf(each) }))
+    .sort((a, b) => b.score - a.score);
   const canaries: Entry[] = [];
-  for (const each of candidates) {
+  for (const { each } of candidates) {
     const changes = openChanges(each.spec).filter(({ isOrdered }) => !isOrdered).map(keyOf).filter((
       key,
     ) => !passed.has(key));

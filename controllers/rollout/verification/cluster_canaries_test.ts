@@ -10,10 +10,10 @@ import {
   ClusterCanaries,
   ConfigVerification,
 } from "../../../resources/config/config_verification.ts";
-import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
+import { LABEL_CONTROL_PLANE_ROLE, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { planCanaries } from "./cluster_canaries.ts";
 import type { UntestedFacts } from "./untested_changes.ts";
-import { Rank } from "./verification_facts.ts";
+import { Merit, Rank } from "./verification_facts.ts";
 
 const CHANGE = { id: "a", before: "1", after: "2" };
 const PASSED = { phase: Phase.PASSED, slot: {} };
@@ -21,7 +21,7 @@ const FAILED = { phase: Phase.VERIFYING, canaryRank: Rank.FailsWithSlot, hasFail
 const ROLLED_BACK = { ...PASSED, changes: [{ ...CHANGE, after: "1" }] };
 
 /** Plans a cluster again and again. The names of control planes start with "c". */
-function startCluster(more: Partial<UntestedFacts & { nowMs: number }> = {}) {
+function startCluster(more: Partial<UntestedFacts> = {}) {
   let current = fakeResource(ClusterCanaries, "one", {});
   return (
     machines: Record<string, object>,
@@ -47,7 +47,9 @@ function startCluster(more: Partial<UntestedFacts & { nowMs: number }> = {}) {
         canaryRank,
         ...spec,
       }, {
-        labels: isWorker ? {} : { [LABEL_CONTROL_PLANE_ROLE]: "" },
+        labels: isWorker
+          ? { [LABEL_MACHINE_SET]: id.replace(/\d+$/, "") }
+          : { [LABEL_CONTROL_PLANE_ROLE]: "" },
       });
     });
     // Its own write triggers the controller again.
@@ -215,12 +217,19 @@ Deno.test("skipping the probe that could not run ends the wait", () => {
   ]);
 });
 
-Deno.test("a canary that has just been replaced does not displace its successor at once", () => {
-  const successor = { phase: Phase.WAITING_FOR_SLOT, canaryRank: Rank.BestWithoutSlot - 2 };
-  const replaced = { canary: "w2", hasObjects: true, canaryRank: Rank.HoldsSlot };
-  for (const [nowMs, expected] of [[0, "w2"], [5_000, "w1"]] as const) {
-    const plan = startCluster({ nowMs });
-    plan({ w2: successor });
-    deepStrictEqual(plan({ w1: replaced, w2: successor }), expected);
+Deno.test("a slot is no reason to replace a canary of the same set", () => {
+  const waiting = Rank.BestWithoutSlot - Merit.FreeSlot;
+  const cases: [canary: number, challenger: string, rank: number, expected: string][] = [
+    [waiting, "w1", Rank.HoldsSlot, "w2"],
+    [waiting, "w1", Rank.BestWithoutSlot, "w2"],
+    [waiting - Merit.Ready, "w1", Rank.HoldsSlot, "w2"],
+    [waiting - Merit.Ready, "w1", waiting, "w1"],
+    [waiting, "w1", Rank.FailsWithSlot, "w1"],
+    [waiting, "web1", Rank.BestWithoutSlot, "web1"],
+  ];
+  for (const [canaryRank, challenger, rank, expected] of cases) {
+    const plan = startCluster();
+    plan({ w2: { canaryRank } });
+    deepStrictEqual(plan({ [challenger]: { canaryRank: rank }, w2: { canaryRank } }), expected);
   }
 });

@@ -82,6 +82,14 @@ export const Rank = {
   FailsWithSlot: 18,
 } as const;
 
+/** The merits of a machine without a slot. Its rank is their sum plus 1. */
+export const Merit = { MayChangeNow: 8, Worker: 4, FreeSlot: 2, Ready: 1 } as const;
+
+/** The rank that a machine would have if its set had no free slot. */
+export function withoutFreeSlot(rank: number): number {
+  return 1 + ((rank - 1) & ~Merit.FreeSlot);
+}
+
 /** The interval at which a machine is checked that waits for another, or has failed, in ms. */
 export const SLOW_POLL_MS = 5_000;
 

@@ -28,6 +28,7 @@ import { isTestedByReboot, kindsOf, prepare } from "./verification_before.ts";
 import {
   isCanary,
   type Member,
+  Merit,
   Rank,
   SLOW_POLL_MS,
   type VerificationFacts,
@@ -136,10 +137,10 @@ function rankOf({ metadata: { id, labels } }: Member, facts: VerificationFacts):
   // A machine that is out of service runs no workloads, and its later failure would stop no rollout.
   const isInService = !facts.slotState.isOutOfService;
   const merits = [
-    findHold(holds, "start", { nowMs, machine: id }) === undefined,
-    !(LABEL_CONTROL_PLANE_ROLE in labels),
-    isInService && others.length === 0,
-    isInService && isTalosReady(live),
+    findHold(holds, "start", { nowMs, machine: id }) === undefined ? Merit.MayChangeNow : 0,
+    LABEL_CONTROL_PLANE_ROLE in labels ? 0 : Merit.Worker,
+    isInService && others.length === 0 ? Merit.FreeSlot : 0,
+    isInService && isTalosReady(live) ? Merit.Ready : 0,
   ];
-  return 1 + merits.reduce((sum, merit) => 2 * sum + Number(merit), 0);
+  return merits.reduce((sum, merit) => sum + merit, 1);
 }
