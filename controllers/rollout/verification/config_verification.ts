@@ -20,6 +20,7 @@ import {
   parent,
   quiet,
   type ReaderOf,
+  unread,
 } from "../../../lib/cosi/inputs.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import {
@@ -90,6 +91,7 @@ import {
 } from "../observer/verdict.ts";
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 import { stabilizationMsOf } from "../../../resources/maintenance/timings.ts";
+import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 
 /** The external dependencies of this controller. */
 export type VerificationPorts = HealthPorts & ProbePorts & { readonly clock: Clock };
@@ -136,6 +138,7 @@ const INPUTS = {
   risks: CONFIG_RISK_SOURCES,
   status: quiet(one(ClusterMachineStatus)),
   subject: SUBJECT_SOURCES,
+  disruption: unread(quiet(one(MachineDisruption))),
 };
 
 export function configVerificationController(ports: VerificationPorts): Controller {
@@ -158,6 +161,7 @@ export function configVerificationController(ports: VerificationPorts): Controll
         isRefused: isNeeded && !holdsSlot && await isRefused(machine, options.inputs, reader),
         isDispensable: holdsSlot && await mayRebootForTest(machine, reader),
         changedPeers: holdsSlot ? await findChangedPeers(machine, reader) : [],
+        readDisruption: () => reader.find(MachineDisruption, machine.metadata.id),
         findSubject: () => findSubject(machine, reader),
         nowMs,
       };
@@ -175,12 +179,24 @@ export function configVerificationController(ports: VerificationPorts): Controll
           probes: [...action.probes, ...await list(ports, action, facts, { ...subject, signal })],
         };
       }
-      return facts.live === undefined ? {} : { probes: await runner.run(action, subject, signal) };
+      if (facts.live === undefined || isRebooting(await facts.readDisruption(), facts)) return {};
+      const probes = await runner.run(action, subject, signal);
+      return isRebooting(await facts.readDisruption(), facts) ? {} : { probes };
     },
     finalize: async ({ metadata }, { facts, signal }) => {
       if (runner.hasRun(metadata.id)) await runner.cleanUp(await facts.findSubject(), signal);
     },
   });
+}
+
+/** A requested reboot stops the probe pods, so a run that it overlaps says nothing about a change. */
+function isRebooting(
+  disruption: Found<typeof MachineDisruption>,
+  run: Pick<VerificationFacts, "boot" | "nowMs">,
+): boolean {
+  const { reboot, tickets = [] } = disruption?.spec ?? {};
+  if (reboot?.sent === undefined || !tickets.includes(reboot.ticket)) return false;
+  return reboot.boot === run.boot || instantMs(reboot.sent) >= run.nowMs;
 }
 
 type Health = Pick<VerificationFacts, "verdict" | "hasKubelet" | "regression"> & {
