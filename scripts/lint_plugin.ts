@@ -13,6 +13,7 @@ import { basename, relative } from "node:path";
 import { licenseOf } from "./license.ts";
 import { noMessageMatching } from "./lint_messages.ts";
 import { isTest, ROOT } from "./tree.ts";
+import { awaitedConfirmation, quotedCommand } from "./lint_commands.ts";
 
 type Context = Deno.lint.RuleContext;
 type Visitor = Deno.lint.LintVisitor;
@@ -348,33 +349,6 @@ function noInlinedUsing(context: Context): Deno.lint.LintVisitor {
   };
 }
 
-/** A value in a suggested command is quoted by `sh`, because people paste the command into a shell. */
-function quotedCommand(context: Context): Visitor {
-  if (isTestOrTool(context)) return {};
-  return {
-    TemplateLiteral(node) {
-      if (node.parent.type === "TaggedTemplateExpression") return;
-      const endsInCommand = /(?:^|["`])(?:batuta (?:ctl|state)|soulctl) [a-z][a-z -]*$/;
-      if (!node.quasis.some(({ raw, tail }) => !tail && endsInCommand.test(raw))) return;
-      context.report({ node, message: "Build the command with sh`…` from lib/base/shell.ts" });
-    },
-  };
-}
-
-/** Without `await`, a destructive command would run while its question is still on the screen. */
-function awaitedConfirmation(context: Context): Visitor {
-  if (!pathOf(context).startsWith("cli/ctl/") || isTestOrTool(context)) return {};
-  return {
-    CallExpression(node) {
-      if (node.callee.type !== "Identifier" || !/^confirm(?:[A-Z]|$)/.test(node.callee.name)) {
-        return;
-      }
-      if (node.parent.type !== "ExpressionStatement") return;
-      context.report({ node, message: `Write "await ${node.callee.name}(…)"` });
-    },
-  };
-}
-
 const plugin: Deno.lint.Plugin = {
   name: "batuta",
   rules: {
@@ -382,7 +356,10 @@ const plugin: Deno.lint.Plugin = {
     "no-message-matching": {
       create: (context) => isTestOrTool(context) ? {} : noMessageMatching(context),
     },
-    "awaited-confirmation": { create: awaitedConfirmation },
+    "awaited-confirmation": {
+      create: (context) =>
+        pathOf(context).startsWith("cli/ctl/") ? awaitedConfirmation(context) : {},
+    },
     "comment-form": { create: commentForm },
     "file-name": { create: fileName },
     "function-declaration": { create: functionDeclaration },
@@ -394,7 +371,7 @@ const plugin: Deno.lint.Plugin = {
     "no-side-effect-import": { create: noSideEffectImport },
     "no-sleep": { create: noSleep },
     "no-star-export": { create: noStarExport },
-    "quoted-command": { create: quotedCommand },
+    "quoted-command": { create: (context) => isTestOrTool(context) ? {} : quotedCommand(context) },
     "type-name": { create: typeName },
   },
 };
