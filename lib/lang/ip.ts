@@ -48,6 +48,19 @@ export function subnetContains(subnet: string, other: string): boolean {
   return length <= otherLength && ip.match(base, length);
 }
 
+/** The first address of a subnet, and the one after its last, if there is one. */
+export function boundariesOfSubnet(subnet: string): string[] {
+  const [ip] = parsePrefix(subnet) ?? [];
+  if (ip === undefined) return [];
+  const family = ip.kind() === "ipv4" ? ipaddr.IPv4 : ipaddr.IPv6;
+  const first = family.networkAddressFromCIDR(subnet).toString();
+  const last = family.broadcastAddressFromCIDR(subnet).toByteArray();
+  const carry = last.findLastIndex((byte) => byte < 255);
+  if (carry < 0) return [first];
+  // A byte of 256 wraps around to 0.
+  return [first, formatIp(Uint8Array.from(last, (byte, at) => at < carry ? byte : byte + 1))];
+}
+
 /** Formats the bytes of an address as RFC 5952 does; empty for an invalid length. */
 export function formatIp(bytes: Uint8Array): string {
   return [4, 16].includes(bytes.length) ? ipaddr.fromByteArray([...bytes]).toString() : "";

@@ -103,7 +103,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     GitOpsToolRunning SurveyIncomplete
     EndpointRemoved CoreDNSOnOneNode
     EtcdNoSpace EtcdCorrupt EtcdNearQuota
-    WorkloadWithoutRoom
+    WorkloadWithoutRoom FirewallBlocksWorkload
     DiskKeyNotStored ImagesNeedServer ClockUnconfirmed`,
 };
 

@@ -33,6 +33,10 @@ export const RiskReason = defineReasons({
     "The ingress firewall would block a port that the machines of the cluster need between them.",
     "Add a NetworkRuleConfig that allows the port, or acknowledge the risk.",
   ),
+  FirewallBlocksWorkload: risk(
+    "The ingress firewall would admit fewer sources to a port that a workload or a Service declares.",
+    "Allow all clients of the port in a NetworkRuleConfig. If you restrict it on purpose, acknowledge the risk, and the health gate leaves that port out.",
+  ),
   FirewallBlocksServer: risk(
     "The ingress firewall would block the server on a machine that uses WireGuard over gRPC.",
     "Allow the ports from the server's tunnel address with a NetworkRuleConfig.",

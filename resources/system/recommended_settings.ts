@@ -73,6 +73,11 @@ export const RECOMMENDED_SETTINGS: readonly RecommendedSetting[] = [{
   since: "0.5",
   effect: "An installation over an old operating system waits for an acknowledgement.",
 }, {
+  key: "risks.confirmRestrictedPorts",
+  value: true,
+  since: "0.6",
+  effect: "A firewall that restricts a port of a workload or a Service needs an acknowledgement.",
+}, {
   key: "risks.confirmUnrecognizedDisks",
   value: true,
   since: "0.6",

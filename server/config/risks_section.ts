@@ -61,6 +61,11 @@ export const RISKS = section({
     "An installation over an old operating system waits for an acknowledgement, and " +
       "`machine install` refuses a disk with other data.",
   ),
+  confirmRestrictedPorts: flag(
+    false,
+    "A firewall that restricts a port of a workload or a Service waits for an acknowledgement. " +
+      "Otherwise the plan only warns.",
+  ),
   confirmUnrecognizedDisks: flag(
     false,
     "If the server chooses an install disk of no known format beside disks with data, the " +

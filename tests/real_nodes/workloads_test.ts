@@ -33,16 +33,16 @@ const TRIALS: readonly Trial[] = [{
   name: "closed-ingress-port",
   patch: firewall(OPEN),
   scope: "workers",
-  outcome: "rolled back",
-  evidence: /cannot reach host port 8443 of DaemonSet kube-system\/ingress/,
+  risk: /closes port 8443\/tcp of DaemonSet kube-system\/ingress/,
+  outcome: "held",
 }, {
-  // Pods of other nodes are masqueraded, so only the node's own pods are shut out.
+  // The node's own pods are shut out, which fails a probe unless the risk is accepted.
   name: "ingress-without-pods",
   patch: `{apiVersion: v1alpha1, kind: NetworkRuleConfig, name: ingress,
     portSelector: {protocol: tcp, ports: [${INGRESS_PORT}]}, ingress: [{subnet: 10.5.0.0/24}]}`,
   scope: "workers",
-  outcome: "rolled back",
-  evidence: /a pod on the same node cannot reach host port 8443/,
+  risk: /restricts port 8443\/tcp of DaemonSet kube-system\/ingress to 10\.5\.0\.0\/24/,
+  outcome: "rolled out",
 }, {
   // The rule lacks the address of the canary, so it harms only from the second worker on.
   name: "overlay-without-canary",

@@ -44,6 +44,9 @@ import {
 } from "../../../talos/config/effects/settings.ts";
 import { listUntestedWarnings } from "../../../talos/config/effects/warnings.ts";
 import { applyPatches } from "../../../talos/config/patch/patch.ts";
+import { firewallChangeOf } from "../../../controllers/safety/config_risk/firewall_change.ts";
+import { readDeclaredPorts } from "../../../controllers/safety/risk/declared_ports.ts";
+import { findPortRisks } from "../../../controllers/safety/risk/restricted_ports.ts";
 
 /** A node with the configuration that it would get. */
 export interface PatchedNode extends LiveNode {
@@ -203,6 +206,19 @@ async function checkPlacement(
   }));
 }
 
+async function checkPorts(
+  nodes: readonly Summarized[],
+  { list }: LiveCluster,
+): Promise<CheckLine[]> {
+  const changes = nodes.flatMap(({ name, nodename, addresses, before, after }) => {
+    const change = firewallChangeOf(before.firewall, after.firewall);
+    return change ? { ...change, machine: name, node: nodename, addresses } : [];
+  });
+  if (changes.length === 0) return [];
+  return findPortRisks(changes, await readDeclaredPorts(list))
+    .map(({ risk, machines }) => ({ ...lineOfRisk(risk), nodes: machines }));
+}
+
 export async function reportPatches(
   nodes: readonly PatchedNode[],
   cluster: LiveCluster,
@@ -221,5 +237,6 @@ export async function reportPatches(
       return [...risks.map(lineOfRisk), ...checkIdentity(node), ...describeEffect(node, risks)];
     }),
     ...await attemptCheck("whether the workloads still fit", () => checkPlacement(all, cluster)),
+    ...await attemptCheck("which ports the firewall restricts", () => checkPorts(all, cluster)),
   ];
 }

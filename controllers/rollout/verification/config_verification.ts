@@ -92,6 +92,7 @@ import {
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 import { stabilizationMsOf } from "../../../resources/maintenance/timings.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
+import { findCheckedFirewall } from "./exempt_ports.ts";
 
 /** The external dependencies of this controller. */
 export type VerificationPorts = HealthPorts & ProbePorts & { readonly clock: Clock };
@@ -162,6 +163,7 @@ export function configVerificationController(ports: VerificationPorts): Controll
         isDispensable: holdsSlot && await mayRebootForTest(machine, reader),
         changedPeers: holdsSlot ? await findChangedPeers(machine, reader) : [],
         readDisruption: () => reader.find(MachineDisruption, machine.metadata.id),
+        firewall: await findCheckedFirewall(machine, options.inputs, reader),
         findSubject: () => findSubject(machine, reader),
         nowMs,
       };

@@ -22,6 +22,7 @@ import type { ProbeAction } from "../../safety/probes/runner.ts";
 import type { VerificationInputs } from "./progress.ts";
 import type { Verdict } from "../gate/stabilization.ts";
 import { type MachineObservationSpec } from "../../../proto/gen/batuta/observation_pb.ts";
+import { type CheckedFirewall } from "./exempt_ports.ts";
 
 export type Spec = SpecOf<typeof ConfigVerification>;
 export type Member = Resource<typeof ClusterMachine>;
@@ -57,6 +58,8 @@ export interface VerificationFacts extends VerificationInputs {
   readonly isFirstOfSet?: boolean;
   /** The nodes of the changed machines against which a later worker is probed. */
   readonly changedPeers?: readonly string[];
+  /** Set if the machine has probes, and its next configuration restricts some port. */
+  readonly firewall?: CheckedFirewall | undefined;
   readonly isKubernetesUpgrading?: boolean;
   readonly nowMs: number;
 }

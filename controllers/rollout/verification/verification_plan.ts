@@ -36,6 +36,7 @@ import {
   write,
 } from "./verification_facts.ts";
 import { hashText } from "../../config/config_hash.ts";
+import { withoutExemptPorts } from "./exempt_ports.ts";
 
 /** Plans the ConfigVerification of a machine. Probe pods never outlive the need for them. */
 export function planVerification(machine: Member, facts: VerificationFacts): VerificationPlan {
@@ -92,7 +93,8 @@ function planTest(machine: Member, facts: VerificationFacts): VerificationPlan {
   };
   if (isApplied) return verify(machine, spec, facts);
   if (deferred.length === 0) return write(machine, { ...spec, phase: Phase.VERIFYING });
-  return prepare(machine, spec, facts, {
+  const probes = withoutExemptPorts(spec.probes, facts.firewall);
+  return prepare(machine, { ...spec, probes }, facts, {
     deferred,
     isListed: isSame && spec.phase >= Phase.BASELINE,
   });

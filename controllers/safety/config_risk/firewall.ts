@@ -18,7 +18,15 @@ const APID_PORT = 50000;
 /** The usual UDP ports of VXLAN, Geneve and WireGuard overlays. */
 const OVERLAY_PORTS = [8472, 4789, 6081, 51820, 51871];
 
-interface Rule {
+/** A port of a machine's own addresses. */
+export interface HostPort {
+  /** In lower case. */
+  readonly protocol: string;
+  readonly port: number;
+}
+
+/** A NetworkRuleConfig. */
+export interface Rule {
   readonly protocol: string;
   readonly ports: readonly (readonly number[])[];
   readonly subnets: readonly string[];
@@ -123,20 +131,21 @@ function needsOf(firewall: Firewall, topology: Topology): Need[] {
   ];
 }
 
-/** If the default is to accept, each rule for a port drops every source that it does not list. */
-function admits(
-  { blocksByDefault, rules }: Firewall,
-  need: { readonly protocol: string; readonly port: number },
-  address: string,
-): boolean {
-  const relevant = rules.filter(({ protocol, ports }) =>
-    protocol === need.protocol &&
-    ports.some(([low = 0, high = low]) => low <= need.port && need.port <= high)
+/** The rules that select a port. */
+export function rulesOfPort({ rules }: Firewall, { protocol, port }: HostPort): Rule[] {
+  return rules.filter((rule) =>
+    rule.protocol === protocol &&
+    rule.ports.some(([low = 0, high = low]) => low <= port && port <= high)
   );
+}
+
+/** If the default is to accept, each rule for a port drops every source that it does not list. */
+export function admits(firewall: Firewall, port: HostPort, address: string): boolean {
+  const relevant = rulesOfPort(firewall, port);
   const lists = ({ subnets, exceptions }: Rule): boolean =>
     subnets.some((subnet) => subnetContains(subnet, address)) &&
     !exceptions.some((subnet) => subnetContains(subnet, address));
-  return blocksByDefault ? relevant.some(lists) : relevant.every(lists);
+  return firewall.blocksByDefault ? relevant.some(lists) : relevant.every(lists);
 }
 
 /** Which address a peer calls from is not known, so one admitted address is enough. */

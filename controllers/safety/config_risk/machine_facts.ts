@@ -52,8 +52,6 @@ import { findServerLockouts, isFiltering, type Peer } from "./firewall.ts";
 import { LISTED_SOURCES, readListedAddressRisks } from "./listed_addresses.ts";
 import { findNodeRisks, type NodeChange, nodeChangeOf } from "./node_change.ts";
 import { findTakenName, NODE_SOURCES, readNodeFacts } from "./node_facts.ts";
-import { findPlacementHold, PLACEMENT_CHECKS } from "./placement_hold.ts";
-import { type SchedulingChange, schedulingChangeOf } from "./scheduling.ts";
 import { type ConfigSummary, summarize, summarizeRedacted } from "./summary.ts";
 import { findSharedValues } from "./unique_values.ts";
 import { riskOfValue } from "./values.ts";
@@ -62,6 +60,7 @@ import { assumedVolumesOf, hasOwnVolumes, isAssumptionUnsafe } from "./volume_re
 import { findVolumeRisks, isSameVolume } from "./volumes.ts";
 import { hashConfig } from "../../config/config_hash.ts";
 import { findHeldChange, HELD_CHANGE_INPUTS } from "./rollback_hold.ts";
+import { findWorkloadHold, type PendingConfig, WORKLOAD_CHECKS } from "./workload_hold.ts";
 
 type Status = Resource<typeof ClusterMachineConfigStatus>;
 
@@ -84,7 +83,7 @@ type Reader = ReaderOf<typeof SOURCES>;
 
 /** Lets a `gather` call {@linkcode findConfigHold}. */
 export const CONFIG_RISK_SOURCES = unread(
-  group({ ...SOURCES, held: group(HELD_CHANGE_INPUTS), placement: PLACEMENT_CHECKS }),
+  group({ ...SOURCES, held: group(HELD_CHANGE_INPUTS), workloads: WORKLOAD_CHECKS }),
 );
 
 /** The firewall is checked against all control planes and this many workers. */
@@ -245,14 +244,14 @@ export async function findNodeChange(
   return nodeChangeOf(findNodeRisks(summarize(config), appliedOf(status), node));
 }
 
-/** How a configuration that a running machine does not have yet changes what its Node can take. */
-export function findSchedulingChange(
+/** Both configurations of a running machine that does not have its generated one yet. */
+export function findPendingConfig(
   config: Found<typeof ClusterMachineConfig>,
   status: Status | undefined,
-): SchedulingChange | undefined {
+): PendingConfig | undefined {
   const data = config?.spec.data;
   if (!data?.length || !isConfigured(status) || isApplied(data, status)) return undefined;
-  return schedulingChangeOf(appliedOf(status).scheduling, summarize(data).scheduling);
+  return { applied: appliedOf(status), wanted: summarize(data) };
 }
 
 /** Why a machine must not get its generated configuration; `undefined` if it may. */
@@ -278,14 +277,13 @@ export async function findConfigHold(
   const hold = findRiskHold(await readConfigRisks(machine, data, current, reader), acceptance);
   if (hold !== undefined || !isConfigured(current)) return hold;
   // The change of a machine that has not passed the health gate may be its correction.
-  const change = current.spec.gate ? undefined : findSchedulingChange(config, current);
-  const placementHold = change && findPlacementHold(
+  const workloadHold = current.spec.gate ? undefined : findWorkloadHold(
     machine.metadata.id,
-    change,
+    { applied: appliedOf(current), wanted: summarize(data) },
     await reader.find(ClusterRiskStatus, acceptance.cluster),
     acceptance,
   );
-  if (placementHold !== undefined) return placementHold;
+  if (workloadHold !== undefined) return workloadHold;
   const { volumes } = summarize(data);
   const { applied } = volumeFactsOf(current, record);
   const isUnchanged = [...volumes].every(([id, volume]) => {

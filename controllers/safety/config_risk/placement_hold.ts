@@ -9,9 +9,8 @@
  */
 
 import type { Reason } from "../../../lib/base/reason.ts";
-import { type Found, partitioned } from "../../../lib/cosi/inputs.ts";
+import { type Found } from "../../../lib/cosi/inputs.ts";
 import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
-import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
@@ -19,13 +18,6 @@ import { type Acceptance, assessRisks, findRiskHold, type Risk } from "../risk_d
 import type { SchedulingChange } from "./scheduling.ts";
 
 type Status = Found<typeof ClusterRiskStatus>;
-
-/** Wakes a machine when its own change has been checked. */
-export const PLACEMENT_CHECKS = partitioned(
-  ClusterRiskStatus,
-  LABEL_CLUSTER,
-  (spec) => ({ own: Object.entries(spec?.placementChecks ?? {}) }),
-);
 
 /** The risk of a change. Its ID does not depend on the message, because workloads come and go. */
 export function placementRisk({ key }: Pick<SchedulingChange, "key">, message: string): Risk {

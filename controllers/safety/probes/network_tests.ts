@@ -16,7 +16,7 @@ import {
 } from "../../../proto/gen/batuta/verification_pb.ts";
 import { hasMirror } from "../../../talos/config/site.ts";
 import { hashOf } from "./deferred.ts";
-import { CHANGED_PEER, HEALTH_CHECK, messageOf, WORKLOAD_PORT } from "./results.ts";
+import { CHANGED_PEER, HEALTH_CHECK, messageOf, NODE_PORT, WORKLOAD_PORT } from "./results.ts";
 import { listRequestProbes, requestOf } from "./request_probes.ts";
 import type { ProbePorts, ProbeSubject } from "./subject.ts";
 import { listWorkloadPortProbes } from "./workload_ports.ts";
@@ -74,7 +74,7 @@ export async function listNetworkProbes(
     ...outside
       ? [probe("network", "outside-address", `${outside.hostname}:${portOf(outside)}`)]
       : [],
-    ...usesNodePorts ? [probe("connect", "node-port", "", peers[0])] : [],
+    ...usesNodePorts ? [probe("connect", NODE_PORT, "", peers[0])] : [],
     probe("connect", "listeners"),
     ...await listWorkloadPortProbes(ports, subject, [...peers.slice(0, 1), ""], signal),
     probe("dns", "node-resolver", outsideName),
@@ -191,7 +191,7 @@ export function testOf(probe: Probe, node: string): NetworkTest {
       };
     case "outside-address":
       return outsideTest(old, target);
-    case "node-port": {
+    case NODE_PORT: {
       const through = {
         name: "node-port",
         pod: old.name,

@@ -19,6 +19,8 @@ export const PASSED: Outcome = { result: Result.PASSED, message: "" };
 
 /** The test of a port that a workload declares. */
 export const WORKLOAD_PORT = "workload-port";
+/** The test of a node port, through a Service of the probes. */
+export const NODE_PORT = "node-port";
 /** The test between a later machine of a rollout and one that has the change already. */
 export const CHANGED_PEER = "changed-peer";
 

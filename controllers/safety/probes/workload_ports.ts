@@ -62,6 +62,12 @@ export async function listWorkloadPortProbes(
   );
 }
 
+/** The number of the host port to which a probe connects, from the ID of its `WorkloadPort`. */
+export function hostPortOfProbe({ test, target }: Probe): number | undefined {
+  const [place, port] = target.split(" ").slice(-2);
+  return test === WORKLOAD_PORT && place === "host" ? Number(port) : undefined;
+}
+
 /**
  * Runs probes from one pod that is ready. A port passes if its workload has no ready pod on the node
  * any more: the outcome checks tell an eviction or an update from a fault.

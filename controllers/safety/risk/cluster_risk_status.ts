@@ -17,16 +17,19 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterRiskStatus, RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import type { TeardownPort } from "../../shared/teardown_port.ts";
 import { type PendingPorts, pendingRisks } from "./pending.ts";
-import { type PendingPlacement, PLACEMENT_SOURCES, readPlacementRisks } from "./placement.ts";
+import { type PendingPlacement, readPlacementRisks } from "./placement.ts";
 import { findPublishedRisk } from "../config_risk/placement_hold.ts";
 import type { PlacementPorts } from "../evidence/shared_placement.ts";
 import { assessRisks, CLUSTER_ACCEPTANCE, type LocatedRisk } from "../risk_decision.ts";
+import { isPortAcknowledged, listPublishedPortRisks } from "../config_risk/port_hold.ts";
+import { PENDING_NODE_SOURCES } from "./pending_nodes.ts";
+import { type LocatedPortRisk, type PortCheck, readPortRisks } from "./restricted_ports.ts";
 
 /** The acknowledgement of a change that is never made expires after this time. @limit Rollouts */
 const UNUSED_MS = 3_600_000;
 
 /** Pods come and go without a watch event, so a pending change is checked again, in ms. */
-const PLACEMENT_POLL_MS = 15_000;
+const WORKLOAD_POLL_MS = 15_000;
 /** The other risks wait at most this long for the pods of a cluster, in ms. */
 const LIST_MS = 60_000;
 
@@ -44,14 +47,15 @@ export function clusterRiskStatusController(
   return defineController({
     name: "risk.ClusterRiskStatusController",
     primary: Cluster,
-    inputs: { ...INPUTS, pending, sources: PLACEMENT_SOURCES },
+    inputs: { ...INPUTS, pending, sources: PENDING_NODE_SOURCES },
     output: ClusterRiskStatus,
     debounceMs: 200,
     gather: async ({ metadata: { id } }, reader, { signal }) => {
       const deadline = AbortSignal.any([signal, AbortSignal.timeout(LIST_MS)]);
       const placement = await readPlacementRisks(ports, id, reader, deadline);
+      const firewalls = await readPortRisks(ports, id, reader, deadline);
       signal.throwIfAborted();
-      return { placement, nowMs: clock.nowMs() };
+      return { placement, firewalls, nowMs: clock.nowMs() };
     },
     plan: (_cluster, facts) => planClusterRiskStatus(facts),
     act: (_cluster, ids, { signal }) => teardown.tearDown(RiskAcknowledgement, ids, { signal }),
@@ -66,6 +70,7 @@ export function planClusterRiskStatus(
       readonly changes: readonly PendingPlacement[];
       readonly risks: readonly LocatedRisk[];
     };
+    readonly firewalls?: PortCheck;
     readonly nowMs: number;
   },
 ): Plan<typeof ClusterRiskStatus, readonly string[]> {
@@ -77,7 +82,9 @@ export function planClusterRiskStatus(
       const published = findPublishedRisk(change, current, acceptance);
       return published?.isAcknowledged ? { risk: published.risk, machines: [change.machine] } : [];
     });
-  const risks = assessRisks([...pending, ...found, ...kept], acceptance);
+  const { firewalls = { changes: [], risks: [] } } = facts;
+  const ofPorts = [...firewalls.risks, ...keptPortRisks(firewalls, facts)];
+  const risks = assessRisks([...pending, ...found, ...kept, ...ofPorts], acceptance);
   const placementChecks = Object.fromEntries(
     changes.filter(({ onlyAddsLabels }) => !onlyAddsLabels).map((
       { machine, key },
@@ -91,11 +98,37 @@ export function planClusterRiskStatus(
     });
   const ended = idle.filter(({ leftMs }) => leftMs <= 0).map(({ id }) => id);
   const waitsMs = idle.map(({ leftMs }) => leftMs).filter((leftMs) => leftMs > 0);
-  if (changes.length > 0) waitsMs.push(PLACEMENT_POLL_MS);
+  if (changes.length + firewalls.changes.length > 0) waitsMs.push(WORKLOAD_POLL_MS);
   return {
     kind: "write",
-    spec: { risks, ...changes.length > 0 && { placementChecks } },
+    spec: {
+      risks,
+      ...changes.length > 0 && { placementChecks },
+      ...firewalls.changes.length > 0 && {
+        firewallChecks: Object.fromEntries(
+          firewalls.changes.map((each) => [each.machine, each.key]),
+        ),
+        restrictedPorts: [...new Set(ofPorts.map(({ risk }) => risk.port))].sort(),
+      },
+    },
     ...ended.length > 0 && { action: ended },
     ...waitsMs.length > 0 && { retryAfterMs: Math.min(UNUSED_MS, ...waitsMs) },
   };
+}
+
+/** An acknowledgement must outlast a moment in which the port's pod runs on no waiting node. */
+function keptPortRisks(
+  { changes, risks }: PortCheck,
+  { current, acceptance }: FactsOf<typeof INPUTS>,
+): LocatedPortRisk[] {
+  const found = new Set(risks.map(({ risk }) => risk.change));
+  return [...Map.groupBy(changes, ({ key }) => key).values()].flatMap((same) => {
+    const [change] = same;
+    if (change === undefined) return [];
+    return listPublishedPortRisks(change, current)
+      .filter((risk) =>
+        !found.has(risk.change) && isPortAcknowledged(change, risk.port, acceptance)
+      )
+      .map((risk) => ({ risk, machines: same.map(({ machine }) => machine) }));
+  });
 }

@@ -3,44 +3,25 @@
 /** The risk that the pending configurations of a cluster leave a workload no room. @module */
 
 import { listedNames } from "../../../lib/base/words.ts";
-import { group, lookup, quiet, type ReaderOf, unread } from "../../../lib/cosi/inputs.ts";
-import { longLoops } from "../../../lib/cosi/state/slices.ts";
 import type { Placement } from "../../../adapters/kubernetes/placement_objects.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
-import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
-import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
-import {
-  ClusterMachineConfig,
-  ClusterMachineConfigStatus,
-} from "../../../resources/config/machine_config.ts";
-import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
-import { findSchedulingChange } from "../config_risk/machine_facts.ts";
-import { NODE_SOURCES, readNodeFacts } from "../config_risk/node_facts.ts";
 import { placementRisk } from "../config_risk/placement_hold.ts";
-import { predictNode, type SchedulingChange } from "../config_risk/scheduling.ts";
+import {
+  predictNode,
+  type SchedulingChange,
+  schedulingChangeOf,
+} from "../config_risk/scheduling.ts";
 import { findMisfits } from "../evidence/misfits.ts";
 import { type PlacementPorts, readSharedPlacement } from "../evidence/shared_placement.ts";
 import type { LocatedRisk } from "../risk_decision.ts";
+import {
+  findReadyApi,
+  listPendingNodes,
+  type PendingNode,
+  type PendingNodeReader,
+} from "./pending_nodes.ts";
 
 /** The pending change of one machine. */
-export interface PendingPlacement extends SchedulingChange {
-  readonly machine: string;
-  /** Empty if the machine has no Node yet. */
-  readonly node: string;
-}
-
-const SOURCES = {
-  found: lookup(ClusterMachine, ClusterMachineConfigStatus, ClusterStatus),
-  node: NODE_SOURCES,
-  ...KUBERNETES_TARGET_INPUTS,
-};
-
-/** Lets a `gather` call {@linkcode readPlacementRisks}. */
-export const PLACEMENT_SOURCES = unread(quiet(group(SOURCES)));
-
-type Reader = ReaderOf<typeof SOURCES>;
+export type PendingPlacement = SchedulingChange & Omit<PendingNode, "addresses">;
 
 const MAX_NAMED = 5;
 
@@ -48,14 +29,17 @@ const MAX_NAMED = 5;
 export async function readPlacementRisks(
   ports: PlacementPorts,
   cluster: string,
-  reader: Reader,
+  reader: PendingNodeReader,
   signal: AbortSignal,
 ): Promise<{ changes: PendingPlacement[]; risks: LocatedRisk[]; isUnknown?: boolean }> {
-  const changes = await listChanges(cluster, reader);
+  const changes = await listPendingNodes(
+    cluster,
+    reader,
+    ({ applied, wanted }) => schedulingChangeOf(applied.scheduling, wanted.scheduling),
+  );
   const known = changes.filter(({ node }) => node !== "");
   if (known.length === 0) return { changes, risks: [] };
-  const isUp = (await reader.find(ClusterStatus, cluster))?.spec.kubernetesAPIReady === true;
-  const target = isUp ? await findKubernetesTarget(cluster, reader) : undefined;
+  const target = await findReadyApi(cluster, reader);
   const placement = target
     ? await readSharedPlacement(ports, target, signal)
     : "the Kubernetes API is not ready";
@@ -65,29 +49,10 @@ export async function readPlacementRisks(
   const message = `it is unknown whether the workloads still fit on the nodes: ${placement}`;
   const risks = known.filter(({ onlyAddsLabels }) => !onlyAddsLabels).map((change) => ({
     // The change may be the fix of a cluster that is down.
-    risk: { ...placementRisk(change, message), isAccepted: !isUp },
+    risk: { ...placementRisk(change, message), isAccepted: target === undefined },
     machines: [change.machine],
   }));
   return { changes, risks, isUnknown: true };
-}
-
-async function listChanges(cluster: string, reader: Reader): Promise<PendingPlacement[]> {
-  const changes: PendingPlacement[] = [];
-  const members = await reader.list(ClusterMachine, { labels: { [LABEL_CLUSTER]: cluster } });
-  for (const member of members) {
-    const { id } = member.metadata;
-    const config = await reader.find(ClusterMachineConfig, id);
-    const change = findSchedulingChange(config, await reader.find(ClusterMachineConfigStatus, id));
-    await longLoops.pause();
-    if (change === undefined) continue;
-    const isLeaving = isBeingRemoved(
-      member.metadata,
-      (await reader.find(MachineSetNode, id))?.metadata,
-    );
-    const node = isLeaving ? "" : (await readNodeFacts(member, reader)).name;
-    changes.push({ ...change, machine: id, node });
-  }
-  return changes;
 }
 
 /** A change that takes a workload's room on one node is a risk on all machines that get it. */

@@ -27,6 +27,7 @@ export function safeguardsOf(state: StateView, name: string): string[] {
       (!cluster || settingsOf(cluster.metadata).canaryDrain === undefined),
     "risks.canaryReboots": risks?.canaryReboots,
     "risks.confirmDiskOverwrite": risks?.confirmDiskOverwrite,
+    "risks.confirmRestrictedPorts": risks?.confirmRestrictedPorts,
     "risks.confirmUnrecognizedDisks": risks?.confirmUnrecognizedDisks,
     "risks.confirmUntestedChanges": risks?.confirmUntestedChanges,
     "risks.deletionProtection": risks?.deletionProtection &&

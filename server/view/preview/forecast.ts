@@ -19,7 +19,7 @@ import { type Difference, findDifferences } from "./differences.ts";
 import { dryRun, type DryRunResult } from "./dry_run.ts";
 import { predictAssignmentEffects } from "./assignments.ts";
 import { predictMembershipEffects } from "./membership.ts";
-import { predictPlacementRisks } from "./placement.ts";
+import { predictWorkloadRisks } from "./workload_risks.ts";
 import { predictPruning } from "./pruning.ts";
 import { predictRequestEffects } from "./requests.ts";
 import { counted, type Effect, type Member, type PreviewContext } from "./context.ts";
@@ -111,7 +111,7 @@ export async function forecast(
   const joining = await checkJoining?.();
   predictedRisks.push(
     ...[joining, pruning, installs, admission].flatMap((each) => each?.risks ?? []),
-    ...await predictPlacementRisks(context, answered),
+    ...await predictWorkloadRisks(context, answered),
   );
   for (const predict of RISK_PREDICTORS) predictedRisks.push(...await predict(context));
   const { risks, problems: refusedRisks } = await assessPredictions(context, predictedRisks);

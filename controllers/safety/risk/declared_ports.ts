@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Reads the ports that pods and Services declare on the addresses of nodes. Talos's firewall sees no
+ * traffic to the address of a pod, or to a load balancer address that no node has.
+ *
+ * @module
+ */
+
+import {
+  asText,
+  asTree,
+  asTrees,
+  type Tree,
+  valueAt,
+} from "../../../adapters/kubernetes/objects.ts";
+import {
+  occupiesNode,
+  type PlacementPod,
+  readPlacementPod,
+} from "../../../adapters/kubernetes/placement_objects.ts";
+import type { HostPort } from "../config_risk/firewall.ts";
+import { PROTOCOLS } from "../config_risk/firewall_change.ts";
+
+/** A port of one workload or Service. Without `node` and `address`, every node has it. */
+export interface DeclaredPort extends HostPort {
+  /** Such as `DaemonSet ingress/nginx`. */
+  readonly owner: string;
+  readonly node?: string;
+  readonly address?: string;
+}
+
+type Pod = PlacementPod & { readonly spec: Tree };
+
+const LOOPBACK = /^(?:127\.|::1$)/;
+const CONTROL_PLANE_POD = /^kube-(?:apiserver|controller-manager|scheduler)-/;
+
+/** `list` returns the objects of a collection. */
+export async function readDeclaredPorts(
+  list: (path: string) => Promise<readonly Tree[]>,
+): Promise<DeclaredPort[]> {
+  const pods = (await list("/api/v1/pods"))
+    .map((object) => ({ ...readPlacementPod(object), spec: asTree(object.spec) }))
+    .filter(isLastingWorkload);
+  const onHost = Map.groupBy(pods.filter(({ spec }) => spec.hostNetwork), (pod) => pod.namespace);
+  const services = (await list("/api/v1/services"))
+    .filter((service) => !asText(valueAt(service, "metadata", "name")).startsWith("batuta-probe-"));
+  return [
+    ...pods.flatMap(portsOfPod),
+    ...services.flatMap((service) => portsOfService(service, onHost)),
+  ].filter(({ port, protocol }) => port > 0 && PROTOCOLS.includes(protocol));
+}
+
+/** The ports of the control plane have their own risk check. */
+function isLastingWorkload(pod: Pod): boolean {
+  const isControlPlane = pod.isStatic && CONTROL_PLANE_POD.test(pod.name);
+  return occupiesNode(pod) && !isControlPlane && !pod.owners.includes("Job");
+}
+
+function hostPortOf(port: unknown, protocol: unknown): HostPort {
+  return { port: Number(port), protocol: asText(protocol).toLowerCase() || "tcp" };
+}
+
+function portsOfPod({ spec, workload, node }: Pod): DeclaredPort[] {
+  const sidecars = asTrees(spec.initContainers).filter((each) => each.restartPolicy === "Always");
+  return [...asTrees(spec.containers), ...sidecars].flatMap(({ ports }) => asTrees(ports))
+    .filter(({ hostIP }) => !LOOPBACK.test(asText(hostIP)))
+    .map(({ containerPort, hostPort, protocol }) => ({
+      ...hostPortOf(spec.hostNetwork ? containerPort : hostPort, protocol),
+      owner: workload,
+      node,
+    }));
+}
+
+/** @param onHost The pods on the host network, by namespace. */
+function portsOfService(
+  service: Tree,
+  onHost: ReadonlyMap<string, readonly Pod[]>,
+): DeclaredPort[] {
+  const [{ namespace, name }, spec] = [asTree(service.metadata), asTree(service.spec)];
+  const selector = Object.entries(asTree(spec.selector));
+  const backends = (onHost.get(asText(namespace)) ?? []).filter(({ labels }) =>
+    selector.length > 0 && selector.every(([key, value]) => labels[key] === value)
+  );
+  const addresses = [
+    spec.externalIPs,
+    asTrees(valueAt(service, "status", "loadBalancer", "ingress")).map(({ ip }) => ip),
+  ].flat().map(asText).filter(Boolean);
+  return [
+    hostPortOf(spec.healthCheckNodePort, "tcp"),
+    ...asTrees(spec.ports).flatMap(({ protocol, port, nodePort, targetPort = port }) => [
+      hostPortOf(nodePort, protocol),
+      ...addresses.map((address) => ({ ...hostPortOf(port, protocol), address })),
+      ...backends.map(({ node }) => ({ ...hostPortOf(targetPort, protocol), node })),
+    ]),
+  ].map((port) => ({ ...port, owner: `Service ${namespace}/${name}` }));
+}

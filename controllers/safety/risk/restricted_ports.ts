@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The risk that a pending firewall takes sources from a port of a workload or a Service. @module */
+
+import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import { SERVER_TUNNEL_ADDRESS } from "../../../lib/base/tunnel.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import { subnetContains } from "../../../lib/lang/ip.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
+import {
+  ADDRESS_FAMILIES,
+  describeSources,
+  type FirewallChange,
+  firewallChangeOf,
+  formatPort,
+  lostSourcesOf,
+  parsePort,
+} from "../config_risk/firewall_change.ts";
+import { ipOf } from "../config_risk/node_addresses.ts";
+import { type PortRisk, portRisk, UNKNOWN_PORTS } from "../config_risk/port_hold.ts";
+import type { LocatedRisk } from "../risk_decision.ts";
+import { type DeclaredPort, readDeclaredPorts } from "./declared_ports.ts";
+import {
+  findReadyApi,
+  listPendingNodes,
+  type PendingNode,
+  type PendingNodeReader,
+} from "./pending_nodes.ts";
+
+/** The pending firewall of one machine. */
+export type PendingFirewall = FirewallChange & PendingNode;
+
+/** A restricted port, and the machines that get its firewall. */
+export interface LocatedPortRisk extends LocatedRisk {
+  readonly risk: PortRisk;
+}
+
+/** The result of the check. */
+export interface PortCheck {
+  readonly changes: readonly PendingFirewall[];
+  readonly risks: readonly LocatedPortRisk[];
+  readonly isUnknown?: boolean;
+}
+
+/** Every machine has IPv6 addresses in these subnets, also in a network without IPv6. */
+const INTERNAL_SUBNETS = ["fe80::/10", `${SERVER_TUNNEL_ADDRESS}/64`];
+
+/** Runs the check. Kubernetes is called only if a pending firewall restricts some port. */
+export async function readPortRisks(
+  { kubernetes }: { readonly kubernetes: Pick<KubernetesApi, "list"> },
+  cluster: string,
+  reader: PendingNodeReader,
+  signal: AbortSignal,
+): Promise<PortCheck> {
+  const changes = await listPendingNodes(
+    cluster,
+    reader,
+    ({ applied, wanted }) => firewallChangeOf(applied.firewall, wanted.firewall),
+  );
+  const known = changes.filter(({ node }) => node !== "");
+  if (known.length === 0) return { changes, risks: [] };
+  const target = await findReadyApi(cluster, reader);
+  const declared = target === undefined
+    ? "the Kubernetes API is not ready"
+    : await readDeclaredPorts((path) => kubernetes.list(target, path, { signal })).catch(
+      (error) => {
+        if (signal.aborted) return "listing the pods and Services takes too long";
+        if (codeOf(error) === undefined) throw error;
+        return formatError(error);
+      },
+    );
+  const isUnknown = typeof declared === "string";
+  const found = isUnknown ? listUnknownRisks(known, declared) : findPortRisks(known, declared);
+  const policy = await reader.find(RiskPolicy, RISK_POLICY_ID);
+  // The change may be the fix of a cluster that is down.
+  const isAccepted = target === undefined || !policy?.spec.confirmRestrictedPorts;
+  const risks = found.map(({ risk, machines }) => ({
+    risk: { ...risk, isAccepted, isStrict: true },
+    machines,
+  }));
+  return { changes, risks, isUnknown };
+}
+
+function listUnknownRisks(changes: readonly PendingFirewall[], cause: string): LocatedPortRisk[] {
+  const message = `it is unknown which ports of workloads the firewall restricts: ${cause}`;
+  return changes.map((change) => ({
+    risk: portRisk(change, UNKNOWN_PORTS, message),
+    machines: [change.machine],
+  }));
+}
+
+/** Pods move, so a port on one node is a risk on all machines that get the same firewall. */
+export function findPortRisks(
+  changes: readonly PendingFirewall[],
+  declared: readonly DeclaredPort[],
+): LocatedPortRisk[] {
+  return [...Map.groupBy(changes, ({ key }) => key).values()].flatMap((same) => {
+    const [change] = same;
+    if (change === undefined) return [];
+    const nodes = new Set(same.map(({ node }) => node));
+    const addresses = new Set(same.flatMap((each) => each.addresses.map(ipOf)));
+    const machines = same.map(({ machine }) => machine);
+    const families = familiesOf([...addresses]);
+    const canConnect = (source: string): boolean =>
+      families.some((family) => subnetContains(family, source));
+    const own = declared
+      .filter(({ node }) => node === undefined || nodes.has(node))
+      .filter(({ address }) => address === undefined || addresses.has(address))
+      .sort((a, b) => a.port - b.port);
+    return [...Map.groupBy(own, formatPort)]
+      .filter(([port]) => lostSourcesOf(change, parsePort(port)).some(canConnect))
+      .map(([port, users]) => ({
+        risk: portRisk(change, port, describeLoss(change, port, users)),
+        machines,
+      }));
+  });
+}
+
+/** The address families in which clients can reach some machines; both if that is unknown. */
+function familiesOf(addresses: readonly string[]): readonly string[] {
+  const routed = addresses.filter((address) =>
+    !INTERNAL_SUBNETS.some((subnet) => subnetContains(subnet, address))
+  );
+  if (routed.length === 0) return ADDRESS_FAMILIES;
+  return ADDRESS_FAMILIES.filter((family) => routed.some((each) => subnetContains(family, each)));
+}
+
+function describeLoss(
+  { after }: FirewallChange,
+  port: string,
+  users: readonly DeclaredPort[],
+): string {
+  const subject = `port ${port} of ${
+    listedNames([...new Set(users.map(({ owner }) => owner))].sort())
+  }`;
+  const sources = describeSources(after, parsePort(port));
+  return sources === ""
+    ? `the firewall closes ${subject}`
+    : `the firewall restricts ${subject} to ${sources}`;
+}
