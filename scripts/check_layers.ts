@@ -164,6 +164,7 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     ["subscription.ts", "filtered_view.ts"],
     ["derived_feed.ts", "preview/"],
     ["fleet/"],
+    ["remedies/"],
     ["explain/"],
     ["progress/", "doctor/"],
     [LOOSE],

@@ -7,6 +7,7 @@ import { listedNames, oneLine } from "../../lib/base/words.ts";
 import type { Obstacle, Update } from "../../proto/gen/batuta/view_pb.ts";
 import type { Channel } from "../../lib/rpc/client.ts";
 import { ask } from "./answers.ts";
+import { onlyCauses } from "../../resources/reasons/problem_text.ts";
 
 /** A list also works with an older server, and for a caller who may open no further watch. */
 const NO_ANSWER = new Set([
@@ -58,7 +59,9 @@ export async function readMachineConditions(
 
 /** Follows a table with its most urgent problems. Standard output keeps only the rows. */
 export function warnOfProblems(problems: readonly Obstacle[]): void {
-  const urgent = problems.filter(({ needsPerson, isOutage }) => needsPerson || isOutage);
+  const urgent = onlyCauses(problems).filter(({ needsPerson, isOutage }) =>
+    needsPerson || isOutage
+  );
   for (const { reason, clusters, needsPerson, machine, count } of urgent.slice(0, MAX_WARNINGS)) {
     const where = clusters.length === 0 ? "" : ` in ${listedNames(clusters)}`;
     const who = machine === "" ? "" : ` (${count} ${count === 1 ? "machine" : "machines"})`;

@@ -904,7 +904,7 @@ export interface Schemas {
   "batuta.Operation": { kind: string; title: string; summary: string; steps: Schemas["batuta.Operation.Step"][]; machines: Schemas["batuta.Operation.Machine"][]; missing: number; startedMs: number; detail: string; isQueued: boolean; phase: string; headline: string; changes: Schemas["batuta.Operation.Change"][]; obstacle?: Schemas["batuta.view.v1.Obstacle"]; needsPerson: boolean; actions: Schemas["batuta.Operation.Action"][]; watchUntilMs: number; rollouts: string[] };
   "batuta.Operation.Action": { kind: string; label: string; targets: string[]; change: string; command: string; isRemedy: boolean };
   "batuta.Operation.Change": { type: string; id: string; name: string; verb: string; number: string; author: string; timeMs: number; manager: string };
-  "batuta.Operation.Check": { name: string; result: string; message: string };
+  "batuta.Operation.Check": { name: string; result: string; message: string; statement: string };
   "batuta.Operation.Machine": { id: string; name: string; isControlPlane: boolean; state: string; step: number; text: string; sinceMs: number; phase: string; isCanary: boolean; checks: Schemas["batuta.Operation.Check"][] };
   "batuta.Operation.Step": { label: string; isForControlPlanes: boolean; isForCluster: boolean; state: string; passed: number; total: number; faults: Schemas["batuta.view.v1.Obstacle"][] };
   "batuta.OperationReply": { effects: string[]; isQueued: boolean; leftByRelease: string[]; alsoWipes: string; fingerprint: string };
@@ -1040,11 +1040,12 @@ export interface Schemas {
   "batuta.view.v1.LogQuery": { machine: string; tail: number };
   "batuta.view.v1.MachineConfigReply": { text: string; patches: string[]; origins: number[]; error: string };
   "batuta.view.v1.MachineConfigRequest": { machine: string; changes: Schemas["batuta.view.v1.Change"][] };
-  "batuta.view.v1.Obstacle": { reason: string; count: number; refs: Schemas["batuta.view.v1.Ref"][]; since: number; attempts: number; needsPerson: boolean; nextStep: string; command: string; chain: Schemas["batuta.view.v1.Step"][]; machine: string; code: string; severity: string; isMissing: boolean; machineNames: string[]; isFault: boolean; incident?: Schemas["batuta.view.v1.Incident"]; clusters: string[]; isOutage: boolean };
+  "batuta.view.v1.Obstacle": { reason: string; count: number; refs: Schemas["batuta.view.v1.Ref"][]; since: number; attempts: number; needsPerson: boolean; nextStep: string; command: string; chain: Schemas["batuta.view.v1.Step"][]; machine: string; code: string; severity: string; isMissing: boolean; machineNames: string[]; isFault: boolean; incident?: Schemas["batuta.view.v1.Incident"]; clusters: string[]; isOutage: boolean; remedies: Schemas["batuta.view.v1.Remedy"][]; symptoms: Schemas["batuta.view.v1.Obstacle"][]; causedBy: string };
   "batuta.view.v1.PreviewReply": { problems: Schemas["batuta.view.v1.Problem"][]; effects: Schemas["batuta.view.v1.Effect"][]; actions: Schemas["batuta.view.v1.Action"][]; complete: boolean; versions: Schemas["batuta.view.v1.Version"][]; outcomes: string[]; risks: Schemas["batuta.Risk"][]; installDisks: Record<string, Schemas["batuta.InstallDisk"]> };
   "batuta.view.v1.PreviewRequest": { changes: Schemas["batuta.view.v1.Change"][] };
   "batuta.view.v1.Problem": { change: number; code: number; text: string };
   "batuta.view.v1.Ref": { namespace: string; type: string; id: string };
+  "batuta.view.v1.Remedy": { action: string; description: string; args: string[]; command: string; machines: string[]; loss: string; loses: string };
   "batuta.view.v1.ResourceBatch": { resources: Schemas["Resource"][]; removed: string[]; total: number };
   "batuta.view.v1.ResourceQuery": { type: string; namespace: string; id: string; labels: string; limit: number };
   "batuta.view.v1.SearchReply": { hits: Schemas["batuta.view.v1.Hit"][]; total: number };

@@ -73,6 +73,11 @@ export function defineReasons<Table extends Readonly<Record<string, Declaration>
   return Object.fromEntries(factories);
 }
 
+/** The codes of some reasons. */
+export function codesOf(...reasons: readonly { readonly code: string }[]): ReadonlySet<string> {
+  return new Set(reasons.map(({ code }) => code));
+}
+
 /** The same reason, with a prefix that says which machine or step it is about. */
 export function withContext(context: string, reason: Reason): Reason {
   return { ...reason, message: `${context}: ${reason.message}` };

@@ -77,6 +77,13 @@ export const BackupReason = defineReasons({
     nextStep:
       "Bring the control plane machines back, or start the etcd restore again with `--without` to skip them.",
   },
+  EtcdRestoredWithoutMachines: {
+    severity: "blocked",
+    message: (machines: string) => `etcd has been restored, and runs without ${machines}`,
+    description: "A restore or recovery has finished. The control planes that it left out still " +
+      "have the old etcd data, which is wiped when they and all members answer.",
+    nextStep: "Bring these control planes back, or replace them. Do not repeat the restore.",
+  },
   EtcdRestoreConflict: {
     severity: "actionRequired",
     message: (machine: string, old: string) =>

@@ -45,6 +45,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     KubernetesAPIDown
     BootstrapMachineNotReady BootstrapManifestsOutOfSync CARotationBlocked ClusterLocked
     ClusterPaused DrainBlockedByPDB EtcdMemberWithoutMachine EtcdQuorumAtRisk
+    EtcdRestoredWithoutMachines
     EtcdRestoreWaitingForMachines EvictionRefused HardwareChanged KubernetesUpgradeBlocked
     GitFetchFailed GitHeldAfterRestore GitSyncInterrupted
     LastHealthyApiServer MachineDisconnected MachineLocked MachineNotAccepted MachineNotJoined
@@ -102,7 +103,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     PodMTULowered HostFirewallEnabled PresetMissing UpgradeToolRunning AutoscalerRunning
     GitOpsToolRunning SurveyIncomplete
     EndpointRemoved CoreDNSOnOneNode
-    EtcdNoSpace EtcdCorrupt EtcdNearQuota
+    EtcdQuorumLost EtcdNoSpace EtcdCorrupt EtcdNearQuota
     WorkloadWithoutRoom FirewallBlocksWorkload
     DiskKeyNotStored ImagesNeedServer ClockUnconfirmed`,
 };
@@ -167,7 +168,7 @@ Deno.test("every code is declared once and is documented", () => {
     for (const sentence of [description, nextStep]) match(sentence, /\.$/, code);
     match(
       command,
-      /^(?:batuta ctl(?: [\w-]+| <(?:machine|cluster|configpatch|drained)>)+)?$/,
+      /^(?:batuta ctl(?: [\w-]+| <(?:machine|cluster|configpatch|drained|upgrade)>)+)?$/,
       code,
     );
   }

@@ -6,6 +6,17 @@ import { defineReasons } from "../../lib/base/reason.ts";
 
 /** Reasons of etcd membership and quorum checks. */
 export const EtcdReason = defineReasons({
+  EtcdQuorumLost: {
+    severity: "actionRequired",
+    message: (down: readonly string[], total: number, condition: string) =>
+      `etcd has lost its quorum: ${down.length} of ${total} control planes ` +
+      `${down.length === 1 ? "is" : "are"} ${condition} (${down.join(", ")})`,
+    description: "Half or more of the etcd members are down, so the Kubernetes API does not " +
+      "work. Running pods continue. `ctl explain` and the web interface report this code.",
+    nextStep:
+      "Bring the control planes back that are down. If they are lost for good, recover etcd with " +
+      "`ctl cluster recover`. Keep every control plane that still runs: it has the data.",
+  },
   EtcdQuorumAtRisk: {
     severity: "blocked",
     message: (detail: string) => detail,

@@ -32,7 +32,7 @@ export const StagedUpgradeReason = defineReasons({
     description: "A cluster is not ready, is locked or paused, is outside its maintenance " +
       "windows, or is busy with another operation. Its wave cannot finish without it.",
     nextStep: "Batuta continues when the cluster is available. `ctl fleet skip` leaves it out.",
-    command: "batuta ctl fleet status",
+    command: "batuta ctl fleet status <upgrade>",
   },
   StagedUpgradeNeedsApproval: {
     severity: "actionRequired",
@@ -41,7 +41,7 @@ export const StagedUpgradeReason = defineReasons({
     description: "The earlier waves have passed their soak time. The staged upgrade asks for an " +
       "approval, or no probe pod could test the change on the canary.",
     nextStep: "Check the changed clusters, and run `ctl fleet approve` or `ctl fleet abort`.",
-    command: "batuta ctl fleet status",
+    command: "batuta ctl fleet status <upgrade>",
   },
   ClusterNeedsDecision: {
     severity: "actionRequired",
@@ -49,7 +49,7 @@ export const StagedUpgradeReason = defineReasons({
     description: "A staged change has a risk in this cluster that nobody has accepted, could not " +
       "be tested there, or is held by its git source.",
     nextStep: "Run the command in the message, or leave the cluster out with `ctl fleet skip`.",
-    command: "batuta ctl fleet status",
+    command: "batuta ctl fleet status <upgrade>",
   },
   StagedChangeFailed: {
     severity: "actionRequired",
@@ -68,14 +68,14 @@ export const StagedUpgradeReason = defineReasons({
     description: "The machine's cluster was in the middle of a staged upgrade when that was " +
       "paused, or failed elsewhere. No further machine gets its change.",
     nextStep: "Revert the staged upgrade, or resume it. Aborting it also ends the hold.",
-    command: "batuta ctl fleet status",
+    command: "batuta ctl fleet status <upgrade>",
   },
   StagedUpgradePaused: {
     severity: "blocked",
     message: (actor: string) => `paused by ${actor}`,
     description: "The staged upgrade starts no further step, and changes no further machine.",
     nextStep: "Remove `spec.paused` if it is set, or run `ctl fleet resume` or `ctl fleet abort`.",
-    command: "batuta ctl fleet status",
+    command: "batuta ctl fleet status <upgrade>",
   },
   StagedUpgradeAborted: {
     severity: "blocked",
@@ -89,7 +89,7 @@ export const StagedUpgradeReason = defineReasons({
     description: "The canary has failed, or more clusters than the failure budget allows.",
     nextStep: "Fix or skip the failed clusters and run `ctl fleet resume`, or run " +
       "`ctl fleet abort`. `ctl fleet revert` undoes a patch or a site revision.",
-    command: "batuta ctl fleet status",
+    command: "batuta ctl fleet status <upgrade>",
   },
   ClusterUpgradeFailed: {
     severity: "actionRequired",

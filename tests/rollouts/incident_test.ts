@@ -74,7 +74,8 @@ Deno.test("a bad patch is reported with its error", async (t) => {
       match(text, /Log: +kubelet: failed to parse kubelet flag: unknown flag: --max-podz$/m);
       doesNotMatch(text, /MachineNotReady/);
       const change = String(patches[0]?.firstChange);
-      match(text, new RegExp(`Revert: +batuta ctl revert ${change} `));
+      match(text, /Remedy 1: +Undo .*"500-pods"\.\n +batuta ctl rollout undo one\//);
+      doesNotMatch(text, /Undo .*600-unrelated/);
       await site.revert("600-unrelated");
       await within(DEADLINE_MS, "only the bad patch is left", () => !all.some(has("unrelated")));
       await reported();

@@ -42,7 +42,7 @@ Deno.test("a kubelet that fails after the rollout takes the patch from its worke
       ok(isOld(failing) && isNew(other) && areReady());
       const [, text] = await ctl(server, "explain", "cluster", "one");
       match(text, /a change was rolled back: kubelet .*\(config patch "500-pods"\)/);
-      match(text, /batuta ctl patch retry one/);
+      match(text, /batuta ctl rollout resume one\/config/);
     },
   );
 

@@ -62,7 +62,7 @@ Deno.test("the first machine heals itself", async (t) => {
     });
     match(text, /kubelet keeps exiting.*\(config patch "500-pods"\)/);
     match(text, /unknown flag: --max-podz/);
-    match(text, /batuta ctl patch retry one/);
+    match(text, /batuta ctl rollout resume one\/config/);
     strictEqual((await ctl(server, "cluster", "status", "one", "--wait", "2s"))[0], 1);
     strictEqual((await findResource(state, ConfigPatch, "500-pods"))?.spec.data, BAD);
     ok(areWhole());

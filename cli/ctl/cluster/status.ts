@@ -26,6 +26,7 @@ import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import { readProblems } from "../problems.ts";
 import { createRedrawing, type Show } from "../output/redraw.ts";
 import { createLogDisplay, findRolledBack, followRollout } from "../rollout/follow.ts";
+import { fieldLines, onlyCauses, remedyLines } from "../../../resources/reasons/problem_text.ts";
 
 /** The options of `cluster status`. */
 export interface StatusOptions extends ConnectOptions, OutputOptions {
@@ -86,7 +87,7 @@ export async function runClusterStatus(
     });
     const isGone = progress.phase === "";
     if (!isData(output)) {
-      const advice = (await ownProblems()).flatMap(adviceOf);
+      const advice = onlyCauses(await ownProblems()).flatMap(adviceOf);
       show((isBrief) => [...lines(progress, isBrief), ...advice], true);
     } else if (!isGone) writeOutput(formatData(output, await dataOf(progress)));
     if (!wait) return;
@@ -137,9 +138,15 @@ async function describe(
   };
 }
 
-function adviceOf({ needsPerson, reason, nextStep }: Obstacle): string[] {
-  return needsPerson
-    ? ["", `Action required: ${oneLine(reason)}`, `  Next step: ${oneLine(nextStep)}`]
+function adviceOf(problem: Obstacle): string[] {
+  const { reason, nextStep, symptoms } = problem;
+  return [problem, ...symptoms].some(({ severity }) => severity === "actionRequired")
+    ? [
+      "",
+      `Action required: ${oneLine(reason)}`,
+      ...fieldLines("Next step", nextStep),
+      ...remedyLines(problem),
+    ]
     : [];
 }
 

@@ -51,6 +51,15 @@ function problemOf(obstacle: Obstacle) {
     nextStep,
     command,
     incident: incident === undefined ? null : incidentOf(incident),
+    causedBy: obstacle.causedBy || null,
+    symptoms: obstacle.symptoms.map(({ code, reason, count, machineNames }) => (
+      { code, reason, count, machineNames }
+    )),
+    remedies: obstacle.remedies.map((
+      { action, description, args, command, machines, loss, loses },
+    ) => (
+      { action, description, args, command, machines, loss, loses }
+    )),
   };
 }
 

@@ -32,9 +32,9 @@ export function describeChange({ kind }: Operation, change: Change): string {
   return `${start}${by && ` by ${by}`} at ${timeOf(timeMs)}`;
 }
 
-/** Such as "probe dns example.com: failed: no such host". */
-export function describeCheck({ name, result, message }: Check): string {
-  return [name, result, message].filter(Boolean).join(": ");
+/** Such as "Pods resolve example.com: failed: no such host". An older server sends only names. */
+export function describeCheck({ name, statement, result, message }: Check): string {
+  return [statement || name, result, message].filter(Boolean).join(": ");
 }
 
 /** The name of a machine, and whether it is the canary. */

@@ -52,6 +52,20 @@ export function idsOf(machines: readonly SurveyedMachine[]): string {
   return machines.map(({ id }) => id).join(", ");
 }
 
+/**
+ * Whether the unreachable members have a quorum by themselves. A control plane that an earlier
+ * recovery has left out is no member. Without a member list, every control plane counts as one.
+ */
+function runsWithoutReachable(seen: readonly SurveyedMachine[]): boolean {
+  const away = seen.filter(({ state }) => state === "away");
+  return seen.filter(isVoting).some(({ member }) => {
+    const members = member?.members ?? [];
+    if (members.length === 0) return isQuorum(away.length, seen.length);
+    const unreachable = members.filter((id) => !seen.some((each) => each.member?.id === id));
+    return isQuorum(Math.min(away.length, unreachable.length), members.length);
+  });
+}
+
 function findProblems(
   { metadata }: Resource<typeof Cluster>,
   { snapshot, source, without }: EtcdRecoverySpec,
@@ -80,7 +94,7 @@ function findProblems(
     unexcused.length > 0 &&
     "unreachable control planes still have the old etcd data: reconnect them, or power them " +
       `off and add --without ${unexcused.map(({ id }) => id).join(",")}`,
-    hasQuorum && isQuorum(away.length, seen.length) &&
+    hasQuorum && runsWithoutReachable(seen) &&
     `etcd still runs on ${
       idsOf(away)
     }, and wiped machines would join it again: power those control planes off`,

@@ -14,6 +14,7 @@ function ask(
   planes: Planes,
   request: SpecInit<typeof EtcdRecovery>,
   more: Partial<RequestFacts> = {},
+  members: bigint[] = [],
 ) {
   const seen = planes.map((state, at): SurveyedMachine => {
     const id = "abcde".charAt(at);
@@ -26,7 +27,7 @@ function ask(
     };
     if (state === "away") return { ...listed, state, why: "off" };
     if (typeof state === "string") return { ...listed, state };
-    const member = { id: 1n, isLearner: false, mayBeCorrupt: false, version: "", members: [] };
+    const member = { id: 1n, isLearner: false, mayBeCorrupt: false, version: "", members };
     return {
       ...listed,
       state: "data",
@@ -59,6 +60,13 @@ Deno.test("answerRequest() picks the member with the newest data, and never a st
 
 Deno.test("answerRequest() says that the pods of the control planes stop", () => {
   match(ask([-5], { snapshot: "s" }).answer.steps.join("\n"), /reboot: a; .*without a drain.*DNS/);
+});
+
+Deno.test("answerRequest() counts only the members of etcd, so a restore can follow a recovery", () => {
+  const problemsWith = (members: bigint[]) =>
+    ask([-5, "away", "away"], { snapshot: "s", without: ["b", "c"] }, {}, members).answer.problems;
+  deepStrictEqual(problemsWith([1n]), []);
+  match(problemsWith([1n, 2n, 3n]).join(), /etcd still runs on b, c/);
 });
 
 Deno.test("answerRequest() refuses requests that could lose data", () => {

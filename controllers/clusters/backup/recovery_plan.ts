@@ -267,9 +267,7 @@ function planJoining(
   return {
     kind: "write",
     spec: run,
-    waiting: BackupReason.EtcdRestoreWaitingForMachines(
-      `the old etcd data on ${idsOf(stale)} is wiped when these machines and all members answer`,
-    ),
+    waiting: BackupReason.EtcdRestoredWithoutMachines(idsOf(stale)),
     retryAfterMs: stale.some(({ target }) => target) ? REQUEUE_MS : SLOW_REQUEUE_MS,
     ...wiping,
   };

@@ -16,6 +16,7 @@ import { AutoRevertStatus } from "../../../resources/config/health_gate_failure.
 import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
 import type { Finding } from "../notifications/findings.ts";
 import { type Outage, type Row, type ScanFacts, withNames } from "./machines.ts";
+import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 
 type ClusterResource = Resource<typeof Cluster>;
 
@@ -28,7 +29,7 @@ export function aboutCluster(id: string) {
 
 /** A cluster is not reported while only planned changes of its machines keep it from being ready. */
 export function healthFindings(
-  { state }: ScanFacts,
+  { state, problems }: ScanFacts,
   cluster: ClusterResource,
   { planned, faulty } = NO_OUTAGE,
 ): Finding[] {
@@ -43,7 +44,12 @@ export function healthFindings(
     (faulty.some(isControlPlane) || !planned.some(isControlPlane));
   // A cluster whose machines are all ready is still not ready while a change is pending.
   const isFaulty = isDown || faulty.length > 0 && !isRestoring;
-  const message = `${machines?.healthy ?? 0} of ${machines?.total ?? 0} machines are healthy`;
+  const healthy = `${machines?.healthy ?? 0} of ${machines?.total ?? 0} machines are healthy`;
+  // A target may get only the critical events, so these name the cause too.
+  const cause = problems.find((problem) =>
+    problem.cluster === id && problem.reason.code === EtcdReason.EtcdQuorumLost.code
+  );
+  const message = cause?.reason.message ?? healthy;
   const about = { ...aboutCluster(id), message };
   return [
     { ...about, event: "ClusterNotReady", isExpected: !isFaulty },

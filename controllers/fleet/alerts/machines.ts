@@ -47,6 +47,8 @@ export interface Problem {
   readonly cluster: string;
   readonly reason: Reason;
   readonly machine?: Pick<Row, "name"> | undefined;
+  /** Set if the problem is only a symptom of this one. */
+  readonly causedBy?: { readonly reason: Reason } | undefined;
   readonly wait?: { readonly state: string } | undefined;
 }
 

@@ -55,8 +55,9 @@ export function problemFindings(facts: ScanFacts): Finding[] {
     if (type === JoinRefusal.type) return [];
     // Calls to a cluster that is down are expected to fail, and the outage has its own event.
     const status = peekResource(facts.state, ClusterStatus, cluster)?.spec;
-    const isExpected = wait?.state === "failing" && status?.kubernetesAPIReady === false &&
+    const isFailedCall = wait?.state === "failing" && status?.kubernetesAPIReady === false &&
       !status.controlplaneReady;
+    const hasReportedCause = problem.causedBy?.reason.severity === "actionRequired";
     const name = id === cluster ? id : `${TYPES.get(type)?.display.displayType ?? type} ${id}`;
     return {
       event: "ActionRequired",
@@ -65,7 +66,7 @@ export function problemFindings(facts: ScanFacts): Finding[] {
       ...machine ? { id, name: machine.name || id } : { id: `${type}/${id}`, name },
       message: withNames(facts, withLogLine(facts, id, reason)),
       problem,
-      isExpected,
+      isExpected: isFailedCall || hasReportedCause,
     };
   });
 }

@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/view.proto.
  */
 export const file_batuta_view: GenFile = /*@__PURE__*/
-  fileDesc("ChFiYXR1dGEvdmlldy5wcm90bxIOYmF0dXRhLnZpZXcudjEiDwoNRm9sbG93UmVxdWVzdCIGCgREb25lIjIKA1JlZhIRCgluYW1lc3BhY2UYASABKAkSDAoEdHlwZRgCIAEoCRIKCgJpZBgDIAEoCSKuAwoQU3Vic2NyaWJlUmVxdWVzdBIPCgdzZXNzaW9uGAEgASgMEgsKA2tleRgCIAEoDRIrCgVmbGVldBgDIAEoCzIaLmJhdHV0YS52aWV3LnYxLkZsZWV0UXVlcnlIABIyCglyZXNvdXJjZXMYBCABKAsyHS5iYXR1dGEudmlldy52MS5SZXNvdXJjZVF1ZXJ5SAASLwoHZXhwbGFpbhgFIAEoCzIcLmJhdHV0YS52aWV3LnYxLkV4cGxhaW5RdWVyeUgAEi8KC21hY2hpbmVfbG9nGAYgASgLMhguYmF0dXRhLnZpZXcudjEuTG9nUXVlcnlIABIrCgV1c2FnZRgHIAEoCzIaLmJhdHV0YS52aWV3LnYxLlVzYWdlUXVlcnlIABISCghwcm9ncmVzcxgIIAEoCUgAEhUKC2xhc3RfY2hhbmdlGAkgASgISAASEQoHYnVuZGxlcxgKIAEoCEgAEhgKDm1hY2hpbmVfZXZlbnRzGAsgASgJSAASEgoIcHJvYmxlbXMYDCABKAhIABIYCg5jbHVzdGVyX2V2ZW50cxgUIAEoCUgAQgYKBHdoYXQiMgoSVW5zdWJzY3JpYmVSZXF1ZXN0Eg8KB3Nlc3Npb24YASABKAwSCwoDa2V5GAIgASgNIkYKCkZsZWV0UXVlcnkSFgoOb25seV9uZWVkc195b3UYASABKAgSDwoHY2x1c3RlchgCIAEoCRIPCgdtYWNoaW5lGAMgASgJIlsKDVJlc291cmNlUXVlcnkSDAoEdHlwZRgBIAEoCRIRCgluYW1lc3BhY2UYAiABKAkSCgoCaWQYAyABKAkSDgoGbGFiZWxzGAQgASgJEg0KBWxpbWl0GAUgASgNIkMKDEV4cGxhaW5RdWVyeRIhCgRyZWZzGAEgAygLMhMuYmF0dXRhLnZpZXcudjEuUmVmEhAKCGlzX2JyaWVmGAIgASgIIikKCExvZ1F1ZXJ5Eg8KB21hY2hpbmUYASABKAkSDAoEdGFpbBgCIAEoDSI4CgpVc2FnZVF1ZXJ5EhEKB2NsdXN0ZXIYASABKAlIABIRCgdtYWNoaW5lGAIgASgJSABCBAoCb2YihAMKBlVwZGF0ZRIPCgdzZXNzaW9uGAEgASgMEgsKA2tleRgCIAEoDRIrCgVmbGVldBgDIAEoCzIaLmJhdHV0YS52aWV3LnYxLkZsZWV0QmF0Y2hIABIyCglyZXNvdXJjZXMYBCABKAsyHS5iYXR1dGEudmlldy52MS5SZXNvdXJjZUJhdGNoSAASMgoLZXhwbGFuYXRpb24YBSABKAsyGy5iYXR1dGEudmlldy52MS5FeHBsYW5hdGlvbkgAEikKBWxpbmVzGAYgASgLMhguYmF0dXRhLnZpZXcudjEuTG9nTGluZXNIABIQCgZzeW5jZWQYByABKAhIABIqCgdmYWlsdXJlGAggASgLMhcuYmF0dXRhLnZpZXcudjEuRmFpbHVyZUgAEg8KBXVzYWdlGAkgASgMSAASEgoIcHJvZ3Jlc3MYCiABKAxIABIVCgtsYXN0X2NoYW5nZRgLIAEoBEgAEhcKDWFubm91bmNlbWVudHMYDCABKARIAEIJCgdjb250ZW50IigKB0ZhaWx1cmUSDAoEY29kZRgBIAEoDRIPCgdtZXNzYWdlGAIgASgJIugCCgpGbGVldEJhdGNoEgsKA2lkcxgBIAMoCRINCgVuYW1lcxgCIAMoCRIPCgdjbHVzdGVyGAMgAygNEgsKA3NldBgEIAMoDRIrCgVzdGF0ZRgFIAMoDjIcLmJhdHV0YS52aWV3LnYxLk1hY2hpbmVTdGF0ZRINCgVmbGFncxgGIAMoDRINCgV0YWxvcxgHIAMoDRIOCgZyZWFzb24YCCADKA0SDQoFc2luY2UYCSADKA0SDwoHcmVtb3ZlZBgKIAMoCRIPCgdzdHJpbmdzGAsgAygJEg4KBmxhYmVscxgMIAMoDRIUCgxsYWJlbF9jb3VudHMYDSADKA0SEQoJYWRkcmVzc2VzGA4gAygJEg8KB3NlcmlhbHMYDyADKAkSDQoFc3RhZ2UYECADKA0SEAoIcHJvdmlkZXIYESADKA0SEwoLdW5hdmFpbGFibGUYEiADKA0SFAoMdGFyZ2V0X3RhbG9zGBMgAygNIkIKDVJlc291cmNlQmF0Y2gSEQoJcmVzb3VyY2VzGAEgAygMEg8KB3JlbW92ZWQYAiADKAkSDQoFdG90YWwYAyABKA0iGQoITG9nTGluZXMSDQoFbGluZXMYASADKAkiWQoLRXhwbGFuYXRpb24SKwoJb2JzdGFjbGVzGAEgAygLMhguYmF0dXRhLnZpZXcudjEuT2JzdGFjbGUSDAoEdGV4dBgCIAEoCRIPCgdvbWl0dGVkGAMgASgNIosDCghPYnN0YWNsZRIOCgZyZWFzb24YASABKAkSDQoFY291bnQYAiABKA0SIQoEcmVmcxgDIAMoCzITLmJhdHV0YS52aWV3LnYxLlJlZhINCgVzaW5jZRgEIAEoDRIQCghhdHRlbXB0cxgFIAEoDRIUCgxuZWVkc19wZXJzb24YBiABKAgSEQoJbmV4dF9zdGVwGAcgASgJEg8KB2NvbW1hbmQYCCABKAkSIwoFY2hhaW4YCSADKAsyFC5iYXR1dGEudmlldy52MS5TdGVwEg8KB21hY2hpbmUYCiABKAkSDAoEY29kZRgLIAEoCRIQCghzZXZlcml0eRgMIAEoCRISCgppc19taXNzaW5nGA0gASgIEhUKDW1hY2hpbmVfbmFtZXMYDiADKAkSEAoIaXNfZmF1bHQYDyABKAgSKgoIaW5jaWRlbnQYECABKAsyGC5iYXR1dGEudmlldy52MS5JbmNpZGVudBIQCghjbHVzdGVycxgRIAMoCRIRCglpc19vdXRhZ2UYEiABKAgi6wEKCEluY2lkZW50EhAKCGhlYWRsaW5lGAEgASgJEhEKCWNvbXBvbmVudBgCIAEoCRILCgNsb2cYAyADKAkSDQoFZXJyb3IYBCABKAkSLwoHcGF0Y2hlcxgFIAMoCzIeLmJhdHV0YS52aWV3LnYxLkluY2lkZW50LlBhdGNoEhMKC2F1dG9fcmV2ZXJ0GAYgASgJEg8KB2NsdXN0ZXIYByABKAkaRwoFUGF0Y2gSCgoCaWQYASABKAkSDgoGY2hhbmdlGAIgASgEEg4KBmFkdmljZRgDIAEoCRISCgppc19kZWxldGVkGAQgASgIIjYKBFN0ZXASDAoEdGV4dBgBIAEoCRIgCgNyZWYYAiABKAsyEy5iYXR1dGEudmlldy52MS5SZWYiLAoNU2VhcmNoUmVxdWVzdBIMCgR0ZXh0GAEgASgJEg0KBWxpbWl0GAIgASgNIj8KC1NlYXJjaFJlcGx5EiEKBGhpdHMYASADKAsyEy5iYXR1dGEudmlldy52MS5IaXQSDQoFdG90YWwYAiABKA0iZAoDSGl0EiAKA3JlZhgBIAEoCzITLmJhdHV0YS52aWV3LnYxLlJlZhIMCgRuYW1lGAIgASgJEg0KBXN0YXRlGAMgASgJEg8KB2NsdXN0ZXIYBCABKAkSDQoFbWF0Y2gYBSABKAkiEQoPRGlhZ25vc2VSZXF1ZXN0ItECCglEaWFnbm9zaXMSMwoIZmluZGluZ3MYASADKAsyIS5iYXR1dGEudmlldy52MS5EaWFnbm9zaXMuRmluZGluZxIPCgdza2lwcGVkGAIgAygJEk8KFGJvb3RzX3dpdGhvdXRfc2VydmVyGAMgAygLMjEuYmF0dXRhLnZpZXcudjEuRGlhZ25vc2lzLkJvb3RzV2l0aG91dFNlcnZlckVudHJ5GnIKB0ZpbmRpbmcSDAoEY29kZRgBIAEoCRISCgppc19zZXJpb3VzGAIgASgIEg8KB2NsdXN0ZXIYAyABKAkSDwoHbWVzc2FnZRgEIAEoCRIRCgluZXh0X3N0ZXAYBSABKAkSEAoIY29tbWFuZHMYBiADKAkaOQoXQm9vdHNXaXRob3V0U2VydmVyRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASpPCgxNYWNoaW5lU3RhdGUSCwoHUlVOTklORxAAEgwKCENIQU5HSU5HEAESDQoJTkVFRFNfWU9VEAISCwoHT0ZGTElORRADEggKBEZSRUUQBCrxAQoLTWFjaGluZUZsYWcSCAoETk9ORRAAEg0KCUNPTk5FQ1RFRBABEhEKDUNPTlRST0xfUExBTkUQAhIKCgZMT0NLRUQQBBIPCgtNQUlOVEVOQU5DRRAIEgkKBVJFQURZEBASDQoJQVZBSUxBQkxFECASDQoJUkVQTEFDSU5HEEASDQoIQ09SRE9ORUQQgAESFAoPRFJBSU5fUkVRVUVTVEVEEIACEgwKB0RSQUlORUQQgAQSFQoQUkVCT09UX1JFUVVFU1RFRBCACBIUCg5PVVRfT0ZfU0VSVklDRRCAgAESEAoKSU5fUk9MTE9VVBCAgAIysQMKC1ZpZXdTZXJ2aWNlEkEKBkZvbGxvdxIdLmJhdHV0YS52aWV3LnYxLkZvbGxvd1JlcXVlc3QaFi5iYXR1dGEudmlldy52MS5VcGRhdGUwARJDCglTdWJzY3JpYmUSIC5iYXR1dGEudmlldy52MS5TdWJzY3JpYmVSZXF1ZXN0GhQuYmF0dXRhLnZpZXcudjEuRG9uZRJHCgtVbnN1YnNjcmliZRIiLmJhdHV0YS52aWV3LnYxLlVuc3Vic2NyaWJlUmVxdWVzdBoULmJhdHV0YS52aWV3LnYxLkRvbmUSQwoFV2F0Y2gSIC5iYXR1dGEudmlldy52MS5TdWJzY3JpYmVSZXF1ZXN0GhYuYmF0dXRhLnZpZXcudjEuVXBkYXRlMAESRAoGU2VhcmNoEh0uYmF0dXRhLnZpZXcudjEuU2VhcmNoUmVxdWVzdBobLmJhdHV0YS52aWV3LnYxLlNlYXJjaFJlcGx5EkYKCERpYWdub3NlEh8uYmF0dXRhLnZpZXcudjEuRGlhZ25vc2VSZXF1ZXN0GhkuYmF0dXRhLnZpZXcudjEuRGlhZ25vc2lzYgZwcm90bzM");
+  fileDesc("ChFiYXR1dGEvdmlldy5wcm90bxIOYmF0dXRhLnZpZXcudjEiDwoNRm9sbG93UmVxdWVzdCIGCgREb25lIjIKA1JlZhIRCgluYW1lc3BhY2UYASABKAkSDAoEdHlwZRgCIAEoCRIKCgJpZBgDIAEoCSKuAwoQU3Vic2NyaWJlUmVxdWVzdBIPCgdzZXNzaW9uGAEgASgMEgsKA2tleRgCIAEoDRIrCgVmbGVldBgDIAEoCzIaLmJhdHV0YS52aWV3LnYxLkZsZWV0UXVlcnlIABIyCglyZXNvdXJjZXMYBCABKAsyHS5iYXR1dGEudmlldy52MS5SZXNvdXJjZVF1ZXJ5SAASLwoHZXhwbGFpbhgFIAEoCzIcLmJhdHV0YS52aWV3LnYxLkV4cGxhaW5RdWVyeUgAEi8KC21hY2hpbmVfbG9nGAYgASgLMhguYmF0dXRhLnZpZXcudjEuTG9nUXVlcnlIABIrCgV1c2FnZRgHIAEoCzIaLmJhdHV0YS52aWV3LnYxLlVzYWdlUXVlcnlIABISCghwcm9ncmVzcxgIIAEoCUgAEhUKC2xhc3RfY2hhbmdlGAkgASgISAASEQoHYnVuZGxlcxgKIAEoCEgAEhgKDm1hY2hpbmVfZXZlbnRzGAsgASgJSAASEgoIcHJvYmxlbXMYDCABKAhIABIYCg5jbHVzdGVyX2V2ZW50cxgUIAEoCUgAQgYKBHdoYXQiMgoSVW5zdWJzY3JpYmVSZXF1ZXN0Eg8KB3Nlc3Npb24YASABKAwSCwoDa2V5GAIgASgNIkYKCkZsZWV0UXVlcnkSFgoOb25seV9uZWVkc195b3UYASABKAgSDwoHY2x1c3RlchgCIAEoCRIPCgdtYWNoaW5lGAMgASgJIlsKDVJlc291cmNlUXVlcnkSDAoEdHlwZRgBIAEoCRIRCgluYW1lc3BhY2UYAiABKAkSCgoCaWQYAyABKAkSDgoGbGFiZWxzGAQgASgJEg0KBWxpbWl0GAUgASgNIkMKDEV4cGxhaW5RdWVyeRIhCgRyZWZzGAEgAygLMhMuYmF0dXRhLnZpZXcudjEuUmVmEhAKCGlzX2JyaWVmGAIgASgIIikKCExvZ1F1ZXJ5Eg8KB21hY2hpbmUYASABKAkSDAoEdGFpbBgCIAEoDSI4CgpVc2FnZVF1ZXJ5EhEKB2NsdXN0ZXIYASABKAlIABIRCgdtYWNoaW5lGAIgASgJSABCBAoCb2YihAMKBlVwZGF0ZRIPCgdzZXNzaW9uGAEgASgMEgsKA2tleRgCIAEoDRIrCgVmbGVldBgDIAEoCzIaLmJhdHV0YS52aWV3LnYxLkZsZWV0QmF0Y2hIABIyCglyZXNvdXJjZXMYBCABKAsyHS5iYXR1dGEudmlldy52MS5SZXNvdXJjZUJhdGNoSAASMgoLZXhwbGFuYXRpb24YBSABKAsyGy5iYXR1dGEudmlldy52MS5FeHBsYW5hdGlvbkgAEikKBWxpbmVzGAYgASgLMhguYmF0dXRhLnZpZXcudjEuTG9nTGluZXNIABIQCgZzeW5jZWQYByABKAhIABIqCgdmYWlsdXJlGAggASgLMhcuYmF0dXRhLnZpZXcudjEuRmFpbHVyZUgAEg8KBXVzYWdlGAkgASgMSAASEgoIcHJvZ3Jlc3MYCiABKAxIABIVCgtsYXN0X2NoYW5nZRgLIAEoBEgAEhcKDWFubm91bmNlbWVudHMYDCABKARIAEIJCgdjb250ZW50IigKB0ZhaWx1cmUSDAoEY29kZRgBIAEoDRIPCgdtZXNzYWdlGAIgASgJIugCCgpGbGVldEJhdGNoEgsKA2lkcxgBIAMoCRINCgVuYW1lcxgCIAMoCRIPCgdjbHVzdGVyGAMgAygNEgsKA3NldBgEIAMoDRIrCgVzdGF0ZRgFIAMoDjIcLmJhdHV0YS52aWV3LnYxLk1hY2hpbmVTdGF0ZRINCgVmbGFncxgGIAMoDRINCgV0YWxvcxgHIAMoDRIOCgZyZWFzb24YCCADKA0SDQoFc2luY2UYCSADKA0SDwoHcmVtb3ZlZBgKIAMoCRIPCgdzdHJpbmdzGAsgAygJEg4KBmxhYmVscxgMIAMoDRIUCgxsYWJlbF9jb3VudHMYDSADKA0SEQoJYWRkcmVzc2VzGA4gAygJEg8KB3NlcmlhbHMYDyADKAkSDQoFc3RhZ2UYECADKA0SEAoIcHJvdmlkZXIYESADKA0SEwoLdW5hdmFpbGFibGUYEiADKA0SFAoMdGFyZ2V0X3RhbG9zGBMgAygNIkIKDVJlc291cmNlQmF0Y2gSEQoJcmVzb3VyY2VzGAEgAygMEg8KB3JlbW92ZWQYAiADKAkSDQoFdG90YWwYAyABKA0iGQoITG9nTGluZXMSDQoFbGluZXMYASADKAkiWQoLRXhwbGFuYXRpb24SKwoJb2JzdGFjbGVzGAEgAygLMhguYmF0dXRhLnZpZXcudjEuT2JzdGFjbGUSDAoEdGV4dBgCIAEoCRIPCgdvbWl0dGVkGAMgASgNIvQDCghPYnN0YWNsZRIOCgZyZWFzb24YASABKAkSDQoFY291bnQYAiABKA0SIQoEcmVmcxgDIAMoCzITLmJhdHV0YS52aWV3LnYxLlJlZhINCgVzaW5jZRgEIAEoDRIQCghhdHRlbXB0cxgFIAEoDRIUCgxuZWVkc19wZXJzb24YBiABKAgSEQoJbmV4dF9zdGVwGAcgASgJEg8KB2NvbW1hbmQYCCABKAkSIwoFY2hhaW4YCSADKAsyFC5iYXR1dGEudmlldy52MS5TdGVwEg8KB21hY2hpbmUYCiABKAkSDAoEY29kZRgLIAEoCRIQCghzZXZlcml0eRgMIAEoCRISCgppc19taXNzaW5nGA0gASgIEhUKDW1hY2hpbmVfbmFtZXMYDiADKAkSEAoIaXNfZmF1bHQYDyABKAgSKgoIaW5jaWRlbnQYECABKAsyGC5iYXR1dGEudmlldy52MS5JbmNpZGVudBIQCghjbHVzdGVycxgRIAMoCRIRCglpc19vdXRhZ2UYEiABKAgSKAoIcmVtZWRpZXMYEyADKAsyFi5iYXR1dGEudmlldy52MS5SZW1lZHkSKgoIc3ltcHRvbXMYFCADKAsyGC5iYXR1dGEudmlldy52MS5PYnN0YWNsZRIRCgljYXVzZWRfYnkYFSABKAkiewoGUmVtZWR5Eg4KBmFjdGlvbhgBIAEoCRITCgtkZXNjcmlwdGlvbhgCIAEoCRIMCgRhcmdzGAMgAygJEg8KB2NvbW1hbmQYBCABKAkSEAoIbWFjaGluZXMYBSADKAkSDAoEbG9zcxgGIAEoCRINCgVsb3NlcxgHIAEoCSLrAQoISW5jaWRlbnQSEAoIaGVhZGxpbmUYASABKAkSEQoJY29tcG9uZW50GAIgASgJEgsKA2xvZxgDIAMoCRINCgVlcnJvchgEIAEoCRIvCgdwYXRjaGVzGAUgAygLMh4uYmF0dXRhLnZpZXcudjEuSW5jaWRlbnQuUGF0Y2gSEwoLYXV0b19yZXZlcnQYBiABKAkSDwoHY2x1c3RlchgHIAEoCRpHCgVQYXRjaBIKCgJpZBgBIAEoCRIOCgZjaGFuZ2UYAiABKAQSDgoGYWR2aWNlGAMgASgJEhIKCmlzX2RlbGV0ZWQYBCABKAgiNgoEU3RlcBIMCgR0ZXh0GAEgASgJEiAKA3JlZhgCIAEoCzITLmJhdHV0YS52aWV3LnYxLlJlZiIsCg1TZWFyY2hSZXF1ZXN0EgwKBHRleHQYASABKAkSDQoFbGltaXQYAiABKA0iPwoLU2VhcmNoUmVwbHkSIQoEaGl0cxgBIAMoCzITLmJhdHV0YS52aWV3LnYxLkhpdBINCgV0b3RhbBgCIAEoDSJkCgNIaXQSIAoDcmVmGAEgASgLMhMuYmF0dXRhLnZpZXcudjEuUmVmEgwKBG5hbWUYAiABKAkSDQoFc3RhdGUYAyABKAkSDwoHY2x1c3RlchgEIAEoCRINCgVtYXRjaBgFIAEoCSIRCg9EaWFnbm9zZVJlcXVlc3Qi0QIKCURpYWdub3NpcxIzCghmaW5kaW5ncxgBIAMoCzIhLmJhdHV0YS52aWV3LnYxLkRpYWdub3Npcy5GaW5kaW5nEg8KB3NraXBwZWQYAiADKAkSTwoUYm9vdHNfd2l0aG91dF9zZXJ2ZXIYAyADKAsyMS5iYXR1dGEudmlldy52MS5EaWFnbm9zaXMuQm9vdHNXaXRob3V0U2VydmVyRW50cnkacgoHRmluZGluZxIMCgRjb2RlGAEgASgJEhIKCmlzX3NlcmlvdXMYAiABKAgSDwoHY2x1c3RlchgDIAEoCRIPCgdtZXNzYWdlGAQgASgJEhEKCW5leHRfc3RlcBgFIAEoCRIQCghjb21tYW5kcxgGIAMoCRo5ChdCb290c1dpdGhvdXRTZXJ2ZXJFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBKk8KDE1hY2hpbmVTdGF0ZRILCgdSVU5OSU5HEAASDAoIQ0hBTkdJTkcQARINCglORUVEU19ZT1UQAhILCgdPRkZMSU5FEAMSCAoERlJFRRAEKvEBCgtNYWNoaW5lRmxhZxIICgROT05FEAASDQoJQ09OTkVDVEVEEAESEQoNQ09OVFJPTF9QTEFORRACEgoKBkxPQ0tFRBAEEg8KC01BSU5URU5BTkNFEAgSCQoFUkVBRFkQEBINCglBVkFJTEFCTEUQIBINCglSRVBMQUNJTkcQQBINCghDT1JET05FRBCAARIUCg9EUkFJTl9SRVFVRVNURUQQgAISDAoHRFJBSU5FRBCABBIVChBSRUJPT1RfUkVRVUVTVEVEEIAIEhQKDk9VVF9PRl9TRVJWSUNFEICAARIQCgpJTl9ST0xMT1VUEICAAjKxAwoLVmlld1NlcnZpY2USQQoGRm9sbG93Eh0uYmF0dXRhLnZpZXcudjEuRm9sbG93UmVxdWVzdBoWLmJhdHV0YS52aWV3LnYxLlVwZGF0ZTABEkMKCVN1YnNjcmliZRIgLmJhdHV0YS52aWV3LnYxLlN1YnNjcmliZVJlcXVlc3QaFC5iYXR1dGEudmlldy52MS5Eb25lEkcKC1Vuc3Vic2NyaWJlEiIuYmF0dXRhLnZpZXcudjEuVW5zdWJzY3JpYmVSZXF1ZXN0GhQuYmF0dXRhLnZpZXcudjEuRG9uZRJDCgVXYXRjaBIgLmJhdHV0YS52aWV3LnYxLlN1YnNjcmliZVJlcXVlc3QaFi5iYXR1dGEudmlldy52MS5VcGRhdGUwARJECgZTZWFyY2gSHS5iYXR1dGEudmlldy52MS5TZWFyY2hSZXF1ZXN0GhsuYmF0dXRhLnZpZXcudjEuU2VhcmNoUmVwbHkSRgoIRGlhZ25vc2USHy5iYXR1dGEudmlldy52MS5EaWFnbm9zZVJlcXVlc3QaGS5iYXR1dGEudmlldy52MS5EaWFnbm9zaXNiBnByb3RvMw");
 
 /**
  * @generated from message batuta.view.v1.FollowRequest
@@ -693,7 +693,7 @@ export const LogLinesSchema: GenMessage<LogLines> = /*@__PURE__*/
  */
 export type Explanation = Message<"batuta.view.v1.Explanation"> & {
   /**
-   * Failures first, then the most frequent causes. Empty if nothing is waiting.
+   * The causes, the most urgent first, and then their symptoms. Empty if nothing is waiting.
    *
    * @generated from field: repeated batuta.view.v1.Obstacle obstacles = 1;
    */
@@ -847,6 +847,27 @@ export type Obstacle = Message<"batuta.view.v1.Obstacle"> & {
    * @generated from field: bool is_outage = 18;
    */
   isOutage: boolean;
+
+  /**
+   * The ways to end the problem, from the least loss to the most. A symptom has none.
+   *
+   * @generated from field: repeated batuta.view.v1.Remedy remedies = 19;
+   */
+  remedies: Remedy[];
+
+  /**
+   * The problems that follow from this one, in a short form.
+   *
+   * @generated from field: repeated batuta.view.v1.Obstacle symptoms = 20;
+   */
+  symptoms: Obstacle[];
+
+  /**
+   * If this problem is a symptom, the code of its cause, which is in the same list.
+   *
+   * @generated from field: string caused_by = 21;
+   */
+  causedBy: string;
 };
 
 /**
@@ -855,6 +876,69 @@ export type Obstacle = Message<"batuta.view.v1.Obstacle"> & {
  */
 export const ObstacleSchema: GenMessage<Obstacle> = /*@__PURE__*/
   messageDesc(file_batuta_view, 16);
+
+/**
+ * One way to end a problem.
+ *
+ * @generated from message batuta.view.v1.Remedy
+ */
+export type Remedy = Message<"batuta.view.v1.Remedy"> & {
+  /**
+   * "command", or a manual step such as "powerOn".
+   *
+   * @generated from field: string action = 1;
+   */
+  action: string;
+
+  /**
+   * A sentence, with host names.
+   *
+   * @generated from field: string description = 2;
+   */
+  description: string;
+
+  /**
+   * The arguments of `batuta ctl`, without --yes; empty for a manual step.
+   *
+   * @generated from field: repeated string args = 3;
+   */
+  args: string[];
+
+  /**
+   * The same command, quoted for a shell.
+   *
+   * @generated from field: string command = 4;
+   */
+  command: string;
+
+  /**
+   * The UUIDs of the machines that it acts on.
+   *
+   * @generated from field: repeated string machines = 5;
+   */
+  machines: string[];
+
+  /**
+   * In rising order: "none", "change", "availability", "protection", "disk" or "data".
+   *
+   * @generated from field: string loss = 6;
+   */
+  loss: string;
+
+  /**
+   * The loss in words, such as "nothing".
+   *
+   * @generated from field: string loses = 7;
+   */
+  loses: string;
+};
+
+/**
+ * Describes the message batuta.view.v1.Remedy.
+ * Use `create(RemedySchema)` to create a new message.
+ */
+export const RemedySchema: GenMessage<Remedy> = /*@__PURE__*/
+  messageDesc(file_batuta_view, 17);
 
 /**
  * @generated from message batuta.view.v1.Incident
@@ -913,7 +997,7 @@ export type Incident = Message<"batuta.view.v1.Incident"> & {
  * Use `create(IncidentSchema)` to create a new message.
  */
 export const IncidentSchema: GenMessage<Incident> = /*@__PURE__*/
-  messageDesc(file_batuta_view, 17);
+  messageDesc(file_batuta_view, 18);
 
 /**
  * A config patch that may be the cause.
@@ -951,7 +1035,7 @@ export type Incident_Patch = Message<"batuta.view.v1.Incident.Patch"> & {
  * Use `create(Incident_PatchSchema)` to create a new message.
  */
 export const Incident_PatchSchema: GenMessage<Incident_Patch> = /*@__PURE__*/
-  messageDesc(file_batuta_view, 17, 0);
+  messageDesc(file_batuta_view, 18, 0);
 
 /**
  * @generated from message batuta.view.v1.Step
@@ -973,7 +1057,7 @@ export type Step = Message<"batuta.view.v1.Step"> & {
  * Use `create(StepSchema)` to create a new message.
  */
 export const StepSchema: GenMessage<Step> = /*@__PURE__*/
-  messageDesc(file_batuta_view, 18);
+  messageDesc(file_batuta_view, 19);
 
 /**
  * @generated from message batuta.view.v1.SearchRequest
@@ -1000,7 +1084,7 @@ export type SearchRequest = Message<"batuta.view.v1.SearchRequest"> & {
  * Use `create(SearchRequestSchema)` to create a new message.
  */
 export const SearchRequestSchema: GenMessage<SearchRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_view, 19);
+  messageDesc(file_batuta_view, 20);
 
 /**
  * @generated from message batuta.view.v1.SearchReply
@@ -1022,7 +1106,7 @@ export type SearchReply = Message<"batuta.view.v1.SearchReply"> & {
  * Use `create(SearchReplySchema)` to create a new message.
  */
 export const SearchReplySchema: GenMessage<SearchReply> = /*@__PURE__*/
-  messageDesc(file_batuta_view, 20);
+  messageDesc(file_batuta_view, 21);
 
 /**
  * @generated from message batuta.view.v1.Hit
@@ -1065,7 +1149,7 @@ export type Hit = Message<"batuta.view.v1.Hit"> & {
  * Use `create(HitSchema)` to create a new message.
  */
 export const HitSchema: GenMessage<Hit> = /*@__PURE__*/
-  messageDesc(file_batuta_view, 21);
+  messageDesc(file_batuta_view, 22);
 
 /**
  * @generated from message batuta.view.v1.DiagnoseRequest
@@ -1078,7 +1162,7 @@ export type DiagnoseRequest = Message<"batuta.view.v1.DiagnoseRequest"> & {
  * Use `create(DiagnoseRequestSchema)` to create a new message.
  */
 export const DiagnoseRequestSchema: GenMessage<DiagnoseRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_view, 22);
+  messageDesc(file_batuta_view, 23);
 
 /**
  * The ways in which a server and its clusters are not prepared for a failure.
@@ -1113,7 +1197,7 @@ export type Diagnosis = Message<"batuta.view.v1.Diagnosis"> & {
  * Use `create(DiagnosisSchema)` to create a new message.
  */
 export const DiagnosisSchema: GenMessage<Diagnosis> = /*@__PURE__*/
-  messageDesc(file_batuta_view, 23);
+  messageDesc(file_batuta_view, 24);
 
 /**
  * @generated from message batuta.view.v1.Diagnosis.Finding
@@ -1164,7 +1248,7 @@ export type Diagnosis_Finding = Message<"batuta.view.v1.Diagnosis.Finding"> & {
  * Use `create(Diagnosis_FindingSchema)` to create a new message.
  */
 export const Diagnosis_FindingSchema: GenMessage<Diagnosis_Finding> = /*@__PURE__*/
-  messageDesc(file_batuta_view, 23, 0);
+  messageDesc(file_batuta_view, 24, 0);
 
 /**
  * @generated from enum batuta.view.v1.MachineState

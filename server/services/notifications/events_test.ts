@@ -20,7 +20,6 @@ import { EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/upgrade.ts";
-import { ANNOTATION_MANIFEST_STEP } from "../../../resources/labels.ts";
 import { JoinRefusal } from "../../../resources/link/admission.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine, MachineStatusSnapshot } from "../../../resources/machine/machine.ts";
@@ -39,6 +38,14 @@ import {
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { MINUTE, type Settings, TestSite } from "./testing.ts";
+import {
+  ANNOTATION_ETCD_HEALTH,
+  ANNOTATION_MANIFEST_STEP,
+  ANNOTATION_WAS_READY,
+  LABEL_CLUSTER,
+  LABEL_CONTROL_PLANE_ROLE,
+} from "../../../resources/labels.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 
 const DAY = 1440 * MINUTE;
 
@@ -335,4 +342,21 @@ Deno.test("each new version is reported once, and an expiring key again when tim
   }
   site.expiries.length = 0;
   deepEqual(await site.titlesAfter(4 * MINUTE), ["[resolved] a certificate or key is expiring"]);
+});
+
+Deno.test("a lost quorum leads its notification, and the survivor gets no alert of its own", async () => {
+  await using site = await start();
+  const labels = { [LABEL_CLUSTER]: "a", [LABEL_CONTROL_PLANE_ROLE]: "" };
+  for (const id of ["m", "n", "o"]) {
+    const connected = id === "m";
+    const health = connected ? "etcd is not healthy" : "the machine is unreachable";
+    const annotations = { [ANNOTATION_WAS_READY]: "", [ANNOTATION_ETCD_HEALTH]: health };
+    await site.machine(id, { isControlPlane: true, connected, ready: false });
+    await site.put(ClusterMachineStatus, id, { stage: Stage.RUNNING }, { labels, annotations });
+  }
+  await site.cluster("a", { ready: false, hasApi: false });
+  deepEqual(await site.titlesAfter(20 * MINUTE), [
+    "[critical] cluster a: etcd has lost its quorum (and 3 more events)",
+  ]);
+  match(lastDetails(site), /^a: etcd has lost its quorum: 2 of 3 control planes are down/);
 });

@@ -9,6 +9,7 @@ import {
   urgencyOf,
 } from "../../../resources/notifications/events.ts";
 import { type Alert, plainLine } from "../../../controllers/fleet/notifications/findings.ts";
+import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 
 const MAX_TITLE_LENGTH = 200;
 
@@ -18,6 +19,11 @@ export function severityOf(alerts: readonly Alert[]): string {
     "";
 }
 
+/** The other alerts of its cluster, even the critical ones, are its symptoms. */
+function isQuorumLoss({ group, status }: Alert): boolean {
+  return group === EtcdReason.EtcdQuorumLost.code && status !== "resolved";
+}
+
 /** One line that names the most urgent event and counts the others. No machine chose its text. */
 export function titleOf(alerts: readonly Alert[]): string {
   const open = alerts.filter(({ status }) => status !== "resolved");
@@ -25,8 +31,11 @@ export function titleOf(alerts: readonly Alert[]): string {
   const place = cluster && others.length === 0 ? `cluster ${cluster}: ` : "";
   const shown = open.length > 0 ? open : alerts;
   const { event = "" } = shown.toSorted((a, b) => urgencyOf(b.event) - urgencyOf(a.event))[0] ?? {};
-  const named = shown.filter((alert) => alert.event === event);
-  const summary = summaryOf({ event, count: named.reduce((sum, { count }) => sum + count, 0) });
+  const causes = open.filter(isQuorumLoss);
+  const named = causes.length > 0 ? causes : shown.filter((alert) => alert.event === event);
+  const summary = causes.length > 0
+    ? "etcd has lost its quorum"
+    : summaryOf({ event, count: named.reduce((sum, { count }) => sum + count, 0) });
   const more = alerts.length - named.length;
   const rest = more === 0 ? "" : ` (and ${more} more ${more === 1 ? "event" : "events"})`;
   const tag = open.length > 0 ? severityOf(open) : "resolved";
@@ -53,7 +62,8 @@ export function textOf(alerts: readonly Alert[], maxLength: number): string {
   const lines = [titleOf(alerts)];
   // Leaves room for the line that counts the remaining alerts.
   let room = maxLength - MAX_TITLE_LENGTH - 50;
-  for (const [index, alert] of alerts.entries()) {
+  const causesFirst = alerts.toSorted((a, b) => Number(isQuorumLoss(b)) - Number(isQuorumLoss(a)));
+  for (const [index, alert] of causesFirst.entries()) {
     const tag = alert.status === "resolved" ? "resolved" : definitionOf(alert.event).severity;
     const heading = alerts.length > 1 ? ["", `[${tag}] ${headingOf(alert)}`] : [];
     const details = detailsOf(alert).map((line) => `- ${line}`);

@@ -15,16 +15,17 @@ import { summarizeRedacted } from "../../../controllers/safety/config_risk/summa
 import { keyOfValue } from "../../../controllers/safety/config_risk/values.ts";
 import { hasOwnVolumes } from "../../../controllers/safety/config_risk/volume_record.ts";
 import type { Risk } from "../../../controllers/safety/risk_decision.ts";
-import type { Metadata } from "../../../lib/cosi/resource.ts";
+import type { Metadata, Resource } from "../../../lib/cosi/resource.ts";
 import { longLoops } from "../../../lib/cosi/state/slices.ts";
 import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
-import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_MACHINE } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { MachineVolumeStatus } from "../../../resources/risk/machine_volume_status.ts";
-import { patchesOf } from "../explain/offending_patches.ts";
+import { appliesTo } from "../../../controllers/rollout/observer/suspects.ts";
 import { type Finding, findingOf } from "./finding.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 
 /** Whether a patch has settings of the kind that cause a risk. */
 function mayCause(patch: string, { reason: { code }, change }: Risk): boolean {
@@ -63,4 +64,12 @@ export async function checkNextBoot(state: StateView, cluster: string): Promise<
       })
     );
   });
+}
+
+/** The enabled patches of a machine. The metadata has its UUID, cluster and machine set. */
+function patchesOf(reader: StateView, machine: Metadata): Resource<typeof ConfigPatch>[] {
+  return [
+    ...listResources(reader, ConfigPatch, { [LABEL_MACHINE]: machine.id }),
+    ...listResources(reader, ConfigPatch, { [LABEL_CLUSTER]: machine.labels[LABEL_CLUSTER] ?? "" }),
+  ].filter(({ metadata }) => appliesTo(machine, metadata.labels));
 }

@@ -34,9 +34,9 @@ import { ClusterClockStatus } from "../../../resources/risk/independence.ts";
 import { Controller } from "../../../resources/system/meta.ts";
 import type { FilteredView } from "../filtered_view.ts";
 import { listDrained } from "../../../resources/maintenance/drains.ts";
-import { machineFinder, type Row } from "../fleet/row.ts";
+import { isConnected, machineFinder, type Row } from "../fleet/row.ts";
 import type { Explanation } from "./explanation.ts";
-import { findingOf } from "./findings.ts";
+import { findingOf, findingOfQuorum } from "./findings.ts";
 import { incidentOf } from "./incident.ts";
 import { causesOf } from "./problems.ts";
 import { describeResource } from "./render.ts";
@@ -120,7 +120,7 @@ export class Explainer {
     return refusal === undefined ? tree : { ...tree, because: [this.#leaf(ref.id, refusal)] };
   }
 
-  /** No controller waits for a drain that is finished. */
+  /** No controller waits for a finished drain, a refused member or a lost quorum. */
   async #cluster(ref: Ref): Promise<Explanation> {
     const tree = await this.#withSource(ref);
     const drained = listDrained(peekResource(this.#reader, ClusterDisruptions, ref.id)?.spec)
@@ -129,7 +129,22 @@ export class Explainer {
         ...this.#leaf(id, reasonOfDrain(this.#reader.findMachine(id)?.cause)),
         ref: refOf(MachineStatus, id),
       }));
-    return { ...tree, because: [...tree.because, ...drained] };
+    const unawaited = [...this.#quorum(ref.id), ...this.#refusedMembers(ref.id), ...drained];
+    return { ...tree, because: [...tree.because, ...unawaited] };
+  }
+
+  #quorum(cluster: string): Explanation[] {
+    const finding = findingOfQuorum(this.#reader, cluster);
+    if (finding === undefined) return [];
+    return [{ text: finding.reason.message, ref: refOf(Cluster, cluster), because: [], finding }];
+  }
+
+  #refusedMembers(cluster: string): Explanation[] {
+    return this.#reader.snapshot(JoinRefusal).flatMap(({ metadata: { id } }) => {
+      const [machine, refusal] = [this.#reader.findMachine(id), this.#findRefusal(id)];
+      if (machine?.cluster !== cluster || isConnected(machine) || refusal === undefined) return [];
+      return { ...this.#leaf(id, refusal, machine.sinceMs), ref: refOf(MachineStatus, id) };
+    });
   }
 
   /** A controller waits at its primary resource, so that also explains its status. */
@@ -169,6 +184,9 @@ export class Explainer {
         )
       ) continue;
       because.unshift(this.#leaf(id, reason, reason === cause ? sinceMs : undefined));
+    }
+    if (cause !== undefined && machine.cluster !== "") {
+      because.push(...this.#quorum(machine.cluster));
     }
     return tree;
   }

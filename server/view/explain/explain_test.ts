@@ -33,6 +33,7 @@ import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maint
 import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repair_status.ts";
 import { renderExplanation } from "./render.ts";
 import { viewOf } from "./testing.ts";
+import { diagnose } from "./diagnosis.ts";
 
 const NOW_MS = 1_000_000_000;
 
@@ -120,9 +121,12 @@ function decline({ waits }: FakeState, id: string, reason: string): void {
   waits.set({ ...item, state: "declined", code, severity, reason, ...rest });
 }
 
-function explain({ resources, hiddenType, waits }: FakeState, ref: Ref, nowMs: number) {
-  const visible = viewOf(resources, hiddenType);
-  return new Explainer(createReader(viewOf(resources), visible, { waits }, nowMs)).explain(ref);
+function readerOf({ resources, hiddenType, waits }: FakeState, nowMs: number) {
+  return createReader(viewOf(resources), viewOf(resources, hiddenType), { waits }, nowMs);
+}
+
+function explain(state: FakeState, ref: Ref, nowMs: number) {
+  return new Explainer(readerOf(state, nowMs)).explain(ref);
 }
 
 async function textOf(
@@ -132,7 +136,8 @@ async function textOf(
   isVerbose = false,
 ): Promise<string> {
   const explanation = await explain(state, refOf(type, id), NOW_MS);
-  return renderExplanation(explanation, { nowMs: NOW_MS, isVerbose });
+  const { obstacles } = await diagnose(readerOf(state, NOW_MS), causesOf(explanation), Infinity);
+  return renderExplanation(obstacles, NOW_MS, isVerbose ? [explanation] : []);
 }
 
 async function codesOf(state: FakeState, type: ResourceType, id: string): Promise<string[]> {

@@ -19,6 +19,14 @@ export interface Explanation {
   readonly finding?: Finding;
 }
 
+/** A finding and the path to it from the root of its explanation. */
+export interface Cause extends Finding {
+  readonly ref: Ref;
+  readonly path: readonly Explanation[];
+  /** Set if the finding is only a symptom of this one. */
+  readonly causedBy?: Cause | undefined;
+}
+
 /** A reason, with the names and times that belong to it. */
 export interface Finding {
   /** The reason, with hostnames instead of UUIDs in its message. */
@@ -26,6 +34,8 @@ export interface Finding {
   /** The message without the details that differ from machine to machine. */
   readonly general: string;
   readonly machine?: Row | undefined;
+  /** The other machines that the message names. */
+  readonly named?: readonly Row[];
   readonly cluster?: string | undefined;
   readonly sinceMs?: number | undefined;
   readonly wait?: ControllerWaitSpec | undefined;

@@ -10,7 +10,9 @@ import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { derivedFeed } from "../derived_feed.ts";
 import type { DeclinedSource } from "./declined.ts";
 import { createReader, Explainer } from "./explain.ts";
-import { type Cause, causesOf, problemsOf } from "./problems.ts";
+import { diagnose } from "./diagnosis.ts";
+import type { Cause } from "./explanation.ts";
+import { causesOf } from "./problems.ts";
 import { renderExplanation } from "./render.ts";
 import { ControllerWait } from "../../../resources/system/controller_wait.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
@@ -19,8 +21,6 @@ import { createFilteredView, readRef } from "../filtered_view.ts";
 
 const MAX_REFS = 10_000;
 const MAX_PROBLEMS = 50;
-/** The text takes no further resources once it has this length. */
-const MAX_TEXT = 32_768;
 /** A wait becomes a fault with age. */
 const EXPIRY_MS = 10_000;
 
@@ -53,15 +53,14 @@ export function explanationFeed(
     const reader = createReader(state, visible, runtime, nowMs);
     const { trees, omitted } = await new Explainer(reader).explainAll(refs);
     const causes: Cause[][] = [];
-    let text = "";
     for (const tree of trees) {
       await longLoops.pause();
       causes.push(causesOf(tree));
-      if (text.length < MAX_TEXT) {
-        text += renderExplanation(tree, { nowMs, isVerbose: !query.isBrief });
-      } else if (!text.endsWith("…\n")) text += "…\n";
     }
-    const obstacles = problemsOf(causes.flat(), nowMs).slice(0, MAX_PROBLEMS);
+    const { obstacles } = await diagnose(reader, causes.flat(), MAX_PROBLEMS);
+    const text = trees.length === 0
+      ? ""
+      : renderExplanation(obstacles, nowMs, query.isBrief ? [] : trees);
     return {
       content: { case: "explanation", value: { obstacles, text, omitted } },
       expiresInMs: obstacles.length > 0 ? EXPIRY_MS : undefined,

@@ -7,7 +7,7 @@ import { parseMachineId } from "../../../lib/base/ids.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import type { ControllerWaitSpec } from "../../../proto/gen/batuta/engine_pb.ts";
 import { MachineState } from "../../../proto/gen/batuta/view_pb.ts";
-import { generalMessage, withHostNames } from "../../../resources/machine/host_names.ts";
+import { generalMessage, uuidsIn, withHostNames } from "../../../resources/machine/host_names.ts";
 import { HEALTH_CONTROLLER, reasonOfWait } from "../../../resources/machine/machine_state.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { type FindMachine, isControlPlaneChanging } from "../fleet/row.ts";
@@ -33,6 +33,8 @@ import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { listDrained, subcommandToEndDrain } from "../../../resources/maintenance/drains.ts";
 import { API_WAITS } from "../fleet/suspects.ts";
 import { ctl } from "../../../lib/base/shell.ts";
+import { EtcdReason } from "../../../resources/reasons/etcd.ts";
+import { findQuorumLoss, isPoweredOff } from "../fleet/quorum.ts";
 
 /** What the finding of a wait depends on. */
 export interface FindingReader extends StateView {
@@ -55,8 +57,23 @@ export function findingOf(
     reason: { ...reason, message: named(reason.message) },
     general: named(machine ? generalMessage(reason.message, id, machine.name) : reason.message),
     machine,
+    named: uuidsIn(reason.message).flatMap((other) => other === id ? [] : findMachine(other) ?? []),
     cluster: machine?.cluster,
   };
+}
+
+/** The finding for a lost quorum. No controller waits for that. */
+export function findingOfQuorum(reader: FindingReader, cluster: string): Finding | undefined {
+  const loss = findQuorumLoss(reader, cluster);
+  if (loss === undefined) return undefined;
+  const down = loss.down.toSorted((a, b) => a.name.localeCompare(b.name));
+  const reason = EtcdReason.EtcdQuorumLost(
+    down.map(({ id }) => id),
+    down.length + loss.survivors.length,
+    down.every(isPoweredOff) ? "off" : "down",
+  );
+  const sinceMs = Math.max(...down.map((machine) => machine.sinceMs));
+  return { ...findingOf(reader.findMachine, cluster, reason), cluster, sinceMs };
 }
 
 /**

@@ -24,7 +24,7 @@ import { managerOf } from "../../../resources/git_sources/managed.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import type { Row } from "../fleet/row.ts";
-import { patchesBehindLastChange } from "./offending_patches.ts";
+import { listSuspectPatches } from "../remedies/suspect_changes.ts";
 import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
 import { MachineDiagnosis } from "../../../resources/machine/machine_diagnosis.ts";
 
@@ -51,7 +51,7 @@ export function incidentOf(
     cluster,
     headline: `${spec.summary} on ${name || id}`,
     ...readsLogs && { component: spec.component, log: spec.log, error: errorOf(spec) },
-    patches: patchesBehindLastChange(visible, id).map((patch) => {
+    patches: listSuspectPatches(visible, id).map((patch) => {
       const stored = visible.peek(refOf(ConfigPatch, patch))?.metadata;
       const suspect = spec.patches.find((each) => each.id === patch);
       const manager = stored ? managerOf(stored) : suspect?.manager;

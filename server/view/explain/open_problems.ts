@@ -25,10 +25,13 @@ import { MachineReason } from "../../../resources/reasons/machine.ts";
 import type { ControllerWait } from "../../../resources/system/controller_wait.ts";
 import type { Row } from "../fleet/row.ts";
 import type { Fleet, Lease } from "../fleet/table.ts";
-import { findingOf, findingOfWait } from "./findings.ts";
-import { type Cause, isFault, isSummary, rank } from "./problems.ts";
+import { findingOf, findingOfQuorum, findingOfWait, type FindingReader } from "./findings.ts";
+import type { Cause } from "./explanation.ts";
+import { isFault, isSummary, rank } from "./problems.ts";
 import { describeResource } from "./render.ts";
 import { lastingFindings, listAffected, withoutSymptoms } from "./lasting.ts";
+import { linkSymptoms } from "./symptoms.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
 
 /** A problem of one resource. */
 export interface OpenProblem extends Cause {
@@ -85,7 +88,20 @@ export async function listOpenProblems(
     lasting.push(...ofLasting(facts, id));
     return false;
   });
-  return withoutSymptoms([...refusals, ...withoutCopies([...ofMachines, ...ofWaits]), ...lasting]);
+  const own = [...refusals, ...withoutCopies([...ofMachines, ...ofWaits]), ...lasting];
+  const quorums: OpenProblem[] = [];
+  await inSlices([...new Set(own.map(({ cluster }) => cluster))], (cluster) => {
+    quorums.push(...ofQuorum(facts, cluster));
+    return false;
+  });
+  return linkSymptoms(withoutSymptoms([...quorums, ...own]));
+}
+
+function ofQuorum(facts: Facts, cluster: string): OpenProblem[] {
+  const ref = refOf(Cluster, cluster);
+  const source = facts.state.peek(ref)?.metadata;
+  const finding = source && findingOfQuorum(readerIn(facts, cluster), cluster);
+  return finding ? [{ ...finding, ref, cluster, source, path: [] }] : [];
 }
 
 function ofRefusal({ rows }: Facts, { metadata, spec }: Resource<typeof JoinRefusal>): OpenProblem {
@@ -105,9 +121,9 @@ function ofMachine({ rows }: Facts, id: string): OpenProblem | undefined {
   const machine = rows.get(id);
   if (machine?.cause === undefined) return undefined;
   const { cause, cluster, sinceMs, metadata: source, reason: general } = machine;
-  const { reason } = findingOf(finderIn(rows, cluster), id, cause);
+  const { reason, named = [] } = findingOf(finderIn(rows, cluster), id, cause);
   const ref = refOf(MachineStatus, id);
-  return { reason, general, machine, cluster, sinceMs, source, ref, path: [] };
+  return { reason, general, machine, named, cluster, sinceMs, source, ref, path: [] };
 }
 
 function ofLasting({ state, rows }: Facts, id: string): OpenProblem[] {
@@ -129,12 +145,7 @@ function ofWait(
   const cluster = permissionsOf(type).cluster?.by === "id"
     ? ref.id
     : state.peek(ref)?.metadata.labels[LABEL_CLUSTER] ?? rows.get(ref.id)?.cluster ?? "";
-  const finding = findingOfWait({
-    peek: (ref) => state.peek(ref),
-    snapshot: (...query) => state.snapshot(...query),
-    findMachine: finderIn(rows, cluster),
-    nowMs,
-  }, spec);
+  const finding = findingOfWait(readerIn({ state, rows, nowMs }, cluster), spec);
   if (!isFault(finding.reason, nowMs - (finding.sinceMs ?? 0))) return undefined;
   return {
     ...finding,
@@ -142,6 +153,15 @@ function ofWait(
     cluster,
     source,
     path: [{ text: describeResource(ref), ref, because: [] }],
+  };
+}
+
+function readerIn({ state, rows, nowMs }: Facts, cluster: string): FindingReader {
+  return {
+    peek: (ref) => state.peek(ref),
+    snapshot: (...query) => state.snapshot(...query),
+    findMachine: finderIn(rows, cluster),
+    nowMs,
   };
 }
 

@@ -17,16 +17,22 @@ import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import type { Explanation, Finding } from "./explanation.ts";
+import type { Cause, Explanation } from "./explanation.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { withoutSymptoms } from "./lasting.ts";
+import { linkSymptoms } from "./symptoms.ts";
+import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import { StagedUpgradeConfig } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
+import { BackupReason } from "../../../resources/reasons/backup.ts";
 
-/** A finding and the path to it from the root of its explanation. */
-export interface Cause extends Finding {
-  readonly ref: Ref;
-  readonly path: readonly Explanation[];
+/** Equal findings, and their form for clients. */
+export interface Problem {
+  readonly first: Cause;
+  readonly causes: readonly Cause[];
+  readonly obstacle: Obstacle;
 }
 
+const MAX_SYMPTOMS = 8;
 const MAX_REFS = 20;
 
 /** These blockers do not end by themselves within a minute. */
@@ -38,6 +44,7 @@ const LASTING: ReadonlySet<string> = new Set([
   MachineReason.MachineDisconnected,
   MachineReason.MachinePoweredOff,
   ClusterReason.KubernetesAPIDown,
+  BackupReason.EtcdRestoredWithoutMachines,
 ].map(({ code }) => code));
 
 /** Whether a wait needs a person, or has blocked progress for more than a moment. */
@@ -80,48 +87,92 @@ export function causesOf(explanation: Explanation): Cause[] {
 }
 
 /** Groups equal causes; the most urgent problem comes first, then the most frequent. */
-export function problemsOf(all: readonly Cause[], nowMs: number): Obstacle[] {
+export function groupProblems(all: readonly Cause[], nowMs: number): Problem[] {
   // That a machine is not ready adds nothing to its incident.
   const isNotReady = ({ reason }: Cause) => reason.code === MachineReason.MachineNotReady.code;
   const failed = new Set(all.flatMap((one) => one.incident && !isNotReady(one) ? one.ref.id : []));
   const telling = withoutSymptoms(all).filter((one) => !isNotReady(one) || !failed.has(one.ref.id));
-  const groups = Map.groupBy(telling, ({ reason, general }) => `${reason.code} ${general}`);
-  return [...groups.values()].flatMap((group) => {
-    const causes = [...new Map(group.map((cause) => [cause.ref.id, cause])).values()];
-    const [first, listed] = [causes[0], causes.slice(0, MAX_REFS)];
-    if (first === undefined) return [];
-    const { reason, general } = first;
-    const isSame = causes.every((other) => other.reason.message === reason.message);
-    const oldestMs = group.reduce((ms, cause) => Math.min(ms, cause.sinceMs || ms), Infinity);
-    const { nextStep = "", command = "" } = findReason(reason.code) ?? {};
-    const sinceMs = isFinite(oldestMs) ? Math.max(0, oldestMs) : 0;
-    return create(ObstacleSchema, {
-      code: reason.code,
-      severity: reason.severity,
-      reason: isSame ? reason.message : general,
-      count: causes.length,
-      refs: listed.map(({ ref }) => ref),
-      since: Math.floor(sinceMs / 1000),
-      attempts: group.reduce((most, { wait }) => Math.max(most, wait?.attempts ?? 0), 0),
-      needsPerson: reason.severity === "actionRequired",
-      isOutage: causes.some(isOutage),
-      clusters: [...new Set(causes.flatMap(({ cluster }) => cluster || []))].sort(),
-      isFault: isFault(reason, nowMs - sinceMs),
-      nextStep: nextStep + offerCancellation(first),
-      // The kernel log would lead away from the component's log.
-      command: first.incident?.log.length ? "" : first.command ?? fillIn(command, first),
-      ...first.incident && { incident: first.incident },
-      machine: first.machine?.id ?? "",
-      machineNames: listed.flatMap(({ machine }) => machine ? machine.name || machine.id : []),
-      isMissing: first.path[0]?.isMissing === true,
-      chain: first.path.map(({ text, ref }) => ({ text, ...ref && { ref } })),
-    });
-  }).sort((a, b) => rank(b) - rank(a) || b.count - a.count);
+  const byKey = new Map<string, Problem>();
+  for (const [key, causes] of Map.groupBy(linkSymptoms(telling), keyOf)) {
+    const first = causes.findLast(({ ref }) => ref.id === causes[0]?.ref.id);
+    if (first) byKey.set(key, { first, causes, obstacle: describeGroup(first, causes, nowMs) });
+  }
+  const problems = [...byKey.values()]
+    .sort(({ obstacle: a }, { obstacle: b }) => rank(b) - rank(a) || b.count - a.count);
+  for (const problem of problems) {
+    const { causedBy } = problem.first;
+    const cause = causedBy && byKey.get(ownKeyOf(causedBy))?.obstacle;
+    if (cause === undefined) continue;
+    cause.isOutage ||= problem.obstacle.isOutage && problem.obstacle.isFault;
+    if (cause.symptoms.length < MAX_SYMPTOMS) cause.symptoms.push(...symptomOf(problem));
+  }
+  return problems;
+}
+
+/** The same problems, without their findings. */
+export function problemsOf(all: readonly Cause[], nowMs: number): Obstacle[] {
+  return groupProblems(all, nowMs).map(({ obstacle }) => obstacle);
+}
+
+function ownKeyOf({ reason, general }: Cause): string {
+  return `${reason.code} ${general}`;
+}
+
+function keyOf(cause: Cause): string {
+  return cause.causedBy ? `${ownKeyOf(cause)}\n${ownKeyOf(cause.causedBy)}` : ownKeyOf(cause);
+}
+
+/** The errors of the calls that a cause makes fail are left out. */
+function symptomOf({ first, obstacle }: Problem): Obstacle[] {
+  const { code, severity, count, machine, machineNames } = obstacle;
+  const isFailedCall = first.wait?.state === "failing" && first.wait.code === code;
+  if (isFailedCall) return [];
+  const reason = code === ClusterReason.KubernetesAPIDown.code ? first.general : obstacle.reason;
+  return [create(ObstacleSchema, { code, severity, reason, count, machine, machineNames })];
+}
+
+/** Without a quorum, the usual advice for a symptom could destroy the last copy of etcd. */
+function advisedCodeOf({ reason, causedBy }: Cause): string {
+  const { code } = EtcdReason.EtcdQuorumLost;
+  return causedBy?.reason.code === code ? code : reason.code;
+}
+
+function describeGroup(first: Cause, group: readonly Cause[], nowMs: number): Obstacle {
+  const causes = [...new Map(group.map((cause) => [cause.ref.id, cause])).values()];
+  const listed = causes.slice(0, MAX_REFS);
+  const { reason, general } = first;
+  const isSame = causes.every((other) => other.reason.message === reason.message);
+  const oldestMs = group.reduce((ms, cause) => Math.min(ms, cause.sinceMs || ms), Infinity);
+  const { nextStep = "", command = "" } = findReason(advisedCodeOf(first)) ?? {};
+  const sinceMs = isFinite(oldestMs) ? Math.max(0, oldestMs) : 0;
+  return create(ObstacleSchema, {
+    code: reason.code,
+    severity: reason.severity,
+    reason: isSame ? reason.message : general,
+    count: causes.length,
+    refs: listed.map(({ ref }) => ref),
+    since: Math.floor(sinceMs / 1000),
+    attempts: group.reduce((most, { wait }) => Math.max(most, wait?.attempts ?? 0), 0),
+    needsPerson: reason.severity === "actionRequired",
+    isOutage: causes.some(isOutage),
+    clusters: [...new Set(causes.flatMap(({ cluster }) => cluster || []))].sort(),
+    isFault: isFault(reason, nowMs - sinceMs),
+    nextStep: nextStep + offerCancellation(first),
+    // The kernel log would lead away from the component's log.
+    command: first.incident?.log.length ? "" : first.command ?? fillIn(command, first),
+    causedBy: first.causedBy?.reason.code ?? "",
+    ...first.incident && { incident: first.incident },
+    machine: first.machine?.id ?? "",
+    machineNames: listed.flatMap(({ machine }) => machine ? machine.name || machine.id : []),
+    isMissing: first.path[0]?.isMissing === true,
+    chain: first.path.map(({ text, ref }) => ({ text, ...ref && { ref } })),
+  });
 }
 
 function isOutage({ machine, reason: { code } }: Cause): boolean {
   const ofCluster = [
     ClusterReason.KubernetesAPIDown,
+    EtcdReason.EtcdQuorumLost,
     EtcdReason.EtcdNoSpace,
     EtcdReason.EtcdCorrupt,
   ];
@@ -153,10 +204,14 @@ function blockers({ wait }: Cause): number {
  * hostname.
  */
 function fillIn(command: string, { machine, cluster, wait, ref }: Cause): string {
+  const stagedUpgrade = [StagedUpgrade, StagedUpgradeConfig].some(({ type }) => type === ref.type)
+    ? ref.id
+    : undefined;
   const values: Readonly<Record<string, string | undefined>> = {
     "<machine>": machine?.id,
     "<resource>": ref.id,
     "<cluster>": cluster,
+    "<upgrade>": stagedUpgrade,
     "<configpatch>": wait?.blockers.find(({ type }) => type === ConfigPatch.type)?.id,
   };
   const words = command.split(" ");

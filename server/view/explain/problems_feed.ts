@@ -12,7 +12,8 @@ import { createFilteredView } from "../filtered_view.ts";
 import type { Fleet } from "../fleet/table.ts";
 import { type Feed, type Subscription, UpdateThrottle } from "../subscription.ts";
 import { listOpenProblems } from "./open_problems.ts";
-import { problemsOf } from "./problems.ts";
+import { diagnose } from "./diagnosis.ts";
+import { machineFinder } from "../fleet/row.ts";
 import { renderProblems } from "./render.ts";
 
 const MAX_PROBLEMS = 200;
@@ -38,17 +39,14 @@ export function problemsFeed(
       const nowMs = clock.nowMs();
       const all = await listOpenProblems(state, lease, nowMs);
       const visible = createFilteredView(authorizer, state, caller);
-      const found = problemsOf(all.filter(({ source }) => visible.has(source)), nowMs);
-      found.sort((a, b) =>
-        Number(b.needsPerson || b.isOutage) - Number(a.needsPerson || a.isOutage)
-      );
-      const obstacles = found.slice(0, MAX_PROBLEMS);
-      const value = { obstacles, omitted: found.length - obstacles.length };
+      const reader = { ...visible, findMachine: machineFinder(state, visible, nowMs), nowMs };
+      const readable = all.filter(({ source }) => visible.has(source));
+      const value = await diagnose(reader, readable, MAX_PROBLEMS);
       // The text has ages, which alone are no reason for an update.
       const content = encodeMessage(UpdateSchema, { content: { case: "explanation", value } });
       if (!isSameBytes(content, sent)) {
         sent = content;
-        const text = renderProblems(obstacles, nowMs);
+        const text = renderProblems(value.obstacles, nowMs);
         await subscription.send({ case: "explanation", value: { ...value, text } });
       }
       const { machines, waits } = lease.suspects;

@@ -9,7 +9,12 @@ import type { Ref } from "../../../lib/cosi/resource.ts";
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import type { Explanation } from "./explanation.ts";
-import { causesOf, problemsOf } from "./problems.ts";
+import {
+  describeSymptom,
+  fieldLines,
+  onlyCauses,
+  remedyLines,
+} from "../../../resources/reasons/problem_text.ts";
 
 const HEADINGS: Readonly<Record<Severity, string>> = {
   actionRequired: "Action required",
@@ -17,21 +22,27 @@ const HEADINGS: Readonly<Record<Severity, string>> = {
   progress: "In progress",
 };
 const MAX_NAMES = 5;
+/** The text takes no further trees once it has this length. */
+const MAX_TEXT = 32_768;
 
-/** The root causes with their fixes. Verbose output adds the tree of resources and controllers. */
+/** The causes with their remedies, and then the `trees` of resources and controllers. */
 export function renderExplanation(
-  explanation: Explanation,
-  { nowMs, isVerbose = false }: { readonly nowMs: number; readonly isVerbose?: boolean },
+  problems: readonly Obstacle[],
+  nowMs: number,
+  trees: readonly Explanation[],
 ): string {
-  const blocks = problemsOf(causesOf(explanation), nowMs).map((problem) => linesOf(problem, nowMs));
-  if (blocks.length === 0) blocks.push(["No pending operations."]);
-  if (isVerbose) blocks.push(["Details:", ...treeOf(explanation, 1)]);
-  return blocks.map((lines) => `${lines.join("\n")}\n`).join("\n");
+  const blocks = onlyCauses(problems).map((problem) => `${linesOf(problem, nowMs).join("\n")}\n`);
+  let text = blocks.join("\n") || "No pending operations.\n";
+  for (const [at, tree] of trees.entries()) {
+    if (at > 0 && text.length >= MAX_TEXT) return `${text}…\n`;
+    text += `${at === 0 ? "\nDetails:\n" : ""}${treeOf(tree, 1).join("\n")}\n`;
+  }
+  return text;
 }
 
 /** The open problems of the whole server, with their fixes. */
 export function renderProblems(problems: readonly Obstacle[], nowMs: number): string {
-  const blocks = problems.map((problem) => linesOf(problem, nowMs, problem.clusters));
+  const blocks = onlyCauses(problems).map((problem) => linesOf(problem, nowMs, problem.clusters));
   return blocks.map((lines) => `${lines.join("\n")}\n`).join("\n") || "No action required.\n";
 }
 
@@ -60,27 +71,27 @@ function linesOf(problem: Obstacle, nowMs: number, clusters: readonly string[] =
     since > 0 && `for ${age(nowMs - since * 1000)}`,
     attempts > 1 && `${attempts} attempts`,
   ];
-  const { component, error, patches = [], autoRevert } = problem.incident ?? {};
+  const { component, error, patches = [], autoRevert = "" } = problem.incident ?? {};
+  const { remedies, symptoms } = problem;
   const isNormal = severity === "progress";
-  const fields = [
-    // The error of a probe is part of the reason.
-    ["Log", error && !reason.includes(error) ? `${component}: ${error}` : ""],
-    ["Next step", isNormal ? "" : nextStep],
-    ["Command", isNormal ? "" : command],
-    ...patches.map(({ id, change, advice }) => [
-      "Revert",
-      advice || sh`batuta ctl revert ${String(change)} # ${id}`,
-    ]),
-    ["Automatic", autoRevert],
-    ["Cluster", listedNames(clusters, MAX_NAMES)],
-    [machine ? "Machine" : "Resource", names.join(", ") + more],
-    ["Reason", facts.filter(Boolean).join(", ")],
-  ];
+  const isRemedy = remedies.some((remedy) => remedy.command === command);
+  const hasUndo = remedies.some(({ loss }) => loss === "change");
+  const reverts = patches.map(({ id, change, advice }) =>
+    advice || (hasUndo ? "" : sh`batuta ctl revert ${String(change)} # ${id}`)
+  );
   return [
     `${HEADINGS[parseSeverity(severity)]}: ${oneLine(reason)}`,
-    ...fields.flatMap(([label, value]) =>
-      value ? `  ${`${label}:`.padEnd(11)}${oneLine(value)}` : []
-    ),
+    // The error of a probe is part of the reason.
+    ...fieldLines("Log", error && !reason.includes(error) ? `${component}: ${error}` : ""),
+    ...fieldLines("Symptoms", ...symptoms.map((one) => `${describeSymptom(one)} (${one.code})`)),
+    ...fieldLines("Next step", isNormal && remedies.length === 0 ? "" : nextStep),
+    ...fieldLines("Command", isNormal || isRemedy ? "" : command),
+    ...remedyLines(problem),
+    ...fieldLines("Revert", ...reverts),
+    ...fieldLines("Automatic", autoRevert),
+    ...fieldLines("Cluster", listedNames(clusters, MAX_NAMES)),
+    ...fieldLines(machine ? "Machine" : "Resource", names.join(", ") + more),
+    ...fieldLines("Reason", facts.filter(Boolean).join(", ")),
   ];
 }
 

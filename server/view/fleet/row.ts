@@ -281,6 +281,11 @@ export function findRow(state: StateView, id: string, nowMs: number): Row | unde
   };
 }
 
+/** Whether the machine's tunnel is up. */
+export function isConnected({ flags }: Row): boolean {
+  return (flags & MachineFlag.CONNECTED) !== 0;
+}
+
 /** Finds a machine by UUID; `undefined` if it does not exist or the caller may not read it. */
 export type FindMachine = (id: string) => Row | undefined;
 

@@ -18,6 +18,7 @@ import {
 } from "../../../resources/config/config_verification.ts";
 import { withHostNames } from "../../../resources/machine/host_names.ts";
 import type { ProgressFacts } from "./operation.ts";
+import { statementOf } from "./check_statements.ts";
 
 /** A wave can have hundreds of machines. */
 const MAX_MACHINES = 5;
@@ -50,10 +51,20 @@ function checksOf(facts: ProgressFacts, kind: string, machine: MachineProgress):
   const result = GATE_RESULTS[phase] ?? "failed";
   const named = (words = ""): string => withHostNames(words, (one) => facts.rows.get(one)?.name);
   return [
-    { name: "health gate", result, message: result === "pending" ? "" : text },
-    ...probes.map((probe) => checkOfProbe(probe, machine)),
-  ].map(({ name, result, message }) =>
-    create(CheckSchema, { name: named(name), result, message: named(message) })
+    {
+      name: "health gate",
+      statement: "The machine is healthy",
+      result,
+      message: result === "pending" ? "" : text,
+    },
+    ...probes.map((probe) => ({ ...checkOfProbe(probe, machine), statement: statementOf(probe) })),
+  ].map(({ name, statement, result, message }) =>
+    create(CheckSchema, {
+      name: named(name),
+      statement: named(statement),
+      result,
+      message: named(message),
+    })
   );
 }
 

@@ -3,7 +3,7 @@
 /** Separates real faults from normal waits, and assigns each fault to a step. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { SHOW_WAIT_AFTER_MS } from "../../../lib/base/reason.ts";
+import { codesOf, SHOW_WAIT_AFTER_MS } from "../../../lib/base/reason.ts";
 import { writtenMs } from "../../../lib/cosi/resource.ts";
 import type { Operation } from "../../../proto/gen/batuta/progress_pb.ts";
 import {
@@ -28,11 +28,7 @@ import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import { countSteps, currentStepOf, type ProgressFacts, type Rows } from "./operation.ts";
 import { isControlPlaneChanging } from "../fleet/row.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
-
-/** The codes of some reasons. */
-export function codesOf(...reasons: readonly { readonly code: string }[]): ReadonlySet<string> {
-  return new Set(reasons.map(({ code }) => code));
-}
+import { JoinReason } from "../../../resources/reasons/join.ts";
 
 /** These problems stop no operation, and have their own place on the cluster's pages. */
 const UNRELATED = codesOf(
@@ -45,8 +41,15 @@ const UNRELATED = codesOf(
   BackupReason.EtcdBackupScheduleDisabled,
   BackupReason.BackupLocationUnavailable,
 );
+/** These causes are shown above all operations. Their symptoms stop the steps. */
+const OF_NO_STEP = codesOf(
+  EtcdReason.EtcdQuorumLost,
+  JoinReason.NodeTokenMismatch,
+  JoinReason.NodeTokenLost,
+);
 /** A planned reboot of any control plane causes these. */
 const OF_CONTROL_PLANE_REBOOT = codesOf(
+  BackupReason.EtcdRestoredWithoutMachines,
   BackupReason.EtcdRestoreWaitingForMachines,
   EtcdReason.EtcdQuorumAtRisk,
   RolloutReason.LastHealthyApiServer,
@@ -138,6 +141,7 @@ function locate(
   { code, refs, machine }: Obstacle,
   operations: readonly Operation[],
 ): Operation["steps"][number] | undefined {
+  if (OF_NO_STEP.has(code)) return undefined;
   const owner = operations.find(({ kind }) => OWN_CODES[kind]?.has(code));
   const ids = new Set(refs.map(({ id }) => id));
   const running = owner

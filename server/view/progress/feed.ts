@@ -27,7 +27,7 @@ import { encodeMessage } from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
 import { derivedFeed } from "../derived_feed.ts";
 import { createReader, Explainer } from "../explain/explain.ts";
-import { causesOf, problemsOf } from "../explain/problems.ts";
+import { causesOf, groupProblems } from "../explain/problems.ts";
 import type { DeclinedSource } from "../explain/declined.ts";
 import type { ExplainReader } from "../explain/walk.ts";
 import { createFilteredView, readRef } from "../filtered_view.ts";
@@ -43,6 +43,7 @@ import { progressOf } from "./upgrades.ts";
 import { conclude } from "./verdict.ts";
 import { isControlPlaneChanging } from "../fleet/row.ts";
 import { readRollouts } from "./records.ts";
+import { byCauseFirst, withRemedies } from "../explain/diagnosis.ts";
 
 /** The dependencies of a progress feed. */
 export interface ProgressSource extends RolloutSources {
@@ -134,7 +135,7 @@ async function describeCluster(
   const rows = isRunning ? withRebootGrace(facts, nowMs) : facts.rows;
   const isIdle = !isRunning && blockers.every(({ kind }) => kind === Kind.RECONCILE);
   const causes = isIdle ? [] : causesOf(await new Explainer(reader).explain(refOf(Cluster, id)));
-  const obstacles = problemsOf(causes, nowMs).slice(0, MAX_PROBLEMS);
+  const obstacles = await withRemedies(reader, groupProblems(causes, nowMs).slice(0, MAX_PROBLEMS));
   const others = assignFaults(operations, findProblems(obstacles, rows), rows);
   for (const operation of operations) conclude(facts, operation);
   const isHeld = blockers.some(({ isFailure }) => isFailure) ||
@@ -161,6 +162,6 @@ async function describeCluster(
       since > 0 && !findReason(code)?.isSummary &&
       (needsPerson || nowMs - since * 1000 >= SHOW_WAIT_AFTER_MS)
     ),
-    otherFaults: phase === "running" && !status?.ready ? others : [],
+    otherFaults: phase === "running" && !status?.ready ? others.sort(byCauseFirst) : [],
   };
 }

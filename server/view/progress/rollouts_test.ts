@@ -127,6 +127,7 @@ Deno.test("a patch shows its author, its canary with each check, and the queued 
     "probe time: running",
     "probe pull: untested",
   ]);
+  strictEqual(operation.machines[0].checks[1]?.statement, "The machine resolves example.com");
   deepStrictEqual(actions, ["cluster pause prod", "revert 7"]);
   deepStrictEqual(patches, ["progressing: rolling out, on 0 of 3 machines"]);
 });

@@ -25,7 +25,7 @@ import { counted } from "../preview/context.ts";
 import { listActions } from "./actions.ts";
 import { addChecks } from "./checks.ts";
 import { subjectOfChanges } from "./configs.ts";
-import { codesOf } from "./faults.ts";
+import { codesOf } from "../../../lib/base/reason.ts";
 import { blockerOf, type ProgressFacts } from "./operation.ts";
 import { peekHolds } from "../../../controllers/shared/holds.ts";
 

@@ -60,7 +60,10 @@ uiTest("rollouts are followed and steered in the browser", {
         await rows.filter({ hasText: /control plane\s+Verifying/ }).waitFor();
         await card.getByText(/^[12] of 3 machines done/).waitFor();
         await rows.first().getByText(/^Checks: \d+ passed/).click();
-        match(await rows.first().innerText(), /worker\s+canary\s+Done[^]*Health gate\s+passed/);
+        match(
+          await rows.first().innerText(),
+          /worker\s+canary\s+Done[^]*The machine is healthy\s+passed/,
+        );
         await button(card, "Pause").click();
         await button(preview(page), "Pause").click();
         await ui.until("the cluster is paused", () => maintenance()?.pause !== undefined);

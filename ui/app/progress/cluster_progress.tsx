@@ -16,6 +16,7 @@ import { Problem } from "../../core/why/why.tsx";
 import { useProgress } from "../cluster/progress_hook.ts";
 import type { ControlOf } from "./machine_list.tsx";
 import { OperationCard } from "./operation_card.tsx";
+import { onlyCauses } from "../../../resources/reasons/problem_text.ts";
 
 const MAX_PROBLEMS = 5;
 
@@ -48,10 +49,23 @@ export function ClusterProgress({ id, only, controlOf, otherwise }: ProgressProp
   const review = link("Review manifests", path`/clusters/${id}?tab=workloads`);
   const shown = operations.filter(({ kind }) => only?.includes(kind) ?? true);
   const upgrade = shown.find(({ kind }) => kind === "talos" || kind === "kubernetes");
+  const causes = onlyCauses(otherFaults);
   // The estimate covers all rollouts.
   const timed = shown.find(({ kind, phase }) => isRollout(kind) && phase === "progressing");
   return (
     <>
+      {causes.length > 0 && !only && (
+        <Card title="Why the cluster is not ready">
+          <ul className="list">
+            {causes.slice(0, MAX_PROBLEMS).map((one) => (
+              <Problem key={one.code + one.reason} obstacle={one} />
+            ))}
+          </ul>
+          {causes.length > MAX_PROBLEMS && (
+            <p className="muted">Choose “Why?” to see all problems.</p>
+          )}
+        </Card>
+      )}
       {shown.map((operation) => (
         <OperationCard
           key={keyOfOperation(operation, shown)}
@@ -62,18 +76,6 @@ export function ClusterProgress({ id, only, controlOf, otherwise }: ProgressProp
           links={operation === upgrade ? manage : operation.kind === "manifests" ? review : []}
         />
       ))}
-      {otherFaults.length > 0 && !only && (
-        <Card title="Why the cluster is not ready">
-          <ul className="list">
-            {otherFaults.slice(0, MAX_PROBLEMS).map((one) => (
-              <Problem key={one.code + one.reason} obstacle={one} />
-            ))}
-          </ul>
-          {otherFaults.length > MAX_PROBLEMS && (
-            <p className="muted">Choose “Why?” to see all problems.</p>
-          )}
-        </Card>
-      )}
     </>
   );
 }

@@ -162,11 +162,11 @@ function Checks({ machine }: { readonly machine: Machine }) {
         Checks: {[...counts].map(([result, { length }]) => `${length} ${result}`).join(", ")}
       </summary>
       <ul aria-label={`Checks of ${name}`}>
-        {checks.map(({ name, result, message }, at) => (
+        {checks.map(({ statement, result, message }, at) => (
           <li key={at} className={`${toneOfPhase(result)} ${message ? "long" : ""}`}>
             <Icon name={CHECK_ICONS[result] ?? "clock"} />
             <span>
-              <Text value={capitalize(name)} />{" "}
+              <Text value={statement} />{" "}
               <strong className={message ? undefined : "unseen"}>{result}</strong>{" "}
               {message && (
                 <span className="muted">

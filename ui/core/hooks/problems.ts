@@ -6,6 +6,7 @@ import type { Explanation } from "../../../proto/gen/batuta/view_pb.ts";
 import type { Topic } from "../connection/live.ts";
 import type { Remote } from "../connection/remote.ts";
 import { useTopic } from "./topic.ts";
+import { onlyCauses } from "../../../resources/reasons/problem_text.ts";
 
 type Problems = Pick<Explanation, "obstacles" | "omitted" | "text">;
 
@@ -16,13 +17,16 @@ const PROBLEMS: Topic<Problems> = {
   begin() {
     let last: Problems = { obstacles: [], omitted: 0, text: "" };
     return {
-      take: (content) => void (last = content.case === "explanation" ? content.value : last),
+      take(content) {
+        if (content.case !== "explanation") return;
+        last = { ...content.value, obstacles: onlyCauses(content.value.obstacles) };
+      },
       value: () => last,
     };
   },
 };
 
-/** The open problems, the most urgent first. This is the only subscription a hidden tab keeps. */
+/** The causes of the open problems, the most urgent first. A hidden tab keeps only this subscription. */
 export function useProblems(): Remote<Problems> {
   return useTopic(PROBLEMS);
 }

@@ -18,6 +18,8 @@ import { Code, Link, Text, Time } from "../parts/text.tsx";
 import { capitalize, count } from "../text/format.ts";
 import { IncidentCause } from "./incident_cause.tsx";
 import { SeverityBadge } from "./severity_badge.tsx";
+import { onlyCauses } from "../../../resources/reasons/problem_text.ts";
+import { Remedies, Symptoms } from "./remedies.tsx";
 
 /** The server explains at most this many resources. */
 const MAX_REFS = 200;
@@ -32,7 +34,9 @@ function useExplanation(refs: readonly Ref[], mayGo = false) {
     asked.length === 0 ? undefined : { case: "explain", value: { refs: asked } },
     (one) => one.case === "explanation" ? one.value : undefined,
   );
-  const obstacles = remote.value?.obstacles.filter(({ isMissing }) => !(mayGo && isMissing)) ?? [];
+  const obstacles = onlyCauses(remote.value?.obstacles ?? []).filter(({ isMissing }) =>
+    !(mayGo && isMissing)
+  );
   return { ...remote, value: remote.value && obstacles[0] && { ...remote.value, obstacles } };
 }
 
@@ -127,6 +131,7 @@ export function Problem({ obstacle, context, headline, isInHeadline, remedies }:
   const { reason, since, attempts, code, severity, nextStep, command, chain, machine } = obstacle;
   const { machineNames: names, count: total, incident } = obstacle;
   const isNormal = parseSeverity(severity) === "progress";
+  const hasSteps = obstacle.remedies.length > 0;
   const cause = asSentence(incident?.headline ?? (context ? `${context}: ${reason}` : reason));
   return (
     <li className="stack tight">
@@ -160,12 +165,20 @@ export function Problem({ obstacle, context, headline, isInHeadline, remedies }:
       )}
       {nextStep && !isNormal && (
         <p>
-          <Text value={nextStep} />
+          <Text value={nextStep.replaceAll("`", '"')} />
         </p>
       )}
       {remedies
         ? <div className="row">{remedies}</div>
+        : hasSteps
+        ? <Remedies remedies={obstacle.remedies} />
         : command && !isNormal && <Code text={command} label="Suggested command" />}
+      {remedies && hasSteps && (
+        <Fold title="All remedies">
+          <Remedies remedies={obstacle.remedies} />
+        </Fold>
+      )}
+      {!remedies && <Symptoms symptoms={obstacle.symptoms} />}
       {chain.length > 0 && (
         <Fold title="Details">
           <ol className="chain">

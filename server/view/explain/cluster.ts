@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** `ctl explain CLUSTER` without an API server, for simulations. @module */
+
+import { WaitRegistry } from "../../../lib/cosi/engine/waits.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import type { StateView } from "../../../lib/cosi/typed.ts";
+import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import type { FilteredView } from "../filtered_view.ts";
+import { diagnose } from "./diagnosis.ts";
+import { createReader, Explainer } from "./explain.ts";
+import { causesOf } from "./problems.ts";
+
+/** The problems of a cluster, for a caller who may read everything. */
+export async function explainCluster(
+  state: StateView,
+  cluster: string,
+  nowMs: number,
+): Promise<Obstacle[]> {
+  const visible: FilteredView = {
+    has: () => true,
+    look: (ref) => state.peek(ref) ?? "missing",
+    peek: (ref) => state.peek(ref),
+    snapshot: (...query) => state.snapshot(...query),
+  };
+  const reader = createReader(state, visible, { waits: new WaitRegistry() }, nowMs);
+  const { trees } = await new Explainer(reader).explainAll([refOf(Cluster, cluster)]);
+  return (await diagnose(reader, trees.flatMap(causesOf), Infinity)).obstacles;
+}

@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import {
+  MachineRollout_Phase as Phase,
+  RolloutChange_Kind as Kind,
+} from "../../../proto/gen/batuta/rollout_record_pb.ts";
+import { EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
+import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ANNOTATION_CLUSTER_LOCKED } from "../../../resources/labels.ts";
+import { JoinRefusal } from "../../../resources/link/admission.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { BackupReason } from "../../../resources/reasons/backup.ts";
+import { storedReason } from "../../../resources/reasons/catalogue.ts";
+import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
+import { JoinReason } from "../../../resources/reasons/join.ts";
+import { onlyCauses } from "../../../resources/reasons/problem_text.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
+import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
+import { renderExplanation } from "./render.ts";
+import { idOf, NOW_MS, StagedCluster } from "./testing_cluster.ts";
+
+const [CP2, CP3, WORKER] = [idOf("cp-2"), idOf("cp-3"), idOf("worker-1")];
+const NO_QUORUM = { "cp-1": "unhealthy", "cp-2": "disconnected", "cp-3": "disconnected" } as const;
+const PATCH = { kind: Kind.PATCH, subject: "tuning", revision: "1" };
+
+/** Each cause with its remedies. */
+async function adviceOf(cluster: StagedCluster): Promise<string[][]> {
+  return onlyCauses(await cluster.explain()).map(({ code, remedies }) => [
+    code,
+    ...remedies.map(({ args, action }) => args.join(" ") || action),
+  ]);
+}
+
+function withQueuedPatch(cluster: StagedCluster): StagedCluster {
+  return cluster.put(MachineRolloutStatus, idOf("worker-2"), {
+    spec: { rollouts: [{ change: PATCH }] },
+  });
+}
+
+function withFailedPatch(manager = ""): StagedCluster {
+  return new StagedCluster({ "worker-1": "unhealthy" })
+    .put(Rollout, "prod-a1", { spec: { id: "a1", change: PATCH, cause: { manager } } })
+    .put(Rollout, "prod-b2", { spec: { id: "b2", change: { ...PATCH, subject: "harmless" } } })
+    .put(MachineRolloutStatus, WORKER, {
+      spec: { rollouts: [{ change: PATCH, phase: Phase.FAILED }] },
+    })
+    .wait(RolloutReason.HealthGateFailed("a change", ""), "worker-1")
+    .wait(RolloutReason.ChangeFailedOnCanary("kubelet", WORKER, "it exits"), "worker-2");
+}
+
+Deno.test("a lost quorum is one cause, and no advice touches the survivor", async () => {
+  const cluster = new StagedCluster(NO_QUORUM)
+    .put(EtcdBackupStatus, "prod", { spec: { lastBackupTime: timestampFromMs(1_000) } })
+    .wait(storedReason("TargetStillUnreachable", "dial [fdae::1]:6443"), undefined, "failing");
+  deepStrictEqual(await adviceOf(cluster), [[
+    "EtcdQuorumLost",
+    "powerOn",
+    `cluster recover prod --without ${CP2},${CP3}`,
+    `backup restore prod latest --without ${CP2},${CP3}`,
+  ]]);
+  const problems = await cluster.explain();
+  const text = renderExplanation(problems, NOW_MS, []);
+  match(text, /^Action required: etcd has lost its quorum: 2 of 3 .* down \(cp-2, cp-3\)\n/);
+  match(text, /Symptoms: +cp-1: services: etcd not healthy.*\n +cp-2, cp-3: .*not connected/);
+  doesNotMatch(text, /fdae/);
+  for (const { nextStep } of problems) doesNotMatch(nextStep, /replace/);
+  // Scripts still find the codes of the symptoms.
+  strictEqual(
+    problems.find(({ code }) => code === "MachineDisconnected")?.causedBy,
+    "EtcdQuorumLost",
+  );
+});
+
+Deno.test("control planes that only the server cannot reach are no lost quorum, and stay", async () => {
+  for (const first of ["ready", "disconnected"] as const) {
+    const cluster = new StagedCluster({ ...NO_QUORUM, "cp-1": first });
+    deepStrictEqual(await adviceOf(cluster), [["MachineDisconnected", "powerOn"]]);
+  }
+});
+
+Deno.test("machines that are off prove a lost quorum, and a reboot does not", async () => {
+  const [off] = await new StagedCluster({ "cp-2": "off", "cp-3": "off" }).explain();
+  match(off?.reason ?? "", /2 of 3 control planes are off/);
+  const advice = await adviceOf(new StagedCluster({ ...NO_QUORUM, "cp-3": "rebooting" }));
+  doesNotMatch(advice.join(), /EtcdQuorumLost|replace|recover/);
+});
+
+Deno.test("a worker that is off is no symptom of a lost quorum", async () => {
+  const advice = await adviceOf(new StagedCluster({ ...NO_QUORUM, "worker-1": "disconnected" }));
+  deepStrictEqual(advice.map(([code]) => code), ["EtcdQuorumLost", "MachineDisconnected"]);
+});
+
+Deno.test("after a recovery, the advice is to complete the control plane", async () => {
+  const cluster = new StagedCluster({ "cp-2": "off", "cp-3": "off" })
+    .put(EtcdRecoveryStatus, "prod", { spec: { stale: [CP2, CP3] } })
+    .wait(BackupReason.EtcdRestoredWithoutMachines(`${CP2}, ${CP3}`));
+  deepStrictEqual(await adviceOf(cluster), [[
+    "EtcdRestoredWithoutMachines",
+    "powerOn",
+    `machine replace ${CP2} --release`,
+    `machine replace ${CP3} --release`,
+  ]]);
+  const [problem] = await cluster.explain();
+  ok(problem?.isOutage);
+  match(problem.remedies[0]?.loses ?? "", /^\/var on cp-2, cp-3/);
+});
+
+Deno.test("a dead worker is the cause of the rollout that waits for it", async () => {
+  const cluster = withQueuedPatch(new StagedCluster({ "worker-1": "disconnected" }))
+    .wait(DisruptionReason.DisruptionBudgetExhausted([WORKER]), "worker-2");
+  deepStrictEqual(await adviceOf(cluster), [
+    [
+      "MachineDisconnected",
+      "powerOn",
+      `rollout skip ${WORKER}`,
+      `machine replace ${WORKER} --release`,
+    ],
+  ]);
+});
+
+Deno.test("a worker that does not return from its reboot can be skipped at once", async () => {
+  deepStrictEqual(await adviceOf(withQueuedPatch(new StagedCluster({ "worker-1": "rebooting" }))), [
+    ["MachineRebooting", "powerOn", `rollout skip ${WORKER}`],
+  ]);
+});
+
+Deno.test("the first remedy of a failed patch undoes its stored rollout, in git if it is from there", async () => {
+  const later = [`machine reboot ${WORKER} --force`, "powerCycle", `machine replace ${WORKER}`];
+  deepStrictEqual(await adviceOf(withFailedPatch()), [[
+    "HealthGateFailed",
+    "rollout undo prod/a1",
+    ...later,
+  ]]);
+  deepStrictEqual(await adviceOf(withFailedPatch("git source fleet")), [[
+    "HealthGateFailed",
+    "revertCommit",
+    ...later,
+  ]]);
+});
+
+Deno.test("a locked cluster gets no command that its lock refuses", async () => {
+  const annotations = { [ANNOTATION_CLUSTER_LOCKED]: "" };
+  const cluster = withFailedPatch().put(Cluster, "prod", { annotations, spec: {} });
+  deepStrictEqual(await adviceOf(cluster), [["HealthGateFailed", "cluster unlock prod"]]);
+});
+
+Deno.test("a cluster's explanation names the new mainboard of a disconnected member", async () => {
+  const { code, message: reason } = JoinReason.MachineReturned(WORKER, "new", "10.0.0.9");
+  const cluster = new StagedCluster({ "worker-1": "disconnected" })
+    .put(JoinRefusal, WORKER, { spec: { code, reason } })
+    .put(Link, WORKER, { spec: { claimants: [{ uuid: "new" }] } });
+  deepStrictEqual(await adviceOf(cluster), [[
+    "MachineReturned",
+    `machine readmit ${WORKER} --as new`,
+  ]]);
+});

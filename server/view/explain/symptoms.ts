@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Decides which findings are only symptoms of another finding. @module */
+
+import { codesOf } from "../../../lib/base/reason.ts";
+import { EngineReason } from "../../../lib/cosi/reasons.ts";
+import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
+import { BackupReason } from "../../../resources/reasons/backup.ts";
+import { ClusterReason } from "../../../resources/reasons/cluster.ts";
+import { ConfigReason } from "../../../resources/reasons/config.ts";
+import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
+import { EtcdReason } from "../../../resources/reasons/etcd.ts";
+import { JoinReason } from "../../../resources/reasons/join.ts";
+import { KubernetesReason } from "../../../resources/reasons/kubernetes.ts";
+import { LastingReason } from "../../../resources/reasons/lasting.ts";
+import { MachineReason } from "../../../resources/reasons/machine.ts";
+import { OperationReason } from "../../../resources/reasons/operation.ts";
+import { RemovalReason } from "../../../resources/reasons/removal.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
+import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
+import { isConnected, type Row } from "../fleet/row.ts";
+import type { Cause } from "./explanation.ts";
+
+/** The faults that say why a machine is down. */
+const SPECIFIC_FAULTS = codesOf(
+  ...Object.values(JoinReason).filter(({ severity }) => severity === "actionRequired"),
+  EtcdReason.EtcdDataLost,
+  ConfigReason.ConfigLost,
+  ConfigReason.ConfigRollbackOverdue,
+  LastingReason.EtcdPeerAddressChanged,
+  RolloutReason.PatchRolledBack,
+  RolloutReason.RollbackProposed,
+);
+/** A machine has failed in an operation, which may or may not be the cause. */
+const OPERATION_FAULTS = codesOf(
+  RolloutReason.HealthGateFailed,
+  UpgradeReason.TalosUpgradeFailed,
+  UpgradeReason.TalosUpgradeStalled,
+  DisruptionReason.RebootStalled,
+);
+/** These only say that a machine is down. */
+const GENERAL_FAULTS = codesOf(
+  MachineReason.MachinePoweredOff,
+  MachineReason.MachineDisconnected,
+  MachineReason.MachineUnhealthy,
+);
+/** Of the faults of one machine, the first in this order is the cause. */
+const MACHINE_FAULTS = [...SPECIFIC_FAULTS, ...OPERATION_FAULTS, ...GENERAL_FAULTS];
+
+/** These follow from the fault of a machine that they name, or else of their own machine. */
+const WAITS_FOR_MACHINE = codesOf(
+  MachineReason.MachineNotReady,
+  MachineReason.TalosAPIUnreachable,
+  EngineReason.TargetStillUnreachable,
+  DisruptionReason.DisruptionBudgetExhausted,
+  DisruptionReason.WaitingForDisruptionBudget,
+  OperationReason.CARotationBlocked,
+  OperationReason.KubernetesUpgradeBlocked,
+  OperationReason.RepairAbandoned,
+  RemovalReason.RemovalBlocked,
+  RolloutReason.ChangeFailedOnCanary,
+  RolloutReason.RolloutStopped,
+  RolloutReason.WaitingForCanary,
+  RolloutReason.WaitingForHealthyMachine,
+  RolloutReason.WaitingForRolloutSlot,
+  UpgradeReason.UpgradeWaitsForMachine,
+  UpgradeReason.WaitingForUpgradeOrder,
+);
+/** These follow from the fault of any control plane. */
+const WAITS_FOR_CONTROL_PLANE = codesOf(
+  ClusterReason.KubernetesAPIDown,
+  EtcdReason.EtcdMemberUnhealthy,
+  EtcdReason.EtcdQuorumAtRisk,
+  EtcdReason.WaitingForEtcd,
+  RolloutReason.ControlPlaneRolloutStalled,
+  RolloutReason.LastHealthyApiServer,
+);
+/** These also appear when etcd takes no writes. */
+const NEEDS_ETCD = codesOf(
+  DisruptionReason.CordonUnknown,
+  DisruptionReason.HealthCheckFailed,
+  DisruptionReason.HookFailed,
+  KubernetesReason.ManifestsFailed,
+  RemovalReason.DrainTimedOut,
+  RemovalReason.EvictionRefused,
+  UpgradeReason.UpgradeCheckFailed,
+);
+const FOLLOWS_QUORUM_LOSS: ReadonlySet<string> = new Set([
+  ...OPERATION_FAULTS,
+  ...GENERAL_FAULTS,
+  ...WAITS_FOR_MACHINE,
+  ...WAITS_FOR_CONTROL_PLANE,
+  ...NEEDS_ETCD,
+  ...codesOf(
+    BackupReason.EtcdBackupFailed,
+    EngineReason.RepeatedFailure,
+    OperationReason.ControlPlaneRemovalStalled,
+    OperationReason.RepairBlocked,
+    RemovalReason.RemovalTimedOut,
+  ),
+]);
+
+/** The findings of one cluster that can have symptoms. */
+interface Candidates {
+  readonly byCode: ReadonlyMap<string, Cause>;
+  readonly byMachine: ReadonlyMap<string, Cause>;
+  readonly ofControlPlane: Cause | undefined;
+}
+
+/** Sets `causedBy` in each symptom. A cause is never a symptom itself, and is in the same cluster. */
+export function linkSymptoms<C extends Cause>(all: readonly C[]): C[] {
+  const byCluster = new Map<string | undefined, Candidates>();
+  for (const [cluster, causes] of Map.groupBy(all, ({ cluster }) => cluster)) {
+    if (cluster) byCluster.set(cluster, candidatesOf(causes));
+  }
+  return all.map((finding) => {
+    const candidates = byCluster.get(finding.cluster);
+    const direct = candidates && findCause(finding, candidates);
+    return { ...finding, causedBy: direct && (findCause(direct, candidates) ?? direct) };
+  });
+}
+
+function candidatesOf(causes: readonly Cause[]): Candidates {
+  const orderOf = ({ reason }: Cause): number => MACHINE_FAULTS.indexOf(reason.code);
+  const faults = causes.filter((cause) => orderOf(cause) >= 0)
+    .sort((a, b) => orderOf(a) - orderOf(b));
+  return {
+    byCode: new Map(causes.map((cause) => [cause.reason.code, cause])),
+    byMachine: new Map(faults.toReversed().map((fault) => [fault.ref.id, fault])),
+    ofControlPlane: faults.find(({ machine }) => machine && isControlPlane(machine)),
+  };
+}
+
+function findCause(finding: Cause, candidates: Candidates): Cause | undefined {
+  const { reason: { code }, ref, named = [] } = finding;
+  const { byCode, byMachine, ofControlPlane } = candidates;
+  const quorumLoss = byCode.get(EtcdReason.EtcdQuorumLost.code);
+  if (quorumLoss !== undefined && followsFromQuorumLoss(finding)) return quorumLoss;
+  if (NEEDS_ETCD.has(code)) return byCode.get(EtcdReason.EtcdNoSpace.code);
+  if (WAITS_FOR_CONTROL_PLANE.has(code)) return ofControlPlane;
+  const [own, ofNamed] = [
+    byMachine.get(ref.id),
+    named.flatMap(({ id }) => byMachine.get(id) ?? []),
+  ];
+  if (WAITS_FOR_MACHINE.has(code)) return named.length > 0 ? ofNamed[0] : own;
+  if (code === RolloutReason.PatchHeld.code) return ofNamed.find(isRollback);
+  if (!GENERAL_FAULTS.has(code)) return undefined;
+  // A rollback is reported for days, and the machine may fail again for another reason.
+  if (own !== undefined && own.reason.code !== code && !isRollback(own)) return own;
+  const restore = byCode.get(BackupReason.EtcdRestoredWithoutMachines.code);
+  return restore?.named?.some(({ id }) => id === ref.id) ? restore : undefined;
+}
+
+function followsFromQuorumLoss({ reason, machine, named = [] }: Cause): boolean {
+  const isAboutLostWorker = machine !== undefined && named.length === 0 &&
+    !isControlPlane(machine) && !isConnected(machine);
+  if (isAboutLostWorker) return false;
+  return reason.severity === "progress" || FOLLOWS_QUORUM_LOSS.has(reason.code);
+}
+
+function isRollback({ reason: { code } }: Cause): boolean {
+  return code === RolloutReason.PatchRolledBack.code ||
+    code === RolloutReason.RollbackProposed.code;
+}
+
+function isControlPlane({ flags }: Row): boolean {
+  return (flags & MachineFlag.CONTROL_PLANE) !== 0;
+}

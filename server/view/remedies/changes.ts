@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The remedies for a change that has failed, or that waits for a person. @module */
+
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
+import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
+import {
+  RolloutChange_Kind as Kind,
+  type RolloutSpec,
+  RolloutSpec_Outcome as Outcome,
+} from "../../../proto/gen/batuta/rollout_record_pb.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import {
+  commandRemedy,
+  type Loss,
+  manualRemedy,
+  type Remedy,
+} from "../../../resources/reasons/remedy.ts";
+import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
+import { keyOfChange } from "../../../resources/rollout/machine_rollouts.ts";
+import { latestRollouts } from "../../../resources/rollout/participants.ts";
+import { Rollout } from "../../../resources/rollout/rollout.ts";
+import { listSuspectRollouts } from "./suspect_changes.ts";
+import { isConnected } from "../fleet/row.ts";
+import { type Advisor, MAX_COMMANDS, type Situation } from "./situation.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
+import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
+import { RiskReason } from "../../../resources/reasons/risk.ts";
+
+/** The changes that can be undone, by their names in a sentence and in a command. */
+const UNDOABLE: Partial<Record<Kind, { readonly noun: string; readonly word?: string }>> = {
+  [Kind.PATCH]: { noun: "the change of config patch" },
+  [Kind.SETTINGS]: { noun: "the change of the settings" },
+  [Kind.IMAGE]: { noun: "the change of the image" },
+  [Kind.TALOS]: { noun: "the Talos upgrade", word: "talos" },
+  [Kind.KUBERNETES]: { noun: "the Kubernetes upgrade", word: "kubernetes" },
+};
+const MAY_FAIL_AGAIN: Loss = {
+  loss: "availability",
+  loses: "a machine, if the change fails again",
+};
+
+/** The last rollout of each change, the newest first. */
+function listRollouts({ reader, cluster }: Situation): RolloutSpec[] {
+  const stored = listResources(reader, Rollout, { [LABEL_CLUSTER]: cluster }).map(({ spec }) =>
+    spec
+  );
+  return [...latestRollouts(stored).values()].filter(({ outcome }) =>
+    outcome !== Outcome.SUPERSEDED
+  )
+    .sort((a, b) => instantMs(b.started) - instantMs(a.started));
+}
+
+function undo({ cluster }: Situation, rollouts: readonly RolloutSpec[]): Remedy[] {
+  return rollouts.flatMap(({ id, change, cause }) => {
+    const names = change && UNDOABLE[change.kind];
+    if (change === undefined || names === undefined) return [];
+    const noun = change.kind === Kind.PATCH ? `${names.noun} "${change.subject}"` : names.noun;
+    const loss: Loss = { loss: "change", loses: "that change, on every machine" };
+    return cause?.manager
+      ? manualRemedy(`Revert ${noun} in ${cause.manager}.`, "revertCommit", loss)
+      : commandRemedy(`Undo ${noun}.`, ["rollout", "undo", `${cluster}/${names.word ?? id}`], loss);
+  }).slice(0, MAX_COMMANDS);
+}
+
+/** Undoes the changes that have failed on the machines. No undo reaches a disconnected one. */
+export function undoSuspects(situation: Situation): Remedy[] {
+  const keys = new Set(
+    situation.machines.filter(isConnected).slice(0, MAX_COMMANDS)
+      .flatMap(({ id }) => listSuspectRollouts(situation.reader, id))
+      .map(({ change }) => keyOfChange(change)),
+  );
+  if (keys.size === 0) return [];
+  return undo(
+    situation,
+    listRollouts(situation).filter(({ change }) => keys.has(keyOfChange(change))),
+  );
+}
+
+/** Undoes the rollouts that a failure holds, even if the failed machine has left. */
+export function undoHeld(situation: Situation): Remedy[] {
+  const ofMachines = undoSuspects(situation);
+  if (ofMachines.length > 0) return ofMachines;
+  const failures = [Outcome.FAILED, Outcome.ROLLED_BACK];
+  return undo(
+    situation,
+    listRollouts(situation).filter(({ outcome }) => failures.includes(outcome)),
+  );
+}
+
+/** Undoes the last change of each patch that the wait names as a blocker. */
+export function undoBlockingPatches(situation: Situation): Remedy[] {
+  const rollouts = listRollouts(situation).filter(({ change }) => change?.kind === Kind.PATCH);
+  const patches = situation.blockers.filter(({ type }) => type === ConfigPatch.type);
+  return undo(
+    situation,
+    patches.flatMap(({ id }) => rollouts.find(({ change }) => change?.subject === id) ?? []),
+  );
+}
+
+/** Undoes the unfinished rollouts of some kinds. */
+export function undoUnfinished(...kinds: readonly Kind[]): Advisor {
+  return (situation) => {
+    const unfinished = listRollouts(situation).filter(({ ended }) => ended === undefined);
+    return undo(
+      situation,
+      unfinished.filter(({ change }) => change && kinds.includes(change.kind)),
+    );
+  };
+}
+
+/** Tries the failed patches or the failed Talos upgrade again. */
+export function retry(rollout: "config" | "talos"): Advisor {
+  return ({ cluster }) => [commandRemedy(
+    "Try the change again, if the failure had another cause.",
+    ["rollout", "resume", `${cluster}/${rollout}`],
+    MAY_FAIL_AGAIN,
+  )];
+}
+
+/** Withdraws the reboots, which frees the disruption budget. That heals no machine. */
+export function cancelReboots({ cluster, machines }: Situation): Remedy[] {
+  if (!machines.every(({ flags }) => flags & MachineFlag.READY)) return [];
+  const loss: Loss = { loss: "change", loses: "the remaining reboots" };
+  return [commandRemedy("Cancel the reboots.", ["rollout", "undo", `${cluster}/reboot`], loss)];
+}
+
+/** Accepts the risks with the problem's code. */
+export function approveRisks({ reader, cluster, code }: Situation): Remedy[] {
+  const risks = peekResource(reader, ClusterRiskStatus, cluster)?.spec.risks ?? [];
+  return risks.filter((risk) => risk.code === code && risk.verdict === RiskVerdict.UNACKNOWLEDGED)
+    .slice(0, MAX_COMMANDS).map(({ id, machines }) =>
+      commandRemedy(
+        "Accept the risk, if you want its consequence.",
+        ["rollout", "approve", id],
+        code === RiskReason.InstallDiskHasData.code
+          ? { loss: "disk", loses: "the data on the install disk" }
+          : { loss: "protection", loses: "the protection against this risk, for this change" },
+        machines.map((machine) => ({ id: machine })),
+      )
+    );
+}

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The remedies for etcd, and for a restored server. @module */
+
+import { staysFull } from "../../../controllers/safety/etcd/database_size.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
+import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
+import { EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
+import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
+import {
+  EtcdDatabaseStatus,
+  EtcdDefragmentationStatus,
+} from "../../../resources/cluster/etcd_database.ts";
+import { printTime } from "../../../resources/maintenance/hold.ts";
+import {
+  commandRemedy,
+  manualRemedy,
+  NO_LOSS,
+  type Remedy,
+} from "../../../resources/reasons/remedy.ts";
+import { findQuorumLoss } from "../fleet/quorum.ts";
+import { isConnected, type Row } from "../fleet/row.ts";
+import { powerCycle, powerOn } from "./machines.ts";
+import { replaceMachines } from "./membership.ts";
+import { namesOf, type Situation } from "./situation.ts";
+
+function isReachable(machine: Row): boolean {
+  return isConnected(machine) && !(machine.flags & MachineFlag.MAINTENANCE);
+}
+
+/** Brings the members back, or starts etcd again from a survivor or from a backup. */
+export function regainQuorum({ reader, cluster }: Situation): Remedy[] {
+  const { down = [], survivors = [] } = findQuorumLoss(reader, cluster) ?? {};
+  const remedies = [
+    ...powerOn({ machines: down }),
+    ...powerCycle({ machines: down.filter(isReachable) }),
+  ];
+  const stale = peekResource(reader, EtcdRecoveryStatus, cluster)?.spec.stale ?? [];
+  const all = [...survivors, ...down, ...stale.flatMap((id) => reader.findMachine(id) ?? [])];
+  const [sources, away] = [survivors.filter(isReachable), all.filter((one) => !isReachable(one))];
+  if (sources.length === 0) return remedies;
+  const without = away.length === 0 ? [] : ["--without", away.map(({ id }) => id).join(",")];
+  const condition = away.length === 0
+    ? ""
+    : ` First make sure that the power of ${namesOf(...away)} is off.`;
+  const disks = "/var with its local volumes on every control plane";
+  remedies.push(commandRemedy(
+    `Recover etcd from ${namesOf(...sources)}.${condition}`,
+    ["cluster", "recover", cluster, ...without],
+    { loss: "data", loses: `the writes that had not reached ${namesOf(...sources)}, and ${disks}` },
+    all,
+  ));
+  const backupMs = instantMs(peekResource(reader, EtcdBackupStatus, cluster)?.spec.lastBackupTime);
+  if (backupMs === 0) return remedies;
+  return [
+    ...remedies,
+    commandRemedy(
+      `Restore the last backup of etcd.${condition}`,
+      ["backup", "restore", cluster, "latest", ...without],
+      { loss: "data", loses: `all writes after ${printTime(backupMs)}, and ${disks}` },
+      all,
+    ),
+  ];
+}
+
+/** Brings back or replaces the control planes that a finished restore has left out. */
+export async function completeControlPlane(situation: Situation): Promise<Remedy[]> {
+  const machines = situation.named.filter((machine) => !isReachable(machine));
+  const loses = `/var on ${namesOf(...machines)}, which is wiped with the old etcd data`;
+  return [
+    ...powerOn({ machines }).map((remedy): Remedy => ({ ...remedy, loss: "disk", loses })),
+    ...await replaceMachines({ ...situation, machines }),
+  ];
+}
+
+/** Defragments etcd, unless that has freed nothing. */
+export function freeEtcdSpace({ reader, cluster }: Situation): Remedy[] {
+  const { databases = [], alarms = [] } = peekResource(reader, EtcdDatabaseStatus, cluster)?.spec ??
+    {};
+  const { results = [] } = peekResource(reader, EtcdDefragmentationStatus, cluster)?.spec ?? {};
+  const defragment = commandRemedy(
+    "Compact and defragment etcd.",
+    ["cluster", "defragment", cluster, ...alarms.length > 0 ? ["--now"] : []],
+    { loss: "availability", loses: "each etcd member in turn, for some seconds" },
+  );
+  const raiseQuota = manualRemedy(
+    'Raise the quota, as "etcd is full" in the troubleshooting guide describes.',
+    "raiseEtcdQuota",
+    { loss: "availability", loses: "each control plane in turn, for one reboot" },
+  );
+  return staysFull(results, databases) ? [raiseQuota] : [defragment, raiseQuota];
+}
+
+/** Takes back the machines that joined after the server's backup. */
+export function readopt({ cluster }: Situation): Remedy[] {
+  const description = "Take back the machines that have joined since the server's backup.";
+  return [commandRemedy(description, ["cluster", "readopt", cluster], NO_LOSS)];
+}
+
+/** Confirms the installations that were pending in the server's backup. */
+export function confirmInstallations({ cluster, machines, named }: Situation): Remedy[] {
+  const all = [...machines, ...named];
+  return [commandRemedy(
+    "Confirm the pending installations.",
+    ["cluster", "readopt", cluster, "--install"],
+    { loss: "disk", loses: "the content of the install disks that the plan names" },
+    all,
+  )];
+}
+
+/** For a restored server that waits for machines which will not come. */
+export function forgetMissing({ cluster }: Situation): Remedy[] {
+  return [commandRemedy(
+    "Continue without the machines that the server does not know.",
+    ["cluster", "readopt", cluster, "--forget-missing"],
+    { loss: "protection", loses: "the etcd members and Nodes that have no machine" },
+  )];
+}

@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The remedies for a change that a hold, a drain, a hook or a health check stops. @module */
+
+import { peekHolds } from "../../../controllers/shared/holds.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { settingsOf } from "../../../resources/cluster/settings.ts";
+import { ClusterHookStatus } from "../../../resources/maintenance/disruption.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
+import { commandRemedy, type Loss, type Remedy } from "../../../resources/reasons/remedy.ts";
+import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import { MAX_COMMANDS, namesOf, type Situation } from "./situation.ts";
+import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
+import {
+  type StagedUpgradeSpec,
+  StagedUpgradeSpec_Phase as Phase,
+} from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
+
+function lifting(hold: string): Loss {
+  return { loss: "protection", loses: `${hold}, so the waiting changes start` };
+}
+
+/** Ends the pause of a cluster. */
+export function resumeCluster({ cluster }: Situation): Remedy[] {
+  return [
+    commandRemedy("Resume the cluster.", ["rollout", "resume", cluster], lifting("the pause")),
+  ];
+}
+
+/** Unlocks a cluster. */
+export function unlockCluster({ cluster }: Situation): Remedy[] {
+  return [
+    commandRemedy("Unlock the cluster.", ["cluster", "unlock", cluster], lifting("the lock")),
+  ];
+}
+
+/** Opens a maintenance window. */
+export function openWindow({ cluster }: Situation): Remedy[] {
+  const args = ["cluster", "window", "open", cluster];
+  return [
+    commandRemedy("Open a maintenance window now.", args, lifting("the schedule for an hour")),
+  ];
+}
+
+/** Ends the skipping of machines. */
+export function resumeMachines({ machines }: Situation): Remedy[] {
+  const locked = machines.filter(({ flags }) => flags & MachineFlag.LOCKED);
+  return locked.slice(0, MAX_COMMANDS).map((machine) =>
+    commandRemedy(
+      `Include ${namesOf(machine)} in rollouts again.`,
+      ["rollout", "resume", machine.id],
+      lifting("its lock"),
+      [machine],
+    )
+  );
+}
+
+/** Resumes the staged upgrade that has the problem, or that holds its cluster. */
+export function resumeStagedUpgrade({ reader, cluster, ref }: Situation): Remedy[] {
+  const holdsCluster = ({ phase, clusters }: StagedUpgradeSpec): boolean =>
+    [Phase.PAUSED, Phase.FAILED].includes(phase) && clusters.some(({ name }) => name === cluster);
+  const name = cluster === ""
+    ? ref.id
+    : listResources(reader, StagedUpgrade).find(({ spec }) => holdsCluster(spec))?.metadata.id;
+  if (name === undefined) return [];
+  const description = `Resume staged upgrade ${name}, when the cause of its stop has ended.`;
+  return [commandRemedy(description, ["rollout", "resume", `fleet/${name}`], lifting("its stop"))];
+}
+
+/** Approves the next wave of a staged upgrade. */
+export function approveWave({ ref }: Situation): Remedy[] {
+  const args = ["rollout", "approve", `fleet/${ref.id}`];
+  return [commandRemedy("Approve the next wave.", args, lifting("the stop before that wave"))];
+}
+
+/** A locked cluster refuses the commands that change it, so unlocking takes their place. */
+export function behindLock(situation: Situation, remedies: readonly Remedy[]): Remedy[] {
+  const hold = findHold(peekHolds(situation.reader, situation.cluster), "modify");
+  if (hold?.kind !== "clusterLock") return [...remedies];
+  const isRefused = ({ action, loss }: Remedy): boolean =>
+    action === "command" && ["change", "disk", "data"].includes(loss);
+  const refused = remedies.find(isRefused);
+  if (refused === undefined) return [...remedies];
+  const description =
+    `Unlock the cluster, because its lock refuses the next step: ${refused.description}`;
+  return [
+    ...remedies.filter((remedy) => remedy.loss === "none"),
+    ...unlockCluster(situation).map((remedy) => ({ ...remedy, description })),
+  ];
+}
+
+/** Lets a machine reboot although its drain does not end. */
+export function rebootAnyway({ reader, cluster, machines }: Situation): Remedy[] {
+  const machine = machines.find(({ id }) =>
+    !peekResource(reader, ClusterMachineStatus, id)?.spec.isRemoved
+  );
+  if (machine === undefined || machine.flags & MachineFlag.DRAIN_REQUESTED) return [];
+  const scope = machine.targetTalos ? "during this upgrade" : 'until you set it to "default"';
+  return [commandRemedy(
+    "Reboot each machine when its drain times out.",
+    ["cluster", "set", cluster, "--reboot-anyway", machine.targetTalos ?? "always"],
+    { loss: "protection", loses: `the protection of the pods that cannot be evicted, ${scope}` },
+  )];
+}
+
+/** Continues without the hooks that fail. */
+export function skipFailedHooks({ reader, cluster }: Situation): Remedy[] {
+  const runs = peekResource(reader, ClusterHookStatus, cluster)?.spec.runs ?? [];
+  const failed = [
+    ...new Set(runs.flatMap(({ hook, failedAttempts }) => failedAttempts > 0 ? hook : [])),
+  ];
+  if (failed.length === 0) return [];
+  const { skippedHooks = [] } = settingsOf(reader.peek(refOf(Cluster, cluster))?.metadata);
+  return [commandRemedy(
+    "Continue without the hook.",
+    [
+      "cluster",
+      "set",
+      cluster,
+      "--skip-hooks",
+      [...new Set([...skippedHooks, ...failed])].join(","),
+    ],
+    { loss: "protection", loses: `the hook ${failed.join(", ")}, until you reset the setting` },
+  )];
+}

@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The remedies for a machine that is down, or that the server refuses. @module */
+
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
+import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { subcommandToEndDrain } from "../../../resources/maintenance/drains.ts";
+import {
+  commandRemedy,
+  manualRemedy,
+  NO_LOSS,
+  type Remedy,
+} from "../../../resources/reasons/remedy.ts";
+import { queuedRollouts } from "../../../resources/rollout/machine_rollouts.ts";
+import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
+import { hasQuorumWithout, listVoters } from "../fleet/quorum.ts";
+import { isConnected, type Row } from "../fleet/row.ts";
+import { replaceMachines } from "./membership.ts";
+import { MAX_COMMANDS, namesOf, type Situation } from "./situation.ts";
+
+function isDown(machine: Row): boolean {
+  return !isConnected(machine) || !(machine.flags & MachineFlag.READY);
+}
+
+/** Every way to end the outage of those machines that are down. */
+export async function repairMachines(situation: Situation): Promise<Remedy[]> {
+  const down = { ...situation, machines: situation.machines.filter(isDown) };
+  return [...powerOn(down), ...restart(down), ...skipWorkers(down), ...await replaceMachines(down)];
+}
+
+/** The same for the control planes, unless they are only rebooting. */
+export function repairControlPlanes(situation: Situation): Promise<Remedy[]> {
+  const machines = listVoters(situation.reader, situation.cluster)
+    .flatMap(({ machine, health }) => health === "unknown" ? [] : machine);
+  return repairMachines({ ...situation, machines });
+}
+
+/** Brings disconnected machines back. */
+export function powerOn({ machines }: Pick<Situation, "machines">): Remedy[] {
+  const away = machines.filter((machine) => !isConnected(machine));
+  if (away.length === 0) return [];
+  const description = `Power on ${namesOf(...away)}, or restore the network connection.`;
+  return [manualRemedy(description, "powerOn", NO_LOSS, away)];
+}
+
+/** Restarts machines without a call to them. */
+export function powerCycle({ machines }: Pick<Situation, "machines">): Remedy[] {
+  if (machines.length === 0) return [];
+  const names = namesOf(...machines);
+  const loses = `the pods on ${names}, which stop without a drain`;
+  return [
+    manualRemedy(`Power-cycle ${names}.`, "powerCycle", { loss: "availability", loses }, machines),
+  ];
+}
+
+/** Restarts one connected machine, unless etcd's quorum depends on it. */
+export function restart({ reader, machines, cluster }: Situation): Remedy[] {
+  const voters = listVoters(reader, cluster);
+  const isNeeded = (machine: Row): boolean => {
+    const isVoting = voters.some((one) =>
+      one.machine.id === machine.id && one.health === "healthy"
+    );
+    return isVoting && voters.length > 1 && !hasQuorumWithout(reader, machine);
+  };
+  const machine = machines.find((each) => isConnected(each) && !isNeeded(each));
+  if (machine === undefined) return [];
+  const name = namesOf(machine);
+  const reboot = commandRemedy(
+    `Reboot ${name}.`,
+    ["machine", "reboot", machine.id, "--force"],
+    { loss: "availability", loses: `the pods on ${name}, which stop without a drain` },
+    [machine],
+  );
+  const isSilent = peekResource(reader, ClusterMachineStatus, machine.id)?.spec.silentSince;
+  return [...isSilent ? [] : [reboot], ...powerCycle({ machines: [machine] })];
+}
+
+/** Lets a rollout that has other machines to change continue without a worker. */
+export function skipWorkers({ reader, machines, cluster }: Situation): Remedy[] {
+  const workers = machines.filter(({ flags }) =>
+    !(flags & (MachineFlag.CONTROL_PLANE | MachineFlag.LOCKED))
+  )
+    .filter(({ id }) => !peekResource(reader, ClusterMachineStatus, id)?.spec.isRemoved);
+  if (workers.length === 0) return [];
+  const skipped = new Set(machines.map(({ id }) => id));
+  const hasQueue = listResources(reader, MachineRolloutStatus, { [LABEL_CLUSTER]: cluster })
+    .some(({ metadata, spec }) => !skipped.has(metadata.id) && queuedRollouts(spec).length > 0);
+  if (!hasQueue) return [];
+  return workers.slice(0, MAX_COMMANDS).map((machine) => {
+    const name = namesOf(machine);
+    const loses =
+      `the changes of ${name} until you resume it; another machine may go down beside it`;
+    const args = ["rollout", "skip", machine.id];
+    return commandRemedy(`Continue the rollout without ${name}.`, args, {
+      loss: "availability",
+      loses,
+    }, [machine]);
+  });
+}
+
+/** A machine that has died in its reboot looks like a slow one until its timeout. */
+export function adviseLostReboot(situation: Situation): Remedy[] {
+  const away = { ...situation, machines: situation.machines.filter((one) => !isConnected(one)) };
+  return [...powerOn(away), ...skipWorkers(away)].map((remedy) => ({
+    ...remedy,
+    description: `${remedy.description} Do this only if the console shows no boot.`,
+  }));
+}
+
+/** Ends the drains that users have requested. */
+export function endDrains({ reader, machines }: Situation): Remedy[] {
+  const drained = machines.filter(({ flags }) =>
+    flags & (MachineFlag.DRAIN_REQUESTED | MachineFlag.OUT_OF_SERVICE)
+  );
+  const commands = drained.slice(0, MAX_COMMANDS).map((machine) => {
+    const subcommand = subcommandToEndDrain(peekResource(reader, ClusterMachineStatus, machine.id));
+    const description = `Let ${namesOf(machine)} run pods again, when its maintenance is over.`;
+    return commandRemedy(description, ["machine", subcommand, machine.id], NO_LOSS, [machine]);
+  });
+  return [...powerOn({ machines: drained }), ...commands];
+}
+
+/** Confirms the new UUID of a member. */
+export function confirmHardware({ reader, ref: { id } }: Situation): Remedy[] {
+  const uuid = peekResource(reader, Link, id)?.spec.claimants.at(-1)?.uuid;
+  if (uuid === undefined) return [];
+  return [commandRemedy(
+    "Confirm the new hardware, if you have moved the disk.",
+    ["machine", "readmit", id, "--as", uuid],
+    { loss: "protection", loses: "no data, but the new hardware gets the member's disk keys" },
+    [{ id }],
+  )];
+}
+
+/** Lets a refused machine join again. */
+export function readmit({ ref: { id } }: Situation): Remedy[] {
+  return [commandRemedy(
+    "Readmit the machine, if it is yours.",
+    ["machine", "readmit", id],
+    { loss: "protection", loses: "the check of its identity, for one join" },
+    [{ id }],
+  )];
+}
+
+/** For a machine whose disks all hold data. */
+export function emptyDisk({ machines }: Situation): Remedy[] {
+  if (machines.length === 0) return [];
+  const description = `Give ${namesOf(...machines)} an empty disk: add one, or save and erase one.`;
+  return [
+    manualRemedy(description, "emptyDisk", {
+      loss: "disk",
+      loses: "the content of a disk that you erase",
+    }, machines),
+  ];
+}

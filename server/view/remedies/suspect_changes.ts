@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reads from the stored records which changes may have broken a machine. @module */
+
+import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
+import {
+  type MachineRollout,
+  MachineRollout_Phase as Phase,
+  RolloutChange_Kind as Kind,
+} from "../../../proto/gen/batuta/rollout_record_pb.ts";
+import { ConfigRollback, heldPatches } from "../../../resources/config/config_rollback.ts";
+import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
+import { isFailing, isRolledBack } from "../../../resources/rollout/machine_rollouts.ts";
+import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
+
+/** The desired changes that have failed on a machine, or else those that it is verifying. */
+export function listSuspectRollouts(state: StateView, machine: string): MachineRollout[] {
+  const all = peekResource(state, MachineRolloutStatus, machine)?.spec.rollouts ?? [];
+  const blamed = listBlamedPatches(state, machine);
+  const isCleared = ({ change }: MachineRollout): boolean =>
+    change?.kind === Kind.PATCH && blamed.length > 0 && !blamed.includes(change.subject);
+  const desired = all.filter((each) =>
+    !each.isSuperseded && !isCleared(each) && !isUndo(each, all)
+  );
+  const failed = desired.filter(hasFailed);
+  return failed.length > 0 ? failed : desired.filter(({ phase }) => phase === Phase.VERIFYING);
+}
+
+/** The IDs of the patches that may have broken a machine. */
+export function listSuspectPatches(state: StateView, machine: string): string[] {
+  const blamed = listBlamedPatches(state, machine);
+  if (blamed.length > 0) return blamed;
+  return listSuspectRollouts(state, machine)
+    .flatMap(({ change }) => change?.kind === Kind.PATCH ? change.subject : []);
+}
+
+/** A patch that reaches a broken machine fails there too, so the observer's verdict narrows the records. */
+function listBlamedPatches(state: StateView, machine: string): string[] {
+  const rollback = peekResource(state, ConfigRollback, machine)?.spec;
+  if (rollback?.restored || rollback?.proposed) return heldPatches(rollback);
+  const failure = peekResource(state, HealthGateFailure, machine)?.spec;
+  return failure?.configSha256 ? failure.patches.map(({ id }) => id) : [];
+}
+
+function hasFailed(record: MachineRollout): boolean {
+  return isFailing(record) || isRolledBack(record) || record.phase === Phase.REJECTED;
+}
+
+/** Whether a change only returns from a failed one, which undoing it would bring back. */
+function isUndo({ change }: MachineRollout, all: readonly MachineRollout[]): boolean {
+  return all.filter((earlier) => earlier.isSuperseded && hasFailed(earlier)).some((earlier) => {
+    const isSameSubject = earlier.change?.kind === change?.kind &&
+      earlier.change?.subject === change?.subject;
+    return isSameSubject && earlier.previousRevision === change?.revision;
+  });
+}

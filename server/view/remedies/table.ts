@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The remedies of each reason code. A code without an entry has only its next step. @module */
+
+import { peekHolds } from "../../../controllers/shared/holds.ts";
+import { RolloutChange_Kind as Kind } from "../../../proto/gen/batuta/rollout_record_pb.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
+import type { BackupReason } from "../../../resources/reasons/backup.ts";
+import type { ClusterReason } from "../../../resources/reasons/cluster.ts";
+import type { ConfigReason } from "../../../resources/reasons/config.ts";
+import type { DisruptionReason } from "../../../resources/reasons/disruption.ts";
+import type { EtcdReason } from "../../../resources/reasons/etcd.ts";
+import type { JoinReason } from "../../../resources/reasons/join.ts";
+import type { LastingReason } from "../../../resources/reasons/lasting.ts";
+import type { MachineReason } from "../../../resources/reasons/machine.ts";
+import type { OperationReason } from "../../../resources/reasons/operation.ts";
+import type { RemovalReason } from "../../../resources/reasons/removal.ts";
+import { RiskReason } from "../../../resources/reasons/risk.ts";
+import type { RolloutReason } from "../../../resources/reasons/rollout.ts";
+import type { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
+import type { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
+import {
+  manualRemedy,
+  type ManualStep,
+  NO_LOSS,
+  orderByLoss,
+  type Remedy,
+} from "../../../resources/reasons/remedy.ts";
+import {
+  approveRisks,
+  cancelReboots,
+  retry,
+  undoBlockingPatches,
+  undoHeld,
+  undoSuspects,
+  undoUnfinished,
+} from "./changes.ts";
+import {
+  completeControlPlane,
+  confirmInstallations,
+  forgetMissing,
+  freeEtcdSpace,
+  readopt,
+  regainQuorum,
+} from "./etcd.ts";
+import {
+  approveWave,
+  behindLock,
+  openWindow,
+  rebootAnyway,
+  resumeCluster,
+  resumeMachines,
+  resumeStagedUpgrade,
+  skipFailedHooks,
+  unlockCluster,
+} from "./guards.ts";
+import {
+  adviseLostReboot,
+  confirmHardware,
+  emptyDisk,
+  endDrains,
+  powerCycle,
+  powerOn,
+  readmit,
+  repairControlPlanes,
+  repairMachines,
+  restart,
+  skipWorkers,
+} from "./machines.ts";
+import {
+  addMachine,
+  cancelRemovals,
+  keepSurplus,
+  releaseLeaving,
+  replaceMachines,
+} from "./membership.ts";
+import { type Advisor, forNamed, type Situation } from "./situation.ts";
+
+type Code =
+  | keyof typeof BackupReason
+  | keyof typeof ClusterReason
+  | keyof typeof ConfigReason
+  | keyof typeof DisruptionReason
+  | keyof typeof EtcdReason
+  | keyof typeof JoinReason
+  | keyof typeof LastingReason
+  | keyof typeof MachineReason
+  | keyof typeof OperationReason
+  | keyof typeof RemovalReason
+  | keyof typeof RiskReason
+  | keyof typeof RolloutReason
+  | keyof typeof StagedUpgradeReason
+  | keyof typeof UpgradeReason;
+
+/** A repair outside Batuta, which loses nothing. */
+function fix(step: ManualStep, description: string): Advisor {
+  return forNamed(({ machines }) => [manualRemedy(description, step, NO_LOSS, machines)]);
+}
+
+/** For a reason that wraps the cluster's hold. */
+function liftHold(situation: Situation): Remedy[] | Promise<Remedy[]> {
+  const { reader, cluster } = situation;
+  const hold = findHold(peekHolds(reader, cluster), "startOperation", { nowMs: reader.nowMs });
+  return hold === undefined ? [] : listRemedies({ ...situation, code: hold.blocker.code });
+}
+
+const undoUpgrade = undoUnfinished(Kind.TALOS, Kind.IMAGE);
+const AWAITED_MACHINE = [forNamed(endDrains), forNamed(undoSuspects), forNamed(repairMachines)];
+const FAILED_CHECK = [
+  fix("fixHealthCheck", "Repair the application or the storage that the health check tests."),
+  cancelRemovals,
+];
+const FORCED_DRAIN = [cancelRemovals, rebootAnyway, releaseLeaving];
+const BLOCKED_DRAIN = [
+  fix(
+    "relaxPodDisruptionBudget",
+    "Add replicas or capacity until the PodDisruptionBudget allows the eviction.",
+  ),
+  ...FORCED_DRAIN,
+];
+const HELD_PATCH = [forNamed(undoHeld), retry("config")];
+const freeDisk = fix("freeDiskSpace", "Free disk space on the machine.");
+
+const ADVISORS: { readonly [Name in Code]?: readonly Advisor[] } = {
+  // Machines
+  MachineDisconnected: [repairMachines],
+  MachinePoweredOff: [repairMachines],
+  MachineUnhealthy: [undoSuspects, repairMachines],
+  MachineRebooting: [adviseLostReboot],
+  MachineReturned: [confirmHardware],
+  MachineCopied: [fix("powerOff", "Switch off the machine that runs the copy of the disk.")],
+  NodeTokenMismatch: [readmit],
+  HardwareMismatch: [readmit],
+  ConfigLost: [replaceMachines],
+  ConfigRollbackOverdue: [powerCycle],
+  NoInstallDisk: [emptyDisk],
+  InstallDiskHasData: [emptyDisk, approveRisks],
+  VarFillingUp: [freeDisk],
+  RepairAbandoned: [forNamed(repairMachines)],
+  RepairBlocked: [liftHold],
+
+  // etcd and restores
+  EtcdQuorumLost: [regainQuorum],
+  EtcdRestoredWithoutMachines: [completeControlPlane],
+  EtcdRestoreWaitingForMachines: [forNamed(powerOn)],
+  EtcdPeerAddressChanged: [
+    fix("restoreAddress", "Give the machine its former address, and reboot it."),
+  ],
+  EtcdNoSpace: [freeEtcdSpace],
+  EtcdNearQuota: [freeEtcdSpace],
+  EtcdDiskTooFull: [freeDisk],
+  EtcdMemberUnhealthy: [repairControlPlanes, forNamed(releaseLeaving)],
+  EtcdMemberWithoutMachine: [liftHold],
+  EtcdQuorumAtRisk: [repairControlPlanes],
+  LastHealthyApiServer: [repairControlPlanes],
+  ControlPlaneRolloutStalled: [repairControlPlanes],
+  KubernetesAPIDown: [repairControlPlanes],
+  MembersNotReadopted: [readopt],
+  InstallationNotConfirmed: [confirmInstallations],
+  EtcdNotFoundAfterRestore: [readopt, forgetMissing],
+  WaitingForRestoreCheck: [powerOn, releaseLeaving],
+
+  // Failed changes
+  HealthGateFailed: [undoSuspects, repairMachines],
+  RolloutStopped: AWAITED_MACHINE,
+  ChangeFailedOnCanary: [forNamed(undoHeld), forNamed(repairMachines)],
+  PatchRolledBack: HELD_PATCH,
+  RollbackProposed: HELD_PATCH,
+  PatchHeld: HELD_PATCH,
+  PatchSuspected: [undoBlockingPatches],
+  InvalidConfigPatch: [undoBlockingPatches],
+  InvalidConfig: [undoSuspects],
+  TalosUpgradeFailed: [forNamed(undoSuspects), retry("talos"), forNamed(repairMachines)],
+  TalosUpgradeStalled: [forNamed(restart), forNamed(repairMachines)],
+  UpgradeNotPossible: [undoUpgrade],
+  SchematicUnavailable: [undoUpgrade],
+  InstallerPullFailed: [
+    fix("fixRegistry", "Make the installer image available to the machine."),
+    undoUpgrade,
+  ],
+  KubernetesUpgradeFailed: [undoUnfinished(Kind.KUBERNETES)],
+  RebootStalled: [cancelReboots, undoSuspects, repairMachines],
+
+  // Changes that wait
+  ClusterPaused: [resumeCluster],
+  ClusterLocked: [unlockCluster],
+  MachineLocked: [forNamed(resumeMachines)],
+  OutsideMaintenanceWindow: [openWindow],
+  StagedChangeStopped: [resumeStagedUpgrade],
+  StagedUpgradePaused: [resumeStagedUpgrade],
+  StagedUpgradeNeedsApproval: [approveWave],
+  MachineDrained: [endDrains],
+  MachineOutOfService: [endDrains],
+  DrainUsesBudget: [forNamed(endDrains), forNamed(skipWorkers)],
+  DisruptionBudgetExhausted: AWAITED_MACHINE,
+  UpgradeWaitsForMachine: AWAITED_MACHINE,
+  KubernetesUpgradeBlocked: [...AWAITED_MACHINE, forNamed(resumeMachines)],
+  CARotationBlocked: [...AWAITED_MACHINE, forNamed(resumeMachines)],
+  HealthCheckFailed: FAILED_CHECK,
+  UpgradeCheckFailed: FAILED_CHECK,
+  HookFailed: [fix("fixHook", "Fix the error of the hook's Job."), skipFailedHooks],
+  DrainBlockedByPDB: BLOCKED_DRAIN,
+  DrainTimedOut: BLOCKED_DRAIN,
+  EvictionRefused: [
+    fix("fixWorkload", "Fix the cause that the API server names."),
+    ...FORCED_DRAIN,
+  ],
+
+  // Membership
+  NotEnoughMachines: [addMachine],
+  MachineSetOversized: [keepSurplus],
+  RemovalBlocked: [forNamed(powerOn), releaseLeaving],
+  RemovalTimedOut: [powerOn, restart, releaseLeaving],
+  ControlPlaneRemovalStalled: [repairControlPlanes, releaseLeaving, forNamed(releaseLeaving)],
+};
+
+const BY_CODE: ReadonlyMap<string, readonly Advisor[]> = new Map([
+  ...Object.keys(RiskReason).map((code) => [code, [approveRisks]] as const),
+  ...Object.entries(ADVISORS),
+]);
+
+/** The remedies that apply now, from the least loss to the most. */
+export async function listRemedies(situation: Situation): Promise<Remedy[]> {
+  const remedies: Remedy[] = [];
+  for (const advisor of BY_CODE.get(situation.code) ?? []) {
+    remedies.push(...await advisor(situation));
+  }
+  return remedies.length === 0 ? [] : orderByLoss(behindLock(situation, orderByLoss(remedies)));
+}
