@@ -32,8 +32,8 @@ export interface KernelLogPort {
 /** Limits of the receiver. */
 export const KERNEL_LOG_LIMITS = {
   /**
-   * Concurrent connections per machine. A machine normally has one, and opens another after losing
-   * it.
+   * Concurrent connections per machine. A power cut leaves a dead one, so a further connection
+   * replaces the oldest.
    */
   connectionsPerMachine: 4,
   /** The maximum length of a line, in bytes. A longer line closes the connection. */
@@ -52,31 +52,39 @@ export async function serveKernelLog(
   listener: StreamListener,
   options: KernelLogOptions,
 ): Promise<void> {
-  const open = new Map<string, number>();
-  const stopped = new AbortController();
+  const open = new Map<string, readonly Connection[]>();
   const running = new Set<Promise<void>>();
-  const streams = new Set<ByteStream>();
   for await (const incoming of listener) {
     const machine = options.port.machineOf(incoming.remoteAddress);
-    const count = machine === undefined ? 0 : open.get(machine) ?? 0;
-    if (machine === undefined || count >= KERNEL_LOG_LIMITS.connectionsPerMachine) {
+    if (machine === undefined) {
       incoming.stream.close();
       continue;
     }
-    open.set(machine, count + 1);
-    streams.add(incoming.stream);
-    const task = receive(incoming, machine, options, stopped.signal).finally(() => {
-      const left = (open.get(machine) ?? 1) - 1;
-      if (left === 0) open.delete(machine);
+    const connection = { stream: incoming.stream, stopped: new AbortController() };
+    const all = [connection, ...open.get(machine) ?? []];
+    all.splice(KERNEL_LOG_LIMITS.connectionsPerMachine).forEach(close);
+    open.set(machine, all);
+    const task = receive(incoming, machine, options, connection.stopped.signal).finally(() => {
+      const left = open.get(machine)?.filter((each) => each !== connection) ?? [];
+      if (left.length === 0) open.delete(machine);
       else open.set(machine, left);
-      streams.delete(incoming.stream);
       running.delete(task);
     });
     running.add(task);
   }
-  stopped.abort();
-  for (const stream of streams) stream.close();
+  for (const connections of open.values()) connections.forEach(close);
   await Promise.all(running);
+}
+
+interface Connection {
+  readonly stream: ByteStream;
+  /** Ends the retries of its lines. */
+  readonly stopped: AbortController;
+}
+
+function close({ stream, stopped }: Connection): void {
+  stopped.abort();
+  stream.close();
 }
 
 async function receive(

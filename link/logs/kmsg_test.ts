@@ -108,19 +108,16 @@ Deno.test("serveKernelLog() retries a failed write and keeps the order of lines"
   deepStrictEqual(receiver.lines, ["machine-1 one", "machine-1 two"]);
 });
 
-Deno.test("serveKernelLog() limits the connections per machine", async () => {
+Deno.test("serveKernelLog() replaces a machine's oldest connection when dead ones fill its limit", async () => {
   const receiver = startReceiver();
-  const open = await Promise.all(
-    Array.from({ length: KERNEL_LOG_LIMITS.connectionsPerMachine }, async () => {
-      const stream = await dialTcp({ hostname: "127.0.0.1", port: receiver.port });
-      await stream.write(encoder.encode("x\n"));
-      return stream;
-    }),
-  );
-  const surplus = await dialTcp({ hostname: "127.0.0.1", port: receiver.port });
-  strictEqual(await surplus.read(new Uint8Array(1)).catch(() => null), null);
-  surplus.close();
-  for (const stream of open) stream.close();
+  const dead = [];
+  while (dead.length < KERNEL_LOG_LIMITS.connectionsPerMachine) {
+    dead.push(await dialTcp({ hostname: "127.0.0.1", port: receiver.port }));
+  }
+  await send(receiver.port, "next boot\n");
+  deepStrictEqual(receiver.lines, ["machine-1 next boot"]);
+  strictEqual(await dead[0]?.read(new Uint8Array(1)).catch(() => null), null);
+  for (const stream of dead) stream.close();
   await receiver.close();
 });
 

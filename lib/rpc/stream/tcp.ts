@@ -32,6 +32,8 @@ export function listenTcp(address: TcpAddress): StreamListener {
   return listenerOf(listener, (listener.addr as Deno.NetAddr).port, (connection) => {
     // Disable Nagle's algorithm: replies are small and already batched.
     connection.setNoDelay(true);
+    // Otherwise the idle connection of a peer that has lost its power would stay open forever.
+    connection.setKeepAlive(true);
     const { hostname, port } = connection.remoteAddr as Deno.NetAddr;
     return { stream: new Socket(connection), remoteAddress: hostname, remotePort: port };
   });
