@@ -702,7 +702,7 @@ export interface Schemas {
   "batuta.AutoRevertStatusSpec": { reverts: Schemas["batuta.AutoRevert"][] };
   "batuta.AwaitKeyReply": { identity: string };
   "batuta.AwaitKeyRequest": { publicKeyId: string };
-  "batuta.BackendStatusSpec": { kind: string; healthy: boolean; error: string; auditError: string; lowDisks: string[] };
+  "batuta.BackendStatusSpec": { kind: string; healthy: boolean; error: string; auditError: string; lowDisks: string[]; overloaded: boolean };
   "batuta.BearerToken": { clusters: string[]; description: string; rule: string };
   "batuta.BundleInfo": { name: string; createdMs: number; sizeBytes: string; images: number; talosVersions: string[]; kubernetesVersions: string[]; problem: string };
   "batuta.BundledVersion": { version: string; kubernetes: string[]; architectures: string[]; extensionSets: string[] };

@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/status.proto.
  */
 export const file_batuta_status: GenFile = /*@__PURE__*/
-  fileDesc("ChNiYXR1dGEvc3RhdHVzLnByb3RvEgZiYXR1dGEiaQoRQmFja2VuZFN0YXR1c1NwZWMSDAoEa2luZBgBIAEoCRIPCgdoZWFsdGh5GAIgASgIEg0KBWVycm9yGAMgASgJEhMKC2F1ZGl0X2Vycm9yGAQgASgJEhEKCWxvd19kaXNrcxgFIAMoCWIGcHJvdG8z");
+  fileDesc("ChNiYXR1dGEvc3RhdHVzLnByb3RvEgZiYXR1dGEifQoRQmFja2VuZFN0YXR1c1NwZWMSDAoEa2luZBgBIAEoCRIPCgdoZWFsdGh5GAIgASgIEg0KBWVycm9yGAMgASgJEhMKC2F1ZGl0X2Vycm9yGAQgASgJEhEKCWxvd19kaXNrcxgFIAMoCRISCgpvdmVybG9hZGVkGAYgASgIYgZwcm90bzM");
 
 /**
  * The health of the state store.
@@ -58,6 +58,13 @@ export type BackendStatusSpec = Message<"batuta.BackendStatusSpec"> & {
    * @generated from field: repeated string low_disks = 5;
    */
   lowDisks: string[];
+
+  /**
+   * The server cannot keep up with its work, so all statuses may be stale.
+   *
+   * @generated from field: bool overloaded = 6;
+   */
+  overloaded: boolean;
 };
 
 /**
