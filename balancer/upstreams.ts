@@ -6,6 +6,7 @@
  * @module
  */
 
+import { withListeningTimeout } from "../lib/base/event_loop_lag.ts";
 import { alignedPauseMs, type Clock } from "../lib/base/clock.ts";
 import { formatError } from "../lib/base/errors.ts";
 import { readHostPort } from "../lib/lang/host_port.ts";
@@ -133,6 +134,9 @@ async function dial(
   signal: AbortSignal,
 ): Promise<ByteStream> {
   const { host, port } = readHostPort(upstream, "upstream");
-  const timeout = AbortSignal.timeout(DIAL_TIMEOUT_MS);
-  return await net.dial(host, port, { signal: AbortSignal.any([signal, timeout]) });
+  return await withListeningTimeout(
+    DIAL_TIMEOUT_MS,
+    signal,
+    (signal) => net.dial(host, port, { signal }),
+  );
 }

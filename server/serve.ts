@@ -2,6 +2,7 @@
 
 /** Starts and stops the server, and connects all its components. @module */
 
+import { LoadLevel } from "../lib/base/overload.ts";
 import { createGuardedClock, type GuardedClock } from "../lib/base/guarded_clock.ts";
 import type { Logger } from "../lib/base/log.ts";
 import type { Secret } from "../lib/base/redact.ts";
@@ -34,6 +35,7 @@ import { applyDefaults } from "./start/defaults.ts";
 import { startEvents } from "./start/history.ts";
 import { startKms } from "./start/kms.ts";
 import { type Gateway, GATEWAY_TYPES, startGateway, yieldToClients } from "./start/gateway.ts";
+import { watchLoad } from "./start/load.ts";
 import { startMachineChannel } from "./start/machine_channel.ts";
 import { startMachineTokens } from "./start/machine_tokens.ts";
 import { processMetrics, startFleetMetrics } from "./start/fleet_metrics.ts";
@@ -136,6 +138,7 @@ export async function startServer(
     configPath,
     log,
     clock,
+    load: new LoadLevel(),
     announcements: new Announcements(),
     readinessNotes: [],
     expendable: [],
@@ -196,6 +199,7 @@ async function startParts(
   warnOfOmittedCa(state, log);
   startAccess(context, apiPort.authorizer, state);
   await startMachineTokens(context, state);
+  context.clock.beginListening();
   const machines = await startMachineChannel(context, state, gateway);
   await startKms(context, state, machines, audit);
   await checkRestoredState(context, state, { ...machines, kubernetes: kubernetes.api }, isRestored);
@@ -210,6 +214,7 @@ async function startParts(
     ...writes,
     apiUrl: apiPort.url,
   });
+  watchLoad(context, () => runtime.isWaitingForCpu, report);
   startFleetMetrics(context, state, machines.talos);
   const provisionPort = openProvision(context, state, material, machines, audit);
   if (config.netboot.enabled) (await import("./start/netboot.ts")).startNetboot(context, state);

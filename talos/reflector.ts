@@ -10,6 +10,7 @@
  */
 
 import { create, toBinary } from "@bufbuild/protobuf";
+import { setListeningTimeout } from "../lib/base/event_loop_lag.ts";
 import { CodedError } from "../lib/base/errors.ts";
 import { EventType, State, WatchRequestSchema } from "../proto/gen/cosi/resource_pb.ts";
 import type { Channel, Subscription } from "../lib/rpc/channel.ts";
@@ -114,7 +115,7 @@ class MachineWatches {
   #missingKinds = 0;
   /** Whether the initial lists of all initially requested types have arrived. */
   #isWhole = false;
-  #deadline: ReturnType<typeof setTimeout> | undefined;
+  #cancelTimeout: (() => void) | undefined;
   #taking: Promise<void> | undefined;
 
   constructor(channel: Pick<Channel, "subscribe">, take: EventHandler) {
@@ -125,7 +126,7 @@ class MachineWatches {
   readonly follow = (kinds: readonly CachedKind[]): void => {
     if (this.#watches === undefined || kinds.length === 0) return;
     this.#missingKinds += kinds.length;
-    this.#deadline ??= setTimeout(() => {
+    this.#cancelTimeout ??= setListeningTimeout(() => {
       const text =
         `The machine has not listed ${this.#missingKinds} resource types within ${INITIAL_LIST_TIMEOUT_MS} ms`;
       this.end.reject(new CodedError("deadlineExceeded", text));
@@ -147,8 +148,8 @@ class MachineWatches {
       (this.#paused ??= new Set()).add(call);
     }
     if (this.#missingKinds === 0) {
-      clearTimeout(this.#deadline);
-      this.#deadline = undefined;
+      this.#cancelTimeout?.();
+      this.#cancelTimeout = undefined;
       this.#isWhole = true;
     }
     if (this.#isWhole) this.#taking ??= this.#handOver().catch(this.end.reject);
@@ -158,7 +159,7 @@ class MachineWatches {
     const watches = this.#watches ?? [];
     this.#watches = undefined;
     for (const watch of watches) watch.stop();
-    clearTimeout(this.#deadline);
+    this.#cancelTimeout?.();
     await this.#taking;
   }
 

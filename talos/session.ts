@@ -7,6 +7,7 @@
  * @module
  */
 
+import { RoundTrip } from "../lib/base/round_trip.ts";
 import type { Logger } from "../lib/base/log.ts";
 import type { Telemetry } from "../lib/base/telemetry.ts";
 import { State } from "../proto/gen/cosi/resource_pb.ts";
@@ -80,6 +81,7 @@ interface Entry {
   /** The most recently requested target, which has the newest credentials. */
   target: TalosTarget;
   readonly session: TalosSession;
+  readonly roundTrip: RoundTrip;
 }
 
 /** Creates the table of sessions; nothing is dialled before the first call. */
@@ -103,7 +105,8 @@ export function createTalosSessions(options: TalosSessionsOptions): TalosSession
       entries.set(target.machineId, entry);
       return entry.session;
     },
-    openDedicated: (target) => openEntry(target, options, isProbeDue).session,
+    openDedicated: (target) =>
+      openEntry(target, options, isProbeDue, entries.get(target.machineId)?.roundTrip).session,
     find: (machineId) => entries.get(machineId)?.session,
     close,
     closeAll: () => [...entries.keys()].forEach(close),
@@ -138,11 +141,14 @@ function openEntry(
   target: TalosTarget,
   options: TalosSessionsOptions,
   isProbeDue: (silentMs: number) => boolean,
+  roundTrip = new RoundTrip(),
 ): Entry {
   let isAuthenticated = false;
   const channel = createChannel({
     dial: async (signal) => {
-      const connection = await dialMachine(entry.target, options.net, signal);
+      const dial: TunnelDialer["dial"] = (...to) =>
+        roundTrip.measure(() => options.net.dial(...to));
+      const connection = await dialMachine(entry.target, { dial }, signal);
       isAuthenticated = connection.isAuthenticated;
       return connection.stream;
     },
@@ -152,9 +158,14 @@ function openEntry(
     probe: VERSION_CALL,
     probeTimeoutMs: options.probeTimeoutMs ?? PROBE_TIMEOUT_MS,
     isProbeDue: (silentMs) => entry.target.credentials !== undefined || isProbeDue(silentMs),
+    roundTrip,
     log: options.log,
     beginSpan: clientSpans(options.telemetry, { address: target.address, port: TALOS_API_PORT }),
   });
-  const entry: Entry = { target, session: new MachineClients(channel, () => isAuthenticated) };
+  const entry: Entry = {
+    target,
+    roundTrip,
+    session: new MachineClients(channel, () => isAuthenticated),
+  };
   return entry;
 }

@@ -10,6 +10,7 @@
  * @module
  */
 
+import { setListeningTimeout } from "../lib/base/event_loop_lag.ts";
 import { CodedError, codeOf } from "../lib/base/errors.ts";
 import { EventType, type Resource } from "../proto/gen/cosi/resource_pb.ts";
 import { type Deadline, MAX_LISTED, type ResourceSource } from "./components.ts";
@@ -71,7 +72,7 @@ export class WatchedResources implements ResourceSource {
   /** Resolves with the first complete list, and keeps that list current. */
   #watch(kind: Kind, { timeoutMs }: Deadline): Promise<Resources> {
     const listed = Promise.withResolvers<Resources>();
-    const late = setTimeout(() => {
+    const cancelTimeout = setListeningTimeout(() => {
       const text = `The machine has not listed ${kind.type} within ${timeoutMs} ms`;
       this.close(new CodedError("deadlineExceeded", text));
     }, timeoutMs);
@@ -84,7 +85,7 @@ export class WatchedResources implements ResourceSource {
       if (isListed || codeOf(error) !== "permissionDenied") this.close(error);
       listed.reject(this.signal.reason ?? error);
     });
-    return listed.promise.finally(() => clearTimeout(late));
+    return listed.promise.finally(cancelTimeout);
   }
 
   async #follow(kind: Kind, onListed: (resources: Resources) => void): Promise<never> {

@@ -9,6 +9,8 @@
  * @module
  */
 
+import { RoundTrip, RoundTrips } from "../../lib/base/round_trip.ts";
+import { withListeningTimeout } from "../../lib/base/event_loop_lag.ts";
 import type { Clock } from "../../lib/base/clock.ts";
 import { CodedError, formatError } from "../../lib/base/errors.ts";
 import { readHostPort } from "../../lib/lang/host_port.ts";
@@ -107,7 +109,7 @@ export function createKubernetesCaller(options: KubernetesCallerOptions): Kubern
             target,
             endpoint,
             "",
-            deadline(signal, timeoutMs),
+            { signal, timeoutMs },
             async (connection, release) => {
               const response = await connection.send(request);
               const text = await readText(response, MAX_REPLY_BYTES);
@@ -118,7 +120,7 @@ export function createKubernetesCaller(options: KubernetesCallerOptions): Kubern
       ),
     stream: (target, request, { signal }) =>
       eachEndpoint(target, signal, (endpoint) => {
-        const answered = deadline(signal, answerMs);
+        const answered = { signal, timeoutMs: answerMs };
         // Watches reuse their connection; otherwise thousands of them would each cost a TLS
         // handshake.
         const purpose = request.target.split("?", 1)[0] ?? "";
@@ -141,7 +143,7 @@ export function connectToCluster(
 ): Promise<{ readonly stream: TlsStream; readonly endpoint: string }> {
   return eachEndpoint(target, signal, async (endpoint) => ({
     endpoint,
-    stream: await dial(net, endpoint, credentials, deadline(signal, REQUEST_TIMEOUT_MS), alpn),
+    stream: await dial(net, endpoint, credentials, { signal, timeoutMs: REQUEST_TIMEOUT_MS }, alpn),
   }));
 }
 
@@ -149,13 +151,13 @@ function dial(
   net: KubernetesDialer,
   endpoint: string,
   credentials: KubernetesCredentials,
-  signal: AbortSignal,
+  { signal, timeoutMs, roundTrip = new RoundTrip() }: Deadline,
   alpn: readonly string[] = ["http/1.1"],
 ): Promise<TlsStream> {
   const { host, port } = readHostPort(endpoint, "endpoint");
   let stream: ByteStream | undefined;
-  return until(signal, () => stream?.close(), async () => {
-    stream = await net.dial(host, port, { signal });
+  const connect = async (signal: AbortSignal): Promise<TlsStream> => {
+    stream = await roundTrip.measure(() => net.dial(host, port, { signal }));
     // Close a connection that was established after the timeout.
     if (signal.aborted) stream.close();
     // An HTTP/2 connection carries the responses of many requests.
@@ -166,12 +168,19 @@ function dial(
       alpn,
       isBulk,
     });
-  });
+  };
+  return withListeningTimeout(
+    () => roundTrip.extend(timeoutMs),
+    signal,
+    (signal) => until(signal, () => stream?.close(), () => connect(signal)),
+  );
 }
 
-function deadline(signal: AbortSignal | undefined, ms: number): AbortSignal {
-  const timeout = AbortSignal.timeout(ms);
-  return signal === undefined ? timeout : AbortSignal.any([signal, timeout]);
+/** The timeout counts listening time, and grows with the round-trip time. */
+interface Deadline {
+  readonly signal: AbortSignal | undefined;
+  readonly timeoutMs: number;
+  readonly roundTrip?: RoundTrip;
 }
 
 /** Streams a response body. The connection is closed if the reader stops or the signal aborts. */
@@ -222,7 +231,7 @@ interface Pool extends Pick<KubernetesCaller, "credentialsOf"> {
     target: KubernetesTarget,
     endpoint: string,
     purpose: string,
-    signal: AbortSignal,
+    deadline: Deadline,
     exchange: (connection: HttpConnection, release: () => void) => Promise<T>,
   ): Promise<T>;
   close(): void;
@@ -232,6 +241,7 @@ function createPool(options: KubernetesCallerOptions): Pool {
   const { net, clock, issueClientCertificate, answerMs = REQUEST_TIMEOUT_MS } = options;
   const certificateOf = createClientCertificates(issueClientCertificate, clock);
   const idle = new IdleConnections();
+  const roundTrips = new RoundTrips();
   let isClosed = false;
   const keep = (key: string, connection: HttpConnection, openedMs: number): void => {
     const isOld = Math.abs(clock.nowMs() - openedMs) > REUSED_FOR_MS;
@@ -244,36 +254,41 @@ function createPool(options: KubernetesCallerOptions): Pool {
   };
   return {
     credentialsOf,
-    use: async (target, endpoint, purpose, signal, exchange) => {
-      const key = `${endpoint} ${purpose} ${target.authority.crt}${target.accepted ?? ""}`;
-      const run = async (connection: HttpConnection, openedMs = clock.nowMs()) => {
-        const close = (): void => connection.close();
-        try {
-          return await until(
-            signal,
-            close,
-            () => exchange(connection, () => keep(key, connection, openedMs)),
-          );
-        } catch (error) {
-          close();
-          throw error;
+    use: (target, endpoint, purpose, deadline, exchange) =>
+      roundTrips.call(endpoint, deadline, async (signal, roundTrip) => {
+        const key = `${endpoint} ${purpose} ${target.authority.crt}${target.accepted ?? ""}`;
+        const run = async (connection: HttpConnection, openedMs = clock.nowMs()) => {
+          const close = (): void => connection.close();
+          try {
+            return await until(
+              signal,
+              close,
+              () => exchange(connection, () => keep(key, connection, openedMs)),
+            );
+          } catch (error) {
+            close();
+            throw error;
+          }
+        };
+        const free = idle.take(key, clock.nowMs());
+        if (free !== undefined) {
+          try {
+            return await run(free.connection, free.openedMs);
+          } catch (error) {
+            // The server may have closed its idle connections, so only a failure on a new one counts.
+            idle.close(key);
+            if (signal.aborted) throw error;
+          }
         }
-      };
-      const free = idle.take(key, clock.nowMs());
-      if (free !== undefined) {
-        try {
-          return await run(free.connection, free.openedMs);
-        } catch (error) {
-          // The server may have closed its idle connections, so only a failure on a new one counts.
-          idle.close(key);
-          if (signal.aborted) throw error;
-        }
-      }
-      const credentials = await credentialsOf(target);
-      // An unreachable control plane is skipped quickly, however long the call itself may take.
-      const stream = await dial(net, endpoint, credentials, deadline(signal, answerMs));
-      return await run(openHttpConnection(stream, endpoint));
-    },
+        const credentials = await credentialsOf(target);
+        // An unreachable control plane is skipped quickly, however long the call itself may take.
+        const stream = await dial(net, endpoint, credentials, {
+          signal,
+          timeoutMs: answerMs,
+          roundTrip,
+        });
+        return await run(openHttpConnection(stream, endpoint));
+      }),
     close: () => {
       isClosed = true;
       idle.close();

@@ -6,6 +6,8 @@
  * @module
  */
 
+import { visible } from "../../lib/base/control_characters.ts";
+import { WARNING_HEADER } from "../../lib/rpc/grpc/metadata.ts";
 import type { Subjects } from "./rollout/subjects.ts";
 import type { Signer } from "../../access/signature/signer.ts";
 import { CodedError, codeOf, detailOf } from "../../lib/base/errors.ts";
@@ -75,6 +77,7 @@ export async function connectTo(
 ): Promise<Channel> {
   const target = parseEndpoint(server);
   const { hostname, port, secure } = target;
+  let lastWarning: string | undefined;
   const channel = createChannel({
     dial: (signal) => dial(target, ca, signal),
     authority: formatHostPort({ host: hostname, port }),
@@ -83,6 +86,12 @@ export async function connectTo(
     dialTimeoutMs: 20_000,
     keepaliveMs: 30_000,
     sign: signer?.sign,
+    onReplyHeaders: (headers) => {
+      const warning = headers.get(WARNING_HEADER);
+      if (typeof warning !== "string" || warning === lastWarning) return;
+      lastWarning = warning;
+      console.error(`Warning: ${visible(warning)}`);
+    },
   });
   try {
     await channel.connect();

@@ -11,6 +11,7 @@
  */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { countedMs, type Moment, momentOf } from "../../lib/base/listening.ts";
 import type { Clock } from "../../lib/base/clock.ts";
 import { type Controller, defineController } from "../../lib/cosi/controller.ts";
 import { derived, type FactsOf, first, many, one, outside } from "../../lib/cosi/inputs.ts";
@@ -108,7 +109,7 @@ export function clusterMachineStatusController(
   return defineController({
     name: "cluster.ClusterMachineStatusController",
     primary: ClusterMachine,
-    inputs: { ...INPUTS, nowMs: outside(() => clock.nowMs()) },
+    inputs: { ...INPUTS, moment: outside(() => momentOf(clock)) },
     output: ClusterMachineStatus,
     plansTeardown: true,
     keepsPrimary: false,
@@ -128,8 +129,8 @@ export function clusterMachineStatusController(
     plan: (machine, facts) =>
       planClusterMachineStatus(machine, {
         ...facts,
-        ...silenceOf(facts, facts.nowMs),
-        ...failureTimesOf(facts, facts.nowMs),
+        ...silenceOf(facts, facts.moment),
+        ...failureTimesOf(facts, facts.moment.nowMs),
       }),
   });
 }
@@ -150,16 +151,16 @@ function failureTimesOf(
 /** For how long and since when the Talos API has been unreachable. */
 function silenceOf(
   facts: Pick<FactsOf<typeof INPUTS>, "live" | "current" | "machine" | "session">,
-  nowMs: number,
+  moment: Moment,
 ) {
   const { live, current } = facts;
   // Otherwise every start of the server would write the status of every member twice.
   if (current?.spec.ready && !current.spec.silentSince && !isObserved(facts)) {
     return { silentMs: 0, silentSinceMs: undefined };
   }
-  const since = current?.spec.silentSince ? instantMs(current.spec.silentSince) : nowMs;
+  const since = current?.spec.silentSince ? instantMs(current.spec.silentSince) : moment.nowMs;
   return {
-    silentMs: live === undefined ? Math.max(0, nowMs - since) : 0,
+    silentMs: live === undefined ? Math.max(0, countedMs(moment, since, !current?.spec.ready)) : 0,
     silentSinceMs: live === undefined ? since : undefined,
   };
 }

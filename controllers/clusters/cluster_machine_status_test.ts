@@ -153,6 +153,12 @@ Deno.test("planClusterMachineStatus() keeps the stored readiness until the machi
   const [unknown, down] = ["the health of etcd is not known yet", "the machine is unreachable"];
   deepStrictEqual(after({}), [true, undefined, unknown]);
   deepStrictEqual(after(failed(true)), [true, undefined, unknown]);
+  deepStrictEqual(after({ snapshot: eventOf(EventStage.BOOTING, UNMET) }), [
+    true,
+    undefined,
+    unknown,
+  ]);
+  strictEqual(after({ snapshot: eventOf(EventStage.REBOOTING) })[0], false);
   deepStrictEqual(after({}, false), [false, "WaitingForMachineData", unknown]);
   deepStrictEqual(after(failed(false)), [false, "TalosAPIUnreachable", down]);
   const machine = fakeResource(Machine, "m", { connected: false });

@@ -78,6 +78,11 @@ export function healthOf(facts: HealthFacts): MachineHealth {
   if (machine?.spec.connected !== true) {
     return { ...health, reason: MachineReason.MachineDisconnected() };
   }
+  // A machine repeats the events of its boot that the last server process did not acknowledge.
+  const mayBeOutdated = health.stage === Stage.BOOTING || health.stage === Stage.RUNNING;
+  if (mayBeOutdated && current?.spec.ready && !isObserved(facts)) {
+    return { stage: Stage.RUNNING, isReady: true };
+  }
   const volume = facts.snapshot?.metadata.annotations[ANNOTATION_VOLUME_FAILURE];
   if (volume !== undefined && health.stage === Stage.BOOTING) {
     return {
@@ -91,7 +96,6 @@ export function healthOf(facts: HealthFacts): MachineHealth {
     return { ...health, reason: ofStage ?? MachineReason.MachineNotReady(unmet.join("; ")) };
   }
   if (!isObserved(facts)) {
-    if (current?.spec.ready) return { ...health, isReady: true };
     return { ...health, reason: MachineReason.WaitingForMachineData("status") };
   }
   if (live === undefined && (silentMs >= SILENCE_MS || current?.spec.ready === false)) {

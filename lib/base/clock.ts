@@ -7,6 +7,8 @@
  * @module
  */
 
+import type { Listening } from "./listening.ts";
+
 /** A source of time and timers. */
 export interface Clock {
   /** Milliseconds since the Unix epoch. */
@@ -20,14 +22,14 @@ export interface Clock {
   alarm?(ms: number, ring: () => void): () => void;
   /** How far `nowMs` can be trusted; a clock without this method is trusted completely. */
   bounds?(): TimeBounds;
+  /** When this process has listened to its peers; with a clock without this method, always. */
+  listening?(): Listening;
 }
 
 /** The range in which the real time lies, in milliseconds since the Unix epoch. */
 export interface TimeBounds {
   readonly earliestMs: number;
   readonly latestMs: number;
-  /** The clock's time right after its last jump. */
-  readonly steadySinceMs: number;
 }
 
 /** The methods of a clock that read the time. */

@@ -10,6 +10,7 @@
  * @module
  */
 
+import { threadListening } from "./event_loop_lag.ts";
 import { type Clock, systemClock, type TimeBounds } from "./clock.ts";
 
 /** How long the system time must run without a jump before it is trusted. */
@@ -28,6 +29,8 @@ export interface GuardedClock extends Clock {
   confirmedMs(): number;
   /** Continues from the time that an earlier process confirmed. */
   resumeFrom(confirmedMs: number): void;
+  /** Starts the listening time, as every jump does too. A standby server has heard no machine. */
+  beginListening(): void;
 }
 
 /** Wraps a clock. A jump is noticed when the bounds are read. */
@@ -37,6 +40,7 @@ export function createGuardedClock(
 ): GuardedClock {
   // Each time is kept as its offset from the monotonic clock.
   let jumpedAt = monotonicMs();
+  let activeAt = jumpedAt;
   let systemOffset = system.nowMs() - jumpedAt;
   let confirmedOffset = FIRST_CONFIRMED_MS - jumpedAt;
   const sample = (): { nowMs: number; confirmedMs: number } => {
@@ -57,8 +61,14 @@ export function createGuardedClock(
       return {
         earliestMs: Math.min(nowMs, confirmedMs),
         latestMs: Math.max(nowMs, confirmedMs),
-        steadySinceMs: Math.floor(jumpedAt + systemOffset),
       };
+    },
+    listening() {
+      const { nowMs } = sample();
+      return threadListening(nowMs, Math.floor(Math.max(jumpedAt, activeAt) + systemOffset));
+    },
+    beginListening() {
+      activeAt = monotonicMs();
     },
     confirmedMs: () => sample().confirmedMs,
     resumeFrom(confirmedMs) {

@@ -14,7 +14,7 @@ for (const errorMs of [2 * YEAR_MS, -2 * YEAR_MS]) {
     clock.setError(errorMs);
     clock.pass(60_000);
     strictEqual(errorMs > 0 ? earliestMs(clock) : latestMs(clock), realMs);
-    strictEqual(clock.bounds().steadySinceMs, clock.nowMs() - 60_000);
+    strictEqual(clock.listening?.().startMs, clock.nowMs() - 60_000);
     const { nowMs, lifetimeMs } = validityOf(clock, 1_000);
     ok(nowMs <= realMs && nowMs + lifetimeMs >= realMs + 1_000);
     clock.setError(0);

@@ -2,6 +2,7 @@
 
 /** An inactivity timeout for streams of unknown length, such as etcd snapshots. @module */
 
+import { isOverdue } from "./event_loop_lag.ts";
 import { CodedError } from "./errors.ts";
 
 const STALL_MS = 120_000;
@@ -19,7 +20,7 @@ export async function* withStallTimeout<T>(
   const stop = new AbortController();
   let sinceMs = performance.now();
   const timer = setInterval(
-    () => performance.now() - sinceMs > stallMs && stop.abort(),
+    () => isOverdue(sinceMs, stallMs, performance.now()) && stop.abort(),
     stallMs / 4,
   );
   try {

@@ -7,6 +7,7 @@
  */
 
 import { setImmediate } from "node:timers";
+import type { Listening } from "./listening.ts";
 import type { Clock } from "./clock.ts";
 
 interface Event {
@@ -97,5 +98,21 @@ export function virtualClock(startMs = 1_700_000_000_000): VirtualClock {
       }
       nowMs = endMs;
     },
+  };
+}
+
+/** The listening time of a server that started at `startMs`, and stalled between each pair of times. */
+export function listeningFrom(startMs: number, ...pairs: [number, number][]): Listening {
+  const stalls = pairs.map(([fromMs, toMs]) => ({ fromMs, toMs, lostMs: toMs - fromMs }));
+  return { startMs, stalls, offsetMs: 0 };
+}
+
+/** The clock of a server that starts now. */
+export function startedNow(clock: Clock): Clock {
+  const listening = listeningFrom(clock.nowMs());
+  return {
+    nowMs: () => clock.nowMs(),
+    sleep: (ms, signal) => clock.sleep(ms, signal),
+    listening: () => listening,
   };
 }

@@ -6,6 +6,7 @@
  * @module
  */
 
+import { setListeningTimeout } from "../base/event_loop_lag.ts";
 import { systemClock } from "../base/clock.ts";
 import { CodedError } from "../base/errors.ts";
 import { type Logger, silentLogger } from "../base/log.ts";
@@ -134,7 +135,7 @@ class LazyChannel implements Channel {
           this.#start(call, path, options, () => void call.send(request, true));
           return true;
         },
-      }, this.#options.beginSpan);
+      }, this.#options);
       this.#start(call, path, options, () => void call.send(request, true));
     });
   }
@@ -144,7 +145,7 @@ class LazyChannel implements Channel {
       path,
       options,
       this.#limits.streamWindowBytes,
-      this.#options.beginSpan,
+      this.#options,
     );
     this.#start(stream.call, path, options, () => stream.opened());
     return stream;
@@ -155,7 +156,7 @@ class LazyChannel implements Channel {
       path,
       NO_OPTIONS,
       events,
-      this.#options.beginSpan,
+      this.#options,
     );
     this.#start(call, path, NO_OPTIONS, () => void call.send(request, true));
     return call;
@@ -254,7 +255,7 @@ class LazyChannel implements Channel {
   async #connectAfter(waitMs: number): Promise<Session> {
     const attempt = this.#attempt = new AbortController();
     if (waitMs > 0) await systemClock.sleep(waitMs, attempt.signal);
-    const timer = setTimeout(
+    const cancelTimeout = setListeningTimeout(
       () =>
         attempt.abort(
           new CodedError(
@@ -278,7 +279,7 @@ class LazyChannel implements Channel {
       this.#lastError = cause;
       throw new CodedError("unavailable", `Cannot reach ${this.authority}`, { cause });
     } finally {
-      clearTimeout(timer);
+      cancelTimeout();
       this.#attempt = undefined;
     }
   }
@@ -361,6 +362,7 @@ class LazyChannel implements Channel {
     return sendProbe(session, this.#template(probe.path), {
       ...probe,
       timeoutMs: probeTimeoutMs ?? this.#limits.keepaliveTimeoutMs,
+      roundTrip: this.#options.roundTrip,
       closesOnTimeout: probeTimeoutMs !== undefined,
     });
   }

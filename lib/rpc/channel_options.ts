@@ -3,13 +3,13 @@
 /** The connection options of a gRPC client channel. @module */
 
 import type { Logger } from "../base/log.ts";
-import type { BeginSpan } from "./grpc/call_tracing.ts";
+import type { CallChannel } from "./grpc/client_call.ts";
 import type { Metadata } from "./grpc/metadata.ts";
 import type { Limits } from "./http2/limits.ts";
 import type { ByteStream } from "./stream/stream.ts";
 
 /** Options of `createChannel`. */
-export interface ChannelOptions {
+export interface ChannelOptions extends CallChannel {
   /** Makes a connection to the target. */
   readonly dial: (signal: AbortSignal) => Promise<ByteStream>;
   /** The `:authority` of the target, for example `10.0.0.1:50000`. */
@@ -43,6 +43,4 @@ export interface ChannelOptions {
   readonly backoff?: { readonly initialMs: number; readonly maximumMs: number };
   /** Returns the metadata to send, for example the call's metadata with a signature added. */
   readonly sign?: ((path: string, metadata: Metadata) => Metadata | Promise<Metadata>) | undefined;
-  /** Starts a tracing span for each call. Calls are not traced when absent. */
-  readonly beginSpan?: BeginSpan | undefined;
 }

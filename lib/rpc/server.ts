@@ -28,7 +28,7 @@ import { BufferAccount, type BufferBudget } from "./http2/buffer_account.ts";
 import { Session } from "./http2/session.ts";
 import { Code } from "./grpc/status.ts";
 import type { IncomingStream, StreamListener } from "./stream/stream.ts";
-import { coarseTimers } from "./stream/timers.ts";
+import { peerTimeout } from "./stream/timers.ts";
 import type { TlsStream } from "./stream/tls.ts";
 import { yieldIfBusy } from "./stream/fair_scheduling.ts";
 
@@ -232,7 +232,7 @@ class Server implements RpcServer {
     { incoming }: Connection,
     reader: FrameReader,
   ): Promise<"http1" | "http2" | undefined> {
-    const timer = coarseTimers.after(
+    const timer = peerTimeout(
       this.#limits.prefaceTimeoutMs,
       () => incoming.stream.close(),
     );

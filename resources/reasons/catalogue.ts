@@ -57,7 +57,7 @@ export const REASON_AREAS: readonly ReasonArea[] = [
   area("Git sources", GitSourceReason),
   area("Booting without the server", IndependenceReason),
   area("Findings of the doctor", DoctorReason),
-  area("Storage of the server", StorageReason),
+  area("Storage and load of the server", StorageReason),
   area("Any resource", ResourceReason),
   area("Any controller", EngineReason),
 ];

@@ -71,7 +71,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     ImageLosesOverlay JoinUrlNotServed SecureBootSignerChanged UnrequestedDowngrade
     BackupLocationUnavailable BootstrapTimedOut ConfigLost ConfigRollbackOverdue
     ControlPlaneRemovalStalled ControlPlaneRolloutStalled DiskEncryptionUnsafe DiskKeyRefused
-    StateNotWritable AuditLogNotWritable DiskSpaceLow
+    StateNotWritable AuditLogNotWritable DiskSpaceLow ServerOverloaded
     DrainTimedOut DrainUsesBudget RebootStalled DuplicateHostname
     DuplicateUUID EtcdBackupFailed EtcdBackupScheduleDisabled EtcdDataLost EtcdDowngradeFailed
     EtcdRestoreConflict ForeignFinalizer HardwareMismatch HealthGateFailed ImportChangesMachines InstallationFailed

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Problems of the disks and the store that the server writes to. @module */
+/** Problems of the server's host: its store, its disks and its CPU. @module */
 
 import { defineReasons } from "../../lib/base/reason.ts";
 
-/** Reasons of the server's storage. */
+/** Reasons of the server's storage and load. */
 export const StorageReason = defineReasons({
   StateNotWritable: {
     severity: "actionRequired",
@@ -26,5 +26,13 @@ export const StorageReason = defineReasons({
       "Below 5% and 1 GiB, the server deletes its image cache and machine logs.",
     nextStep:
       "Free up space, or enlarge the disk. Audit events and backups are never deleted for space.",
+  },
+  ServerOverloaded: {
+    severity: "actionRequired",
+    message: () => "the server is overloaded, so its statuses may be stale",
+    description: "The server gets too little CPU time for its work. It keeps its machines, " +
+      "and admits new ones slowly. Its own delay counts toward no timeout, so failures are found later.",
+    nextStep: "Give the server more CPU time or memory, or move clusters to another server. " +
+      "Do not restart it: reconnecting adds work.",
   },
 });

@@ -6,6 +6,7 @@
  * @module
  */
 
+import type { LoadLevel } from "../../lib/base/overload.ts";
 import type { AuditAction } from "../../access/audit/event.ts";
 import type { Clock } from "../../lib/base/clock.ts";
 import { CodedError, codeOf } from "../../lib/base/errors.ts";
@@ -56,7 +57,7 @@ import { deferring, isWriteRefused } from "../../lib/cosi/state/write_outage.ts"
 /** Counts decisions, without tokens or machine IDs. */
 export interface AdmissionMetrics {
   countAdmission(verdict: AdmissionVerdict): void;
-  countRefusal(reason: RefusalReason | "rate" | "readOnly"): void;
+  countRefusal(reason: RefusalReason | "rate" | "readOnly" | "overload"): void;
   countPersistenceMark(): void;
 }
 
@@ -74,6 +75,8 @@ export interface JoinOptions {
   readonly answers: (machineId: string, isUrgent?: boolean) => Promise<boolean>;
   /** Records an event in the audit log, with the machine's source address. */
   readonly audit: (address: string, action: AuditAction) => void;
+  /** Slows down new machines. Registered ones are always admitted. */
+  readonly load?: Pick<LoadLevel, "admitJoin">;
   readonly clock: Clock;
   readonly random: RandomBytes;
   readonly log: Logger;
@@ -115,7 +118,7 @@ export function createJoinPort(
         log.info("machine admitted", { machine: request.machineId, reason: outcome.verdict });
       }
       await options.refusals.clear(request.machineId);
-      monitor.expect(request.machineId, request.publicKey);
+      monitor.expect(request.machineId, request.publicKey, outcome.verdict === "sameKey");
       return outcome;
     });
   const takeFully = async (request: IdentifiedRequest): Promise<Outcome> => {
@@ -254,6 +257,7 @@ async function admit(
         continue;
       case "admit":
     }
+    if (link === undefined) limitNewMachines(publicKey, options);
     // A machine that presents its key or its node token does not use up the join token.
     if (admission.verdict === "new" || admission.reclaimed) await uses.record(request, verdict);
     // The machine keeps the address that it already has.
@@ -277,6 +281,15 @@ async function admit(
       if (!isVoid || attempt >= ATTEMPTS) throw error;
     }
   }
+}
+
+/** Throws `unavailable` while the server is behind, so that the machine asks again later. */
+function limitNewMachines(publicKey: string, { quarantine, load, metrics }: JoinOptions): void {
+  // A machine in quarantine has its reply already, and would not ask again.
+  if (quarantine.find(publicKey) !== undefined || load?.admitJoin() !== false) return;
+  metrics.countRefusal("overload");
+  const why = "the server is overloaded, and admits new machines slowly";
+  throw new CodedError("unavailable", `Cannot join: try again; ${why}`);
 }
 
 /** The audit event for a used readmission, with the evidence that identified the machine. */

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, notStrictEqual, rejects, strictEqual } from "node:assert/strict";
+import { LoadLevel } from "../../lib/base/overload.ts";
 import { systemClock } from "../../lib/base/clock.ts";
 import { CodedError, codeOf } from "../../lib/base/errors.ts";
 import type { MachineId } from "../../lib/base/ids.ts";
@@ -50,7 +51,7 @@ interface Fixture extends AsyncDisposable {
   readonly audited: unknown[];
 }
 
-async function startFixture(store = openMemoryStore()): Promise<Fixture> {
+async function startFixture(store = openMemoryStore(), load = new LoadLevel()): Promise<Fixture> {
   const state = await openState({ store });
   await putResource(state, JoinToken, { id: "join", spec: {} });
   const counted: string[] = [];
@@ -103,6 +104,7 @@ async function startFixture(store = openMemoryStore()): Promise<Fixture> {
         release: (publicKey) => void visits.delete(publicKey),
         dismiss: (publicKey) => Promise.resolve(void fixture.dismissed.push(publicKey)),
       },
+      load,
       clock: systemClock,
       random: secureRandom,
       log: silentLogger,
@@ -372,4 +374,24 @@ Deno.test("while the store refuses writes, only a node token admits a new key", 
   await rejects(ask("new", { machineId: ID.replace(/1$/, "2") as MachineId }), /admits only/);
   const links = fixture.state.snapshot(Link).map((raw) => decoded(Link, raw).spec.nodePublicKey);
   deepStrictEqual(links, ["boot-2"]);
+});
+
+Deno.test("a server that is behind postpones new machines, but admits those that it has", async () => {
+  const load = new LoadLevel();
+  load.add("lagging", 10_000);
+  load.add("lagging", 10_000);
+  await using fixture = await startFixture(openMemoryStore(), load);
+  await join(fixture, "boot-1");
+  const machineId = ID.replace(/1$/, "2") as MachineId;
+  await putResource(fixture.state, LinkStatus, { id: machineId, spec: { nodePublicKey: "new" } });
+  await rejects(join(fixture, "new", { machineId }), {
+    code: "unavailable",
+    message: /overloaded/,
+  });
+  await putResource(fixture.state, NodeUniqueToken, { id: ID, spec: { token: TOKEN } });
+  fixture.isAlive = false;
+  await join(fixture, "boot-2", { nodeToken: new Secret(TOKEN) });
+  load.add("keepingUp", 100);
+  await join(fixture, "new", { machineId });
+  strictEqual(fixture.state.snapshot(Link).length, 2);
 });

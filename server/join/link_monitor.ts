@@ -7,6 +7,7 @@
  * @module
  */
 
+import { listenedMs, type Moment, momentOf } from "../../lib/base/listening.ts";
 import type { Clock } from "../../lib/base/clock.ts";
 import { codeOf } from "../../lib/base/errors.ts";
 import { type Metadata, refOf } from "../../lib/cosi/resource.ts";
@@ -52,7 +53,7 @@ export interface LinkMonitorOptions {
 /** Watches the peers of the device. */
 export interface LinkMonitor {
   /** Polls this machine at a short interval until it completes a handshake with this key. */
-  expect(machineId: string, publicKey: string): void;
+  expect(machineId: string, publicKey: string, isKnownKey?: boolean): void;
   /**
    * How long the machine's current key has been silent, in ms; `undefined` before the first poll.
    */
@@ -66,7 +67,7 @@ export function createLinkMonitor({ state, peers, clock }: LinkMonitorOptions): 
   const startMs = clock.nowMs();
   const expected = new Map<string, { readonly publicKey: string; readonly untilMs: number }>();
   // The key that each machine was admitted with, and the time of admission.
-  const admitted = new Map<string, { readonly publicKey: string; readonly sinceMs: number }>();
+  const admitted = new Map<string, AdmittedKey>();
   const heard = new Map<string, PeerActivity>();
   let peerCount = 0;
   let isFirst = true;
@@ -74,12 +75,13 @@ export function createLinkMonitor({ state, peers, clock }: LinkMonitorOptions): 
   let nap = new AbortController();
   const everyMs = (): number =>
     Math.max(POLL_INTERVAL.leastMs, peerCount * POLL_INTERVAL.perPeerMs);
-  const note = (id: string, peer: PeerStats, nowMs: number): Promise<void> | undefined => {
-    if (peer.lastHandshakeMs > 0 && !heard.get(id)?.lastHandshakeMs && !admitted.has(id)) {
+  const note = (id: string, peer: PeerStats, now: Moment): Promise<void> | undefined => {
+    const hasNewKey = admitted.get(id)?.isKnownKey === false;
+    if (peer.lastHandshakeMs > 0 && !heard.get(id)?.lastHandshakeMs && !hasNewKey) {
       lastReturnMs = Math.max(lastReturnMs, peer.lastHandshakeMs);
     }
-    const last = listen(heard, id, peer, nowMs);
-    const connected = isUp(peer, nowMs) && nowMs - last.atMs < PEER_SILENT_MS;
+    const last = listen(heard, id, peer, now.nowMs);
+    const connected = isUp(peer, now) && listenedMs(now, last.atMs) < PEER_SILENT_MS;
     // Keep fast polling until the Link is stored as connected: the next poll retries a conflicting
     // write.
     if (connected && expected.get(id)?.publicKey === peer.publicKey) {
@@ -88,9 +90,11 @@ export function createLinkMonitor({ state, peers, clock }: LinkMonitorOptions): 
     }
     // A stored status stands until the peer is observed. Its silence counts from when it was added
     // to the device, and proves less while the handshakes of other peers still arrive.
-    const silenceMs = nowMs - lastReturnMs < HANDSHAKE_GAP_MS ? PEER_DOWN_MS : PEER_SILENT_MS;
-    const isObserved = peer.lastHandshakeMs > 0 || admitted.has(id) ||
-      nowMs - last.addedMs >= silenceMs;
+    const silenceMs = listenedMs(now, lastReturnMs) < HANDSHAKE_GAP_MS
+      ? PEER_DOWN_MS
+      : PEER_SILENT_MS;
+    const isObserved = peer.lastHandshakeMs > 0 || hasNewKey ||
+      listenedMs(now, last.addedMs) >= silenceMs;
     if (!isObserved) return undefined;
     const link = state.peek(refOf(Link, id));
     if (link === undefined) return undefined;
@@ -105,11 +109,11 @@ export function createLinkMonitor({ state, peers, clock }: LinkMonitorOptions): 
     for (let first = 0; first < ids.length; first += PEERS_AT_ONCE) {
       const some = ids.slice(first, first + PEERS_AT_ONCE);
       const stats = await peers.stats(some);
-      const nowMs = clock.nowMs();
+      const now = momentOf(clock);
       for (const id of some) {
         const peer = stats.get(id);
         if (peer === undefined) heard.delete(id);
-        const change = peer && note(id, peer, nowMs);
+        const change = peer && note(id, peer, now);
         // `Promise.all` below rethrows the error.
         change?.catch(() => {});
         if (change !== undefined) changes.push(change);
@@ -130,9 +134,9 @@ export function createLinkMonitor({ state, peers, clock }: LinkMonitorOptions): 
     }
   };
   return {
-    expect: (machineId, publicKey) => {
+    expect: (machineId, publicKey, isKnownKey = false) => {
       if (admitted.get(machineId)?.publicKey !== publicKey) {
-        admitted.set(machineId, { publicKey, sinceMs: clock.nowMs() });
+        admitted.set(machineId, { publicKey, isKnownKey, sinceMs: clock.nowMs() });
       }
       expected.set(machineId, { publicKey, untilMs: clock.nowMs() + EXPECT_FOR_MS });
       nap.abort();
@@ -141,7 +145,8 @@ export function createLinkMonitor({ state, peers, clock }: LinkMonitorOptions): 
       if (isFirst) return undefined;
       // A key without any handshake counts as silent since its admission or the server's start.
       const sinceMs = admitted.get(machineId)?.sinceMs ?? startMs;
-      return clock.nowMs() - Math.max(heard.get(machineId)?.lastHandshakeMs ?? 0, sinceMs);
+      const heardMs = heard.get(machineId)?.lastHandshakeMs ?? 0;
+      return listenedMs(momentOf(clock), Math.max(heardMs, sinceMs));
     },
     run: async (signal) => {
       let allAtMs = -Infinity;
@@ -162,6 +167,13 @@ export function createLinkMonitor({ state, peers, clock }: LinkMonitorOptions): 
       }
     },
   };
+}
+
+interface AdmittedKey {
+  readonly publicKey: string;
+  readonly sinceMs: number;
+  /** The machine has repeated its request without a reboot, which does not prove its tunnel down. */
+  readonly isKnownKey: boolean;
 }
 
 /** The polled statistics of one peer key. */
@@ -199,8 +211,8 @@ function listen(
   return last;
 }
 
-function isUp({ lastHandshakeMs }: PeerStats, nowMs: number): boolean {
-  return lastHandshakeMs > 0 && nowMs - lastHandshakeMs < PEER_DOWN_MS;
+function isUp({ lastHandshakeMs }: PeerStats, now: Moment): boolean {
+  return lastHandshakeMs > 0 && listenedMs(now, lastHandshakeMs) < PEER_DOWN_MS;
 }
 
 async function writeChange(

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { listeningFrom } from "../../lib/base/testing_clock.ts";
 import { openState } from "../../lib/cosi/state/core.ts";
 import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
 import type { PeerStats } from "../../link/peers.ts";
@@ -18,7 +19,7 @@ async function startFixture() {
   const stats = new Map<string, PeerStats>();
   const looks: (readonly string[])[] = [];
   const sleeps: number[] = [];
-  const time = { nowMs: START_MS };
+  const time = { nowMs: START_MS, listening: listeningFrom(START_MS) };
   const stop = new AbortController();
   let wake = (): void => {};
   let slept = Promise.withResolvers<void>();
@@ -36,6 +37,7 @@ async function startFixture() {
     },
     clock: {
       nowMs: () => time.nowMs,
+      listening: () => time.listening,
       sleep: (ms, signal) => {
         sleeps.push(ms);
         slept.resolve();
@@ -208,4 +210,27 @@ Deno.test("after a restart, a machine stays connected while others are still rec
   strictEqual(await secondsUntilDisconnected(10), 50);
   strictEqual(await secondsUntilDisconnected(100), 130);
   strictEqual(await secondsUntilDisconnected(1_000), 280);
+});
+
+Deno.test("a stall of the server does not count toward a machine's silence", async () => {
+  await using fixture = await startFixture();
+  const { state, stats, time, look } = fixture;
+  stats.set(ID, peer("key-1", START_MS));
+  await look();
+  time.listening = listeningFrom(START_MS, [START_MS, START_MS + 600_000]);
+  for (const [afterMs, isConnected] of [[648_000, true], [649_000, false]] as const) {
+    time.nowMs = START_MS + afterMs;
+    await look();
+    strictEqual(peekResource(state, Link, ID)?.spec.connected, isConnected);
+  }
+});
+
+Deno.test("after a restart, a repeated join request does not disconnect a machine", async () => {
+  await using fixture = await startFixture();
+  const { state, stats, monitor, look } = fixture;
+  await putResource(state, Link, { id: ID, spec: { nodePublicKey: "key-1", connected: true } });
+  stats.set(ID, peer("key-1", 0));
+  monitor.expect(ID, "key-1", true);
+  await look();
+  strictEqual(peekResource(state, Link, ID)?.spec.connected, true);
 });

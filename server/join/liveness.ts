@@ -2,6 +2,7 @@
 
 /** Probes whether a registered machine is alive, by connecting to its Talos API port. @module */
 
+import { withListeningTimeout } from "../../lib/base/event_loop_lag.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { peekResource } from "../../lib/cosi/typed.ts";
 import type { TunnelNet } from "../../link/tunnel_net.ts";
@@ -26,8 +27,9 @@ export function createLiveness(
     const address = peekResource(state, Link, machineId)?.spec.nodeSubnet.replace(/\/.*$/, "");
     if (address === undefined) return false;
     try {
-      const signal = AbortSignal.timeout(isUrgent ? URGENT_ANSWER_MS : ANSWER_MS);
-      (await net.dial(address, TALOS_API_PORT, { signal })).close();
+      const dial = (signal: AbortSignal) => net.dial(address, TALOS_API_PORT, { signal });
+      (await withListeningTimeout(isUrgent ? URGENT_ANSWER_MS : ANSWER_MS, undefined, dial))
+        .close();
       return true;
     } catch {
       return false;

@@ -11,6 +11,7 @@
  * @module
  */
 
+import { listenedMs, momentOf } from "../../lib/base/listening.ts";
 import type { Clock } from "../../lib/base/clock.ts";
 import { CodedError } from "../../lib/base/errors.ts";
 import { physicalMacAddresses } from "../../controllers/machines/link/hardware.ts";
@@ -220,9 +221,9 @@ async function writeUuid(
   isApart: () => boolean,
   { talos, closeSession, clock, signal }: QuarantineOptions,
 ): Promise<boolean> {
-  const endMs = clock.nowMs() + INSPECTION_TIMEOUT_MS;
+  const hasTime = beginInspection(clock);
   let isWritten = false;
-  while (!isWritten && !signal.aborted && isApart() && clock.nowMs() < endMs) {
+  while (!isWritten && !signal.aborted && isApart() && hasTime()) {
     try {
       await talos.metaWrite(target, META_UUID_OVERRIDE, new TextEncoder().encode(uuid), { signal });
       isWritten = true;
@@ -270,9 +271,9 @@ async function inspectMachine(
     boot: publicKey,
     ...(credentials === undefined ? {} : { credentials }),
   };
-  const endMs = clock.nowMs() + INSPECTION_TIMEOUT_MS;
+  const hasTime = beginInspection(clock);
   try {
-    while (!signal.aborted && clock.nowMs() < endMs) {
+    while (!signal.aborted && hasTime()) {
       const seen = await callOnce(talos, target, signal);
       if (seen !== undefined) return seen;
       await clock.sleep(RETRY_MS, signal);
@@ -297,4 +298,10 @@ async function callOnce(
   } catch {
     return undefined;
   }
+}
+
+/** Returns a function that tells whether the inspection may go on. */
+function beginInspection(clock: Clock): () => boolean {
+  const startMs = clock.nowMs();
+  return () => listenedMs(momentOf(clock), startMs) < INSPECTION_TIMEOUT_MS;
 }

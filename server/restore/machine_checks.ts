@@ -10,6 +10,8 @@
  */
 
 import { create } from "@bufbuild/protobuf";
+import { instantMs } from "../../lib/cosi/resource.ts";
+import { listenedMs, momentOf } from "../../lib/base/listening.ts";
 import { allocationKey } from "../../controllers/machines/inventory/static_machine.ts";
 import { targetOf } from "../../controllers/shared/talos_target.ts";
 import { formatError } from "../../lib/base/errors.ts";
@@ -76,7 +78,6 @@ export function createMachineCheck(
 ): (id: string, signal: AbortSignal) => Promise<number | undefined> {
   const { state, clock } = options;
   const inTurn = createKeyedLock(READS_AT_ONCE);
-  const startedMs = clock.nowMs();
   return async (id, signal) => {
     if (!needsCheck(state, id)) return;
     const check = peekResource(state, MachineRestoreCheck, id);
@@ -105,7 +106,8 @@ export function createMachineCheck(
     const mayBeSwitchedOff = LABEL_STATIC_MACHINE in (machine?.metadata.labels ?? {}) &&
       peekResource(state, ClusterMachine, id) === undefined;
     if (check === undefined || !mayBeSwitchedOff) return;
-    const leftMs = check.spec.answer === Answer.NONE ? startedMs + RECONNECT_MS - clock.nowMs() : 0;
+    const silentMs = listenedMs(momentOf(clock), instantMs(check.metadata.created));
+    const leftMs = check.spec.answer === Answer.NONE ? RECONNECT_MS - silentMs : 0;
     return leftMs > 0 ? leftMs : void await leaveToUser(state, check);
   };
 }

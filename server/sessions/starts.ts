@@ -9,11 +9,12 @@
  * @module
  */
 
+import { momentOf, stalledMs, wasMostlyStalled } from "../../lib/base/listening.ts";
 import type { Clock } from "../../lib/base/clock.ts";
 
 export interface StartsOptions {
   readonly atOnce: number;
-  /** After this time a start no longer counts, so that unreachable machines do not block others. */
+  /** After this listening time a start no longer counts, so that unreachable machines do not block others. */
   readonly timeoutMs: number;
   readonly clock: Clock;
 }
@@ -36,20 +37,32 @@ export interface SessionStartLimiter {
   begin(signal: AbortSignal, order?: StartOrder): Promise<() => void>;
 }
 
+/** A server that lags runs only this share of the starts at once, so that each of them finishes. */
+const LAGGING_SHARE = 1 / 4;
+
 /** Creates an empty queue. */
 export function createSessionStartLimiter(
   { atOnce, timeoutMs, clock }: StartsOptions,
 ): SessionStartLimiter {
   const waiting = new StartQueue();
   let running = 0;
+  const hasRoom = (): boolean =>
+    running < (wasMostlyStalled(momentOf(clock), timeoutMs) ? atOnce * LAGGING_SHARE : atOnce);
+  const waitForEnd = async (ended: AbortSignal): Promise<void> => {
+    for (let leftMs = timeoutMs; leftMs >= 1 && !ended.aborted;) {
+      const sinceMs = clock.nowMs();
+      await clock.sleep(leftMs, ended);
+      leftMs = Math.min(leftMs, stalledMs(momentOf(clock), sinceMs));
+    }
+  };
   const take = (): () => void => {
     running++;
     let turn: AbortController | undefined = new AbortController();
-    void clock.sleep(timeoutMs, turn.signal).then(() => {
+    void waitForEnd(turn.signal).then(() => {
       turn = undefined;
       running--;
       for (const wake of waiting.inOrder()) {
-        if (running >= atOnce) return;
+        if (!hasRoom()) return;
         wake();
       }
     });
@@ -64,7 +77,7 @@ export function createSessionStartLimiter(
           signal.removeEventListener("abort", wake);
           resolve(signal.aborted ? () => {} : take());
         };
-        if (signal.aborted || running < atOnce) return wake();
+        if (signal.aborted || hasRoom()) return wake();
         leave = waiting.add(wake, group);
         signal.addEventListener("abort", wake);
       }),

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
-import { virtualClock } from "../../lib/base/testing_clock.ts";
+import { listeningFrom, virtualClock } from "../../lib/base/testing_clock.ts";
 import { createSessionStartLimiter } from "./starts.ts";
 
 Deno.test("a start waits until another has ended or has taken too long", async () => {
@@ -49,4 +49,14 @@ Deno.test("the retries of a cluster do not keep other clusters waiting", async (
   const retried = ["a1", "a2"].map((name) => begin(name, "a").then(() => begin(name, "a")));
   await clock.until(Promise.all([...retried, begin("b1", "b")]));
   deepStrictEqual(order, ["a1", "a2", "b1", "a1", "a2"]);
+});
+
+Deno.test("a server that lags starts fewer sessions, and its lag frees no slot", async () => {
+  const clock = virtualClock(0);
+  const listening = () => listeningFrom(-Infinity, [-1_000, 5_000]);
+  const limits = { atOnce: 4, timeoutMs: 1_000 };
+  const { begin } = createSessionStartLimiter({ ...limits, clock: { ...clock, listening } });
+  const { signal } = new AbortController();
+  const times = [1, 2, 3].map(() => begin(signal).then(() => clock.nowMs()));
+  deepStrictEqual(await clock.until(Promise.all(times)), [0, 6_000, 6_000]);
 });

@@ -9,6 +9,7 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
+import { listenedMs, momentOf, wasMostlyStalled } from "../../lib/base/listening.ts";
 import type { Clock } from "../../lib/base/clock.ts";
 import { codeOf, formatError } from "../../lib/base/errors.ts";
 import type { Logger } from "../../lib/base/log.ts";
@@ -74,6 +75,12 @@ const BACKOFF = { initialMs: 1_000, maximumMs: 60_000 };
  * machine's first attempt, in ms. Behind NAT the tunnel needs a keepalive (25 s) and a rekey (15 s).
  */
 const TUNNEL_RETURN_MS = 40_000;
+
+/**
+ * Machines close their connections to a server that has stalled for most of this time, in ms. They
+ * are then unobserved, as after a start.
+ */
+const STALL_WINDOW_MS = 90_000;
 
 /** Creates a cache without any sessions. */
 export function createTalosCache(options: TalosCacheOptions): TalosCache {
@@ -177,7 +184,7 @@ async function followMachine(
     const { target, isBootStored } = following;
     const { machineId } = target;
     firstMs ??= clock.nowMs();
-    const isEarly = Math.abs(clock.nowMs() - firstMs) < TUNNEL_RETURN_MS;
+    const isEarly = Math.abs(listenedMs(momentOf(clock), firstMs)) < TUNNEL_RETURN_MS;
     try {
       signal.throwIfAborted();
       const isRequested = (type: string): boolean => requests.has(type, machineId);
@@ -193,8 +200,12 @@ async function followMachine(
       if (signal.aborted) return;
       const credentialsRefused = isRefusal(error);
       const lastError = formatError(error);
-      const reconnecting = isEarly && !credentialsRefused &&
-        health.get(machineId)?.reconnecting !== false;
+      const last = health.get(machineId);
+      const endedByStall = last?.connected === true &&
+        wasMostlyStalled(momentOf(clock), STALL_WINDOW_MS);
+      if (endedByStall) firstMs = undefined;
+      const isUnobserved = endedByStall || (isEarly && last?.reconnecting !== false);
+      const reconnecting = isUnobserved && !credentialsRefused;
       health.put(machineId, { ...unknownOf(target), lastError, credentialsRefused, reconnecting });
       log.debug("machine session ended", { machine: machineId, attempt, error });
     } finally {

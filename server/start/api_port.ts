@@ -7,6 +7,8 @@
  * @module
  */
 
+import { WARNING_HEADER } from "../../lib/rpc/grpc/metadata.ts";
+import { overloadWarning } from "./load.ts";
 import { methodRequirement } from "../../access/permissions/methods.ts";
 import { type Confirmations, createConfirmations } from "../../access/sign_in/confirmations.ts";
 import { systemClock } from "../../lib/base/clock.ts";
@@ -95,7 +97,7 @@ export async function openApiPort(context: Context): Promise<ApiPort> {
   const { decompress } = context.decompressor;
   const calls = trackRunningCalls(context.observer);
   const serverOf = (apis: Apis, whyNotServing?: () => string): RpcServer =>
-    createAuthorizingServer(watched(authorizer, formerUrls, calls), {
+    createAuthorizingServer(watched(context, authorizer, formerUrls, calls), {
       ...apis,
       gateway: createJsonApi({ services: apis.services, origins, decompress, log, whyNotServing }),
       log,
@@ -128,13 +130,25 @@ export async function openApiPort(context: Context): Promise<ApiPort> {
   };
 }
 
-/** Adds the refusal at shutdown, and the recording and redirect of clients that call a former URL. */
-function watched(authorizer: Authorizer, formerUrls: FormerUrls, calls: RunningCalls): Admitter {
+/**
+ * Adds the refusal at shutdown, the warning of an overload, and the recording and redirect of clients
+ * that call a former URL.
+ */
+function watched(
+  context: Context,
+  authorizer: Authorizer,
+  formerUrls: FormerUrls,
+  calls: RunningCalls,
+): Admitter {
   return {
     origins: authorizer.origins,
     redirectOf: (request) => formerUrls.redirectOf(request),
     admit(caller, isStream) {
-      if (!("method" in caller)) calls.admit();
+      if (!("method" in caller)) {
+        calls.admit();
+        const warning = overloadWarning(context);
+        if (warning !== undefined) caller.setHeader(WARNING_HEADER, warning);
+      }
       const admitted = authorizer.admit(caller, isStream);
       const url = formerUrls.urlOfCaller(caller);
       if (url === undefined || (methodRequirement(caller.path) ?? "nothing") === "nothing") {

@@ -2,6 +2,7 @@
 
 import { deepStrictEqual, rejects } from "node:assert/strict";
 import { Registry } from "prom-client";
+import { LoadLevel } from "../../lib/base/overload.ts";
 import { silentLogger } from "../../lib/base/log.ts";
 import { createChannel } from "../../lib/rpc/client.ts";
 import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
@@ -25,6 +26,7 @@ Deno.test("the API port counts the calls that it refuses while the server starts
     config,
     log: silentLogger,
     clock: createGuardedClock(),
+    load: new LoadLevel(),
     announcements: new Announcements(),
     readinessNotes: [],
     expendable: [],

@@ -8,6 +8,7 @@
  */
 
 import type { Registry } from "prom-client";
+import type { LoadLevel } from "../../lib/base/overload.ts";
 import type { GuardedClock } from "../../lib/base/guarded_clock.ts";
 import type { Logger } from "../../lib/base/log.ts";
 import type { Telemetry } from "../../lib/base/telemetry.ts";
@@ -45,6 +46,7 @@ export interface Context {
   readonly log: Logger;
   /** The system clock with its bounds: for everything that deletes by age or issues certificates. */
   readonly clock: GuardedClock;
+  readonly load: LoadLevel;
   readonly announcements: Announcements;
   /** Each may return a warning for `/readyz`. */
   readonly readinessNotes: (() => string | undefined)[];

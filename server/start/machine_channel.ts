@@ -8,6 +8,7 @@
  */
 
 import { dirname } from "node:path";
+import { listeningClock } from "../../lib/base/event_loop_lag.ts";
 import { systemClock } from "../../lib/base/clock.ts";
 import type { PortRange } from "../../lib/base/port_range.ts";
 import type { Secret } from "../../lib/base/redact.ts";
@@ -92,7 +93,7 @@ export async function startMachineChannel(
   { tunnel, afterTunnel }: Pick<MachineChannel, "tunnel" | "afterTunnel">,
 ): Promise<MachineChannel> {
   const { config, log, observer, telemetry, cleanup, signal } = context;
-  const clock = systemClock;
+  const clock = listeningClock;
   const monitor = createLinkMonitor({ state: deferring(state), peers: tunnel.peers, clock });
   inBackground(context, monitor.run(signal));
   const sessions = createTalosSessions({ net: tunnel.net, log, telemetry });

@@ -92,6 +92,7 @@ export function openProvision(
     monitor,
     quarantine,
     answers,
+    load: context.load,
     rules: { reclaimAfterMs: config.nodeTokens.reclaimAfter, strict: config.nodeTokens.strict },
     serverPublicKey: material.publicKey,
     serverEndpoints: config.wireguardEndpoints.map(formatHostPort),

@@ -27,8 +27,8 @@ export interface WatchedStore {
   readonly failedWrites: () => number;
   readonly store: Store;
   readonly backend: BackendPort;
-  /** Adds the health of the disks and the audit log to `backend`. */
-  readonly report: (others: Pick<BackendHealth, "auditError" | "lowDisks">) => void;
+  /** Adds the load, and the health of the disks and the audit log, to `backend`. */
+  readonly report: (others: Pick<BackendHealth, "auditError" | "lowDisks" | "overloaded">) => void;
 }
 
 /** The state with the health of its store. */

@@ -7,6 +7,7 @@
  * @module
  */
 
+import { LoadLevel } from "../../lib/base/overload.ts";
 import { systemClock } from "../../lib/base/clock.ts";
 import { silentLogger as log } from "../../lib/base/log.ts";
 import { type VirtualClock, virtualClock } from "../../lib/base/testing_clock.ts";
@@ -69,6 +70,7 @@ async function createContext(config: Config): Promise<Context> {
     signal,
     registry,
     clock: createGuardedClock(),
+    load: new LoadLevel(),
     announcements: new Announcements(),
     readinessNotes: [],
     expendable: [],

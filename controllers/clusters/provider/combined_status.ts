@@ -7,6 +7,7 @@
  * @module
  */
 
+import { countedMs, type Moment, momentOf } from "../../../lib/base/listening.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import { type FactsOf, many, one, unread } from "../../../lib/cosi/inputs.ts";
@@ -48,13 +49,13 @@ const SILENT_MS = 90_000;
 const INPUTS = {
   status: one(InfraProviderStatus),
   health: one(InfraProviderHealthStatus),
+  current: one(InfraProviderCombinedStatus),
   secret: one(ProviderJoinConfig),
   requests: unread(many(MachineRequest, LABEL_INFRA_PROVIDER_ID)),
   machines: unread(many(InfraMachine, LABEL_INFRA_PROVIDER_ID)),
 };
 
-interface ProviderFacts extends FactsOf<typeof INPUTS> {
-  readonly nowMs: number;
+interface ProviderFacts extends FactsOf<typeof INPUTS>, Moment {
   /** The number of machines that a retired provider still has; absent for other providers. */
   readonly left: number | undefined;
 }
@@ -77,7 +78,7 @@ export function combinedStatusController(
         ? (await reader.list(MachineRequest, own)).length +
           (await reader.list(InfraMachine, own)).length
         : undefined;
-      return { nowMs: clock.nowMs(), left };
+      return { ...momentOf(clock), left };
     },
     plan: planCombinedStatus,
     act: ({ metadata: { id } }, action, { signal }) =>
@@ -88,12 +89,14 @@ export function combinedStatusController(
 
 function planCombinedStatus(
   { metadata: { id } }: Resource<typeof InfraProvider>,
-  { status, health, secret, nowMs, left }: ProviderFacts,
+  { status, health, secret, current, nowMs, listening, left }: ProviderFacts,
 ): Plan<typeof InfraProviderCombinedStatus, "enrol" | "remove"> {
   // Uses the server's timestamps, because the provider's clock may be wrong. On creation the client
   // sets `updated`.
   const beat = health?.metadata.version === 1 ? health.metadata.created : health?.metadata.updated;
-  const goodForMs = Number(beat?.seconds ?? 0n) * 1000 + SILENT_MS - nowMs;
+  const beatMs = Number(beat?.seconds ?? 0n) * 1000;
+  const wasSilent = current?.spec.health?.connected !== true;
+  const goodForMs = SILENT_MS - countedMs({ nowMs, listening }, beatMs, wasSilent);
   const connected = health !== undefined && goodForMs > 0;
   const { name = "", description = "", icon = "", version = "" } = status?.spec ?? {};
   const error = health?.spec.error ?? "";

@@ -10,6 +10,7 @@
  * @module
  */
 
+import { listenedMs, type Moment } from "../../../lib/base/listening.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { oneLine } from "../../../lib/base/words.ts";
 import {
@@ -27,9 +28,8 @@ import type { Observation, Progress } from "./observation.ts";
 import { findBlocker, type FindPath } from "./plan.ts";
 
 /** The inputs of one reconciliation of a staged upgrade. */
-export interface Facts {
+export interface Facts extends Moment {
   readonly settings: StagedUpgradeSettings;
-  readonly nowMs: number;
   /** Whether the clusters' statuses were observed since the server's start. */
   readonly isObserved: boolean;
   readonly observe: (cluster: string) => Observation | undefined;
@@ -99,7 +99,7 @@ export function failAfter(
 ): void {
   const { nowMs, isObserved } = facts;
   if (cluster.failingSinceMs === 0 || !isObserved) cluster.failingSinceMs = nowMs;
-  if (nowMs - cluster.failingSinceMs >= graceMs) {
+  if (listenedMs(facts, cluster.failingSinceMs) >= graceMs) {
     setState(cluster, State.FAILED, nowMs, reason);
   } else setReason(cluster, StagedUpgradeWaitsForCluster(reason.message));
 }

@@ -13,6 +13,7 @@
  */
 
 import { clone, create, equals } from "@bufbuild/protobuf";
+import { momentOf } from "../../../lib/base/listening.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
@@ -149,7 +150,7 @@ export function stagedUpgradeController(
         }
       }
       const writes = writesByCluster(change, peekResource(state, StagedWrites, metadata.id)?.spec);
-      return { isObserved, checkRuns, generated, writes, may, nowMs: clock.nowMs() };
+      return { isObserved, checkRuns, generated, writes, may, ...momentOf(clock) };
     },
     plan: planUpgrade,
     act: async (upgrade, { status, due }, { facts, signal }) => {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Reports whether the state store accepts writes, and the disks have room. @module */
+/** Reports whether the state store accepts writes, the disks have room, and the server keeps up. @module */
 
 import { defineCollector } from "../../../lib/cosi/collector.ts";
 import type { Observation } from "../../../lib/cosi/observation.ts";
@@ -19,6 +19,7 @@ export interface BackendHealth {
   readonly auditError?: string;
   /** One directory on each disk that is almost full. */
   readonly lowDisks?: string[];
+  readonly overloaded?: boolean;
 }
 
 /** Streams the health of the store, starting with the current value. */
@@ -45,6 +46,7 @@ export function planBackendStatus(
   const problems = [
     ...error === "" ? [] : [StorageReason.StateNotWritable(error)],
     ...auditError === "" ? [] : [StorageReason.AuditLogNotWritable(auditError)],
+    ...value.overloaded ? [StorageReason.ServerOverloaded()] : [],
     ...lowDisks.map((directory) => StorageReason.DiskSpaceLow(directory)),
   ];
   const message = problems.map(({ message }) => message).join("; ");

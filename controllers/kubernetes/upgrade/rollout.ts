@@ -9,6 +9,7 @@
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { isDeepStrictEqual } from "node:util";
+import { type Moment, momentOf } from "../../../lib/base/listening.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
@@ -74,7 +75,7 @@ const INPUTS = {
   probeStatus: one(ClusterProbeStatus),
 };
 
-interface Facts extends FactsOf<typeof INPUTS>, Pick<RolloutFacts, "apiError" | "nowMs"> {
+interface Facts extends FactsOf<typeof INPUTS>, Pick<RolloutFacts, "apiError" | keyof Moment> {
   readonly before: Rollout;
   /** Not read while every machine has the desired version. */
   readonly members: readonly Member[] | undefined;
@@ -91,7 +92,11 @@ export function kubernetesRolloutController(
   return defineController({
     name: "kubernetes.RolloutController",
     primary: Cluster,
-    inputs: { ...INPUTS, nowMs: outside(() => clock.nowMs()) },
+    inputs: {
+      ...INPUTS,
+      nowMs: outside(() => clock.nowMs()),
+      listening: outside(() => momentOf(clock).listening),
+    },
     output: KubernetesRollout,
     gather: async (cluster, reader, { inputs: { current }, signal }) => {
       const { metadata: { id }, spec } = cluster;
@@ -205,6 +210,7 @@ function planKubernetesRollout(
     members,
     apiError,
     nowMs,
+    listening: facts.listening,
     holdOf: (machine) =>
       blocker ?? findHold(facts.holds, "startOperation", { nowMs, machine, change })?.blocker,
     hasParallelWorkers: facts.policy?.spec.parallelKubeletUpgrades === true,

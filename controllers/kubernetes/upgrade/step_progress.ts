@@ -7,6 +7,7 @@
  * @module
  */
 
+import { countedMs, type Moment } from "../../../lib/base/listening.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import type {
@@ -21,10 +22,9 @@ import type { Member } from "./members.ts";
 import { minorOf, type OrderFacts } from "./order.ts";
 
 /** The inputs of a step's progress. */
-export interface StepFacts extends OrderFacts {
+export interface StepFacts extends OrderFacts, Moment {
   /** Why the Kubernetes API cannot be read. */
   readonly apiError: string | undefined;
-  readonly nowMs: number;
 }
 
 /** The status texts of the upgrade. */
@@ -149,7 +149,7 @@ function followApplied(
   member: Member,
   rollout: Rollout,
   step: Step,
-  { apiError, nowMs }: StepFacts,
+  { apiError, nowMs, listening }: StepFacts,
 ): MachineWait | undefined {
   const lack = apiError ?? whyIncomplete(step, member, rollout.isReverting);
   if (lack === undefined) return undefined;
@@ -157,7 +157,8 @@ function followApplied(
     return { member, kind: "blocked", text: apiError };
   }
   const appliedMs = isParallel(step) ? Math.max(member.changedMs, step.appliedMs) : step.appliedMs;
-  if (nowMs - appliedMs < STEP_MS) return { member, kind: "progress", text: lack };
+  const waitedMs = countedMs({ nowMs, listening }, appliedMs, rollout.error !== "");
+  if (waitedMs < STEP_MS) return { member, kind: "progress", text: lack };
   const components = componentsOfStep(step);
   const failing =
     components.find((each) =>

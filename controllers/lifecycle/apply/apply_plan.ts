@@ -292,7 +292,7 @@ function followTrial(
   facts: ApplyFacts,
   { config, sha256, current, trial }: Trying,
 ): Plan<typeof ClusterMachineConfigStatus, ConfigAction> {
-  const { target, nowMs, trialAnswer: answer = "none", startedMs = 0 } = facts;
+  const { target, nowMs, trialAnswer: answer = "none", listening } = facts;
   const dropped = { ...kept(machine, current, { trial: undefined }), retryAfterMs: 0 };
   if (isRefused(current, config) || facts.stage === Stage.MACHINE_STAGE_MAINTENANCE) return dropped;
   if (target === undefined) return pause(machine, facts, MachineReason.MachineDisconnected());
@@ -301,7 +301,7 @@ function followTrial(
     code === facts.check?.refusal?.code
   );
   const isOutdated = isHeld || current.spec.applyingSha256 !== sha256;
-  const next = planTrial(trial, { answer, isOutdated, nowMs, startedMs });
+  const next = planTrial(trial, { answer, isOutdated, nowMs, listening });
   const version = String(config.metadata.version);
   switch (next.kind) {
     case "drop":

@@ -49,8 +49,6 @@ export interface ApplyFacts extends ConfigStatusFacts, ReturnFacts {
   /** By `safety/evidence/condition.ts`. */
   readonly isBroken?: boolean;
   readonly riskHold?: Reason | undefined;
-  /** When this server started. */
-  readonly startedMs?: number;
 }
 
 /** A configuration that may be applied now. */

@@ -6,6 +6,7 @@
  * @module
  */
 
+import { momentOf } from "../../../lib/base/listening.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import {
   derived,
@@ -188,7 +189,6 @@ const INPUTS = {
 
 /** Creates the controller. Its finalizer keeps a ClusterMachine until the machine is reset. */
 export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): Controller {
-  const startedMs = ports.clock.nowMs();
   const checkImage = createInstallCheck(ports);
   return defineController({
     name: "config.ClusterMachineConfigStatusController",
@@ -229,9 +229,8 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
         signal: options.signal,
       }),
       readLock: async () => await readInputs({ lock: CLUSTER_LOCK }, machine, reader),
-      startedMs,
-      silentSinceMs: Math.max(startedMs, silentSince(options.inputs) ?? ports.clock.nowMs()),
-      nowMs: ports.clock.nowMs(),
+      silentSinceMs: silentSince(options.inputs) ?? ports.clock.nowMs(),
+      ...momentOf(ports.clock),
       removal: !isLeaving(machine, options.inputs) ? undefined : await gatherRemovalFacts(
         machine,
         options.inputs,

@@ -12,6 +12,12 @@
  */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import {
+  hasListenedSince,
+  listenedMs,
+  type Moment,
+  stalledMs,
+} from "../../../lib/base/listening.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import { printDuration } from "../../../lib/lang/duration.ts";
@@ -26,13 +32,10 @@ import { ConfigReason } from "../../../resources/reasons/config.ts";
 export type TrialAnswer = "wanted" | "early" | "unresolved" | "other" | "none";
 
 /** The inputs of the next try mode step. */
-export interface TrialFacts {
+export interface TrialFacts extends Moment {
   readonly answer: TrialAnswer;
   /** The desired configuration has changed since try mode began. */
   readonly isOutdated: boolean;
-  readonly nowMs: number;
-  /** When this server started. Before that time, an unreachable machine proves nothing. */
-  readonly startedMs: number;
 }
 
 /** The next step. `overdue`: the machine is still unreachable after its rollback timeout. */
@@ -49,6 +52,9 @@ const QUIET_PART = 1 / 6;
  * The machine's rollback timer starts later than the server's, by at most the duration of a call.
  */
 const MARGIN_MS = 10_000;
+/** A rollback proves nothing if the server stalled for half of the timeout, and for this long. */
+const TOLERATED_STALL_MS = 5_000;
+
 const MAX_ATTEMPTS = 3;
 
 /** The error message for a change that was rolled back. */
@@ -78,14 +84,18 @@ export function planTrial(trial: ConfigTrial, facts: TrialFacts): TrialDecision 
     answer === "none" ? printDuration(lengthMs / 1000) : undefined,
   );
   const told = { ...trial, step: TrialStep.SENT, since: timestampFromMs(nowMs) };
-  const hasListened = nowMs > facts.startedMs + lengthMs;
+  const hasListened = listenedMs(facts, sinceMs) > lengthMs;
+  const toleranceMs = Math.max(lengthMs / 2, TOLERATED_STALL_MS);
   if (answer === "none" && isOver && hasListened) return { kind: "overdue" };
   if (step === TrialStep.DUE) {
-    if (answer === "none") return { kind: "wait", trial, waiting };
+    // A server that stalls would miss the confirmation, and cut the machine off again and again.
+    const isStalling = stalledMs(facts, nowMs - lengthMs) > toleranceMs;
+    if (answer === "none" || isStalling) return { kind: "wait", trial, waiting };
     return { kind: answer === "other" && !isOutdated ? "tell" : "wait", trial: told, waiting };
   }
   if (isOutdated) return isOver ? { kind: "drop" } : { kind: "wait", trial, waiting };
-  const isWitnessed = sinceMs >= facts.startedMs;
+  const end = { ...facts, nowMs: Math.min(nowMs, sinceMs + lengthMs) };
+  const isWitnessed = hasListenedSince(end, sinceMs, toleranceMs);
   if (answer === "none") {
     return {
       kind: "wait",

@@ -2,11 +2,13 @@
 
 import { create } from "@bufbuild/protobuf";
 import assert from "node:assert/strict";
+import { listeningFrom } from "../../../lib/base/testing_clock.ts";
 import { ConfigTrialSchema, TrialStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { changesNetwork } from "../../../talos/config/effects/settings.ts";
 import { planTrial, type TrialAnswer, type TrialFacts } from "./trial_plan.ts";
 
-const RESTARTED = { startedMs: 1 };
+const RESTARTED = { listening: listeningFrom(1) };
+const STALLED = { listening: listeningFrom(0, [5_000, 55_000]) };
 const OUTDATED = { isOutdated: true };
 
 /**
@@ -29,12 +31,18 @@ const CASES: readonly [TrialStep, TrialAnswer, number, string, Partial<TrialFact
   [TrialStep.SILENT, "other", 61, "fail"],
   [TrialStep.SILENT, "other", 61, "wait due", RESTARTED],
   [TrialStep.SILENT, "none", 71, "overdue"],
-  [TrialStep.SENT, "none", 71, "wait sent", { startedMs: 70_000 }],
+  [TrialStep.SENT, "none", 71, "wait sent", { listening: listeningFrom(70_000) }],
+  [TrialStep.SILENT, "other", 61, "wait due", STALLED],
+  [TrialStep.SILENT, "none", 71, "wait silent", STALLED],
+  [TrialStep.DUE, "other", 61, "wait due", STALLED],
+  [TrialStep.DUE, "other", 90, "tell sent", STALLED],
+  [TrialStep.SILENT, "other", 61, "fail", { listening: listeningFrom(0, [5_000, 15_000]) }],
+  [TrialStep.SILENT, "other", 200, "fail", { listening: listeningFrom(0, [60_000, 199_000]) }],
 ];
 
 Deno.test("planTrial() confirms a reachable configuration, and fails only on observed errors", () => {
   for (const [step, answer, seconds, expected, more] of CASES) {
-    const facts = { answer, nowMs: seconds * 1000, isOutdated: false, startedMs: 0, ...more };
+    const facts = { answer, nowMs: seconds * 1000, isOutdated: false, ...more };
     const next = planTrial(
       create(ConfigTrialSchema, { step, lengthMs: 60_000, attempt: 1 }),
       facts,
@@ -49,7 +57,7 @@ Deno.test("planTrial() confirms a reachable configuration, and fails only on obs
 Deno.test("planTrial() gives up on a machine that never keeps the configuration", () => {
   let trial = create(ConfigTrialSchema, { lengthMs: 60_000, attempt: 1 });
   const kinds = Array.from({ length: 6 }, () => {
-    const next = planTrial(trial, { answer: "other", nowMs: 0, isOutdated: false, startedMs: 0 });
+    const next = planTrial(trial, { answer: "other", nowMs: 0, isOutdated: false });
     if ("trial" in next) trial = next.trial;
     return next.kind;
   });

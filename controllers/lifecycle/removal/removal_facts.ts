@@ -2,6 +2,7 @@
 
 /** The inputs and actions of removing a machine from its cluster. @module */
 
+import { type Moment, momentOf } from "../../../lib/base/listening.ts";
 import {
   held,
   lookup,
@@ -99,8 +100,7 @@ export const REMOVAL_INPUTS = {
 };
 
 /** The inputs of a removal, in addition to the machine's configuration status. */
-export interface RemovalFacts {
-  readonly nowMs: number;
+export interface RemovalFacts extends Moment {
   /** The machine has been observed since the server started. */
   readonly isObserved: boolean;
   /** The user has forced the removal with a NodeForceDestroyRequest. */
@@ -227,7 +227,7 @@ export async function gatherRemovalFacts(
       membership.etcd && step <= RemovalStep.ETCD && machine.metadata.phase === "running"
         ? await findWorkersBehind(machine.metadata, reader, ports.clock.nowMs())
         : undefined,
-    nowMs: ports.clock.nowMs(),
+    ...momentOf(ports.clock),
     isObserved,
     isForced: forced !== undefined,
     isDetached: isClusterDetached || isUnlisted(restoreCheck?.spec, machine.metadata),

@@ -16,6 +16,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { listenedMs } from "../../../lib/base/listening.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
@@ -73,6 +74,8 @@ interface Situation {
   readonly progress: MachineRemoval;
   /** The time since the step started. */
   readonly elapsedMs: number;
+  /** The listening time in the step, after which its calls are given up. */
+  readonly triedMs: number;
 }
 
 /** The step has nothing more to do. */
@@ -127,7 +130,8 @@ export function planRemoval(
   for (const [step, planStep] of STEPS) {
     if (step < progress.step || skipsReset && step === RemovalStep.RESET) continue;
     const elapsedMs = progress.step === step ? removal.nowMs - instantMs(progress.since) : 0;
-    const outcome = planStep({ facts, removal, current, progress, elapsedMs });
+    const triedMs = listenedMs(removal, removal.nowMs - elapsedMs);
+    const outcome = planStep({ facts, removal, current, progress, elapsedMs, triedMs });
     skipsReset ||= outcome.kind === "letGo";
     if (outcome.kind === "done" || outcome.kind === "letGo") continue;
     const { waiting } = outcome;
@@ -208,12 +212,12 @@ function etcdStep(situation: Situation): Outcome {
   const { facts, removal, elapsedMs } = situation;
   const { etcd, isForced, isAuthenticated, isClusterLeaving } = removal;
   if (removal.starter !== undefined && facts.stage !== Stage.MACHINE_STAGE_MAINTENANCE) {
-    const skipsReset = isForced && (!facts.isConnected || elapsedMs > CLEAN_UP_MS);
+    const skipsReset = isForced && (!facts.isConnected || situation.triedMs > CLEAN_UP_MS);
     return skipsReset ? { kind: "letGo" } : waitForBootstrapResult(situation);
   }
   if (etcd === undefined || isClusterLeaving) return DONE;
   // Even a forced removal does not wipe a member that etcd needs.
-  if (isForced && elapsedMs > CLEAN_UP_MS) return { kind: "letGo" };
+  if (isForced && situation.triedMs > CLEAN_UP_MS) return { kind: "letGo" };
   const target = facts.isConnected && isAuthenticated ? facts.target : undefined;
   if (target === undefined && etcd.peers.length === 0) {
     return isForced ? { kind: "letGo" } : waitForEtcd(
@@ -263,9 +267,9 @@ function forceRemoveAdvice({ current }: Situation): string {
 
 /** Resets the machine, and waits until it has no configuration. */
 function resetStep(situation: Situation): Outcome {
-  const { facts, removal, elapsedMs } = situation;
+  const { facts, removal, triedMs } = situation;
   if (facts.target === undefined || isResetAbandoned(situation)) return DONE;
-  if (removal.isForced && (!facts.isConnected || elapsedMs > FORCED_RESET_MS)) return DONE;
+  if (removal.isForced && (!facts.isConnected || triedMs > FORCED_RESET_MS)) return DONE;
   if (facts.stage === Stage.MACHINE_STAGE_MAINTENANCE) return maintenanceOutcome(situation);
   // The machine may still join an etcd that another machine bootstraps.
   if (removal.starter !== undefined && removal.starter !== facts.target.machineId) {
@@ -380,8 +384,8 @@ function runningOutcome(situation: Situation): Outcome {
 }
 
 /** Deletes the Node. Kubernetes does not do that, and pods stay bound to it until then. */
-function nodeStep({ removal: { node, isClusterLeaving }, elapsedMs }: Situation): Outcome {
-  if (node === undefined || isClusterLeaving || elapsedMs > CLEAN_UP_MS) return DONE;
+function nodeStep({ removal: { node, isClusterLeaving }, triedMs }: Situation): Outcome {
+  if (node === undefined || isClusterLeaving || triedMs > CLEAN_UP_MS) return DONE;
   if (node.isShared === true) {
     // The node may have been cordoned before the other machine took it over.
     const waiting = RemovingMachine(

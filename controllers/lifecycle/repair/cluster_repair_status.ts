@@ -7,6 +7,7 @@
  * @module
  */
 
+import { momentOf } from "../../../lib/base/listening.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import { group, unread } from "../../../lib/cosi/inputs.ts";
@@ -29,7 +30,6 @@ export interface RepairPorts {
 
 export function clusterRepairStatusController(ports: RepairPorts): Controller {
   const { talos, nodes, clock } = ports;
-  const startedMs = clock.nowMs();
   return defineController({
     name: "repair.ClusterRepairStatusController",
     primary: ClusterMaintenance,
@@ -38,14 +38,12 @@ export function clusterRepairStatusController(ports: RepairPorts): Controller {
     gather: async (maintenance, reader, { signal }) => ({
       found: maintenance.spec.repair &&
         await gatherRepairFacts(maintenance, reader, { ports, signal }),
-      nowMs: clock.nowMs(),
-      // A clock jump restarts the timeouts, as a server restart does.
-      startedMs: clock.bounds?.().steadySinceMs ?? startedMs,
+      ...momentOf(clock),
     }),
-    plan: ({ spec }, { found, nowMs, startedMs }) =>
+    plan: ({ spec }, { found, nowMs, listening }) =>
       found === undefined
         ? { kind: "destroy", reason: "the cluster has no rule of repair" }
-        : planRepair(spec, { ...found, nowMs, startedMs }),
+        : planRepair(spec, { ...found, nowMs, listening }),
     act: async (_maintenance, action: RepairAction, { facts, signal }) => {
       if (action.kind === "reboot") {
         const { target, isPowerCycle = false } = action;

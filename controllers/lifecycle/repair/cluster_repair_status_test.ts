@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match } from "node:assert/strict";
+import { startedNow } from "../../../lib/base/testing_clock.ts";
 import { startHarness } from "../../../lib/cosi/testing.ts";
 import { EtcdRecoveryStatusSpec_Phase as Recovery } from "../../../proto/gen/batuta/recovery_pb.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
@@ -158,7 +159,7 @@ Deno.test("a rebooted machine that Talos reports ready must still pass the healt
   const unasked = () => Promise.reject(new Error("Nothing is to be done"));
   let kubelet = { startedMs: 2, isHealthy: false };
   const ports = {
-    clock: systemClock,
+    clock: startedNow(systemClock),
     talos: {
       reboot: unasked,
       readComponents: () => Promise.resolve({ ...fakeComponents(false), kubelet }),

@@ -2,6 +2,7 @@
 
 /** Reads the state of a cluster's machines that auto-repair depends on. @module */
 
+import type { Moment } from "../../../lib/base/listening.ts";
 import {
   lookup,
   many,
@@ -113,17 +114,12 @@ export interface RepairMember {
 }
 
 /** The inputs of auto-repair, besides its rule. */
-export interface RepairFacts {
+export interface RepairFacts extends Moment {
   readonly members: readonly RepairMember[];
   readonly current: Pick<ClusterRepairStatusSpec, "cases" | "events">;
   /** Why the cluster must not be changed: a hold or its deletion. */
   readonly hold: string | undefined;
   readonly hasEtcdAlarm?: boolean;
-  readonly nowMs: number;
-  /**
-   * Timeouts count from here at the earliest, so server downtime does not count against a machine.
-   */
-  readonly startedMs: number;
 }
 
 type Reader = ReaderOf<typeof REPAIR_INPUTS>;
@@ -143,7 +139,7 @@ export async function gatherRepairFacts(
   maintenance: Resource<typeof ClusterMaintenance>,
   reader: Reader,
   { ports, signal }: Omit<FinalCheckContext, "reader">,
-): Promise<Omit<RepairFacts, "nowMs" | "startedMs">> {
+): Promise<Omit<RepairFacts, keyof Moment>> {
   const inputs = await readInputs(REPAIR_INPUTS, maintenance, reader);
   const current = inputs.stored?.spec ?? { cases: [], events: [] };
   const nodes = new Map(inputs.nodes.map((node) => [node.metadata.id, node]));

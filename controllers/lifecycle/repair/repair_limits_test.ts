@@ -5,5 +5,5 @@ import { findOutage } from "./repair_limits.ts";
 
 Deno.test("an alarm of etcd is an outage, in which no machine is repaired", () => {
   const facts = { members: [], current: { cases: [], events: [] }, hold: undefined };
-  match(findOutage({ ...facts, hasEtcdAlarm: true, nowMs: 0, startedMs: 0 }) ?? "", /alarm/);
+  match(findOutage({ ...facts, hasEtcdAlarm: true, nowMs: 0 }) ?? "", /alarm/);
 });

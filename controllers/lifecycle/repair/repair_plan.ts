@@ -12,6 +12,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { listenedMs } from "../../../lib/base/listening.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import type { Write } from "../../../lib/cosi/plan.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
@@ -254,7 +255,7 @@ function decide(
   if (replacement === "begun" && step === "replacing") {
     return { waiting: "another machine is taking its place" };
   }
-  const elapsedMs = facts.nowMs - Math.max(instantMs(open.since), facts.startedMs);
+  const elapsedMs = listenedMs(facts, instantMs(open.since));
   const isRebootRequested = step === "rebooting" || step === "rebooted";
   const withdrawal = step === "replacing" ? { action: { kind: "keep", node } as const } : {};
   const notReadyReason = member.notReadyReason ??

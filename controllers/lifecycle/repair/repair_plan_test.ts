@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { listeningFrom } from "../../../lib/base/testing_clock.ts";
 import { fakeResource } from "../../../lib/cosi/testing.ts";
 import {
   ClusterMaintenanceSpecSchema as Schema,
@@ -73,7 +74,7 @@ class RepairScenario {
     const nowMs = this.#minute * 60_000;
     const hold = findHold({ maintenance: create(Schema, this.#spec) }, "repair", { nowMs })?.blocker
       .message;
-    const facts = { members, current, hold, nowMs, startedMs };
+    const facts = { members, current, hold, nowMs, listening: listeningFrom(startedMs) };
     const { spec, action } = planRepair(create(Schema, this.#spec), facts);
     if (action !== undefined) {
       const id = action.kind === "reboot" ? action.target.machineId : action.node.metadata.id;
@@ -194,7 +195,7 @@ Deno.test("planRepair() reports no recovery while a rebooted machine has not pas
 Deno.test("planRepair() looks at a skipped machine again without an event", () => {
   const members = [memberOf("c1"), { ...memberOf("w1"), ...UNHEALTHY, skipReason: "a rollout" }];
   const current = { cases: [], events: [] };
-  const facts = { members, current, hold: undefined, nowMs: 0, startedMs: 0 };
+  const facts = { members, current, hold: undefined, nowMs: 0 };
   assert.equal(planRepair(create(Schema, { repair }), facts).retryAfterMs, 30_000);
 });
 

@@ -2,6 +2,7 @@
 
 /** Reads what the current phase of a rotation's pod restarts needs. @module */
 
+import { momentOf } from "../../../lib/base/listening.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import {
   type FactsOf,
@@ -207,6 +208,6 @@ async function observeRestart(
     ...since === undefined && { baseline: await readBaseline(machine, reader, signal) },
     ...outdated === undefined &&
       { verdict: await readVerdict(machine, LAST_CALL.ofPodRestart(restart), reader) },
-    nowMs: clock.nowMs(),
+    ...momentOf(clock),
   };
 }

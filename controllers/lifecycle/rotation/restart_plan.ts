@@ -3,6 +3,7 @@
 /** Decides the next step in the restart of one node's system pods. @module */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { listenedMs, type Moment } from "../../../lib/base/listening.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import type { PodRestart } from "../../../proto/gen/batuta/rotation_pb.ts";
@@ -20,14 +21,13 @@ export interface RestartMember {
 }
 
 /** What was just read for a restart. */
-export interface RestartFacts {
+export interface RestartFacts extends Moment {
   /** The system pods of the node, or of the Deployment's namespace. */
   readonly pods: readonly SystemPod[];
   /** The health of the machine before the restart. */
   readonly baseline?: Baseline;
   /** The verdict of the health gate, once all pods are replaced. */
   readonly verdict?: Verdict;
-  readonly nowMs: number;
 }
 
 /** The next step. */
@@ -67,7 +67,7 @@ export function selectRestart(
 export function planRestart(restart: PodRestart, facts: RestartFacts): RestartStep {
   const { pods, baseline, verdict, nowMs } = facts;
   const { node, machine, probes, since, pods: [outdated, ...rest] } = restart;
-  const elapsedMs = since === undefined ? 0 : nowMs - instantMs(since);
+  const elapsedMs = since === undefined ? 0 : listenedMs(facts, instantMs(since));
   const { PodRestartStalled, CARotationInProgress } = OperationReason;
   const wait = (text: string): RestartStep => ({
     restart,

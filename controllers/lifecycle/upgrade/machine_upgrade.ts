@@ -2,6 +2,7 @@
 
 /** Upgrades every cluster machine to its desired Talos version and schematic. @module */
 
+import { type Moment, momentOf } from "../../../lib/base/listening.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import { wait } from "../../../lib/cosi/plan.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
@@ -133,7 +134,7 @@ export function machineUpgradeController(
       const { id } = machine.metadata;
       const health = findVerdict(inputs);
       const source = installSourceOf(inputs.contract, ports.installImages, inputs.settings);
-      const facts = await gatherFacts(id, inputs, reader, source, ports.clock.nowMs());
+      const facts = await gatherFacts(id, inputs, reader, source, momentOf(ports.clock));
       if (facts === undefined) return { upgrade: undefined };
       const sources = { reader, read, installImages: ports.installImages, signal };
       const findRisks = await prepareRiskCheck(machine, { ...inputs, ...facts }, sources);
@@ -166,7 +167,7 @@ async function gatherFacts(
   inputs: FactsOf<typeof INPUTS>,
   reader: ReaderOf<typeof INPUTS>,
   source: InstallImageSource,
-  nowMs: number,
+  moment: Moment,
 ): Promise<Omit<CallFacts, "health" | "findRisks"> | undefined> {
   const { current, cluster, settings, contract, schematic, status, live, told } = inputs;
   if (cluster === undefined || schematic === undefined || contract === undefined) return undefined;
@@ -199,7 +200,7 @@ async function gatherFacts(
     live,
     seen,
     target,
-    nowMs,
+    ...moment,
     slotState: inputs.slotState,
     boot: target.boot,
     isDecided: schematic.spec.talosVersion === wanted.version,

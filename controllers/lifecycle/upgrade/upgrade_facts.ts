@@ -3,6 +3,7 @@
 /** The input and decision types of a machine's Talos upgrade. @module */
 
 import { timestampMs } from "@bufbuild/protobuf/wkt";
+import type { Moment } from "../../../lib/base/listening.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import type {
@@ -21,7 +22,7 @@ import type { Image, ReportedImage } from "../../config/image/system_image.ts";
 import type { FinalCheck } from "../../rollout/disruption/final_check.ts";
 
 /** The inputs of an upgrade, in addition to the ClusterMachine. */
-export interface UpgradeFacts {
+export interface UpgradeFacts extends Moment {
   readonly current: Resource<typeof MachineUpgrade> | undefined;
   /** The desired image; it has the previous schematic until the new one is decided. */
   readonly wanted: Image;
@@ -66,7 +67,6 @@ export interface UpgradeFacts {
   readonly drainTimeoutMs: number;
   /** A patch sets `cluster.etcd.image`, so the etcd version does not follow Talos. */
   readonly hasPinnedEtcd: () => boolean;
-  readonly nowMs: number;
 }
 
 /** Changed fields of a MachineUpgrade. */

@@ -10,6 +10,7 @@
  */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { countedMs, listenedMs } from "../../../lib/base/listening.ts";
 import { MachineDisruptionSpec_Step as DisruptionStep } from "../../../proto/gen/batuta/disruption_pb.ts";
 import {
   type MachineUpgradeSpec,
@@ -213,7 +214,8 @@ function planUnreachable(record: MachineUpgradeSpec, facts: UpgradeFacts): Upgra
   if (facts.slotState.machineLock !== undefined && awayMs > SKIPPED_MS) {
     return { changes: { standing: UpgradeState.LOCKED }, isSkipped: true };
   }
-  if (awayMs <= LOST_MS) {
+  const isKnownAway = record.error !== "" || facts.slotState.isExemptFromChecks === true;
+  if (countedMs(facts, facts.nowMs - awayMs, isKnownAway) <= LOST_MS) {
     return record.step === Step.RETURN ? UNREACHABLE : { changes: {}, retryAfterMs: REQUEUE_MS };
   }
   const isUndecided = record.error === "" && isSameImage(record.target, facts.wanted);
@@ -245,7 +247,7 @@ function recover(
   const installed = identify(seen, target, record.installed);
   const hasTarget = isSameImage(installed, target);
   const bootEntry = hasTarget ? { needsReinstall: false } : afterFallback(seen);
-  const backMs = elapsedMs(record, facts);
+  const backMs = listenedMs(facts, facts.nowMs - elapsedMs(record, facts));
   const isEtcdDowngraded =
     etcdDowngradeFor(record.installed?.talos ?? "", installed.talos) !== undefined;
   const unhealthyImage = health?.isPassed ? undefined : hasTarget ? target : record.unhealthyImage;

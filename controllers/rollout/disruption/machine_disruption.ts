@@ -9,6 +9,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { momentOf } from "../../../lib/base/listening.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
@@ -208,6 +209,7 @@ async function gatherFacts(
     { kubernetes: ports.kubernetes, node, record: current.spec, nowMs, signal };
   return {
     ...inputs,
+    listening: momentOf(ports.clock).listening,
     ...await checkReboot(id, inputs, details, { ports, reader, signal }),
     baselineWait: details.probes.baselineWait,
     budget: details.budget?.spec,

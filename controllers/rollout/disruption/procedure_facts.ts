@@ -3,6 +3,7 @@
 /** The inputs and decisions of the procedure that takes a machine down. @module */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import type { Moment } from "../../../lib/base/listening.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import {
   type ClusterDisruptionsSpec,
@@ -20,7 +21,7 @@ import type { Holds } from "../../safety/guards/holds.ts";
 import { type OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
 
 /** The inputs of the procedure, in addition to the ClusterMachine. */
-export interface ProcedureFacts extends OperationFacts {
+export interface ProcedureFacts extends OperationFacts, Moment {
   readonly budget: ClusterDisruptionsSpec | undefined;
   readonly hookStatus?: ClusterHookStatusSpec | undefined;
   readonly settings: Settings;

@@ -12,6 +12,7 @@
  */
 
 import { create } from "@bufbuild/protobuf";
+import { countedMs } from "../../../lib/base/listening.ts";
 import type { Plan, Write } from "../../../lib/cosi/plan.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import {
@@ -287,9 +288,10 @@ function drain(situation: Situation): Move {
 }
 
 function continueDrain(situation: Situation): Move {
-  const { record, settings, nowMs } = situation;
+  const { record, settings } = situation;
   const call = record.step === Step.INSPECT ? "inspect" : "drain";
-  const elapsedMs = nowMs - instantMs(record.since);
+  const hasTimedOut = record.reasonCode === RemovalReason.DrainTimedOut.code;
+  const elapsedMs = countedMs(situation, instantMs(record.since), hasTimedOut);
   // The correction may be what brings the Kubernetes API back.
   const isGivenUp = isCorrection(record) &&
     (elapsedMs > CORRECTION_DRAIN_MS || call === "inspect" && record.blocker !== "");

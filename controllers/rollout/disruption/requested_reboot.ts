@@ -3,6 +3,7 @@
 /** Plans a requested reboot: when it holds its rollout slot, and its steps after the drain. @module */
 
 import { create } from "@bufbuild/protobuf";
+import { countedMs } from "../../../lib/base/listening.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import {
   DisruptionPurpose as Purpose,
@@ -38,12 +39,13 @@ export function decideRebootSlot(situation: Situation): RebootSlot {
 
 function mustReturn(
   { operationId, isSent }: PendingOperation,
-  { record, holds, slots, evidence, nowMs }: Situation,
+  situation: Situation,
 ): boolean {
+  const { record, holds, slots, evidence, nowMs } = situation;
   const { step, reboot, reasonCode } = record;
   const elapsedMs = nowMs - instantMs(isSent && reboot?.sent || record.since);
   if (isSent && step === Step.READY) {
-    return elapsedMs > LOST_MS || holds.lock?.code === MachineLocked.code;
+    return isRebootOverdue(situation) || holds.lock?.code === MachineLocked.code;
   }
   if (holds.lock || step === Step.QUEUED && findRefusal(asGuarded(record), holds)) return true;
   const mayYield = record.rebootSlot === RebootSlot.HELD && record.purpose === Purpose.REBOOT &&
@@ -56,9 +58,15 @@ function mustReturn(
   return isStalled && elapsedMs >= YIELD_MS;
 }
 
+function isRebootOverdue(situation: Situation): boolean {
+  const { reboot, since, rebootSlot } = situation.record;
+  const wasGivenUp = rebootSlot === RebootSlot.RETURNED;
+  return countedMs(situation, instantMs(reboot?.sent ?? since), wasGivenUp) > LOST_MS;
+}
+
 /** Carries out a requested reboot. Its boot is stored first, so a later boot gets no second call. */
 export function planReboot(situation: Situation): Move {
-  const { record, operations, boot, upgrade, verdict, nowMs } = situation;
+  const { record, operations, boot, upgrade, verdict } = situation;
   const { operationId } = operations.find(({ purpose }) => purpose === Purpose.REBOOT) ?? {};
   if (operationId === undefined) return {};
   const { RebootInProgress, RebootStalled } = DisruptionReason;
@@ -103,8 +111,7 @@ export function planReboot(situation: Situation): Move {
     situation.evidence?.live?.stage === Stage.MACHINE_STAGE_MAINTENANCE;
   if (verdict?.isPassed || isUnconfigured) return { call: "deleteRequest", retryAfterMs: 0 };
   const finding = verdict?.reason ?? "the machine is rebooting";
-  const isLate = nowMs - instantMs(progress.sent ?? record.since) > LOST_MS;
-  return isLate
+  return isRebootOverdue(situation)
     ? { waiting: RebootStalled(finding) }
     : { waiting: RebootInProgress(finding), retryAfterMs: HEALTH_POLL_MS };
 }

@@ -9,6 +9,7 @@
  * @module
  */
 
+import { countedMs, listenedMs, type Moment } from "../../../lib/base/listening.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { type Instant, instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
@@ -30,7 +31,7 @@ import { type MachineObservationSpec } from "../../../proto/gen/batuta/observati
 type Status = Resource<typeof ClusterMachineConfigStatus>;
 
 /** What the completion of a change depends on. */
-export interface ReturnFacts {
+export interface ReturnFacts extends Moment {
   /** The WireGuard key that identifies the current boot. */
   readonly boot: string;
   readonly live: LiveStatus | undefined;
@@ -45,7 +46,6 @@ export interface ReturnFacts {
   readonly awaitsUpgrade?: boolean;
   /** Since when this server has not reached the machine; only read while it is unreachable. */
   readonly silentSinceMs?: number;
-  readonly nowMs: number;
 }
 
 /** The status fields that track a change until it is complete. */
@@ -112,11 +112,14 @@ function msSinceChange(status: Status, facts: Pick<ReturnFacts, "observation" | 
 /** Whether a changed machine has used up its time to pass the health gate. */
 export function isGateOverdue(
   status: Status,
-  { live, ...facts }: Pick<ReturnFacts, "live" | "observation" | "nowMs">,
+  { live, ...facts }: Pick<ReturnFacts, "live" | "observation" | keyof Moment>,
 ): boolean {
   const { gate, preRebootBootId } = status.spec;
   const limitMs = live !== undefined && preRebootBootId === "" ? FAILED_MS : LOST_MS;
-  return gate === GateState.LOST || msSinceChange(status, facts) > limitMs;
+  const sinceMs = facts.nowMs - msSinceChange(status, facts);
+  // A failure that an older release has stored has no observation yet.
+  const mayHaveFailed = facts.observation === undefined || facts.observation.failure !== undefined;
+  return gate === GateState.LOST || countedMs(facts, sinceMs, mayHaveFailed) > limitMs;
 }
 
 /** Whether a change's reboot is still to come. Some machines keep their WireGuard key across one. */
@@ -195,14 +198,14 @@ function reasonOf(status: Status, finding: string, isOverdue: boolean, facts: Re
 
 /** How the rollout treats a machine that has not passed. */
 function absenceOf(before: GateState, elapsedMs: number, facts: ReturnFacts): GateState {
-  const { live, slotState, nowMs, silentSinceMs = 0 } = facts;
+  const { live, slotState, silentSinceMs = 0 } = facts;
   if (live !== undefined && slotState.machineLock === undefined) return GateState.PENDING;
   // Writing the value restarts the elapsed time, so a value that is set stays set.
   const isSet = before !== GateState.PENDING;
   if (isLocked(slotState) && (isSet || elapsedMs > SKIPPED_MS)) return GateState.SKIPPED;
   // The time to pass starts again when a lost machine boots.
   if (isGateSuspended(facts) && elapsedMs > FAILED_MS) return GateState.LOST;
-  return isSet || Math.min(elapsedMs, nowMs - silentSinceMs) > LOST_MS
+  return isSet || Math.min(elapsedMs, listenedMs(facts, silentSinceMs)) > LOST_MS
     ? GateState.LOST
     : GateState.PENDING;
 }

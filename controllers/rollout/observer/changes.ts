@@ -7,6 +7,7 @@
  * @module
  */
 
+import { countedMs, type Moment } from "../../../lib/base/listening.ts";
 import { MachineObservationSpec_Operation as Operation } from "../../../proto/gen/batuta/observation_pb.ts";
 import { awaitsReboot, isGateOverdue, stepOfChange, stepStartOf } from "../gate/return_plan.ts";
 import { isFailedPhase } from "./phases.ts";
@@ -73,9 +74,8 @@ export const CHANGE_INPUTS = {
 };
 
 /** The inputs of one machine. */
-export interface ChangeFacts extends FactsOf<typeof CHANGE_INPUTS> {
+export interface ChangeFacts extends FactsOf<typeof CHANGE_INPUTS>, Moment {
   readonly id: string;
-  readonly nowMs: number;
 }
 
 /** How far an operation has come with a machine. */
@@ -302,6 +302,7 @@ function ofPodRestart({ id, restarts }: ChangeFacts): Change | undefined {
   return pods.length > 0 ? { ...own, stage: "preparing" } : { ...own, stage: "inGate", gate };
 }
 
-function isLost(since: Instant | undefined, { nowMs }: ChangeFacts): boolean {
-  return since !== undefined && nowMs - instantMs(since) > LOST_MS;
+function isLost(since: Instant | undefined, facts: ChangeFacts): boolean {
+  const hasFailed = facts.observation?.failure !== undefined;
+  return since !== undefined && countedMs(facts, instantMs(since), hasFailed) > LOST_MS;
 }

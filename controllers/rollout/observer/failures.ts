@@ -7,6 +7,7 @@
  * @module
  */
 
+import { listenedMs, type Moment } from "../../../lib/base/listening.ts";
 import {
   type Check,
   describeFindings,
@@ -41,7 +42,7 @@ export interface Failure extends Pick<HealthGateFailureSpec, "evidence" | "compo
 }
 
 /** What a failure follows from. */
-export interface FailureFacts {
+export interface FailureFacts extends Moment {
   readonly stored: Failure | undefined;
   /** Absent while the machine reboots. */
   readonly history: History | undefined;
@@ -50,7 +51,6 @@ export interface FailureFacts {
   readonly probe?: Probe | undefined;
   /** The machine has used up its time to pass, or to recover. */
   readonly isTimedOut: boolean;
-  readonly nowMs: number;
 }
 
 /**
@@ -135,8 +135,8 @@ function listRegressions({ history, tolerated }: FailureFacts): Finding[] {
   return regressions(history?.sample.findings ?? [], tolerated);
 }
 
-function hasLasted(sinceMs: number | undefined, ms: number, { nowMs }: FailureFacts): boolean {
-  return sinceMs !== undefined && nowMs - sinceMs >= ms;
+function hasLasted(sinceMs: number | undefined, ms: number, facts: FailureFacts): boolean {
+  return sinceMs !== undefined && listenedMs(facts, sinceMs) >= ms;
 }
 
 function findCrashing({ stored, history, tolerated, nowMs }: FailureFacts): Failure | undefined {

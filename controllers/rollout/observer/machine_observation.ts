@@ -10,6 +10,7 @@
  * @module
  */
 
+import { momentOf } from "../../../lib/base/listening.ts";
 import {
   type MachineObservationSpec,
   MachineObservationSpec_Operation as Operation,
@@ -131,7 +132,7 @@ export function machineObservationController(ports: ObserverPorts): Controller {
     listen: alarms.listen,
     gather: async (machine, reader, options) => {
       const { id, phase } = machine.metadata;
-      const state = { ...options.inputs, id, nowMs: ports.clock.nowMs() };
+      const state = { ...options.inputs, id, ...momentOf(ports.clock) };
       const open = listOpenChanges(state);
       const change = phase === "running" ? selectChange(open, state) : undefined;
       const facts = change && {
@@ -250,7 +251,7 @@ async function observeChanges(
       gateFailure: facts.gateFailure?.spec,
       boot: facts.boot,
       session: facts.session,
-      nowMs: ports.clock.nowMs(),
+      ...momentOf(ports.clock),
     },
   };
 }

@@ -2,6 +2,7 @@
 
 /** Turns the observations of a changed machine into its stored phase and verdicts. @module */
 
+import type { Moment } from "../../../lib/base/listening.ts";
 import { hasStayedHealthy } from "../../safety/evidence/flapping.ts";
 import {
   FailedCheckSchema,
@@ -46,7 +47,7 @@ const KUBELET_CHECKS: readonly Check[] = ["talos-api", "kubelet", "node-lease"];
 const MAX_FAILED_CHECKS = 32;
 
 /** The inputs of {@linkcode nextObservation}. */
-export interface ObservationFacts {
+export interface ObservationFacts extends Moment {
   readonly stored: Spec | undefined;
   /** The change that the phase is about. */
   readonly change: Change;
@@ -62,7 +63,6 @@ export interface ObservationFacts {
   readonly gateFailure: HealthGateFailureSpec | undefined;
   readonly boot: string;
   readonly session: string;
-  readonly nowMs: number;
 }
 
 /** The next state of a machine's observation. */
@@ -138,6 +138,7 @@ function judgeInGate(
     // The timeout of a configuration covers its probes too.
     isTimedOut: isTimedOut && (operation === Operation.CONFIG || !isPassed),
     nowMs,
+    listening: facts.listening,
   });
   const findings = regressions(observation.findings, tolerated);
   const inBoot = before.boot === facts.boot ? before : { ...before, failingSince: undefined };
@@ -167,7 +168,7 @@ function judgeAfterGate(
     stage === "inRollout"
       ? !each.isInconclusive || each.isUnreachable === true
       : !each.isInconclusive && isOwnFault(keyOfFault(each));
-  const isTimedOut = isFailureSettled(before, nowMs) && findings.some(counts);
+  const isTimedOut = isFailureSettled(before, facts) && findings.some(counts);
   // The probes run again only after the next change.
   const awaitsProbes = isPreparing && stored?.evidence === Evidence.PROBE;
   const failure = awaitsProbes

@@ -2,6 +2,7 @@
 
 /** Tells the scheduler which changed machines are unhealthy. @module */
 
+import { momentOf } from "../../../lib/base/listening.ts";
 import { HEALTH_SOURCES, type HealthPorts, inspect, observe, WATCHED_MS } from "../gate/gate.ts";
 import { type Finding, regressions } from "../../safety/evidence/checks.ts";
 import { MachineObservationSpec_Phase as Phase } from "../../../proto/gen/batuta/observation_pb.ts";
@@ -86,12 +87,14 @@ async function listSuspects(
 /** A stored failure is enough to stop a rollout, but stored health is not enough to assign a slot. */
 async function checkChanged(
   slot: MachineSlot,
-  { isDecisive, isSampled, nowMs }: Recheck & { readonly isSampled: boolean },
+  { isDecisive, isSampled }: Recheck & { readonly isSampled: boolean },
   checking: Rechecking,
 ): Promise<FailedSlot> {
   const stored = (await checking.reader.find(MachineObservation, slot.machine))?.spec;
   const findings = listNew(failedChecksOf(stored), slot);
-  if (findings.length > 0) return { slot, findings, isRecent: !isFailureSettled(stored, nowMs) };
+  if (findings.length > 0) {
+    return { slot, findings, isRecent: !isFailureSettled(stored, momentOf(checking.ports.clock)) };
+  }
   const needsEvidence = isDecisive || stored === undefined;
   if (!isSampled || !needsEvidence) return { slot, findings, isRecent: true };
   const options = { baseline: slot.baseline, maxAgeMs: isDecisive ? 0 : WATCHED_MS };

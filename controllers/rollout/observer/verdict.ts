@@ -7,6 +7,7 @@
  * @module
  */
 
+import { countedMs, type Moment } from "../../../lib/base/listening.ts";
 import {
   type GateVerdict,
   type MachineObservationSpec,
@@ -147,9 +148,10 @@ export function ownFaultsOf(observation: MachineObservationSpec): Finding[] {
 /** Whether the failed checks have lasted or returned, so that no normal restart explains them. */
 export function isFailureSettled(
   observation: MachineObservationSpec | undefined,
-  nowMs: number,
+  moment: Moment,
 ): boolean {
   const { failure, failingSince } = observation ?? {};
   if (failure?.isIntermittent) return true;
-  return failingSince !== undefined && nowMs - instantMs(failingSince) >= RESTART_GRACE_MS;
+  return failingSince !== undefined &&
+    countedMs(moment, instantMs(failingSince), failure !== undefined) >= RESTART_GRACE_MS;
 }

@@ -3,6 +3,7 @@
 /** Reverts the config patch that has broken a machine, in clusters that ask for it. @module */
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { momentOf } from "../../../lib/base/listening.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
@@ -48,7 +49,6 @@ export interface RevertPorts {
 type Patch = Resource<typeof ConfigPatch>;
 
 export function autoRevertStatusController(ports: RevertPorts): Controller {
-  const startedMs = ports.clock.nowMs();
   return defineController({
     name: "incident.AutoRevertStatusController",
     primary: Cluster,
@@ -94,8 +94,7 @@ export function autoRevertStatusController(ports: RevertPorts): Controller {
         ),
         isHeld: findHold(holds, "undo", { nowMs }) !== undefined,
         patch: pending && await reader.find(ConfigPatch, pending.id),
-        startedMs,
-        nowMs,
+        ...momentOf(ports.clock),
       };
     },
     plan: (cluster, facts) => planAutoRevert(cluster, facts),

@@ -2,6 +2,7 @@
 
 import { create, toBinary } from "@bufbuild/protobuf";
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { listeningFrom } from "../../../lib/base/testing_clock.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { fakeResource, type SpecInit, startHarness } from "../../../lib/cosi/testing.ts";
 import {
@@ -46,7 +47,6 @@ function decide(failure: SpecInit<typeof HealthGateFailure>, facts: Partial<Reve
     statuses: [],
     locked: new Set(),
     isHeld: false,
-    startedMs: 0,
     nowMs: 70_000,
     ...facts,
   });
@@ -58,7 +58,7 @@ Deno.test("a revert needs evidence that has lasted, and no operator's hold", () 
   strictEqual(decide({}), "reverts");
   const waiting = [
     decide({}, { nowMs: 69_000 }),
-    decide({}, { startedMs: 60_000 }),
+    decide({}, { listening: listeningFrom(60_000) }),
     decide({}, { isHeld: true }),
     decide({}, { locked: new Set(["w1"]) }),
     decide({ configSha256: "" }),

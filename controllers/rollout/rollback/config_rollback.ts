@@ -2,6 +2,7 @@
 
 /** Gives a machine its earlier patches back when a change has failed on it (`rollback_plan.ts`). @module */
 
+import { momentOf } from "../../../lib/base/listening.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { codeOf } from "../../../lib/base/errors.ts";
 import { messageOf } from "../../../lib/base/reason.ts";
@@ -88,7 +89,6 @@ type Machine = Resource<typeof ClusterMachine>;
 type Reader = ReaderOf<typeof INPUTS>;
 
 export function configRollbackController(ports: RollbackPorts): Controller {
-  const startedMs = ports.clock.nowMs();
   return defineController({
     name: "incident.ConfigRollbackController",
     primary: ClusterMachine,
@@ -96,16 +96,16 @@ export function configRollbackController(ports: RollbackPorts): Controller {
     output: ConfigRollback,
     gather: async (machine, reader, { inputs, signal }) => {
       const { holds, node, current, status } = inputs;
-      const nowMs = ports.clock.nowMs();
+      const { nowMs, listening } = momentOf(ports.clock);
       const subject = { nowMs, machine: machine.metadata.id, node: node?.metadata };
       const isHeld = findHold(holds, "undo", subject) !== undefined;
-      const facts = { ...inputs, isHeld, startedMs, nowMs };
+      const facts = { ...inputs, isHeld, listening, nowMs };
       const earlier = !pinsAllPatches(current?.spec) &&
         findFailedChange(machine.metadata.id, facts)?.before;
       const isRestored = current?.spec.restored && status?.spec.gate === GateState.NONE;
       return {
         isHeld,
-        startedMs,
+        listening,
         nowMs,
         candidate: earlier
           ? await generateCandidate(ports, machine, earlier, facts, reader)

@@ -54,7 +54,6 @@ function plan(facts: Partial<RollbackFacts>) {
     watch: watch(Verdict.CONFIRMED),
     candidate: { risks: [] },
     isHeld: false,
-    startedMs: 0,
     nowMs: 30_000,
     ...facts,
   });

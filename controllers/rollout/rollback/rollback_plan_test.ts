@@ -2,6 +2,7 @@
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
+import { listeningFrom } from "../../../lib/base/testing_clock.ts";
 import { fakeResource } from "../../../lib/cosi/testing.ts";
 import type { KubernetesPod } from "../../../adapters/kubernetes/objects.ts";
 import { GateState, TrialStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
@@ -69,7 +70,6 @@ function plan(facts: Partial<RollbackFacts>) {
     failure: fakeResource(HealthGateFailure, "w1", FAILURE),
     candidate: { risks: [] },
     isHeld: false,
-    startedMs: 0,
     nowMs: 30_000,
     ...facts,
   });
@@ -92,7 +92,7 @@ Deno.test("only a proven failure of the desired patches is rolled back", () => {
   strictEqual(decide({ desired: patches({ a: "fixed" }) }), "nothing");
   strictEqual(decide({ applied: undefined }), "nothing");
   match(decide({ isHeld: true }), /paused or locked/);
-  match(decide({ startedMs: 25_000 }), /just started/);
+  match(decide({ listening: listeningFrom(25_000) }), /just started/);
 });
 
 Deno.test("upgrades, rotations and risks are not rolled back", () => {

@@ -2,6 +2,7 @@
 
 /** When the server may undo a change by itself, by a rollback or by an automatic revert. @module */
 
+import { hasListenedSince, listenedMs, type Moment } from "../../../lib/base/listening.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import {
   type HealthGateFailureSpec,
@@ -9,16 +10,14 @@ import {
 } from "../../../proto/gen/batuta/incident_pb.ts";
 
 /** The state of the cluster and the server. */
-export interface UndoFacts {
+export interface UndoFacts extends Moment {
   /** The cluster is paused or locked. */
   readonly isHeld: boolean;
-  readonly startedMs: number;
-  readonly nowMs: number;
 }
 
 /** The interval at which a failure that is not due is checked again, in ms. */
 export const UNDO_POLL_MS = 5_000;
-/** After a server start, a machine has this long to show that it has recovered, in ms. */
+/** After a start or a stall of the server, a machine has this long to show that it has recovered, in ms. */
 const OBSERVE_MS = 60_000;
 
 /** Whether a machine fails now, on evidence. A timeout proves nothing about the change. */
@@ -29,9 +28,11 @@ export function isProven({ configSha256, evidence }: HealthGateFailureSpec): boo
 /** Whether a failure has lasted for `delayMs`, and this server has seen it. */
 export function isUndoDue(
   { detected }: HealthGateFailureSpec,
-  { isHeld, startedMs, nowMs }: UndoFacts,
+  facts: UndoFacts,
   delayMs = 0,
 ): boolean {
-  return !isHeld && nowMs >= instantMs(detected) + delayMs &&
-    (instantMs(detected) >= startedMs || nowMs >= startedMs + OBSERVE_MS);
+  const sinceMs = instantMs(detected);
+  const isSeen = hasListenedSince(facts, sinceMs, OBSERVE_MS) ||
+    listenedMs(facts, sinceMs) >= OBSERVE_MS;
+  return !facts.isHeld && facts.nowMs >= sinceMs + delayMs && isSeen;
 }

@@ -219,7 +219,7 @@ export function readHealth(machine: Member, inputs: FactsOf<typeof INPUTS>, nowM
     if (inputs.slotState.isExemptFromChecks) return {};
     const [findings, isSettled] = [
       failedChecksOf(observation),
-      isFailureSettled(observation, nowMs),
+      isFailureSettled(observation, { nowMs }),
     ];
     const text = describeFindings(findings.filter(({ isInconclusive }) => !isInconclusive));
     return text === "" ? {} : { regression: { text, isSettled } };

@@ -2,6 +2,7 @@
 
 /** Runs the probes of machines, and turns their outcomes into the results that are stored. @module */
 
+import { momentOf, stalledMs } from "../../../lib/base/listening.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { type Probe, Probe_Result as Result } from "../../../proto/gen/batuta/verification_pb.ts";
 import { hashOf } from "./deferred.ts";
@@ -82,7 +83,8 @@ export function createProbeRunner(
         `${kind} ${run}`,
         ports.clock.nowMs(),
       ];
-      const since = (ms = nowMs): number => Math.abs(nowMs - ms);
+      const since = (ms = nowMs): number =>
+        Math.abs(nowMs - ms) - stalledMs(momentOf(ports.clock), ms);
       const known = timersOf.get(id);
       const timers = known?.key === key ? known : { key, endedMs: nowMs };
       timersOf.set(id, timers);

@@ -78,6 +78,8 @@ export interface Runtime extends AsyncDisposable {
   readonly waits: WaitRegistry;
   /** Whether no item is queued or being reconciled. Scheduled retries do not count. */
   readonly isIdle: boolean;
+  /** Whether reconciles wait for a time slice. */
+  readonly isWaitingForCpu: boolean;
   /** The progress of an item of the controller that writes `output`. */
   progressOf(output: ResourceType, id: string): ItemProgress;
   /** Queues every item that is neither running nor stopped, with low priority. */
@@ -140,6 +142,9 @@ export function startRuntime(options: RuntimeOptions): Runtime {
     waits: shared.waits,
     get isIdle() {
       return runs.every((run) => run.isIdle);
+    },
+    get isWaitingForCpu() {
+      return shared.slicer.hasWaiters;
     },
     progressOf(output, id) {
       const run = writers.get(output);

@@ -20,8 +20,8 @@ import {
   statusOfHttp,
   statusOfReset,
 } from "./status.ts";
-import type { Timer } from "../../base/timers.ts";
-import { fineTimers } from "../stream/timers.ts";
+import type { RoundTrip } from "../../base/round_trip.ts";
+import { CallDeadline } from "./call_deadline.ts";
 import { formatTimeout } from "./timeouts.ts";
 
 /** Options of one call. */
@@ -52,16 +52,26 @@ export interface CallEvents {
   onUnprocessed?(): boolean;
 }
 
+/** The options that all calls of a channel share. */
+export interface CallChannel {
+  /** Starts a tracing span for each call. Calls are not traced when absent. */
+  readonly beginSpan?: BeginSpan | undefined;
+  /** With it, deadlines follow the round-trip time, and count only listening time. */
+  readonly roundTrip?: RoundTrip | undefined;
+  /** Called with the headers of each reply. */
+  readonly onReplyHeaders?: (headers: Metadata) => void;
+}
+
 /** One call, from dialing to its end. Manages the deadline, cancellation and HTTP/2 stream. */
 export class ClientCall implements StreamEvents, MessageTarget {
   readonly #path: string;
   readonly #options: CallOptions;
   /** Sent when the stream opens; a channel replaces it with the signed metadata before that. */
   metadata: MetadataInit | undefined;
+  readonly #channel: CallChannel;
   readonly #events: CallEvents;
-  readonly #deadlineAtMs: number | undefined;
+  readonly #deadline: CallDeadline | undefined;
   readonly #span: CallSpan | undefined;
-  #timer: Timer | undefined;
   /** The listener of the caller's signal, when there is one. */
   #onAbort: (() => void) | undefined;
   #stream: H2Stream | undefined;
@@ -73,7 +83,8 @@ export class ClientCall implements StreamEvents, MessageTarget {
   /** Whether the call is over. */
   done = false;
 
-  constructor(path: string, options: CallOptions, events: CallEvents, beginSpan?: BeginSpan) {
+  constructor(path: string, options: CallOptions, events: CallEvents, channel: CallChannel = {}) {
+    const { beginSpan, roundTrip } = this.#channel = channel;
     this.#path = path;
     this.#options = options;
     this.metadata = options.metadata;
@@ -84,9 +95,8 @@ export class ClientCall implements StreamEvents, MessageTarget {
     }
     const { timeoutMs, signal } = options;
     if (timeoutMs !== undefined) {
-      this.#deadlineAtMs = performance.now() + timeoutMs;
-      this.#timer = fineTimers.after(timeoutMs, () => {
-        this.cancel("deadlineExceeded", `Call of ${path} took longer than ${timeoutMs} ms`);
+      this.#deadline = new CallDeadline(timeoutMs, roundTrip, () => {
+        this.cancel("deadlineExceeded", this.#describeTimeout());
       });
     }
     if (signal === undefined) return;
@@ -104,12 +114,13 @@ export class ClientCall implements StreamEvents, MessageTarget {
   open(session: Session, template: HeaderTemplate): boolean {
     const [metadata, compressed] = [this.metadata, this.#options.compress];
     let fields: string[] | undefined;
-    if (this.#deadlineAtMs !== undefined) {
-      fields = ["grpc-timeout", formatTimeout(this.#deadlineAtMs - performance.now())];
+    if (this.#deadline !== undefined) {
+      fields = ["grpc-timeout", formatTimeout(this.#deadline.leftMs)];
     }
     if (compressed) (fields ??= []).push("grpc-encoding", "gzip");
     if (metadata !== undefined) (fields ??= []).push(...encodeMetadata(metadata));
     this.#stream = session.open(this, template, fields);
+    if (this.#deadline !== undefined) this.#deadline.isSent = this.#stream !== undefined;
     return this.#stream !== undefined;
   }
 
@@ -141,7 +152,7 @@ export class ClientCall implements StreamEvents, MessageTarget {
   fail(error: CodedError | undefined): void {
     if (this.done) return;
     this.done = true;
-    this.#timer?.clear();
+    this.#deadline?.end(this.#sawHeaders);
     if (this.#onAbort !== undefined) {
       this.#options.signal?.removeEventListener("abort", this.#onAbort);
     }
@@ -176,6 +187,7 @@ export class ClientCall implements StreamEvents, MessageTarget {
       if (known[Known.GrpcStatus] === undefined && (status !== "200" || !isGrpc)) {
         return this.#httpReply(status, known[Known.ContentType]);
       }
+      this.#channel.onReplyHeaders?.(new Metadata(block.fields));
       this.#encoding = known[Known.Encoding];
       if (!endStream) return this.#options.onHeaders?.(new Metadata(block.fields));
     } else if (!endStream) return this.#broken("the reply has a second header block");
@@ -210,10 +222,9 @@ export class ClientCall implements StreamEvents, MessageTarget {
       const text = `Call of ${this.#path} lost its connection`;
       return this.fail(new CodedError("unavailable", text, { cause: error }));
     }
-    if (this.#deadlineAtMs !== undefined && performance.now() >= this.#deadlineAtMs) {
+    if (this.#deadline !== undefined && performance.now() >= this.#deadline.fixedEndMs) {
       // The peer's timer for the same deadline fired first.
-      const text = `Call of ${this.#path} took longer than ${this.#options.timeoutMs} ms`;
-      return this.fail(new CodedError("deadlineExceeded", text));
+      return this.fail(new CodedError("deadlineExceeded", this.#describeTimeout()));
     }
     const status = errorCodeOfStatus(statusOfReset(code));
     this.fail(new CodedError(status, `Call of ${this.#path} was reset with HTTP/2 code ${code}`));
@@ -269,6 +280,10 @@ export class ClientCall implements StreamEvents, MessageTarget {
     const text = `Call of ${this.#path} was answered by HTTP status ${status} and content type ` +
       `"${contentType ?? ""}"`;
     this.fail(new CodedError(code, text));
+  }
+
+  #describeTimeout(): string {
+    return `Call of ${this.#path} took longer than ${this.#deadline?.limitMs} ms`;
   }
 
   #broken(what: string): void {

@@ -3,8 +3,7 @@
 /** The client side of a streaming gRPC call. @module */
 
 import { CodedError } from "../../base/errors.ts";
-import type { BeginSpan } from "./call_tracing.ts";
-import { type CallEvents, type CallOptions, ClientCall } from "./client_call.ts";
+import { type CallChannel, type CallEvents, type CallOptions, ClientCall } from "./client_call.ts";
 import { ReplyBacklog } from "./reply_backlog.ts";
 import { MessageQueue, type QueueOwner } from "../stream/message_queue.ts";
 
@@ -41,10 +40,10 @@ export class ClientStream implements RawStream, CallEvents, QueueOwner<Uint8Arra
   #waiters: (() => void)[] | undefined;
 
   /** @param windowBytes The unread bytes above which backpressure is applied to the peer. */
-  constructor(path: string, options: CallOptions, windowBytes: number, beginSpan?: BeginSpan) {
+  constructor(path: string, options: CallOptions, windowBytes: number, channel?: CallChannel) {
     this.#path = path;
     this.#windowBytes = windowBytes;
-    this.call = new ClientCall(path, options, this, beginSpan);
+    this.call = new ClientCall(path, options, this, channel);
   }
 
   get ended(): boolean {

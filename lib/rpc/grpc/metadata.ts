@@ -167,3 +167,6 @@ export function appendField(fields: string[], key: string, value: MetadataValue)
   }
   fields.push(name, value.trim());
 }
+
+/** The reply header with a warning for the user, like the `Warning` header of Kubernetes. */
+export const WARNING_HEADER = "batuta-warning";

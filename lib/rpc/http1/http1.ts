@@ -8,7 +8,7 @@ import { Metadata } from "../grpc/metadata.ts";
 import type { FrameReader } from "../http2/frame_reader.ts";
 import type { Limits } from "../http2/limits.ts";
 import type { ByteStream, IncomingStream } from "../stream/stream.ts";
-import { coarseTimers } from "../stream/timers.ts";
+import { peerTimeout } from "../stream/timers.ts";
 import { markReplyEnd, yieldIfBackToBack } from "../stream/fair_scheduling.ts";
 import { writeAll } from "../stream/write_all.ts";
 import { readBody } from "./body.ts";
@@ -31,13 +31,13 @@ export async function serveHttp1(
   limits: Limits,
   calls?: WebCalls,
 ): Promise<void> {
-  let timer = coarseTimers.after(limits.prefaceTimeoutMs, () => stream.close());
+  let timer = peerTimeout(limits.prefaceTimeoutMs, () => stream.close());
   try {
     for (let repliedMs: number | undefined = -Infinity; repliedMs !== undefined;) {
       const request = await readRequest(stream, reader, routes, limits, calls);
       if (request === undefined) return;
       timer.clear();
-      timer = coarseTimers.after(limits.writeStallMs, () => stream.close());
+      timer = peerTimeout(limits.writeStallMs, () => stream.close());
       if (typeof request === "number") {
         await send(stream, plain(request), { method: "GET", keepAlive: false });
         return await lingerClose(stream, reader);
@@ -47,7 +47,7 @@ export async function serveHttp1(
       if (calls?.takes(request)) {
         timer.clear();
         repliedMs = await serveWebCall(stream, reader, request, calls);
-        timer = coarseTimers.after(limits.prefaceTimeoutMs, () => stream.close());
+        timer = peerTimeout(limits.prefaceTimeoutMs, () => stream.close());
         continue;
       }
       const { method, target, fields, body } = request;

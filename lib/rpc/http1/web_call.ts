@@ -17,7 +17,7 @@ import type { StreamEvents } from "../http2/h2_stream.ts";
 import { type HeaderBlock, Known } from "../http2/hpack_decoder.ts";
 import type { Limits } from "../http2/limits.ts";
 import type { ByteStream } from "../stream/stream.ts";
-import { coarseTimers } from "../stream/timers.ts";
+import { peerTimeout } from "../stream/timers.ts";
 import { markReplyEnd, yieldIfBusy } from "../stream/fair_scheduling.ts";
 import { writeAll } from "../stream/write_all.ts";
 import { readBody } from "./body.ts";
@@ -51,7 +51,7 @@ export async function serveWebCall(
   }
   const reply = new ChunkedReply(stream, head.keepAlive, calls);
   const { session } = reply;
-  const closeAfter = (ms: number) => coarseTimers.after(ms, () => stream.close());
+  const closeAfter = (ms: number) => peerTimeout(ms, () => stream.close());
   let timer = closeAfter(limits.requestStallMs);
   try {
     session.protect(() => calls.begin(reply, blockOf(head)));
@@ -190,7 +190,7 @@ class ChunkedReply implements WebCarrier {
         const bytes = Buffer.concat(this.#queue.splice(0));
         for (let at = 0; at < bytes.length; at += writeHighWaterBytes) {
           const piece = bytes.subarray(at, at + writeHighWaterBytes);
-          const timer = coarseTimers.after(writeStallMs, () => this.#stream.close());
+          const timer = peerTimeout(writeStallMs, () => this.#stream.close());
           await writeAll(this.#stream, piece).finally(() => timer.clear());
           this.#noteUnsent(-piece.length);
           if (!this.#isOver || this.#unsentBytes > 0) await yieldIfBusy();

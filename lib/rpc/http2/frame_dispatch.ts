@@ -9,6 +9,7 @@
  * @module
  */
 
+import { isOverdue } from "../../base/event_loop_lag.ts";
 import { Flood, FloodGuard } from "./flood_guard.ts";
 import { ConnectionFault, Flag, Frame, getUint32, Http2Code, protocolFault } from "./frames.ts";
 import { type FrameReader, MORE_TO_PARSE } from "./frame_reader.ts";
@@ -73,14 +74,14 @@ export class FrameDispatch {
   /** Why the peer is too slow, or `undefined`. */
   overdue(nowMs: number, silentMs: number, hasPartialFrame: boolean): string | undefined {
     const { limits } = this.#session;
-    if (!this.#sawSettings && nowMs - this.#startMs > limits.prefaceTimeoutMs) {
+    if (!this.#sawSettings && isOverdue(this.#startMs, limits.prefaceTimeoutMs, nowMs)) {
       return "The peer did not send SETTINGS in time";
     }
     const { openSinceMs } = this.#blocks;
-    if (openSinceMs !== undefined && nowMs - openSinceMs > limits.requestStallMs) {
+    if (openSinceMs !== undefined && isOverdue(openSinceMs, limits.requestStallMs, nowMs)) {
       return "The peer did not finish a header block in time";
     }
-    if (hasPartialFrame && silentMs > limits.requestStallMs) {
+    if (hasPartialFrame && isOverdue(nowMs - silentMs, limits.requestStallMs, nowMs)) {
       return "The peer did not finish a frame in time";
     }
     return undefined;

@@ -6,6 +6,7 @@
  * @module
  */
 
+import { isOverdue } from "../../base/event_loop_lag.ts";
 import type { H2Stream, StreamSession } from "./h2_stream.ts";
 import { SmallWindow } from "./small_window.ts";
 
@@ -54,7 +55,7 @@ export class SendQueue {
     // Cancelled streams leave the queue only in `pump`, and must not count as blocked.
     this.pump();
     const sinceMs = this.#blockedSinceMs;
-    return sinceMs > 0 && nowMs - sinceMs > this.#session.limits.windowStallMs;
+    return sinceMs > 0 && isOverdue(sinceMs, this.#session.limits.windowStallMs, nowMs);
   }
 
   /** Removes all streams from the queue. */

@@ -9,6 +9,7 @@
  * @module
  */
 
+import { isOverdue } from "../../base/event_loop_lag.ts";
 import { BufferAccount, type BufferBudget } from "./buffer_account.ts";
 import { trimBuffers } from "../stream/buffers.ts";
 import { nextCheckMs } from "./check_schedule.ts";
@@ -360,13 +361,13 @@ export class Session implements ReceivingSession {
     trimBuffers(nowMs);
     const { limits, outbox } = this;
     const silentMs = nowMs - this.lastReadMs;
-    if (outbox.writingSinceMs > 0 && nowMs - outbox.writingSinceMs > limits.writeStallMs) {
+    if (outbox.writingSinceMs > 0 && isOverdue(outbox.writingSinceMs, limits.writeStallMs, nowMs)) {
       return this.close(new Error("The peer stopped reading"));
     }
     const reason = this.#dispatch.overdue(nowMs, silentMs, this.#reader.unreadBytes > 0);
     if (reason !== undefined) return this.close(new Error(reason));
     if (this.#askedMs > 0 && this.lastReadMs < this.#askedMs) {
-      if (nowMs - this.#askedMs > limits.keepaliveTimeoutMs) {
+      if (isOverdue(this.#askedMs, limits.keepaliveTimeoutMs, nowMs)) {
         return this.close(new Error("The peer does not answer"));
       }
     } else if (this.#mayProbe(silentMs)) {
@@ -381,7 +382,9 @@ export class Session implements ReceivingSession {
     // Skip the scan on a client that was never blocked: it may have over 100,000 watches.
     if (!this.isServer && !this.wasBlocked) return;
     for (const stream of [...this.streams.values()]) {
-      if (stream.blockedSinceMs > 0 && nowMs - stream.blockedSinceMs > limits.windowStallMs) {
+      if (
+        stream.blockedSinceMs > 0 && isOverdue(stream.blockedSinceMs, limits.windowStallMs, nowMs)
+      ) {
         stream.reset(Http2Code.Cancel);
         stream.events.onReset(Http2Code.Cancel, new Error("The peer stopped reading data"));
       } else stream.events.onCheck?.(nowMs);

@@ -11,6 +11,7 @@
 
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import tls from "node:tls";
+import { setListeningTimeout } from "../../base/event_loop_lag.ts";
 import { CodedError } from "../../base/errors.ts";
 import { isIssuedBy, parseCaBundle } from "./client_certificate.ts";
 import { type Carrier, duplexOf, MAX_UNDECRYPTED_BYTES, SocketStream } from "./duplex.ts";
@@ -208,7 +209,7 @@ async function handshake(
 ): Promise<TlsStream> {
   await new Promise<void>((resolve, reject) => {
     const fail = (cause?: Error): void => {
-      clearTimeout(timer);
+      cancelTimeout();
       socket.destroy();
       carrier.destroy();
       reject(
@@ -218,7 +219,10 @@ async function handshake(
         }),
       );
     };
-    const timer = setTimeout(() => fail(new Error("the handshake timed out")), timeoutMs);
+    const cancelTimeout = setListeningTimeout(
+      () => fail(new Error("the handshake timed out")),
+      timeoutMs,
+    );
     const closed = (): void => fail(new Error("the peer closed the connection"));
     let receivedBytes = 0;
     carrier.admit = (bytes) => {
@@ -232,7 +236,7 @@ async function handshake(
     carrier.once("end", closed);
     carrier.once("close", closed);
     socket.once(event, () => {
-      clearTimeout(timer);
+      cancelTimeout();
       socket.off("error", fail);
       socket.off("close", closed);
       carrier.off("end", closed);

@@ -100,3 +100,20 @@ export async function serverCrashes(cell: Cell): Promise<void> {
   site.server?.crashAfter(0);
   await cell.finishes();
 }
+
+/** The server is down for longer than every timeout while a healthy machine is in its health gate. */
+export async function serverIsDownForLong(cell: Cell): Promise<void> {
+  const { site } = cell;
+  site.downtimeMs = 2 * NEXT_MS;
+  await cell.start();
+  await cell.reaches(1);
+  await site.step();
+  site.server?.crashAfter(0);
+  await site.until("the server crashes", () => site.server === undefined);
+  await site.pass(site.downtimeMs);
+  site.onStep.push(() => {
+    const blame = site.server?.waits.find(({ severity }) => severity === "actionRequired");
+    site.expect(`the server does not report ${blame?.code}`, blame === undefined);
+  });
+  await cell.finishes();
+}

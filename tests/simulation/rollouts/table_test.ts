@@ -32,6 +32,7 @@ const EVENTS: Readonly<Record<string, (cell: Cell) => Promise<void>>> = {
   "a second change": interruptions.meetsSecondChange,
   "a joining machine": interruptions.machineJoins,
   "a server crash": interruptions.serverCrashes,
+  "a long outage of the server": interruptions.serverIsDownForLong,
 };
 
 /** These begin at a worker. If the control planes are done by then, one of them is enough, and faster. */
@@ -130,3 +131,23 @@ Deno.test("patch that reboots: a failure stops a machine that waits for the budg
   await cell.site.user.setBudget(1);
   await failures.failsLate(cell);
 });
+
+for (const operation of ["patch that reboots", "Talos upgrade", "requested reboot"] as const) {
+  Deno.test(`${operation}: a restart of the server withdraws no timeout`, async () => {
+    await using cell = await startCell(operation, { controlPlanes: 1 });
+    const { site } = cell;
+    const listFailures = (): string[] =>
+      site.server?.waits.flatMap(({ severity, code }) =>
+        severity === "actionRequired" ? code : []
+      ) ?? [];
+    await cell.start();
+    const victim = await cell.reaches(1, site.workers);
+    site.isUnhealthy = (machine) => machine === victim && cell.runs(machine);
+    await site.pass(2 * NEXT_MS);
+    const before = listFailures();
+    site.expect("the machine has timed out", before.length > 0);
+    await site.stopServer();
+    await site.pass(STARTING_MS);
+    for (const code of before) site.expect(`${code} stays`, listFailures().includes(code));
+  });
+}

@@ -98,6 +98,8 @@ function ActionRequiredCount() {
 
 function Connection() {
   const { status } = useStore(useHost().live.link);
+  const isStale = useProblems().value?.obstacles.some(({ code }) => code === "ServerOverloaded");
+  if (status === "online" && isStale) return <Badge tone="offline">Stale: server overloaded</Badge>;
   if (status === "online") return <Badge tone="running">Live</Badge>;
   return <Badge tone="offline">{status === "offline" ? "Offline" : "Connecting"}</Badge>;
 }

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// @tier full
+
+import { doesNotMatch, match, strictEqual } from "node:assert/strict";
+import { systemClock } from "../../lib/base/clock.ts";
+import { ctl, startServerProcess, within } from "../support/server_process.ts";
+
+const DEADLINE_MS = 300_000;
+
+Deno.test("a server that hardly runs reports an overload and stale statuses, until it recovers", async () => {
+  await using server = await startServerProcess();
+  const isOverloaded = async (): Promise<boolean> => {
+    const reply = await fetch(`http://127.0.0.1:${server.apiPort}/readyz`);
+    strictEqual(reply.status, 200);
+    return (await reply.text()).includes("overloaded");
+  };
+  const stall = async (): Promise<void> => {
+    Deno.kill(server.pid, "SIGSTOP");
+    await systemClock.sleep(3_000);
+    Deno.kill(server.pid, "SIGCONT");
+  };
+  await within(DEADLINE_MS, "the overload is reported", () => stall().then(isOverloaded));
+  const [[code, list], [, doctor]] = await Promise.all([
+    ctl(server, "get", "clusters"),
+    ctl(server, "doctor", "-o", "json"),
+  ]);
+  strictEqual(code, 0);
+  match(list, /Warning: the server is overloaded, so its statuses may be stale/);
+  match(doctor, /"ServerOverloaded"/);
+  await within(DEADLINE_MS, "the overload has ended", async () => !await isOverloaded());
+  doesNotMatch((await ctl(server, "doctor"))[1], /overloaded/);
+});
