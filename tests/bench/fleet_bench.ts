@@ -7,7 +7,8 @@
  * number of machines; `1000+4000` adds them in steps; `100:15` creates 15 clusters of them. The
  * emulated machines run in other processes, with real tunnels and sessions. `20:3x500` copies the
  * state of such a fleet 500 times, and simulates the connections. `100:15-create` only creates the
- * clusters. `docs/internals/benchmarks.md` has the method and the variables.
+ * clusters, and `100:15-overload` adds a restart on a tenth of a core.
+ * `docs/internals/benchmarks.md` has the method and the variables.
  *
  * @module
  */
@@ -270,10 +271,11 @@ interface Size {
 
 function parseSize(size: string): Size {
   if (
-    !/^[1-9]\d*(?:\+[1-9]\d*)*(?:-metal|:[1-9]\d*-create|(?::\d+)?(?:x[1-9]\d{0,3})?)$/.test(size)
+    !/^[1-9]\d*(?:\+[1-9]\d*)*(?:-metal|:[1-9]\d*-(?:create|overload)|(?::\d+)?(?:x[1-9]\d{0,3})?)$/
+      .test(size)
   ) {
     throw new Error(
-      `"${size}" is not a valid size: use 1000, 1000+4000, 100+400-metal, 100:15 for clusters, 100:15-create, or 20:3x500`,
+      `"${size}" is not a valid size: use 1000, 1000+4000, 100+400-metal, 100:15 for clusters, 100:15-create, 100:15-overload, or 20:3x500`,
     );
   }
   const [numbers = "", only] = size.split("-");
@@ -282,6 +284,9 @@ function parseSize(size: string): Size {
   const steps = machines.split("+").map(Number);
   if (Number(clusters) > steps.reduce((sum, added) => sum + added)) {
     throw new Error(`"${size}" has more clusters than machines: write the machines first`);
+  }
+  if (only === "overload" && BASELINE) {
+    throw new Error(`"${size}" is compared with a plain restart: unset BATUTA_BENCH_BASELINE`);
   }
   return { steps, clusters: Number(clusters), times: Number(times), only };
 }
@@ -365,7 +370,7 @@ if (import.meta.main) {
   const resting = HAS_IDLE_PHASES
     ? measureEmpty(program)
     : Promise.resolve({ current: NaN, baseline: NaN });
-  const launcher = createLauncher(program);
+  const launcher = createLauncher(program, cleanup.adopt(await Deno.makeTempFile(), Deno.remove));
   cleanup.defer(() => Deno.remove(launcher.path));
   await measure(sizes, launcher, { signal, emptyKib: resting }).catch((error) => {
     if (!signal.aborted) throw error;

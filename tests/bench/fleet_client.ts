@@ -14,6 +14,7 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import {
+  ANNOTATION_NOT_READY_REASON,
   LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
@@ -140,13 +141,13 @@ const IS_DOWN: readonly Goal[] = [
   { type: ClusterMachineStatus, holds: (raw) => !raw.decode(ClusterMachineStatus.schema).ready },
 ];
 
-/** The machines that a change reports as down until the signal, from the server's start or now. */
+/** Why machines are reported as down until the signal, by their IDs, from the server's start or now. */
 export async function findDown(
   state: State,
   since: "start" | "now",
   signal: AbortSignal,
-): Promise<Set<string>> {
-  const ids = new Set<string>();
+): Promise<Map<string, string>> {
+  const reasons = new Map<string, string>();
   const options = { ...since === "start" && { tailEvents: 4096 }, signal };
   await Promise.all(IS_DOWN.map(async ({ type, holds }) => {
     for await (const events of await state.watchKind(type, options)) {
@@ -154,9 +155,11 @@ export async function findDown(
         if (change === "errored") {
           throw new Error(`The watch of ${type.type} was cut off: ${error}`);
         }
-        if (change === "updated" && holds(resource)) ids.add(resource.metadata.id);
+        if (change !== "updated" || !holds(resource)) continue;
+        const { id, annotations } = resource.metadata;
+        reasons.getOrInsert(id, annotations[ANNOTATION_NOT_READY_REASON] ?? "disconnected");
       }
     }
   }));
-  return ids;
+  return reasons;
 }

@@ -16,6 +16,8 @@ export interface Launcher {
   readonly path: string;
   /** Selects the executable of the next start. Without a baseline, it is always the current one. */
   select(release: Release): Promise<void>;
+  /** The longest pause of garbage collection since the last call, in ms. Needs a `gcLog`. */
+  takeLongestGcMs(): Promise<number>;
 }
 
 function allowedCores(): number[] {
@@ -27,15 +29,26 @@ function allowedCores(): number[] {
 }
 
 /** Reserves a core for the server, and moves this process and its future children to the others. */
-export function createLauncher(program: string): Launcher {
+export function createLauncher(program: string, gcLog?: string): Launcher {
   const [core, ...others] = allowedCores();
   if (others.length > 0) execFileSync("taskset", ["-acp", others.join(), `${Deno.pid}`]);
   const path = `${program}.sh`;
   return {
     path,
+    takeLongestGcMs: async () => {
+      if (gcLog === undefined) throw new TypeError("The launcher traces no garbage collection");
+      const pauses = [...(await Deno.readTextFile(gcLog)).matchAll(/ MB, ([\d.]+) \/ [\d.]+ ms/g)];
+      await Deno.truncate(gcLog);
+      return pauses.reduce((mostMs, [, ms]) => Math.max(mostMs, Number(ms)), 0) || NaN;
+    },
     select: (release) => {
       const executable = resolve(release === "baseline" ? BASELINE ?? program : program);
-      const script = `#!/bin/sh\nexec taskset -c ${core} ${shellWord(executable)} "$@"\n`;
+      const tracing = gcLog === undefined
+        ? ""
+        : `export DENO_V8_FLAGS="\${DENO_V8_FLAGS:+$DENO_V8_FLAGS,}--trace-gc"\nexec >>${
+          shellWord(gcLog)
+        }\n`;
+      const script = `#!/bin/sh\n${tracing}exec taskset -c ${core} ${shellWord(executable)} "$@"\n`;
       return Deno.writeTextFile(path, script, { mode: 0o755 });
     },
   };

@@ -7,6 +7,7 @@ import { cpuMs, median, residentKib, sized } from "./figures.ts";
 import { findDown, logUnexpectedExit, untilNamed } from "./fleet_client.ts";
 import { BASELINE, type Launcher, type Release } from "./fleet_launcher.ts";
 import { type Clusters, createMembers, step, untilTrue } from "./fleet_members.ts";
+import { countPostponedJoins, throttle } from "./fleet_overload.ts";
 import {
   askLabs,
   cpuOf,
@@ -41,8 +42,14 @@ type Restart = Readonly<Record<typeof FIGURES[number][0], number>>;
 /**
  * Kills and starts the server. Statuses are stored, so only changes made meanwhile prove that they
  * are current: one worker of each cluster loses its kubelet, and every 50th machine is renamed.
+ *
+ * @param hinder Runs once the API is ready. The time until the statuses are true then counts from its end.
  */
-export async function restart(site: Site, clusters: Clusters): Promise<Restart> {
+export async function restart(
+  site: Site,
+  clusters: Clusters,
+  hinder?: () => Promise<void>,
+): Promise<Restart> {
   const { server, labs, machines } = site;
   await server.end("SIGKILL");
   const crash = [...clusters.values()].flatMap((ids) => ids.slice(3).slice(-1));
@@ -57,11 +64,13 @@ export async function restart(site: Site, clusters: Clusters): Promise<Restart> 
   const stop = cleanup.adopt(new AbortController(), (controller) => controller.abort());
   const reported = findDown(server.state, "start", stop.signal);
   reported.catch(() => {});
+  await hinder?.();
+  const freeMs = hinder === undefined ? startMs : performance.now();
   await untilTrue(site, clusters, new Set(crash));
   await step(site, "host names", (signal) => untilNamed(server.state, renamed, rename, signal));
   const figures = {
     apiSeconds,
-    trueSeconds: secondsSince(startMs),
+    trueSeconds: secondsSince(freeMs),
     trueMs: await cpuMs(server.pid) / machines,
     labMs: (await cpuOf(labs) - labBeforeMs) / machines,
     quietMs: await untilQuiet(site) / machines,
@@ -70,6 +79,9 @@ export async function restart(site: Site, clusters: Clusters): Promise<Restart> 
   stop.abort();
   const seen = await reported;
   if (!crash.every((id) => seen.has(id))) throw new Error("The watch missed a crashed kubelet");
+  for (const [id, reason] of seen) {
+    if (!crash.includes(id)) console.error(`  ${id} was reported as down: ${reason}`);
+  }
   const result = { ...figures, down: seen.size - crash.length };
   console.error(`  ${FIGURES.map(([key]) => `${key} ${result[key].toFixed(1)}`).join(", ")}`);
   await askLabs(site, { reboot: crash });
@@ -129,6 +141,47 @@ async function measureCreation(site: Site, create: () => Promise<Clusters>): Pro
   return clusters;
 }
 
+/** Reports how the server treats its members while more of them join, also if the joins fail. */
+async function watchGrowth(
+  site: Site,
+  launcher: Launcher,
+  existing: Clusters,
+  grow: () => Promise<Clusters>,
+): Promise<Clusters> {
+  const stop = new AbortController();
+  const reported = findDown(site.server.state, "now", stop.signal);
+  reported.catch(() => {});
+  try {
+    return await grow();
+  } finally {
+    stop.abort();
+    const name = `growth to ${site.machines} members`;
+    show(`${name}: longest pause of garbage collection`, await launcher.takeLongestGcMs(), "ms");
+    show(`${name}: join requests postponed`, await countPostponedJoins(site), "");
+    const down = new Set([...existing.values()].flat()).intersection(await reported);
+    show(`${name}: earlier members reported as down`, down.size, "");
+  }
+}
+
+async function measureOverload(
+  site: Site,
+  clusters: Clusters,
+  plain: readonly Restart[],
+): Promise<void> {
+  const name = `${nameOf(site, clusters)}, on a tenth of a core`;
+  const { down, trueSeconds } = await restart(site, clusters, async () => {
+    const { sessions, endedSessions, slowestApiSeconds } = await throttle(site);
+    show(`${name}: sessions at the end`, sessions, "");
+    show(`${name}: sessions that ended`, endedSessions, "");
+    show(`${name}: slowest answer of /readyz`, slowestApiSeconds, "s");
+  });
+  show(`${name}: healthy machines reported as down`, down, "");
+  show(`${name}: true statuses afterwards`, trueSeconds, "s", {
+    peer: "plain restart",
+    peerValue: median(plain.map((round) => round.trueSeconds)),
+  });
+}
+
 /** Measures the baseline's fleet, upgrades the server, and measures the same fleet again. */
 async function compareReleases(site: Site, launcher: Launcher, clusters: Clusters): Promise<void> {
   const measure = async (release: Release): Promise<[Restart[], Idle | undefined]> => {
@@ -155,7 +208,11 @@ async function compareReleases(site: Site, launcher: Launcher, clusters: Cluster
 export async function measureMembers(
   site: Site,
   launcher: Launcher,
-  { steps, clusters: count }: { readonly steps: readonly number[]; readonly clusters: number },
+  { steps, clusters: count, only }: {
+    readonly steps: readonly number[];
+    readonly clusters: number;
+    readonly only?: string | undefined;
+  },
 ): Promise<() => Promise<void>> {
   const total = steps.reduce((sum, added) => sum + added);
   let clusters: Clusters = new Map();
@@ -167,9 +224,12 @@ export async function measureMembers(
       await compareReleases(site, launcher, clusters);
       continue;
     }
-    clusters = await measureCreation(site, create);
+    clusters = await watchGrowth(site, launcher, clusters, () => measureCreation(site, create));
+    if (ROUNDS === 0) continue;
     console.error("Restarts:");
-    showRestarts(nameOf(site, clusters), await restartRounds(site, clusters));
+    const restarts = await restartRounds(site, clusters);
+    showRestarts(nameOf(site, clusters), restarts);
+    if (only === "overload") await measureOverload(site, clusters, restarts);
   }
   return async () => {
     if (BASELINE !== undefined && steps.length === 1) return;
