@@ -3,10 +3,15 @@
 /** The namespaces of one real node during one boot, and the state that is kept in them. @module */
 
 import { formatError } from "../../lib/base/errors.ts";
-import { shellWord } from "../../lib/base/shell.ts";
 import type { Boot } from "../boot/boot.ts";
 import { setControllerError } from "../kubernetes/controllers.ts";
-import { createNamespaces, type Namespaces, runScript, startLogged } from "./namespaces.ts";
+import {
+  createNamespaces,
+  type Namespaces,
+  runScript,
+  startLogged,
+  writeEnterScript,
+} from "./namespaces.ts";
 import { GATEWAY, type Site } from "./site.ts";
 
 /** A running node. */
@@ -114,8 +119,7 @@ export async function startHost(boot: Boot, site: Site): Promise<Host> {
   );
   await runScript(site.namespaces, PLUG_IN, pid, address, mac);
   await runScript(namespaces, START, directory, address, uuid, boot.id, boot.version);
-  const enter = `#!/bin/sh\nexec ${namespaces.map(shellWord).join(" ")} "$@"\n`;
-  await Deno.writeTextFile(`${directory}/enter`, enter, { mode: 0o700 });
+  await writeEnterScript(namespaces, directory);
   const apply = async (item: HostItem): Promise<() => Promise<unknown>> => {
     if ("program" in item) {
       return startLogged(namespaces, `${directory}/${item.program}.log`, item.command).close;

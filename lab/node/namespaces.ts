@@ -4,6 +4,7 @@
 
 import { type Child, type ChildOptions, startChild } from "../../lib/base/child.ts";
 import { CodedError } from "../../lib/base/errors.ts";
+import { shellWord } from "../../lib/base/shell.ts";
 
 /** The command prefix that enters a set of namespaces. An empty prefix is the host. */
 export type Namespaces = readonly string[];
@@ -44,6 +45,12 @@ export function startLogged(
     endsBy,
     env: { PATH: SYSTEM_PATH },
   });
+}
+
+/** Writes the script `enter`, which runs its arguments in the namespaces. */
+export async function writeEnterScript(namespaces: Namespaces, directory: string): Promise<void> {
+  const script = `#!/bin/sh\nexec ${namespaces.map(shellWord).join(" ")} "$@"\n`;
+  await Deno.writeTextFile(`${directory}/enter`, script, { mode: 0o700 });
 }
 
 /** The process that keeps namespaces alive. */

@@ -56,11 +56,22 @@ export function missingPackages(): string[] {
 
 /** Throws a `CodedError` that says what this host lacks, if anything. */
 export async function checkHost(): Promise<void> {
-  const missing = missingPackages();
-  const problem = missing.length > 0
-    ? `install ${missing.join(", ")}, and put the conda-forge programs on PATH`
-    : (await runScript([], "id -u")).trim() !== "0" && "only root can map their user IDs";
+  const problem = await findHostProblem();
   if (problem) throw new CodedError("failedPrecondition", `Cannot run real nodes: ${problem}`);
+}
+
+async function findHostProblem(): Promise<string | undefined> {
+  const missing = missingPackages();
+  if (missing.length > 0) {
+    return `install ${missing.join(", ")}, and put the conda-forge programs on PATH`;
+  }
+  if ((await runScript([], "id -u")).trim() !== "0") return "only root can map their user IDs";
+  // The mount table still lists the cgroups that a new /sys hides.
+  if (await runScript([], "ls /sys/fs/cgroup || :") === "") {
+    return 'a kubelet needs cgroups, and /sys/fs/cgroup is empty. "ip netns exec" hides them; ' +
+      'use "nsenter --net=/run/netns/NAME" instead';
+  }
+  return undefined;
 }
 
 /** The kubelets on PATH by version, oldest first. A machine runs the one that its image names. */

@@ -11,7 +11,13 @@
 import { issueApiServerCertificate } from "../../talos/config/secrets/certificates.ts";
 import { createCa } from "../../talos/config/secrets/pki.ts";
 import { answerPull, buildImages, type Images } from "./images.ts";
-import { createNamespaces, type Namespaces, runScript, startLogged } from "./namespaces.ts";
+import {
+  createNamespaces,
+  type Namespaces,
+  runScript,
+  startLogged,
+  writeEnterScript,
+} from "./namespaces.ts";
 import { checkHost, findAll, findKubelets } from "./programs.ts";
 
 /** The default route and the default resolver of every node. */
@@ -62,7 +68,7 @@ export interface Site {
   readonly namespaces: Namespaces;
   /** A process in its namespaces, by its ID on the host. */
   readonly pid: string;
-  /** Has the same path on the host and on every node. */
+  /** Has the same path on the host and on every node. Its script `enter` runs a command in the site. */
   readonly directory: string;
   /** The versions of the kubelets, oldest first. */
   readonly versions: readonly string[];
@@ -97,6 +103,7 @@ export async function startSite(cleanup: AsyncDisposableStack): Promise<Site> {
   const mapUsers = 'for map in uid_map gid_map; do echo "0 $2 65536" >/proc/$1/$map; done';
   await runScript([], `${mapUsers}; chown -R $2:$2 "$3"`, pid, FIRST_USER_ID, directory);
   await runScript(namespaces, NETWORK);
+  await writeEnterScript(namespaces, directory);
   const relay = (listener: string): string[] => [
     "socat",
     "-b131072",

@@ -4,7 +4,7 @@
 
 import { deepStrictEqual, ok } from "node:assert/strict";
 import { stringify } from "yaml";
-import type { Application } from "./application.ts";
+import type { Applications } from "../support/applications/deployment.ts";
 import type { Clients } from "./clients.ts";
 import type { Options } from "./options.ts";
 import { isFree, listMachines, type Machine, membersOf, type TestPlan } from "./preflight.ts";
@@ -14,8 +14,8 @@ export interface StepContext extends Clients {
   readonly plan: TestPlan;
   readonly options: Options;
   readonly signal: AbortSignal;
-  /** Runs from the step "application" until the cluster is deleted. */
-  application?: Application | undefined;
+  /** They run from the step "application" until the cluster is deleted. */
+  applications?: Applications | undefined;
 }
 
 /** The machine sets of the test cluster. */

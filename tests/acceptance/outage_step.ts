@@ -82,7 +82,7 @@ async function readKeys({ get, plan }: StepContext): Promise<string[]> {
 
 /** Waits until the machines work on their own, and returns their boot IDs. */
 async function untilWorking(
-  { eventually, application, plan }: StepContext,
+  { eventually, applications, plan }: StepContext,
   { kubectl, talosctl }: DirectClients,
   running: readonly Machine[],
   before: ReadonlyMap<string, string>,
@@ -92,7 +92,7 @@ async function untilWorking(
     ok(booted.length === running.length, `Ready are: ${booted.map(([name]) => name)}`);
     return new Map(booted);
   });
-  if (application !== undefined) {
+  if (applications !== undefined) {
     const namespace = "--namespace=acceptance";
     const apply = ["apply", namespace, "--server-side", "--validate=false", "-f", "-"];
     await eventually("a new deployment reaches the application", async () => {

@@ -3,8 +3,8 @@
 /**
  * `deno task test:acceptance`: a black-box test of a running server with one to five free machines.
  *
- * Exits with 0 if every step passed without unexpected downtime of the Kubernetes API, with 1 after
- * a failure, and with 2 if the run could not start and nothing was changed.
+ * Exits with 0 if every step passed without unexpected downtime, with 1 after a failure, and with 2
+ * if the run could not start and nothing was changed.
  *
  * @module
  */
@@ -12,7 +12,7 @@
 import { parse } from "yaml";
 import { formatError } from "../../lib/base/errors.ts";
 import { type ApiAccess, type ApiProbe, startApiProbe } from "./api_probe.ts";
-import { describeRequests } from "./application.ts";
+import { describeRequests, listOutages } from "../support/applications/requests.ts";
 import { createClients } from "./clients.ts";
 import { reuseMachine } from "./boot_steps.ts";
 import { applyConfigMap, createCluster, deleteCluster, type StepContext } from "./cluster.ts";
@@ -67,8 +67,8 @@ function describeProbes({ reads, retried, longestGapMs, outages }: ProbeResults)
 async function runStep(step: Step, context: StepContext, probe?: ApiProbe): Promise<Outcome> {
   const startMs = performance.now();
   const { remark, failure } = await step.run(context).then(async (remark) => {
-    if (!step.isReadOnly) await context.application?.redeploy();
-    await context.application?.untilWhole();
+    if (!step.isReadOnly) await context.applications?.redeploy();
+    await context.applications?.untilWhole();
     return remark;
   }).then(
     (remark) => ({ remark, failure: undefined }),
@@ -78,13 +78,13 @@ async function runStep(step: Step, context: StepContext, probe?: ApiProbe): Prom
   const mayBeDown = step.allowsDowntime === "always" ||
     context.options.allowDowntime.includes(step.name) ||
     step.allowsDowntime === "withOneControlPlane" && context.plan.controlPlanes.length === 1;
-  const hasDowntime = results !== undefined && results.outages.length > 0 && !mayBeDown;
+  const counted = context.applications?.requests.collect();
+  const outages = [...results?.outages ?? [], ...counted ? listOutages(counted) : []];
+  const hasDowntime = outages.length > 0 && !mayBeDown;
   const outcome = failure !== undefined ? "failed" : hasDowntime ? "downtime" : "passed";
   const seconds = `${Math.round((performance.now() - startMs) / 1000)} s`.padStart(7);
   const probes = results === undefined ? "" : `  ${describeProbes(results)}`;
-  const requests = context.application
-    ? `  ${describeRequests(context.application.collect())};`
-    : "";
+  const requests = counted ? `  ${describeRequests(counted)};` : "";
   console.log(
     `${outcome === "passed" ? "ok  " : "FAIL"}  ${
       step.name.padEnd(22)
@@ -128,8 +128,8 @@ async function runSteps(context: StepContext): Promise<Outcome[]> {
     ? startApiProbe(readApiAccess(context.kubeconfig), context.options.maxGapMs)
     : undefined;
   for (const step of STEPS) outcomes.push(await runOrSkip(step, context, outcomes, probe));
-  await context.application?.[Symbol.asyncDispose]();
-  context.application = undefined;
+  await context.applications?.[Symbol.asyncDispose]();
+  context.applications = undefined;
   return outcomes;
 }
 

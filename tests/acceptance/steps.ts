@@ -4,7 +4,7 @@
 
 import { deepStrictEqual, match, notDeepStrictEqual, ok } from "node:assert/strict";
 import { parseAllDocuments } from "yaml";
-import { startApplication } from "./application.ts";
+import { deployApplications } from "./application.ts";
 import {
   applyConfigMap,
   listConfigMaps,
@@ -46,7 +46,7 @@ export interface Step {
   run(context: StepContext): Promise<string | void>;
 }
 
-async function deployApplication(context: StepContext): Promise<string | void> {
+async function deployOnRealKubelets(context: StepContext): Promise<string | void> {
   const { kubectl, plan } = context;
   // Only a kubelet with a container runtime reports these.
   const listed = await kubectl([
@@ -55,10 +55,7 @@ async function deployApplication(context: StepContext): Promise<string | void> {
     "-o=jsonpath={.items[*].status.runtimeHandlers}{.items[*].status.images}",
   ]);
   if (listed.trim() === "") return "not deployed: emulated nodes run no containers";
-  context.application = await startApplication(context, {
-    kubernetes: plan.kubernetes.from,
-    nodes: membersOf(plan).length,
-  });
+  context.applications = await deployApplications(context, plan);
 }
 
 async function useKubectl(context: StepContext): Promise<void> {
@@ -168,7 +165,7 @@ const RESTARTS = { allowsDowntime: "withOneControlPlane" } as const;
 
 /** The steps between creation and deletion, during which the Kubernetes API is probed. */
 export const STEPS: readonly Step[] = [
-  { name: "application", isReadOnly: true, run: deployApplication },
+  { name: "application", isReadOnly: true, run: deployOnRealKubelets },
   { name: "kubectl", isReadOnly: true, run: useKubectl },
   { name: "talosctl", isReadOnly: true, run: useTalosctl },
   {

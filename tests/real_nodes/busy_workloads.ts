@@ -3,9 +3,9 @@
 /** Workloads that change and fail by themselves, and that no patch may be blamed for. @module */
 
 import { systemClock } from "../../lib/base/clock.ts";
+import type { Tree } from "../../adapters/kubernetes/objects.ts";
+import { applyObjects, IN_NAMESPACE } from "../support/applications/deployment.ts";
 import type { RealCluster } from "./cluster.ts";
-
-const NAMESPACE = "--namespace=acceptance";
 
 /** The time between the end of one update and the next. */
 const PAUSE_MS = 10_000;
@@ -29,7 +29,7 @@ function podOf(script: string, container: object = {}): object {
   };
 }
 
-function deploymentOf(name: string, replicas: number, spec: object): object {
+function deploymentOf(name: string, replicas: number, spec: object): Tree {
   const labels = { app: name };
   return {
     apiVersion: "apps/v1",
@@ -62,27 +62,30 @@ const JOB = {
 export async function startBusyWorkloads(
   { kubectl, eventually }: RealCluster,
 ): Promise<BusyWorkloads> {
-  const apply = (...items: readonly object[]): Promise<string> =>
-    kubectl(
-      ["apply", NAMESPACE, "--server-side", "--validate=false", "-f", "-"],
-      JSON.stringify({ apiVersion: "v1", kind: "List", items }),
-    );
   const done = { updates: 0, jobs: 0 };
   const count = async (): Promise<Activity> => {
     const restarts = "-o=jsonpath={.items[0].status.containerStatuses[0].restartCount}";
-    const crashes = Number(await kubectl(["get", NAMESPACE, "pods", "-l=app=crashing", restarts]));
+    const crashes = Number(
+      await kubectl(["get", IN_NAMESPACE, "pods", "-l=app=crashing", restarts]),
+    );
     return { ...done, crashes };
   };
   const repeatOnce = async (): Promise<void> => {
-    await kubectl(["delete", NAMESPACE, "job/report", "--ignore-not-found"]);
-    await apply(JOB);
-    await kubectl(["rollout", "restart", NAMESPACE, "deployment/updated"]);
-    await kubectl(["rollout", "status", NAMESPACE, "deployment/updated", "--timeout=60s"]);
+    await kubectl(["delete", IN_NAMESPACE, "job/report", "--ignore-not-found"]);
+    await applyObjects(kubectl, JOB);
+    await kubectl(["rollout", "restart", IN_NAMESPACE, "deployment/updated"]);
+    await kubectl(["rollout", "status", IN_NAMESPACE, "deployment/updated", "--timeout=60s"]);
     done.updates++;
-    await kubectl(["wait", NAMESPACE, "job/report", "--for=condition=Complete", "--timeout=60s"]);
+    await kubectl([
+      "wait",
+      IN_NAMESPACE,
+      "job/report",
+      "--for=condition=Complete",
+      "--timeout=60s",
+    ]);
     done.jobs++;
   };
-  await apply(UPDATED, CRASHING);
+  await applyObjects(kubectl, UPDATED, CRASHING);
   const stop = new AbortController();
   const repeating = (async () => {
     while (!stop.signal.aborted) {

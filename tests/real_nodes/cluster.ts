@@ -1,35 +1,49 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** A cluster of real nodes with an application under constant requests. @module */
+/** A cluster of real nodes with applications under constant requests. @module */
 
 import { strictEqual } from "node:assert/strict";
 import { connectTo } from "../../cli/ctl/connect.ts";
 import { createRemoteState } from "../../lib/cosi/remote/client.ts";
 import type { State } from "../../lib/cosi/state/state.ts";
 import { DEFAULT_SEED } from "../../lab/fleet/fleet.ts";
-import { hardwareOf } from "../../lab/hardware.ts";
-import { type Application, startApplication } from "../acceptance/application.ts";
+import { type Hardware, hardwareOf } from "../../lab/hardware.ts";
+import { findKubelets } from "../../lab/node/programs.ts";
 import { type Clients, createClients } from "../acceptance/clients.ts";
 import { parseOptions } from "../acceptance/options.ts";
-import { findKubelets } from "../../lab/node/programs.ts";
-import { startLab } from "../support/lab_server.ts";
+import { type Applications, startApplications } from "../support/applications/deployment.ts";
+import { APPLICATION_NAMES, type ApplicationName } from "../support/applications/manifests.ts";
+import { type LabServer, startLab } from "../support/lab_server.ts";
 import { TEST_PROGRAM } from "../support/program.ts";
-import { withoutRiskCheck } from "./without_risks.ts";
+import { callIngress, type Databases, startDatabases } from "./outside.ts";
 
-/** The control plane, and the two workers. */
-export const MACHINES: readonly string[] = [1, 2, 3].map((at) => hardwareOf(DEFAULT_SEED, at).uuid);
+/** The only control plane. */
+export const CONTROL_PLANE: Hardware = hardwareOf(DEFAULT_SEED, 1);
+
+/** The workers. A smaller cluster has the first of them. */
+export const WORKERS: readonly Hardware[] = [2, 3, 4].map((at) => hardwareOf(DEFAULT_SEED, at));
 
 /** The limit of every wait. */
-export const TIMEOUT_MINUTES = 8;
+export const TIMEOUT_MINUTES = 20;
+
+/** The Talos version of a new cluster, and the one to which it is upgraded. */
+export const TALOS = { from: "1.12.11", to: "1.13.9" } as const;
 
 /** The outside address that the site uses. */
 const SITE_PATCH = `{apiVersion: v1alpha1, kind: RegistryMirrorConfig, name: quay.io,
   endpoints: [{url: "http://mirror.example.org"}]}`;
 
+const WORKER_LABELS = { pool: "edge" };
+
+const DIRECTORY_LINE = "logs of the real nodes: ";
+
 /** The cluster "lab". */
 export interface RealCluster extends Clients {
   readonly state: State;
-  readonly application: Application;
+  readonly applications: Applications;
+  readonly databases: Databases;
+  /** The lab's folder, in which `ADDRESS/enter` runs a command on a node. */
+  readonly directory: string;
   /** Waits until every machine has passed the health gate with its desired configuration. */
   untilReady(): Promise<unknown>;
 }
@@ -37,49 +51,87 @@ export interface RealCluster extends Clients {
 /** How a cluster differs from the usual one. */
 export interface RealClusterOptions {
   readonly talos?: string;
-  readonly workers?: 1 | 2;
-  /** Switches the risk check of configurations off. */
-  readonly ignoresRisks?: boolean;
+  readonly workers?: 1 | 3;
+  readonly applications?: readonly ApplicationName[];
 }
 
-/** Starts a lab with the cluster, and waits until the application is whole. */
+/** Starts a lab with the cluster, and waits until the applications are whole. */
 export async function startRealCluster(
   cleanup: AsyncDisposableStack,
-  { talos = "1.12.11", workers = 2, ignoresRisks }: RealClusterOptions = {},
+  { talos = TALOS.from, workers = 3, applications: names = APPLICATION_NAMES }: RealClusterOptions =
+    {},
 ): Promise<RealCluster> {
-  const folder = await Deno.makeTempDir();
-  cleanup.defer(() => Deno.remove(folder, { recursive: true }));
-  const machines = MACHINES.slice(0, 1 + workers);
   const lab = cleanup.use(
-    await startLab(
-      ["--real-nodes", "--no-cluster", "--talos", talos, `--machines=${machines.length}`],
-      ignoresRisks ? await withoutRiskCheck(folder) : undefined,
-    ),
+    await startLab(["--real-nodes", "--no-cluster", "--talos", talos, `--machines=${1 + workers}`]),
   );
   await lab.waitFor("machines have joined", TIMEOUT_MINUTES * 60_000);
-  const options = parseOptions([
-    ...["--endpoint", lab.endpoint, `--timeout=${TIMEOUT_MINUTES}m`, "--machines", ...machines],
-    ...TEST_PROGRAM === undefined ? [] : ["--batuta", TEST_PROGRAM],
-  ]);
-  const clients = createClients(options, folder, new AbortController().signal);
-  const { ctl, kubectl, kubeconfig, eventually } = clients;
+  const directory = (await lab.waitFor(DIRECTORY_LINE, 1_000)).replace(DIRECTORY_LINE, "");
+  const clients = await connectClients(cleanup, lab);
+  const { ctl, kubeconfig, eventually } = clients;
   const [kubernetes = ""] = (await findKubelets()).keys();
+  const members = WORKERS.slice(0, workers);
   await ctl([
     ...["cluster", "create", "lab", "--talos", talos, "--kubernetes", kubernetes, "--yes"],
-    ...[`--control-planes=${machines[0]}`, `--workers=${machines.slice(1)}`, "--no-wait"],
-    `--patch=${SITE_PATCH}`,
+    ...[`--control-planes=${CONTROL_PLANE.uuid}`, `--workers=${members.map(({ uuid }) => uuid)}`],
+    `--worker-patch=${JSON.stringify({ machine: { nodeLabels: WORKER_LABELS } })}`,
+    ...["--no-wait", `--patch=${SITE_PATCH}`],
   ]);
   const untilReady = (): Promise<unknown> =>
     eventually("the cluster is ready", () => ctl(["cluster", "status", "lab", "--wait", "3m"]));
   await untilReady().catch((cause) => Promise.reject(new Error(lab.log(), { cause })));
   await ctl(["kubeconfig", "lab", kubeconfig, "--service-account=test", "--ttl=24h"]);
-  await eventually("the workers accept pods", async () => {
-    const taints = await kubectl(["get", "nodes", "-o=jsonpath={.items[*].spec.taints[*].key}"]);
-    strictEqual(taints, "node-role.kubernetes.io/control-plane");
-  });
-  const application = cleanup.use(
-    await startApplication(clients, { kubernetes, nodes: machines.length }),
-  );
+  const databases = await startDatabases(cleanup, directory);
+  const environment = {
+    kubernetes,
+    usesControlPlanes: workers < 2,
+    pinnedNodes: await untilWorkersAcceptPods(clients),
+    nodeSelector: WORKER_LABELS,
+    databases: databases.addresses,
+    volumePath: `${directory}/volume`,
+  };
+  const applications = cleanup.use(await startApplications(clients, environment, names));
+  if (names.includes("ingress")) {
+    callIngress(cleanup, directory, members.map(({ address }) => address), applications.requests);
+  }
   const channel = cleanup.adopt(await connectTo(lab.endpoint), (opened) => opened.close());
-  return { ...clients, state: createRemoteState(channel), application, untilReady };
+  return {
+    ...clients,
+    state: createRemoteState(channel),
+    applications,
+    databases,
+    directory,
+    untilReady,
+  };
+}
+
+async function connectClients(cleanup: AsyncDisposableStack, lab: LabServer): Promise<Clients> {
+  const folder = await Deno.makeTempDir();
+  cleanup.defer(() => Deno.remove(folder, { recursive: true }));
+  const options = parseOptions([
+    ...[
+      "--endpoint",
+      lab.endpoint,
+      `--timeout=${TIMEOUT_MINUTES}m`,
+      "--machines",
+      CONTROL_PLANE.uuid,
+    ],
+    ...TEST_PROGRAM === undefined ? [] : ["--batuta", TEST_PROGRAM],
+  ]);
+  return createClients(options, folder, new AbortController().signal);
+}
+
+/** Returns the names of their Nodes. */
+async function untilWorkersAcceptPods({ kubectl, eventually }: Clients): Promise<string[]> {
+  const read = (field: string): Promise<string> =>
+    kubectl([
+      "get",
+      "nodes",
+      "-l=!node-role.kubernetes.io/control-plane",
+      `-o=jsonpath={.items[*].${field}}`,
+    ]);
+  await eventually(
+    "the workers accept pods",
+    async () => strictEqual(await read("spec.taints"), ""),
+  );
+  return (await read("metadata.name")).split(" ");
 }

@@ -8,7 +8,7 @@ import { ConfigVerification } from "../../resources/config/config_verification.t
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import { canRunRealNodes } from "../support/lab_server.ts";
 import { within } from "../support/server_process.ts";
-import { MACHINES, startRealCluster, TIMEOUT_MINUTES } from "./cluster.ts";
+import { startRealCluster, TIMEOUT_MINUTES, WORKERS } from "./cluster.ts";
 
 /** Answers /healthz with status 200, and any other path with 500. */
 const SERVER = String.raw`$SIG{PIPE} = "IGNORE";
@@ -47,8 +47,11 @@ Deno.test({
   ignore: !canRunRealNodes(),
   async fn() {
     await using cleanup = new AsyncDisposableStack();
-    const { ctl, kubectl, state, untilReady } = await startRealCluster(cleanup, { workers: 1 });
-    const [, worker = ""] = MACHINES;
+    const { ctl, kubectl, state, untilReady } = await startRealCluster(cleanup, {
+      workers: 1,
+      applications: ["web"],
+    });
+    const worker = WORKERS[0]?.uuid ?? "";
     const until = (goal: string, holds: () => Promise<boolean>) =>
       within(TIMEOUT_MINUTES * 60_000, goal, holds);
     const setCheck = (fields: string) =>

@@ -3,20 +3,24 @@
 import { canRunRealNodes } from "../support/lab_server.ts";
 import { startRealCluster } from "./cluster.ts";
 import { sysctls } from "./patches.ts";
-import { runTrial } from "./trials.ts";
+import { expectRollback } from "./trials.ts";
 
 Deno.test({
   name: "a patch that cuts off real pods stops at one machine, which heals (needs real nodes)",
   ignore: !canRunRealNodes(),
   async fn() {
     await using cleanup = new AsyncDisposableStack();
-    const cluster = await startRealCluster(cleanup, { talos: "1.14.0", workers: 1 });
+    const cluster = await startRealCluster(cleanup, {
+      talos: "1.14.0",
+      workers: 1,
+      applications: ["web"],
+    });
     await cluster.ctl(["cluster", "maintenance", "lab", "--control-plane-watch=0s"]);
     // The Node stays Ready, and starting a pod would switch forwarding on again.
-    await runTrial(cluster, {
+    await expectRollback(cluster, {
       name: "no-forwarding",
       patch: sysctls({ "net.ipv4.ip_forward": "0" }),
-      outcome: "rolled back",
+      scope: "cluster",
     });
   },
 });

@@ -13,7 +13,7 @@ import { startSite as startNetwork } from "../../lab/node/site.ts";
 import { createWorld } from "../../lab/world.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { LATEST_DEFAULTS } from "../../resources/system/recommended_settings.ts";
-import { startApplication } from "../acceptance/application.ts";
+import { deployApplications } from "../acceptance/application.ts";
 import { createClients } from "../acceptance/clients.ts";
 import type { StepContext } from "../acceptance/cluster.ts";
 import { parseOptions } from "../acceptance/options.ts";
@@ -117,10 +117,10 @@ Deno.test({
         .filter(({ isReady, isTerminating }) => isReady && !isTerminating);
       return new Set(pods.map(({ node }) => node)).size === 2;
     });
-    context.application = cleanup.use(
-      await startApplication(clients, { kubernetes, nodes: ids.length }),
+    context.applications = cleanup.use(
+      await deployApplications(clients, plan),
     );
-    console.log("the application runs");
+    console.log("the applications run");
     console.log(await surviveServerOutage(context));
   },
 });

@@ -15,19 +15,19 @@ const ROOT = new URL("../..", import.meta.url).pathname;
 export interface LabServer extends AsyncDisposable {
   /** `http://127.0.0.1:port` of the API. */
   readonly endpoint: string;
-  /** Resolves when the lab prints a line with this text; rejects after the deadline. */
-  waitFor(text: string, deadlineMs: number): Promise<void>;
+  /** Returns the first line that the lab prints with this text; rejects after the deadline. */
+  waitFor(text: string, deadlineMs: number): Promise<string>;
   /** What the server has written to its log. */
   log(): string;
 }
 
 /** Starts a lab on a port that is free. */
-export async function startLab(args: readonly string[], program = BATUTA): Promise<LabServer> {
+export async function startLab(args: readonly string[]): Promise<LabServer> {
   // A real Kubernetes starts slowly, so tests must request it explicitly.
   const defaults = ["--no-download", "--api-bind", "127.0.0.1:0"];
   if (!args.includes("--real-nodes")) defaults.push("--no-kubernetes");
-  const child = new Deno.Command(program[0], {
-    args: [...program.slice(1), "lab", ...defaults, ...args],
+  const child = new Deno.Command(BATUTA[0], {
+    args: [...BATUTA.slice(1), "lab", ...defaults, ...args],
     cwd: ROOT,
     env: { NO_COLOR: "1", BATUTA_LAB_DICTIONARY: DICTIONARY_PATH },
     stdout: "piped",
@@ -66,7 +66,7 @@ export async function startLab(args: readonly string[], program = BATUTA): Promi
     const endpoint = /https?:\/\/[\w.]+:\d+/.exec(line)?.[0] ?? "";
     return {
       endpoint,
-      waitFor: async (text, deadlineMs) => void await find(text, deadlineMs),
+      waitFor: find,
       log: () => errors.join(""),
       [Symbol.asyncDispose]: close,
     };

@@ -20,9 +20,8 @@ export const TEST_PROGRAM: string | undefined = Deno.env.get("BATUTA_TEST_PROGRA
 /** A program with its first arguments. */
 export type Program = readonly [string, ...string[]];
 
-/** The command that runs `batuta` from the sources, with further flags for Deno. */
-export function fromSources(...flags: readonly string[]): Program {
-  return [Deno.execPath(), "run", "--quiet", `--config=${CONFIG}`, ...PERMISSIONS, ...flags, MAIN];
+function fromSources(): Program {
+  return [Deno.execPath(), "run", "--quiet", `--config=${CONFIG}`, ...PERMISSIONS, MAIN];
 }
 
 /** The command that runs `batuta`. */
