@@ -77,7 +77,11 @@ import {
   MachineSetStatus,
 } from "./cluster/machine_set_statuses.ts";
 import { ClusterTemplateRecord } from "./cluster/handover.ts";
-import { ClusterMaintenance } from "./maintenance/cluster_maintenance.ts";
+import {
+  ClusterMaintenance,
+  GlobalPause,
+  RolloutHoldStatus,
+} from "./maintenance/cluster_maintenance.ts";
 import { ClusterRepairStatus } from "./maintenance/cluster_repair_status.ts";
 import {
   ClusterDisruptions,
@@ -263,6 +267,8 @@ export const CATALOGUE: readonly ResourceType[] = [
   MachineRolloutStatus,
   AutoRevertStatus,
   ClusterMaintenance,
+  GlobalPause,
+  RolloutHoldStatus,
   ClusterTemplateRecord,
   ClusterRepairStatus,
   ClusterDisruptions,

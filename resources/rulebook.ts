@@ -31,7 +31,7 @@ import {
   machineInstallDiskConfigRules,
   machineLabelRules,
 } from "./machine/machine_rules.ts";
-import { clusterMaintenanceRules } from "./maintenance/maintenance_rules.ts";
+import { clusterMaintenanceRules, globalPauseRules } from "./maintenance/maintenance_rules.ts";
 import { checkNames } from "./name_rules.ts";
 import { notificationRules } from "./notifications/notification_rules.ts";
 import {
@@ -63,6 +63,7 @@ const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
   ...backupRules,
   ...rotationRules,
   clusterMaintenanceRules,
+  globalPauseRules,
   clusterSiteRules,
   stagedUpgradeRules,
   ...notificationRules,

@@ -21,7 +21,13 @@ const SOURCES: readonly Source[] = [
     name: "a pause",
     pattern:
       /\w\??\.pause\b(?!\()|\bpause\??\.(?:until|except)\b|\bpause\b[^=]*\} = .*(?:[mM]aintenance|spec)/,
-    allowed: ["server/changes/events/", "server/restore/"],
+    allowed: [
+      "controllers/rollout/records/hold_status.ts",
+      "controllers/shared/holds.ts",
+      "server/changes/events/",
+      "server/restore/",
+      "server/services/operations/rollout_",
+    ],
   },
   {
     name: "the maintenance windows",

@@ -18,7 +18,7 @@ const ACTIONS =
   recover reject release rename renew replace reset-token restart-service restore resume revert
   revoke rotate scale set set-role shutdown silence skip split sync test uncordon unlock
   out-of-service return-to-service defragment
-  move retry unrevoke update-images upgrade use wipe withdraw`.split(/\s+/);
+  move retry undo unrevoke update-images upgrade use wipe withdraw`.split(/\s+/);
 
 /** These write a file or speak a protocol of another program. */
 const FOR_OTHER_PROGRAMS = [

@@ -25,7 +25,7 @@ Deno.test("an unknown command names the right one", () => {
     "cluster Drain worker-1": 'Did you mean "machine drain"?',
     "scale prod": 'Did you mean "cluster scale"?',
     "describe node a": 'Did you mean "cluster show" or "machine show"?',
-    "rollout undo": 'Did you mean "revert"?',
+    "rollout abort": 'Did you mean "rollout undo" or "rollout pause"?',
     "machine restart a": 'Did you mean "machine reboot" or "machine restart-service"?',
     "top nodes": 'This is a command of kubectl. Run "kubeconfig CLUSTER", and then "kubectl top".',
     "clustr list": 'Did you mean "cluster"?',

@@ -106,6 +106,7 @@ export interface Resources {
   "featuresconfigs": Schemas["FeaturesConfigs.omni.sidero.dev"];
   "gitsources": Schemas["GitSources.batuta.altlinux.org"];
   "gitsourcestatuses": Schemas["GitSourceStatuses.batuta.altlinux.org"];
+  "globalpauses": Schemas["GlobalPauses.batuta.altlinux.org"];
   "grpctunnelconfigs": Schemas["GRPCTunnelConfigs.omni.sidero.dev"];
   "healthgatefailures": Schemas["HealthGateFailures.batuta.altlinux.org"];
   "hostnamestatuses.net.talos.dev": Schemas["HostnameStatuses.net.talos.dev"];
@@ -240,6 +241,7 @@ export interface Resources {
   "restorechecks": Schemas["RestoreChecks.batuta.altlinux.org"];
   "riskacknowledgements": Schemas["RiskAcknowledgements.batuta.altlinux.org"];
   "riskpolicies": Schemas["RiskPolicies.batuta.altlinux.org"];
+  "rolloutholdstatuses": Schemas["RolloutHoldStatuses.batuta.altlinux.org"];
   "rollouts": Schemas["Rollouts.batuta.altlinux.org"];
   "rolloutwatches": Schemas["RolloutWatches.batuta.altlinux.org"];
   "rotatekubernetescas": Schemas["RotateKubernetesCAs.omni.sidero.dev"];
@@ -506,6 +508,7 @@ export interface Schemas {
   "GRPCTunnelConfigs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.GRPCTunnelConfigSpec"]; protoSpec?: string; yamlSpec?: string };
   "GitSourceStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.GitSourceStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "GitSources.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.GitSourceConfig"]; protoSpec?: string; yamlSpec?: string };
+  "GlobalPauses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.GlobalPauseSpec"]; protoSpec?: string; yamlSpec?: string };
   "HealthGateFailures.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.HealthGateFailureSpec"]; protoSpec?: string; yamlSpec?: string };
   "HostnameStatuses.net.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.network.HostnameStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "Identities.cluster.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.cluster.IdentitySpec"]; protoSpec?: string; yamlSpec?: string };
@@ -642,6 +645,7 @@ export interface Schemas {
   "Result": { outcome: "created" | "updated" | "unchanged" | "deleted"; plan: Schemas["batuta.ChangePlan"] };
   "RiskAcknowledgements.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.RiskAcknowledgementSpec"]; protoSpec?: string; yamlSpec?: string };
   "RiskPolicies.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.RiskPolicySpec"]; protoSpec?: string; yamlSpec?: string };
+  "RolloutHoldStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.RolloutHoldStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "RolloutWatches.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.RolloutWatchSpec"]; protoSpec?: string; yamlSpec?: string };
   "Rollouts.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.RolloutSpec"]; protoSpec?: string; yamlSpec?: string };
   "RotateKubernetesCAs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.RotateKubernetesCASpec"]; protoSpec?: string; yamlSpec?: string };
@@ -687,6 +691,7 @@ export interface Schemas {
   "auth.RegisterPublicKeyRequest": { publicKey?: Schemas["auth.PublicKey"]; identity?: Schemas["auth.Identity"]; role: string; skipUserRole: boolean };
   "auth.RegisterPublicKeyResponse": { loginUrl: string; publicKeyId: string };
   "auth.RevokePublicKeyRequest": { publicKeyId: string };
+  "batuta.ActiveHold": { code: string; message: string; command: string };
   "batuta.AddGitSourceReply": { webhookSecret: string; webhookUrl: string };
   "batuta.AddGitSourceRequest": { name: string; settings?: Schemas["batuta.GitSourceSettings"]; credentials?: Schemas["batuta.GitCredentials"]; webhook: boolean; replace: boolean; keepCredentials: boolean };
   "batuta.AddNotificationTargetReply": { secret: string };
@@ -720,10 +725,10 @@ export interface Schemas {
   "batuta.ClusterHookStatusSpec": { runs: Schemas["batuta.HookRun"][] };
   "batuta.ClusterImportStatusSpec": { machines: string[]; blockers: string[]; changes: string[]; tainted: boolean; installers: Record<string, string> };
   "batuta.ClusterIndependenceSpec": { machines: number; dependencies: Schemas["batuta.ServerDependency"][]; staleAddresses: string[]; unverified: Schemas["batuta.ServerDependency"][] };
-  "batuta.ClusterMaintenanceSpec": { windows: Schemas["batuta.MaintenanceWindow"][]; pause?: Schemas["batuta.MaintenancePause"]; openUntil?: string; networkTrial: string; controlPlaneWatch: string; repair?: Schemas["batuta.RepairRule"]; skippedProbes: string[]; patchAttempt: number };
+  "batuta.ClusterMaintenanceSpec": { windows: Schemas["batuta.MaintenanceWindow"][]; pause?: Schemas["batuta.MaintenancePause"]; openUntil?: string; networkTrial: string; controlPlaneWatch: string; repair?: Schemas["batuta.RepairRule"]; skippedProbes: string[]; patchAttempt: number; rollouts: Schemas["batuta.RolloutControl"][] };
   "batuta.ClusterMoveSpec": { moveId: string; phase: "UNKNOWN" | "SENDING" | "SENT" | "ABORTING" | "RECEIVING"; peer: string; controlPlanes: string[]; workers: string[]; pinned?: Schemas["batuta.PinnedSettings"] };
   "batuta.ClusterProbeStatusSpec": { untested: Schemas["batuta.UntestedMachine"][]; upgrades: Schemas["batuta.UpgradeEvidence"][]; cniFailure: string };
-  "batuta.ClusterProgress": { phase: string; blockers: Schemas["batuta.RolloutBlocker"][]; operations: Schemas["batuta.Operation"][]; otherFaults: Schemas["batuta.view.v1.Obstacle"][]; longWaits: Schemas["batuta.view.v1.Obstacle"][]; tree?: Schemas["batuta.StatusNode"]; milestones: string[]; upgrade?: Schemas["batuta.UpgradeProgress"]; isControlPlaneChanging: boolean; activeSource: string; secondsLeft: number; patches: Schemas["batuta.PatchStatus"][] };
+  "batuta.ClusterProgress": { phase: string; blockers: Schemas["batuta.RolloutBlocker"][]; operations: Schemas["batuta.Operation"][]; otherFaults: Schemas["batuta.view.v1.Obstacle"][]; longWaits: Schemas["batuta.view.v1.Obstacle"][]; tree?: Schemas["batuta.StatusNode"]; milestones: string[]; upgrade?: Schemas["batuta.UpgradeProgress"]; isControlPlaneChanging: boolean; activeSource: string; secondsLeft: number; patches: Schemas["batuta.PatchStatus"][]; holds: Schemas["batuta.ActiveHold"][] };
   "batuta.ClusterReleaseStatusSpec": { talos?: Schemas["batuta.ComponentReleases"]; kubernetes?: Schemas["batuta.ComponentReleases"]; outdated: boolean; channel: string; state: "OFF" | "UP_TO_DATE" | "DELAYED" | "WAITING" | "REPORT_ONLY" | "SKIPPED"; reason: string; nextUpgradeTime?: string };
   "batuta.ClusterRepairStatusSpec": { cases: Schemas["batuta.RepairCase"][]; events: Schemas["batuta.RepairEvent"][]; reason: string };
   "batuta.ClusterRiskStatusSpec": { risks: Schemas["batuta.Risk"][]; placementChecks: Record<string, string>; firewallChecks: Record<string, string>; restrictedPorts: string[] };
@@ -803,6 +808,7 @@ export interface Schemas {
   "batuta.GitSourceSettings": { url: string; ref: string; path: string; account: string; intervalSeconds: number; allowDestructive: boolean; ca: string; hostKeys: string[]; include: string[]; exclude: string[]; upgrades?: Schemas["batuta.GitUpgradeSettings"] };
   "batuta.GitSourceStatusSpec": { commit: string; appliedCommit: string; appliedMs: number; code: string; message: string; errors: Schemas["batuta.GitSourceError"][]; pending: string[]; destructive: string[]; confirmation: string; drift: string[]; driftMs: number; inventory: Schemas["batuta.GitManagedResource"][]; pendingDiffs: string[]; driftDiffs: string[]; held: Schemas["batuta.GitHeldResource"][]; hostKey: string; hostKeyOrigin: string; stagedUpgrade: string; stagedClusters: string[]; ignored: Schemas["batuta.GitSourceError"][]; patches: Schemas["batuta.GitClusterPatches"][]; isRestored: boolean };
   "batuta.GitUpgradeSettings": { strategy: string; canary: string; waves: string[]; soak: string; concurrency: number; maxFailures: number; allManifests: boolean; approval: string };
+  "batuta.GlobalPauseSpec": { pause?: Schemas["batuta.MaintenancePause"] };
   "batuta.HealthCheckBaseline": { passed: string[]; unanswered: string[]; broken: string[]; time?: string; boot: string };
   "batuta.HealthGateFailureSpec": { configSha256: string; evidence: "TIMEOUT" | "CRASH_LOOP" | "PROBE" | "OUTCOME"; component: string; summary: string; detail: string; since?: string; detected?: string; log: string[]; errorLine: string; patches: Schemas["batuta.SuspectPatch"][]; isIntermittent: boolean; isOfCluster: boolean };
   "batuta.HistoryEvent": { id: string; timeMs: number; kind: string; reason: string; cluster: string; machine: string; text: string; isFailure: boolean; evidence: string[]; change: string; actor: string };
@@ -879,7 +885,7 @@ export interface Schemas {
   "batuta.MachineVarUsageSpec": { usedPercent: number };
   "batuta.MachineVolume": { id: string; isEncrypted: boolean; filesystem: string; storedKeys: Schemas["batuta.VolumeKeySlot"][]; configuredKeys: Schemas["batuta.VolumeKeySlot"][]; bootKeys: Schemas["batuta.VolumeKeySlot"][]; failedSlots: number[]; openedInBoot: string; isAssumed: boolean };
   "batuta.MachineVolumeStatusSpec": { volumes: Schemas["batuta.MachineVolume"][]; boot: string; configSha256: string; isComplete: boolean };
-  "batuta.MaintenancePause": { reason: string; until?: string; except: string[]; isAutomatic: boolean };
+  "batuta.MaintenancePause": { reason: string; until?: string; except: string[]; isAutomatic: boolean; author: string };
   "batuta.MaintenanceTaskSpec": { request: string; version: string; talos: string; disk: string; boot: string; deadline?: string; installDisk?: Schemas["batuta.InstallDisk"] };
   "batuta.MaintenanceTaskStatusSpec": { request: string; step: "PREPARE" | "INSTALL" | "REBOOT" | "WAIT" | "DONE" | "FAILED"; image: string; schematic: string; error: string; failures: number; retryAt?: string; installedInBoot: string };
   "batuta.MaintenanceWindow": { cron: string; duration: string; timeZone: string };
@@ -902,7 +908,7 @@ export interface Schemas {
   "batuta.NotificationTargetRequest": { name: string };
   "batuta.NotificationTargetStatusSpec": { deliveredMs: number; failedMs: number; error: string; failures: number; dropped: number; queued: number; retryMs: number; revision: string; sinceMs: number; testId: string; testError: string };
   "batuta.Operation": { kind: string; title: string; summary: string; steps: Schemas["batuta.Operation.Step"][]; machines: Schemas["batuta.Operation.Machine"][]; missing: number; startedMs: number; detail: string; isQueued: boolean; phase: string; headline: string; changes: Schemas["batuta.Operation.Change"][]; obstacle?: Schemas["batuta.view.v1.Obstacle"]; needsPerson: boolean; actions: Schemas["batuta.Operation.Action"][]; watchUntilMs: number; rollouts: string[] };
-  "batuta.Operation.Action": { kind: string; label: string; targets: string[]; change: string; command: string; isRemedy: boolean };
+  "batuta.Operation.Action": { kind: string; label: string; targets: string[]; change: string; command: string; isRemedy: boolean; operation?: Schemas["batuta.RolloutOperation"] };
   "batuta.Operation.Change": { type: string; id: string; name: string; verb: string; number: string; author: string; timeMs: number; manager: string };
   "batuta.Operation.Check": { name: string; result: string; message: string; statement: string };
   "batuta.Operation.Machine": { id: string; name: string; isControlPlane: boolean; state: string; step: number; text: string; sinceMs: number; phase: string; isCanary: boolean; checks: Schemas["batuta.Operation.Check"][] };
@@ -961,10 +967,15 @@ export interface Schemas {
   "batuta.RolloutBlocker": { kind: "RECONCILE" | "CONFIG" | "UPGRADE" | "HEALTH_GATE" | "MANIFESTS" | "CA_ROTATION" | "READINESS" | "REMOVAL"; id: string; message: string; isFailure: boolean };
   "batuta.RolloutCause": { type: string; id: string; name: string; verb: string; number: string; author: string; timeMs: number; manager: string; cluster: string };
   "batuta.RolloutChange": { kind: "CONFIG" | "PATCH" | "SECRET" | "SETTINGS" | "TALOS" | "IMAGE" | "KUBERNETES" | "REBOOT" | "ROTATION"; subject: string; revision: string };
+  "batuta.RolloutControl": { rollout: string; pause?: Schemas["batuta.MaintenancePause"]; now: boolean };
+  "batuta.RolloutHoldStatusSpec": { paused: Schemas["batuta.RolloutHoldStatusSpec.Paused"][]; exemptions: Schemas["batuta.RolloutHoldStatusSpec.Exemption"][] };
+  "batuta.RolloutHoldStatusSpec.Exemption": { machine: string; operation: string; patch: string; isUndo: boolean; code: string; message: string };
+  "batuta.RolloutHoldStatusSpec.Paused": { rollout: string; operation: string; patch: string; pause?: Schemas["batuta.MaintenancePause"] };
+  "batuta.RolloutOperation": { verb: string; target: string; selector: string; all: boolean; reason: string; until?: string; except: string[]; now: boolean };
   "batuta.RolloutSpec": { id: string; change?: Schemas["batuta.RolloutChange"]; cause?: Schemas["batuta.RolloutCause"]; outcome: "PROGRESSING" | "FAILED" | "ROLLED_BACK" | "SUCCEEDED" | "PARTIAL" | "SUPERSEDED"; started?: string; ended?: string; machines: Schemas["batuta.RolloutSpec.Machine"][] };
   "batuta.RolloutSpec.Machine": { id: string; phase: "QUEUED" | "APPLYING" | "VERIFYING" | "PASSED" | "UNCHANGED" | "REJECTED" | "FAILED" | "DEGRADED" | "ROLLING_BACK" | "ROLLED_BACK"; hasReceived: boolean };
   "batuta.RolloutWatchSpec": { machines: Schemas["batuta.WatchedMachine"][]; failure?: Schemas["batuta.LateFailure"]; failures: Schemas["batuta.LateFailure"][] };
-  "batuta.RunRequest": { scale?: Schemas["batuta.ScaleOperation"]; upgrade?: Schemas["batuta.UpgradeOperation"]; revert?: Schemas["batuta.RevertOperation"]; dryRun: boolean; fingerprint: string; acceptRisks: string[] };
+  "batuta.RunRequest": { scale?: Schemas["batuta.ScaleOperation"]; upgrade?: Schemas["batuta.UpgradeOperation"]; revert?: Schemas["batuta.RevertOperation"]; rollout?: Schemas["batuta.RolloutOperation"]; dryRun: boolean; fingerprint: string; acceptRisks: string[] };
   "batuta.ScaleOperation": { cluster: string; set: string; controlPlanes?: number; workers?: number; selector: string; add: string[]; remove: string[]; move: string[]; createSet: boolean; machineClass: string; takeAll: boolean; autoscaleBy?: number };
   "batuta.SchedulingBaseline": { taints: string[]; selectedLabels: string[]; labels: Record<string, string>; allocatable: Record<string, number>; takenMs: number };
   "batuta.SecretInfo": { cluster: string; name: string; version: number; updatedMs: number; usedBy: string[] };

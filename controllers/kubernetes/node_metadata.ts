@@ -160,7 +160,12 @@ async function gatherFacts(
       disruption: details.disruption?.spec,
       // A change that the machine has received is completed, also during a pause.
       writeBlocker: gate ? undefined : findWriteBlocker(details)?.reason,
-      drainBlocker: findHold(holds, "start", { nowMs, machine: id, node: setNode?.metadata })
+      drainBlocker: findHold(holds, "start", {
+        nowMs,
+        machine: id,
+        operation: "config",
+        node: setNode?.metadata,
+      })
         ?.blocker,
     };
   } catch (error) {

@@ -10,6 +10,7 @@ import {
   type Input,
   one,
   parent,
+  partitioned,
 } from "../../lib/cosi/inputs.ts";
 import type { ResourceType } from "../../lib/cosi/resource.ts";
 import { listResources, peekResource, type StateView } from "../../lib/cosi/typed.ts";
@@ -17,15 +18,22 @@ import { EtcdRecoveryStatus, isRecovering } from "../../resources/backup/etcd_re
 import { RestoreCheck } from "../../resources/backup/restore_check.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
-import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import {
+  ClusterMaintenance,
+  GLOBAL_PAUSE_ID,
+  GlobalPause,
+  RolloutHoldStatus,
+} from "../../resources/maintenance/cluster_maintenance.ts";
 import { StagedUpgradeReason } from "../../resources/reasons/staged_upgrade.ts";
 import { StagedStop } from "../../resources/staged_upgrades/staged_upgrade.ts";
-import type { HoldState } from "../../resources/maintenance/hold.ts";
+import { findHold, type Hold, type HoldState } from "../../resources/maintenance/hold.ts";
 
 function sourcesOf(ofCluster: <T extends ResourceType>(type: T) => Input<T, Found<T>>) {
   return {
     cluster: ofCluster(Cluster),
     maintenance: ofCluster(ClusterMaintenance),
+    globalPauses: every(GlobalPause),
+    rollouts: ofCluster(RolloutHoldStatus),
     restore: ofCluster(RestoreCheck),
     recovery: ofCluster(EtcdRecoveryStatus),
     stops: every(StagedStop),
@@ -44,9 +52,15 @@ export const CLUSTER_HOLDS = derived(
   (sources, { metadata }) => toHoldState(metadata.id, sources),
 );
 
-/** Only the source of the action `includeChange`, so that a pause regenerates no configuration. */
+/** Only the sources of the action `includeChange`, so that a pause regenerates no configuration. */
 export const CHANGE_HOLDS = derived(
-  { stops: every(StagedStop) },
+  {
+    stops: every(StagedStop),
+    rollouts: partitioned(RolloutHoldStatus, LABEL_CLUSTER, (spec) => ({
+      shared: spec?.paused ?? [],
+      own: [...Map.groupBy(spec?.exemptions ?? [], ({ machine }) => machine)],
+    })),
+  },
   (sources, { metadata }) => toHoldState(metadata.labels[LABEL_CLUSTER] ?? "", sources),
 );
 
@@ -58,6 +72,8 @@ export function peekHolds(state: StateView, cluster: string): HoldState {
   return toHoldState(cluster, {
     cluster: peekResource(state, Cluster, cluster),
     maintenance: peekResource(state, ClusterMaintenance, cluster),
+    globalPauses: listResources(state, GlobalPause),
+    rollouts: peekResource(state, RolloutHoldStatus, cluster),
     restore: peekResource(state, RestoreCheck, cluster),
     recovery: peekResource(state, EtcdRecoveryStatus, cluster),
     stops: listResources(state, StagedStop),
@@ -68,15 +84,24 @@ function toHoldState(
   name: string,
   sources: Partial<FactsOf<ReturnType<typeof sourcesOf>>>,
 ): HoldState {
-  const stop = sources.stops?.find(({ spec }) => spec.clusters.includes(name));
+  const stops = (sources.stops ?? []).filter(({ spec }) => spec.clusters.includes(name));
   return {
     cluster: sources.cluster?.metadata,
     maintenance: sources.maintenance?.spec,
+    globalPause: sources.globalPauses?.[0]?.spec.pause,
+    rollouts: sources.rollouts?.spec,
     restore: sources.restore?.spec,
     isRestoringEtcd: isRecovering(sources.recovery),
-    stop: stop && {
+    stops: stops.map((stop) => ({
+      upgrade: stop.metadata.id,
       reason: StagedUpgradeReason.StagedChangeStopped(stop.metadata.id, stop.spec.isPaused),
       change: stop.spec.changes[name],
-    },
+    })),
   };
+}
+
+/** The global pause, if it is in effect. */
+export function peekGlobalPause(state: StateView, nowMs: number): Hold | undefined {
+  const globalPause = peekResource(state, GlobalPause, GLOBAL_PAUSE_ID)?.spec.pause;
+  return findHold({ globalPause }, "sync", { nowMs });
 }

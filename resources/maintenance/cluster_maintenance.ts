@@ -1,7 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+/** The resources that store pauses and maintenance windows. @module */
+
 import { defineResource } from "../../lib/cosi/resource.ts";
-import { ClusterMaintenanceSpecSchema } from "../../proto/gen/batuta/maintenance_pb.ts";
+import {
+  ClusterMaintenanceSpecSchema,
+  GlobalPauseSpecSchema,
+  RolloutHoldStatusSpecSchema,
+} from "../../proto/gen/batuta/maintenance_pb.ts";
 import { writable } from "../access.ts";
 import { readBy } from "../field_policy.ts";
 import { OF_CLUSTER } from "../permissions.ts";
@@ -25,6 +31,7 @@ export const ClusterMaintenance = defineResource({
       windows: SLOTS,
       pause: SLOTS,
       openUntil: SLOTS,
+      rollouts: readBy("rollout.RolloutHoldStatusController"),
       networkTrial: APPLY,
       controlPlaneWatch: APPLY,
       skippedProbes: readBy("verification.ConfigVerificationController"),
@@ -32,4 +39,28 @@ export const ClusterMaintenance = defineResource({
       repair: readBy("repair.ClusterRepairStatusController"),
     },
   }),
+});
+
+/** The ID of the only GlobalPause. */
+export const GLOBAL_PAUSE_ID = "all";
+
+/** Pauses all clusters, also those that are created later, and all git sources; the ID is `all`. */
+export const GlobalPause = defineResource({
+  type: "GlobalPauses.batuta.altlinux.org",
+  namespace: "default",
+  schema: GlobalPauseSpecSchema,
+  writer: "clients",
+  // An account with a role on one cluster must see why that cluster waits.
+  permissions: { read: "None", write: "Operator" },
+  access: writable(GlobalPauseSpecSchema, { reader: SLOTS, fields: { pause: SLOTS } }),
+});
+
+/** The paused rollouts of a cluster, and the changes that pass its holds; the ID is the cluster's name. */
+export const RolloutHoldStatus = defineResource({
+  type: "RolloutHoldStatuses.batuta.altlinux.org",
+  namespace: "default",
+  schema: RolloutHoldStatusSpecSchema,
+  writer: "controller",
+  permissions: { ...OF_CLUSTER, read: "Operator" },
+  access: "readOnly",
 });

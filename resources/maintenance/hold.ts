@@ -17,13 +17,18 @@ import { parseDuration } from "../../lib/lang/duration.ts";
 import type { RestoreCheckSpec } from "../../proto/gen/batuta/durability_pb.ts";
 import type {
   ClusterMaintenanceSpec,
+  MaintenancePause,
   MaintenanceWindow,
+  RolloutHoldStatusSpec,
+  RolloutHoldStatusSpec_Exemption,
 } from "../../proto/gen/batuta/maintenance_pb.ts";
-import { RolloutReason } from "../reasons/rollout.ts";
+import type { RolloutKind } from "../cluster/operation_kinds.ts";
+import { type PauseDetails, RolloutReason } from "../reasons/rollout.ts";
 import { BackupReason } from "../reasons/backup.ts";
 import type { Metadata } from "../../lib/cosi/resource.ts";
 import type { StagedStopSpec_Change } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { ANNOTATION_CLUSTER_LOCKED, ANNOTATION_MACHINE_LOCKED } from "../labels.ts";
+import { findSkipNote } from "./skips.ts";
 
 /** The cause of a hold. */
 export type HoldKind =
@@ -32,31 +37,37 @@ export type HoldKind =
   | "stateRestore"
   | "etcdRestore"
   | "pause"
+  | "globalPause"
+  | "rolloutPause"
+  | "exemptionOfOtherChange"
   | "window"
   | "stagedStop";
 
 const LOCKS = ["clusterLock", "machineLock"] as const;
+const PAUSES = ["pause", "globalPause"] as const;
 
 /** The holds that apply to each action, in the order in which they are reported. */
 const ACTIONS = {
   /** An upgrade or a CA rotation of a cluster begins, or takes its next step. */
-  startOperation: ["clusterLock", "etcdRestore", "pause", "window", "stagedStop"],
+  startOperation: ["clusterLock", "etcdRestore", ...PAUSES, "rolloutPause", "window", "stagedStop"],
   /** A machine gets a rollout slot. An etcd restore may need its change. */
-  start: [...LOCKS, "stateRestore", "pause", "window", "stagedStop"],
+  start: [...LOCKS, "stateRestore", ...PAUSES, "rolloutPause", "window", "stagedStop"],
   /** A call under a slot, or one that needs none. Half a change is worse than one that outlasts its window. */
-  continue: [...LOCKS, "stateRestore", "pause"],
+  continue: [...LOCKS, "stateRestore", ...PAUSES, "rolloutPause"],
   /** A drain, reboot or wipe. The table of guards waives some of these for a broken machine. */
-  disrupt: [...LOCKS, "stateRestore", "pause", "etcdRestore", "window"],
+  disrupt: [...LOCKS, "stateRestore", ...PAUSES, "rolloutPause", "etcdRestore", "window"],
   /** The same by auto-repair. A pause has no exceptions for it, and its rule can waive the window. */
-  repair: [...LOCKS, "stateRestore", "pause", "etcdRestore", "window"],
+  repair: [...LOCKS, "stateRestore", ...PAUSES, "etcdRestore", "window"],
   /** An automatic rollback or revert. */
-  undo: [...LOCKS, "pause"],
+  undo: [...LOCKS, ...PAUSES],
   /** A user's drain, reboot, shutdown or removal of a machine is admitted. */
-  request: ["pause", "window"],
+  request: [...PAUSES, "window"],
   /** A change enters the configuration that a machine gets next. */
-  includeChange: ["stagedStop"],
+  includeChange: ["stagedStop", "rolloutPause", "exemptionOfOtherChange"],
+  /** A git source writes its commit. */
+  sync: ["globalPause"],
   /** A write to the Kubernetes API, which disrupts no machine. */
-  writeKubernetes: ["clusterLock", "pause"],
+  writeKubernetes: ["clusterLock", ...PAUSES],
   /** The pod restarts without which Service routing stays frozen in a CA rotation. */
   finishRotation: ["stateRestore", "clusterLock"],
   /** A machine set gains or loses a member. */
@@ -69,9 +80,18 @@ const ACTIONS = {
 
 /** The holds that a user's request can pass. */
 const OVERRIDES = {
-  now: ["pause", "window"],
+  now: [...PAUSES, "window"],
   overridesLock: LOCKS,
 } as const satisfies Record<string, readonly HoldKind[]>;
+
+/** The holds that the exemptions of a RolloutHoldStatus pass. */
+const EXEMPTIONS: Record<"undo" | "now", readonly HoldKind[]> = {
+  undo: [...PAUSES, "rolloutPause", "window"],
+  now: ["window"],
+};
+
+/** These operations reach a machine in its configuration. */
+const CONFIGURING: readonly string[] = ["config", "kubernetes", "rotation"] satisfies RolloutKind[];
 
 /** A row of the table of actions. */
 export type HeldAction = keyof typeof ACTIONS;
@@ -83,14 +103,17 @@ export type Overrides = { readonly [Name in keyof typeof OVERRIDES]?: boolean };
 export interface HoldState {
   readonly cluster?: Metadata | undefined;
   readonly maintenance?: ClusterMaintenanceSpec | undefined;
+  readonly globalPause?: MaintenancePause | undefined;
+  readonly rollouts?: RolloutHoldStatusSpec | undefined;
   readonly restore?: RestoreCheckSpec | undefined;
   readonly isRestoringEtcd?: boolean;
-  /** At most one staged upgrade changes a cluster. */
-  readonly stop?: {
+  /** An urgent staged patch may run beside a staged upgrade of the versions. */
+  readonly stops?: readonly {
+    readonly upgrade: string;
     readonly reason: Reason;
     /** Absent in a stop that an older server has stored, which holds every configuration. */
     readonly change: StagedStopSpec_Change | undefined;
-  } | undefined;
+  }[];
 }
 
 /** The change that an action brings to a machine. */
@@ -111,13 +134,15 @@ interface Subject {
   readonly machine?: string | undefined;
   /** The machine's MachineSetNode. */
   readonly node?: Metadata | undefined;
+  /** Without it, neither the pause nor the exemption of a single rollout applies. */
+  readonly operation?: RolloutKind | undefined;
   readonly change?: HeldChange | undefined;
   readonly overrides?: Overrides | undefined;
   readonly nowMs?: number;
 }
 
 /** The time is required if a pause, and with it perhaps a window, applies to the action. */
-type SubjectOf<A extends HeldAction> = "pause" extends (typeof ACTIONS)[A][number]
+type SubjectOf<A extends HeldAction> = "globalPause" extends (typeof ACTIONS)[A][number]
   ? [subject: Subject & { readonly nowMs: number }]
   : [subject?: Subject];
 
@@ -153,9 +178,32 @@ export function listHolds<A extends HeldAction>(
   const holds: Hold[] = [];
   for (const kind of ACTIONS[action]) {
     const found = EVALUATORS[kind](state, query);
-    if (found !== undefined && !isOverridden(kind, query)) holds.push({ kind, ...found });
+    if (found === undefined || isOverridden(kind, query) || isExempt(kind, state, query)) continue;
+    holds.push({ kind, ...found });
   }
   return holds;
+}
+
+/** Whether a hold is the pause of a cluster, or of all clusters. */
+export function isPause(hold: Pick<Hold, "kind"> | undefined): boolean {
+  return PAUSES.some((kind) => kind === hold?.kind);
+}
+
+/** The failed machines on which an operation is undone in spite of a hold. */
+export function listUndoing(state: HoldState, operation: RolloutKind): string[] {
+  return listExemptions(state, undefined, operation).flatMap(({ machine, isUndo }) =>
+    isUndo ? machine : []
+  );
+}
+
+/** Whether the action `includeChange` can be held at all. */
+export function mayHoldPatches({ stops = [], rollouts }: HoldState): boolean {
+  return stops.length > 0 || rollouts !== undefined;
+}
+
+/** When a pause ends; never without an end time. */
+export function endMsOf({ until }: MaintenancePause): number {
+  return until === undefined ? Infinity : timestampMs(until);
 }
 
 type Query = Subject & { readonly action: HeldAction; readonly nowMs: number };
@@ -165,15 +213,22 @@ const EVALUATORS: Record<HoldKind, (state: HoldState, query: Query) => Evaluatio
   clusterLock: ({ cluster }) =>
     endless(hasAnnotation(cluster, ANNOTATION_CLUSTER_LOCKED) && RolloutReason.ClusterLocked()),
   machineLock: (_state, { node }) =>
-    endless(hasAnnotation(node, ANNOTATION_MACHINE_LOCKED) && RolloutReason.MachineLocked()),
+    endless(
+      hasAnnotation(node, ANNOTATION_MACHINE_LOCKED) &&
+        RolloutReason.MachineLocked(findSkipNote(node)),
+    ),
   stateRestore: ({ restore, maintenance }, { machine = "" }) =>
     endless(findRestoreReason(restore, maintenance, machine)),
   etcdRestore: ({ isRestoringEtcd }) =>
     endless(isRestoringEtcd && BackupReason.EtcdRestoreInProgress()),
-  pause: evaluatePause,
+  pause: evaluateClusterPause,
+  globalPause: ({ globalPause, maintenance }, { nowMs }) =>
+    evaluatePause(globalPause, RolloutReason.AllClustersPaused, maintenance, nowMs),
+  rolloutPause: evaluateRolloutPause,
+  exemptionOfOtherChange: evaluateOtherPatches,
   window: evaluateWindows,
-  stagedStop: ({ stop }, { change }) =>
-    stop && change && endless(isStagedChange(change, stop.change) && stop.reason),
+  stagedStop: ({ stops }, { change }) =>
+    change && endless(stops?.find((stop) => isStagedChange(change, stop.change))?.reason),
 };
 
 function isOverridden(kind: HoldKind, { overrides = {} }: Query): boolean {
@@ -189,17 +244,85 @@ function hasAnnotation(metadata: Metadata | undefined, annotation: string): bool
   return metadata !== undefined && Object.hasOwn(metadata.annotations, annotation);
 }
 
-function evaluatePause({ maintenance }: HoldState, { action, machine, nowMs }: Query): Evaluation {
-  if (maintenance?.pause === undefined) return undefined;
-  const { until, reason, except } = maintenance.pause;
-  const isExcepted = machine !== undefined && except.includes(machine);
+function isExempt(kind: HoldKind, state: HoldState, { machine, operation }: Query): boolean {
+  return listExemptions(state, machine, operation)
+    .some(({ isUndo }) => passesHold(isUndo, kind));
+}
+
+/** Whether the undo of a failed change, or else a rollout with `now`, passes a kind of hold. */
+export function passesHold(isUndo: boolean, kind: HoldKind): boolean {
+  return EXEMPTIONS[isUndo ? "undo" : "now"].includes(kind);
+}
+
+/** Without a machine, those of all machines. */
+function listExemptions(
+  { rollouts }: HoldState,
+  machine: string | undefined,
+  operation: RolloutKind | undefined,
+): RolloutHoldStatusSpec_Exemption[] {
+  return (rollouts?.exemptions ?? [])
+    .filter((each) => machine === undefined || each.machine === machine)
+    .filter((each) =>
+      operation === "config" ? CONFIGURING.includes(each.operation) : each.operation === operation
+    );
+}
+
+function patchesOf(change: HeldChange | undefined): readonly string[] {
+  if (change?.kind === "patch") return [change.id];
+  return change?.kind === "config" ? change.patches ?? [] : [];
+}
+
+/** A machine has one configuration, so the other waiting patches would pass the hold too. */
+function evaluateOtherPatches(state: HoldState, { machine, change }: Query): Evaluation {
+  const exemptions = listExemptions(state, machine, "config");
+  const [first] = exemptions;
+  const hasOthers = patchesOf(change).some((id) => !exemptions.some(({ patch }) => patch === id));
+  return first &&
+    endless(hasOthers && { code: first.code, severity: "blocked", message: first.message });
+}
+
+/** A paused patch is left out of the configuration. The status has no pause that has ended. */
+function evaluateRolloutPause({ rollouts }: HoldState, { operation, change }: Query): Evaluation {
+  const hasUnknownPatches = change?.kind === "config" && change.patches === undefined;
+  const paused = rollouts?.paused.find((each) => {
+    if (each.patch !== "") return hasUnknownPatches || patchesOf(change).includes(each.patch);
+    // The step of a rotation is in every configuration, whichever operation applies it.
+    const holdsConfigurations = each.operation === "config" || each.operation === "rotation";
+    return holdsConfigurations
+      ? CONFIGURING.includes(operation ?? "")
+      : each.operation === operation;
+  });
+  return endless(
+    paused?.pause && RolloutReason.RolloutPaused(paused.rollout, ...detailsOf(paused.pause)),
+  );
+}
+
+function evaluateClusterPause(
+  { maintenance }: HoldState,
+  { action, machine, nowMs }: Query,
+): Evaluation {
+  const isExcepted = machine !== undefined && maintenance?.pause?.except.includes(machine);
   if (isExcepted && action !== "repair") return undefined;
-  if (until === undefined) return endless(RolloutReason.ClusterPaused(undefined, reason));
-  const endMs = timestampMs(until);
-  if (nowMs >= endMs) return undefined;
+  return evaluatePause(maintenance?.pause, RolloutReason.ClusterPaused, maintenance, nowMs);
+}
+
+/** The arguments of the reason of a pause. */
+export function detailsOf({ until, reason, author }: MaintenancePause): PauseDetails {
+  return [until && printTime(timestampMs(until)), reason, author];
+}
+
+function evaluatePause(
+  pause: MaintenancePause | undefined,
+  reasonOf: (...details: PauseDetails) => Reason,
+  maintenance: ClusterMaintenanceSpec | undefined,
+  nowMs: number,
+): Evaluation {
+  if (pause === undefined || nowMs >= endMsOf(pause)) return undefined;
+  const [blocker, endMs] = [reasonOf(...detailsOf(pause)), endMsOf(pause)];
+  if (endMs === Infinity) return endless(blocker);
   return {
-    blocker: RolloutReason.ClusterPaused(printTime(endMs), reason),
-    untilMs: firstOpenMs(maintenance, endMs),
+    blocker,
+    untilMs: maintenance ? firstOpenMs(maintenance, endMs) : endMs,
     retryAfterMs: Math.min(endMs - nowMs, LONGEST_RETRY_MS),
   };
 }
@@ -258,7 +381,7 @@ function findRestoreReason(
   if (pause === undefined || pause.until !== undefined || pause.except.includes(machine)) {
     return undefined;
   }
-  return RolloutReason.ClusterPaused(undefined, pause.reason);
+  return RolloutReason.ClusterPaused(...detailsOf(pause));
 }
 
 /** The occurrence of a maintenance window that contains `nowMs`, or else its next occurrence. */

@@ -12,18 +12,22 @@ import type { Refuse } from "../../lib/cosi/resource.ts";
 import { findCronProblem, isTimeZone } from "../../lib/lang/cron.ts";
 import { PROBE_KINDS } from "../../lib/lang/probe_kinds.ts";
 import { parseDuration } from "../../lib/lang/duration.ts";
-import type { ClusterMaintenanceSpecSchema } from "../../proto/gen/batuta/maintenance_pb.ts";
+import type {
+  ClusterMaintenanceSpecSchema,
+  MaintenancePause,
+} from "../../proto/gen/batuta/maintenance_pb.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { MachineSetNode } from "../cluster/machine_set.ts";
 import { LABEL_CLUSTER } from "../labels.ts";
 import { defineRules, onWrite, type Rule } from "../rules.ts";
-import { ClusterMaintenance } from "./cluster_maintenance.ts";
+import { ClusterMaintenance, GLOBAL_PAUSE_ID, GlobalPause } from "./cluster_maintenance.ts";
 
 type MaintenanceRule = Rule<typeof ClusterMaintenanceSpecSchema>;
 
 /** Maintenance windows of a cluster. @limit Clusters */
 const MAX_WINDOWS = 16;
 const MAX_EXCEPTIONS = 100;
+const MAX_ROLLOUT_CONTROLS = 1_000;
 const MAX_REASON_LENGTH = 200;
 const LAST_YEAR = 2999;
 
@@ -63,12 +67,38 @@ const checkWindows: MaintenanceRule = ({ spec: { windows, openUntil } }, refuse)
   });
 };
 
-const checkPause: MaintenanceRule = ({ spec: { pause } }, refuse) => {
+/** Why a text cannot be part of the status messages that are printed on terminals. */
+export function findHoldTextProblem(text: string): string | undefined {
+  if (text.length <= MAX_REASON_LENGTH && !/\p{Cc}/u.test(text)) return undefined;
+  return `must be one line of at most ${MAX_REASON_LENGTH} characters`;
+}
+
+function checkPause(field: string, pause: MaintenancePause | undefined, refuse: Refuse): void {
   if (pause === undefined) return;
-  checkTime("spec.pause.until", pause.until, refuse);
-  // The text becomes part of status messages that are printed on terminals.
-  if (pause.reason.length <= MAX_REASON_LENGTH && !/\p{Cc}/u.test(pause.reason)) return;
-  refuse("spec.pause.reason", `must be one line of at most ${MAX_REASON_LENGTH} characters`);
+  checkTime(`${field}.until`, pause.until, refuse);
+  for (const name of ["reason", "author"] as const) {
+    const problem = findHoldTextProblem(pause[name]);
+    if (problem !== undefined) refuse(`${field}.${name}`, problem);
+  }
+}
+
+function checkPauseWithoutExceptions(
+  field: string,
+  pause: MaintenancePause | undefined,
+  refuse: Refuse,
+): void {
+  checkPause(field, pause, refuse);
+  if (pause?.except.length) refuse(`${field}.except`, "is allowed only in the pause of a cluster");
+}
+
+const checkPauses: MaintenanceRule = ({ spec: { pause, rollouts } }, refuse) => {
+  checkPause("spec.pause", pause, refuse);
+  if (rollouts.length > MAX_ROLLOUT_CONTROLS) {
+    return refuse("spec.rollouts", `must be at most ${MAX_ROLLOUT_CONTROLS}`, rollouts.length);
+  }
+  rollouts.forEach(({ pause }, index) =>
+    checkPauseWithoutExceptions(`spec.rollouts[${index}].pause`, pause, refuse)
+  );
 };
 
 const checkTimings: MaintenanceRule = ({ spec: { networkTrial, controlPlaneWatch } }, refuse) => {
@@ -119,10 +149,23 @@ export const clusterMaintenanceRules = defineRules({
   type: ClusterMaintenance,
   form: [
     onWrite(checkWindows),
-    onWrite(checkPause),
+    onWrite(checkPauses),
     onWrite(checkTimings),
     onWrite(checkProbes),
     onWrite(checkRepair),
   ],
   meaning: [checkCluster, onWrite(checkExceptions)],
+});
+
+/** Rules of the GlobalPause. */
+export const globalPauseRules = defineRules({
+  type: GlobalPause,
+  form: [
+    onWrite(({ metadata: { id }, spec: { pause } }, refuse) => {
+      if (id !== GLOBAL_PAUSE_ID) refuse("metadata.id", `must be "${GLOBAL_PAUSE_ID}"`, id);
+      if (pause === undefined) refuse("spec.pause", "is required; delete the resource to resume");
+      checkPauseWithoutExceptions("spec.pause", pause, refuse);
+    }),
+  ],
+  meaning: [],
 });

@@ -41,7 +41,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     WaitingForReconnect WaitingForRolloutSlot WaitingForUpgradeOrder WaitingToDeprovision
     WaitingToLeave WaitingForEtcdJoin EtcdDefragmenting`,
   blocked: `
-    ChangeFailedOnCanary PatchHeld
+    ChangeFailedOnCanary PatchHeld AllClustersPaused RolloutPaused
     KubernetesAPIDown
     BootstrapMachineNotReady BootstrapManifestsOutOfSync CARotationBlocked ClusterLocked
     ClusterPaused DrainBlockedByPDB EtcdMemberWithoutMachine EtcdQuorumAtRisk

@@ -6,6 +6,13 @@ import { defineReasons } from "../../lib/base/reason.ts";
 import { listedNames } from "../../lib/base/words.ts";
 import { sh } from "../../lib/base/shell.ts";
 
+/** The end, the reason and the author of a pause. */
+export type PauseDetails = [until: string | undefined, note: string, author?: string];
+
+function describePause(...[until = "", note, author = ""]: PauseDetails): string {
+  return `paused${author && ` by ${author}`}${until && ` until ${until}`}${note && `: ${note}`}`;
+}
+
 const NORMAL_RESTART =
   "Batuta continues when the machine is healthy, and reports a failure if that takes too long.";
 
@@ -13,12 +20,25 @@ const NORMAL_RESTART =
 export const RolloutReason = defineReasons({
   ClusterPaused: {
     severity: "blocked",
-    message: (until: string | undefined, note: string) =>
-      `the cluster is paused${until === undefined ? "" : ` until ${until}`}` +
-      (note === "" ? "" : `: ${note}`),
+    message: (...details: PauseDetails) => `the cluster is ${describePause(...details)}`,
     description: "An operator paused the cluster. No disruptive change starts during a pause.",
     nextStep: "Resume the cluster when disruptions are acceptable.",
     command: "batuta ctl cluster resume <cluster>",
+  },
+  AllClustersPaused: {
+    severity: "blocked",
+    message: (...details: PauseDetails) => `all clusters are ${describePause(...details)}`,
+    description: "An operator paused all rollouts, repairs, release channels and git sources.",
+    nextStep: "End the global pause when disruptions are acceptable. Other pauses stay.",
+    command: "batuta ctl rollout resume --all",
+  },
+  RolloutPaused: {
+    severity: "blocked",
+    message: (rollout: string, ...details: PauseDetails) =>
+      `rollout ${rollout} is ${describePause(...details)}`,
+    description: "An operator paused one rollout. No further machine gets its change.",
+    nextStep: "Resume the rollout, or undo it.",
+    command: "batuta ctl rollout status <cluster> --no-wait",
   },
   OutsideMaintenanceWindow: {
     severity: "blocked",
@@ -39,7 +59,7 @@ export const RolloutReason = defineReasons({
   },
   MachineLocked: {
     severity: "blocked",
-    message: "the machine is locked",
+    message: (note: string = "") => `the machine is locked${note && ` (${note})`}`,
     description: "An operator locked the machine, so rollouts and upgrades skip it.",
     nextStep: "Unlock the machine when it may be changed.",
     command: "batuta ctl machine unlock <machine>",

@@ -70,6 +70,7 @@ const WRITABLE = [
   "ExtensionsConfigurations.omni.sidero.dev",
   "GRPCTunnelConfigs.omni.sidero.dev",
   "GitSources.batuta.altlinux.org",
+  "GlobalPauses.batuta.altlinux.org",
   "InfraMachineBMCConfigs.omni.sidero.dev",
   "InfraMachineConfigs.omni.sidero.dev",
   "InfraMachineStatuses.omni.sidero.dev",

@@ -88,7 +88,11 @@ export async function pauseForCheck(
     : undefined;
   const ownsPause = earlier?.isAutomatic ?? true;
   // A user's pause keeps its reason, but loses its end time and its exceptions.
-  const userPause = { reason: earlier?.reason ?? "", isAutomatic: false };
+  const userPause = {
+    reason: earlier?.reason ?? "",
+    author: earlier?.author ?? "",
+    isAutomatic: false,
+  };
   await setPause(state, id, ownsPause ? ownPause(id, false) : userPause);
   await editCheck(state, id, (spec) => {
     // A resume has accepted the earlier differences.

@@ -5,7 +5,12 @@
 import { toJson } from "@bufbuild/protobuf";
 import { CodedError, codeOf } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
-import { GitSourceInfoSchema, GitSourceService } from "../../../proto/gen/batuta/git_source_pb.ts";
+import { oneLine } from "../../../lib/base/words.ts";
+import {
+  type GitSourceInfo,
+  GitSourceInfoSchema,
+  GitSourceService,
+} from "../../../proto/gen/batuta/git_source_pb.ts";
 import { isAccepted } from "../../../resources/git_sources/git_source_status.ts";
 import { splitWaves } from "../../../resources/staged_upgrades/summary.ts";
 import { type Client, createClient } from "../../../lib/rpc/client.ts";
@@ -166,12 +171,9 @@ export async function runList(
   });
 }
 
-/** Shows one source. */
-export async function runStatus(
-  name: string,
-  options: ConnectOptions & OutputOptions,
-): Promise<void> {
-  const { sources } = await withSources(options, (client) => client.list({}));
+/** The source with this name. */
+export async function getSource(client: SourceClient, name: string): Promise<GitSourceInfo> {
+  const { sources } = await client.list({});
   const info = sources.find((source) => source.name === name);
   if (info === undefined) {
     throw new CodedError(
@@ -179,6 +181,15 @@ export async function runStatus(
       `There is no git source "${name}"; see "batuta ctl source list"`,
     );
   }
+  return info;
+}
+
+/** Shows one source. */
+export async function runStatus(
+  name: string,
+  options: ConnectOptions & OutputOptions,
+): Promise<void> {
+  const info = await withSources(options, (client) => getSource(client, name));
   const data = toJson(GitSourceInfoSchema, info, { alwaysEmitImplicit: true });
   print(options.output, data, () => formatStatus(info));
 }
@@ -189,7 +200,14 @@ export async function runSuspend(
   suspended: boolean,
   options: ConnectOptions & { readonly wait?: boolean; readonly timeout?: string },
 ): Promise<void> {
-  await withSources(options, (client) => client.suspend({ name, suspended }));
+  await withSources(options, async (client) => {
+    const { sources } = suspended ? { sources: [] } : await client.list({});
+    const released = sources.find((each) =>
+      each.name === name && each.suspended
+    )?.status?.pending ?? [];
+    await client.suspend({ name, suspended });
+    for (const change of released) console.error(`Releases: ${oneLine(change)}`);
+  });
   console.log(`git source "${name}" is ${suspended ? "suspended" : "resumed"}`);
   const { wait, timeout } = options;
   if (wait && timeout !== undefined) await runSync(name, { ...options, timeout });

@@ -3,27 +3,96 @@
 /** Declares `batuta ctl rollout`, and the option `--wait` of the commands that start a rollout. @module */
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
-import { commandGroup, optionalCluster } from "../options.ts";
+import type { RolloutVerb } from "../../../resources/rollout/verbs.ts";
+import { collect } from "../../repeated_option.ts";
+import {
+  acceptRiskOption,
+  commandGroup,
+  dryRunOption,
+  optionalCluster,
+  serverCommand,
+  yesOption,
+} from "../options.ts";
 import { outputOption } from "../output/formats.ts";
 import { readTimeout } from "../usage.ts";
 import { timeoutOption, waitingCommand } from "../wait_options.ts";
 import type { Aftermath } from "./goal.ts";
 import { Subjects } from "./subjects.ts";
 
+const TARGETS = `
+Targets:
+  CLUSTER          a cluster; optional if there is only one
+  CLUSTER/ROLLOUT  one rollout: its ID, a patch, config, talos, kubernetes, reboot or rotation
+  MACHINE          a worker, to skip or resume it
+  RISK             the ID of a risk, to approve it
+  fleet/NAME       a staged upgrade
+  source/NAME      a git source; source/NAME/ID approves the deletions that its status shows
+  change/NUMBER    any change of "batuta ctl history", to undo it`;
+
+function verbCommand(verb: RolloutVerb, description: string) {
+  return serverCommand(verb, description)
+    .argument(
+      "[target]",
+      "cluster, CLUSTER/ROLLOUT, machine, risk ID, fleet/NAME, source/NAME or change/NUMBER",
+    )
+    .option("-l, --selector <selector>", "instead of a target: the clusters whose labels match")
+    .addOption(dryRunOption())
+    .addOption(yesOption())
+    .addHelpText("after", TARGETS)
+    .action(async (target, options) => (await import("./verbs.ts")).runVerb(verb, target, options));
+}
+
+function verbCommands(): CommandUnknownOpts[] {
+  return [
+    verbCommand("pause", "stop before the next machine, and print the changes still in flight")
+      .option("--all", "pause all present and future clusters, repairs, channels and git sources")
+      .option("--reason <text>", "reason for the pause, shown wherever it holds a change")
+      .option("--for <duration>", "end the pause automatically after this time")
+      .option(
+        "--except <machine>",
+        "let this machine of the cluster get changes, as a canary; repeatable",
+        collect,
+      ),
+    verbCommand(
+      "resume",
+      "end a pause or a skip, and list the released changes; retries a failed rollout that you name",
+    )
+      .option("--all", 'end the pause of "pause --all", and no other')
+      .option("--now", "start one rollout outside the maintenance windows"),
+    verbCommand(
+      "undo",
+      "take the failed or latest change back; a failed machine gets that even during a pause",
+    )
+      .addOption(acceptRiskOption()),
+    verbCommand(
+      "skip",
+      "go on without a worker, or without a cluster of a staged upgrade; fleet/NAME skips all that remain",
+    )
+      .option("--reason <text>", "why the machine is skipped, shown in its status"),
+    verbCommand("approve", "accept a risk, start a wave, or allow the deletions of a git source")
+      .option("--reason <text>", "why the risk is acceptable, for the audit log"),
+  ];
+}
+
 /** The command `rollout`. */
 export function rolloutCommand(): CommandUnknownOpts {
-  return commandGroup("rollout", "follow patches, upgrades, reboots and CA rotations", [
-    waitingCommand(
-      "status",
-      "follow the rollouts of a cluster machine by machine; fails as soon as a person is needed",
-      { wait: undefined, until: "they have ended (default for text)", timeout: "none" },
-    )
-      .addArgument(optionalCluster())
-      .addOption(outputOption("text"))
-      .action(async (cluster, options) =>
-        (await import("./status.ts")).runRolloutStatus(cluster, options)
-      ),
-  ]);
+  return commandGroup(
+    "rollout",
+    "follow, pause, resume and undo patches, upgrades, reboots and CA rotations",
+    [
+      waitingCommand(
+        "status",
+        "follow the rollouts of a cluster machine by machine; fails as soon as a person is needed",
+        { wait: undefined, until: "they have ended (default for text)", timeout: "none" },
+      )
+        .addArgument(optionalCluster())
+        .addOption(outputOption("text"))
+        .action(async (cluster, options) =>
+          (await import("./status.ts")).runRolloutStatus(cluster, options)
+        ),
+      ...verbCommands(),
+    ],
+  );
 }
 
 /** The commands that return before their effect, and have no wait of their own. */
@@ -57,6 +126,11 @@ const AFTERMATHS: Readonly<Record<string, Aftermath>> = {
   "patch retry": "rollouts",
   "revert": "all",
   "risk acknowledge": "all",
+  "rollout approve": "all",
+  "rollout pause": "inFlight",
+  "rollout resume": "all",
+  "rollout skip": "all",
+  "rollout undo": "all",
   "secret revert": "all",
   "secret set": "all",
   "site apply": "rollouts",
@@ -71,6 +145,7 @@ const WRITES_WITH_OUTPUT = ["create", "label", "pause"];
 const UNTIL: Readonly<Record<Aftermath, string>> = {
   rollouts: "the change is rolled out; fail as soon as a person is needed",
   all: "the change is rolled out; fail as soon as a person is needed",
+  inFlight: "no machine reboots or is being verified",
   powerOff: "the machine is off",
   readoption: "the machines are taken back or installed",
   stages: "the staged upgrade ends, stops or needs an approval",

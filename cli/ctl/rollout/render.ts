@@ -48,9 +48,13 @@ export function phaseOf({ kind, steps }: Operation, { phase, step }: Machine): s
   return label === undefined ? phase.replace("-", " ") : `${phase} (${label})`;
 }
 
-/** The cause of a stop, what to do, and the commands for it. None while the operation proceeds. */
+/** The cause of a stop, what to do, and the commands for it. */
 export function listAdvice({ obstacle, phase, actions }: Operation): string[] {
-  if (obstacle === undefined) return [];
+  if (obstacle === undefined) {
+    return actions.filter(({ kind }) => kind === "skip").map(({ label, command }) =>
+      oneLine(`${label}, if it does not return: ${command}`)
+    );
+  }
   const isInHeadline = phase === "blocked" || phase === "paused";
   const error = obstacle.incident?.error ?? "";
   return [

@@ -10,7 +10,9 @@ import { findResource, findResources } from "../../../lib/cosi/typed.ts";
 import { oneLine } from "../../../lib/base/words.ts";
 import { type Channel, createClient } from "../../../lib/rpc/client.ts";
 import { GitSourceService } from "../../../proto/gen/batuta/git_source_pb.ts";
+import type { Operation_Machine } from "../../../proto/gen/batuta/progress_pb.ts";
 import { StagedUpgradeService } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
+import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
@@ -112,6 +114,24 @@ async function followAll(server: Server, clusters: string[], goal: Goal, isQuiet
   }
 }
 
+/** A machine that the pause has stopped before its call stays in the phase "applying", but is connected. */
+async function untilNoneInFlight(server: Server, untilMs: number): Promise<void> {
+  const isInFlight = async ({ id, phase }: Operation_Machine): Promise<boolean> =>
+    phase === "applying"
+      ? !(await findResource(server.state, MachineStatus, id))?.spec.connected
+      : phase === "verifying" || phase === "rolling-back";
+  const isReached: Goal["isReached"] = async ({ operations }) => {
+    const machines = operations.filter(({ kind }) => isRollout(kind)).flatMap(({ machines }) =>
+      machines
+    );
+    return !(await Promise.all(machines.map(isInFlight))).includes(true);
+  };
+  for (const cluster of await listClusters(server.state)) {
+    const goal = { ...settledGoal("rollouts", untilMs), isReached, findStop: () => undefined };
+    checkEnding(await followRollout(server, cluster, goal), "The change in flight", cluster);
+  }
+}
+
 async function untilPoweredOff(state: State, untilMs: number): Promise<void> {
   for (const id of subjectsOf(state).machines) {
     const isOff = async (watched: State) =>
@@ -164,6 +184,7 @@ export function waitAfter(
   return withState(options, async (state, channel) => {
     const subjects = subjectsOf(options);
     if (aftermath === "powerOff") return await untilPoweredOff(state, untilMs);
+    if (aftermath === "inFlight") return await untilNoneInFlight({ state, channel }, untilMs);
     if (aftermath === "readoption") return await untilReadopted(state, subjects, untilMs);
     for (const source of subjects.sources) await untilStagesEnd(channel, source, untilMs);
     const isQuiet = options.output !== undefined && isData(options.output);

@@ -16,6 +16,7 @@ import {
   StagedUpgradeSpecSchema,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
+import { listControlEffects } from "../../../resources/staged_upgrades/control_effects.ts";
 import { hasEnded } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import {
   clustersIn,
@@ -151,15 +152,18 @@ export async function runControl(
   name: string,
   options: ConnectOptions & ConfirmOptions,
 ): Promise<void> {
+  const before = await withFleet(options, (client) => find(client, name));
+  const effects = listControlEffects(verb, before.spec ?? NO_SPEC);
   if (verb === "resume" && willAsk(options)) {
     const question = `Resume staged upgrade ${name}, which may reboot machines?`;
     await withState(
       options,
-      (_state, channel) => confirmDisruption(channel, { question }, options),
+      (_state, channel) => confirmDisruption(channel, { question, effects }, options),
     );
   }
   const info = await withFleet(options, (client) => client[verb]({ name }));
   const { spec = NO_SPEC } = info;
+  for (const effect of effects) console.error(effect);
   const cause = spec.phase === Phase.FAILED || verb === "approve" ? `: ${spec.message}` : "";
   writeOutput(`staged upgrade "${info.name}" is ${phaseWordOf(spec)}${cause}\n`);
 }

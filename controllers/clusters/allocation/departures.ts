@@ -16,7 +16,7 @@ import { listedNames } from "../../../lib/base/words.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
-import type { Hold } from "../../../resources/maintenance/hold.ts";
+import { type Hold, isPause } from "../../../resources/maintenance/hold.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
 import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
@@ -51,7 +51,7 @@ export interface Departures {
  * windows.
  */
 export function isHeld(member: SetMember, { hold }: Pick<DepartureFacts, "hold">): boolean {
-  return hold !== undefined && (!skipsQueue(member) || hold.kind === "pause");
+  return hold !== undefined && (!skipsQueue(member) || isPause(hold));
 }
 
 /** Admits as many removed machines as the holds and etcd allow. */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Chooses the patches that the generator reads while a rollback or a staged upgrade holds some.
+ * Chooses the patches that the generator reads while a rollback, a pause or a staged upgrade holds some.
  *
  * A held patch stays at the version that the machine runs, so the hold changes no machine, and other
  * changes roll out beside it. A machine that joins gets the last good version of a rolled back patch.
@@ -13,7 +13,7 @@
 import { createHash } from "node:crypto";
 import { derived, type FactsOf, one, quiet, siblings } from "../../../lib/cosi/inputs.ts";
 import type { Metadata, Resource } from "../../../lib/cosi/resource.ts";
-import { type ConfigRollbackSpec, type PatchSet } from "../../../proto/gen/batuta/incident_pb.ts";
+import type { ConfigRollbackSpec, PatchSet } from "../../../proto/gen/batuta/incident_pb.ts";
 import {
   AppliedPatches,
   changedPatches,
@@ -34,10 +34,10 @@ import {
   ClusterMachineConfigStatus,
 } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import { findHold } from "../../../resources/maintenance/hold.ts";
+import { findHold, mayHoldPatches } from "../../../resources/maintenance/hold.ts";
 import { withOwnVersion, withVersionOfOther } from "./earlier_patch.ts";
 import { CHANGE_HOLDS } from "../../shared/holds.ts";
-import { type Reason } from "../../../lib/base/reason.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 
 /** Why a machine's patches differ from the desired ones. */
@@ -109,7 +109,7 @@ export function effectivePatches(machine: Machine, facts: Facts): Patches | unde
 /** The desired patches, with each held one at its last good version. */
 export function wantedPatches(machine: Machine, facts: Facts): Patches | undefined {
   const { desired, rollbacks, holds, config } = facts;
-  const hasHolds = rollbacks.length > 0 || holds.stop !== undefined;
+  const hasHolds = rollbacks.length > 0 || mayHoldPatches(holds);
   if (!hasHolds || desired === undefined || desired.spec.missingVariables.length > 0) {
     return desired;
   }
@@ -117,7 +117,7 @@ export function wantedPatches(machine: Machine, facts: Facts): Patches | undefin
   const found = [
     ...listRolledBackHere(machine, facts),
     ...listRolledBackElsewhere(machine, set, facts),
-    ...listStopped(set, facts),
+    ...listStopped(machine, set, facts),
   ];
   const held = new Map<string, HeldPatch>();
   for (const patch of found) {
@@ -239,11 +239,14 @@ function listUnedited(rollback: ConfigRollbackSpec, set: PatchSet, isSameSet: bo
 }
 
 /** A machine whose change has begun finishes it. */
-function* listStopped(set: PatchSet, facts: Facts): Iterable<HeldPatch> {
+function* listStopped(machine: Machine, set: PatchSet, facts: Facts): Iterable<HeldPatch> {
   const good = runningOf(facts);
   if (good === undefined) return;
   for (const id of changedPatches(good, set)) {
-    const hold = findHold(facts.holds, "includeChange", { change: { kind: "patch", id } });
+    const hold = findHold(facts.holds, "includeChange", {
+      machine: machine.id,
+      change: { kind: "patch", id },
+    });
     const isDecided = wasLeftOut(id, facts) || isRecordCurrent(facts);
     if (hold !== undefined) yield { id, reason: hold.blocker, good, owner: "machine", isDecided };
   }

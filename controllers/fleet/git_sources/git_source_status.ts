@@ -32,6 +32,7 @@ import {
 } from "../../../resources/git_sources/git_source.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import { managerNameOf } from "../../../resources/git_sources/managed.ts";
+import { GlobalPause } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
 import { RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import { hasChanged } from "../../../resources/rules.ts";
@@ -39,6 +40,7 @@ import { StagedUpgradeConfig } from "../../../resources/staged_upgrades/staged_u
 import type { Decompress } from "../../../resources/yaml_spec.ts";
 import type { TemplateChange } from "../../../resources/templates/template_change.ts";
 import type { Actor, ChangePort } from "../../shared/change_port.ts";
+import { peekGlobalPause } from "../../shared/holds.ts";
 import type { Definition } from "./definitions.ts";
 import { findDifferences, refusalOf, type StoredResources } from "./differences.ts";
 import { findLostDefinitions } from "./ownership.ts";
@@ -78,12 +80,13 @@ const INPUTS = {
   ),
   secrets: every(ConfigSecret),
   restores: every(RestoreCheck),
+  globalPause: unread(every(GlobalPause)),
   acknowledgements: unread(every(RiskAcknowledgement)),
 };
 
-/** Nothing is written once the source is suspended, changed or deleted. */
+/** Nothing is written once the source is suspended, changed or deleted, or during the global pause. */
 function actorOf(
-  { state, requests }: GitSourcePorts,
+  { state, requests, clock }: GitSourcePorts,
   { metadata: { id }, spec }: Source,
   signal: AbortSignal,
   commit = "",
@@ -93,6 +96,8 @@ function actorOf(
     purpose: `${managerNameOf(id)} at ${commit}`,
     signal: AbortSignal.any([signal, requestsOf(requests, id).running.signal]),
     precondition() {
+      const hold = peekGlobalPause(state, clock.nowMs());
+      if (hold !== undefined) throw new CodedError("aborted", hold.blocker.message);
       const stored = peekResource(state, GitSource, id);
       if (stored?.metadata.phase === "running" && !hasChanged(stored.spec, spec)) return;
       throw new CodedError("aborted", "The source changed during the sync");
@@ -186,7 +191,14 @@ async function compare(
   const differences = await findDifferences(ports, name, upgrades.definitions, doubts);
   upgrades.checkCurrent();
   const allowDestructive = spec.allowDestructive && !isRestored;
-  const permission = { ...spec, ...requestsOf(ports.requests, name), commit, allowDestructive };
+  const globalPause = peekGlobalPause(ports.state, ports.clock.nowMs())?.blocker;
+  const permission = {
+    ...spec,
+    ...requestsOf(ports.requests, name),
+    commit,
+    allowDestructive,
+    globalPause,
+  };
   const actor = actorOf(ports, source, signal, commit);
   const sync = { state: ports.state, name, spec, commit, definitions, patches: records };
   const { patches, ...staged } = stagePatches(sync, differences);

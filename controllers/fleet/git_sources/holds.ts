@@ -3,6 +3,7 @@
 /** Decides from the plan of a sync which clusters and resources must wait. @module */
 
 import { createHash } from "node:crypto";
+import type { Reason } from "../../../lib/base/reason.ts";
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { AccessPolicy } from "../../../resources/auth/access_policy.ts";
@@ -17,6 +18,7 @@ import { describeManaged } from "./ownership.ts";
 export interface Permission {
   readonly commit: string;
   readonly suspended: boolean;
+  readonly globalPause?: Reason | undefined;
   readonly allowDestructive: boolean;
   readonly confirmations: readonly string[];
 }
@@ -49,7 +51,7 @@ export function confirmationOf(holds: readonly Pick<Hold, "confirmation">[]): st
 export function findHolds(
   differences: readonly Difference[],
   { preview, resources, hostnames }: ChangePlan,
-  { commit, suspended, allowDestructive, confirmations }: Permission,
+  { commit, suspended, globalPause, allowDestructive, confirmations }: Permission,
 ): (Hold | undefined)[] {
   const changes = differences.flatMap((cause) =>
     cause.changes.map((change) => ({ ...change, cause }))
@@ -84,6 +86,7 @@ export function findHolds(
       );
     }
     if (suspended) return { destructive, reason: GitSourceReason.GitSourceSuspended() };
+    if (globalPause) return { destructive, reason: globalPause };
     const risks = unacknowledgedOf(preview)
       .filter(({ cluster }) => isOwn(causes.get(keyOf({ type: Cluster.type, id: cluster }))));
     if (risks.length > 0) {

@@ -56,7 +56,7 @@ import { CHECK_INPUTS, checkUpgrade } from "./pre_checks.ts";
 import { advanceRollout, type RolloutFacts } from "./rollout_plan.ts";
 import { listAwaited } from "./step_progress.ts";
 import { CLUSTER_HOLDS } from "../../shared/holds.ts";
-import { type Finding } from "../../safety/evidence/checks.ts";
+import type { Finding } from "../../safety/evidence/checks.ts";
 
 const INPUTS = {
   ...MEMBER_INPUTS,
@@ -212,7 +212,9 @@ function planKubernetesRollout(
     nowMs,
     listening: facts.listening,
     holdOf: (machine) =>
-      blocker ?? findHold(facts.holds, "startOperation", { nowMs, machine, change })?.blocker,
+      blocker ??
+        findHold(facts.holds, "startOperation", { nowMs, machine, change, operation: "kubernetes" })
+          ?.blocker,
     hasParallelWorkers: facts.policy?.spec.parallelKubeletUpgrades === true,
     blockingOperation: findBlockingOperation(cluster, facts),
     pulled: pulledOf(facts),

@@ -149,7 +149,8 @@ export function findApplyBlocker(
   { slotState, nowMs }: Pick<ApplyFacts, "slotState" | "nowMs">,
 ): Reason | undefined {
   return findChangeBlocker(slotState) ??
-    findHold(slotState.holds ?? {}, "continue", { nowMs, machine: id })?.blocker;
+    findHold(slotState.holds ?? {}, "continue", { nowMs, machine: id, operation: "config" })
+      ?.blocker;
 }
 
 /** Whether the slot was assigned for an earlier configuration, which a canary had passed. */
@@ -296,10 +297,10 @@ function followTrial(
   const dropped = { ...kept(machine, current, { trial: undefined }), retryAfterMs: 0 };
   if (isRefused(current, config) || facts.stage === Stage.MACHINE_STAGE_MAINTENANCE) return dropped;
   if (target === undefined) return pause(machine, facts, MachineReason.MachineDisconnected());
-  const { ClusterPaused, ClusterLocked, MachineLocked } = RolloutReason;
-  const isHeld = [ClusterPaused, ClusterLocked, MachineLocked].some(({ code }) =>
-    code === facts.check?.refusal?.code
-  );
+  const { ClusterPaused, AllClustersPaused, RolloutPaused, ClusterLocked, MachineLocked } =
+    RolloutReason;
+  const isHeld = [ClusterPaused, AllClustersPaused, RolloutPaused, ClusterLocked, MachineLocked]
+    .some(({ code }) => code === facts.check?.refusal?.code);
   const isOutdated = isHeld || current.spec.applyingSha256 !== sha256;
   const next = planTrial(trial, { answer, isOutdated, nowMs, listening });
   const version = String(config.metadata.version);

@@ -165,6 +165,7 @@ function planSecretRotation(cluster: Resource<typeof Cluster>, facts: RotationFa
       facts.pods?.spec.phase === PodPhase.RESTARTING;
     const waiting = findHold(facts.holds, isRestarting ? "finishRotation" : "startOperation", {
       nowMs: facts.nowMs,
+      operation: "rotation",
     })?.blocker ??
       { ...first, message };
     const isStill = waiting.message === current.spec.blockers &&

@@ -36,6 +36,8 @@ export interface OrderFacts extends UpgradeLimits {
   readonly leader?: string | undefined;
   /** The machines that would get no slot now. Those that a pause exempts go before them. */
   readonly heldMachines?: ReadonlySet<string>;
+  /** The failed machines that are rolled back in spite of a hold. They wait for no control plane. */
+  readonly undoing?: readonly string[];
   /** The machines that are down and use up the budget. */
   readonly unavailable?: readonly string[];
 }
@@ -98,7 +100,10 @@ export function orderUpgrades(facts: OrderFacts): Order {
   const blocking = dueOf(pending).filter((machine) =>
     machine.spec.ill && !hasEtcd(machine) && facts.unavailable?.includes(machine.metadata.id)
   );
-  const next = [...new Set([...order.next, ...blocking])];
+  const undoing = dueOf(pending).filter((each) =>
+    !hasEtcd(each) && facts.undoing?.includes(each.metadata.id)
+  );
+  const next = [...new Set([...order.next, ...blocking, ...undoing])];
   return { ...order, next: next.filter((each) => pulling.length === 0 || pulling.includes(each)) };
 }
 

@@ -27,7 +27,7 @@ import { KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { isPending, MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
-import { findHold } from "../../../resources/maintenance/hold.ts";
+import { findHold, listUndoing } from "../../../resources/maintenance/hold.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import { ClusterSecretsRotationStatus } from "../../../resources/rotation/rotation.ts";
@@ -82,6 +82,7 @@ export function upgradeRolloutController(
         ...inputs,
         version,
         heldMachines: listHeld(inputs, clock.nowMs()),
+        undoing: listUndoing(inputs.holds, "talos"),
         isReverting: isReverting(version, inputs.status),
         budget: disruptionBudgetOf(
           settingsOf(cluster.metadata),
@@ -116,7 +117,7 @@ function listHeld({ machines, holds }: FactsOf<typeof INPUTS>, nowMs: number): S
   const due = machines.filter(({ spec }) => spec.standing === UpgradeState.DUE);
   return new Set(
     due.map(({ metadata }) => metadata.id).filter((machine) =>
-      findHold(holds, "start", { nowMs, machine })
+      findHold(holds, "start", { nowMs, machine, operation: "talos" })
     ),
   );
 }
@@ -148,7 +149,7 @@ function planUpgradeRollout(
       heldBy: messageOf(reason),
       heldByCode: reason?.code ?? "",
     },
-    ...facts.holds.maintenance && { retryAfterMs: REORDER_MS },
+    ...(facts.holds.maintenance ?? facts.holds.globalPause) && { retryAfterMs: REORDER_MS },
   };
 }
 

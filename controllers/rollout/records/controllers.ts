@@ -13,6 +13,7 @@ import type { Clock } from "../../../lib/base/clock.ts";
 import { RolloutChange_Kind as Kind } from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { findCause } from "./causes.ts";
 import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
+import { rolloutHoldStatusController } from "./hold_status.ts";
 import { planMachineRollouts } from "./machine_plan.ts";
 import { RECORD_INPUTS } from "./record_facts.ts";
 import { planRollouts } from "./rollout_plan.ts";
@@ -28,7 +29,11 @@ interface RecordPorts {
 }
 
 export function recordControllers(ports: RecordPorts): Controller[] {
-  return [machineRolloutStatusController(ports), rolloutController(ports)];
+  return [
+    machineRolloutStatusController(ports),
+    rolloutController(ports),
+    rolloutHoldStatusController(ports),
+  ];
 }
 
 function machineRolloutStatusController({ clock }: RecordPorts): Controller {

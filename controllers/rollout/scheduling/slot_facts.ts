@@ -9,15 +9,16 @@ import {
   RebootSlot,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
+import type { RolloutKind } from "../../../resources/cluster/operation_kinds.ts";
 import { hasCanary, hasWaves, limitOf, upgradeLimitOf } from "./parallelism.ts";
 import { listRebootFreeRequests, needsRebootStill } from "./reboot_free.ts";
 import { byId, findById, type SlotInputs, type SlotReader } from "./slot_inputs.ts";
-import { type SlotFacts, type SlotMember } from "./slot_queue.ts";
+import type { SlotFacts, SlotMember } from "./slot_queue.ts";
 import { findWaveChange } from "./wave_change.ts";
 import { listConnected } from "../../safety/etcd/survey.ts";
 import { storedCondition } from "../../safety/evidence/condition.ts";
 import { CONFIG_PURPOSE, machineLockOf } from "../../safety/guards/slot_state.ts";
-import { type Clock } from "../../../lib/base/clock.ts";
+import type { Clock } from "../../../lib/base/clock.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { disruptionBudgetOf, limitOfSet } from "../../../resources/cluster/disruption_budget.ts";
@@ -145,7 +146,8 @@ function listMembers(
       id,
       ...requestOf(
         { config, upgrade, kubernetes: upgrading.has(id) ? step : undefined },
-        (change) => findHold(inputs.holds, "start", { nowMs, machine: id, change }),
+        (operation, change) =>
+          findHold(inputs.holds, "start", { nowMs, machine: id, operation, change }),
       ),
       ...isLeaving && { slotRequest: undefined },
       returned,
@@ -187,7 +189,7 @@ function requestOf(
     readonly config: SlotInputs["statuses"][number]["spec"] | undefined;
     readonly upgrade: SlotInputs["upgrades"][number]["spec"] | undefined;
   },
-  holdOf: (change?: HeldChange) => Hold | undefined,
+  holdOf: (operation: RolloutKind, change?: HeldChange) => Hold | undefined,
 ): Pick<SlotMember, "slotRequest" | "purpose" | "hold"> {
   const bringsKubernetes = kubernetes !== undefined && config?.slotRequest &&
     !config.redactedCurrentMachineConfig.includes(`:v${kubernetes.to}`);
@@ -195,13 +197,14 @@ function requestOf(
     slotRequest: config?.slotRequest || undefined,
     purpose: CONFIG_PURPOSE,
     hold: bringsKubernetes
-      ? holdOf({ kind: "kubernetes", version: kubernetes.to }) ?? holdOfStep(kubernetes)
-      : holdOf(),
+      ? holdOf("kubernetes", { kind: "kubernetes", version: kubernetes.to }) ??
+        holdOfStep(kubernetes)
+      : holdOf("config"),
   } as const;
   if (!upgrade?.slotRequest) return ofConfig;
   const version = upgrade.target?.version;
   const isNewVersion = version !== undefined && version !== upgrade.installed?.version;
-  const hold = holdOf(isNewVersion ? { kind: "talos", version } : undefined);
+  const hold = holdOf("talos", isNewVersion ? { kind: "talos", version } : undefined);
   const mayConfigure = ofConfig.slotRequest !== undefined && ofConfig.hold === undefined;
   return hold && mayConfigure
     ? ofConfig

@@ -139,7 +139,9 @@ function rankOf({ metadata: { id, labels } }: Member, facts: VerificationFacts):
   // A machine that is out of service runs no workloads, and its later failure would stop no rollout.
   const isInService = !facts.slotState.isOutOfService;
   const merits = [
-    findHold(holds, "start", { nowMs, machine: id }) === undefined ? Merit.MayChangeNow : 0,
+    findHold(holds, "start", { nowMs, machine: id, operation: "config" }) === undefined
+      ? Merit.MayChangeNow
+      : 0,
     LABEL_CONTROL_PLANE_ROLE in labels ? 0 : Merit.Worker,
     isInService && others.length === 0 ? Merit.FreeSlot : 0,
     isInService && isTalosReady(live) ? Merit.Ready : 0,

@@ -25,7 +25,7 @@ import {
 } from "../../../resources/config/config_rollback.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import { findHold } from "../../../resources/maintenance/hold.ts";
+import { findHold, mayHoldPatches } from "../../../resources/maintenance/hold.ts";
 import { instantMs, type Metadata } from "../../../lib/cosi/resource.ts";
 import { CHANGE_HOLDS } from "../../shared/holds.ts";
 
@@ -47,7 +47,7 @@ export function findHeldChange(
   facts: Facts,
 ): Reason | undefined {
   const { rollbacks, holds, desired, applied } = facts;
-  if (rollbacks.length === 0 && holds.stop === undefined) return undefined;
+  if (rollbacks.length === 0 && !mayHoldPatches(holds)) return undefined;
   if (pinsAllPatches(rollbacks.find(({ metadata }) => metadata.id === id)?.spec)) return undefined;
   const running = applied?.spec.pending ?? applied?.spec.passed;
   const leftOut = config?.spec.origin?.heldPatches ?? [];
@@ -59,19 +59,22 @@ export function findHeldChange(
     );
     if (rollback) return RolloutReason.PatchHeld(metadata.id, rollback.restored !== undefined);
   }
-  return findStagedHold(labels[LABEL_MACHINE_SET], running && pending, facts);
+  return findPatchHold({ id, labels }, running && pending, facts);
 }
 
-/** A machine that joins is not held, nor one in the health gate, whose next change may be its fix. */
-function findStagedHold(
-  machineSet: string | undefined,
+/** A machine that joins is not held. */
+function findPatchHold(
+  { id: machine, labels }: Pick<Metadata, "id" | "labels">,
   patches: readonly string[] | undefined,
   { holds, status, applied }: Facts,
 ): Reason | undefined {
-  if (!status?.spec.clusterMachineConfigSha256 || status.spec.gate) return undefined;
+  if (!status?.spec.clusterMachineConfigSha256) return undefined;
   // A machine that records its patches may have got its last change without the staged patch.
-  const mayLackPatch = applied !== undefined && Boolean(holds.stop?.change?.patch);
+  const mayLackPatch = applied !== undefined && holds.stops?.some(({ change }) => change?.patch);
   const lastChangeMs = mayLackPatch ? 0 : instantMs(status.spec.lastChange?.time);
+  const machineSet = labels[LABEL_MACHINE_SET];
   const change = { kind: "config", patches, machineSet, lastChangeMs } as const;
-  return findHold(holds, "includeChange", { change })?.blocker;
+  // The next change of a machine in the health gate may be its fix, which no staged upgrade stops.
+  const applicable = status.spec.gate ? { rollouts: patches && holds.rollouts } : holds;
+  return findHold(applicable, "includeChange", { machine, change })?.blocker;
 }

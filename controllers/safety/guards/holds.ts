@@ -4,6 +4,7 @@
 
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { type Labelled, one, type ReaderOf, readInputs } from "../../../lib/cosi/inputs.ts";
+import type { RolloutKind } from "../../../resources/cluster/operation_kinds.ts";
 import { type HoldKind, listHolds, type Overrides } from "../../../resources/maintenance/hold.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
@@ -26,8 +27,18 @@ const GUARD_OF: Record<HoldKind, keyof Holds> = {
   stateRestore: "pause",
   etcdRestore: "restore",
   pause: "pause",
+  globalPause: "pause",
+  rolloutPause: "pause",
+  exemptionOfOtherChange: "pause",
   window: "window",
   stagedStop: "pause",
+};
+
+const OPERATION_OF: Partial<Record<Purpose, RolloutKind>> = {
+  [Purpose.CONFIG]: "config",
+  [Purpose.CANARY]: "config",
+  [Purpose.UPGRADE]: "talos",
+  [Purpose.REBOOT]: "reboot",
 };
 
 /** Reads the present holds. The overrides of a request count only for its own purpose. */
@@ -50,6 +61,7 @@ export async function readHolds(
   const found = listHolds(holds, purpose === Purpose.REPAIR ? "repair" : "disrupt", {
     nowMs,
     machine: id,
+    operation: OPERATION_OF[purpose],
     node: setNode?.metadata,
     overrides: overrides ?? own,
   });

@@ -14,13 +14,15 @@ import type { Change, PreviewReply, Problem } from "./preview_pb.ts";
 import { file_batuta_preview } from "./preview_pb.ts";
 import type { Ref } from "./view_pb.ts";
 import { file_batuta_view } from "./view_pb.ts";
+import type { Timestamp } from "@bufbuild/protobuf/wkt";
+import { file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file batuta/change_set.proto.
  */
 export const file_batuta_change_set: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvY2hhbmdlX3NldC5wcm90bxIGYmF0dXRhItYBCgpSdW5SZXF1ZXN0EicKBXNjYWxlGAEgASgLMhYuYmF0dXRhLlNjYWxlT3BlcmF0aW9uSAASKwoHdXBncmFkZRgCIAEoCzIYLmJhdHV0YS5VcGdyYWRlT3BlcmF0aW9uSAASKQoGcmV2ZXJ0GAMgASgLMhcuYmF0dXRhLlJldmVydE9wZXJhdGlvbkgAEg8KB2RyeV9ydW4YBCABKAgSEwoLZmluZ2VycHJpbnQYBSABKAkSFAoMYWNjZXB0X3Jpc2tzGAYgAygJQgsKCW9wZXJhdGlvbiKmAgoOU2NhbGVPcGVyYXRpb24SDwoHY2x1c3RlchgBIAEoCRILCgNzZXQYAiABKAkSGwoOY29udHJvbF9wbGFuZXMYAyABKA1IAIgBARIUCgd3b3JrZXJzGAQgASgNSAGIAQESEAoIc2VsZWN0b3IYBSABKAkSCwoDYWRkGAYgAygJEg4KBnJlbW92ZRgHIAMoCRIMCgRtb3ZlGAggAygJEhIKCmNyZWF0ZV9zZXQYCSABKAgSFQoNbWFjaGluZV9jbGFzcxgKIAEoCRIQCgh0YWtlX2FsbBgLIAEoCBIZCgxhdXRvc2NhbGVfYnkYDCABKBFIAogBAUIRCg9fY29udHJvbF9wbGFuZXNCCgoIX3dvcmtlcnNCDwoNX2F1dG9zY2FsZV9ieSJ7ChBVcGdyYWRlT3BlcmF0aW9uEg8KB2NsdXN0ZXIYASABKAkSDQoFdGFsb3MYAiABKAkSEgoKa3ViZXJuZXRlcxgDIAEoCRINCgVhYm9ydBgEIAEoCBINCgVyZXRyeRgFIAEoCBIVCg1yZWJvb3RfYW55d2F5GAYgASgIIiEKD1JldmVydE9wZXJhdGlvbhIOCgZjaGFuZ2UYASABKAQiHwoLT3duZXJzUmVwbHkSEAoId2FybmluZ3MYASADKAkiNgoLUGxhblJlcXVlc3QSJwoHY2hhbmdlcxgBIAMoCzIWLmJhdHV0YS52aWV3LnYxLkNoYW5nZSLkAQoKQ2hhbmdlUGxhbhItCgdwcmV2aWV3GAEgASgLMhwuYmF0dXRhLnZpZXcudjEuUHJldmlld1JlcGx5EioKCXJlc291cmNlcxgCIAMoCzIXLmJhdHV0YS5QbGFubmVkUmVzb3VyY2USNAoJaG9zdG5hbWVzGAMgAygLMiEuYmF0dXRhLkNoYW5nZVBsYW4uSG9zdG5hbWVzRW50cnkSEwoLZmluZ2VycHJpbnQYBCABKAkaMAoOSG9zdG5hbWVzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJjCg9QbGFubmVkUmVzb3VyY2USIAoDcmVmGAEgASgLMhMuYmF0dXRhLnZpZXcudjEuUmVmEg8KB291dGNvbWUYAiABKAkSDAoEZGlmZhgDIAEoCRIPCgdtYW5hZ2VyGAQgASgJImIKE0FwcGx5Q2hhbmdlc1JlcXVlc3QSJwoHY2hhbmdlcxgBIAMoCzIWLmJhdHV0YS52aWV3LnYxLkNoYW5nZRINCgVmb3JjZRgCIAEoCBITCgtmaW5nZXJwcmludBgDIAEoCSKZAQoRQXBwbHlDaGFuZ2VzUmVwbHkSIAoEcGxhbhgBIAEoCzISLmJhdHV0YS5DaGFuZ2VQbGFuEg8KB3dyaXR0ZW4YAiADKA0SKAoHZmFpbHVyZRgDIAEoCzIXLmJhdHV0YS52aWV3LnYxLlByb2JsZW0SJwoHY2hhbmdlcxgEIAMoCzIWLmJhdHV0YS52aWV3LnYxLkNoYW5nZTLuAQoQQ2hhbmdlU2V0U2VydmljZRIvCgRQbGFuEhMuYmF0dXRhLlBsYW5SZXF1ZXN0GhIuYmF0dXRhLkNoYW5nZVBsYW4SPwoFQXBwbHkSGy5iYXR1dGEuQXBwbHlDaGFuZ2VzUmVxdWVzdBoZLmJhdHV0YS5BcHBseUNoYW5nZXNSZXBseRIyCgZPd25lcnMSEy5iYXR1dGEuUGxhblJlcXVlc3QaEy5iYXR1dGEuT3duZXJzUmVwbHkSNAoDUnVuEhIuYmF0dXRhLlJ1blJlcXVlc3QaGS5iYXR1dGEuQXBwbHlDaGFuZ2VzUmVwbHliBnByb3RvMw", [file_batuta_preview, file_batuta_view]);
+  fileDesc("ChdiYXR1dGEvY2hhbmdlX3NldC5wcm90bxIGYmF0dXRhIoMCCgpSdW5SZXF1ZXN0EicKBXNjYWxlGAEgASgLMhYuYmF0dXRhLlNjYWxlT3BlcmF0aW9uSAASKwoHdXBncmFkZRgCIAEoCzIYLmJhdHV0YS5VcGdyYWRlT3BlcmF0aW9uSAASKQoGcmV2ZXJ0GAMgASgLMhcuYmF0dXRhLlJldmVydE9wZXJhdGlvbkgAEisKB3JvbGxvdXQYByABKAsyGC5iYXR1dGEuUm9sbG91dE9wZXJhdGlvbkgAEg8KB2RyeV9ydW4YBCABKAgSEwoLZmluZ2VycHJpbnQYBSABKAkSFAoMYWNjZXB0X3Jpc2tzGAYgAygJQgsKCW9wZXJhdGlvbiKmAgoOU2NhbGVPcGVyYXRpb24SDwoHY2x1c3RlchgBIAEoCRILCgNzZXQYAiABKAkSGwoOY29udHJvbF9wbGFuZXMYAyABKA1IAIgBARIUCgd3b3JrZXJzGAQgASgNSAGIAQESEAoIc2VsZWN0b3IYBSABKAkSCwoDYWRkGAYgAygJEg4KBnJlbW92ZRgHIAMoCRIMCgRtb3ZlGAggAygJEhIKCmNyZWF0ZV9zZXQYCSABKAgSFQoNbWFjaGluZV9jbGFzcxgKIAEoCRIQCgh0YWtlX2FsbBgLIAEoCBIZCgxhdXRvc2NhbGVfYnkYDCABKBFIAogBAUIRCg9fY29udHJvbF9wbGFuZXNCCgoIX3dvcmtlcnNCDwoNX2F1dG9zY2FsZV9ieSJ7ChBVcGdyYWRlT3BlcmF0aW9uEg8KB2NsdXN0ZXIYASABKAkSDQoFdGFsb3MYAiABKAkSEgoKa3ViZXJuZXRlcxgDIAEoCRINCgVhYm9ydBgEIAEoCBINCgVyZXRyeRgFIAEoCBIVCg1yZWJvb3RfYW55d2F5GAYgASgIIiEKD1JldmVydE9wZXJhdGlvbhIOCgZjaGFuZ2UYASABKAQipwEKEFJvbGxvdXRPcGVyYXRpb24SDAoEdmVyYhgBIAEoCRIOCgZ0YXJnZXQYAiABKAkSEAoIc2VsZWN0b3IYAyABKAkSCwoDYWxsGAQgASgIEg4KBnJlYXNvbhgFIAEoCRIpCgV1bnRpbBgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGZXhjZXB0GAcgAygJEgsKA25vdxgIIAEoCCIfCgtPd25lcnNSZXBseRIQCgh3YXJuaW5ncxgBIAMoCSI2CgtQbGFuUmVxdWVzdBInCgdjaGFuZ2VzGAEgAygLMhYuYmF0dXRhLnZpZXcudjEuQ2hhbmdlIuQBCgpDaGFuZ2VQbGFuEi0KB3ByZXZpZXcYASABKAsyHC5iYXR1dGEudmlldy52MS5QcmV2aWV3UmVwbHkSKgoJcmVzb3VyY2VzGAIgAygLMhcuYmF0dXRhLlBsYW5uZWRSZXNvdXJjZRI0Cglob3N0bmFtZXMYAyADKAsyIS5iYXR1dGEuQ2hhbmdlUGxhbi5Ib3N0bmFtZXNFbnRyeRITCgtmaW5nZXJwcmludBgEIAEoCRowCg5Ib3N0bmFtZXNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBImMKD1BsYW5uZWRSZXNvdXJjZRIgCgNyZWYYASABKAsyEy5iYXR1dGEudmlldy52MS5SZWYSDwoHb3V0Y29tZRgCIAEoCRIMCgRkaWZmGAMgASgJEg8KB21hbmFnZXIYBCABKAkiYgoTQXBwbHlDaGFuZ2VzUmVxdWVzdBInCgdjaGFuZ2VzGAEgAygLMhYuYmF0dXRhLnZpZXcudjEuQ2hhbmdlEg0KBWZvcmNlGAIgASgIEhMKC2ZpbmdlcnByaW50GAMgASgJIpkBChFBcHBseUNoYW5nZXNSZXBseRIgCgRwbGFuGAEgASgLMhIuYmF0dXRhLkNoYW5nZVBsYW4SDwoHd3JpdHRlbhgCIAMoDRIoCgdmYWlsdXJlGAMgASgLMhcuYmF0dXRhLnZpZXcudjEuUHJvYmxlbRInCgdjaGFuZ2VzGAQgAygLMhYuYmF0dXRhLnZpZXcudjEuQ2hhbmdlMu4BChBDaGFuZ2VTZXRTZXJ2aWNlEi8KBFBsYW4SEy5iYXR1dGEuUGxhblJlcXVlc3QaEi5iYXR1dGEuQ2hhbmdlUGxhbhI/CgVBcHBseRIbLmJhdHV0YS5BcHBseUNoYW5nZXNSZXF1ZXN0GhkuYmF0dXRhLkFwcGx5Q2hhbmdlc1JlcGx5EjIKBk93bmVycxITLmJhdHV0YS5QbGFuUmVxdWVzdBoTLmJhdHV0YS5Pd25lcnNSZXBseRI0CgNSdW4SEi5iYXR1dGEuUnVuUmVxdWVzdBoZLmJhdHV0YS5BcHBseUNoYW5nZXNSZXBseWIGcHJvdG8z", [file_batuta_preview, file_batuta_view, file_google_protobuf_timestamp]);
 
 /**
  * @generated from message batuta.RunRequest
@@ -47,6 +49,12 @@ export type RunRequest = Message<"batuta.RunRequest"> & {
      */
     value: RevertOperation;
     case: "revert";
+  } | {
+    /**
+     * @generated from field: batuta.RolloutOperation rollout = 7;
+     */
+    value: RolloutOperation;
+    case: "rollout";
   } | { case: undefined; value?: undefined };
 
   /**
@@ -244,6 +252,79 @@ export const RevertOperationSchema: GenMessage<RevertOperation> = /*@__PURE__*/
   messageDesc(file_batuta_change_set, 3);
 
 /**
+ * Pauses, resumes, undoes, skips or approves. StagedUpgradeService and GitSourceService have these
+ * verbs for their own resources.
+ *
+ * @generated from message batuta.RolloutOperation
+ */
+export type RolloutOperation = Message<"batuta.RolloutOperation"> & {
+  /**
+   * "pause", "resume", "undo", "skip" or "approve".
+   *
+   * @generated from field: string verb = 1;
+   */
+  verb: string;
+
+  /**
+   * A cluster, a machine's UUID or node name, the ID of a risk, or CLUSTER/ROLLOUT. ROLLOUT is the ID
+   * of a rollout, the name or ID of a patch, "config", "talos", "kubernetes", "reboot" or "rotation".
+   * The default is the only cluster.
+   *
+   * @generated from field: string target = 2;
+   */
+  target: string;
+
+  /**
+   * Instead of a target: the clusters whose labels match.
+   *
+   * @generated from field: string selector = 3;
+   */
+  selector: string;
+
+  /**
+   * Instead of a target: the global pause.
+   *
+   * @generated from field: bool all = 4;
+   */
+  all: boolean;
+
+  /**
+   * Why the user pauses, skips or approves.
+   *
+   * @generated from field: string reason = 5;
+   */
+  reason: string;
+
+  /**
+   * When a pause ends by itself.
+   *
+   * @generated from field: google.protobuf.Timestamp until = 6;
+   */
+  until?: Timestamp | undefined;
+
+  /**
+   * The UUIDs or node names of the machines that the pause of their cluster does not hold.
+   *
+   * @generated from field: repeated string except = 7;
+   */
+  except: string[];
+
+  /**
+   * With "resume": one rollout starts outside the maintenance windows.
+   *
+   * @generated from field: bool now = 8;
+   */
+  now: boolean;
+};
+
+/**
+ * Describes the message batuta.RolloutOperation.
+ * Use `create(RolloutOperationSchema)` to create a new message.
+ */
+export const RolloutOperationSchema: GenMessage<RolloutOperation> = /*@__PURE__*/
+  messageDesc(file_batuta_change_set, 4);
+
+/**
  * @generated from message batuta.OwnersReply
  */
 export type OwnersReply = Message<"batuta.OwnersReply"> & {
@@ -260,7 +341,7 @@ export type OwnersReply = Message<"batuta.OwnersReply"> & {
  * Use `create(OwnersReplySchema)` to create a new message.
  */
 export const OwnersReplySchema: GenMessage<OwnersReply> = /*@__PURE__*/
-  messageDesc(file_batuta_change_set, 4);
+  messageDesc(file_batuta_change_set, 5);
 
 /**
  * @generated from message batuta.PlanRequest
@@ -279,7 +360,7 @@ export type PlanRequest = Message<"batuta.PlanRequest"> & {
  * Use `create(PlanRequestSchema)` to create a new message.
  */
 export const PlanRequestSchema: GenMessage<PlanRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_change_set, 5);
+  messageDesc(file_batuta_change_set, 6);
 
 /**
  * @generated from message batuta.ChangePlan
@@ -319,7 +400,7 @@ export type ChangePlan = Message<"batuta.ChangePlan"> & {
  * Use `create(ChangePlanSchema)` to create a new message.
  */
 export const ChangePlanSchema: GenMessage<ChangePlan> = /*@__PURE__*/
-  messageDesc(file_batuta_change_set, 6);
+  messageDesc(file_batuta_change_set, 7);
 
 /**
  * @generated from message batuta.PlannedResource
@@ -359,7 +440,7 @@ export type PlannedResource = Message<"batuta.PlannedResource"> & {
  * Use `create(PlannedResourceSchema)` to create a new message.
  */
 export const PlannedResourceSchema: GenMessage<PlannedResource> = /*@__PURE__*/
-  messageDesc(file_batuta_change_set, 7);
+  messageDesc(file_batuta_change_set, 8);
 
 /**
  * @generated from message batuta.ApplyChangesRequest
@@ -394,7 +475,7 @@ export type ApplyChangesRequest = Message<"batuta.ApplyChangesRequest"> & {
  * Use `create(ApplyChangesRequestSchema)` to create a new message.
  */
 export const ApplyChangesRequestSchema: GenMessage<ApplyChangesRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_change_set, 8);
+  messageDesc(file_batuta_change_set, 9);
 
 /**
  * @generated from message batuta.ApplyChangesReply
@@ -434,7 +515,7 @@ export type ApplyChangesReply = Message<"batuta.ApplyChangesReply"> & {
  * Use `create(ApplyChangesReplySchema)` to create a new message.
  */
 export const ApplyChangesReplySchema: GenMessage<ApplyChangesReply> = /*@__PURE__*/
-  messageDesc(file_batuta_change_set, 9);
+  messageDesc(file_batuta_change_set, 10);
 
 /**
  * Plans and applies a set of creates, updates and deletions.

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/maintenance.proto.
  */
 export const file_batuta_maintenance: GenFile = /*@__PURE__*/
-  fileDesc("ChhiYXR1dGEvbWFpbnRlbmFuY2UucHJvdG8SBmJhdHV0YSKkAgoWQ2x1c3Rlck1haW50ZW5hbmNlU3BlYxIqCgd3aW5kb3dzGAEgAygLMhkuYmF0dXRhLk1haW50ZW5hbmNlV2luZG93EicKBXBhdXNlGAIgASgLMhguYmF0dXRhLk1haW50ZW5hbmNlUGF1c2USLgoKb3Blbl91bnRpbBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASFQoNbmV0d29ya190cmlhbBgEIAEoCRIbChNjb250cm9sX3BsYW5lX3dhdGNoGAUgASgJEiIKBnJlcGFpchgGIAEoCzISLmJhdHV0YS5SZXBhaXJSdWxlEhYKDnNraXBwZWRfcHJvYmVzGAcgAygJEhUKDXBhdGNoX2F0dGVtcHQYDCABKA0iRgoRTWFpbnRlbmFuY2VXaW5kb3cSDAoEY3JvbhgBIAEoCRIQCghkdXJhdGlvbhgCIAEoCRIRCgl0aW1lX3pvbmUYAyABKAkicwoQTWFpbnRlbmFuY2VQYXVzZRIOCgZyZWFzb24YASABKAkSKQoFdW50aWwYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBmV4Y2VwdBgDIAMoCRIUCgxpc19hdXRvbWF0aWMYBCABKAgiYAoKUmVwYWlyUnVsZRINCgVhZnRlchgBIAEoCRIVCg1yZXBsYWNlX2FmdGVyGAIgASgJEhMKC3JlYm9vdF9vbmx5GAMgASgIEhcKD291dHNpZGVfd2luZG93cxgEIAEoCCJxChdDbHVzdGVyUmVwYWlyU3RhdHVzU3BlYxIhCgVjYXNlcxgBIAMoCzISLmJhdHV0YS5SZXBhaXJDYXNlEiMKBmV2ZW50cxgCIAMoCzITLmJhdHV0YS5SZXBhaXJFdmVudBIOCgZyZWFzb24YAyABKAkidQoKUmVwYWlyQ2FzZRIPCgdtYWNoaW5lGAEgASgJEgwKBHN0ZXAYAiABKAkSKQoFc2luY2UYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEgwKBGJvb3QYBCABKAkSDwoHd2FpdGluZxgFIAEoCSJmCgtSZXBhaXJFdmVudBIoCgR0aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIPCgdtYWNoaW5lGAIgASgJEgwKBHdoYXQYAyABKAkSDgoGcmVhc29uGAQgASgJYgZwcm90bzM", [file_google_protobuf_timestamp]);
+  fileDesc("ChhiYXR1dGEvbWFpbnRlbmFuY2UucHJvdG8SBmJhdHV0YSLOAgoWQ2x1c3Rlck1haW50ZW5hbmNlU3BlYxIqCgd3aW5kb3dzGAEgAygLMhkuYmF0dXRhLk1haW50ZW5hbmNlV2luZG93EicKBXBhdXNlGAIgASgLMhguYmF0dXRhLk1haW50ZW5hbmNlUGF1c2USLgoKb3Blbl91bnRpbBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASFQoNbmV0d29ya190cmlhbBgEIAEoCRIbChNjb250cm9sX3BsYW5lX3dhdGNoGAUgASgJEiIKBnJlcGFpchgGIAEoCzISLmJhdHV0YS5SZXBhaXJSdWxlEhYKDnNraXBwZWRfcHJvYmVzGAcgAygJEhUKDXBhdGNoX2F0dGVtcHQYDCABKA0SKAoIcm9sbG91dHMYDSADKAsyFi5iYXR1dGEuUm9sbG91dENvbnRyb2wiVwoOUm9sbG91dENvbnRyb2wSDwoHcm9sbG91dBgBIAEoCRInCgVwYXVzZRgCIAEoCzIYLmJhdHV0YS5NYWludGVuYW5jZVBhdXNlEgsKA25vdxgDIAEoCCLgAgoVUm9sbG91dEhvbGRTdGF0dXNTcGVjEjQKBnBhdXNlZBgBIAMoCzIkLmJhdHV0YS5Sb2xsb3V0SG9sZFN0YXR1c1NwZWMuUGF1c2VkEjsKCmV4ZW1wdGlvbnMYAiADKAsyJy5iYXR1dGEuUm9sbG91dEhvbGRTdGF0dXNTcGVjLkV4ZW1wdGlvbhpkCgZQYXVzZWQSDwoHcm9sbG91dBgBIAEoCRIRCglvcGVyYXRpb24YAiABKAkSDQoFcGF0Y2gYAyABKAkSJwoFcGF1c2UYBCABKAsyGC5iYXR1dGEuTWFpbnRlbmFuY2VQYXVzZRpuCglFeGVtcHRpb24SDwoHbWFjaGluZRgBIAEoCRIRCglvcGVyYXRpb24YAiABKAkSDQoFcGF0Y2gYAyABKAkSDwoHaXNfdW5kbxgEIAEoCBIMCgRjb2RlGAUgASgJEg8KB21lc3NhZ2UYBiABKAkiOgoPR2xvYmFsUGF1c2VTcGVjEicKBXBhdXNlGAEgASgLMhguYmF0dXRhLk1haW50ZW5hbmNlUGF1c2UiRgoRTWFpbnRlbmFuY2VXaW5kb3cSDAoEY3JvbhgBIAEoCRIQCghkdXJhdGlvbhgCIAEoCRIRCgl0aW1lX3pvbmUYAyABKAkigwEKEE1haW50ZW5hbmNlUGF1c2USDgoGcmVhc29uGAEgASgJEikKBXVudGlsGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZleGNlcHQYAyADKAkSFAoMaXNfYXV0b21hdGljGAQgASgIEg4KBmF1dGhvchgFIAEoCSJgCgpSZXBhaXJSdWxlEg0KBWFmdGVyGAEgASgJEhUKDXJlcGxhY2VfYWZ0ZXIYAiABKAkSEwoLcmVib290X29ubHkYAyABKAgSFwoPb3V0c2lkZV93aW5kb3dzGAQgASgIInEKF0NsdXN0ZXJSZXBhaXJTdGF0dXNTcGVjEiEKBWNhc2VzGAEgAygLMhIuYmF0dXRhLlJlcGFpckNhc2USIwoGZXZlbnRzGAIgAygLMhMuYmF0dXRhLlJlcGFpckV2ZW50Eg4KBnJlYXNvbhgDIAEoCSJ1CgpSZXBhaXJDYXNlEg8KB21hY2hpbmUYASABKAkSDAoEc3RlcBgCIAEoCRIpCgVzaW5jZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDAoEYm9vdBgEIAEoCRIPCgd3YWl0aW5nGAUgASgJImYKC1JlcGFpckV2ZW50EigKBHRpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg8KB21hY2hpbmUYAiABKAkSDAoEd2hhdBgDIAEoCRIOCgZyZWFzb24YBCABKAliBnByb3RvMw", [file_google_protobuf_timestamp]);
 
 /**
  * When a cluster may be disrupted.
@@ -80,6 +80,13 @@ export type ClusterMaintenanceSpec = Message<"batuta.ClusterMaintenanceSpec"> & 
    * @generated from field: uint32 patch_attempt = 12;
    */
   patchAttempt: number;
+
+  /**
+   * The decisions on single rollouts. Each ends with its rollout.
+   *
+   * @generated from field: repeated batuta.RolloutControl rollouts = 13;
+   */
+  rollouts: RolloutControl[];
 };
 
 /**
@@ -88,6 +95,165 @@ export type ClusterMaintenanceSpec = Message<"batuta.ClusterMaintenanceSpec"> & 
  */
 export const ClusterMaintenanceSpecSchema: GenMessage<ClusterMaintenanceSpec> = /*@__PURE__*/
   messageDesc(file_batuta_maintenance, 0);
+
+/**
+ * A user's decision on one rollout.
+ *
+ * @generated from message batuta.RolloutControl
+ */
+export type RolloutControl = Message<"batuta.RolloutControl"> & {
+  /**
+   * The ID in the spec of the Rollout.
+   *
+   * @generated from field: string rollout = 1;
+   */
+  rollout: string;
+
+  /**
+   * @generated from field: batuta.MaintenancePause pause = 2;
+   */
+  pause?: MaintenancePause | undefined;
+
+  /**
+   * The rollout does not wait for a maintenance window.
+   *
+   * @generated from field: bool now = 3;
+   */
+  now: boolean;
+};
+
+/**
+ * Describes the message batuta.RolloutControl.
+ * Use `create(RolloutControlSchema)` to create a new message.
+ */
+export const RolloutControlSchema: GenMessage<RolloutControl> = /*@__PURE__*/
+  messageDesc(file_batuta_maintenance, 1);
+
+/**
+ * The effect of the decisions on single rollouts, and of an undo, on the machines of a cluster.
+ * An operation is "config", "talos", "kubernetes", "reboot" or "rotation".
+ *
+ * @generated from message batuta.RolloutHoldStatusSpec
+ */
+export type RolloutHoldStatusSpec = Message<"batuta.RolloutHoldStatusSpec"> & {
+  /**
+   * @generated from field: repeated batuta.RolloutHoldStatusSpec.Paused paused = 1;
+   */
+  paused: RolloutHoldStatusSpec_Paused[];
+
+  /**
+   * @generated from field: repeated batuta.RolloutHoldStatusSpec.Exemption exemptions = 2;
+   */
+  exemptions: RolloutHoldStatusSpec_Exemption[];
+};
+
+/**
+ * Describes the message batuta.RolloutHoldStatusSpec.
+ * Use `create(RolloutHoldStatusSpecSchema)` to create a new message.
+ */
+export const RolloutHoldStatusSpecSchema: GenMessage<RolloutHoldStatusSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_maintenance, 2);
+
+/**
+ * @generated from message batuta.RolloutHoldStatusSpec.Paused
+ */
+export type RolloutHoldStatusSpec_Paused = Message<"batuta.RolloutHoldStatusSpec.Paused"> & {
+  /**
+   * @generated from field: string rollout = 1;
+   */
+  rollout: string;
+
+  /**
+   * @generated from field: string operation = 2;
+   */
+  operation: string;
+
+  /**
+   * The ID of the ConfigPatch, if the rollout has one.
+   *
+   * @generated from field: string patch = 3;
+   */
+  patch: string;
+
+  /**
+   * @generated from field: batuta.MaintenancePause pause = 4;
+   */
+  pause?: MaintenancePause | undefined;
+};
+
+/**
+ * Describes the message batuta.RolloutHoldStatusSpec.Paused.
+ * Use `create(RolloutHoldStatusSpec_PausedSchema)` to create a new message.
+ */
+export const RolloutHoldStatusSpec_PausedSchema: GenMessage<RolloutHoldStatusSpec_Paused> = /*@__PURE__*/
+  messageDesc(file_batuta_maintenance, 2, 0);
+
+/**
+ * A machine gets one change in spite of a hold.
+ *
+ * @generated from message batuta.RolloutHoldStatusSpec.Exemption
+ */
+export type RolloutHoldStatusSpec_Exemption = Message<"batuta.RolloutHoldStatusSpec.Exemption"> & {
+  /**
+   * @generated from field: string machine = 1;
+   */
+  machine: string;
+
+  /**
+   * @generated from field: string operation = 2;
+   */
+  operation: string;
+
+  /**
+   * @generated from field: string patch = 3;
+   */
+  patch: string;
+
+  /**
+   * An undo passes pauses and maintenance windows. Any other change passes only the windows.
+   *
+   * @generated from field: bool is_undo = 4;
+   */
+  isUndo: boolean;
+
+  /**
+   * The reason code and the message of the hold, which still applies to the other patches.
+   *
+   * @generated from field: string code = 5;
+   */
+  code: string;
+
+  /**
+   * @generated from field: string message = 6;
+   */
+  message: string;
+};
+
+/**
+ * Describes the message batuta.RolloutHoldStatusSpec.Exemption.
+ * Use `create(RolloutHoldStatusSpec_ExemptionSchema)` to create a new message.
+ */
+export const RolloutHoldStatusSpec_ExemptionSchema: GenMessage<RolloutHoldStatusSpec_Exemption> = /*@__PURE__*/
+  messageDesc(file_batuta_maintenance, 2, 1);
+
+/**
+ * A pause of all clusters, release channels and git sources.
+ *
+ * @generated from message batuta.GlobalPauseSpec
+ */
+export type GlobalPauseSpec = Message<"batuta.GlobalPauseSpec"> & {
+  /**
+   * @generated from field: batuta.MaintenancePause pause = 1;
+   */
+  pause?: MaintenancePause | undefined;
+};
+
+/**
+ * Describes the message batuta.GlobalPauseSpec.
+ * Use `create(GlobalPauseSpecSchema)` to create a new message.
+ */
+export const GlobalPauseSpecSchema: GenMessage<GlobalPauseSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_maintenance, 3);
 
 /**
  * A recurring maintenance window.
@@ -122,7 +288,7 @@ export type MaintenanceWindow = Message<"batuta.MaintenanceWindow"> & {
  * Use `create(MaintenanceWindowSchema)` to create a new message.
  */
 export const MaintenanceWindowSchema: GenMessage<MaintenanceWindow> = /*@__PURE__*/
-  messageDesc(file_batuta_maintenance, 1);
+  messageDesc(file_batuta_maintenance, 4);
 
 /**
  * A pause: no disruption starts, even inside a maintenance window.
@@ -157,6 +323,13 @@ export type MaintenancePause = Message<"batuta.MaintenancePause"> & {
    * @generated from field: bool is_automatic = 4;
    */
   isAutomatic: boolean;
+
+  /**
+   * The account that ran the pause command. A client that writes the resource itself chooses the text.
+   *
+   * @generated from field: string author = 5;
+   */
+  author: string;
 };
 
 /**
@@ -164,7 +337,7 @@ export type MaintenancePause = Message<"batuta.MaintenancePause"> & {
  * Use `create(MaintenancePauseSchema)` to create a new message.
  */
 export const MaintenancePauseSchema: GenMessage<MaintenancePause> = /*@__PURE__*/
-  messageDesc(file_batuta_maintenance, 2);
+  messageDesc(file_batuta_maintenance, 5);
 
 /**
  * The auto-repair policy for machines that stay not ready.
@@ -204,7 +377,7 @@ export type RepairRule = Message<"batuta.RepairRule"> & {
  * Use `create(RepairRuleSchema)` to create a new message.
  */
 export const RepairRuleSchema: GenMessage<RepairRule> = /*@__PURE__*/
-  messageDesc(file_batuta_maintenance, 3);
+  messageDesc(file_batuta_maintenance, 6);
 
 /**
  * The repairs of a cluster.
@@ -237,7 +410,7 @@ export type ClusterRepairStatusSpec = Message<"batuta.ClusterRepairStatusSpec"> 
  * Use `create(ClusterRepairStatusSpecSchema)` to create a new message.
  */
 export const ClusterRepairStatusSpecSchema: GenMessage<ClusterRepairStatusSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_maintenance, 4);
+  messageDesc(file_batuta_maintenance, 7);
 
 /**
  * A machine that is not ready.
@@ -282,7 +455,7 @@ export type RepairCase = Message<"batuta.RepairCase"> & {
  * Use `create(RepairCaseSchema)` to create a new message.
  */
 export const RepairCaseSchema: GenMessage<RepairCase> = /*@__PURE__*/
-  messageDesc(file_batuta_maintenance, 5);
+  messageDesc(file_batuta_maintenance, 8);
 
 /**
  * A step of a repair.
@@ -316,5 +489,5 @@ export type RepairEvent = Message<"batuta.RepairEvent"> & {
  * Use `create(RepairEventSchema)` to create a new message.
  */
 export const RepairEventSchema: GenMessage<RepairEvent> = /*@__PURE__*/
-  messageDesc(file_batuta_maintenance, 6);
+  messageDesc(file_batuta_maintenance, 9);
 

@@ -10,6 +10,8 @@
 
 import type { GenEnum, GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
+import type { RolloutOperation } from "./change_set_pb.ts";
+import { file_batuta_change_set } from "./change_set_pb.ts";
 import type { Obstacle } from "./view_pb.ts";
 import { file_batuta_view } from "./view_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
@@ -18,7 +20,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/progress.proto.
  */
 export const file_batuta_progress: GenFile = /*@__PURE__*/
-  fileDesc("ChViYXR1dGEvcHJvZ3Jlc3MucHJvdG8SBmJhdHV0YSKlAwoPQ2x1c3RlclByb2dyZXNzEg0KBXBoYXNlGAEgASgJEigKCGJsb2NrZXJzGAIgAygLMhYuYmF0dXRhLlJvbGxvdXRCbG9ja2VyEiUKCm9wZXJhdGlvbnMYAyADKAsyES5iYXR1dGEuT3BlcmF0aW9uEi4KDG90aGVyX2ZhdWx0cxgEIAMoCzIYLmJhdHV0YS52aWV3LnYxLk9ic3RhY2xlEiwKCmxvbmdfd2FpdHMYBSADKAsyGC5iYXR1dGEudmlldy52MS5PYnN0YWNsZRIgCgR0cmVlGAYgASgLMhIuYmF0dXRhLlN0YXR1c05vZGUSEgoKbWlsZXN0b25lcxgHIAMoCRIoCgd1cGdyYWRlGAggASgLMhcuYmF0dXRhLlVwZ3JhZGVQcm9ncmVzcxIhChlpc19jb250cm9sX3BsYW5lX2NoYW5naW5nGAkgASgIEhUKDWFjdGl2ZV9zb3VyY2UYCiABKAkSFAoMc2Vjb25kc19sZWZ0GBQgASgNEiQKB3BhdGNoZXMYFSADKAsyEy5iYXR1dGEuUGF0Y2hTdGF0dXMiUwoLUGF0Y2hTdGF0dXMSCgoCaWQYASABKAkSDQoFcGhhc2UYAiABKAkSDAoEdGV4dBgDIAEoCRIMCgRkb25lGAQgASgNEg0KBXRvdGFsGAUgASgNInoKClN0YXR1c05vZGUSDAoEdGV4dBgBIAEoCRIPCgdyZWFzb25zGAIgAygJEiEKBXBhcnRzGAMgAygLMhIuYmF0dXRhLlN0YXR1c05vZGUSCgoCaWQYBCABKAkSDQoFc3RhZ2UYBSABKAkSDwoHaXNfaWRsZRgGIAEoCCKHAQoPVXBncmFkZVByb2dyZXNzEhUKDXRhbG9zX3ZlcnNpb24YASABKAkSGgoSa3ViZXJuZXRlc192ZXJzaW9uGAIgASgJEgwKBHRleHQYAyABKAkSDQoFZXJyb3IYBCABKAkSDwoHaXNfZG9uZRgFIAEoCBITCgtpc19jb21wbGV0ZRgGIAEoCCLhCAoJT3BlcmF0aW9uEgwKBGtpbmQYASABKAkSDQoFdGl0bGUYAiABKAkSDwoHc3VtbWFyeRgDIAEoCRIlCgVzdGVwcxgEIAMoCzIWLmJhdHV0YS5PcGVyYXRpb24uU3RlcBIrCghtYWNoaW5lcxgFIAMoCzIZLmJhdHV0YS5PcGVyYXRpb24uTWFjaGluZRIPCgdtaXNzaW5nGAYgASgNEhIKCnN0YXJ0ZWRfbXMYByABKAESDgoGZGV0YWlsGAggASgJEhEKCWlzX3F1ZXVlZBgJIAEoCBINCgVwaGFzZRgKIAEoCRIQCghoZWFkbGluZRgLIAEoCRIpCgdjaGFuZ2VzGAwgAygLMhguYmF0dXRhLk9wZXJhdGlvbi5DaGFuZ2USKgoIb2JzdGFjbGUYDSABKAsyGC5iYXR1dGEudmlldy52MS5PYnN0YWNsZRIUCgxuZWVkc19wZXJzb24YDiABKAgSKQoHYWN0aW9ucxgPIAMoCzIYLmJhdHV0YS5PcGVyYXRpb24uQWN0aW9uEhYKDndhdGNoX3VudGlsX21zGBAgASgBEhAKCHJvbGxvdXRzGBEgAygJGoABCgZDaGFuZ2USDAoEdHlwZRgBIAEoCRIKCgJpZBgCIAEoCRIMCgRuYW1lGAMgASgJEgwKBHZlcmIYBCABKAkSDgoGbnVtYmVyGAUgASgEEg4KBmF1dGhvchgGIAEoCRIPCgd0aW1lX21zGAcgASgBEg8KB21hbmFnZXIYCCABKAkaSQoFQ2hlY2sSDAoEbmFtZRgBIAEoCRIOCgZyZXN1bHQYAiABKAkSDwoHbWVzc2FnZRgDIAEoCRIRCglzdGF0ZW1lbnQYBCABKAkaagoGQWN0aW9uEgwKBGtpbmQYASABKAkSDQoFbGFiZWwYAiABKAkSDwoHdGFyZ2V0cxgDIAMoCRIOCgZjaGFuZ2UYBCABKAQSDwoHY29tbWFuZBgFIAEoCRIRCglpc19yZW1lZHkYBiABKAgapAEKBFN0ZXASDQoFbGFiZWwYASABKAkSHQoVaXNfZm9yX2NvbnRyb2xfcGxhbmVzGAIgASgIEhYKDmlzX2Zvcl9jbHVzdGVyGAMgASgIEg0KBXN0YXRlGAQgASgJEg4KBnBhc3NlZBgFIAEoDRINCgV0b3RhbBgGIAEoDRIoCgZmYXVsdHMYByADKAsyGC5iYXR1dGEudmlldy52MS5PYnN0YWNsZRrFAQoHTWFjaGluZRIKCgJpZBgBIAEoCRIMCgRuYW1lGAIgASgJEhgKEGlzX2NvbnRyb2xfcGxhbmUYAyABKAgSDQoFc3RhdGUYBCABKAkSDAoEc3RlcBgFIAEoDRIMCgR0ZXh0GAYgASgJEhAKCHNpbmNlX21zGAcgASgBEg0KBXBoYXNlGAggASgJEhEKCWlzX2NhbmFyeRgJIAEoCBInCgZjaGVja3MYCiADKAsyFy5iYXR1dGEuT3BlcmF0aW9uLkNoZWNrIukBCg5Sb2xsb3V0QmxvY2tlchIpCgRraW5kGAEgASgOMhsuYmF0dXRhLlJvbGxvdXRCbG9ja2VyLktpbmQSCgoCaWQYAiABKAkSDwoHbWVzc2FnZRgDIAEoCRISCgppc19mYWlsdXJlGAQgASgIInsKBEtpbmQSDQoJUkVDT05DSUxFEAASCgoGQ09ORklHEAESCwoHVVBHUkFERRACEg8KC0hFQUxUSF9HQVRFEAMSDQoJTUFOSUZFU1RTEAQSDwoLQ0FfUk9UQVRJT04QBRINCglSRUFESU5FU1MQBhILCgdSRU1PVkFMEAdiBnByb3RvMw", [file_batuta_view]);
+  fileDesc("ChViYXR1dGEvcHJvZ3Jlc3MucHJvdG8SBmJhdHV0YSLIAwoPQ2x1c3RlclByb2dyZXNzEg0KBXBoYXNlGAEgASgJEigKCGJsb2NrZXJzGAIgAygLMhYuYmF0dXRhLlJvbGxvdXRCbG9ja2VyEiUKCm9wZXJhdGlvbnMYAyADKAsyES5iYXR1dGEuT3BlcmF0aW9uEi4KDG90aGVyX2ZhdWx0cxgEIAMoCzIYLmJhdHV0YS52aWV3LnYxLk9ic3RhY2xlEiwKCmxvbmdfd2FpdHMYBSADKAsyGC5iYXR1dGEudmlldy52MS5PYnN0YWNsZRIgCgR0cmVlGAYgASgLMhIuYmF0dXRhLlN0YXR1c05vZGUSEgoKbWlsZXN0b25lcxgHIAMoCRIoCgd1cGdyYWRlGAggASgLMhcuYmF0dXRhLlVwZ3JhZGVQcm9ncmVzcxIhChlpc19jb250cm9sX3BsYW5lX2NoYW5naW5nGAkgASgIEhUKDWFjdGl2ZV9zb3VyY2UYCiABKAkSFAoMc2Vjb25kc19sZWZ0GBQgASgNEiQKB3BhdGNoZXMYFSADKAsyEy5iYXR1dGEuUGF0Y2hTdGF0dXMSIQoFaG9sZHMYFiADKAsyEi5iYXR1dGEuQWN0aXZlSG9sZCI8CgpBY3RpdmVIb2xkEgwKBGNvZGUYASABKAkSDwoHbWVzc2FnZRgCIAEoCRIPCgdjb21tYW5kGAMgASgJIlMKC1BhdGNoU3RhdHVzEgoKAmlkGAEgASgJEg0KBXBoYXNlGAIgASgJEgwKBHRleHQYAyABKAkSDAoEZG9uZRgEIAEoDRINCgV0b3RhbBgFIAEoDSJ6CgpTdGF0dXNOb2RlEgwKBHRleHQYASABKAkSDwoHcmVhc29ucxgCIAMoCRIhCgVwYXJ0cxgDIAMoCzISLmJhdHV0YS5TdGF0dXNOb2RlEgoKAmlkGAQgASgJEg0KBXN0YWdlGAUgASgJEg8KB2lzX2lkbGUYBiABKAgihwEKD1VwZ3JhZGVQcm9ncmVzcxIVCg10YWxvc192ZXJzaW9uGAEgASgJEhoKEmt1YmVybmV0ZXNfdmVyc2lvbhgCIAEoCRIMCgR0ZXh0GAMgASgJEg0KBWVycm9yGAQgASgJEg8KB2lzX2RvbmUYBSABKAgSEwoLaXNfY29tcGxldGUYBiABKAgijwkKCU9wZXJhdGlvbhIMCgRraW5kGAEgASgJEg0KBXRpdGxlGAIgASgJEg8KB3N1bW1hcnkYAyABKAkSJQoFc3RlcHMYBCADKAsyFi5iYXR1dGEuT3BlcmF0aW9uLlN0ZXASKwoIbWFjaGluZXMYBSADKAsyGS5iYXR1dGEuT3BlcmF0aW9uLk1hY2hpbmUSDwoHbWlzc2luZxgGIAEoDRISCgpzdGFydGVkX21zGAcgASgBEg4KBmRldGFpbBgIIAEoCRIRCglpc19xdWV1ZWQYCSABKAgSDQoFcGhhc2UYCiABKAkSEAoIaGVhZGxpbmUYCyABKAkSKQoHY2hhbmdlcxgMIAMoCzIYLmJhdHV0YS5PcGVyYXRpb24uQ2hhbmdlEioKCG9ic3RhY2xlGA0gASgLMhguYmF0dXRhLnZpZXcudjEuT2JzdGFjbGUSFAoMbmVlZHNfcGVyc29uGA4gASgIEikKB2FjdGlvbnMYDyADKAsyGC5iYXR1dGEuT3BlcmF0aW9uLkFjdGlvbhIWCg53YXRjaF91bnRpbF9tcxgQIAEoARIQCghyb2xsb3V0cxgRIAMoCRqAAQoGQ2hhbmdlEgwKBHR5cGUYASABKAkSCgoCaWQYAiABKAkSDAoEbmFtZRgDIAEoCRIMCgR2ZXJiGAQgASgJEg4KBm51bWJlchgFIAEoBBIOCgZhdXRob3IYBiABKAkSDwoHdGltZV9tcxgHIAEoARIPCgdtYW5hZ2VyGAggASgJGkkKBUNoZWNrEgwKBG5hbWUYASABKAkSDgoGcmVzdWx0GAIgASgJEg8KB21lc3NhZ2UYAyABKAkSEQoJc3RhdGVtZW50GAQgASgJGpcBCgZBY3Rpb24SDAoEa2luZBgBIAEoCRINCgVsYWJlbBgCIAEoCRIPCgd0YXJnZXRzGAMgAygJEg4KBmNoYW5nZRgEIAEoBBIPCgdjb21tYW5kGAUgASgJEhEKCWlzX3JlbWVkeRgGIAEoCBIrCglvcGVyYXRpb24YByABKAsyGC5iYXR1dGEuUm9sbG91dE9wZXJhdGlvbhqkAQoEU3RlcBINCgVsYWJlbBgBIAEoCRIdChVpc19mb3JfY29udHJvbF9wbGFuZXMYAiABKAgSFgoOaXNfZm9yX2NsdXN0ZXIYAyABKAgSDQoFc3RhdGUYBCABKAkSDgoGcGFzc2VkGAUgASgNEg0KBXRvdGFsGAYgASgNEigKBmZhdWx0cxgHIAMoCzIYLmJhdHV0YS52aWV3LnYxLk9ic3RhY2xlGsUBCgdNYWNoaW5lEgoKAmlkGAEgASgJEgwKBG5hbWUYAiABKAkSGAoQaXNfY29udHJvbF9wbGFuZRgDIAEoCBINCgVzdGF0ZRgEIAEoCRIMCgRzdGVwGAUgASgNEgwKBHRleHQYBiABKAkSEAoIc2luY2VfbXMYByABKAESDQoFcGhhc2UYCCABKAkSEQoJaXNfY2FuYXJ5GAkgASgIEicKBmNoZWNrcxgKIAMoCzIXLmJhdHV0YS5PcGVyYXRpb24uQ2hlY2si6QEKDlJvbGxvdXRCbG9ja2VyEikKBGtpbmQYASABKA4yGy5iYXR1dGEuUm9sbG91dEJsb2NrZXIuS2luZBIKCgJpZBgCIAEoCRIPCgdtZXNzYWdlGAMgASgJEhIKCmlzX2ZhaWx1cmUYBCABKAgiewoES2luZBINCglSRUNPTkNJTEUQABIKCgZDT05GSUcQARILCgdVUEdSQURFEAISDwoLSEVBTFRIX0dBVEUQAxINCglNQU5JRkVTVFMQBBIPCgtDQV9ST1RBVElPThAFEg0KCVJFQURJTkVTUxAGEgsKB1JFTU9WQUwQB2IGcHJvdG8z", [file_batuta_change_set, file_batuta_view]);
 
 /**
  * How far a cluster is from its desired state; see ViewService.Watch. This is no resource, because
@@ -108,6 +110,13 @@ export type ClusterProgress = Message<"batuta.ClusterProgress"> & {
    * @generated from field: repeated batuta.PatchStatus patches = 21;
    */
   patches: PatchStatus[];
+
+  /**
+   * The locks, pauses and closed maintenance windows, also of a cluster in which nothing waits.
+   *
+   * @generated from field: repeated batuta.ActiveHold holds = 22;
+   */
+  holds: ActiveHold[];
 };
 
 /**
@@ -116,6 +125,41 @@ export type ClusterProgress = Message<"batuta.ClusterProgress"> & {
  */
 export const ClusterProgressSchema: GenMessage<ClusterProgress> = /*@__PURE__*/
   messageDesc(file_batuta_progress, 0);
+
+/**
+ * A hold of a cluster or of one of its rollouts.
+ *
+ * @generated from message batuta.ActiveHold
+ */
+export type ActiveHold = Message<"batuta.ActiveHold"> & {
+  /**
+   * Its reason code.
+   *
+   * @generated from field: string code = 1;
+   */
+  code: string;
+
+  /**
+   * Has its author, reason and end.
+   *
+   * @generated from field: string message = 2;
+   */
+  message: string;
+
+  /**
+   * The `batuta ctl` command that lifts it.
+   *
+   * @generated from field: string command = 3;
+   */
+  command: string;
+};
+
+/**
+ * Describes the message batuta.ActiveHold.
+ * Use `create(ActiveHoldSchema)` to create a new message.
+ */
+export const ActiveHoldSchema: GenMessage<ActiveHold> = /*@__PURE__*/
+  messageDesc(file_batuta_progress, 1);
 
 /**
  * How far a config patch has reached the machines that it selects.
@@ -161,7 +205,7 @@ export type PatchStatus = Message<"batuta.PatchStatus"> & {
  * Use `create(PatchStatusSchema)` to create a new message.
  */
 export const PatchStatusSchema: GenMessage<PatchStatus> = /*@__PURE__*/
-  messageDesc(file_batuta_progress, 1);
+  messageDesc(file_batuta_progress, 2);
 
 /**
  * The cluster, a machine set or a machine.
@@ -209,7 +253,7 @@ export type StatusNode = Message<"batuta.StatusNode"> & {
  * Use `create(StatusNodeSchema)` to create a new message.
  */
 export const StatusNodeSchema: GenMessage<StatusNode> = /*@__PURE__*/
-  messageDesc(file_batuta_progress, 2);
+  messageDesc(file_batuta_progress, 3);
 
 /**
  * The progress toward the cluster's desired versions.
@@ -257,7 +301,7 @@ export type UpgradeProgress = Message<"batuta.UpgradeProgress"> & {
  * Use `create(UpgradeProgressSchema)` to create a new message.
  */
 export const UpgradeProgressSchema: GenMessage<UpgradeProgress> = /*@__PURE__*/
-  messageDesc(file_batuta_progress, 3);
+  messageDesc(file_batuta_progress, 4);
 
 /**
  * A long-running change of a cluster. Times are Unix ms, 0 where unknown.
@@ -389,7 +433,7 @@ export type Operation = Message<"batuta.Operation"> & {
  * Use `create(OperationSchema)` to create a new message.
  */
 export const OperationSchema: GenMessage<Operation> = /*@__PURE__*/
-  messageDesc(file_batuta_progress, 4);
+  messageDesc(file_batuta_progress, 5);
 
 /**
  * A write that the operation rolls out.
@@ -453,7 +497,7 @@ export type Operation_Change = Message<"batuta.Operation.Change"> & {
  * Use `create(Operation_ChangeSchema)` to create a new message.
  */
 export const Operation_ChangeSchema: GenMessage<Operation_Change> = /*@__PURE__*/
-  messageDesc(file_batuta_progress, 4, 0);
+  messageDesc(file_batuta_progress, 5, 0);
 
 /**
  * The health gate of a machine, or one of its probes.
@@ -493,7 +537,7 @@ export type Operation_Check = Message<"batuta.Operation.Check"> & {
  * Use `create(Operation_CheckSchema)` to create a new message.
  */
 export const Operation_CheckSchema: GenMessage<Operation_Check> = /*@__PURE__*/
-  messageDesc(file_batuta_progress, 4, 1);
+  messageDesc(file_batuta_progress, 5, 1);
 
 /**
  * What a user can do now. The server checks the permission when the action is run.
@@ -510,6 +554,7 @@ export type Operation_Action = Message<"batuta.Operation.Action"> & {
    * "uncordon", "return-to-service", "cancel-reboot": call MachineOperationService for each
    * target, a machine's UUID.
    * "unlock-cluster": remove the cluster's lock.
+   * "skip", "start-now", "resume-rollout", "resume-all", "undo": see `operation`.
    * A client shows `command` for a kind that it does not know.
    *
    * @generated from field: string kind = 1;
@@ -546,6 +591,13 @@ export type Operation_Action = Message<"batuta.Operation.Action"> & {
    * @generated from field: bool is_remedy = 6;
    */
   isRemedy: boolean;
+
+  /**
+   * If set, ChangeSetService.Run carries the action out with this operation, whatever its kind.
+   *
+   * @generated from field: batuta.RolloutOperation operation = 7;
+   */
+  operation?: RolloutOperation | undefined;
 };
 
 /**
@@ -553,7 +605,7 @@ export type Operation_Action = Message<"batuta.Operation.Action"> & {
  * Use `create(Operation_ActionSchema)` to create a new message.
  */
 export const Operation_ActionSchema: GenMessage<Operation_Action> = /*@__PURE__*/
-  messageDesc(file_batuta_progress, 4, 2);
+  messageDesc(file_batuta_progress, 5, 2);
 
 /**
  * @generated from message batuta.Operation.Step
@@ -604,7 +656,7 @@ export type Operation_Step = Message<"batuta.Operation.Step"> & {
  * Use `create(Operation_StepSchema)` to create a new message.
  */
 export const Operation_StepSchema: GenMessage<Operation_Step> = /*@__PURE__*/
-  messageDesc(file_batuta_progress, 4, 3);
+  messageDesc(file_batuta_progress, 5, 3);
 
 /**
  * @generated from message batuta.Operation.Machine
@@ -680,7 +732,7 @@ export type Operation_Machine = Message<"batuta.Operation.Machine"> & {
  * Use `create(Operation_MachineSchema)` to create a new message.
  */
 export const Operation_MachineSchema: GenMessage<Operation_Machine> = /*@__PURE__*/
-  messageDesc(file_batuta_progress, 4, 4);
+  messageDesc(file_batuta_progress, 5, 4);
 
 /**
  * One reason why a rollout is not complete.
@@ -718,7 +770,7 @@ export type RolloutBlocker = Message<"batuta.RolloutBlocker"> & {
  * Use `create(RolloutBlockerSchema)` to create a new message.
  */
 export const RolloutBlockerSchema: GenMessage<RolloutBlocker> = /*@__PURE__*/
-  messageDesc(file_batuta_progress, 5);
+  messageDesc(file_batuta_progress, 6);
 
 /**
  * @generated from enum batuta.RolloutBlocker.Kind
@@ -779,5 +831,5 @@ export enum RolloutBlocker_Kind {
  * Describes the enum batuta.RolloutBlocker.Kind.
  */
 export const RolloutBlocker_KindSchema: GenEnum<RolloutBlocker_Kind> = /*@__PURE__*/
-  enumDesc(file_batuta_progress, 5, 0);
+  enumDesc(file_batuta_progress, 6, 0);
 

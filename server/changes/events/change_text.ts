@@ -18,6 +18,7 @@ import {
   type PastChange,
   PastChange_ContentSchema,
 } from "../../../proto/gen/batuta/history_pb.ts";
+import type { RolloutControl } from "../../../proto/gen/batuta/maintenance_pb.ts";
 import { nameOf } from "../../../resources/auth/names.ts";
 import { EtcdManualBackup } from "../../../resources/backup/etcd_backups.ts";
 import { EtcdRecovery } from "../../../resources/backup/etcd_recovery.ts";
@@ -33,7 +34,10 @@ import {
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
 import { uuidsIn, withHostNames } from "../../../resources/machine/host_names.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import {
+  ClusterMaintenance,
+  GlobalPause,
+} from "../../../resources/maintenance/cluster_maintenance.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import { RotateKubernetesCA, RotateTalosCA } from "../../../resources/rotation/rotation.ts";
@@ -112,9 +116,18 @@ const PHRASES: ReadonlyMap<string, Phrase> = new Map([
       return `paused the cluster${after.pause.reason && `: ${after.pause.reason}`}`;
     }
     if (before?.pause && !after?.pause) return "resumed the cluster";
+    const decision = describeRolloutControls(before?.rollouts, after?.rollouts);
+    if (decision !== undefined) return decision;
     const isRetry = (after?.patchAttempt ?? 0) > (before?.patchAttempt ?? 0);
     return isRetry ? "retried the rolled back patches" : "changed the cluster's maintenance rules";
   }),
+  phrase(
+    GlobalPause,
+    (_, after) =>
+      after?.pause
+        ? `paused all clusters${after.pause.reason && `: ${after.pause.reason}`}`
+        : "ended the pause of all clusters",
+  ),
   phrase(
     EtcdDefragmentation,
     (_, after) => after && `${after.cancel ? "canceled" : "requested"} a defragmentation of etcd`,
@@ -128,6 +141,21 @@ const PHRASES: ReadonlyMap<string, Phrase> = new Map([
   phrase(RotateKubernetesCA, (_, after) => after && "requested a rotation of the Kubernetes CA"),
   phrase(RiskAcknowledgement, (_, after, { id }) => after && `accepted the risk ${id}`),
 ]);
+
+function describeRolloutControls(
+  before: readonly RolloutControl[] = [],
+  after: readonly RolloutControl[] = [],
+): string | undefined {
+  for (const { rollout, pause, now } of after) {
+    const earlier = before.find((each) => each.rollout === rollout);
+    if (pause && !earlier?.pause) {
+      return `paused rollout ${rollout}${pause.reason && `: ${pause.reason}`}`;
+    }
+    if (now && !earlier?.now) return `started rollout ${rollout} outside the maintenance windows`;
+    if (!pause && earlier?.pause) return `resumed rollout ${rollout}`;
+  }
+  return undefined;
+}
 
 /** "ConfigPatches.omni.sidero.dev" becomes "config patch". */
 function nounOf(type: string): string {

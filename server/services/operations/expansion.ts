@@ -24,3 +24,15 @@ export interface Expansion {
   /** Runs right before each write, and throws to prevent it. */
   readonly precondition?: () => void;
 }
+
+/** Joins the expansions of several targets, none of which has a check or a precondition. */
+export function mergeExpansions(all: readonly Expansion[]): Expansion {
+  const acceptors = all.flatMap(({ accepts }) => accepts ?? []);
+  return {
+    changes: all.flatMap(({ changes }) => changes),
+    notes: all.flatMap(({ notes = [] }) => notes),
+    isForced: all.every(({ isForced, changes }) => isForced || changes.length === 0),
+    ...acceptors.length > 0 &&
+      { accepts: (risks) => acceptors.flatMap((accepts) => accepts(risks)) },
+  };
+}

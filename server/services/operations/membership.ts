@@ -28,6 +28,7 @@ import {
 } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
+import { findSkipNote } from "../../../resources/maintenance/skips.ts";
 import { type Operation, refusal, writeFor } from "./operation.ts";
 import { findRequest, requestDataWipe, withdrawDataWipe } from "./requests.ts";
 import {
@@ -75,6 +76,14 @@ function getUnlocked(operation: Operation): Node {
   throw refusal(operation, `it is locked; run "${sh`batuta ctl machine unlock ${operation.id}`}"`);
 }
 
+/** A replacement ends the skip of a machine, but no other lock. */
+function getReplaceable(operation: Operation): Node {
+  const { metadata, spec } = getNode(operation);
+  if (findSkipNote(metadata) === undefined) return getUnlocked(operation);
+  const { [ANNOTATION_MACHINE_LOCKED]: _, ...annotations } = metadata.annotations;
+  return { metadata: { ...metadata, annotations }, spec };
+}
+
 function listStaying({ state }: Operation, { metadata: { labels } }: Node): Node[] {
   return listResources(state, MachineSetNode, {
     [LABEL_MACHINE_SET]: labels[LABEL_MACHINE_SET] ?? "",
@@ -114,7 +123,7 @@ export async function setLocked(operation: Operation, isLocked: boolean): Promis
 /** Requests a replacement by the named machine, or else by a machine of the set's class. */
 export async function replace(operation: Operation, successor: string): Promise<string[]> {
   const { state, policy, call, id, cluster = "" } = operation;
-  const node = getUnlocked(operation);
+  const node = getReplaceable(operation);
   const claimant = peekResource(state, Link, id)?.spec.claimants.findLast(({ uuid }) =>
     uuid === successor
   );

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Runs the operations that every client shares: scaling, upgrading and reverting.
+ * Runs the operations that every client shares: scaling, upgrading, reverting and the rollout verbs.
  *
  * An operation only computes changes from the current state. The change set then authorizes, plans,
  * writes and records them as the caller's own.
@@ -15,7 +15,7 @@ import { CodedError } from "../../../lib/base/errors.ts";
 import { createKeyedLock } from "../../../lib/base/keyed_lock.ts";
 import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
 import { notFound } from "../../../lib/cosi/state/rules.ts";
-import { draftOf, newMetadata, peekResource } from "../../../lib/cosi/typed.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import {
   type ApplyChangesReply,
   ApplyChangesReplySchema,
@@ -24,19 +24,19 @@ import {
 } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { ActionSchema, type Change, ChangeSchema } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { clusterOfRisk, RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import type { Caller } from "../../../lib/rpc/grpc/caller.ts";
-import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
 import type { ChangeSets } from "../../changes/change_sets.ts";
 import { getReadable, type HistorySources } from "../../changes/history/readable.ts";
 import { createFilteredView, readRef } from "../../view/filtered_view.ts";
 import type { Requester } from "../../view/preview/trial.ts";
 import type { Expansion } from "./expansion.ts";
 import { expandRevert } from "./revert.ts";
+import { acknowledgementOf } from "./rollout_approve.ts";
+import { expandRolloutVerb } from "./rollout_verbs.ts";
 import { keepsControlPlane, planScaling } from "./scale.ts";
 import { readClusterFacts, readInventory } from "./scale_facts.ts";
 import { expandUpgrade } from "./upgrade.ts";
+import { nameOf } from "../../../resources/auth/names.ts";
 import { satisfies } from "../../../resources/auth/roles.ts";
 import { findByName } from "../../../resources/templates/free_machines.ts";
 import { parseMachineId } from "../../../lib/base/ids.ts";
@@ -77,11 +77,23 @@ async function expand(
   if (operation.case === undefined) {
     throw new CodedError(
       "invalidArgument",
-      'The request has none of "scale", "upgrade" and "revert"',
+      'The request has none of "scale", "upgrade", "revert" and "rollout"',
     );
   }
   if (operation.case === "revert") {
     return expandRevert(view, getReadable(options, caller, operation.value.change));
+  }
+  if (operation.case === "rollout") {
+    const principal = authorizer.principalOf(caller);
+    return expandRolloutVerb({
+      request: operation.value,
+      state,
+      view,
+      nowMs: clock.nowMs(),
+      author: principal.kind === "anonymous" ? "" : nameOf(principal.identity),
+      requireOperator: (cluster) => authorizer.require(principal, "Operator", cluster),
+      readChange: (number) => getReadable(options, caller, number),
+    });
   }
   const cluster = getCluster(options, caller, operation.value.cluster);
   if (operation.case === "upgrade") {
@@ -106,19 +118,6 @@ async function expand(
   };
 }
 
-function acknowledgementOf(id: string): Change {
-  const cluster = clusterOfRisk(id);
-  if (cluster === undefined) {
-    throw new CodedError(
-      "invalidArgument",
-      `Cannot accept ${JSON.stringify(id.slice(0, 100))}: it is not the ID of a risk`,
-    );
-  }
-  const content = { labels: { [LABEL_CLUSTER]: cluster }, spec: {} };
-  const resource = draftOf(RiskAcknowledgement, newMetadata(RiskAcknowledgement, id), content);
-  return changeMessageOf({ verb: "update", resource });
-}
-
 function isValid({ resources }: ChangePlan): boolean {
   return resources.every(({ outcome }) => outcome !== "refused");
 }
@@ -131,7 +130,7 @@ async function runOnce(
 ): Promise<ApplyChangesReply> {
   const withAcknowledgements = (
     ids: readonly string[],
-  ) => [...own, ...[...new Set(ids)].map(acknowledgementOf)];
+  ) => [...own, ...[...new Set(ids)].map((id) => acknowledgementOf(id))];
   let changes = withAcknowledgements(acceptRisks);
   const owners = changeSets.owners(own, requester);
   let plan = dryRun || accepts || check ? await changeSets.plan(changes, requester) : undefined;

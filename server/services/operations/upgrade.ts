@@ -138,7 +138,8 @@ export function expandUpgrade(
   state: StateView,
   cluster: ClusterResource,
   request: UpgradeOperation,
-  preCheck: PreCheck,
+  /** A retry and a rollback need none. */
+  preCheck?: PreCheck,
 ): Expansion {
   const { metadata } = cluster;
   if (request.abort && request.talos + request.kubernetes !== "") {
@@ -164,7 +165,7 @@ export function expandUpgrade(
     isForced: request.abort,
     accepts: (risks) => requestedDowngrades(risks, request, wanted),
     async check() {
-      if (preCheckEnforcement(cluster, view, spec) !== "binding") return;
+      if (!preCheck || preCheckEnforcement(cluster, view, spec) !== "binding") return;
       const problems = await preCheck(metadata.id, spec.kubernetesVersion);
       if (problems.length === 0) return;
       throw new CodedError(

@@ -25,7 +25,7 @@ import { Link } from "../../../resources/link/link.ts";
 import { findIdentityDoubt } from "../../../resources/link/identity.ts";
 import { Machine, MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
-import { findHold } from "../../../resources/maintenance/hold.ts";
+import { findHold, isPause } from "../../../resources/maintenance/hold.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
@@ -197,7 +197,7 @@ export class Explainer {
     const hold = findHold(peekHolds(this.#reader, cluster), "request", { nowMs, machine: id });
     const hasChange = state === MachineState.CHANGING || state === MachineState.RUNNING &&
         cause !== undefined && cause.code !== DisruptionReason.MachineDrained.code;
-    return hold?.kind === "pause" || hasChange ? hold?.blocker : undefined;
+    return isPause(hold) || hasChange ? hold?.blocker : undefined;
   }
 
   #findClockFault({ id, name, cluster }: Row): Reason | undefined {

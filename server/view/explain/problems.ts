@@ -38,6 +38,8 @@ const MAX_REFS = 20;
 /** These blockers do not end by themselves within a minute. */
 const LASTING: ReadonlySet<string> = new Set([
   RolloutReason.ClusterPaused,
+  RolloutReason.AllClustersPaused,
+  RolloutReason.RolloutPaused,
   RolloutReason.ClusterLocked,
   RolloutReason.MachineLocked,
   RolloutReason.OutsideMaintenanceWindow,

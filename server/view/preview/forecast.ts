@@ -19,6 +19,7 @@ import { type Difference, findDifferences } from "./differences.ts";
 import { dryRun, type DryRunResult } from "./dry_run.ts";
 import { predictAssignmentEffects } from "./assignments.ts";
 import { predictMembershipEffects } from "./membership.ts";
+import { predictReleases } from "./releases.ts";
 import { predictWorkloadRisks } from "./workload_risks.ts";
 import { predictPruning } from "./pruning.ts";
 import { predictRequestEffects } from "./requests.ts";
@@ -84,6 +85,7 @@ export async function forecast(
     ...membership,
     ...predictDomainLoss(context, membership),
     ...installs.effects,
+    ...await predictReleases(context),
     ...await predictMaintenanceEffects(context),
     ...await predictRequestEffects(context),
     ...predictAssignmentEffects(context),

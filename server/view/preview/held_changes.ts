@@ -26,6 +26,7 @@ import {
   ClusterMachineConfig,
   ClusterMachineConfigPatch,
 } from "../../../resources/config/machine_config.ts";
+import { mayHoldPatches } from "../../../resources/maintenance/hold.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import {
   changesToTypes,
@@ -69,7 +70,7 @@ async function findCause(
   const inputs = { ...HELD_CHANGE_INPUTS, patches: EFFECTIVE_PATCHES };
   const { patches, ...facts } = await readInputs(inputs, member, readerOf(after));
   const old = peekResource(before, ClusterMachineConfigPatch, id);
-  const hasHolds = facts.rollbacks.length > 0 || facts.holds.stop !== undefined;
+  const hasHolds = facts.rollbacks.length > 0 || mayHoldPatches(facts.holds);
   if (!hasHolds || !old || !facts.desired) return undefined;
   const edited = changedPatches(toPatchSet(old), toPatchSet(facts.desired));
   if (edited.length === 0) return undefined;
@@ -80,7 +81,9 @@ async function findCause(
   const rollbacks = facts.rollbacks.filter(({ spec }) =>
     !listRollbacks(spec).flatMap(heldPatches).some((patch) => changed.includes(patch))
   );
-  const holds = changed.includes(facts.holds.stop?.change?.patch ?? "") ? {} : facts.holds;
+  const holds = {
+    stops: (facts.holds.stops ?? []).filter(({ change }) => !changed.includes(change?.patch ?? "")),
+  };
   const own = rollbacks.find(({ metadata }) => metadata.id === id)?.spec;
   if (pinsAllPatches(own) && own?.admitsOtherChanges) return "its rollback finishes first";
   const config = peekResource(after, ClusterMachineConfig, id);

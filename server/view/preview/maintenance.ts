@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Predicts the effects of upgrades, etcd restores, CA rotations and unlocks on the machines of a
+ * Predicts the effects of upgrades, etcd restores and CA rotations on the machines of a
  * cluster.
  *
  * @module
@@ -21,9 +21,7 @@ import { EtcdRecovery } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
-import { MachinePendingUpdate } from "../../../resources/config/machine_config.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { RotateKubernetesCA, RotateTalosCA } from "../../../resources/rotation/rotation.ts";
 import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts";
 import { KernelArgs } from "../../../resources/talos/kernel_args.ts";
@@ -39,14 +37,14 @@ import {
   stayingIn,
 } from "./context.ts";
 import { predictExtensionChanges } from "./extension_changes.ts";
-import { predictRollout, type RolloutAction, whyHeld } from "./rollout.ts";
+import { predictRollout, type RolloutAction } from "./rollout.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { describeAbsentMember } from "../../../resources/rotation/absent_members.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 
-/** Predicts the effects of upgrades, etcd restores, CA rotations and unlocks. */
+/** Predicts the effects of upgrades, etcd restores and CA rotations. */
 export async function predictMaintenanceEffects(context: PreviewContext): Promise<Effect[]> {
   const predicted = changesToTypes(context, EtcdRecovery).flatMap(({ ref }) =>
     predictRestoreEffects(context, ref.id)
@@ -57,7 +55,6 @@ export async function predictMaintenanceEffects(context: PreviewContext): Promis
     MachineSetNode,
     ExtensionsConfiguration,
     KernelArgs,
-    ClusterMaintenance,
   ];
   for (const cluster of clustersOf(context, ...causes).keys()) {
     predicted.push(...await predictUpgradeEffects(context, cluster));
@@ -84,14 +81,13 @@ export async function predictMaintenanceEffects(context: PreviewContext): Promis
 }
 
 async function predictUpgradeEffects(context: PreviewContext, cluster: string): Promise<Effect[]> {
-  const { before, after, nowMs } = context;
+  const { before, after } = context;
   const [from, to] = [before, after].map((state) => peekResource(state, Cluster, cluster)?.spec);
   if (from === undefined || to === undefined) return [];
   const members = stayingIn(context, cluster);
-  const by: Record<"version" | "image" | "release", Member[]> = {
+  const by: Record<"version" | "image", Member[]> = {
     version: [],
     image: [],
-    release: [],
   };
   for (const member of members) {
     await context.pause();
@@ -107,10 +103,6 @@ async function predictUpgradeEffects(context: PreviewContext, cluster: string): 
       peekResource(before, MachineUpgrade, id)?.spec.installed?.version !== to.talosVersion
     ) by.version.push(member);
     else if (desiredBefore !== desiredAfter) by.image.push(member);
-    else if (
-      before.peek(refOf(MachinePendingUpdate, id)) && whyHeld(before, member, nowMs) &&
-      !whyHeld(after, member, nowMs)
-    ) by.release.push(member);
   }
   const noteOn = (field: "talosVersion" | "kubernetesVersion"): string =>
     isLowerVersion(to[field], from[field]) ? ` (a downgrade from ${from[field]})` : "";
@@ -131,10 +123,6 @@ async function predictUpgradeEffects(context: PreviewContext, cluster: string): 
       words: (machines) => `Drains ${machines} and reboots those whose image changes`,
     }),
     ...await predictExtensionChanges(context, cluster, [...by.version, ...by.image]),
-    ...await predictRollout(context, by.release, {
-      weight: Weight.REBOOTS,
-      words: (machines) => `Applies the blocked changes to ${machines}, which may need a reboot`,
-    }),
     ...await predictRollout(
       context,
       from.kubernetesVersion === to.kubernetesVersion ? [] : members,

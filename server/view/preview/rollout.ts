@@ -7,6 +7,7 @@
  * @module
  */
 
+import { isFailedPhase } from "../../../controllers/rollout/observer/phases.ts";
 import { etcdFaultOf, isEtcdMember } from "../../../controllers/safety/etcd/etcd_health.ts";
 import { canSpareOne } from "../../../controllers/safety/etcd/quorum.ts";
 import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
@@ -22,8 +23,9 @@ import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
+import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 import { LABEL_CLUSTER, LABEL_CONNECTED, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import { findHold } from "../../../resources/maintenance/hold.ts";
+import { findHold, passesHold } from "../../../resources/maintenance/hold.ts";
 import { counted, type Effect, type Member, paceOf, type PreviewContext } from "./context.ts";
 import { disruptionOf } from "./disruptions.ts";
 import { assumeTurnMs, type Work } from "./duration.ts";
@@ -49,20 +51,27 @@ export interface RolloutAction {
   readonly hasCanary?: (set: Resource<typeof MachineSet>) => boolean;
   /** The change of a member, if it may be part of a wave. */
   readonly changeOf?: (member: Member) => WaveChange | undefined;
+  /** The caller has found that nothing holds the members. */
+  readonly isReleased?: boolean;
   /** Without it, the duration is not estimated. */
   readonly work?: Work;
 }
 
-/** Returns the message of the lock, pause or maintenance window that blocks changes to a member. */
-export function whyHeld(
+/** Completes "will wait" with the lock, pause or maintenance window that holds a member. */
+function whyHeld(
   state: StateView,
   { metadata: { id, labels } }: Member,
   nowMs: number,
 ): string | undefined {
   const cluster = labels[LABEL_CLUSTER] ?? "";
   const node = state.peek(refOf(MachineSetNode, id))?.metadata;
-  return findHold(peekHolds(state, cluster), "start", { nowMs, machine: id, node })?.blocker
-    .message;
+  const hold = findHold(peekHolds(state, cluster), "start", { nowMs, machine: id, node });
+  if (hold === undefined) return undefined;
+  const hasFailed = isFailedPhase(peekResource(state, MachineObservation, id)?.spec.phase);
+  const exception = hasFailed && passesHold(true, hold.kind)
+    ? ", unless this undoes its failed change"
+    : "";
+  return `${exception}: ${hold.blocker.message}`;
 }
 
 /** One effect for each machine set, control planes first, with its warnings. */
@@ -112,7 +121,8 @@ export async function predictRollout(
       const labels = after.peek(refOf(ClusterMachineStatus, member.metadata.id))?.metadata.labels ??
         {};
       reasons.push(
-        whyHeld(after, member, nowMs) ?? (LABEL_CONNECTED in labels ? undefined : "not connected"),
+        (action.isReleased ? undefined : whyHeld(after, member, nowMs)) ??
+          (LABEL_CONNECTED in labels ? undefined : ": not connected"),
       );
     }
     for (const [reason, held] of Map.groupBy(machines, (_, at) => reasons[at])) {
@@ -120,7 +130,7 @@ export async function predictRollout(
         predicted.push({
           ref,
           machines: held,
-          text: `${counted(held)} of ${name} will wait: ${reason}.`,
+          text: `${counted(held)} of ${name} will wait${reason}.`,
         });
       }
     }

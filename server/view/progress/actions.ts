@@ -3,6 +3,7 @@
 /** What a user can do about an operation: the remedies for its blocker first. @module */
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { peekHolds } from "../../../controllers/shared/holds.ts";
 import { ctl } from "../../../lib/base/shell.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import {
@@ -11,13 +12,18 @@ import {
   Operation_ActionSchema as ActionSchema,
 } from "../../../proto/gen/batuta/progress_pb.ts";
 import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/upgrade.ts";
+import { LABEL_CONNECTED } from "../../../resources/labels.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
+import { findHold, isPause } from "../../../resources/maintenance/hold.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
+import { patchOfChange } from "../../../resources/rollout/recorded.ts";
+import { commandOfVerb, type VerbRequest } from "../../../resources/rollout/verbs.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { listDrained, subcommandToEndDrain } from "../../../resources/maintenance/drains.ts";
 import type { ProgressFacts } from "./operation.ts";
@@ -35,16 +41,58 @@ const RETRIED = [
   RolloutReason.PatchHeld,
 ].map(({ code }) => code);
 
-function ofBlocker({ view, rows, cluster }: ProgressFacts, code: string): Draft[] {
-  const { id } = cluster.metadata;
+/** An action that is a verb of `batuta ctl rollout`. */
+function verbAction(kind: string, label: string, operation: VerbRequest): Draft {
+  return { kind, label, operation, command: commandOfVerb(operation) };
+}
+
+/** One action for each rollout of an operation. */
+function forEachRollout(
+  facts: ProgressFacts,
+  { rollouts }: Operation,
+  label: string,
+  draftOf: (label: string, target: string) => Draft,
+): Draft[] {
+  return rollouts.map((id) =>
+    draftOf(
+      rollouts.length === 1 ? label : `${label} (${id})`,
+      `${facts.cluster.metadata.id}/${id}`,
+    )
+  );
+}
+
+function ofBlocker(facts: ProgressFacts, operation: Operation, code: string): Draft[] {
+  const { view, rows, state, cluster: { metadata: { id } } } = facts;
   switch (code) {
     case RolloutReason.ClusterPaused.code:
-      return [{ kind: "resume", label: "Resume", command: ctl("cluster", "resume", id) }];
+      return [verbAction("resume", "Resume", { verb: "resume", target: id })];
+    case RolloutReason.AllClustersPaused.code:
+      return [verbAction("resume-all", "Resume all clusters", { verb: "resume", all: true })];
+    case RolloutReason.RolloutPaused.code: {
+      const paused = peekHolds(state, id).rollouts?.paused.map(({ rollout }) => rollout) ?? [];
+      const own = paused.filter((rollout) => operation.rollouts.includes(rollout));
+      return forEachRollout(
+        facts,
+        { ...operation, rollouts: own.length > 0 ? own : paused },
+        "Resume",
+        (label, target) => verbAction("resume-rollout", label, { verb: "resume", target }),
+      );
+    }
     case RolloutReason.ClusterLocked.code:
       return [{ kind: "unlock-cluster", label: "Unlock", command: ctl("cluster", "unlock", id) }];
     case RolloutReason.OutsideMaintenanceWindow.code: {
       const command = ctl("cluster", "window", "open", id);
-      return [{ kind: "open-window", label: "Open a window now", command }];
+      const alone = forEachRollout(
+        facts,
+        operation,
+        "Start now",
+        (label, target) => verbAction("start-now", label, { verb: "resume", target, now: true }),
+      );
+      return [...alone.slice(1 - MAX_OF_KIND), {
+        kind: "open-window",
+        label: "Open a window now",
+        command,
+      }];
     }
     case DisruptionReason.DrainUsesBudget.code:
       return listDrained(view(ClusterDisruptions).get(id)?.spec).map((machine) => {
@@ -57,21 +105,26 @@ function ofBlocker({ view, rows, cluster }: ProgressFacts, code: string): Draft[
   const risks = view(ClusterRiskStatus).get(id)?.spec.risks ?? [];
   return risks.filter((risk) => risk.code === code && risk.verdict === RiskVerdict.UNACKNOWLEDGED)
     .map((risk) => ({
-      kind: "accept-risk",
-      label: "Accept the risk",
+      ...verbAction("accept-risk", "Approve", { verb: "approve", target: risk.id }),
       targets: [risk.id],
-      command: ctl("risk", "acknowledge", risk.id),
     }));
 }
 
 /** A revert returns to the last content that passed. A git source would undo it. */
-function listReverts({ changes, obstacle }: Operation): Draft[] {
+function listReverts(
+  { cluster, rollouts }: ProgressFacts,
+  { changes, obstacle, rollouts: ids }: Operation,
+): Draft[] {
   const patches = changes.filter(({ type, manager }) => type === ConfigPatch.type && !manager);
   return patches.flatMap(({ id, name, number }) => {
     const change = obstacle?.incident?.patches.find((patch) => patch.id === id)?.change || number;
     if (change === 0n) return [];
-    const label = patches.length === 1 ? "Revert" : `Revert ${name}`;
-    return { kind: "revert", label, change, command: ctl("revert", String(change)) };
+    const label = patches.length === 1 ? "Undo" : `Undo ${name}`;
+    const rollout = rollouts.find((each) =>
+      patchOfChange(each.change) === id && each.stored && ids.includes(each.stored.id)
+    );
+    const target = `${cluster.metadata.id}/${rollout?.stored?.id ?? id}`;
+    return { ...verbAction("revert", label, { verb: "undo", target }), change };
   });
 }
 
@@ -87,44 +140,67 @@ function isAbortable({ view, cluster: { metadata, spec } }: ProgressFacts, kind:
 function ofOperation(facts: ProgressFacts, operation: Operation): Draft[] {
   const { id } = facts.cluster.metadata;
   const { kind, phase, obstacle, machines } = operation;
+  const target = `${id}/${kind}`;
   const actions: Draft[] = [];
   if (kind === "config") {
-    actions.push(...listReverts(operation).slice(0, MAX_OF_KIND));
+    actions.push(...listReverts(facts, operation).slice(0, MAX_OF_KIND));
     if (phase === "rolled-back" || RETRIED.includes(obstacle?.code ?? "")) {
-      actions.push({ kind: "retry-patches", label: "Retry", command: ctl("patch", "retry", id) });
+      actions.push(verbAction("retry-patches", "Retry", { verb: "resume", target }));
     }
   }
   if (kind === "talos" && phase === "failed") {
-    const command = ctl("cluster", "upgrade", id, "--retry");
-    actions.push({ kind: "retry-upgrade", label: "Retry", command });
+    actions.push(verbAction("retry-upgrade", "Retry", { verb: "resume", target }));
   }
   if (isAbortable(facts, kind)) {
-    const command = ctl("cluster", "upgrade", id, "--abort");
-    actions.push({ kind: "abort-upgrade", label: "Roll back", command });
+    actions.push(verbAction("abort-upgrade", "Undo", { verb: "undo", target }));
+  } else if (kind === "talos" && operation.changes.some(({ type }) => type !== Cluster.type)) {
+    actions.push(verbAction("undo", "Undo", { verb: "undo", target }));
   }
   const open = kind === "reboot" ? machines.filter((one) => one.phase !== "done") : [];
   if (open.length > 0) {
     actions.push({
-      kind: "cancel-reboot",
-      label: `Cancel the reboot of ${listedNames(open.map(({ name }) => name), 1)}`,
+      ...verbAction(
+        "cancel-reboot",
+        `Cancel the reboot of ${listedNames(open.map(({ name }) => name), 1)}`,
+        { verb: "undo", target },
+      ),
       targets: open.map((machine) => machine.id),
-      command: ctl("cluster", "reboot", id, "--cancel"),
     });
   }
   return actions;
+}
+
+/** A worker that has died looks like one that reboots, so the user need not wait for a timeout. */
+function listSkips({ view }: ProgressFacts, { kind, machines }: Operation): Draft[] {
+  // A CA rotation cannot finish without a machine.
+  if (!isRollout(kind) || kind === "rotation") return [];
+  const isDisconnected = (id: string): boolean =>
+    !(LABEL_CONNECTED in (view(ClusterMachineStatus).get(id)?.metadata.labels ?? {}));
+  return machines.filter(({ isControlPlane, phase }) =>
+    !isControlPlane && ["applying", "verifying", "failed"].includes(phase)
+  )
+    .filter(({ id }) => isDisconnected(id))
+    .map(({ id, name }) => ({
+      ...verbAction("skip", `Skip ${name}`, { verb: "skip", target: id }),
+      targets: [id],
+    }));
 }
 
 /** The actions of an operation whose phase and blocker are known. */
 export function listActions(facts: ProgressFacts, operation: Operation): Action[] {
   const { kind, phase, obstacle } = operation;
   const isFailure = phase === "failed" || phase === "rolled-back";
-  const command = ctl("cluster", "pause", facts.cluster.metadata.id);
-  const remedies = obstacle ? ofBlocker(facts, obstacle.code).slice(0, MAX_OF_KIND) : [];
+  const target = facts.cluster.metadata.id;
+  const isPaused = isPause(
+    findHold(peekHolds(facts.state, target), "request", { nowMs: facts.nowMs }),
+  );
+  const remedies = obstacle ? ofBlocker(facts, operation, obstacle.code).slice(0, MAX_OF_KIND) : [];
   return [
     ...remedies.map((draft) => ({ ...draft, isRemedy: true })),
-    ...isRollout(kind) && phase === "progressing"
-      ? [{ kind: "pause", label: "Pause", command }]
+    ...isRollout(kind) && phase === "progressing" && !isPaused
+      ? [verbAction("pause", "Pause", { verb: "pause", target })]
       : [],
     ...ofOperation(facts, operation).map((draft) => ({ ...draft, isRemedy: isFailure })),
+    ...listSkips(facts, operation).slice(0, MAX_OF_KIND),
   ].map((draft) => create(ActionSchema, draft));
 }

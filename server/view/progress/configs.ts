@@ -34,13 +34,13 @@ import { ClusterMachineConfig } from "../../../resources/config/machine_config.t
 import { patchOfVersion } from "../../../resources/config/patch_versions.ts";
 import { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
+import type { RecordedRollout } from "../../../resources/rollout/recorded.ts";
 import {
   blockerOf,
   machineAt,
   type OperationDraft,
   type ProgressFacts,
   reasonOf,
-  type RecordedRollout,
   stepsOf,
   summarize,
 } from "./operation.ts";
@@ -122,7 +122,7 @@ function groupOf({ records }: RecordedRollout, hasHold: boolean): "failed" | "he
   return awaited.every(waits) ? "held" : "proceeding";
 }
 
-/** A patch is held by its staged upgrade, or else by the rollback of another version or patch. */
+/** A patch is held by a pause, by its staged upgrade, or else by the rollback of another version or patch. */
 function describeHold(
   { state, cluster, rows }: ProgressFacts,
   held: readonly RecordedRollout[],

@@ -3,6 +3,7 @@
 /** Streams the progress of a cluster. Its rollouts come from their stored records. @module */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { peekHolds } from "../../../controllers/shared/holds.ts";
 import { SHOW_WAIT_AFTER_MS } from "../../../lib/base/reason.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import type { StateCore } from "../../../lib/cosi/state/core.ts";
@@ -19,9 +20,11 @@ import {
 } from "../../../resources/cluster/cluster_statuses.ts";
 import { withNames } from "../../../resources/cluster/upgrade_summary.ts";
 import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";
+import { listActiveHolds } from "../../../resources/maintenance/active_holds.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
 import { managerOf, sourceOfManager } from "../../../resources/git_sources/managed.ts";
+import { readRollouts } from "../../../resources/rollout/recorded.ts";
 import { ControllerWait } from "../../../resources/system/controller_wait.ts";
 import { encodeMessage } from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
@@ -42,7 +45,6 @@ import { statusTree } from "./tree.ts";
 import { progressOf } from "./upgrades.ts";
 import { conclude } from "./verdict.ts";
 import { isControlPlaneChanging } from "../fleet/row.ts";
-import { readRollouts } from "./records.ts";
 import { byCauseFirst, withRemedies } from "../explain/diagnosis.ts";
 
 /** The dependencies of a progress feed. */
@@ -149,6 +151,7 @@ async function describeCluster(
     tree: statusTree(facts, reader, blockers),
     upgrade: progressOf(view, cluster),
     secondsLeft: isIdle || isHeld ? 0 : estimateSecondsLeft(facts),
+    holds: listActiveHolds(id, peekHolds(sources.state, id), nowMs),
     patches: listPatchStatuses(facts, operations),
     milestones: [
       ...view(ClusterBootstrapStatus).get(id)?.spec.bootstrapped ? ["etcd is bootstrapped"] : [],

@@ -11,11 +11,6 @@ import {
   type ResourceType,
 } from "../../../lib/cosi/resource.ts";
 import type { StateView } from "../../../lib/cosi/typed.ts";
-import type {
-  MachineRollout,
-  RolloutChange,
-  RolloutSpec,
-} from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import type { PastChange } from "../../../proto/gen/batuta/history_pb.ts";
 import {
   type Operation,
@@ -28,6 +23,7 @@ import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
 import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { withHostNames } from "../../../resources/machine/host_names.ts";
+import type { RecordedRollout } from "../../../resources/rollout/recorded.ts";
 import type { Row } from "../fleet/row.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { type Obstacle, ObstacleSchema } from "../../../proto/gen/batuta/view_pb.ts";
@@ -39,16 +35,6 @@ export type Rows = ReadonlyMap<
   & Pick<Row, "name" | "state" | "stage" | "reason" | "flags">
   & Partial<Pick<Row, "cause" | "isDiagnosed">>
 >;
-
-/** The latest rollout of one change. */
-export interface RecordedRollout {
-  readonly change: RolloutChange;
-  /** Absent in the moment between the first record of a machine and the Rollout. */
-  readonly stored: RolloutSpec | undefined;
-  /** By UUID, the records of the machines for which the change is still desired. */
-  readonly records: ReadonlyMap<string, MachineRollout>;
-  readonly isOpen: boolean;
-}
 
 /** The resources of one cluster, from which its progress is derived. */
 export interface ProgressFacts {

@@ -18,6 +18,7 @@ import {
   LABEL_DISABLED,
   LABEL_MACHINE,
 } from "../../../resources/labels.ts";
+import type { RecordedRollout } from "../../../resources/rollout/recorded.ts";
 import { counted } from "../preview/context.ts";
 import { machinesOf } from "./blockers.ts";
 import {
@@ -30,7 +31,7 @@ import {
   MachineRollout_Phase as Phase,
   RolloutChange_Kind as Kind,
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
-import { type ProgressFacts, type RecordedRollout } from "./operation.ts";
+import type { ProgressFacts } from "./operation.ts";
 import { hasWorkLeft, type Participant } from "../../../resources/rollout/participants.ts";
 import { readWatch } from "./configs.ts";
 import { rolloutsOfKind } from "./records.ts";

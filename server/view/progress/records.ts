@@ -1,22 +1,15 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Reads the stored rollouts of a cluster, and turns their records into the parts of an operation. @module */
+/** Turns the records of stored rollouts into the parts of an operation. @module */
 
-import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
 import { create } from "@bufbuild/protobuf";
 import {
   type Operation_Change as Change,
   Operation_ChangeSchema as ChangeSchema,
 } from "../../../proto/gen/batuta/progress_pb.ts";
-import {
-  continues,
-  isAwaited,
-  latestRollouts,
-  participantsByChange,
-  participantsOf,
-} from "../../../resources/rollout/participants.ts";
-import { DONE, type Position, type ProgressFacts, type RecordedRollout } from "./operation.ts";
-import { isDone, isFailing, isUnfinished } from "../../../resources/rollout/machine_rollouts.ts";
+import { type RecordedRollout, startMsOf } from "../../../resources/rollout/recorded.ts";
+import { DONE, type Position, type ProgressFacts } from "./operation.ts";
+import { isDone, isFailing } from "../../../resources/rollout/machine_rollouts.ts";
 import {
   type MachineRollout,
   MachineRollout_Phase as Phase,
@@ -24,43 +17,11 @@ import {
   type RolloutChange_Kind as Kind,
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { instantMs, refOf } from "../../../lib/cosi/resource.ts";
-import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
 import { PastChangeSchema } from "../../../proto/gen/batuta/history_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
-import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineObservationSpec_Phase as ObservedPhase } from "../../../proto/gen/batuta/observation_pb.ts";
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
-
-/** The rollouts whose changes are still desired, oldest first. */
-export function readRollouts(state: StateView, cluster: string): RecordedRollout[] {
-  const labels = { [LABEL_CLUSTER]: cluster };
-  const latest = latestRollouts(listResources(state, Rollout, labels).map(({ spec }) => spec));
-  return [...participantsByChange(listResources(state, MachineRolloutStatus, labels))].flatMap(
-    ([key, all]) => {
-      const last = latest.get(key);
-      const isRepeated = last !== undefined && !continues(last, all) &&
-        all.some(({ record }) => isAwaited(record));
-      const stored = isRepeated ? undefined : last;
-      const own = stored
-        ? participantsOf(stored, all)
-        : all.filter(({ record }) => isUnfinished(record));
-      const records = new Map(
-        own.flatMap(({ id, record }) => record.isSuperseded ? [] : [[id, record] as const]),
-      );
-      const isUnended = stored !== undefined && stored.ended === undefined;
-      const isOpen = records.values().some((record) =>
-        isAwaited(record) || (isUnended && isFailing(record) && !record.isSkipped)
-      );
-      const change = records.values().next().value?.change;
-      return change ? { change, stored, records, isOpen } : [];
-    },
-  ).sort((a, b) => startMsOf(a) - startMsOf(b));
-}
-
-function startMsOf({ stored, records }: RecordedRollout): number {
-  return instantMs(stored?.started ?? records.values().next().value?.queued);
-}
 
 /** The rollouts of some kinds. */
 export function rolloutsOfKind(

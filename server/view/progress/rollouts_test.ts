@@ -128,7 +128,8 @@ Deno.test("a patch shows its author, its canary with each check, and the queued 
     "probe pull: untested",
   ]);
   strictEqual(operation.machines[0].checks[1]?.statement, "The machine resolves example.com");
-  deepStrictEqual(actions, ["cluster pause prod", "revert 7"]);
+  // The canary is not connected, so it can be skipped before any timeout.
+  deepStrictEqual(actions, ["rollout pause prod", "rollout undo prod/r0", "rollout skip w2"]);
   deepStrictEqual(patches, ["progressing: rolling out, on 0 of 3 machines"]);
 });
 
@@ -150,7 +151,10 @@ Deno.test("a rollback names its machine, counts the untouched ones, and needs a 
     "the network probe fails",
   ]);
   deepStrictEqual(machines, ["w2 rolled-back canary", "cp1 queued", "w1 queued"]);
-  deepStrictEqual(actions, ["revert 7", "patch retry prod"]);
+  deepStrictEqual(actions, [
+    `rollout undo prod/${operation.rollouts[0]}`,
+    "rollout resume prod/config",
+  ]);
   deepStrictEqual(patches, ["rolled-back: rolled back on host-w2"]);
 });
 
@@ -225,11 +229,11 @@ Deno.test("only a pause without an end needs a person, and only after the runnin
     return [operation?.phase, operation?.needsPerson, actions?.[0]];
   };
   const queued = patching({ w1: Phase.QUEUED });
-  deepStrictEqual(verdictOf(queued, {}), ["paused", true, "cluster resume prod"]);
+  deepStrictEqual(verdictOf(queued, {}), ["paused", true, "rollout resume prod"]);
   deepStrictEqual(verdictOf(queued, { until: at(20_000) }), [
     "paused",
     false,
-    "cluster resume prod",
+    "rollout resume prod",
   ]);
   deepStrictEqual(verdictOf(TESTING, {}).slice(0, 2), ["progressing", false]);
 });
@@ -263,7 +267,7 @@ Deno.test("an upgrade that waits for a drained machine is blocked, and offers th
   );
   deepStrictEqual([operation?.phase, operation?.needsPerson], ["blocked", true]);
   deepStrictEqual(machines, ["cp1 queued", "w1 queued"]);
-  deepStrictEqual(actions, ["machine uncordon w1", "cluster upgrade prod --abort"]);
+  deepStrictEqual(actions, ["machine uncordon w1", "rollout undo prod/talos"]);
 });
 
 Deno.test("a rolling reboot lists the machines that are back, and not those that were withdrawn", () => {

@@ -2,6 +2,7 @@
 
 /** Builds the resources of a cluster for the tests of its progress. @module */
 
+import { readRollouts } from "../../../resources/rollout/recorded.ts";
 import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
 import type {
   MachineRollout_Phase as Phase,
@@ -27,7 +28,6 @@ import {
 import { viewOf } from "../explain/testing.ts";
 import type { Row } from "../fleet/row.ts";
 import { countSteps, type ProgressFacts } from "./operation.ts";
-import { readRollouts } from "./records.ts";
 
 /** A point in time. */
 export function at(seconds: number) {

@@ -32,6 +32,8 @@ import { peekHolds } from "../../../controllers/shared/holds.ts";
 /** A user's decisions. They are read from the cluster, because a wait for them may not exist yet. */
 const HOLDS = codesOf(
   RolloutReason.ClusterPaused,
+  RolloutReason.AllClustersPaused,
+  RolloutReason.RolloutPaused,
   RolloutReason.ClusterLocked,
   RolloutReason.OutsideMaintenanceWindow,
 );
@@ -130,7 +132,10 @@ function findVerdict(
     const phase = isRolledBack(failed) ? "rolled-back" : "failed";
     return { phase, obstacle: findFailure(failed, faults), needsPerson: true };
   }
-  const hold = findHold(peekHolds(state, metadata.id), "start", { nowMs });
+  const hold = findHold(peekHolds(state, metadata.id), "start", {
+    nowMs,
+    operation: isRollout(kind) ? kind : undefined,
+  });
   const obstacle = findBlocker(operation, faults);
   if (hold && isRollout(kind) && !machines.some(isActive) && !obstacle?.needsPerson) {
     const needsPerson = hold.untilMs === undefined;

@@ -11,6 +11,7 @@ import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { ClusterHookStatus } from "../../../resources/maintenance/disruption.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { commandRemedy, type Loss, type Remedy } from "../../../resources/reasons/remedy.ts";
+import { describeRollout, readRollouts } from "../../../resources/rollout/recorded.ts";
 import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { MAX_COMMANDS, namesOf, type Situation } from "./situation.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
@@ -28,6 +29,45 @@ export function resumeCluster({ cluster }: Situation): Remedy[] {
   return [
     commandRemedy("Resume the cluster.", ["rollout", "resume", cluster], lifting("the pause")),
   ];
+}
+
+/** Ends the global pause. */
+export function resumeAll(): Remedy[] {
+  return [
+    commandRemedy(
+      "Resume all clusters.",
+      ["rollout", "resume", "--all"],
+      lifting("the global pause"),
+    ),
+  ];
+}
+
+/** Ends the pauses of single rollouts. */
+export function resumeRollouts({ reader, cluster }: Situation): Remedy[] {
+  const paused = peekHolds(reader, cluster).rollouts?.paused ?? [];
+  return paused.slice(0, MAX_COMMANDS).map(({ rollout }) =>
+    commandRemedy(
+      `Resume rollout ${rollout}.`,
+      ["rollout", "resume", `${cluster}/${rollout}`],
+      lifting("its pause"),
+    )
+  );
+}
+
+/** Lets one of several waiting rollouts pass the windows, the newest first. An open window would start all. */
+export function startRolloutsNow({ reader, cluster }: Situation): Remedy[] {
+  const controls = peekHolds(reader, cluster).maintenance?.rollouts ?? [];
+  const open = readRollouts(reader, cluster).filter(({ isOpen }) => isOpen).reverse();
+  if (open.length < 2) return [];
+  return open.flatMap((each) => {
+    const id = each.stored?.id;
+    if (id === undefined || controls.some(({ rollout, now }) => rollout === id && now)) return [];
+    const args = ["rollout", "resume", `${cluster}/${id}`, "--now"];
+    return commandRemedy(`Start only ${describeRollout(each)} now.`, args, {
+      loss: "protection",
+      loses: "the schedule, for that change",
+    });
+  }).slice(0, MAX_COMMANDS);
 }
 
 /** Unlocks a cluster. */

@@ -48,10 +48,13 @@ import {
   behindLock,
   openWindow,
   rebootAnyway,
+  resumeAll,
   resumeCluster,
   resumeMachines,
+  resumeRollouts,
   resumeStagedUpgrade,
   skipFailedHooks,
+  startRolloutsNow,
   unlockCluster,
 } from "./guards.ts";
 import {
@@ -183,9 +186,11 @@ const ADVISORS: { readonly [Name in Code]?: readonly Advisor[] } = {
 
   // Changes that wait
   ClusterPaused: [resumeCluster],
+  AllClustersPaused: [resumeAll],
+  RolloutPaused: [resumeRollouts],
   ClusterLocked: [unlockCluster],
   MachineLocked: [forNamed(resumeMachines)],
-  OutsideMaintenanceWindow: [openWindow],
+  OutsideMaintenanceWindow: [startRolloutsNow, openWindow],
   StagedChangeStopped: [resumeStagedUpgrade],
   StagedUpgradePaused: [resumeStagedUpgrade],
   StagedUpgradeNeedsApproval: [approveWave],

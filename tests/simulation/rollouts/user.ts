@@ -7,6 +7,7 @@
  * @module
  */
 
+import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { refOf, type ResourceType } from "../../../lib/cosi/resource.ts";
 import {
@@ -15,6 +16,7 @@ import {
   putResource,
   removeResource,
 } from "../../../lib/cosi/typed.ts";
+import { RolloutOperationSchema } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
@@ -25,7 +27,7 @@ import {
   LABEL_CLUSTER,
 } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import type { Client } from "../safety/client.ts";
+import { applyPlan, type Client, planWork } from "../safety/client.ts";
 import type { Machine } from "../safety/machine.ts";
 import { labelsOf } from "../safety/user.ts";
 import { CLUSTER, setOf, type World } from "../safety/world.ts";
@@ -87,6 +89,18 @@ export class RolloutUser {
   async abortUpgrade(): Promise<void> {
     this.#world.command("upgrade --abort");
     await this.client.apply(() => ({ case: "upgrade", value: { cluster: CLUSTER, abort: true } }));
+  }
+
+  /** Runs a verb of `batuta ctl rollout`, and returns the text of its plan or of its refusal. */
+  async rollout(request: MessageInitShape<typeof RolloutOperationSchema>): Promise<string> {
+    this.#world.command("rollout", `${request.verb} ${request.target ?? "--all"}`);
+    const work = { case: "rollout", value: request } as const;
+    const plan = await this.client.read(async (api) => {
+      const shown = await planWork(api, work);
+      await applyPlan(api, work, shown);
+      return shown;
+    });
+    return plan?.preview?.actions.map(({ text }) => text).join("\n") ?? this.client.refusal;
   }
 
   /** Sets both strategies of the workers: `Rolling` with or without a `maxParallelism`, or none. */

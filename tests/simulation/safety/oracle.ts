@@ -48,6 +48,7 @@ export class Oracle {
   readonly etcd: EtcdOracle;
   readonly #world: World;
   readonly #user: User;
+  readonly #undoMs = new Map<Machine, number>();
   readonly #ledger: Ledger;
   readonly #histories = new WeakMap<object, History>();
 
@@ -189,6 +190,16 @@ export class Oracle {
     );
   }
 
+  /** An undo passes a pause and a window on a machine that has got the undone change, up to its reboot. */
+  #mayBeUndo(machine: Machine): boolean {
+    const [{ patches, version, undoneVersions }, { nowMs }] = [this.#user, this.#world];
+    const hasUndoneVersion = [machine.version, machine.installed].some((each) =>
+      each !== version && undoneVersions.has(each)
+    );
+    if (hasUndoneVersion || patches.isRevertDue(machine)) this.#undoMs.set(machine, nowMs);
+    return nowMs - (this.#undoMs.get(machine) ?? -Infinity) <= UNSEEN_MS;
+  }
+
   #reporter(call: string, { id }: Machine): Report {
     return (invariant, problem) => {
       if (problem) this.#world.violate(invariant, `${call} ${id} although ${problem}`);
@@ -219,12 +230,13 @@ export class Oracle {
     if (!isReleased) {
       const isChecked = goesDown || isFinal || action === "install";
       const hold = this.#user.findHold(action, machine, sentMs - (isChecked ? 0 : UNSEEN_MS));
-      if (hold !== undefined) report(hold, `the ${hold} holds it`);
+      const isUndo = !isFinal && this.#mayBeUndo(machine);
+      if (hold === "lock" || hold === "pause" && !isUndo) report(hold, `the ${hold} holds it`);
       report("address list", action === "wipe" && this.#findStrandedWorker(machine));
       report("data", action === "wipe" && this.#findDataLoss(machine));
       if (isHealthy && (goesDown || action === "cordon")) {
         report("budget", this.#findExcess(machine));
-        report("window", !this.#user.mayStart(machine) && "no window has opened");
+        report("window", !isUndo && !this.#user.mayStart(machine) && "no window has opened");
         const isDrained = this.#user.profile.isStrict || action !== "reboot" ||
           cause.includes("upgrade");
         report("drain", goesDown && isDrained && this.#findPod(machine));

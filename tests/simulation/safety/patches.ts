@@ -35,6 +35,8 @@ export class Patches {
   #texts = renderPatches(INITIAL_SETTINGS);
   /** When each earlier text was replaced. */
   readonly #replacedMs = new Map<string, number>();
+  /** The flags of the mistakes that the user has taken back. */
+  readonly #revertedFlags = new Set<string>();
   #serial = 0;
 
   constructor(world: World, client: Client) {
@@ -61,6 +63,14 @@ export class Patches {
 
   areAppliedTo({ config }: Machine): boolean {
     return config?.patches.every((text) => this.#texts.includes(text)) ?? false;
+  }
+
+  /** Whether the machine still has a mistake that the user has taken back. */
+  isRevertDue({ config }: Machine): boolean {
+    const outdated = config?.patches.filter((text) => !this.#texts.includes(text)) ?? [];
+    return this.#revertedFlags.values().some((flag) =>
+      outdated.some((text) => text.includes(flag))
+    );
   }
 
   /** Whether the user wants this text, or did when a call that arrives now was sent. */
@@ -99,7 +109,8 @@ export class Patches {
   }
 
   async revert(): Promise<void> {
-    if (!this.hasMistake) return;
+    if (this.#mistake === undefined) return;
+    this.#revertedFlags.add(this.#mistake.flag);
     this.#world.command("revert");
     await this.#publish(this.#settings, undefined);
   }

@@ -17,6 +17,7 @@ import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts"
 import { put } from "../../../server/changes/testing.ts";
 import { EtcdDefragmentation } from "../../../resources/cluster/etcd_database.ts";
 import type { Client } from "./client.ts";
+import { isLowerVersion } from "../../../lib/lang/version.ts";
 import { type Action, FIRST_VERSION, type Machine } from "./machine.ts";
 import { CLUSTER, setOf, UNSEEN_MS, type World } from "./world.ts";
 import { OutOfService } from "./out_of_service.ts";
@@ -51,6 +52,9 @@ export class User {
   /** The first maintenance window opens at this time; 0 if the cluster has none. */
   windowMs = 0;
   version: string = FIRST_VERSION;
+  /** The versions from which the user has gone back to a lower or an earlier one. */
+  readonly undoneVersions = new Set<string>();
+  readonly #earlierVersions = new Set<string>();
 
   /** The machines that the user has told to leave without any guard but the quorum. */
   readonly released = new Set<Machine>();
@@ -235,6 +239,11 @@ export class User {
   async upgrade(version = this.#goodVersion): Promise<void> {
     if (this.holds.has("lock") || version === this.version) return;
     await this.suspendSource(true);
+    this.#earlierVersions.add(this.version);
+    for (const earlier of this.#earlierVersions) {
+      const isReturn = this.#earlierVersions.has(version) || isLowerVersion(version, earlier);
+      if (isReturn) this.undoneVersions.add(earlier);
+    }
     const isGood = GOOD_VERSIONS.some((each) => each === version);
     this.#world.command(
       !isGood ? "bad upgrade" : this.hasBadVersion ? "rollback" : "upgrade",

@@ -47,7 +47,9 @@ export async function operationPlan(
     preview,
     basis: [fingerprint],
     count: parts.length,
-    name: operation.case === "revert" ? changed[0]?.ref?.id : operation.value?.cluster,
+    name: operation.case === "revert" || operation.case === "rollout"
+      ? changed[0]?.ref?.id
+      : operation.value?.cluster,
     follow: [
       ...preview?.actions.flatMap(({ ref }) => ref ?? []) ?? [],
       ...changed.flatMap(({ ref, outcome }) => ref && outcome !== "deleted" ? ref : []),

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Sends a rollout verb to the server, and shows its plan. @module */
+
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import type { Channel } from "../../../lib/rpc/client.ts";
+import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
+import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
+import type { RolloutVerb } from "../../../resources/rollout/verbs.ts";
+import { writeOutput } from "../../output_write.ts";
+import {
+  applyChanges,
+  hasChanges,
+  planOperation,
+  type ServerOperation,
+} from "../plan/change_set.ts";
+import { formatEffects } from "../plan/print.ts";
+import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";
+import { readSeconds } from "../usage.ts";
+
+/** The options of all verbs. */
+export interface VerbOptions extends ReviewOptions {
+  readonly selector?: string;
+  readonly all?: boolean;
+  readonly reason?: string;
+  readonly for?: string;
+  readonly except?: readonly string[];
+  readonly now?: boolean;
+  readonly wait?: boolean;
+  readonly timeout?: string;
+}
+
+/** The last line of a dry run. */
+export const DRY_RUN = "Dry run: nothing was changed";
+
+const WORDS: Readonly<Record<RolloutVerb, { question: string; result: string }>> = {
+  pause: { question: "Pause?", result: "Paused" },
+  resume: { question: "Let these changes start?", result: "Resumed" },
+  undo: { question: "Undo this change?", result: "The undo has started" },
+  skip: { question: "Skip this machine?", result: "Skipped" },
+  approve: { question: "Accept these risks?", result: "Approved" },
+};
+
+/** The request of a verb. */
+export function operationOfVerb(
+  verb: RolloutVerb,
+  target: string,
+  options: VerbOptions,
+): ServerOperation {
+  const { selector = "", all = false, reason = "", now = false, for: length } = options;
+  const except = (options.except ?? []).flatMap((list) => list.match(/[^\s,]+/g) ?? []);
+  const until = length === undefined
+    ? undefined
+    : timestampFromMs(Date.now() + Math.round(readSeconds("--for", length, "30m or 48h") * 1000));
+  return { case: "rollout", value: { verb, target, selector, all, reason, now, except, until } };
+}
+
+function printEffects(plan: ChangePlan): void {
+  const effects = formatEffects(plan);
+  if (effects !== "") writeOutput(`${effects}\n`, () => {});
+}
+
+/** Runs a verb on clusters, their rollouts, machines or risks. A plain pause never asks. */
+export async function runOnServer(
+  channel: Channel,
+  verb: RolloutVerb,
+  target: string,
+  options: VerbOptions,
+): Promise<void> {
+  const operation = operationOfVerb(verb, target, options);
+  const { question, result } = WORDS[verb];
+  if (verb === "pause" && !options.dryRun && !options.except) {
+    printEffects(await applyChanges(channel, operation));
+    return console.log(result);
+  }
+  let work: ServerOperation | Change[] = operation;
+  if (verb === "approve") {
+    // A fingerprint covers no acknowledgement, and a risk that appears during the question was not shown.
+    const { plan, changes } = await planOperation(channel, operation, options);
+    printEffects(plan);
+    work = changes;
+  }
+  const onPlan = (plan: ChangePlan): void => {
+    if (!hasChanges(plan)) printEffects(plan);
+  };
+  const confirmation = { question, alwaysAsks: verb === "undo" || verb === "approve" };
+  if (await reviewAndApply(channel, work, confirmation, { ...options, onPlan })) {
+    console.log(result);
+  }
+}

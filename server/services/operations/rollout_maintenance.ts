@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Reads and edits the holds that the rollout verbs store in a ClusterMaintenance. @module */
+
+import { create, equals } from "@bufbuild/protobuf";
+import { deriveRolloutHolds } from "../../../controllers/rollout/records/hold_status.ts";
+import { peekHolds } from "../../../controllers/shared/holds.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import { draftOf, newMetadata, peekResource } from "../../../lib/cosi/typed.ts";
+import {
+  type ClusterMaintenanceSpec,
+  type RolloutControl,
+  RolloutControlSchema,
+} from "../../../proto/gen/batuta/maintenance_pb.ts";
+import { type Change, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { listActiveHolds } from "../../../resources/maintenance/active_holds.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import type { HoldState } from "../../../resources/maintenance/hold.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
+import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
+import type { Expansion } from "./expansion.ts";
+import { isUnended, listRollouts, type NamedRollout, type VerbContext } from "./rollout_target.ts";
+
+/** A line of a plan. */
+export type Note = NonNullable<Expansion["notes"]>[number];
+
+/** A statement about a cluster that is no warning. */
+export function noteOn(cluster: string, text: string, weight = Weight.NOTHING): Note {
+  return { ref: refOf(Cluster, cluster), text, weight };
+}
+
+/** The stored spec, or an empty one. */
+export function readMaintenance({ state }: VerbContext, cluster: string): ClusterMaintenanceSpec {
+  return peekResource(state, ClusterMaintenance, cluster)?.spec ??
+    create(ClusterMaintenance.schema);
+}
+
+/** No change if the fields have these values already. */
+export function editMaintenance(
+  context: VerbContext,
+  cluster: string,
+  fields: Partial<ClusterMaintenanceSpec>,
+): Change[] {
+  const before = readMaintenance(context, cluster);
+  const spec = { ...before, ...fields };
+  if (equals(ClusterMaintenance.schema, before, spec)) return [];
+  const stored = context.state.peek(refOf(ClusterMaintenance, cluster))?.metadata;
+  const resource = draftOf(ClusterMaintenance, stored ?? newMetadata(ClusterMaintenance, cluster), {
+    spec,
+  });
+  return [changeMessageOf({ verb: stored ? "update" : "create", resource })];
+}
+
+/** Changes the decisions on some rollouts, and drops those on ended rollouts. */
+export function editControls(
+  context: VerbContext,
+  cluster: string,
+  chosen: readonly NamedRollout[],
+  fields: Partial<RolloutControl>,
+): RolloutControl[] {
+  const controls = readMaintenance(context, cluster).rollouts;
+  return listRollouts(context.state, cluster).filter(isUnended).flatMap(({ stored: { id } }) => {
+    const stored = controls.find(({ rollout }) => rollout === id);
+    if (!chosen.some((each) => each.stored.id === id)) return stored ?? [];
+    const next = { ...stored ?? create(RolloutControlSchema, { rollout: id }), ...fields };
+    const isDecided = next.pause !== undefined || next.now;
+    return stored || isDecided ? next : [];
+  });
+}
+
+/** Warns of the holds that a resume does not lift. */
+export function describeRemaining(
+  { state, nowMs }: VerbContext,
+  cluster: string,
+  after: HoldState,
+  shown: "all" | "pauses",
+): Note[] {
+  const holds = { ...peekHolds(state, cluster), ...after };
+  return listActiveHolds(cluster, {
+    ...holds,
+    rollouts: deriveRolloutHolds(state, cluster, holds, nowMs),
+  }, nowMs)
+    .filter(({ code }) => shown === "all" || code !== RolloutReason.OutsideMaintenanceWindow.code)
+    .map(({ message, command }) => ({
+      ref: refOf(Cluster, cluster),
+      text: `Still held in ${cluster}: ${message}. To lift that: ${command}`,
+    }));
+}

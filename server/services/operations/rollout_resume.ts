@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Computes the changes of `rollout resume`. @module */
+
+import { create } from "@bufbuild/protobuf";
+import { ctl } from "../../../lib/base/shell.ts";
+import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
+import { listResources } from "../../../lib/cosi/typed.ts";
+import { UpgradeOperationSchema } from "../../../proto/gen/batuta/change_set_pb.ts";
+import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import {
+  ConfigRollback,
+  heldPatches,
+  listRollbacks,
+} from "../../../resources/config/config_rollback.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { endMsOf } from "../../../resources/maintenance/hold.ts";
+import {
+  describeRollout,
+  kindOfChange,
+  patchOfChange,
+} from "../../../resources/rollout/recorded.ts";
+import type { Expansion } from "./expansion.ts";
+import {
+  describeRemaining,
+  editControls,
+  editMaintenance,
+  noteOn,
+  readMaintenance,
+} from "./rollout_maintenance.ts";
+import { setLock } from "./rollout_skip.ts";
+import {
+  hasFailed,
+  isUnended,
+  listChoices,
+  listRollouts,
+  type NamedRollout,
+  refuse,
+  type Target,
+  type VerbContext,
+} from "./rollout_target.ts";
+import { expandUpgrade } from "./upgrade.ts";
+
+/** Lifts the hold of the target itself. A failed change is tried again only if the target names it. */
+export function expandResume(context: VerbContext, target: Target): Expansion {
+  const { id } = target.cluster.metadata;
+  if (target.kind === "risk") {
+    throw refuse(context, `it is a risk; run "${ctl("rollout", "approve", target.id)}"`);
+  }
+  if (context.request.now) return startNow(context, target);
+  if (target.kind === "machine") {
+    return setLock(target, undefined, `Lets ${target.name} get changes again.`);
+  }
+  if (target.kind === "rollouts") return resumeRollouts(context, target);
+  const before = readMaintenance(context, id);
+  const failed = listRollouts(context.state, id).filter(hasFailed).map((each) => {
+    const [undo, retry] = ["undo", "resume"].map((verb) =>
+      ctl("rollout", verb, `${id}/${each.stored.id}`)
+    );
+    return {
+      ref: refOf(Cluster, id),
+      text: `In ${id}, ${
+        describeRollout(each)
+      } has failed. Undo it with "${undo}", or try it again with "${retry}".`,
+    };
+  });
+  return {
+    changes: editMaintenance(context, id, { pause: undefined }),
+    notes: [
+      noteOn(
+        id,
+        before.pause
+          ? `Ends the pause of cluster ${id}.`
+          : `Cluster ${id} has no pause of its own.`,
+      ),
+      ...describeRemaining(context, id, { maintenance: { ...before, pause: undefined } }, "all"),
+      ...failed,
+    ],
+  };
+}
+
+function resumeRollouts(
+  context: VerbContext,
+  { cluster, rollouts }: Extract<Target, { kind: "rollouts" }>,
+): Expansion {
+  const { id } = cluster.metadata;
+  const before = readMaintenance(context, id);
+  const isPaused = ({ stored }: NamedRollout): boolean =>
+    before.rollouts.some(({ rollout, pause }) =>
+      rollout === stored.id && pause && context.nowMs < endMsOf(pause)
+    );
+  const paused = rollouts.filter(isPaused);
+  if (paused.length === 0) {
+    const { notes = [], ...retry } = retryRollouts(context, cluster, rollouts);
+    return { ...retry, notes: [...notes, ...describeRemaining(context, id, {}, "all")] };
+  }
+  const maintenance = {
+    ...before,
+    rollouts: editControls(context, id, paused, { pause: undefined }),
+  };
+  return {
+    changes: editMaintenance(context, id, maintenance),
+    notes: [
+      ...paused.map((each) => noteOn(id, `Ends the pause of ${describeRollout(each)}.`)),
+      ...describeRemaining(context, id, { maintenance }, "all"),
+    ],
+  };
+}
+
+function retryRollouts(
+  context: VerbContext,
+  cluster: Resource<typeof Cluster>,
+  rollouts: readonly NamedRollout[],
+): Expansion {
+  const [{ state }, { id }] = [context, cluster.metadata];
+  const held = new Set(
+    listResources(state, ConfigRollback, { [LABEL_CLUSTER]: id }).flatMap(({ spec }) =>
+      listRollbacks(spec).flatMap(heldPatches)
+    ),
+  );
+  if (rollouts.some(({ change }) => held.has(patchOfChange(change)))) {
+    const text = `Tries the rolled back patches again, unchanged: ${
+      [...held].join(", ")
+    }. They can break a machine again.`;
+    return {
+      changes: editMaintenance(context, id, {
+        patchAttempt: readMaintenance(context, id).patchAttempt + 1,
+      }),
+      notes: [noteOn(id, text, Weight.RESTART)],
+    };
+  }
+  const failed = rollouts.find(hasFailed);
+  if (failed === undefined) {
+    return {
+      changes: [],
+      notes: [noteOn(id, "The rollout has no pause of its own, and has not failed.")],
+    };
+  }
+  if (kindOfChange(failed.change) === "talos") {
+    return expandUpgrade(state, cluster, create(UpgradeOperationSchema, { retry: true }));
+  }
+  const undo = ctl("rollout", "undo", `${id}/${failed.stored.id}`);
+  throw refuse(
+    context,
+    `${
+      describeRollout(failed)
+    } continues by itself when the failed machine recovers; run "${undo}", or skip that machine`,
+  );
+}
+
+/** Lets one rollout pass the maintenance windows. */
+function startNow(context: VerbContext, target: Target): Expansion {
+  const { id } = target.cluster.metadata;
+  if (target.kind === "machine") {
+    throw refuse(context, "--now needs a cluster or a rollout", "invalidArgument");
+  }
+  const open = listRollouts(context.state, id).filter(isUnended);
+  const named = target.kind === "rollouts" ? target.rollouts.filter(isUnended) : open;
+  if (named.length > 1) {
+    throw refuse(
+      context,
+      `--now starts one rollout, and cluster "${id}" has several:${
+        listChoices(context, id, named)
+      }`,
+    );
+  }
+  const [rollout] = named;
+  if (rollout === undefined) {
+    return {
+      changes: [],
+      notes: [
+        noteOn(id, `No such rollout waits in ${id}.`),
+        ...describeRemaining(context, id, {}, "all"),
+      ],
+    };
+  }
+  const maintenance = {
+    ...readMaintenance(context, id),
+    rollouts: editControls(context, id, named, { now: true, pause: undefined }),
+  };
+  return {
+    changes: editMaintenance(context, id, maintenance),
+    notes: [
+      noteOn(
+        id,
+        `Lets ${
+          describeRollout(rollout)
+        } run outside the maintenance windows, behind the health gate.`,
+      ),
+      ...describeRemaining(context, id, { maintenance }, "pauses"),
+    ],
+  };
+}
