@@ -46,6 +46,7 @@ import { bootstrapManifestStatusController } from "./kubernetes/manifests/bootst
 import { manifestsStatusController } from "./kubernetes/manifests/cluster_status.ts";
 import { cniVerificationController } from "./kubernetes/manifests/cni_verification.ts";
 import { manifestGroupStatusController } from "./kubernetes/manifests/group_status.ts";
+import { clusterHealthCheckStatusController } from "./kubernetes/cluster_health_check_status.ts";
 import { clusterSurveyController } from "./kubernetes/cluster_survey.ts";
 import { clusterDnsStatusController } from "./kubernetes/dns_status.ts";
 import { nodeMetadataController } from "./kubernetes/node_metadata.ts";
@@ -225,6 +226,7 @@ function kubernetesControllers(adapters: Adapters): Controller[] {
     kubernetesNodesController(),
     clusterDnsStatusController(adapters),
     clusterSurveyController(adapters),
+    clusterHealthCheckStatusController(adapters),
     clusterVolumeStatusController(adapters),
     nodeAuditController(adapters),
     nodeMetadataController(adapters),

@@ -55,6 +55,8 @@ export interface PlacementPod extends KubernetesPod {
 export interface Placement {
   readonly nodes: readonly PlacementNode[];
   readonly pods: readonly PlacementPod[];
+  /** The Deployments whose update starts no additional pod, if they have been read. */
+  readonly withoutSurge?: ReadonlySet<string>;
 }
 
 const REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution";

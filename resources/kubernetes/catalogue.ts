@@ -26,6 +26,7 @@ import { ClusterWorkloadProxyStatus, ExposedService, KubernetesServices } from "
 import { KubernetesRelease, KubernetesReleaseList } from "./kubernetes_release.ts";
 import { KubernetesSession, KubernetesToken } from "./session.ts";
 import { UNWRITTEN_KUBERNETES } from "./unwritten.ts";
+import { ClusterHealthCheckStatus } from "./health_check_status.ts";
 
 /** The resource types of Kubernetes. */
 export const KUBERNETES_TYPES: readonly ResourceType[] = [
@@ -35,6 +36,7 @@ export const KUBERNETES_TYPES: readonly ResourceType[] = [
   KubernetesHealthCheck,
   KubernetesHealthCheckStatus,
   ClusterAffiliates,
+  ClusterHealthCheckStatus,
   ClusterKubernetesManifestsStatus,
   ClusterKubernetesNodes,
   ClusterWorkloadProxyStatus,

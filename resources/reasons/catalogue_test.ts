@@ -104,7 +104,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     GitOpsToolRunning SurveyIncomplete
     EndpointRemoved CoreDNSOnOneNode
     EtcdQuorumLost EtcdNoSpace EtcdCorrupt EtcdNearQuota
-    WorkloadWithoutRoom FirewallBlocksWorkload
+    WorkloadWithoutRoom FirewallBlocksWorkload HealthCheckIneffective
     DiskKeyNotStored ImagesNeedServer ClockUnconfirmed`,
 };
 

@@ -91,6 +91,10 @@ export const DoctorReason = defineReasons({
     "Changes to different machine sets can take several machines of the cluster down at once.",
     "Limit the number of machines that may be down at once.",
   ),
+  HealthCheckIneffective: finding(
+    "A health check does not pass, or its query has too short a range, so it would not stop a bad patch.",
+    "Fix the application, or correct the check with `batuta ctl cluster set --health-checks`.",
+  ),
   VersionUnsupported: finding(
     "The cluster's Talos or Kubernetes is deprecated, not offered, incompatible with the other, or too old for fixes.",
     "Upgrade the cluster, one step after another.",

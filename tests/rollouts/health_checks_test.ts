@@ -76,17 +76,7 @@ Deno.test("a health check stops a patch at its first machine", async (t) => {
     deepStrictEqual(await listResources(server.state, ConfigRollback), []);
   });
 
-  await t.step("a check without an answer holds the patch until it is removed", async () => {
-    await setChecks(
-      "{name: errors, service: 'default/none:9090', query: up, condition: value > 0}",
-    );
-    await site.patch("500-zone", "machine: {nodeLabels: {zone: north}}", "workers");
-    await site.stopped("workers", /"errors" has no answer.*--health-checks/);
-    strictEqual(workers.filter(has("north")).length, 1);
-    await setChecks("default");
-    await site.settled(() => workers.every(has("north")));
-  });
-
+  await setChecks("default");
   const job = "{spec: {template: {spec: {containers: [{name: check, image: check}]}}}}";
   const failJobsIf = (fails: () => boolean): unknown =>
     Object.defineProperty(cluster.pods.jobs, "failure", {

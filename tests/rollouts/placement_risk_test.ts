@@ -15,6 +15,7 @@ import { planClusterRiskStatus } from "../../controllers/safety/risk/cluster_ris
 import { findPlacementRisks } from "../../controllers/safety/risk/placement.ts";
 import { ClusterRiskStatus } from "../../resources/risk/risk.ts";
 import { nodeOf, podOf } from "./workloads.ts";
+import { readPlacementWithStrategies } from "../../controllers/safety/evidence/shared_placement.ts";
 
 const BEFORE = [
   "{machine: {nodeLabels: {disk: ssd}}, cluster: {allowSchedulingOnControlPlanes: true}}",
@@ -102,4 +103,28 @@ Deno.test("a machine waits for the check, and then for an acknowledgement that l
   deepStrictEqual(current.spec.risks.map(({ id }) => id), acceptance.acknowledged);
   publish(check(TAINT, []));
   deepStrictEqual(current.spec.risks, []);
+});
+
+Deno.test("only a Deployment whose update starts an additional pod needs room for it", async () => {
+  const { changes } = check(kubelet("extraConfig: {kubeReserved: {memory: 2500Mi}}"));
+  const cases = [
+    [{ type: "Recreate" }, 0],
+    [{ rollingUpdate: { maxSurge: 0 } }, 0],
+    [{ rollingUpdate: { maxSurge: "0%" } }, 0],
+    [{ rollingUpdate: { maxSurge: "25%" } }, 1],
+  ] as const;
+  for (const [strategy, count] of cases) {
+    const objects: Record<string, Tree[]> = {
+      "/api/v1/nodes": [nodeOf("a"), nodeOf("b")],
+      "/api/v1/pods": WEB,
+      "/apis/apps/v1/deployments": [{
+        metadata: { namespace: "shop", name: "web" },
+        spec: { strategy },
+      }],
+    };
+    const placement = await readPlacementWithStrategies((path) =>
+      Promise.resolve(objects[path] ?? [])
+    );
+    strictEqual(findPlacementRisks(changes, placement).length, count);
+  }
 });

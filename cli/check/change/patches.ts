@@ -3,7 +3,6 @@
 /** Applies patches to copies of the configurations, and reports their errors, reboots and risks. @module */
 
 import { validateConfig } from "../../../talos/config/validate/validate.ts";
-import { readPlacement } from "../../../adapters/kubernetes/placement_objects.ts";
 import { type ProposedPatch } from "./proposal.ts";
 import { type LiveCluster, type LiveNode } from "../live_cluster.ts";
 import { actualVolumesOf, summaryOfText, whyConfigUnread } from "../node_config.ts";
@@ -47,6 +46,7 @@ import { applyPatches } from "../../../talos/config/patch/patch.ts";
 import { firewallChangeOf } from "../../../controllers/safety/config_risk/firewall_change.ts";
 import { readDeclaredPorts } from "../../../controllers/safety/risk/declared_ports.ts";
 import { findPortRisks } from "../../../controllers/safety/risk/restricted_ports.ts";
+import { readPlacementWithStrategies } from "../../../controllers/safety/evidence/shared_placement.ts";
 
 /** A node with the configuration that it would get. */
 export interface PatchedNode extends LiveNode {
@@ -200,7 +200,9 @@ async function checkPlacement(
     return change ? { ...change, machine: name, node: nodename } : [];
   });
   if (changes.length === 0) return [];
-  return findPlacementRisks(changes, await readPlacement(list)).map(({ risk, machines }) => ({
+  return findPlacementRisks(changes, await readPlacementWithStrategies(list)).map((
+    { risk, machines },
+  ) => ({
     ...lineOfRisk(risk),
     nodes: machines,
   }));

@@ -13,7 +13,10 @@ import {
   replaceResource,
   selectionOf,
 } from "../../../lib/cosi/typed.ts";
-import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import {
+  DisruptionPurpose,
+  HealthCheckStatus_Result,
+} from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { disruptionBudgetOf, drainModeOf } from "../../../resources/cluster/disruption_budget.ts";
 import { settingsIn, valuesByLabel } from "../../../resources/cluster/setting_fields.ts";
@@ -30,6 +33,10 @@ import { getCluster, readCluster } from "./list.ts";
 import { type Description, printDescription } from "../output/print.ts";
 import type { OutputOptions } from "../output/formats.ts";
 import { automaticPresetsOf, ClusterSurvey } from "../../../resources/risk/cluster_survey.ts";
+import {
+  ClusterHealthCheckStatus,
+  describeCheckStatus,
+} from "../../../resources/kubernetes/health_check_status.ts";
 
 /** Stores the settings that are given, which the server validates, and prints all of them. */
 export async function runClusterDisruptions(
@@ -74,12 +81,16 @@ export async function describeDisruptions(state: State, id: string): Promise<Des
   const survey = policy?.spec.automaticPresets
     ? await findResource(state, ClusterSurvey, id)
     : undefined;
+  const statuses = (await findResource(state, ClusterHealthCheckStatus, id))?.spec.checks ?? [];
   const data = {
     cluster: id,
     maxUnavailable: maxUnavailable === Infinity ? null : maxUnavailable,
     failureDomain: failureDomain ?? "",
     healthChecks: settings.healthChecks ?? "",
     automaticPresets: automaticPresetsOf(settings, policy, survey?.spec),
+    healthCheckResults: statuses.map(({ name, result, message, warning }) => (
+      { name, result: HealthCheckStatus_Result[result]?.toLowerCase(), message, warning }
+    )),
     healthCheckJobs: jobs.map((job) => job.metadata.id),
     drain: drainModeOf(settings, policy),
     drainPodSelector: settings.drainPodSelector ?? "",
@@ -102,6 +113,7 @@ export async function describeDisruptions(state: State, id: string): Promise<Des
       [SETTINGS.healthChecks.label]: checks.filter(Boolean).join(", ") || "none",
       [SETTINGS.drain.label]: data.drain,
     }),
+    ...statuses.map((status) => ["Check", describeCheckStatus(status)] as const),
     ...data.down.map(({ machine, purpose }) =>
       ["Down", names.inText(`${machine}: ${purpose}`)] as const
     ),

@@ -41,7 +41,7 @@ function entriesOf(
     const why = phase === "skipped" ? `: ${text}` : "";
     const line = `${nameOf(machine)}: ${phaseOf(operation, machine)}${why}`;
     const results = checks.filter(({ result }) =>
-      result === "failed" || isCanary && (result === "passed" || result === "untested")
+      ["failed", "ineffective", ...isCanary ? ["passed", "untested"] : []].includes(result)
     );
     return [
       ...results.map((check) =>

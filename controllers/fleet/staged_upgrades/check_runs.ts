@@ -17,7 +17,7 @@ import {
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { checkRoundOf, hasEnded } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { type HealthChecks, listHealthChecks } from "../../safety/evidence/check_syntax.ts";
-import { askCheck, type CheckPorts } from "../../safety/evidence/shared_checks.ts";
+import { askCheckBriefly, type CheckPorts } from "../../safety/evidence/shared_checks.ts";
 import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
 import { CLUSTER_CHECK_INPUTS, findClusterChecks } from "../../safety/evidence/cluster_checks.ts";
 
@@ -47,8 +47,6 @@ export type CheckRunner = (
 
 /** A staged upgrade repeats the health checks of an upgraded cluster at this interval. @limit Rollouts */
 const INTERVAL_MS = 15_000;
-/** All staged upgrades wait for a run, so a silent cluster gets only this long, in ms. */
-const RUN_MS = 10_000;
 /** How many clusters are checked in one reconciliation. */
 const BATCH = 32;
 
@@ -93,17 +91,10 @@ async function run(
   signal: AbortSignal,
 ): Promise<Pick<CheckRun, "problem" | "hasFailed">> {
   const target = await findKubernetesTarget(cluster, reader);
-  const limited = AbortSignal.any([signal, AbortSignal.timeout(RUN_MS)]);
   const problems = await Promise.all(
     listHealthChecks(checks).map(async (check) => {
       const question = { cluster, target, check, sinceMs: 0, maxAgeMs: 0 };
-      const result = await askCheck(ports, question, limited).then(
-        (answer) => answer.result,
-        (error) => {
-          if (signal.aborted || !limited.aborted) throw error;
-          return { kind: "unanswered", cause: "it takes too long" } as const;
-        },
-      );
+      const { result } = await askCheckBriefly(ports, question, signal);
       if (result.kind === "passed") return [];
       const hasFailed = result.kind === "failed";
       const problem = hasFailed

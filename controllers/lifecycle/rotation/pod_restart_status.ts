@@ -34,7 +34,7 @@ import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
 import { HEALTH_POLL_MS } from "../../rollout/gate/gate.ts";
 import { findWriteBlocker } from "../../kubernetes/write_blocker.ts";
 import {
-  isUntested,
+  isOwnProbeUntested,
   lacksBaseline,
   messageOf,
   withoutSkipped,
@@ -184,7 +184,7 @@ function withProbes({ baselines }: Spec, work: WorkOf<"list">): Changes {
       restart.isDaemon !== (kind === "dns")
     ),
   }));
-  const untested = restarts.filter(({ probes }) => probes.length === 0 || probes.some(isUntested));
+  const untested = restarts.filter(({ probes }) => probes.length === 0 || probes.some(isOwnProbeUntested));
   return { restarts, baselines: [], untestedNodes: [...new Set(untested.map(({ node }) => node))] };
 }
 

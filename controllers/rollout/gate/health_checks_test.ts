@@ -12,10 +12,9 @@ import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
-import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
 import { createWorld } from "../disruption/testing_world.ts";
 import { findLastingFault, trackFaults } from "../../safety/evidence/lasting_faults.ts";
-import { fakeComponents, liveStatus } from "../../safety/evidence/testing.ts";
+import { fakeComponents } from "../../safety/evidence/testing.ts";
 import { SUSPECT_MS } from "../../safety/timers.ts";
 import { type HealthPorts, observe } from "./gate.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
@@ -32,7 +31,12 @@ function start(checks: string | undefined) {
   const setChecks = (text?: string) =>
     world.put(Cluster, "c", {}, { [SETTINGS.healthChecks.key]: text });
   setChecks(checks);
-  const app = { state: "up" as "up" | "down" | "silent", calls: 0, status: {} as Tree };
+  const app = {
+    state: "up" as "up" | "down" | "silent",
+    calls: 0,
+    scrapedMs: NaN,
+    status: {} as Tree,
+  };
   const answer = <T>(value: T): Promise<T> => {
     app.calls++;
     return app.state === "silent"
@@ -52,8 +56,14 @@ function start(checks: string | undefined) {
         path === "/api/v1/pods"
           ? answer([{ isUp: app.state === "up", status: app.status }])
           : Promise.resolve([]),
-      getFromService: () => {
-        const data = { resultType: "scalar", result: [0, app.state === "up" ? "0" : "7"] };
+      getFromService: (_target, { path }) => {
+        const age = {
+          metric: { "batuta_index": "0" },
+          value: [0, `${(world.nowMs - app.scrapedMs) / 1_000}`],
+        };
+        const data = decodeURIComponent(path).includes("time()")
+          ? { resultType: "vector", result: [age] }
+          : { resultType: "scalar", result: [0, app.state === "up" ? "0" : "7"] };
         const text = JSON.stringify({ status: "success", data });
         return answer({ status: 200, text, isFromApiServer: false });
       },
@@ -116,18 +126,32 @@ Deno.test("no answer holds a change until the check answers or is removed", asyn
   strictEqual(await judge(3, baseline), "passed");
 });
 
-Deno.test("a check that failed before does not judge, and one without an answer only holds", async () => {
-  const { world, app, change, judge } = start(CONDITION);
-  app.state = "down";
-  strictEqual(await judge(1, await change("down")), "passed");
-  app.state = "silent";
-  match(await judge(1, await change("down")), /^held: health check "app" fails/);
-  // The change may be the fix of an unhealthy machine.
-  app.state = "silent";
-  world.put(TalosMachineStatus, "w", liveStatus(false));
-  const ofUnhealthy = await change("silent");
-  world.put(TalosMachineStatus, "w", liveStatus(true));
-  strictEqual(await judge(1, ofUnhealthy), "passed");
+Deno.test("a check that failed or had no answer before a change neither holds nor fails it", async () => {
+  const { app, change, judge } = start(CONDITION);
+  for (const before of ["down", "silent"] as const) {
+    for (const after of ["down", "silent"] as const) {
+      app.state = before;
+      strictEqual(await judge(3, await change(after)), "passed", `${before}, then ${after}`);
+    }
+  }
+});
+
+Deno.test("a query neither passes nor fails on samples from before the change", async () => {
+  for (const [state, verdict] of [["up", /^passed$/], ["down", /^failed: /]] as const) {
+    const { world, app, change, judge } = start(QUERY);
+    app.scrapedMs = world.nowMs;
+    const baseline = await change(state);
+    match(await judge(200, baseline), /^awaited: .* samples from after the change/);
+    app.scrapedMs = world.nowMs;
+    match(await judge(3, baseline), verdict);
+  }
+});
+
+Deno.test("a query without a range or a series waits for a whole scrape interval", async () => {
+  const { change, judge } = start(QUERY.replace("rate(errors[2m])", "errors or vector(0)"));
+  const baseline = await change("up");
+  match(await judge(60, baseline), /^awaited: /);
+  strictEqual(await judge(11, baseline), "passed");
 });
 
 Deno.test("a check that another change has broken lets a fix pass, and then holds the rollout", async () => {

@@ -14,13 +14,18 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
 import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
 import { assignBudgetSlots, type BudgetFacts } from "./budget_plan.ts";
-import { lacksSamples } from "../../safety/evidence/check_outcomes.ts";
-import { listHealthChecks } from "../../safety/evidence/check_syntax.ts";
+import { lacksSamples } from "../../safety/evidence/sampling.ts";
+import { type HealthChecks, listHealthChecks } from "../../safety/evidence/check_syntax.ts";
 import { type CheckCalls, runHealthChecks } from "../../safety/evidence/health_checks.ts";
 import { BUDGET_INPUTS, type BudgetPorts, gatherBudgetFacts } from "./budget_facts.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import { SUSPECT_MS } from "../../safety/timers.ts";
 import { findClusterChecks } from "../../safety/evidence/cluster_checks.ts";
+import {
+  askCheck,
+  type CheckPorts,
+  type CheckQuestion,
+} from "../../safety/evidence/shared_checks.ts";
 
 /** The interval at which a waiting machine is reconsidered, and a failed check repeated, in ms. */
 const POLL_MS = 3_000;
@@ -57,10 +62,11 @@ export function clusterDisruptionsController(
         !decision.spec.grants.some((kept) => kept.disruption === disruption)
       );
       const until = hasReturned ? decision.spec.lastMachineUntil : lastMachineUntil;
-      const backMs = facts.nowMs - (instantMs(until) - SUSPECT_MS);
-      if (listHealthChecks(checks).some((check) => lacksSamples(check, backMs))) return { facts };
-      const isRecent = last !== undefined && Math.abs(facts.nowMs - last.atMs) < POLL_MS / 2;
       const target = await findKubernetesTarget(id, reader);
+      const sinceMs = instantMs(until) - SUSPECT_MS;
+      const question = { cluster: id, target, sinceMs, maxAgeMs: POLL_MS };
+      if (until && await awaitsSamples(ports, checks, question, signal)) return { facts };
+      const isRecent = last !== undefined && Math.abs(facts.nowMs - last.atMs) < POLL_MS / 2;
       const failure = isRecent
         ? last.failure
         : await runHealthChecks(ports.kubernetes, target, checks, signal, {
@@ -80,4 +86,20 @@ export function clusterDisruptionsController(
       return { kind: "write", labels: { [LABEL_CLUSTER]: id }, spec, retryAfterMs };
     },
   });
+}
+
+/** Whether a query has no samples yet from after the time of the question. */
+async function awaitsSamples(
+  ports: CheckPorts,
+  checks: HealthChecks,
+  question: Omit<CheckQuestion, "check">,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const queries = listHealthChecks(checks).filter((check) => "query" in check);
+  const answers = await Promise.all(
+    queries.map((check) => askCheck(ports, { ...question, check }, signal)),
+  );
+  return answers.some(({ sampling }) =>
+    lacksSamples(sampling, question.sinceMs, ports.clock.nowMs())
+  );
 }

@@ -37,7 +37,7 @@ import { OUTCOME_CHECKS } from "../../safety/evidence/checks.ts";
 import {
   findUntested,
   isAdditional,
-  isUntested,
+  isOwnProbeUntested,
   isWaived,
   lacksBaseline,
 } from "../../safety/probes/results.ts";
@@ -151,7 +151,7 @@ function listProbeResults({ changes, reboots, current }: Facts): UntestedMachine
       create(UntestedMachineSchema, {
         machine: id,
         machineSet: labels[LABEL_MACHINE_SET] ?? "",
-        causes: distinctMessages(probes.filter(isUntested).map(({ message }) => message)),
+        causes: distinctMessages(probes.filter(isOwnProbeUntested).map(({ message }) => message)),
       })
     ).sort((a, b) => a.causes.length - b.causes.length);
   return [...latest, ...current?.spec.untested.filter(({ isOutcome }) => !isOutcome) ?? []];

@@ -89,7 +89,6 @@ export async function withHealthChecks<T extends Observed>(
     })));
   if (before === "new") {
     const taken = baselineOfChecks(await ask(checks, 0), {
-      isHealthy: observation.findings.length === 0,
       earlier: await listEarlierBaselines(id, cluster, reader),
       boot,
       nowMs: ports.clock.nowMs(),

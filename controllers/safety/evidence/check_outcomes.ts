@@ -24,8 +24,8 @@ import {
 import { SUSPECT_MS } from "../timers.ts";
 import { type HealthCheck, isObjectCheck, keyOfCheck } from "./check_syntax.ts";
 import { type Finding, MAX_MESSAGE_LENGTH, type Observation } from "./checks.ts";
-import { rangeOfQuery } from "./request_checks.ts";
 import type { CheckAnswer } from "./shared_checks.ts";
+import { lacksSamples, queryWaitMsOf } from "./sampling.ts";
 
 /** A health check may fail for this long after a node is uncordoned. @limit Rollouts */
 const RECOVERY_MS = 60_000;
@@ -35,18 +35,12 @@ const RECOVERY_MS = 60_000;
  * @limit Rollouts
  */
 const REBUILD_MS = 30 * 60_000;
-/** A query lets a machine pass only this long after its change, a usual scrape interval. @limit Rollouts */
-const MIN_QUERY_WAIT_MS = 30_000;
-/** A query with a longer range waits for that range, but at most this long. @limit Rollouts */
-const MAX_QUERY_WAIT_MS = 3 * 60_000;
 
 /** A check with its answer. */
 export type AnsweredCheck = CheckAnswer & { readonly check: HealthCheck };
 
 /** The machine before its change. */
 export interface BeforeChange {
-  /** The machine passes its own checks, so the change is not its fix. */
-  readonly isHealthy: boolean;
   /** The baselines of the changes that are still being judged. */
   readonly earlier: readonly HealthCheckBaseline[];
   readonly boot: string;
@@ -67,10 +61,10 @@ export interface AfterChange {
   readonly nowMs: number;
 }
 
-/** Records the results before a change. A check that fails already is left out. */
+/** Records the results before a change. A check that fails or has no answer is left out. */
 export function baselineOfChecks(
   answers: readonly AnsweredCheck[],
-  { isHealthy, earlier, boot, nowMs }: BeforeChange,
+  { earlier, boot, nowMs }: BeforeChange,
 ): HealthCheckBaseline {
   const baseline = create(HealthCheckBaselineSchema, { boot, time: timestampFromMs(nowMs) });
   for (const { check, result: { kind } } of answers) {
@@ -78,7 +72,7 @@ export function baselineOfChecks(
     if (kind === "passed") baseline.passed.push(key);
     else if (earlier.some(({ passed, broken }) => [...passed, ...broken].includes(key))) {
       baseline.broken.push(key);
-    } else if (kind === "unanswered" && isHealthy) baseline.unanswered.push(key);
+    }
   }
   return baseline;
 }
@@ -108,37 +102,36 @@ export function judgeChecks(
   };
 }
 
-function rangeMsOf(check: HealthCheck): number {
-  const query = isObjectCheck(check) ? undefined : check.query;
-  return query ? Math.max(rangeOfQuery(query.text), MIN_QUERY_WAIT_MS) : 0;
-}
-
-/** Whether a check is a query that passes too early to say anything about a change of this age. */
-export function lacksSamples(check: HealthCheck, elapsedMs: number): boolean {
-  return Math.abs(elapsedMs) < Math.min(rangeMsOf(check), MAX_QUERY_WAIT_MS);
+/** Whether a query fails on samples from before the change. */
+function failsOnOldSamples(
+  { result, sampling, failingSinceMs = Infinity }: AnsweredCheck,
+  after: AfterChange,
+): boolean {
+  if (result.kind !== "failed" || sampling === undefined) return false;
+  const changeMs = changeMsOf(after);
+  if ((sampling.lastScrapes?.newestMs ?? Infinity) < changeMs) return true;
+  // A rollback or a fix does not remove the bad samples from the range.
+  const lingersMs = Math.max(sampling.rangeMs, queryWaitMsOf(sampling));
+  return failingSinceMs < changeMs && Math.abs(after.nowMs - changeMs) < lingersMs;
 }
 
 /** A finding, why the check is awaited, or `undefined` if it lets the machine pass. */
 function judge(answer: AnsweredCheck, after: AfterChange): Finding | string | undefined {
-  const { check, result, isOutdated, failingSinceMs = Infinity } = answer;
+  const { check, result, isOutdated, sampling } = answer;
   const [title, changeMs] = [`health check "${check.name}"`, changeMsOf(after)];
-  const elapsedMs = Math.abs(after.nowMs - changeMs);
   const advice =
     `, or edit the check with "${sh`batuta ctl cluster set ${after.cluster} --health-checks`}"`;
   const waitsForSamples = `${title} waits for samples from after the change; wait${advice}`;
   if (result.kind === "passed") {
     if (isOutdated) return `${title} waits for a status from after the change; wait${advice}`;
-    return lacksSamples(check, elapsedMs) ? waitsForSamples : undefined;
+    return lacksSamples(sampling, changeMs, after.nowMs) ? waitsForSamples : undefined;
   }
   const state = result.kind === "failed" ? `${title} fails` : `${title} has no answer`;
   const disruption = describeDisruption(check, after);
   if (disruption !== undefined) {
     return `${state} ${disruption}: ${result.cause.slice(0, MAX_MESSAGE_LENGTH)}; wait${advice}`;
   }
-  // A rollback or a fix does not remove the bad samples from the range.
-  if (result.kind === "failed" && failingSinceMs < changeMs && elapsedMs < rangeMsOf(check)) {
-    return waitsForSamples;
-  }
+  if (failsOnOldSamples(answer, after)) return waitsForSamples;
   const finding = { check: "health-checks", item: keyOfCheck(check) } as const;
   if (result.kind === "failed" && after.before.passed.includes(finding.item)) {
     return { ...finding, message: `${state}: ${result.cause}`.slice(0, MAX_MESSAGE_LENGTH) };

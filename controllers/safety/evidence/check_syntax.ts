@@ -12,7 +12,12 @@ import {
 } from "../../../resources/cluster/health_check_presets.ts";
 import { parseSimpleYaml } from "../../../talos/config/yaml_read.ts";
 import { conditionProblem } from "../presets/condition.ts";
-import { CHECK_NAME, readRequestCheck, REQUEST_KEYS, type RequestCheck } from "./request_syntax.ts";
+import {
+  checkNameProblem,
+  readRequestCheck,
+  REQUEST_KEYS,
+  type RequestCheck,
+} from "./request_syntax.ts";
 
 /** A check of any form that the annotation can hold. */
 export type HealthCheck = ObjectCheck | RequestCheck;
@@ -30,7 +35,7 @@ const DNS_LABEL = /^[a-z\d][a-z\d-]{0,62}$/;
 const FIELDS: Readonly<
   Record<Exclude<keyof ObjectCheck, "preset" | "isAutomatic">, readonly [string, RegExp]>
 > = {
-  name: ["database", CHECK_NAME],
+  name: ["database", /\S/],
   apiVersion: ["apps/v1", /^(?:[a-z\d][a-z\d.-]{0,252}\/)?v\d[a-z\d]{0,15}$/],
   resource: ["statefulsets", DNS_LABEL],
   namespace: ["default", DNS_LABEL],
@@ -99,7 +104,7 @@ function readObjectCheck({ preset: name, ...own }: Tree): ObjectCheck | string {
     condition: asText(fields.condition) || undefined,
     wipeCondition: asText(fields.wipeCondition) || undefined,
   };
-  return problemOf(check) ?? check;
+  return checkNameProblem(check.name) ?? problemOf(check) ?? check;
 }
 
 function problemOf(check: ObjectCheck): string | undefined {

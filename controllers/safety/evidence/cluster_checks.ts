@@ -13,7 +13,15 @@ import { automaticPresetsOf, ClusterSurvey } from "../../../resources/risk/clust
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
 import { detectPresets } from "../presets/detection.ts";
-import { type HealthChecks, listHealthChecks, namesPreset } from "./check_syntax.ts";
+import {
+  type HealthCheck,
+  type HealthChecks,
+  keyOfCheck,
+  listHealthChecks,
+  namesPreset,
+} from "./check_syntax.ts";
+import { ClusterHealthCheckStatus } from "../../../resources/kubernetes/health_check_status.ts";
+import { type HealthCheckStatus } from "../../../proto/gen/batuta/disruption_pb.ts";
 
 /** The inputs of {@linkcode findClusterChecks}. */
 export const CLUSTER_CHECK_INPUTS = {
@@ -45,6 +53,18 @@ export function peekClusterChecks(state: StateView, cluster: string): HealthChec
     peekResource(state, Cluster, cluster),
     peekResource(state, RiskPolicy, RISK_POLICY_ID),
     peekResource(state, ClusterSurvey, cluster)?.spec,
+  );
+}
+
+/** The published status of a check; `undefined` until it has run in its present form. */
+export function peekCheckStatus(
+  state: StateView,
+  cluster: string,
+  check: HealthCheck,
+): HealthCheckStatus | undefined {
+  const key = keyOfCheck(check);
+  return peekResource(state, ClusterHealthCheckStatus, cluster)?.spec.checks.find((status) =>
+    status.key === key
   );
 }
 

@@ -35,6 +35,7 @@ interface Comparison {
   readonly podsOn: PodsOn;
   /** The same, once the pods that the changed nodes no longer hold have moved. */
   readonly podsLaterOn: PodsOn;
+  readonly withoutSurge: ReadonlySet<string>;
 }
 
 type PodsOn = (node: string) => readonly PlacementPod[];
@@ -44,7 +45,7 @@ type PodsOn = (node: string) => readonly PlacementPod[];
  * @param judged The pods whose workloads need room, each with the node that must be able to take it.
  */
 export function findMisfits(
-  { nodes, pods }: Placement,
+  { nodes, pods, withoutSurge = new Set() }: Placement,
   changed: readonly PlacementNode[],
   judged: readonly PlacementPod[] = pods,
 ): Misfit[] {
@@ -53,7 +54,7 @@ export function findMisfits(
   const after = byName([...nodes, ...changed]);
   const podsOn: PodsOn = (node) => byNode.get(node) ?? [];
   const podsLaterOn = moveRejectedPods([...after.values()], changed, podsOn);
-  const comparison = { before: byName(nodes), after, changed, podsOn, podsLaterOn };
+  const comparison = { before: byName(nodes), after, changed, podsOn, podsLaterOn, withoutSurge };
   const lasting = judged.filter(({ isStatic, owners }) => !isStatic && !owners.includes("Job"));
   return [...Map.groupBy(lasting, ({ workload }) => workload)].flatMap(([workload, own]) => {
     const loss = own.some(isDaemon)
@@ -154,7 +155,7 @@ function findLostPlace(pod: PlacementPod, comparison: Comparison): Loss | undefi
   return lossOf("fits on no node", compare((node) => without(pod, podsOn(node)))) ??
     lossOf(
       "has no room for the additional pod of a rolling update",
-      pod.owners.includes("ReplicaSet")
+      pod.owners.includes("ReplicaSet") && !comparison.withoutSurge.has(pod.workload)
         ? compare(podsOn, podsLaterOn).filter(({ kind }) => kind === "resources")
         : [],
     );

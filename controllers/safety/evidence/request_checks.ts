@@ -11,7 +11,13 @@
 
 import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import { fetchBuffered, fetchStream } from "../../../lib/base/http_client.ts";
-import { asText, asTree, asTrees, parseTree } from "../../../adapters/kubernetes/objects.ts";
+import {
+  asText,
+  asTree,
+  asTrees,
+  parseTree,
+  type Tree,
+} from "../../../adapters/kubernetes/objects.ts";
 import type { ServiceProxyCalls } from "../../../adapters/kubernetes/service_proxy.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import { compileSampleCondition } from "../presets/condition.ts";
@@ -19,7 +25,7 @@ import type { RequestCheck } from "./request_syntax.ts";
 
 /** The result of one run of a check of any form. Without an answer, it has neither passed nor failed. */
 export type CheckResult =
-  | { readonly kind: "passed" }
+  | { readonly kind: "passed"; readonly detail?: string }
   | { readonly kind: "failed" | "unanswered"; readonly cause: string };
 
 export const PASSED: CheckResult = { kind: "passed" };
@@ -32,19 +38,17 @@ const REQUEST_MS = 8_000;
 /** The response to the query of a health check. @limit Clusters */
 const MAX_RESPONSE_BYTES = 1024 * 1024;
 
-const UNIT_MS: Readonly<Record<string, number>> = {
-  "ms": 1,
-  "": 1_000,
-  "s": 1_000,
-  "m": 60_000,
-  "h": 3_600_000,
-  "d": 86_400_000,
-  "w": 604_800_000,
-  "y": 31_536_000_000,
-};
-
 /** The causes of a failed connection that a message may name. The runtime's own text has the URL. */
 const CONNECTION_CAUSES = /connection refused|connection reset|dns error|invalid peer certificate/i;
+
+/** A call of the Prometheus API. */
+export type PrometheusCall =
+  | { readonly endpoint: "query"; readonly query: string }
+  | { readonly endpoint: "status/config" };
+
+interface Request extends Pick<RequestCheck, "address"> {
+  readonly call: PrometheusCall | undefined;
+}
 
 interface Reply {
   readonly status: number;
@@ -62,30 +66,44 @@ export async function evaluateRequest(
   check: RequestCheck,
   signal: AbortSignal,
 ): Promise<CheckResult> {
-  const reply = await send(kubernetes, target, check, signal);
+  const call = check.query && { endpoint: "query", query: check.query.text } as const;
+  const reply = await send(kubernetes, target, { ...check, call }, signal);
   if ("kind" in reply) {
     // An outage of Prometheus says nothing about the metric.
     return check.query && reply.kind === "failed" ? unanswered(reply.cause) : reply;
   }
   if (check.query !== undefined) return judgeSamples(reply, check.query.condition);
   const { status } = reply;
-  if (check.status === undefined ? status < 400 : status === check.status) return PASSED;
+  if (check.status === undefined ? status < 400 : status === check.status) {
+    return { kind: "passed", detail: `the response has status ${status}` };
+  }
   const expected = check.status === undefined ? "" : ` instead of ${check.status}`;
   return { kind: "failed", cause: `the response has status ${status}${expected}` };
+}
+
+/** The `data` of a response of a check's Prometheus; empty after any failure. */
+export async function askPrometheus(
+  kubernetes: ServiceProxyCalls,
+  target: KubernetesTarget | undefined,
+  request: Request,
+  signal: AbortSignal,
+): Promise<Tree> {
+  const reply = await send(kubernetes, target, request, signal);
+  return "kind" in reply ? {} : asTree(parseTree(reply.text).data);
 }
 
 async function send(
   kubernetes: ServiceProxyCalls,
   target: KubernetesTarget | undefined,
-  { address, query }: RequestCheck,
+  { address, call }: Request,
   signal: AbortSignal,
 ): Promise<Reply | CheckResult> {
   const url = new URL("url" in address ? address.url : `http://service${address.path}`);
-  if (query !== undefined) {
-    url.pathname = url.pathname.replace(/(?:\/api\/v1\/query)?\/*$/, "/api/v1/query");
-    url.searchParams.set("query", query.text);
+  if (call !== undefined) {
+    url.pathname = url.pathname.replace(/(?:\/api\/v1\/query)?\/*$/, `/api/v1/${call.endpoint}`);
+    if (call.endpoint === "query") url.searchParams.set("query", call.query);
   }
-  const maxBytes = query === undefined ? 0 : MAX_RESPONSE_BYTES;
+  const maxBytes = call === undefined ? 0 : MAX_RESPONSE_BYTES;
   try {
     if ("url" in address) return await callUrl(url, maxBytes, signal);
     if (target === undefined) return WITHOUT_API;
@@ -151,22 +169,21 @@ function judgeSamples({ status, text }: Reply, condition: string): CheckResult {
   for (const value of values.filter((each) => !Number.isNaN(each))) {
     const verdict = holds(value);
     if (typeof verdict === "string") return unanswered(`the condition has an error: ${verdict}`);
-    const shown = Number(value.toPrecision(6));
     if (!verdict) {
-      return { kind: "failed", cause: `the condition does not hold for the value ${shown}` };
+      return {
+        kind: "failed",
+        cause: `the condition does not hold for the value ${rounded(value)}`,
+      };
     }
   }
-  return values.some(Number.isNaN) ? unanswered("the query returns NaN") : PASSED;
+  if (values.some(Number.isNaN)) return unanswered("the query returns NaN");
+  const sorted = values.map(rounded).sort((a, b) => a - b);
+  const detail = sorted.length === 1
+    ? `the value is ${sorted[0]}`
+    : `the ${sorted.length} values are from ${sorted[0]} to ${sorted.at(-1)}`;
+  return { kind: "passed", detail };
 }
 
-/** The longest range in a query, such as five minutes for `rate(errors[5m])`, in ms. */
-export function rangeOfQuery(query: string): number {
-  const code = query.replace(/"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|`[^`]*`|#.*/g, "");
-  const ranges = [...code.matchAll(/\[\s*([\w.]+)/g)].map(([, range = ""]) =>
-    [...range.matchAll(/([\d.]+)(ms|[smhdwy]?)/g)].reduce(
-      (sum, [, count, unit = ""]) => sum + (Number(count) || 0) * (UNIT_MS[unit] ?? 0),
-      0,
-    )
-  );
-  return Math.max(0, ...ranges);
+function rounded(value: number): number {
+  return Number(value.toPrecision(6));
 }

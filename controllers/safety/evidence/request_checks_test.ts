@@ -6,7 +6,7 @@ import { CodedError } from "../../../lib/base/errors.ts";
 import { Secret } from "../../../lib/base/redact.ts";
 import { healthChecksProblem, isObjectCheck, listHealthChecks } from "./check_syntax.ts";
 import { checkDataSurvives, runHealthChecks } from "./health_checks.ts";
-import { evaluateRequest, rangeOfQuery } from "./request_checks.ts";
+import { evaluateRequest } from "./request_checks.ts";
 import { HEALTHY_KUBERNETES } from "./testing.ts";
 
 const TARGET = { cluster: "c", endpoints: [], authority: { crt: "", key: new Secret("") } };
@@ -150,11 +150,22 @@ Deno.test("a request admits a disruption, and says nothing about a wipe", async 
   strictEqual(await checkDataSurvives(kubernetes, TARGET, text, times, signal), undefined);
 });
 
-Deno.test("rangeOfQuery() finds the longest range outside of strings", () => {
-  const queries = [
-    "up",
-    'rate(a{code=~"[5h]"}[1m30s]) / rate(b[ 45s ])',
-    "max_over_time(a[1h:5m])",
+Deno.test("a condition calculates with whole numbers as PromQL does", async () => {
+  const conditions = [
+    "value * 100 < 5",
+    "1 - value > 0.9",
+    "value < 5/100",
+    "value-1 < -9e-1",
+    "int(value) % 2 == 0",
   ];
-  deepStrictEqual([...queries, "rate(a[90])"].map(rangeOfQuery), [0, 90_000, 3_600_000, 90_000]);
+  for (const condition of conditions) {
+    strictEqual(await run({ ...QUERY, condition }, vector("0.01")), "passed", condition);
+    match(await run({ ...QUERY, condition }, vector("5")), /^failed: /, condition);
+  }
+});
+
+Deno.test("a name with an accent is refused with the allowed characters", () => {
+  for (const fields of [SERVICE, { preset: "longhorn" }]) {
+    match(healthChecksProblem(textOf({ ...fields, name: "café" })) ?? "", /a-z, A-Z, .* is "café"/);
+  }
 });

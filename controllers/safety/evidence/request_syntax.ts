@@ -23,8 +23,13 @@ export interface RequestCheck {
   readonly query?: { readonly text: string; readonly condition: string } | undefined;
 }
 
-/** The syntax of the name of any check. */
-export const CHECK_NAME = /^[\w.-]{1,63}$/;
+/** Why a text cannot be the name of a check of any form. */
+export function checkNameProblem(name: string): string | undefined {
+  if (/^[\w.-]{1,63}$/.test(name)) return undefined;
+  if (name === "") return 'name must be a text such as "shop"';
+  return 'name must be at most 63 of the characters a-z, A-Z, 0-9, ".", "_" and "-", ' +
+    `and is ${JSON.stringify(name.slice(0, 80))}`;
+}
 
 /** The keys that only this form of a check has. */
 export const REQUEST_KEYS: readonly string[] = [
@@ -49,7 +54,8 @@ export function readRequestCheck(fields: Tree): RequestCheck | string {
     return `${JSON.stringify(unknown.slice(0, 80))} is none of the keys of a request: ${keys}`;
   }
   const name = asText(fields.name);
-  if (!CHECK_NAME.test(name)) return 'name must be a text such as "shop"';
+  const nameProblem = checkNameProblem(name);
+  if (nameProblem !== undefined) return nameProblem;
   const long = KEYS.find((key) => asText(fields[key]).length > MAX_TEXT_LENGTH);
   if (long !== undefined) return `${long} must have at most ${MAX_TEXT_LENGTH} characters`;
   if ((fields.service === undefined) === (fields.url === undefined)) {
@@ -113,7 +119,7 @@ function readQuery(fields: Tree): Pick<RequestCheck, "query"> | string {
   const other = ["status", "from"].find((key) => fields[key] !== undefined);
   if (other !== undefined) return `a query has no key "${other}"`;
   const [text, condition] = [asText(fields.query).trim(), asText(fields.condition).trim()];
-  if (text === "") return 'query must be a text such as "sum(rate(http_errors_total[1m]))"';
+  if (text === "") return 'query must be a text such as "sum(rate(http_errors_total[4m]))"';
   if (condition === "") return 'condition must be a text such as "value < 1"';
   const problem = conditionProblem(condition, "sample");
   return problem ? `condition: ${problem}` : { query: { text, condition } };

@@ -12,7 +12,13 @@ import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import { type HealthCheck, isObjectCheck, keyOfCheck } from "./check_syntax.ts";
 import { type CheckCalls, runObjectCheck } from "./health_checks.ts";
 import { listOnce } from "./object_checks.ts";
-import { type CheckResult, evaluateRequest } from "./request_checks.ts";
+import {
+  askPrometheus,
+  type CheckResult,
+  evaluateRequest,
+  type PrometheusCall,
+} from "./request_checks.ts";
+import { readSampling, type Sampling } from "./sampling.ts";
 
 /** The dependencies. Callers with the same `kubernetes` share their runs. */
 export interface CheckPorts {
@@ -36,6 +42,8 @@ export interface CheckAnswer {
   readonly result: CheckResult;
   /** It passes only with statuses that the cluster's operators wrote before `sinceMs`. */
   readonly isOutdated?: boolean;
+  /** Set for a Prometheus query. */
+  readonly sampling?: Sampling | undefined;
   /** Since when this server has not seen the check pass; absent if it passes. */
   readonly failingSinceMs?: number | undefined;
 }
@@ -56,6 +64,8 @@ interface Entry {
 const RETRY_MS = 2_000;
 /** Callers that ask within this time of each other share even a run that must be new, in ms. */
 const SIMULTANEOUS_MS = 250;
+/** The time limit of {@linkcode askCheckBriefly}, in ms. */
+const BRIEF_MS = 10_000;
 /** A run is forgotten after this time, in ms. */
 const FORGET_MS = 120_000;
 
@@ -83,8 +93,28 @@ export async function askCheck(
   }
   run ??= await (entry.running = start(ports, question, entry.last, signal)
     .then((ended) => entry.last = ended).finally(() => entry.running = undefined));
-  const { result, failingSinceMs, passesSince } = run;
-  return { result, failingSinceMs, isOutdated: await passesSince?.(question.sinceMs) === false };
+  const { result, sampling, failingSinceMs, passesSince } = run;
+  return {
+    result,
+    sampling,
+    failingSinceMs,
+    isOutdated: await passesSince?.(question.sinceMs) === false,
+  };
+}
+
+/** Like {@linkcode askCheck}, for a caller that cannot wait long. A slow check has no answer. */
+export async function askCheckBriefly(
+  ports: CheckPorts,
+  question: CheckQuestion,
+  signal: AbortSignal,
+): Promise<CheckAnswer> {
+  const limited = AbortSignal.any([signal, AbortSignal.timeout(BRIEF_MS)]);
+  try {
+    return await askCheck(ports, question, limited);
+  } catch (error) {
+    if (signal.aborted || !limited.aborted) throw error;
+    return { result: { kind: "unanswered", cause: "it takes too long" } };
+  }
 }
 
 function entryOf({ kubernetes }: CheckPorts, key: string, nowMs: number): Entry {
@@ -114,7 +144,15 @@ async function start(
     endedMs: clock.nowMs(),
     failingSinceMs: result.kind === "passed" ? undefined : before?.failingSinceMs ?? startedMs,
   });
-  if (!isObjectCheck(check)) return ended(await evaluateRequest(kubernetes, target, check, signal));
+  if (!isObjectCheck(check)) {
+    const ask = (call: PrometheusCall) =>
+      askPrometheus(kubernetes, target, { ...check, call }, signal);
+    const [sampling, result] = await Promise.all([
+      check.query && readSampling(ask, check.query.text, startedMs, before?.sampling),
+      evaluateRequest(kubernetes, target, check, signal),
+    ]);
+    return { ...ended(result), sampling };
+  }
   const list = target && listOnce(kubernetes, target, signal);
   const runSince = (sinceMs: number) =>
     runObjectCheck(check, list && { list, nowMs: startedMs, sinceMs }, signal);

@@ -7,6 +7,8 @@ import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import { type Placement, readPlacement } from "../../../adapters/kubernetes/placement_objects.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
+import { asTree, type Tree, valueAt } from "../../../adapters/kubernetes/objects.ts";
+import { tryList } from "../presets/detection.ts";
 
 /** The calls of {@linkcode readSharedPlacement}. */
 export interface PlacementPorts {
@@ -50,6 +52,23 @@ export async function readSharedPlacement(
   return "listing the pods takes too long";
 }
 
+/** Also reads how Deployments update. If that fails, all count as rolling updates. */
+export async function readPlacementWithStrategies(
+  list: (path: string) => Promise<readonly Tree[]>,
+): Promise<Placement> {
+  const placement = await readPlacement(list);
+  const deployments = await tryList(list, "/apis/apps/v1/deployments");
+  if (typeof deployments === "string") return placement;
+  const names = deployments.filter(updatesWithoutSurge).map(({ metadata }) => asTree(metadata))
+    .map(({ namespace, name }) => `Deployment ${namespace}/${name}`);
+  return { ...placement, withoutSurge: new Set(names) };
+}
+
+function updatesWithoutSurge(deployment: Tree): boolean {
+  const { type, rollingUpdate } = asTree(valueAt(deployment, "spec", "strategy"));
+  return type === "Recreate" || parseInt(String(valueAt(rollingUpdate, "maxSurge"))) === 0;
+}
+
 function startReading(
   { kubernetes, clock }: PlacementPorts,
   target: KubernetesTarget,
@@ -57,14 +76,17 @@ function startReading(
 ): Reading {
   let reuseMs = 0;
   const reading: Reading = {
-    result: readPlacement((path) => kubernetes.list(target, path, { signal })).then((placement) => {
-      reuseMs = Math.min(placement.pods.length * REUSE_MS_PER_POD, MAX_REUSE_MS);
-      return placement;
-    }, (error) => {
-      if (signal.aborted) return undefined;
-      if (codeOf(error) === undefined) throw error;
-      return formatError(error);
-    }).finally(() => reading.ended = { atMs: clock.nowMs(), reuseMs }),
+    result: readPlacementWithStrategies((path) => kubernetes.list(target, path, { signal })).then(
+      (placement) => {
+        reuseMs = Math.min(placement.pods.length * REUSE_MS_PER_POD, MAX_REUSE_MS);
+        return placement;
+      },
+      (error) => {
+        if (signal.aborted) return undefined;
+        if (codeOf(error) === undefined) throw error;
+        return formatError(error);
+      },
+    ).finally(() => reading.ended = { atMs: clock.nowMs(), reuseMs }),
   };
   return reading;
 }

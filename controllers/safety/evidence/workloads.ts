@@ -164,6 +164,7 @@ export function findWithoutRoom(
       : []
   );
   const before = {
+    ...placement,
     nodes: [old, ...placement.nodes.filter(({ name }) => name !== node.name)],
     // An application that is scaled up until the cluster is full shows no fault of the node.
     pods: placement.pods.filter(({ createdMs }) => takenMs === 0 || createdMs <= takenMs),

@@ -58,11 +58,20 @@ export function judgeByCondition(
 
 /** Compiles a valid condition on a sample of a query. The test returns the error, if there is one. */
 export function compileSampleCondition(condition: string): (value: number) => boolean | string {
-  const program = createCelCompiler(ENVIRONMENTS.sample, createRegistry())(condition);
+  const compile = createCelCompiler(ENVIRONMENTS.sample, createRegistry());
+  const [withDoubles, asWritten] = [compile(withDoubleLiterals(condition)), compile(condition)];
   return (value) => {
-    const outcome = program({ value });
+    const first = withDoubles({ value });
+    // A condition such as `int(value) % 2 == 0` needs its integers.
+    const outcome = "error" in first ? asWritten({ value }) : first;
     return "error" in outcome ? outcome.error : outcome.value === true;
   };
+}
+
+/** CEL has no arithmetic between an int and a double, and its `5/100` is 0. PromQL has only doubles. */
+function withDoubleLiterals(condition: string): string {
+  const tokens = /"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|[\d.]+e[-+]\d+|[\w.]+/gi;
+  return condition.replace(tokens, (token) => /^\d+$/.test(token) ? `${token}.0` : token);
 }
 
 /** The fields that a condition names. Readers of the cluster see them, so texts come only from the status. */

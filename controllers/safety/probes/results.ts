@@ -37,10 +37,25 @@ export const JOB = "job";
 
 /**
  * Whether a probe only adds to those that test a change. If it fails before the change, as under a
- * NetworkPolicy, it is dropped and leaves nothing untested.
+ * NetworkPolicy, the change still counts as tested.
  */
 export function isAdditional({ kind, test }: Pick<Probe, "kind" | "test">): boolean {
   return kind === JOB || [WORKLOAD_PORT, CHANGED_PEER, HEALTH_CHECK].includes(test);
+}
+
+/** Whether a probe runs a user's health check. */
+export function isOfHealthCheck({ kind, test }: Probe): boolean {
+  return kind === JOB || test === HEALTH_CHECK;
+}
+
+/** Whether a probe of the server's own could not run. A user's check has its own status. */
+export function isOwnProbeUntested(probe: Probe): boolean {
+  return isUntested(probe) && !isOfHealthCheck(probe);
+}
+
+/** Whether a probe is dropped after its baseline. Users must see that their own check is ignored. */
+export function isDropped(probe: Probe): boolean {
+  return isAdditional(probe) && isOwnProbeUntested(probe);
 }
 
 /** Whether a probe has yet to run before the change. */

@@ -10,9 +10,8 @@ import { runJobProbes } from "./job_probes.ts";
 import { runNetworkProbes } from "./network_probes.ts";
 import { runProbes } from "./probes.ts";
 import {
-  isAdditional,
+  isDropped,
   isOpen,
-  isUntested,
   JOB,
   lacksBaseline,
   messageOf,
@@ -123,7 +122,7 @@ export function createProbeRunner(
       return probes.map((probe) => ({
         ...withOutcome(probe, outcomes.get(probe), kind, waitedMs),
         ...probe.test !== "" && lacksBaseline(probe) && { image: context.image },
-      })).filter((probe) => kind !== "baseline" || !(isAdditional(probe) && isUntested(probe)));
+      })).filter((probe) => kind !== "baseline" || !isDropped(probe));
     },
   };
 }

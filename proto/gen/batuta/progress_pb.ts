@@ -511,7 +511,8 @@ export type Operation_Check = Message<"batuta.Operation.Check"> & {
   name: string;
 
   /**
-   * "pending", "running", "passed", "failed" or "untested".
+   * "pending", "running", "passed", "failed" or "untested"; "ineffective" for a health check that
+   * cannot stop the change.
    *
    * @generated from field: string result = 2;
    */

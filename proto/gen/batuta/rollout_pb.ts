@@ -232,7 +232,7 @@ export type HealthCheckBaseline = Message<"batuta.HealthCheckBaseline"> & {
   passed: string[];
 
   /**
-   * These can hold the change, but not fail it.
+   * Only in a slot of release 0.5.0. These can hold the change, but not fail it.
    *
    * @generated from field: repeated string unanswered = 2;
    */

@@ -37,6 +37,7 @@ import { createVersionCheck } from "./version_check.ts";
 import { checkTalosSupport } from "./talos_support.ts";
 import { checkLeases } from "./dhcp_check.ts";
 import { checkDnsPlacement } from "./dns_check.ts";
+import { checkHealthChecks } from "./health_check_findings.ts";
 import { checkOtherSoftware } from "./survey_check.ts";
 
 /** The checks of the server, each with the type that the caller must be able to read. */
@@ -77,6 +78,7 @@ export async function diagnose(given: DoctorFacts): Promise<Diagnosis> {
       ...await checkNextBoot(state, id),
       ...checkIndependence(state, cluster),
       ...checkOtherSoftware(state, id),
+      ...checkHealthChecks(state, id),
       ...checkDnsPlacement(state, id),
       ...checkControlPlanes(facts, cluster),
       ...checkFailureDomains(state, id),

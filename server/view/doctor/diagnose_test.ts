@@ -19,6 +19,8 @@ import { diagnose } from "./diagnose.ts";
 import type { DoctorFacts } from "./finding.ts";
 import { createVersionCheck, upgradeCommands } from "./version_check.ts";
 import { ClusterSurvey } from "../../../resources/risk/cluster_survey.ts";
+import { HealthCheckStatus_Result as CheckResult } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { ClusterHealthCheckStatus } from "../../../resources/kubernetes/health_check_status.ts";
 
 const DAY_MS = 86_400_000;
 const labels = { [LABEL_CLUSTER]: "prod" };
@@ -216,4 +218,17 @@ Deno.test("diagnose() reports the findings of a survey, and its gaps", async () 
   for (const code of ["PodMTULowered", "PresetMissing", "SurveyIncomplete"]) {
     strictEqual((await find(code))[0]?.cluster, "prod", code);
   }
+});
+
+Deno.test("diagnose() reports each health check that protects nothing", async () => {
+  const { state, find } = await setUp();
+  const checks = [
+    { name: "good", result: CheckResult.PASSED },
+    { name: "typo", result: CheckResult.FAILED },
+    { name: "silent", result: CheckResult.UNANSWERED },
+    { name: "short", result: CheckResult.PASSED, warning: "the range is too short" },
+  ];
+  await putResource(state, ClusterHealthCheckStatus, { id: "prod", spec: { checks } });
+  const names = (await find("HealthCheckIneffective")).map(({ message }) => message.split('"')[1]);
+  strictEqual(names.sort().join(), "short,silent,typo");
 });

@@ -58,8 +58,10 @@ export interface PreviewContext {
   readonly nowMs: number;
   /** The time limit for generating configurations. */
   readonly generatingMs?: number;
-  /** Finds the storage operators of a cluster, and whether it admits probe pods. */
-  readonly kubernetes?: Pick<KubernetesApi, "list" | "findProbeRefusal"> | undefined;
+  /** Reads a cluster's objects, tries a probe pod, and runs new health checks. */
+  readonly kubernetes?:
+    | Pick<KubernetesApi, "list" | "findProbeRefusal" | "getFromService">
+    | undefined;
   /** Stores the TalosExtensions of a version, unless they are fresh. */
   readonly fetchExtensions?: (talos: string) => Promise<void> | undefined;
   /** Yields to the event loop. Throws if the call was cancelled or has timed out. */

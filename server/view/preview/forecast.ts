@@ -46,7 +46,7 @@ import { predictInstallDisks } from "./install_disks.ts";
 import { predictWipedStorage } from "./wiped_storage.ts";
 import { predictUnconfiguredExtensions } from "./extension_configs.ts";
 import { predictEndpointRemovals } from "./endpoint_removal.ts";
-import { predictRemovedChecks } from "./health_checks.ts";
+import { predictIneffectiveChecks, predictRemovedChecks, runNewChecks } from "./health_checks.ts";
 import { predictHeldChanges } from "./held_changes.ts";
 import { predictUntestedTalos } from "./untested_talos.ts";
 
@@ -191,6 +191,8 @@ async function predictConsequences(
     ...await predictRollbackRisks(context, answered),
     ...await predictDisruptions(context, all),
     ...predictRemovedChecks(context),
+    ...await runNewChecks(context),
+    ...predictIneffectiveChecks(context, all),
     ...predictDurations(all),
     ...await predictWipedStorage(context, moves),
   ];

@@ -22,9 +22,13 @@ import { clusterOperatorRole, useClusterView, useMembers } from "./cluster_view.
 import { rebootCancellation, useRollingReboot } from "./rolling_reboot.tsx";
 import { SettingsDialog } from "./setting_forms.tsx";
 import { automaticPresetsOf, ClusterSurvey } from "../../../resources/risk/cluster_survey.ts";
+import {
+  ClusterHealthCheckStatus,
+  describeCheckStatus,
+} from "../../../resources/kubernetes/health_check_status.ts";
 
 const TYPES = {
-  named: [Cluster, ClusterDisruptions, ClusterSurvey],
+  named: [Cluster, ClusterDisruptions, ClusterHealthCheckStatus, ClusterSurvey],
   labelled: [KubernetesHealthCheck],
 };
 
@@ -60,12 +64,14 @@ export function DisruptionBudgetCard({ id }: { readonly id: string }) {
     .map((name) => `${name} (detected)`);
   const checks = [settings.healthChecks ?? "", ...presets, ...jobs.map((job) => `Job ${job}`)]
     .filter(Boolean);
+  const statuses = remote.value?.(ClusterHealthCheckStatus).get(id)?.spec.checks ?? [];
   const facts = [
     ...Object.entries({
       ...valuesByLabel(settingsIn("Disruptions"), cluster?.annotations ?? {}),
       [SETTINGS.maxUnavailable.label]: limit,
       [SETTINGS.healthChecks.label]: checks.join(", ") || "none",
       [SETTINGS.drain.label]: drainModeOf(settings, policy),
+      "Check results": statuses.map(describeCheckStatus).join(". "),
     }).filter(([, value]) => value !== ""),
     ["Down now", named(formatList(down)) || "none"],
     ["Waiting", named(formatList(waiting)) || "none"],

@@ -28,6 +28,7 @@ const CHECK_ICONS: Readonly<Record<string, IconName>> = {
   failed: "close",
   running: "refresh",
   untested: "help",
+  ineffective: "help",
 };
 
 /** Renders a control at the end of a machine's row. */

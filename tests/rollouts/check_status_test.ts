@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
+
+// A health check that does not pass is reported, and does not hold the fix of the outage.
+
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { ConfigRollback } from "../../resources/config/config_rollback.ts";
+import { ctl, listResources, within } from "../support/server_process.ts";
+import { CLUSTER, DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";
+import { RolloutWatch } from "../../resources/config/rollout_watch.ts";
+
+Deno.test("an outage after a patch is reported, and its fix reaches every worker", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const site = await startEmptyCluster(cleanup, undefined, { automaticRollback: true });
+  const plane = await site.add("control-planes");
+  const workers = [await site.add("workers"), await site.add("workers")];
+  await site.settled(() => servesApi(plane) && workers.every((each) => each.view().isReady));
+  let status = 200;
+  const shop = Deno.serve(
+    { hostname: "127.0.0.1", port: 0, onListen() {} },
+    () => new Response(null, { status }),
+  );
+  cleanup.defer(() => shop.shutdown());
+  const file = await Deno.makeTempFile();
+  cleanup.defer(() => Deno.remove(file));
+  const run = async (...words: string[]): Promise<string> => {
+    const [code, output] = await ctl(site.server, ...words);
+    console.log(output);
+    strictEqual(code, 0, output);
+    return output;
+  };
+  const label = async (name: string): Promise<string> => {
+    await Deno.writeTextFile(file, `machine: {nodeLabels: {${name}: a}}`);
+    return await run(
+      "patch",
+      "create",
+      name,
+      "-c",
+      CLUSTER,
+      "--set=workers",
+      "-f",
+      file,
+      "--yes",
+      "--wait",
+      "--timeout=3m",
+    );
+  };
+  const untilPrinted = (text: RegExp, ...words: string[]) =>
+    within(
+      DEADLINE_MS,
+      `${words[0]} prints ${text}`,
+      async () => text.test((await ctl(site.server, ...words))[1]),
+    );
+
+  await run("cluster", "status", CLUSTER, "--wait", "3m");
+  const checks = [{ name: "shop", url: `http://127.0.0.1:${shop.addr.port}` }, {
+    name: "typo",
+    service: "shop/wbe:80",
+  }];
+  const set = await run(
+    "cluster",
+    "set",
+    CLUSTER,
+    "--yes",
+    `--health-checks=${JSON.stringify(checks)}`,
+  );
+  match(set, /"shop" passes: the response has status 200/);
+  match(set, /"typo" fails: there is no Service shop\/wbe/);
+  await untilPrinted(/"typo" fails: .* cannot stop a bad patch/, "doctor");
+  match(await run("cluster", "show", CLUSTER), /"shop" passes.*\n.*"typo" fails/);
+
+  const rollout = await label("suspect");
+  match(rollout, /The health check "typo" fails: .* cannot stop a bad patch/);
+  match(rollout, /health check typo: ineffective: it did not pass before the change/);
+
+  status = 503;
+  const report =
+    /change of \S*suspect: .*"shop" fails.*batuta ctl (?:revert|rollout undo) .*suspect/s;
+  await within(
+    DEADLINE_MS,
+    "the failure is reported",
+    async () =>
+      (await listResources(site.server.state, RolloutWatch)).some(({ spec }) => spec.failure),
+  );
+  await run("explain", "cluster", CLUSTER).catch(() => {});
+  await untilPrinted(report, "explain", "cluster", CLUSTER);
+
+  await shop.shutdown();
+  match(await label("remedy"), /health check shop: ineffective/);
+  ok(workers.every(has("suspect")) && workers.every(has("remedy")));
+  deepStrictEqual(await listResources(site.server.state, ConfigRollback), []);
+});
