@@ -61,4 +61,9 @@ Deno.test("a request that fails from the changed node fails its probes, unless t
   status = 200;
   match(await run("result"), /"shop" fails in a pod on this node: the response has status 200/);
   strictEqual(await run("result", true), "");
+
+  // A request that fails before the change judges nothing, but stays visible.
+  probes = listRequestProbes(CHECKS, "cluster.local");
+  await run("baseline");
+  deepStrictEqual([await run("result"), probes.map(isOpen)], ["", [false]]);
 });

@@ -10,16 +10,17 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { group, lookup, type ReaderOf, unread } from "../../../lib/cosi/inputs.ts";
-import {
+import {type StagedCluster, StagedUpgradeStep_Kind as Kind,
   StagedCluster_State as State,
   type StagedUpgradeSpec,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { checkRoundOf, hasEnded } from "../../../resources/staged_upgrades/staged_upgrade.ts";
-import { type HealthChecks, listHealthChecks } from "../../safety/evidence/check_syntax.ts";
+import {keyOfCheck, type HealthChecks, listHealthChecks } from "../../safety/evidence/check_syntax.ts";
 import { askCheckBriefly, type CheckPorts } from "../../safety/evidence/shared_checks.ts";
 import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
 import { CLUSTER_CHECK_INPUTS, findClusterChecks } from "../../safety/evidence/cluster_checks.ts";
+import { lacksSamples } from "../../safety/evidence/sampling.ts";
 
 const INPUTS = { clusters: lookup(Cluster), ...CLUSTER_CHECK_INPUTS };
 
@@ -36,6 +37,8 @@ export interface CheckRun {
   readonly problem?: string;
   /** Otherwise the check has no answer, which holds the staged upgrade and fails no cluster. */
   readonly hasFailed?: boolean;
+  /** All have passed, but a query has no samples from after the upgrade yet. */
+  readonly awaitsSamples?: boolean;
 }
 
 /** Runs the checks that are due, and returns the last run of each cluster. */
@@ -55,7 +58,7 @@ export function createCheckRunner(ports: CheckPorts): CheckRunner {
   const runs = new Map<string, CheckRun>();
   return async (status, reader, signal) => {
     const nowMs = ports.clock.nowMs();
-    const due: { name: string; checks: HealthChecks; lastMs: number }[] = [];
+    const due: { cluster: StagedCluster; checks: HealthChecks; lastMs: number }[] = [];
     for (const cluster of status?.clusters ?? []) {
       const { name, state, stepStartedMs } = cluster;
       const isChecked = status !== undefined && !hasEnded(status) &&
@@ -68,14 +71,14 @@ export function createCheckRunner(ports: CheckPorts): CheckRunner {
       if (isOwn && !isDeepStrictEqual(runs.get(name)?.checks, checks)) runs.delete(name);
       const { startedMs: lastMs = -Infinity } = runs.get(name) ?? {};
       const isDue = lastMs < stepStartedMs || Math.abs(nowMs - lastMs) >= INTERVAL_MS;
-      if (checks !== undefined && isDue) due.push({ name, checks, lastMs: Math.max(0, lastMs) });
+      if (checks !== undefined && isDue) due.push({ cluster, checks, lastMs: Math.max(0, lastMs) });
     }
     await Promise.all(
-      due.sort((a, b) => a.lastMs - b.lastMs).slice(0, BATCH).map(async ({ name, checks }) => {
-        runs.set(name, {
+      due.sort((a, b) => a.lastMs - b.lastMs).slice(0, BATCH).map(async ({ cluster, checks }) => {
+        runs.set(cluster.name, {
           checks,
           startedMs: nowMs,
-          ...await run(ports, name, checks, reader, signal),
+          ...await run(ports, cluster, checks, reader, signal),
         });
       }),
     );
@@ -83,25 +86,34 @@ export function createCheckRunner(ports: CheckPorts): CheckRunner {
   };
 }
 
+/** A Talos upgrade ends without a wait for samples. Other changes wait in each machine's gate. */
+function followsTalosUpgrade({ state, steps, step }: StagedCluster): boolean {
+  return state === State.UPGRADING && steps[step - 1]?.kind === Kind.VERSIONS;
+}
+
 async function run(
   ports: CheckPorts,
-  cluster: string,
+  staged: StagedCluster,
   checks: HealthChecks,
   reader: Reader,
   signal: AbortSignal,
-): Promise<Pick<CheckRun, "problem" | "hasFailed">> {
+): Promise<Omit<CheckRun, "checks" | "startedMs">> {
+  const { name: cluster, ignoredChecks, stepStartedMs } = staged;
   const target = await findKubernetesTarget(cluster, reader);
-  const problems = await Promise.all(
-    listHealthChecks(checks).map(async (check) => {
-      const question = { cluster, target, check, sinceMs: 0, maxAgeMs: 0 };
-      const { result } = await askCheckBriefly(ports, question, signal);
-      if (result.kind === "passed") return [];
-      const hasFailed = result.kind === "failed";
-      const problem = hasFailed
-        ? `"${check.name}" fails: ${result.cause}`
-        : `"${check.name}" has no answer: ${result.cause}; fix that, or edit the check`;
-      return [{ problem, hasFailed }];
-    }),
-  );
-  return problems.flat().find(({ hasFailed }) => hasFailed) ?? problems.flat()[0] ?? {};
+  const judged = listHealthChecks(checks).filter((check) => !ignoredChecks.includes(keyOfCheck(check)));
+  const answers = await Promise.all(judged.map(async (check) => ({
+    check,
+    ...await askCheckBriefly(ports, { cluster, target, check, sinceMs: 0, maxAgeMs: 0 }, signal),
+  })));
+  const problems = answers.flatMap(({ check, result }) => {
+    if (result.kind === "passed") return [];
+    const hasFailed = result.kind === "failed";
+    const problem = hasFailed
+      ? `"${check.name}" fails: ${result.cause}`
+      : `"${check.name}" has no answer: ${result.cause}; fix that, or edit the check`;
+    return { problem, hasFailed };
+  });
+  const awaitsSamples = followsTalosUpgrade(staged) &&
+    answers.some(({ sampling }) => lacksSamples(sampling, stepStartedMs, ports.clock.nowMs()));
+  return problems.find(({ hasFailed }) => hasFailed) ?? problems[0] ?? { awaitsSamples };
 }

@@ -67,6 +67,8 @@ import { HOLD_TYPES, peekHolds } from "../../shared/holds.ts";
 import { peekClusterChecks } from "../../safety/evidence/cluster_checks.ts";
 import { ClusterSurvey } from "../../../resources/risk/cluster_survey.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
+import { ClusterHealthCheckStatus } from "../../../resources/kubernetes/health_check_status.ts";
+import { HealthCheckStatus_Result as CheckResult } from "../../../proto/gen/batuta/disruption_pb.ts";
 
 /** The types that {@linkcode observeCluster} reads. */
 export const OBSERVED_TYPES = [
@@ -75,6 +77,7 @@ export const OBSERVED_TYPES = [
   ...[EtcdDatabaseStatus, ClusterSecretsRotationStatus],
   ...[EtcdBackupStatus, EtcdBackupStoreStatus, EtcdManualBackup],
   ...[GitSource, GitSourceStatus],
+  ClusterHealthCheckStatus,
   ...[ClusterSurvey, RiskPolicy, KubernetesHealthCheck, KubernetesHealthCheckStatus],
   ...[KubernetesRollout, KubernetesUpgradeManifestStatus, KubernetesUpgradeStatus],
   ...[TalosUpgradeStatus, UpgradeRollout],
@@ -143,6 +146,8 @@ export interface Observation {
   backup(sinceMs: number): Progress | undefined;
   /** The health checks of all forms. The Jobs count only in a round, and a pass only since `sinceMs`. */
   checks(round: string | undefined, sinceMs: number): Progress;
+  /** The keys of the health checks that have this outcome in their published status. */
+  checkKeys(outcome: "passing" | "notPassing"): string[];
   /** The steps that the cluster needs besides its version changes. */
   needs(): { readonly backup: boolean; readonly checks: boolean };
 }
@@ -199,6 +204,10 @@ export function observeCluster(
         parts.findLast(({ kind }) => kind !== "done") ?? { kind: "done" };
       return withOutOfService(state, name, progress);
     },
+    checkKeys: (outcome) =>
+      (find(ClusterHealthCheckStatus)?.spec.checks ?? [])
+        .filter(({ result }) => (result === CheckResult.PASSED) === (outcome === "passing"))
+        .map(({ key }) => key),
     needs: () => ({
       backup: listResources(state, EtcdBackupStoreStatus)
         .some(({ spec }) => spec.configurationName !== "disabled"),
@@ -331,6 +340,7 @@ function runProgress(run: CheckRun | undefined, sinceMs: number): Progress {
   if (run?.problem !== undefined) {
     return { kind: run.hasFailed ? "checkFailed" : "blocked", text: run.problem };
   }
+  if (run?.awaitsSamples) return { kind: "running", text: "waiting for new samples" };
   return { kind: run !== undefined && run.startedMs >= sinceMs ? "done" : "running" };
 }
 

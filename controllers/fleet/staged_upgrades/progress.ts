@@ -63,6 +63,7 @@ function follow(cluster: StagedCluster, facts: Facts): boolean {
   const { state, name } = cluster;
   if (state === State.SKIPPED || state === State.FAILED) return false;
   const seen = facts.observe(name);
+  cluster.ignoredChecks = cluster.ignoredChecks.filter((key) => !seen?.checkKeys("passing").includes(key));
   if (seen === undefined) {
     leaveOut(cluster, StagedUpgradeReason.ClusterSkipped("the cluster was deleted"), facts.nowMs);
   } else if (seen.change) return followChange(cluster, { ...seen, change: seen.change }, facts);
@@ -187,6 +188,8 @@ function startClusters(
     const noPath = replan(cluster, seen, facts.findPath);
     if (noPath !== undefined) return setState(cluster, State.FAILED, nowMs, noPath);
     setState(cluster, State.UPGRADING, nowMs, StagedUpgradeInProgress("starting"));
+    // After a resume, a check may fail because of the change.
+    if (cluster.startedMs === 0) cluster.ignoredChecks = seen.checkKeys("notPassing");
     cluster.startedMs = nowMs;
     room--;
   }
