@@ -7,7 +7,6 @@ import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { ConfigRollback } from "../../resources/config/config_rollback.ts";
 import { ctl, listResources, within } from "../support/server_process.ts";
 import { CLUSTER, DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";
-import { RolloutWatch } from "../../resources/config/rollout_watch.ts";
 
 Deno.test("an outage after a patch is reported, and its fix reaches every worker", async () => {
   await using cleanup = new AsyncDisposableStack();
@@ -25,7 +24,6 @@ Deno.test("an outage after a patch is reported, and its fix reaches every worker
   cleanup.defer(() => Deno.remove(file));
   const run = async (...words: string[]): Promise<string> => {
     const [code, output] = await ctl(site.server, ...words);
-    console.log(output);
     strictEqual(code, 0, output);
     return output;
   };
@@ -62,6 +60,8 @@ Deno.test("an outage after a patch is reported, and its fix reaches every worker
     "set",
     CLUSTER,
     "--yes",
+    // A machine must stay in its health gate until the command has seen it there.
+    "--control-plane-watch=5s",
     `--health-checks=${JSON.stringify(checks)}`,
   );
   match(set, /"shop" passes: the response has status 200/);
@@ -76,13 +76,6 @@ Deno.test("an outage after a patch is reported, and its fix reaches every worker
   status = 503;
   const report =
     /change of \S*suspect: .*"shop" fails.*batuta ctl (?:revert|rollout undo) .*suspect/s;
-  await within(
-    DEADLINE_MS,
-    "the failure is reported",
-    async () =>
-      (await listResources(site.server.state, RolloutWatch)).some(({ spec }) => spec.failure),
-  );
-  await run("explain", "cluster", CLUSTER).catch(() => {});
   await untilPrinted(report, "explain", "cluster", CLUSTER);
 
   await shop.shutdown();
