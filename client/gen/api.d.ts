@@ -36,6 +36,7 @@ export interface Resources {
   "clusterdisruptions": Schemas["ClusterDisruptions.batuta.altlinux.org"];
   "clusterdnsstatuses": Schemas["ClusterDnsStatuses.batuta.altlinux.org"];
   "clusterendpoints": Schemas["ClusterEndpoints.omni.sidero.dev"];
+  "clusterhealthcheckstatuses": Schemas["ClusterHealthCheckStatuses.batuta.altlinux.org"];
   "clusterhookstatuses": Schemas["ClusterHookStatuses.batuta.altlinux.org"];
   "clusterimportstatuses": Schemas["ClusterImportStatuses.batuta.altlinux.org"];
   "clusterindependences": Schemas["ClusterIndependences.batuta.altlinux.org"];
@@ -436,6 +437,7 @@ export interface Schemas {
   "ClusterDisruptions.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterDisruptionsSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterDnsStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterDnsStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterEndpoints.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterEndpointSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterHealthCheckStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterHealthCheckStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterHookStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterHookStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterImportStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterImportStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterIndependences.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterIndependenceSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -722,6 +724,7 @@ export interface Schemas {
   "batuta.ClusterDiskKeySpec": { keyId: string; deleted: boolean };
   "batuta.ClusterDisruptionsSpec": { grants: Schemas["batuta.DisruptionGrant"][]; waits: Schemas["batuta.DisruptionWait"][]; unavailable: string[]; checkRound?: string; lastMachine: string; lastMachineUntil?: string };
   "batuta.ClusterDnsStatusSpec": { sharedNode: string; pod: string; isSpreading: boolean; wasSpread: boolean; evicted: string[] };
+  "batuta.ClusterHealthCheckStatusSpec": { checks: Schemas["batuta.HealthCheckStatus"][] };
   "batuta.ClusterHookStatusSpec": { runs: Schemas["batuta.HookRun"][] };
   "batuta.ClusterImportStatusSpec": { machines: string[]; blockers: string[]; changes: string[]; tainted: boolean; installers: Record<string, string> };
   "batuta.ClusterIndependenceSpec": { machines: number; dependencies: Schemas["batuta.ServerDependency"][]; staleAddresses: string[]; unverified: Schemas["batuta.ServerDependency"][] };
@@ -810,6 +813,7 @@ export interface Schemas {
   "batuta.GitUpgradeSettings": { strategy: string; canary: string; waves: string[]; soak: string; concurrency: number; maxFailures: number; allManifests: boolean; approval: string };
   "batuta.GlobalPauseSpec": { pause?: Schemas["batuta.MaintenancePause"] };
   "batuta.HealthCheckBaseline": { passed: string[]; unanswered: string[]; broken: string[]; time?: string; boot: string };
+  "batuta.HealthCheckStatus": { name: string; key: string; result: "UNANSWERED" | "PASSED" | "FAILED"; message: string; warning: string; waitSeconds: number };
   "batuta.HealthGateFailureSpec": { configSha256: string; evidence: "TIMEOUT" | "CRASH_LOOP" | "PROBE" | "OUTCOME"; component: string; summary: string; detail: string; since?: string; detected?: string; log: string[]; errorLine: string; patches: Schemas["batuta.SuspectPatch"][]; isIntermittent: boolean; isOfCluster: boolean };
   "batuta.HistoryEvent": { id: string; timeMs: number; kind: string; reason: string; cluster: string; machine: string; text: string; isFailure: boolean; evidence: string[]; change: string; actor: string };
   "batuta.HookMachine": { id: string; request: string; released?: string };
@@ -996,7 +1000,7 @@ export interface Schemas {
   "batuta.SkipStagedClusterRequest": { name: string; cluster: string };
   "batuta.SlotWave": { change: string; configVersion: string; size: number; afterNumber: string };
   "batuta.StagedChange": { patch: string; set: string; weight: number; siteRevision: string; gitSource: string; reverts: string; repairs: string[] };
-  "batuta.StagedCluster": { name: string; state: "PENDING" | "UPGRADING" | "UPGRADED" | "FAILED" | "SKIPPED"; wave: number; talosVersion: string; kubernetesVersion: string; steps: Schemas["batuta.StagedUpgradeStep"][]; step: number; stepStartedMs: number; startedMs: number; finishedMs: number; failingSinceMs: number; code: string; message: string; pendingManifests: string[]; fromTemplate: boolean; writtenMs: number; attemptedMs: number; changedMachines: number; effect: string; isUntested: boolean };
+  "batuta.StagedCluster": { name: string; state: "PENDING" | "UPGRADING" | "UPGRADED" | "FAILED" | "SKIPPED"; wave: number; talosVersion: string; kubernetesVersion: string; steps: Schemas["batuta.StagedUpgradeStep"][]; step: number; stepStartedMs: number; startedMs: number; finishedMs: number; failingSinceMs: number; code: string; message: string; pendingManifests: string[]; fromTemplate: boolean; writtenMs: number; attemptedMs: number; changedMachines: number; effect: string; isUntested: boolean; ignoredChecks: string[] };
   "batuta.StagedUpgradeConfigSpec": { selector: string; clusters: string[]; talosVersion: string; kubernetesVersion: string; canary: string; waves: string[]; soak: string; concurrency: number; maxFailures: number; allManifests: boolean; paused: boolean; fingerprint: string; runAs?: Schemas["batuta.StoredAccount"]; approval: string; change?: Schemas["batuta.StagedChange"] };
   "batuta.StagedUpgradeInfo": { name: string; spec?: Schemas["batuta.StagedUpgradeSpec"] };
   "batuta.StagedUpgradeRequest": { name: string };

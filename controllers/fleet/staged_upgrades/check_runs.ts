@@ -10,13 +10,19 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { group, lookup, type ReaderOf, unread } from "../../../lib/cosi/inputs.ts";
-import {type StagedCluster, StagedUpgradeStep_Kind as Kind,
+import {
+  type StagedCluster,
   StagedCluster_State as State,
   type StagedUpgradeSpec,
+  StagedUpgradeStep_Kind as Kind,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { checkRoundOf, hasEnded } from "../../../resources/staged_upgrades/staged_upgrade.ts";
-import {keyOfCheck, type HealthChecks, listHealthChecks } from "../../safety/evidence/check_syntax.ts";
+import {
+  type HealthChecks,
+  keyOfCheck,
+  listHealthChecks,
+} from "../../safety/evidence/check_syntax.ts";
 import { askCheckBriefly, type CheckPorts } from "../../safety/evidence/shared_checks.ts";
 import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
 import { CLUSTER_CHECK_INPUTS, findClusterChecks } from "../../safety/evidence/cluster_checks.ts";
@@ -100,7 +106,9 @@ async function run(
 ): Promise<Omit<CheckRun, "checks" | "startedMs">> {
   const { name: cluster, ignoredChecks, stepStartedMs } = staged;
   const target = await findKubernetesTarget(cluster, reader);
-  const judged = listHealthChecks(checks).filter((check) => !ignoredChecks.includes(keyOfCheck(check)));
+  const judged = listHealthChecks(checks).filter((check) =>
+    !ignoredChecks.includes(keyOfCheck(check))
+  );
   const answers = await Promise.all(judged.map(async (check) => ({
     check,
     ...await askCheckBriefly(ports, { cluster, target, check, sinceMs: 0, maxAgeMs: 0 }, signal),

@@ -63,7 +63,9 @@ function follow(cluster: StagedCluster, facts: Facts): boolean {
   const { state, name } = cluster;
   if (state === State.SKIPPED || state === State.FAILED) return false;
   const seen = facts.observe(name);
-  cluster.ignoredChecks = cluster.ignoredChecks.filter((key) => !seen?.checkKeys("passing").includes(key));
+  cluster.ignoredChecks = cluster.ignoredChecks.filter((key) =>
+    !seen?.checkKeys("passing").includes(key)
+  );
   if (seen === undefined) {
     leaveOut(cluster, StagedUpgradeReason.ClusterSkipped("the cluster was deleted"), facts.nowMs);
   } else if (seen.change) return followChange(cluster, { ...seen, change: seen.change }, facts);

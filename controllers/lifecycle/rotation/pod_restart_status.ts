@@ -184,7 +184,9 @@ function withProbes({ baselines }: Spec, work: WorkOf<"list">): Changes {
       restart.isDaemon !== (kind === "dns")
     ),
   }));
-  const untested = restarts.filter(({ probes }) => probes.length === 0 || probes.some(isOwnProbeUntested));
+  const untested = restarts.filter(({ probes }) =>
+    probes.length === 0 || probes.some(isOwnProbeUntested)
+  );
   return { restarts, baselines: [], untestedNodes: [...new Set(untested.map(({ node }) => node))] };
 }
 

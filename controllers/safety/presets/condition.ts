@@ -32,7 +32,9 @@ export function conditionProblem(
   condition: string,
   key: keyof typeof ENVIRONMENTS,
 ): string | undefined {
-  if (key === "sample" && !celProblem(withDoubleLiterals(condition), ENVIRONMENTS.sample)) return undefined;
+  if (key === "sample" && !celProblem(withDoubleLiterals(condition), ENVIRONMENTS.sample)) {
+    return undefined;
+  }
   // A field has no static type, and may be the whole condition.
   const problem = celProblem(condition, ENVIRONMENTS[key]);
   return problem && celProblem(`true && (${condition}\n)`, ENVIRONMENTS[key]) && problem;

@@ -43,7 +43,10 @@ Deno.test("a query judges the whole soak time: no answer holds, and a failure st
 });
 
 Deno.test("a check that failed before a cluster's turn counts only once it has passed", async () => {
-  await using shop = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen: () => {} }, () => new Response(null, { status: 503 }));
+  await using shop = Deno.serve(
+    { hostname: "127.0.0.1", port: 0, onListen: () => {} },
+    () => new Response(null, { status: 503 }),
+  );
   await using fleet = await startFleet();
   const text = JSON.stringify([{ name: "shop", url: `http://127.0.0.1:${shop.addr.port}` }]);
   const publish = (result: Result) => {

@@ -99,7 +99,10 @@ function checksOf(facts: ProgressFacts, kind: string, machine: MachineProgress):
       result,
       message: result === "pending" ? "" : text,
     },
-    ...listIneffectiveChecks(facts, id).map((each) => ({ ...each, statement: `The ${each.name} passes` })),
+    ...listIneffectiveChecks(facts, id).map((each) => ({
+      ...each,
+      statement: `The ${each.name} passes`,
+    })),
     ...probes.map((probe) => ({ ...checkOfProbe(probe, machine), statement: statementOf(probe) })),
   ].map(({ name, statement, result, message }) =>
     create(CheckSchema, {

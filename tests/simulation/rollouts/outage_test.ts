@@ -22,24 +22,38 @@ const PATCHES = {
 for (const [kind, patchOf] of Object.entries(PATCHES)) {
   for (const outage of ["503", "timeout"]) {
     Deno.test(`a ${kind} rolls out during a ${outage} that began after the last rollout`, async () => {
-      await using site = await startCluster({ workers: 2, defaults: "none", risks: { automaticRollback: true } });
+      await using site = await startCluster({
+        workers: 2,
+        defaults: "none",
+        risks: { automaticRollback: true },
+      });
       let answer = "200";
       const getFromService = () =>
         answer === "timeout"
           ? Promise.reject(new CodedError("deadlineExceeded", "No answer"))
           : Promise.resolve({ status: Number(answer), text: "", isFromApiServer: false });
       await site.stopServer();
-      site.wrapPorts = (ports) => ({ ...ports, kubernetes: { ...ports.kubernetes, getFromService } });
-      await site.user.edit(Cluster, CLUSTER, {}, { [SETTINGS.healthChecks.key]: "{name: shop, service: shop/web:80}" });
+      site.wrapPorts = (ports) => ({
+        ...ports,
+        kubernetes: { ...ports.kubernetes, getFromService },
+      });
+      await site.user.edit(Cluster, CLUSTER, {}, {
+        [SETTINGS.healthChecks.key]: "{name: shop, service: shop/web:80}",
+      });
       const rollOut = async (mark: string): Promise<void> => {
         await site.user.patch(mark, patchOf(mark), { [LABEL_MACHINE_SET]: setOf(false) });
-        const isDone = () => site.workers.every(({ config }) => config?.text.includes(`"${mark}"`)) &&
+        const isDone = () =>
+          site.workers.every(({ config }) => config?.text.includes(`"${mark}"`)) &&
           site.list(MachineSetSlots).every(({ spec }) => spec.slots.length === 0);
         await site.until(`both workers pass with ${mark}`, isDone, 4 * MINUTE_MS);
       };
       await rollOut("4711");
       answer = "503";
-      await site.until("the outage is reported", () => site.waitCodes.includes("PatchSuspected"), 4 * MINUTE_MS);
+      await site.until(
+        "the outage is reported",
+        () => site.waitCodes.includes("PatchSuspected"),
+        4 * MINUTE_MS,
+      );
       answer = outage;
       await rollOut("4712");
       deepStrictEqual(site.list(ConfigRollback), []);
