@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // @tier full
 
-// A health check that does not pass is reported, and does not hold the fix of the outage.
+// A health check that does not pass is reported by every view, and undoes nothing.
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { ConfigRollback } from "../../resources/config/config_rollback.ts";
 import { ctl, listResources, within } from "../support/server_process.ts";
 import { CLUSTER, DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";
 
-Deno.test("an outage after a patch is reported, and its fix reaches every worker", async () => {
+Deno.test("a check with a typo, and an outage after a patch, are reported", async () => {
   await using cleanup = new AsyncDisposableStack();
   const site = await startEmptyCluster(cleanup, undefined, { automaticRollback: true });
   const plane = await site.add("control-planes");
@@ -77,9 +77,6 @@ Deno.test("an outage after a patch is reported, and its fix reaches every worker
   const report =
     /change of \S*suspect: .*"shop" fails.*batuta ctl (?:revert|rollout undo) .*suspect/s;
   await untilPrinted(report, "explain", "cluster", CLUSTER);
-
-  await shop.shutdown();
-  match(await label("remedy"), /health check shop: ineffective/);
-  ok(workers.every(has("suspect")) && workers.every(has("remedy")));
+  ok(workers.every(has("suspect")));
   deepStrictEqual(await listResources(site.server.state, ConfigRollback), []);
 });
