@@ -12,6 +12,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { instantMs, type Resource } from "../../lib/cosi/resource.ts";
 import {
   type LastConfigChange,
+  LastConfigChange_Impact as StoredImpact,
   LastConfigChangeSchema,
 } from "../../proto/gen/batuta/controller_state_pb.ts";
 import type {
@@ -19,16 +20,24 @@ import type {
   ClusterMachineConfigStatus,
 } from "../../resources/config/machine_config.ts";
 import { diffTexts } from "../../talos/config/diff.ts";
+import type { Impact } from "../../talos/config/effects/table.ts";
 
 const MAX_LENGTH = 64 << 10;
 /** The maximum number of changed keys in a message. */
 const MAX_KEYS = 6;
+
+const STORED_IMPACTS: Readonly<Record<Impact, StoredImpact>> = {
+  any: StoredImpact.ANY,
+  kubelet: StoredImpact.KUBELET,
+  none: StoredImpact.NONE,
+};
 
 /** The record of a change. Absent for a first or an unchanged configuration. */
 export function changeOf(
   before: AppliedConfig,
   after: AppliedConfig,
   nowMs: number,
+  impact: Impact = "any",
 ): LastConfigChange | undefined {
   const sha256 = after.clusterMachineConfigSha256;
   if (["", sha256].includes(before.clusterMachineConfigSha256)) return undefined;
@@ -38,7 +47,19 @@ export function changeOf(
   const diff = whole.length <= MAX_LENGTH
     ? whole
     : `${whole.slice(0, whole.lastIndexOf("\n", MAX_LENGTH))}\n\\ the rest is too large to keep\n`;
-  return create(LastConfigChangeSchema, { sha256, time: timestampFromMs(nowMs), diff });
+  return create(LastConfigChangeSchema, {
+    sha256,
+    time: timestampFromMs(nowMs),
+    diff,
+    impact: STORED_IMPACTS[impact],
+  });
+}
+
+/** The impact of the change that produced the applied configuration. */
+export function lastImpactOf({ spec }: Resource<typeof ClusterMachineConfigStatus>): Impact {
+  if (spec.lastChange?.sha256 !== spec.clusterMachineConfigSha256) return "any";
+  if (spec.lastChange.impact === StoredImpact.NONE) return "none";
+  return spec.lastChange.impact === StoredImpact.KUBELET ? "kubelet" : "any";
 }
 
 /** The change that produced the applied configuration. A rejected change is not returned. */

@@ -22,12 +22,12 @@ const TRIAL_MS = 60_000;
 const CONTROL_PLANE_WATCH_MS = 25_000;
 
 /**
- * Stabilization period of a worker, at most that of a control plane. It covers two kubelet health
- * checks by Talos and one renewal of the node lease.
+ * Stabilization period of a worker, and the default after a change of only the kubelet. It covers two
+ * kubelet health checks by Talos and one renewal of the node lease.
  *
  * @limit Rollouts
  */
-const WORKER_STABILIZATION_MS = 10_000;
+export const WORKER_STABILIZATION_MS = 10_000;
 
 /** Parses a validated duration; `undefined` for an empty one. */
 export function findMs(text = ""): number | undefined {

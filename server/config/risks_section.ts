@@ -83,7 +83,7 @@ export const RISKS = section({
   ),
   rolloutWaves: flag(
     false,
-    "Gives a change that needs no reboot to one worker, then to waves that double while no " +
+    "Gives a change that needs no reboot to one worker, then to waves that grow while no " +
       "machine fails. It applies to worker sets without a `maxParallelism`.",
   ),
   parallelKubeletUpgrades: flag(

@@ -3,6 +3,7 @@
 /**
  * Measures a Kubernetes upgrade of three control planes, with the default timers. The sizes are
  * numbers of workers. `BATUTA_BENCH_SPEED` sets the pace of the machines; 1 is that of real ones.
+ * A set of more than ten workers has `maxParallelism: 10`, which releases up to 0.5.0 ignore here.
  *
  * @module
  */
@@ -23,13 +24,22 @@ import {
   setVersion,
   startCluster,
 } from "./rollout_site.ts";
+import type { Release } from "./fleet_launcher.ts";
 
-const UPGRADE_MS = 30 * 60_000;
+const UPGRADE_MS = 60 * 60_000;
+const MAX_PARALLELISM = 10;
 const SPEED = Number(Deno.env.get("BATUTA_BENCH_SPEED") || 50);
 
-async function measure(program: string, workers: number): Promise<Figure[]> {
+async function measure(program: string, workers: number, release: Release): Promise<Figure[]> {
   await using cleanup = new AsyncDisposableStack();
-  const server = await startCluster(cleanup, program, { controlPlanes: 3, workers, speed: SPEED });
+  const isParallel = workers > MAX_PARALLELISM;
+  const server = await startCluster(cleanup, program, {
+    controlPlanes: 3,
+    workers,
+    speed: SPEED,
+    maxParallelism: isParallel ? MAX_PARALLELISM : 0,
+    risks: isParallel && release === "current" ? { parallelKubeletUpgrades: true } : {},
+  });
   await createResource(server.state, ClusterMaintenance, CLUSTER, {
     controlPlaneWatch: sized("", "1s"),
   });
@@ -40,8 +50,11 @@ async function measure(program: string, workers: number): Promise<Figure[]> {
     (spec) => spec.lastUpgradeVersion === NEXT.kubernetesVersion,
   );
   await untilAll(server.state, isDone, 1, AbortSignal.timeout(UPGRADE_MS));
-  const name = `Kubernetes upgrade of 3 + ${workers} machines at speed ${SPEED}`;
+  const name = `Kubernetes upgrade of 3 + ${workers} machines at speed ${SPEED}` +
+    (isParallel ? `, with maxParallelism ${MAX_PARALLELISM}` : "");
   return [[name, secondsSince(startMs), "s"]];
 }
 
-await compare(readSizes(sized(3, 1)).map((workers) => (program) => measure(program, workers)));
+await compare(
+  readSizes(sized(3, 1)).map((workers) => (program, release) => measure(program, workers, release)),
+);

@@ -28,7 +28,7 @@ import {
   TALOS_VERSION,
 } from "../support/server_process.ts";
 import { type Goal, logUnexpectedExit, untilAll } from "./fleet_client.ts";
-import { BASELINE, createLauncher } from "./fleet_launcher.ts";
+import { BASELINE, createLauncher, type Release } from "./fleet_launcher.ts";
 import { LAB_ENVIRONMENT, secondsSince, show, showProgress } from "./fleet_site.ts";
 import { startProgram } from "./line_process.ts";
 
@@ -51,6 +51,8 @@ export interface Layout {
   readonly speed: number;
   /** 0 leaves the workers with the default strategy of a template. */
   readonly maxParallelism?: number;
+  /** Further keys of the server's section `risks`. */
+  readonly risks?: Readonly<Record<string, boolean>>;
 }
 
 /** A measured value. */
@@ -60,14 +62,14 @@ export type Figure = readonly [name: string, value: number, unit: string];
 export async function startCluster(
   cleanup: AsyncDisposableStack,
   program: string,
-  { controlPlanes, workers, speed, maxParallelism = 0 }: Layout,
+  { controlPlanes, workers, speed, maxParallelism = 0, risks }: Layout,
 ): Promise<ServerProcess> {
   const offered = [KUBERNETES_VERSION, NEXT.kubernetesVersion];
   const server = cleanup.use(
     await startServerProcess({
       program,
       versions: { [TALOS_VERSION]: offered, [NEXT.talosVersion]: offered },
-      settings: { risks: { rolloutWaves: true } },
+      settings: { risks: { rolloutWaves: true, ...risks } },
     }),
   );
   logUnexpectedExit(server);
@@ -164,7 +166,7 @@ export async function setVersion(
 
 /** Runs each measurement with the current executable and then with the baseline, and reports both. */
 export async function compare(
-  measurements: readonly ((program: string) => Promise<Figure[]>)[],
+  measurements: readonly ((program: string, release: Release) => Promise<Figure[]>)[],
 ): Promise<void> {
   const directory = await Deno.makeTempDir();
   try {
@@ -172,13 +174,13 @@ export async function compare(
     const { path: program, select } = createLauncher(`${directory}/batuta`);
     for (const measure of measurements) {
       await select("current");
-      const figures = await measure(program);
+      const figures = await measure(program, "current");
       for (const [name, value, unit] of BASELINE ? figures : []) {
         console.error(`${name}: ${value.toFixed(0)} ${unit}`);
       }
       await select("baseline");
       // A release that cannot run a size leaves the current figures without a peer.
-      const peers = BASELINE && await measure(program).catch(console.error) ||
+      const peers = BASELINE && await measure(program, "baseline").catch(console.error) ||
         [];
       for (const [at, [name, value, unit]] of figures.entries()) {
         const [peer, peerValue] = ["baseline", peers[at]?.[1]];

@@ -262,3 +262,13 @@ Deno.test("a dual-stack cluster is probed in both address families, or the secon
     );
   }
 });
+
+Deno.test("a probe that fails within the stabilization period fails only when it runs after it", async () => {
+  const { run, configure } = await startCluster();
+  configure("a", "SysctlConfig, params: {a: b}");
+  strictEqual((await run("overlap")).some(isOpen), false);
+  const [[setting, expected]] = BAD_SETTINGS;
+  configure("a", setting);
+  strictEqual(describeFailure(await run("overlap")), "");
+  match(describeFailure(await run("result")), expected);
+});

@@ -29,6 +29,9 @@ import type { ClusterMaintenance } from "../../../resources/maintenance/cluster_
 import type { EtcdLoss } from "./etcd_loss.ts";
 import type { FinalCheck } from "../../rollout/disruption/final_check.ts";
 import { appliedTextSha256, hashConfig, nextAddressUpdate } from "../../config/config_hash.ts";
+import type { Impact } from "../../../talos/config/effects/table.ts";
+import { impactOf } from "../../../talos/config/effects/settings.ts";
+import { findChanges } from "../../safety/probes/deferred.ts";
 
 /** The additional inputs of a configuration change. */
 export interface ApplyFacts extends ConfigStatusFacts, ReturnFacts {
@@ -99,7 +102,7 @@ export function applyPermanently(
     spec: {
       ...spec,
       ...newChange(facts, pending),
-      lastChange: changeOf(previous, spec, nowMs),
+      lastChange: changeOf(previous, spec, nowMs, impactOfApply(current, config)),
       plannedTaints: plannedTaintsOf(current, config),
       setsNodeLabels: true,
       ...current && textSha256 !== configSha256 &&
@@ -123,6 +126,15 @@ export function applyPermanently(
       ...!isRunning && { isFirst: true },
     },
   };
+}
+
+/** The health gate also judges an earlier change that has not passed, and the undoing of drift. */
+function impactOfApply(current: ApplyFacts["current"], { spec }: PendingApply["config"]): Impact {
+  if (!current?.spec.clusterMachineConfigSha256) return "any";
+  const { gate, lastChange, drift } = current.spec;
+  const followsOpenChange = gate !== GateState.NONE && lastChange !== undefined;
+  if (followsOpenChange || drift !== undefined) return "any";
+  return impactOf(findChanges(spec.data, current));
 }
 
 /** The taints that this change, or an earlier one with a risk check for them, has added. */

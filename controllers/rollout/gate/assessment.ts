@@ -5,6 +5,8 @@
 import { observe, type Observed, type Observing, WATCHED_MS } from "./gate.ts";
 import { advance, isMidPeriod, type Progress, remainingMs, type Verdict } from "./stabilization.ts";
 import { type OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
+import type { Impact } from "../../../talos/config/effects/table.ts";
+import { periodMsOf, probeOverlapMsOf, unaffectedInstancesOf } from "./period.ts";
 
 /** Observations that are further apart do not prove continuous health, in ms. */
 export const MAX_GAP_MS = 120_000;
@@ -20,6 +22,10 @@ export interface Question {
   readonly tolerated?: readonly string[] | undefined;
   /** Without it, the outcome checks are not run. With "new", the evidence can serve as one. */
   readonly baseline?: OutcomeBaseline | "new" | undefined;
+  /** What the effect table expects of the change. The default is `any`. */
+  readonly impact?: Impact | undefined;
+  /** Probes wait for the verdict, and may begin before the period ends. */
+  readonly overlapsProbes?: boolean | undefined;
   /** The machine has passed, so watches are enough to find a new failure. */
   readonly hasPassed?: boolean;
   /** Called when a watch reports a change of the evidence. */
@@ -34,6 +40,9 @@ export interface Series {
   readonly observedMs: number;
   readonly progress: Progress;
   readonly stabilizationMs: number;
+  /** The expected impact, or `any` once the machine has shown a larger one. */
+  readonly impact: Impact;
+  readonly unaffectedInstances: string;
 }
 
 /** An observation, and what follows from it. */
@@ -44,6 +53,8 @@ export interface Assessment extends Observed {
   readonly isWatched: boolean;
   /** The rest of the stabilization period; 0 if none is running. */
   readonly remainingMs: number;
+  /** The part of the period, at its end, in which probes may run. */
+  readonly overlapMs: number;
 }
 
 /** Continues a series. Only calls begin or end a stabilization period, because a watch may be dead. */
@@ -69,20 +80,53 @@ export async function assess(
 
 function extendSeries(
   last: Series | undefined,
-  { call, tolerated = [] }: Question,
+  question: Question,
   observed: Observed,
   nowMs: number,
 ): Omit<Assessment, "isWatched"> {
-  const { observation, boot, stabilizationMs } = observed;
+  const { call, tolerated = [], overlapsProbes } = question;
+  const { observation, boot, maintenance, evidence } = observed;
   const isContinuous = last?.call === call && last.boot === boot &&
     Math.abs(nowMs - last.observedMs) <= MAX_GAP_MS;
   const { progress: before = {}, firstObservedMs = nowMs } = isContinuous ? last : {};
+  const impact = observedImpactOf(isContinuous ? last : undefined, question, observed);
+  const stabilizationMs = periodMsOf(maintenance, evidence.isControlPlane, impact);
   const { progress, verdict } = advance(before, observation, { tolerated, stabilizationMs }, nowMs);
   const isOverdue = !verdict.isPassed && nowMs - firstObservedMs >= OVERDUE_MS;
+  const restMs = remainingMs(progress, stabilizationMs, nowMs);
+  const overlapMs = overlapsProbes ? probeOverlapMsOf(stabilizationMs, impact) : 0;
+  const mayProbe = verdict.isPassed ? overlapMs > 0 : restMs > 0 && restMs <= overlapMs;
   return {
     ...observed,
-    series: { call, boot, firstObservedMs, observedMs: nowMs, progress, stabilizationMs },
-    verdict: isOverdue ? { ...verdict, isOverdue } : verdict,
-    remainingMs: remainingMs(progress, stabilizationMs, nowMs),
+    series: {
+      call,
+      boot,
+      firstObservedMs,
+      observedMs: nowMs,
+      progress,
+      stabilizationMs,
+      impact,
+      unaffectedInstances: unaffectedInstancesOf(observation, impact),
+    },
+    verdict: {
+      ...verdict,
+      ...isOverdue && { isOverdue },
+      ...mayProbe && { probePeriod: String(progress.healthy?.sinceMs) },
+    },
+    remainingMs: restMs,
+    overlapMs,
   };
+}
+
+/** A short period holds only while the machine behaves as the effect table says. */
+function observedImpactOf(
+  last: Series | undefined,
+  { impact = "any" }: Question,
+  { observation, evidence }: Observed,
+): Impact {
+  // Without mirror pods, only Talos's slow poll shows that a static pod has crashed.
+  if (evidence.node === undefined) return "any";
+  if (last === undefined) return impact;
+  const hasRestarted = last.unaffectedInstances !== unaffectedInstancesOf(observation, impact);
+  return hasRestarted ? "any" : last.impact;
 }

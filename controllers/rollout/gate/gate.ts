@@ -31,7 +31,6 @@ import { ClusterMachineConfigStatus } from "../../../resources/config/machine_co
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { stabilizationMsOf } from "../../../resources/maintenance/timings.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { ClusterRiskStatus, RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
@@ -53,6 +52,7 @@ import {
 import { withOutcomes } from "../../safety/evidence/outcomes.ts";
 import { isCanaryDrain } from "../../safety/guards/operation_ids.ts";
 import { hasHadGoodPatches } from "./restored_patches.ts";
+import type { ClusterMaintenanceSpec } from "../../../proto/gen/batuta/maintenance_pb.ts";
 
 /** The external dependencies of the health gate. */
 export interface HealthPorts extends EvidencePorts {
@@ -99,7 +99,7 @@ export interface Observed {
   readonly evidence: Evidence;
   readonly observation: Observation;
   readonly boot: string;
-  readonly stabilizationMs: number;
+  readonly maintenance: ClusterMaintenanceSpec | undefined;
 }
 
 /**
@@ -166,7 +166,7 @@ export async function observe(
       ? withOutcomes(observation, evidence, baseline)
       : observation,
     boot: facts.target?.boot ?? "",
-    stabilizationMs: stabilizationMsOf(facts.maintenance?.spec, isControlPlane),
+    maintenance: facts.maintenance?.spec,
   };
   return withHealthChecks(ports, observed, { id, labels, baseline, maxAgeMs }, reader, signal);
 }

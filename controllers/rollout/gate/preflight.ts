@@ -12,6 +12,7 @@ import { type HealthPorts, type HealthReader, observe } from "./gate.ts";
 import type { Finding } from "../../safety/evidence/checks.ts";
 import { baselineOf, hasFailedCall } from "../../safety/evidence/outcomes.ts";
 import { type OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
+import { stabilizationMsOf } from "../../../resources/maintenance/timings.ts";
 
 /** The least time that {@linkcode settleMsOf} returns. */
 const MIN_SETTLE_MS = 3_000;
@@ -50,7 +51,8 @@ export function createBaselineReader(ports: HealthPorts): BaselineReader {
   const failing = new Map<string, { readonly sinceMs: number; readonly observedMs: number }>();
   return async (id, reader, signal) => {
     const observed = await observe(id, { ports, reader, signal }, { baseline: "new" });
-    const { evidence, observation: { findings }, stabilizationMs } = observed;
+    const { evidence, observation: { findings }, maintenance } = observed;
+    const stabilizationMs = stabilizationMsOf(maintenance, evidence.isControlPlane);
     const outcomes = baselineOf(evidence);
     const nowMs = ports.clock.nowMs();
     prune(failing, nowMs);

@@ -28,6 +28,8 @@ export interface Verdict {
    * but a configuration change is not complete.
    */
   readonly awaited?: string;
+  /** Identifies the stabilization period, from the time at which probes may run in it. */
+  readonly probePeriod?: string;
 }
 
 /** An uninterrupted run of healthy observations. */

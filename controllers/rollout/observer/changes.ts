@@ -38,6 +38,8 @@ import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repair_status.ts";
 import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { PodRestartStatus } from "../../../resources/rotation/rotation.ts";
+import type { Impact } from "../../../talos/config/effects/table.ts";
+import { lastImpactOf } from "../../config/last_change.ts";
 
 /** How many of the last changed machines of a set are checked although their status is ready. */
 export const RECENT = 5;
@@ -99,6 +101,8 @@ export interface Change {
   readonly gate?: LastCall & { readonly step?: string; readonly since?: Instant | undefined };
   /** The operation restarts the machine or its pods, so that they need time to start. */
   readonly restarts?: boolean;
+  /** Set for a configuration that needs no reboot, on a machine that has not failed. */
+  readonly impact?: Impact;
   /** The machine has used up its time to pass. */
   readonly isTimedOut?: boolean;
 }
@@ -221,8 +225,10 @@ function ofConfig(facts: ChangeFacts): Change | undefined {
   };
   if (applyingSha256 !== "") return { ...own, stage: "preparing", ...isApplyDeferred && { gate } };
   const restarts = config.spec.preRebootBootId !== "";
+  const needsFullPeriod = restarts || isFailedPhase(facts.observation?.phase);
   return {
     ...own,
+    ...!needsFullPeriod && { impact: lastImpactOf(config) },
     gate,
     stage: restarts && awaitsReboot(config, facts) ? "rebooting" : "inGate",
     restarts,

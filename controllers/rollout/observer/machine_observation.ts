@@ -257,12 +257,14 @@ async function observeChanges(
 }
 
 function questionOf(change: Change, last: Series | undefined, facts: Facts): Question {
-  const { stage, gate, tolerated, baseline } = change;
+  const { stage, gate, tolerated, baseline, impact } = change;
   if (gate !== undefined) {
     return {
       call: `${gate.operation} ${gate.call}`,
       tolerated,
       baseline,
+      impact,
+      overlapsProbes: impact !== undefined && Boolean(facts.verification?.spec.probes.length),
       onChange: facts.onChange,
     };
   }
@@ -354,10 +356,11 @@ function nextPollMs(
   return Math.min(...intervals);
 }
 
-function gatePollMs({ evidence, verdict, isWatched, remainingMs }: Assessment): number {
+function gatePollMs({ evidence, verdict, isWatched, remainingMs, overlapMs }: Assessment): number {
   if (evidence.live === undefined) return UNREACHABLE_POLL_MS;
   if (remainingMs === 0) return verdict.isOverdue ? EXITS_POLL_MS : HEALTH_POLL_MS;
   // Watches report each change of a worker. The health of etcd and the API server needs calls.
   const isWokenByEvents = isWatched && !evidence.isControlPlane;
-  return Math.min(remainingMs, isWokenByEvents ? WATCH_POLL_MS : HEALTH_POLL_MS);
+  const nextStepMs = remainingMs > overlapMs ? remainingMs - overlapMs : remainingMs;
+  return Math.min(nextStepMs, isWokenByEvents ? WATCH_POLL_MS : HEALTH_POLL_MS);
 }

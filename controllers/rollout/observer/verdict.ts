@@ -98,8 +98,15 @@ export function verdictOf(
   if (found === undefined) {
     return { isPassed: false, reason: "the machine has not been checked yet" };
   }
-  const { isPassed, reason, isOverdue, hasKubelet, awaited } = found;
-  return { isPassed, reason, isOverdue, hasKubelet, ...awaited !== "" && { awaited } };
+  const { isPassed, reason, isOverdue, hasKubelet, awaited, probePeriod } = found;
+  return {
+    isPassed,
+    reason,
+    isOverdue,
+    hasKubelet,
+    ...awaited !== "" && { awaited },
+    ...probePeriod !== "" && { probePeriod },
+  };
 }
 
 /** The same for a controller whose primary is not the machine. That controller must poll. */

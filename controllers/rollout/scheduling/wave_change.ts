@@ -8,7 +8,7 @@ import type {
   ClusterMachineConfig,
   ClusterMachineConfigStatus,
 } from "../../../resources/config/machine_config.ts";
-import type { SettingChange } from "../../../talos/config/effects/settings.ts";
+import { impactOf, type SettingChange } from "../../../talos/config/effects/settings.ts";
 import {
   CONTROL_PLANE_ENTRIES_EFFECT,
   WORKER_ENDPOINT_EFFECT,
@@ -46,6 +46,7 @@ export function waveChangeOf(changes: readonly SettingChange[]): WaveChange | un
     key: keyOf(changes),
     reverts: keyOf(changes.map((each) => ({ ...each, before: each.after, after: each.before }))),
     isInert: changes.every(({ effect }) => effect.isInert && effect.timing !== "serviceRestart"),
+    impact: impactOf(changes),
   };
 }
 

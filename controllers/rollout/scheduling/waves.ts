@@ -2,8 +2,8 @@
 
 /**
  * Selects the workers that get a change at once, if it needs no reboot: one first, and then waves
- * with one machine more than all that have passed. A wave starts when the one before it has ended, so
- * a failure stops the rollout at its wave.
+ * that double, or grow tenfold if the change has no impact. A wave starts when the one before it has
+ * ended, so a failure stops the rollout at its wave.
  *
  * Only machines that were healthy, and run the same change, count as passed. Another change starts
  * with one machine again, and the slots of a wave are valid for one version of the configuration.
@@ -14,6 +14,7 @@
 import { create } from "@bufbuild/protobuf";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import { type MachineSlot, SlotWaveSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
+import type { Impact } from "../../../talos/config/effects/table.ts";
 
 /** A pending change that is not expected to reboot or drain its machine. */
 export interface WaveChange {
@@ -23,6 +24,8 @@ export interface WaveChange {
   readonly reverts?: string;
   /** It restarts nothing, and needs no probe. */
   readonly isInert: boolean;
+  /** The default is `any`. */
+  readonly impact?: Impact;
 }
 
 /** The state of one machine of a set, as far as waves depend on it. */
@@ -57,6 +60,9 @@ interface WaveFacts {
 /** The share of a set's workers that get a change at once, unless it is inert. */
 const WAVE_SHARE = 0.1;
 
+/** How many times larger than the one before it a wave is. */
+const WAVE_GROWTH: Readonly<Record<Impact, number>> = { none: 10, kubelet: 2, any: 2 };
+
 /** A worker that holds its slot for longer may be failing, in ms. It is twice its stabilization period. */
 const LATE_MS = 20_000;
 
@@ -67,10 +73,14 @@ export function waveLimit(workers: number, isInert: boolean, maxUnavailable = In
     : Math.max(1, Math.min(Math.floor(workers * WAVE_SHARE), maxUnavailable));
 }
 
+function waveSize(passed: number, limit: number, impact: Impact = "any"): number {
+  return Math.min((WAVE_GROWTH[impact] - 1) * passed + 1, limit);
+}
+
 /** How many waves the pending workers of a set need. */
-export function countWaves(pending: number, limit: number, passed = 0): number {
+export function countWaves(pending: number, limit: number, impact?: Impact, passed = 0): number {
   let waves = 0;
-  for (let done = passed; done < passed + pending; waves++) done += Math.min(done + 1, limit);
+  for (let done = passed; done < passed + pending; waves++) done += waveSize(done, limit, impact);
   return waves;
 }
 
@@ -105,7 +115,7 @@ export function selectWave<M extends WaveMember>(
   const { afterNumber = lastNumber } = present ?? {};
   const earlier = changed.filter(({ number }) => number <= afterNumber);
   const finished = changed.filter(({ number }) => number > afterNumber);
-  const size = hasLost ? 1 : Math.min(countPassed(earlier, change, facts) + 1, limit);
+  const size = hasLost ? 1 : waveSize(countPassed(earlier, change, facts), limit, change.impact);
   // The first machines of a large wave may finish before it is full. They never enlarge it.
   const isOpen = finished.length === 0 ||
     isFinishingOnTime(facts) && countPassed(finished, change, facts) === finished.length;

@@ -172,3 +172,15 @@ Deno.test("waveChangeOf() counts both steps of a worker's new endpoint as one ch
     ]);
   }
 });
+
+Deno.test("waves grow tenfold only if no part of the change has an impact", () => {
+  const wavesOf = (fields: string): number =>
+    countWaves(1_000, Infinity, changeOf("", fields)?.impact);
+  strictEqual(wavesOf("nodeLabels: {a: b}"), 4);
+  for (
+    const other of ["nodeTaints: {a: 'b:NoSchedule'}", "acceptedCAs: [{crt: YQ==}]", "future: 1"]
+  ) {
+    strictEqual(wavesOf(`nodeLabels: {a: b}, ${other}`), 10);
+  }
+  strictEqual(wavesOf(""), 10);
+});

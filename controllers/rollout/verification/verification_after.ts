@@ -6,15 +6,19 @@
  * @module
  */
 
-import { ConfigVerificationSpec_Phase as Phase } from "../../../proto/gen/batuta/verification_pb.ts";
+import {
+  ConfigVerificationSpec_Phase as Phase,
+  Probe_Result as Result,
+} from "../../../proto/gen/batuta/verification_pb.ts";
 import {
   describeFailure,
   describeOpen,
   isOpen,
   lacksBaseline,
+  reopen,
   withoutSkipped,
 } from "../../safety/probes/results.ts";
-import { IS_DUE, nextRunMs } from "../../safety/probes/runner.ts";
+import { IS_DUE, nextRunMs, PROBE_POLL_MS } from "../../safety/probes/runner.ts";
 import { HEALTH_POLL_MS } from "../gate/gate.ts";
 import {
   isCanary,
@@ -30,10 +34,11 @@ import { awaitsReboot } from "../gate/return_plan.ts";
 /** The steps after the configuration is applied. The health checks show that Talos has acted on it. */
 export function verify(
   machine: Member,
-  before: Spec,
+  stored: Spec,
   facts: VerificationFacts,
 ): VerificationPlan {
   const { boot, verdict, live, applied } = facts;
+  const before = withCurrentResults(stored, verdict);
   const probes = withoutSkipped(before.probes, facts.maintenance?.spec.skippedProbes).filter((
     probe,
   ) => !lacksBaseline(probe));
@@ -61,7 +66,14 @@ export function verify(
   if (spec.bootToEnd === boot || applied !== undefined && awaitsReboot(applied, facts)) {
     return pending("the machine has not rebooted yet");
   }
-  const run = `${spec.configSha256} ${boot}`;
+  const run = runOf(spec, boot);
+  if (verdict?.probePeriod && !verdict.isPassed) {
+    const { reason, probePeriod } = verdict;
+    const plan = write(machine, { ...spec, reason, probePeriod });
+    return probes.some(IS_DUE.overlap)
+      ? { ...plan, action: { kind: "overlap", probes, run }, retryAfterMs: PROBE_POLL_MS }
+      : plan;
+  }
   if (!verdict?.isPassed) {
     // System pods that cannot start look like slow ones. A container without a download tells them apart.
     const isStuck = verdict?.isOverdue && facts.hasKubelet && probes.some(IS_DUE.early);
@@ -80,6 +92,20 @@ export function verify(
   };
 }
 
+/** Results from within a stabilization period count only if the machine passes at the end of it. */
+function withCurrentResults(spec: Spec, verdict: VerificationFacts["verdict"]): Spec {
+  if (spec.probePeriod === "") return spec;
+  if (spec.probePeriod === verdict?.probePeriod) {
+    return verdict.isPassed ? { ...spec, probePeriod: "" } : spec;
+  }
+  const probes = spec.probes.map((probe) => probe.result === Result.PASSED ? reopen(probe) : probe);
+  return { ...spec, probes, probePeriod: "", probeAttempt: spec.probeAttempt + 1 };
+}
+
+function runOf({ configSha256, probeAttempt }: Spec, boot: string): string {
+  return probeAttempt === 0 ? `${configSha256} ${boot}` : `${configSha256} ${boot} ${probeAttempt}`;
+}
+
 /** Probes a canary that has passed, while others wait for its changes. The observer has its health. */
 export function watch(machine: Member, spec: Spec, facts: VerificationFacts): VerificationPlan {
   const { live, slotState, regression: found, maintenance, boot } = facts;
@@ -96,7 +122,7 @@ export function watch(machine: Member, spec: Spec, facts: VerificationFacts): Ve
       hasFailed: failure !== "" || found?.isSettled === true,
     }),
     ...found === undefined &&
-      { action: { kind: "watch", probes, run: `${spec.configSha256} ${boot}` } },
+      { action: { kind: "watch", probes, run: runOf(spec, boot) } },
     retryAfterMs: SLOW_POLL_MS,
   };
 }

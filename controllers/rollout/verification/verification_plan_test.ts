@@ -88,7 +88,8 @@ function startMachine(more: Partial<VerificationFacts> = {}) {
         ? [...action.probes, ...action.kinds.map((kind) => ({ kind, baseline: action.baseline }))]
         : action.probes.map((probe) => ({
           ...probe,
-          [action.kind]: {
+          [action.kind === "overlap" ? "result" : action.kind]: {
+            overlap: Result.PASSED,
             baseline: Result.PASSED,
             result: Result.PASSED,
             early: Result.PASSED,
@@ -349,4 +350,24 @@ Deno.test("a worker in service is a better canary than one out of service, which
       .settle(BASE, MIRROR)?.canaryRank ?? 0;
   ok(rankOf(false) > rankOf(true));
   ok(rankOf(true) >= Rank.MayChangeNow);
+});
+
+Deno.test("probes from within a stabilization period count only if that period passes", () => {
+  const runWith = (...later: VerificationFacts["verdict"][]) => {
+    const more: { verdict?: VerificationFacts["verdict"] } = {};
+    const { settle, actions } = startMachine(more);
+    settle(BASE, MIRROR);
+    actions.length = 0;
+    const specs = [{ isPassed: false, reason: "a", probePeriod: "1" }, ...later].map((verdict) => {
+      more.verdict = verdict;
+      return settle(MIRROR, MIRROR);
+    });
+    return [actions.join(), specs.at(-1)?.phase, specs.at(-1)?.probeAttempt];
+  };
+  const passed = { isPassed: true, reason: "", probePeriod: "1" };
+  const repeated = ["overlap,result", Phase.PASSED, 1];
+  deepStrictEqual(runWith(), ["overlap", Phase.VERIFYING, 0]);
+  deepStrictEqual(runWith(passed), ["overlap", Phase.PASSED, 0]);
+  deepStrictEqual(runWith({ ...passed, probePeriod: "2" }), repeated);
+  deepStrictEqual(runWith({ isPassed: false, reason: "no heartbeat" }, passed), repeated);
 });

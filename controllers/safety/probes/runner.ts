@@ -10,6 +10,7 @@ import { runJobProbes } from "./job_probes.ts";
 import { runNetworkProbes } from "./network_probes.ts";
 import { runProbes } from "./probes.ts";
 import {
+  HEALTH_CHECK,
   isDropped,
   isOpen,
   JOB,
@@ -22,10 +23,11 @@ import type { ProbePorts, ProbeSubject } from "./subject.ts";
 
 /**
  * Runs the probes before a change, after it, or again on a machine that has passed. `early` runs those
- * that need only a kubelet, on a machine that does not get healthy.
+ * that need only a kubelet, on a machine that does not get healthy. `overlap` runs near the end of the
+ * stabilization period. It stores no failure, because the machine still has time to settle.
  */
 export interface ProbeAction {
-  readonly kind: "baseline" | "early" | "result" | "watch";
+  readonly kind: "baseline" | "early" | "overlap" | "result" | "watch";
   readonly probes: readonly Probe[];
   /** Identifies the configuration and the boot. Each gets new pods and Services. */
   readonly run: string;
@@ -56,6 +58,8 @@ interface Timers {
   startedMs?: number | undefined;
   endedMs: number;
   outageMs?: number | undefined;
+  /** A probe has not passed in the last run. */
+  hasFailed?: boolean;
 }
 
 /** @param owner Keeps the objects of one controller apart from those of the others. */
@@ -88,6 +92,7 @@ export function createProbeRunner(
       const timers = known?.key === key ? known : { key, endedMs: nowMs };
       timersOf.set(id, timers);
       if (kind === "watch" && since(timers.endedMs) < WATCH_MS) return [...probes];
+      if (kind === "overlap" && timers.hasFailed) return [...probes];
       const startedMs = timers.startedMs ??= nowMs;
       const context = {
         ...subject,
@@ -113,6 +118,7 @@ export function createProbeRunner(
       const outcomes = new Map(parts.flatMap((part) => [...part]));
       const has = (wanted: Result): boolean =>
         outcomes.values().some(({ result }) => result === wanted);
+      timers.hasFailed = has(Result.FAILED) || has(Result.UNKNOWN);
       const waitedMs = since(timers.outageMs);
       if (!has(Result.PENDING)) {
         timers.startedMs = undefined;
@@ -131,6 +137,8 @@ export function createProbeRunner(
 export const IS_DUE: Readonly<Record<ProbeAction["kind"], (probe: Probe) => boolean>> = {
   baseline: lacksBaseline,
   early: (probe) => probe.kind === "container" && isOpen(probe),
+  // The user's own checks may react slowly, so they get the whole period.
+  overlap: (probe) => isOpen(probe) && probe.kind !== JOB && probe.test !== HEALTH_CHECK,
   result: isOpen,
   // A workload's port that has passed gets no further connection.
   watch: ({ test, baseline, result }) =>
@@ -146,6 +154,7 @@ function withOutcome(
 ): Probe {
   if (outcome === undefined || outcome.result === Result.PENDING) return probe;
   const { result, message } = outcome;
+  if (kind === "overlap" && result !== Result.PASSED) return probe;
   if (kind === "baseline") {
     return { ...probe, message, baseline: result === Result.PASSED ? result : Result.FAILED };
   }

@@ -73,6 +73,8 @@ export interface SetDuration {
   readonly ms: number;
   /** Its machines wait for those of the other sets, by an order or by the disruption budget. */
   readonly isInSequence: boolean;
+  /** The part of that time in which the other sets wait for its canary. */
+  readonly canaryMs?: number;
 }
 
 /** A predicted effect; without a weight, it is a warning. */

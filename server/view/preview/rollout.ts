@@ -26,7 +26,14 @@ import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 import { LABEL_CLUSTER, LABEL_CONNECTED, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { findHold, passesHold } from "../../../resources/maintenance/hold.ts";
-import { counted, type Effect, type Member, paceOf, type PreviewContext } from "./context.ts";
+import {
+  counted,
+  type Effect,
+  type Member,
+  paceOf,
+  type PreviewContext,
+  type SetDuration,
+} from "./context.ts";
 import { disruptionOf } from "./disruptions.ts";
 import { assumeTurnMs, type Work } from "./duration.ts";
 import { hasWaves } from "../../../controllers/rollout/scheduling/parallelism.ts";
@@ -103,7 +110,7 @@ export async function predictRollout(
     const isUpgrade = work === "kubernetes" || work === "upgrade";
     const precedesOtherSets = isUpgrade && (isControlPlane(set.metadata) || limitOf === undefined);
     const duration = work && {
-      ms: turns * assumeTurnMs(after, ref.id, work, isControlPlane(set.metadata)),
+      ...predictTime(after, set, own.map((member) => action.changeOf?.(member)), { work, turns }),
       isInSequence: precedesOtherSets ||
         Number.isFinite(disruption ? disruption.limit : Infinity),
     };
@@ -139,6 +146,21 @@ export async function predictRollout(
     if (text) predicted.push({ ref, text });
   }
   return predicted;
+}
+
+/** The time of a set whose members get these changes. A worker is the canary of all other sets. */
+function predictTime(
+  state: StateView,
+  { metadata }: Resource<typeof MachineSet>,
+  changes: readonly (WaveChange | undefined)[],
+  { work, turns }: { readonly work: Work; readonly turns: number },
+): Pick<SetDuration, "ms" | "canaryMs"> {
+  const cluster = metadata.labels[LABEL_CLUSTER] ?? "";
+  const turnMs = changes
+    .map((change) => assumeTurnMs(state, cluster, work, isControlPlane(metadata), change))
+    .reduce((sum, ms) => sum + ms, 0) / changes.length;
+  const isTested = work === "apply" && changes.some((change) => !change?.isInert);
+  return { ms: turns * turnMs, canaryMs: isTested && !isControlPlane(metadata) ? turnMs : 0 };
 }
 
 /** The end of a rollout's sentence, and how many times machines have to pass the health gate. */
@@ -180,7 +202,7 @@ function predictWaves(
   let [turns, largest] = [0, 1];
   for (const { 0: change, length } of groups) {
     const limit = change ? waveLimit(workers, change.isInert, maxUnavailable) : 1;
-    turns += countWaves(length, limit);
+    turns += countWaves(length, limit, change?.impact);
     largest = Math.max(largest, limit);
   }
   if (turns === own.length) return { pace: paceOf(1, own), turns };

@@ -9,7 +9,12 @@ import {
   ClusterMachineStatus,
 } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
-import { LABEL_CLUSTER, LABEL_CONNECTED, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import {
+  LABEL_CLUSTER,
+  LABEL_CONNECTED,
+  LABEL_CONTROL_PLANE_ROLE,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { createOverlay } from "../../api/overlay.ts";
 import { derive } from "./context.ts";
@@ -17,16 +22,25 @@ import { predictDurations } from "./duration.ts";
 import { predictRollout, type RolloutAction } from "./rollout.ts";
 import { limitOf } from "../../../controllers/rollout/scheduling/parallelism.ts";
 
-/** The sentences of a change to 100 workers, on a server with waves. */
-async function describe(action: Partial<RolloutAction>, maxParallelism = 0): Promise<string[]> {
+/** The sentences of a change to a cluster, on a server with waves. */
+async function describe(
+  action: Partial<RolloutAction>,
+  maxParallelism = 0,
+  size = { controlPlanes: 0, workers: 100 },
+): Promise<string[]> {
   const after = createOverlay({ peek: () => undefined, snapshot: () => [] });
   const labels = { [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "s", [LABEL_CONNECTED]: "" };
   const spec = { updateStrategy: 1, updateStrategyConfig: { rolling: { maxParallelism } } };
   derive(after, RiskPolicy, RISK_POLICY_ID, { spec: { rolloutWaves: true } });
   derive(after, MachineSet, "s", { spec, labels });
-  for (let number = 0; number < 100; number++) {
+  const ofPlanes = { ...labels, [LABEL_MACHINE_SET]: "p", [LABEL_CONTROL_PLANE_ROLE]: "" };
+  derive(after, MachineSet, "p", { spec, labels: ofPlanes });
+  for (let number = 0; number < size.workers + size.controlPlanes; number++) {
     for (const type of [MachineSetNode, ClusterMachine, ClusterMachineStatus]) {
-      derive(after, type, `w${number}`, { spec: {}, labels });
+      derive(after, type, `w${number}`, {
+        spec: {},
+        labels: number < size.workers ? labels : ofPlanes,
+      });
     }
   }
   const filteredView = { has: () => true, look: () => "missing" as const };
@@ -49,7 +63,7 @@ Deno.test("a plan names the waves of a change, and estimates its duration", asyn
   ]);
   deepStrictEqual(await describe({ changeOf: changeOf(false) }), [
     "100 machines of s, one first and then in growing waves of up to 10.",
-    "The rollout in c takes about 3 minutes.",
+    "The rollout in c takes about 4 minutes.",
   ]);
   deepStrictEqual(await describe({ changeOf: changeOf(true) }, 2), [
     "100 machines of s, 2 at a time.",
@@ -59,4 +73,13 @@ Deno.test("a plan names the waves of a change, and estimates its duration", asyn
     "100 machines of s, 1 at a time.",
     "The rollout in c takes about 3.5 hours, if a drain and a reboot take about 2 minutes.",
   ]);
+});
+
+Deno.test("an estimate follows the change's impact, and counts the canary and the probes", async () => {
+  const estimates = await Promise.all((["none", "kubelet", "any"] as const).map(async (impact) => {
+    const changeOf = () => ({ key: "a", isInert: impact === "none", impact });
+    const lines = await describe({ changeOf }, 0, { controlPlanes: 5, workers: 1 });
+    return /takes (.*)\./.exec(lines.join())?.[1];
+  }));
+  deepStrictEqual(estimates, [undefined, "about 4 minutes", "about 5 minutes"]);
 });

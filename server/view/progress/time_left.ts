@@ -15,7 +15,11 @@ import {
 } from "../../../controllers/rollout/scheduling/parallelism.ts";
 import { machineLockOf } from "../../../controllers/safety/guards/slot_state.ts";
 import { findWaveChange } from "../../../controllers/rollout/scheduling/wave_change.ts";
-import { countWaves, waveLimit } from "../../../controllers/rollout/scheduling/waves.ts";
+import {
+  countWaves,
+  type WaveChange,
+  waveLimit,
+} from "../../../controllers/rollout/scheduling/waves.ts";
 import { instantMs, type LiveView, type Resource } from "../../../lib/cosi/resource.ts";
 import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
@@ -139,8 +143,8 @@ function ofConfigs(facts: SetFacts): SetDuration {
     const passed = slots.filter(({ wave }) => wave?.change === change.key).length;
     const { maxUnavailable } = settingsOf(facts.cluster.metadata);
     const limit = waveLimit(members.length, change.isInert, maxUnavailable);
-    const waves = countWaves(pending.length, limit, passed);
-    return { ms: waves * turnMsOf(facts, "apply", 1), isInSequence: false };
+    const waves = countWaves(pending.length, limit, change.impact, passed);
+    return { ms: waves * turnMsOf(facts, "apply", 1, change), isInSequence: false };
   }
   const disruption = reboots
     ? disruptionOf(state, set, Purpose.CONFIG, limitOf(set, true))
@@ -149,13 +153,18 @@ function ofConfigs(facts: SetFacts): SetDuration {
   const canaries = Number(hasCanary(set) && slots.length === 0 && atOnce === Infinity);
   const turns = canaries + Math.max(1, Math.ceil(pending.length / atOnce));
   return {
-    ms: turns * turnMsOf(facts, reboots ? "reboot" : "apply", atOnce),
+    ms: turns * turnMsOf(facts, reboots ? "reboot" : "apply", atOnce, change),
     isInSequence: limit !== Infinity,
   };
 }
 
 /** The median, so that a pause or one slow drain does not decide the estimate. */
-function turnMsOf({ state, cluster, set, slots }: SetFacts, work: Work, atOnce: number): number {
+function turnMsOf(
+  { state, cluster, set, slots }: SetFacts,
+  work: Work,
+  atOnce: number,
+  change?: WaveChange,
+): number {
   const own = slots.filter(({ purpose }) => purpose === (work === "upgrade" ? "upgrade" : ""));
   const turns = Map.groupBy(own, ({ wave, number }) => wave?.afterNumber ?? number - 1n);
   const starts = turns.values().map(([first]) => instantMs(first?.since)).toArray()
@@ -164,5 +173,5 @@ function turnMsOf({ state, cluster, set, slots }: SetFacts, work: Work, atOnce: 
     a - b
   );
   return lengths[Math.floor((lengths.length - 1) / 2)] ??
-    assumeTurnMs(state, cluster.metadata.id, work, isControlPlane(set));
+    assumeTurnMs(state, cluster.metadata.id, work, isControlPlane(set), change);
 }

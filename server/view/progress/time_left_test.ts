@@ -54,7 +54,7 @@ Deno.test("the time left of a label follows from the turns or the waves that rem
   });
   const serial = minutes();
   await put(RiskPolicy, [RISK_POLICY_ID], { rolloutWaves: true });
-  deepStrictEqual([serial, minutes()], [22, 2]);
+  deepStrictEqual([serial, minutes()], [13, 0]);
 });
 
 Deno.test("the time left of an upgrade follows the measured turns, and ends with a stop", async () => {

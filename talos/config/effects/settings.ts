@@ -17,6 +17,7 @@ import {
   CONTROL_PLANE_ENTRIES_EFFECT,
   type Effect,
   EFFECT_OF_PATH,
+  type Impact,
   NEWER_TALOS_EFFECT,
   UNKNOWN_EFFECT,
   WORKER_ENDPOINT_EFFECT,
@@ -194,6 +195,13 @@ export function onTalos(changes: readonly SettingChange[], talosVersion: string)
       ? { ...change, effect: { timing: "serviceRestart" } }
       : change
   );
+}
+
+/** The largest impact of some changes. A difference that shows in no setting may have any. */
+export function impactOf(changes: readonly Pick<SettingChange, "effect">[]): Impact {
+  const impacts = new Set(changes.map(({ effect }) => effect.impact ?? "any"));
+  if (impacts.size === 0 || impacts.has("any")) return "any";
+  return impacts.has("kubelet") ? "kubelet" : "none";
 }
 
 /** Whether a change could disconnect the machine. */

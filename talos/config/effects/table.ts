@@ -23,9 +23,14 @@ export type Timing =
   /** An upgrade keeps the volume. */
   | "nextWipe";
 
+/** What a change may restart or disturb on a machine. */
+export type Impact = "none" | "kubelet" | "any";
+
 /** What a change of a field does, and what a rollout does about it. */
 export interface Effect {
   readonly timing: Timing;
+  /** Selects the stabilization period and the growth of waves. The default is `any`. */
+  readonly impact?: Impact;
   /** The change can cut the machine off from the server, so it is applied in try mode first. */
   readonly isTried?: true;
   /** The change needs no canary and no probe. */
@@ -81,7 +86,7 @@ const CONTROL_PLANE_POD = "extraArgs env resources";
 /** Each effect with its fields. */
 export const EFFECTS: readonly (readonly [Effect, string])[] = [
   [
-    { timing: "immediately", isInert: true },
+    { timing: "immediately", isInert: true, impact: "none" },
     `
 v1alpha1: version persist
 machine: certSANs logging
@@ -271,7 +276,7 @@ KubeletConfig: clusterDNS defaultRuntimeSeccompProfileEnabled`,
     { timing: "serviceRestart" },
     `
 machine: pods
-machine.kubelet: extraMounts disableManifestsDirectory
+machine.kubelet: disableManifestsDirectory
 cluster: controlPlane token aescbcEncryptionSecret secretboxEncryptionSecret
 cluster: aggregatorCA serviceAccount externalCloudProvider
 cluster.apiServer: extraVolumes authorizationConfig
@@ -293,7 +298,12 @@ KubeEtcdEncryptionConfig: config
 KubeNodeConfig: skipNodeRegistration registerWithFQDN nodeIP
 KubeSchedulerConfig: ${CONTROL_PLANE_POD} enabled config
 KubeServiceAccountConfig: issuer accepted
-KubeStaticPodConfig: name pod
+KubeStaticPodConfig: name pod`,
+  ],
+  [
+    { timing: "serviceRestart", impact: "kubelet" },
+    `
+machine.kubelet: extraMounts
 KubeletConfig: config extraArgs`,
   ],
 
@@ -341,7 +351,7 @@ UserVolumeConfig: volumeType filesystem encryption`,
 
   // The server sets these for each installation and upgrade.
   [
-    { timing: "nextInstallation", isInert: true },
+    { timing: "nextInstallation", isInert: true, impact: "none" },
     `
 machine.install: disk diskSelector image wipe grubUseUKICmdline
 UnattendedInstallConfig: reboot installer provisioning`,

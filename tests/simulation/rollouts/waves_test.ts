@@ -65,10 +65,10 @@ async function start(count: number) {
   };
 }
 
-fullTest("a label reaches 40 workers in waves that double", async () => {
+fullTest("a label reaches 40 workers in waves that grow tenfold", async () => {
   await using site = await start(40);
   await site.finish(LABEL, 120);
-  deepStrictEqual(site.waves, [1, 2, 4, 8, 16, 9]);
+  deepStrictEqual(site.waves, [1, 10, 29]);
 });
 
 fullTest("a change that is not inert reaches a tenth of the workers at once", async () => {
@@ -95,7 +95,7 @@ Deno.test("the user's disruption budget limits the waves of a change that is not
 Deno.test("a revert reaches all failed workers of a wave at once", async () => {
   await using site = await start(20);
   await site.publish(LABEL);
-  await site.run(() => site.having(LABEL).length === 7);
+  await site.run(() => site.having(LABEL).length === 11);
   const failed = site.workers.filter(({ id }) =>
     site.slots().some(({ machine }) => machine === id)
   );
@@ -103,15 +103,13 @@ Deno.test("a revert reaches all failed workers of a wave at once", async () => {
   await site.run(() => false, 15);
   await site.live.user.delete(ConfigPatch, "change");
   await site.run(() => false, 5);
-  deepStrictEqual(failed.map(({ config }) => config?.settings.label === undefined), [
-    true,
-    true,
-    true,
-    true,
-  ]);
+  deepStrictEqual(
+    failed.map(({ config }) => config?.settings.label === undefined),
+    Array(10).fill(true),
+  );
 });
 
-for (const [name, config, reached] of [["an inert", LABEL, 7], ["another", SYSCTL, 5]] as const) {
+for (const [name, config, reached] of [["an inert", LABEL, 11], ["another", SYSCTL, 5]] as const) {
   Deno.test(`${name} change that cuts off a later machine stops at its wave`, async () => {
     await using site = await start(20);
     await site.publish(config);
@@ -128,7 +126,7 @@ Deno.test("a bad change that arrives during a wave reaches one worker", async ()
   limitUnavailable(site.live, 1);
   limitBadFlags(site.live, 1);
   await site.publish(LABEL);
-  await site.run(() => site.having(LABEL).length === 15);
+  await site.run(() => site.having(LABEL).length === 11);
   await site.publish(BAD);
   await site.run(() => false, 200);
   strictEqual(site.having(BAD).length, 1);
