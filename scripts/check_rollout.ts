@@ -29,6 +29,7 @@ const INTERFACE = [
   "disruption/machine_node.ts",
   "disruption/request_port.ts",
   // The pace of a rollout, which plans predict.
+  "gate/period.ts",
   "scheduling/budget_facts.ts",
   "scheduling/budget_plan.ts",
   "scheduling/parallelism.ts",

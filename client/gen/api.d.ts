@@ -749,7 +749,7 @@ export interface Schemas {
   "batuta.ConfigDrift": { sha256: string; settings: string[]; isPartial: boolean; appliedSha256: string; applied: string };
   "batuta.ConfigRollbackSpec": { failure?: Schemas["batuta.HealthGateFailureSpec"]; failed?: Schemas["batuta.PatchSet"]; restored?: Schemas["batuta.PatchSet"]; skipReason: string; attempt: number; networkTrial: string; isComplete: boolean; pods: string[]; isLate: boolean; proposed?: Schemas["batuta.PatchSet"]; admitsOtherChanges: boolean; earlier: Schemas["batuta.CompleteRollback"][]; restoredAt?: string };
   "batuta.ConfigTrial": { step: "TRIAL_STEP_DUE" | "TRIAL_STEP_SENT" | "TRIAL_STEP_SILENT" | "TRIAL_STEP_UNRESOLVED" | "TRIAL_STEP_UNDONE"; since?: string; lengthMs: number; attempt: number };
-  "batuta.ConfigVerificationSpec": { phase: "WAITING_FOR_CANARY" | "WAITING_FOR_SLOT" | "BASELINE" | "VERIFYING" | "PASSED"; configSha256: string; changes: Schemas["batuta.DeferredChange"][]; probes: Schemas["batuta.Probe"][]; canaryRank: number; reboots: boolean; bootToEnd: string; reason: string; canary: string; hasObjects: boolean; hasFailed: boolean; regression: string; slot?: Schemas["batuta.MachineSlot"]; changeId: string; untestedHold: string };
+  "batuta.ConfigVerificationSpec": { phase: "WAITING_FOR_CANARY" | "WAITING_FOR_SLOT" | "BASELINE" | "VERIFYING" | "PASSED"; configSha256: string; changes: Schemas["batuta.DeferredChange"][]; probes: Schemas["batuta.Probe"][]; canaryRank: number; reboots: boolean; bootToEnd: string; reason: string; canary: string; hasObjects: boolean; hasFailed: boolean; regression: string; slot?: Schemas["batuta.MachineSlot"]; changeId: string; untestedHold: string; probePeriod: string; probeAttempt: number };
   "batuta.ControllerSpec": { shape: string; primary?: Schemas["batuta.ControllerSpec.Kind"]; inputs: Schemas["batuta.ControllerSpec.Input"][]; output?: Schemas["batuta.ControllerSpec.Kind"]; primaryLabel: string };
   "batuta.ControllerSpec.Input": { kind?: Schemas["batuta.ControllerSpec.Kind"]; rule: string; label: string; held: boolean };
   "batuta.ControllerSpec.Kind": { namespace: string; type: string };
@@ -796,7 +796,7 @@ export interface Schemas {
   "batuta.ExportedMachine": { id: string; hostname: string; address: string; config: string; patches: Schemas["batuta.ExportedPatch"][]; schematic: string };
   "batuta.ExportedPatch": { id: string; text: string };
   "batuta.FailedCheck": { check: string; item?: string; message: string; isInconclusive: boolean; isUnreachable: boolean };
-  "batuta.GateVerdict": { operation: "CONFIG" | "UPGRADE" | "REBOOT" | "REPAIR" | "POD_RESTART"; call: string; isPassed: boolean; reason: string; awaited: string; isOverdue: boolean; hasKubelet: boolean; step: string; since?: string };
+  "batuta.GateVerdict": { operation: "CONFIG" | "UPGRADE" | "REBOOT" | "REPAIR" | "POD_RESTART"; call: string; isPassed: boolean; reason: string; awaited: string; isOverdue: boolean; hasKubelet: boolean; step: string; since?: string; probePeriod: string };
   "batuta.GetPodLogRequest": { cluster: string; namespace: string; name: string; container: string; previous: boolean; follow: boolean; tailLines: number };
   "batuta.GetPodRequest": { cluster: string; namespace: string; name: string };
   "batuta.GetRecoveryKeyReply": { recoveryKey: string };
@@ -839,7 +839,7 @@ export interface Schemas {
   "batuta.KubernetesServicesSpec.Service": { namespace: string; name: string; annotations: Record<string, string>; ports: string[] };
   "batuta.KubernetesSessionSpec": { endpoints: string[]; withServices: boolean };
   "batuta.KubernetesTokenSpec": { cluster: string; clusterUuid: string; identity: string; userId: string; keyId: string; user: string; groups: string[]; expiration?: string; issuerKeyId: string };
-  "batuta.LastConfigChange": { sha256: string; time?: string; diff: string };
+  "batuta.LastConfigChange": { sha256: string; time?: string; diff: string; impact: "ANY" | "KUBELET" | "NONE" };
   "batuta.LateFailure": { verdict: "SUSPECTED" | "CONFIRMED" | "UNRELATED"; machine: string; changes: string[]; fault: string; failure?: Schemas["batuta.HealthGateFailureSpec"]; decided?: string; attempt: number; networkTrial: string };
   "batuta.ListBundlesReply": { enabled: boolean; offline: boolean; bundles: Schemas["batuta.BundleInfo"][]; versions: Schemas["batuta.BundledVersion"][]; problems: string[]; createOptions: string[] };
   "batuta.ListBundlesRequest": Record<string, never>;

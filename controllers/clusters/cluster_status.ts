@@ -45,12 +45,12 @@ import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { isImporting } from "../../resources/cluster/adoption.ts";
 import { ClusterImportStatus } from "../../resources/cluster/handover.ts";
 import { KubernetesUpgradeStatus } from "../../resources/kubernetes/upgrade.ts";
-import { TalosUpgradeStatus } from "../../resources/talos/talos_version.ts";
 import { Link } from "../../resources/link/link.ts";
 import { DETACH_INPUTS, type DetachStep, findDetachStep } from "./detachment.ts";
 import { listed } from "../shared/listed.ts";
 import { PART_INPUTS, type Parts } from "./parts.ts";
 import type { TeardownPort } from "../shared/teardown_port.ts";
+import { TALOS_UPGRADE_STATE } from "../shared/rollout_inputs.ts";
 
 const INPUTS = {
   sets: many(MachineSet, LABEL_CLUSTER),
@@ -61,7 +61,7 @@ const INPUTS = {
   configVersion: one(ClusterConfigVersion),
   taint: one(ClusterTaint),
   running: derived(
-    { talos: one(TalosUpgradeStatus), kubernetes: one(KubernetesUpgradeStatus) },
+    { talos: TALOS_UPGRADE_STATE, kubernetes: one(KubernetesUpgradeStatus) },
     ({ talos, kubernetes }) => ({
       talos: [talos?.spec.lastUpgradeVersion, talos?.spec.currentUpgradeVersion],
       kubernetes: [kubernetes?.spec.lastUpgradeVersion, kubernetes?.spec.currentUpgradeVersion],

@@ -33,7 +33,7 @@ import {
   LABEL_MACHINE_SET,
   LABEL_NODE_NAME,
 } from "../../resources/labels.ts";
-import { isPending, MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
+import { isPending } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterReason } from "../../resources/reasons/cluster.ts";
 import { awaitingGate } from "../safety/guards/awaiting_gate.ts";
 import { machineLockOf } from "../safety/guards/slot_state.ts";
@@ -42,6 +42,7 @@ import { listed } from "../shared/listed.ts";
 import type { TeardownPort } from "../shared/teardown_port.ts";
 import { staysInCluster } from "../../resources/cluster/member_state.ts";
 import { findHold } from "../../resources/maintenance/hold.ts";
+import { SET_UPGRADE_STATES } from "../shared/rollout_inputs.ts";
 
 const INPUTS = {
   nodes: many(MachineSetNode, LABEL_MACHINE_SET),
@@ -49,7 +50,7 @@ const INPUTS = {
   clusterMachines: siblings(ClusterMachineStatus, LABEL_CLUSTER),
   applied: many(ClusterMachineConfigStatus, LABEL_MACHINE_SET),
   pending: many(MachinePendingUpdate, LABEL_MACHINE_SET),
-  upgrades: many(MachineUpgrade, LABEL_MACHINE_SET),
+  upgrades: SET_UPGRADE_STATES,
   cluster: parent(Cluster, LABEL_CLUSTER),
   allocation: one(MachineSetAllocation),
   slots: one(MachineSetSlots),

@@ -150,7 +150,7 @@ export function partitioned<T extends ResourceType>(
   return { mapped: mapped.map((each) => ({ ...each, partsOf: ofRaw })), read };
 }
 
-/** Like {@linkcode one}, but only a change of this part causes a reconcile. */
+/** Like {@linkcode one}, but only a change of this part or of the labels causes a reconcile. */
 export function narrowed<T extends ResourceType>(
   type: T,
   partOf: (spec: Resource<T>["spec"] | undefined) => unknown,
@@ -180,7 +180,7 @@ export function many<T extends ResourceType>(
   };
 }
 
-/** Like {@linkcode many}, but only a change of this part causes a reconcile. */
+/** Like {@linkcode many}, but only a change of this part or of the labels causes a reconcile. */
 export function narrowedMany<T extends ResourceType>(
   type: T,
   label: string,

@@ -13,13 +13,13 @@ import type { Resource } from "../../../lib/cosi/resource.ts";
 import { MachineConfigGenOption } from "../../../resources/config/machine_config.ts";
 import { ANNOTATION_TALOS_VERSION } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
-import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterMachineTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { RUNS_SIGNED_IMAGE } from "../image/running_image.ts";
+import { UPGRADE_STATE } from "../../shared/rollout_inputs.ts";
 
 const INPUTS = {
   wanted: one(ClusterMachineTalosVersion),
-  upgrade: one(MachineUpgrade),
+  upgrade: UPGRADE_STATE,
   current: one(MachineConfigGenOption),
   isSigned: RUNS_SIGNED_IMAGE,
 };

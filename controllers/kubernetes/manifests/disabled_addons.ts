@@ -3,7 +3,7 @@
 /** Finds Flannel and kube-proxy after a patch has disabled them: Talos deletes no manifests. @module */
 
 import { codeOf } from "../../../lib/base/errors.ts";
-import { many, type ReaderOf, unread } from "../../../lib/cosi/inputs.ts";
+import { type ReaderOf, unread } from "../../../lib/cosi/inputs.ts";
 import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import { valueAt } from "../../../adapters/kubernetes/objects.ts";
 import type { ObjectName } from "../../../lib/lang/yaml/manifests.ts";
@@ -11,11 +11,12 @@ import { ClusterMachineConfigStatus } from "../../../resources/config/machine_co
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kubernetes_target.ts";
 import { appliedOf } from "../../safety/config_risk/machine_facts.ts";
+import { RUNNING_CONFIG_STATUSES } from "../../shared/rollout_inputs.ts";
 
 /** The inputs of {@linkcode findAddons}. */
 export const ADDON_INPUTS = {
   ...KUBERNETES_TARGET_INPUTS,
-  configs: unread(many(ClusterMachineConfigStatus, LABEL_CLUSTER)),
+  configs: unread(RUNNING_CONFIG_STATUSES),
 };
 
 const DAEMON_SETS = "/apis/apps/v1/namespaces/kube-system/daemonsets";

@@ -44,7 +44,7 @@ import { findHold } from "../../../resources/maintenance/hold.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { ClusterSecretsRotationStatus } from "../../../resources/rotation/rotation.ts";
-import { isTalosUpgrading, TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
+import { isTalosUpgrading } from "../../../resources/talos/talos_version.ts";
 import { HEALTH_SOURCES, type HealthPorts, inspect } from "../../rollout/gate/gate.ts";
 import { findKubernetesDowngrade } from "../../safety/risk/downgrade.ts";
 import { findUntestedUpgrade, nameUpgrade } from "../../safety/risk/untested_upgrades.ts";
@@ -57,6 +57,7 @@ import { advanceRollout, type RolloutFacts } from "./rollout_plan.ts";
 import { listAwaited } from "./step_progress.ts";
 import { CLUSTER_HOLDS } from "../../shared/holds.ts";
 import type { Finding } from "../../safety/evidence/checks.ts";
+import { TALOS_UPGRADE_STATE } from "../../shared/rollout_inputs.ts";
 
 const INPUTS = {
   ...MEMBER_INPUTS,
@@ -65,7 +66,7 @@ const INPUTS = {
   status: one(KubernetesStatus),
   bootstrap: one(ClusterBootstrapStatus),
   holds: CLUSTER_HOLDS,
-  talos: one(TalosUpgradeStatus),
+  talos: TALOS_UPGRADE_STATE,
   rotation: one(ClusterSecretsRotationStatus),
   pullRequest: one(ImagePullRequest),
   pullStatus: one(ImagePullStatus),

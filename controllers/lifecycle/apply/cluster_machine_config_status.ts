@@ -46,7 +46,6 @@ import { findDisruptionWait, findYield } from "../../safety/guards/operation_ids
 import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { MachineInstallation } from "../../../resources/machine/installation.ts";
-import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { PRESENT_STATUS } from "../../machines/inventory/present_status.ts";
 import { leaveCluster, type RemovalPorts } from "../removal/leave_cluster.ts";
 import { gatherRemovalFacts, REMOVAL_INPUTS } from "../removal/removal_facts.ts";
@@ -124,6 +123,7 @@ import { CONTROL_PLANE_ADDRESSES } from "../../config/generate/worker_route.ts";
 import { wasInstalled } from "../../config/install/installation_plan.ts";
 import { withDeferral } from "./deferral.ts";
 import { LAST_CALL, OBSERVATION, verdictOf, VERDICTS } from "../../rollout/observer/verdict.ts";
+import { UPGRADE_STATE } from "../../shared/rollout_inputs.ts";
 
 /** The Talos calls of this controller. */
 export type ConfigPort =
@@ -175,7 +175,7 @@ const INPUTS = {
     derived({ settings: MACHINE_SETTINGS }, ({ settings }) => settings.rebootMode === "powercycle"),
   ),
   awaitsUpgrade: derived(
-    { upgrade: one(MachineUpgrade) },
+    { upgrade: UPGRADE_STATE },
     ({ upgrade }) => upgrade?.spec.slotRequest === SlotRequest.UNHEALTHY,
   ),
   maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),

@@ -14,17 +14,17 @@ import type { Resource } from "../../../lib/cosi/resource.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import {
   ClusterMachineConfig,
-  ClusterMachineConfigStatus,
   MachinePendingUpdate,
 } from "../../../resources/config/machine_config.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { diffWithHeader } from "../../../talos/config/diff.ts";
 import { isSameImage } from "../../config/image/system_image.ts";
 import { redactedText } from "../../config/config_text.ts";
+import { RUNNING_CONFIG_STATUS, UPGRADE_STATE } from "../../shared/rollout_inputs.ts";
 
 const INPUTS = {
   config: one(ClusterMachineConfig),
-  applied: one(ClusterMachineConfigStatus),
+  applied: RUNNING_CONFIG_STATUS,
 };
 
 /** The applied and the desired configuration of a machine. */
@@ -34,7 +34,7 @@ export function machinePendingUpdatesController(): Controller {
   return defineController({
     name: "config.MachinePendingUpdatesController",
     primary: ClusterMachine,
-    inputs: { ...INPUTS, upgrade: one(MachineUpgrade) },
+    inputs: { ...INPUTS, upgrade: UPGRADE_STATE },
     output: MachinePendingUpdate,
     keepsPrimary: false,
     plan: (machine, facts) => withUpgrade(planMachinePendingUpdate(machine, facts), facts.upgrade),

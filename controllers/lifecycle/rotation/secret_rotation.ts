@@ -54,13 +54,14 @@ import {
   storedPair,
 } from "../../shared/rotation_steps.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
-import { isTalosUpgrading, TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
+import { isTalosUpgrading } from "../../../resources/talos/talos_version.ts";
 import { validityOf } from "../../../lib/base/clock.ts";
 import { describeAbsentMember } from "../../../resources/rotation/absent_members.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { CLUSTER_HOLDS } from "../../shared/holds.ts";
 import { type FailedMachine, FAILURE_SOURCES, listFailedMachines } from "./failed_machines.ts";
+import { TALOS_UPGRADE_STATE } from "../../shared/rollout_inputs.ts";
 
 const INPUTS = {
   os: one(RotateTalosCA),
@@ -70,7 +71,7 @@ const INPUTS = {
   secrets: one(ClusterSecret),
   bootstrap: one(ClusterBootstrapStatus),
   holds: CLUSTER_HOLDS,
-  talos: one(TalosUpgradeStatus),
+  talos: TALOS_UPGRADE_STATE,
   rollout: one(KubernetesRollout),
   taint: one(ClusterTaint),
   pods: one(PodRestartStatus),

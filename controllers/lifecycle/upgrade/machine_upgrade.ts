@@ -26,7 +26,6 @@ import {
 } from "../../../resources/cluster/cluster_machine.ts";
 import {
   ClusterMachineConfig,
-  ClusterMachineConfigStatus,
   MachineConfigGenOption,
 } from "../../../resources/config/machine_config.ts";
 import { ANNOTATION_SCHEMATIC_ERROR, LABEL_CLUSTER } from "../../../resources/labels.ts";
@@ -75,7 +74,13 @@ import {
 } from "../../rollout/disruption/final_check.ts";
 import { upgradeIdOf } from "../../safety/guards/operation_ids.ts";
 import type { Verdict } from "../../rollout/gate/stabilization.ts";
-import { isUpgradeGated, LAST_CALL, verdictOf, VERDICTS } from "../../rollout/observer/verdict.ts";
+import {
+  isUpgradeGated,
+  LAST_CALL,
+  UPGRADE_VERDICTS,
+  verdictOf,
+} from "../../rollout/observer/verdict.ts";
+import { RUNNING_CONFIG_STATUS } from "../../shared/rollout_inputs.ts";
 
 const INPUTS = {
   current: one(MachineUpgrade),
@@ -95,14 +100,14 @@ const INPUTS = {
   config: one(ClusterMachineConfig),
   installation: one(MachineInstallation),
   snapshot: quiet(one(MachineStatusSnapshot)),
-  told: one(ClusterMachineConfigStatus),
+  told: RUNNING_CONFIG_STATUS,
   identity: quiet(one(ClusterMachineIdentity)),
   status: PRESENT_STATUS,
   nodeToken: WRITTEN_NODE_TOKEN,
   live: LIVE_STATUS,
   slotState: slotStateOf(MachineUpgrade, "upgrade"),
   target: TARGET,
-  verdicts: VERDICTS,
+  verdicts: UPGRADE_VERDICTS,
   finalCheck: FINAL_CHECK_SOURCES,
   offered: lookup(OfferedTalosVersion),
   signed: quiet(RUNS_SIGNED_IMAGE),

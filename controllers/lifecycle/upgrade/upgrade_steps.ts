@@ -290,7 +290,8 @@ function recover(
   if (backMs > (facts.slotState.machineLock === undefined ? LOST_MS : SKIPPED_MS)) {
     return end(describeUnhealthy(target, obstacle), "readLog");
   }
-  return { changes: { obstacle, error: "" }, retryAfterMs: HEALTH_POLL_MS };
+  // A new verdict causes a reconcile.
+  return { changes: { obstacle, error: "" }, retryAfterMs: isUndone ? HEALTH_POLL_MS : REQUEUE_MS };
 }
 
 /** Whether the fallback, an etcd downgrade or the cordon of an earlier release is still active. */

@@ -73,18 +73,26 @@ export const SESSION = derived(
 );
 
 /** The input for the valid verdicts of the machine with the primary's ID. */
-export const VERDICTS = derived(
-  {
-    own: narrowed(
-      MachineObservation,
-      (spec) => spec?.verdicts.length ? [spec.verdicts, spec.boot, spec.session] : undefined,
-    ),
-    boot: quiet(BOOT),
-    session: quiet(SESSION),
-  },
-  ({ own, boot, session }): readonly GateVerdict[] =>
-    own?.spec.boot === boot && own.spec.session === session ? own.spec.verdicts : [],
-);
+export const VERDICTS = verdictsInput(() => true);
+
+/** The same, but only the verdict of an upgrade causes a reconcile. */
+export const UPGRADE_VERDICTS = verdictsInput(({ operation }) => operation === Operation.UPGRADE);
+
+function verdictsInput(isAwaited: (verdict: GateVerdict) => boolean) {
+  return derived(
+    {
+      own: narrowed(
+        MachineObservation,
+        (spec) =>
+          spec?.verdicts.some(isAwaited) ? [spec.verdicts, spec.boot, spec.session] : undefined,
+      ),
+      boot: quiet(BOOT),
+      session: quiet(SESSION),
+    },
+    ({ own, boot, session }): readonly GateVerdict[] =>
+      own?.spec.boot === boot && own.spec.session === session ? own.spec.verdicts : [],
+  );
+}
 
 /** The input for the whole observation of the machine with the primary's ID. */
 export const OBSERVATION = derived({ own: one(MachineObservation) }, ({ own }) => own?.spec);

@@ -44,12 +44,13 @@ import { MachineObservation } from "../../../resources/config/machine_observatio
 import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { type BaselineReader } from "../gate/preflight.ts";
+import { SET_UPGRADE_STATES } from "../../shared/rollout_inputs.ts";
 
 /** The inputs of the scheduler. */
 export const SLOT_INPUTS = {
   machines: many(ClusterMachine, LABEL_MACHINE_SET),
   statuses: many(ClusterMachineConfigStatus, LABEL_MACHINE_SET),
-  upgrades: many(MachineUpgrade, LABEL_MACHINE_SET),
+  upgrades: SET_UPGRADE_STATES,
   kubernetesRollout: parent(KubernetesRollout, LABEL_CLUSTER),
   // These change often, so they trigger no reconcile. A waiting set polls, and the statuses above
   // trigger all other reconciles.

@@ -4,13 +4,12 @@
 
 import type { Clock } from "../../../lib/base/clock.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
-import { derived, one, parent, quiet } from "../../../lib/cosi/inputs.ts";
+import { derived, parent, quiet } from "../../../lib/cosi/inputs.ts";
 import { MachineUpgradeSpec_Step as Step } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { RebootVerification } from "../../../resources/config/config_verification.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { isTalosReady } from "../gate/return_plan.ts";
 import { LIVE_STATUS } from "../../shared/live_status.ts";
@@ -19,11 +18,12 @@ import { listNetworkProbes } from "../../safety/probes/network_tests.ts";
 import { planRebootVerification, REBOOT_INPUTS } from "./reboot_plan.ts";
 import { createProbeRunner } from "../../safety/probes/runner.ts";
 import { findSubject, type ProbePorts, SUBJECT_SOURCES } from "../../safety/probes/subject.ts";
+import { UPGRADE_STATE } from "../../shared/rollout_inputs.ts";
 
 const INPUTS = {
   ...REBOOT_INPUTS,
   isReady: derived({ live: LIVE_STATUS }, ({ live }) => live && isTalosReady(live)),
-  isUpgraded: derived({ own: one(MachineUpgrade) }, ({ own }) => own?.spec.step === Step.RECOVER),
+  isUpgraded: derived({ own: UPGRADE_STATE }, ({ own }) => own?.spec.step === Step.RECOVER),
   isFirstOfSet: quiet(
     derived(
       { ofSet: parent(MachineSetSlots, LABEL_MACHINE_SET) },

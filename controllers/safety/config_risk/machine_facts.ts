@@ -14,6 +14,7 @@ import {
   lookup,
   many,
   mappedOf,
+  narrowedMany,
   one,
   type ReaderOf,
   readInputs,
@@ -61,6 +62,7 @@ import { findVolumeRisks, isSameVolume } from "./volumes.ts";
 import { hashConfig } from "../../config/config_hash.ts";
 import { findHeldChange, HELD_CHANGE_INPUTS } from "./rollback_hold.ts";
 import { findWorkloadHold, type PendingConfig, WORKLOAD_CHECKS } from "./workload_hold.ts";
+import { RUNNING_CONFIG_STATUSES } from "../../shared/rollout_inputs.ts";
 
 type Status = Resource<typeof ClusterMachineConfigStatus>;
 
@@ -304,7 +306,15 @@ export async function findConfigHold(
 const OF_MEMBERS = {
   members: many(ClusterMachine, LABEL_CLUSTER),
   configs: unread(many(ClusterMachineConfig, LABEL_CLUSTER)),
-  statuses: unread(many(ClusterMachineConfigStatus, LABEL_CLUSTER)),
+  statuses: unread(RUNNING_CONFIG_STATUSES),
+  // The revert of a change is excused only until that change has passed.
+  gates: unread(
+    narrowedMany(
+      ClusterMachineConfigStatus,
+      LABEL_CLUSTER,
+      (spec) => Boolean(spec?.gate && spec.lastChange),
+    ),
+  ),
   volumes: unread(many(MachineVolumeStatus, LABEL_CLUSTER)),
   others: lookup(KubernetesUpgradeManifestStatus, TalosSecurityState),
   node: NODE_SOURCES,

@@ -22,7 +22,6 @@ import { ClusterMachineConfigStatus } from "../../../resources/config/machine_co
 import { NodeMetadataStatus } from "../../../resources/kubernetes/nodes.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
-import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import {
   ClusterRepairStatus,
   REPAIR_PURPOSE,
@@ -39,6 +38,7 @@ import {
 } from "./operation_ids.ts";
 import { AWAY_MS, WIPE_REQUEST_MS } from "../timers.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
+import { UPGRADE_STATE } from "../../shared/rollout_inputs.ts";
 
 /** The inputs from which the operations follow. */
 export const OPERATION_INPUTS = {
@@ -47,7 +47,7 @@ export const OPERATION_INPUTS = {
   setNode: one(MachineSetNode),
   config: one(ClusterMachineConfigStatus),
   taints: one(NodeMetadataStatus),
-  upgrade: one(MachineUpgrade),
+  upgrade: UPGRADE_STATE,
   slots: SET_SLOTS,
   repairs: quiet(parent(ClusterRepairStatus, LABEL_CLUSTER)),
   request: one(DisruptionRequest),

@@ -29,12 +29,13 @@ import { runningFactsOf } from "./boot_facts.ts";
 import { findDependencies, findStaleAddresses, isUnverified } from "./dependencies.ts";
 import { API_SERVER_SOURCES, type ApiServer, readApiServer } from "./api_servers.ts";
 import { staysInCluster } from "../../../resources/cluster/member_state.ts";
+import { RUNNING_CONFIG_STATUSES } from "../../shared/rollout_inputs.ts";
 
 const CONTROL_PLANE = { [LABEL_CONTROL_PLANE_ROLE]: "" };
 
 const INPUTS = {
   members: many(ClusterMachine, LABEL_CLUSTER),
-  statuses: unread(many(ClusterMachineConfigStatus, LABEL_CLUSTER)),
+  statuses: unread(RUNNING_CONFIG_STATUSES),
   endpoint: one(ClusterEndpoint),
   volumes: unread(many(MachineVolumeStatus, LABEL_CLUSTER)),
   summaries: many(ClusterMachineStatus, LABEL_CLUSTER, CONTROL_PLANE),

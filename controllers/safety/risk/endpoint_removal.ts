@@ -44,6 +44,7 @@ import {
 } from "../independence/api_servers.ts";
 import { hostOf, runningFactsOf } from "../independence/boot_facts.ts";
 import type { LocatedRisk, Risk } from "../risk_decision.ts";
+import { RUNNING_CONFIG_STATUSES } from "../../shared/rollout_inputs.ts";
 
 /** The types that {@linkcode readEndpointRemovals} reads. */
 export const ENDPOINT_REMOVAL_SOURCES = unread(
@@ -142,7 +143,7 @@ function riskOf(cluster: string, { endpointHost }: Endpoint, { id, name }: ApiSe
 
 const OF_CLUSTER = {
   nodes: many(MachineSetNode, LABEL_CLUSTER, { [LABEL_CONTROL_PLANE_ROLE]: "" }),
-  statuses: unread(many(ClusterMachineConfigStatus, LABEL_CLUSTER)),
+  statuses: unread(RUNNING_CONFIG_STATUSES),
   sources: ENDPOINT_REMOVAL_SOURCES,
 };
 

@@ -26,7 +26,6 @@ import type { ClusterMachine } from "../../../resources/cluster/cluster_machine.
 import { sourcesOf } from "../../../resources/cluster/image_sources.ts";
 import {
   ClusterMachineConfig,
-  ClusterMachineConfigStatus,
   MachineConfigGenOption,
 } from "../../../resources/config/machine_config.ts";
 import { KMSStatus } from "../../../resources/encryption/kms.ts";
@@ -63,6 +62,7 @@ import { hasEarlyConfig, networkArgumentsOf } from "./image_arguments.ts";
 import { ACCEPTANCE, findRiskHold, type Risk } from "../risk_decision.ts";
 import { createSchematicReader, type SchematicReader } from "./schematic_texts.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
+import { RUNNING_CONFIG_STATUS } from "../../shared/rollout_inputs.ts";
 
 /** The inputs of {@linkcode imageRisksOf}, for a ClusterMachine. */
 export const IMAGE_RISK_INPUTS = {
@@ -76,7 +76,7 @@ export const IMAGE_RISK_INPUTS = {
   upgrade: one(MachineUpgrade),
   genOptions: one(MachineConfigGenOption),
   config: one(ClusterMachineConfig),
-  applied: one(ClusterMachineConfigStatus),
+  applied: RUNNING_CONFIG_STATUS,
   api: first(every(SiderolinkAPIConfig)),
   kms: first(every(KMSStatus)),
   site: CURRENT_SITE,

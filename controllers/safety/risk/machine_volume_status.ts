@@ -13,10 +13,7 @@ import type { Plan } from "../../../lib/cosi/plan.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import {
-  ClusterMachineConfig,
-  ClusterMachineConfigStatus,
-} from "../../../resources/config/machine_config.ts";
+import { ClusterMachineConfig } from "../../../resources/config/machine_config.ts";
 import { MachineVolumeStatus } from "../../../resources/risk/machine_volume_status.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import { documentsOf } from "../../config/config_text.ts";
@@ -31,6 +28,7 @@ import {
   type VolumeObservation,
 } from "../config_risk/volume_record.ts";
 import { volumesOf } from "../config_risk/volumes.ts";
+import { RUNNING_CONFIG_STATUS } from "../../shared/rollout_inputs.ts";
 
 type VolumePort = Pick<TalosApi, "readConfiguration" | "readVolumes">;
 
@@ -42,7 +40,7 @@ const MAY_HAVE_VOLUMES = /\bslot:|VolumeConfig\n(?!name: EPHEMERAL\n)/;
 
 const INPUTS = {
   config: one(ClusterMachineConfig),
-  applied: one(ClusterMachineConfigStatus),
+  applied: RUNNING_CONFIG_STATUS,
   current: one(MachineVolumeStatus),
   live: LIVE_STATUS,
   target: TARGET,

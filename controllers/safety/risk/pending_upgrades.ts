@@ -2,7 +2,7 @@
 
 /** The risks of a cluster's unfinished installations, upgrades and downgrades. @module */
 
-import { derived, every, many, one } from "../../../lib/cosi/inputs.ts";
+import { derived, every, one } from "../../../lib/cosi/inputs.ts";
 import type { MachineUpgradeSpec_ImageRisk as StoredRisk } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import {
   type MachineUpgradeSpec,
@@ -11,13 +11,12 @@ import {
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
-import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { talosOf } from "../../../resources/talos/compatibility.ts";
-import { OfferedTalosVersion, TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
+import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { rememberedTalos } from "../../config/image/earlier_images.ts";
 import { findKubernetesDowngrade, findTalosDowngrade } from "./downgrade.ts";
 import type { LocatedRisk, Risk } from "../risk_decision.ts";
+import { CLUSTER_UPGRADE_STATES, TALOS_UPGRADE_STATE } from "../../shared/rollout_inputs.ts";
 
 /** A risk as a MachineUpgrade stores it. */
 export function storedRisk(
@@ -28,7 +27,7 @@ export function storedRisk(
 
 /** The risks that the upgrade controller has found, because the check may call the image factory. */
 export const PENDING_IMAGE_RISKS = derived(
-  { upgrades: many(MachineUpgrade, LABEL_CLUSTER) },
+  { upgrades: CLUSTER_UPGRADE_STATES },
   ({ upgrades }): LocatedRisk[] =>
     upgrades.flatMap(({ metadata, spec }) =>
       spec.imageRisks.map(({ code, message, ...rest }) => ({
@@ -50,8 +49,8 @@ function keepsExternalVersion(
 /** The downgrades that a cluster's versions ask for. */
 export const PENDING_DOWNGRADES = derived({
   cluster: one(Cluster),
-  upgrades: many(MachineUpgrade, LABEL_CLUSTER),
-  status: one(TalosUpgradeStatus),
+  upgrades: CLUSTER_UPGRADE_STATES,
+  status: TALOS_UPGRADE_STATE,
   offers: every(OfferedTalosVersion),
   rollout: one(KubernetesRollout),
   bootstrap: one(ClusterBootstrapStatus),

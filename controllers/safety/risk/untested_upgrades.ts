@@ -7,16 +7,15 @@
  * @module
  */
 
-import { derived, many, one } from "../../../lib/cosi/inputs.ts";
+import { derived, one } from "../../../lib/cosi/inputs.ts";
 import { isLowerVersion } from "../../../lib/lang/version.ts";
 import type { ClusterProbeStatusSpec } from "../../../proto/gen/batuta/verification_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterProbeStatus } from "../../../resources/config/config_verification.ts";
 import { KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
-import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { CLUSTER_ACCEPTANCE, type LocatedRisk, type Risk } from "../risk_decision.ts";
 import { CONFIRMS_UNTESTED, isAcceptedUntested, untestedRisk } from "./untested.ts";
+import { CLUSTER_UPGRADE_STATES } from "../../shared/rollout_inputs.ts";
 
 /** Names an upgrade, such as `Talos 1.14.0`; absent unless `wanted` is newer than `running`. */
 export function nameUpgrade(
@@ -31,7 +30,7 @@ export function nameUpgrade(
 export const OPEN_UPGRADES = derived({
   confirms: CONFIRMS_UNTESTED,
   cluster: one(Cluster),
-  machines: many(MachineUpgrade, LABEL_CLUSTER),
+  machines: CLUSTER_UPGRADE_STATES,
   rollout: one(KubernetesRollout),
 }, ({ confirms, cluster, machines, rollout }): { talos?: string; kubernetes?: string } => {
   if (!confirms || cluster === undefined) return {};

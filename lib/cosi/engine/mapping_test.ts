@@ -4,11 +4,22 @@
 
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { type Controller, defineController } from "../controller.ts";
-import { every, type Input, lookup, many, one, parent, partitioned, siblings } from "../inputs.ts";
+import {
+  every,
+  type Input,
+  lookup,
+  many,
+  narrowedMany,
+  one,
+  parent,
+  partitioned,
+  siblings,
+} from "../inputs.ts";
 import type { Plan } from "../plan.ts";
 import type { Resource, ResourceType } from "../resource.ts";
 import { type Harness, startHarness } from "../testing.ts";
 import { Derived, Extra, PARENT, Source, Target } from "./testing_types.ts";
+import { putResource } from "../typed.ts";
 
 /** A controller that records the IDs of the items that it reconciles. */
 function recorder(looks: string[], input: Input<typeof Extra>): Controller {
@@ -206,4 +217,22 @@ Deno.test("partitioned() requeues only the primaries whose parts have changed", 
   deepStrictEqual(await after(update("x;b=1")), ["a", "b"]);
   deepStrictEqual(await after(update(";b=1")), ["a", "b"]);
   deepStrictEqual(await after(() => harness.destroy(Extra, "p")), ["b"]);
+});
+
+Deno.test("narrowedMany() ignores other parts, but not a child that moves", async () => {
+  const looks: string[] = [];
+  const input = narrowedMany(Extra, PARENT, (spec) => spec?.lastEndpoint.length);
+  await using harness = startHarness(recorder(looks, input));
+  await withSources(harness);
+  const state = await harness.state();
+  const put = (lastEndpoint: string, owner: string) =>
+    looksAt(
+      harness,
+      looks,
+      () =>
+        putResource(state, Extra, { id: "x", spec: { lastEndpoint }, labels: { [PARENT]: owner } }),
+    );
+  deepStrictEqual(await put("1", "a"), ["a"]);
+  deepStrictEqual(await put("2", "a"), []);
+  deepStrictEqual(await put("2", "b"), ["a", "b"]);
 });

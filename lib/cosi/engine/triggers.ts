@@ -32,7 +32,30 @@ export interface Requeuer {
  * Whether a change can affect a plan. Controllers add and remove finalizers often; on a running
  * resource, such a change does not matter to other controllers.
  */
-export function canAffectPlan({ type, resource, old }: StateEvent): boolean {
+export function canAffectPlan(event: StateEvent): boolean {
+  return comparisonOf(event).canAffectPlan;
+}
+
+/** How the versions in an event differ. */
+interface Comparison {
+  readonly event: StateEvent;
+  readonly canAffectPlan: boolean;
+  readonly concerned: Map<PartsOf, string[] | undefined>;
+}
+
+type PartsOf = NonNullable<Mapped["partsOf"]>;
+
+/** All controllers get an event before the next one, and many of them share an input. */
+let latest: Comparison | undefined;
+
+function comparisonOf(event: StateEvent): Comparison {
+  if (latest?.event !== event) {
+    latest = { event, canAffectPlan: changesMoreThanFinalizers(event), concerned: new Map() };
+  }
+  return latest;
+}
+
+function changesMoreThanFinalizers({ type, resource, old }: StateEvent): boolean {
   if (type !== "updated" || old === undefined) return true;
   const { metadata: after } = resource;
   const { metadata: before } = old;
@@ -64,11 +87,19 @@ export function requeueForInput(
 }
 
 /** The primaries whose own parts have changed; `undefined` if the change concerns all. */
-function findConcerned(
-  partsOf: NonNullable<Mapped["partsOf"]>,
+function findConcerned(partsOf: PartsOf, event: StateEvent): string[] | undefined {
+  const { concerned } = comparisonOf(event);
+  if (!concerned.has(partsOf)) concerned.set(partsOf, compareParts(partsOf, event));
+  return concerned.get(partsOf);
+}
+
+function compareParts(
+  partsOf: PartsOf,
   { type, resource, old }: StateEvent,
 ): string[] | undefined {
   if (type === "updated" && old === undefined) return undefined;
+  // A resource with other labels may belong to another primary.
+  if (old && !sameRecord(old.metadata.labels, resource.metadata.labels)) return undefined;
   const before = partsOf(type === "destroyed" ? resource : old);
   const after = partsOf(type === "destroyed" ? undefined : resource);
   if (!isDeepStrictEqual(before.shared, after.shared)) return undefined;
