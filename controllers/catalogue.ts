@@ -182,6 +182,7 @@ import { upgradeRolloutController } from "./lifecycle/upgrade/upgrade_rollout.ts
 import { clusterVolumeStatusController } from "./kubernetes/volume_status.ts";
 import { recordControllers } from "./rollout/records/controllers.ts";
 import { machineObservationController } from "./rollout/observer/machine_observation.ts";
+import { clusterDrainStatusController } from "./rollout/drain/cluster_drain_status.ts";
 
 /** The external dependencies of the controllers. */
 export interface Adapters
@@ -334,6 +335,7 @@ function rolloutControllers(adapters: Adapters): Controller[] {
     ...recordControllers(adapters),
     clusterDisruptionsController(adapters),
     machineDisruptionController(adapters),
+    clusterDrainStatusController(adapters),
     clusterHookStatusController(adapters),
     clusterProbeStatusController(),
     rebootVerificationController(adapters),

@@ -85,6 +85,7 @@ import {
 import { ClusterRepairStatus } from "./maintenance/cluster_repair_status.ts";
 import {
   ClusterDisruptions,
+  ClusterDrainStatus,
   ClusterHookStatus,
   DisruptionRequest,
   MachineDisruption,
@@ -272,6 +273,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   ClusterTemplateRecord,
   ClusterRepairStatus,
   ClusterDisruptions,
+  ClusterDrainStatus,
   ClusterHookStatus,
   MachineDisruption,
   DisruptionRequest,

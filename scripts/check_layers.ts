@@ -84,7 +84,7 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     ["observer/"],
     ["verification/"],
     ["records/"],
-    ["scheduling/", "rollback/"],
+    ["scheduling/", "rollback/", "drain/"],
     ["disruption/"],
     [LOOSE],
   ],

@@ -23,7 +23,11 @@ const INTERFACE = [
   "verification/admission.ts",
   "verification/reboot_plan.ts",
   // The drain, and the check before a destructive call.
-  "disruption/canary_pods.ts",
+  "drain/baseline.ts",
+  "drain/decision.ts",
+  "drain/replicas.ts",
+  "drain/requests.ts",
+  "drain/rule.ts",
   "disruption/drain.ts",
   "disruption/final_check.ts",
   "disruption/machine_node.ts",

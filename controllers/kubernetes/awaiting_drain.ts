@@ -27,7 +27,7 @@ import {
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
+import { ClusterDrainStatus, MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import { findHold } from "../../resources/maintenance/hold.ts";
 import { storedReason } from "../../resources/reasons/catalogue.ts";
 import { RolloutReason } from "../../resources/reasons/rollout.ts";
@@ -36,10 +36,12 @@ import { machineLockOf } from "../safety/guards/slot_state.ts";
 import { listRebootFreeRequests } from "../rollout/scheduling/reboot_free.ts";
 import { readMachineSettings } from "../shared/machine_settings.ts";
 import { peekHolds } from "../shared/holds.ts";
+import { NodeDrain_State as DrainState } from "../../proto/gen/batuta/drain_pb.ts";
+import { ClusterSurvey } from "../../resources/risk/cluster_survey.ts";
 
 /** The types whose changes can change the answer, by where they name their cluster. */
 export const AWAITING_DRAIN_SOURCES = {
-  byId: [Cluster, ClusterMaintenance, EtcdRecoveryStatus],
+  byId: [Cluster, ClusterDrainStatus, ClusterMaintenance, EtcdRecoveryStatus],
   byLabel: [
     ClusterMachineConfigStatus,
     MachineDisruption,
@@ -74,8 +76,19 @@ function isStopped(slots: Found<typeof MachineSetSlots>, nowMs: number): boolean
     : storedReason(reasonCode, reason).severity !== "progress";
 }
 
+/** The Nodes that get the taint: those that the drain rule names, and those that wait for their drain. */
+export function listAvoidedNodes(state: StateView, cluster: string, nowMs: number): Set<string> {
+  const { avoidedNodes = [], drains = [] } =
+    peekResource(state, ClusterDrainStatus, cluster)?.spec ?? {};
+  const hasFailedReplica = drains.some((drain) => drain.state === DrainState.STOPPED);
+  // Rook provisions no OSD on a node with any taint, and a node may wait for hours.
+  const hasRook = peekResource(state, ClusterSurvey, cluster)?.spec.presets.includes("rook-ceph");
+  const waiting = hasFailedReplica || hasRook ? [] : listAwaitingDrain(state, cluster, nowMs);
+  return new Set([...avoidedNodes, ...waiting]);
+}
+
 /** The names of the Nodes. None waits while the cluster is held, or its rollout has stopped. */
-export function listAwaitingDrain(state: StateView, cluster: string, nowMs: number): Set<string> {
+function listAwaitingDrain(state: StateView, cluster: string, nowMs: number): Set<string> {
   const own = <T extends ResourceType>(type: T) =>
     listResources(state, type, { [LABEL_CLUSTER]: cluster });
   if (isHeld(state, cluster, nowMs)) return new Set();

@@ -2,11 +2,12 @@
 
 /**
  * Gives the Nodes that wait for their drain a PreferNoSchedule taint, so that an evicted pod goes to a
- * node that is done, and moves once in a rollout.
+ * node that is done, and moves once in a rollout. Before a change that needs no reboot, the taint
+ * replaces the cordon.
  *
  * Nothing is stored: the state says which Nodes wait, and the watch of the Nodes says which have the
  * taint. So a restarted server removes every taint that is no longer needed, also during a pause or a
- * lock. No rollout waits for the taint.
+ * lock. No rollout fails without the taint.
  *
  * @module
  */
@@ -24,7 +25,7 @@ import { KubernetesStatus } from "../../resources/kubernetes/nodes.ts";
 import { KubernetesSession } from "../../resources/kubernetes/session.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { findKubernetesTarget } from "../shared/kubernetes_target.ts";
-import { AWAITING_DRAIN_SOURCES, listAwaitingDrain } from "./awaiting_drain.ts";
+import { AWAITING_DRAIN_SOURCES, listAvoidedNodes } from "./awaiting_drain.ts";
 
 /** The reconciler's dependencies. */
 export interface RolloutTaintPorts {
@@ -76,7 +77,7 @@ export function rolloutTaintReconciler(state: StateView, ports: RolloutTaintPort
       const seen = watches.look(cluster);
       if ("error" in seen) return PASS_MS;
       // The pods of an only node have nowhere else to go.
-      const waiting = seen.nodes.length < 2 ? new Set() : listAwaitingDrain(state, cluster, nowMs);
+      const waiting = seen.nodes.length < 2 ? new Set() : listAvoidedNodes(state, cluster, nowMs);
       const wrong = seen.nodes
         .filter(({ name, hasRolloutTaint = false }) => hasRolloutTaint !== waiting.has(name))
         .map(({ name }) => name);

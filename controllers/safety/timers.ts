@@ -19,10 +19,30 @@ export const FRESH_MS = 5_000;
 
 /** A drain that is not strict is skipped if the Kubernetes API does not answer for this long. */
 export const NO_API_MS = MINUTE;
-/** A canary goes on without its drain after this time. Half of it may pass before the cordon. */
-export const CANARY_DRAIN_MS = 15_000;
-/** A canary's drain takes up to this much longer while a workload's only ready pod awaits a replacement. */
-export const CANARY_REPLACEMENT_MS = 30_000;
+/** A canary waits at most this long for the replacements that the drain rule does not require. */
+export const CANARY_DRAIN_MS = 45_000;
+
+/** A replica has failed if it needs this much longer than its workload's known start time. */
+export const REPLICA_START_MS = MINUTE;
+
+/** A replica has this long to pull its images and attach its volumes, and as long to terminate. */
+export const CONTAINER_CREATION_MS = 7 * MINUTE;
+
+/** A replica on a changed node must stay ready for this long. */
+export const STAYS_READY_MS = 5_000;
+
+/** A replica whose container has restarted must stay ready for this long. */
+export const RESTARTED_READY_MS = 30_000;
+
+/** An operator has this long to replace an evicted pod. Deployments and StatefulSets must replace it. */
+export const MISSING_REPLICA_MS = 15_000;
+
+/** An eviction without a cordon waits at most this long for the PreferNoSchedule taints. */
+export const TAINT_WAIT_MS = 10_000;
+
+/** A change without a reboot goes on after this time if its rollout could never list the pods. */
+export const UNLISTED_PODS_MS = 15_000;
+
 /** A broken machine whose kubelet works is drained for at most this long before its reboot. */
 export const CORRECTION_DRAIN_MS = 45_000;
 /** After the stabilization period, a healthy node waits this long for its gate while cordoned. */

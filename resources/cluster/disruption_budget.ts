@@ -75,3 +75,8 @@ export function drainModeOf({ drain }: Settings, policy: Policy): NonNullable<Se
 export function drainsCanary({ drain, canaryDrain }: Settings, policy: Policy): boolean {
   return drain !== "none" && (canaryDrain ?? policy?.spec.canaryDrains === true);
 }
+
+/** Whether a cluster's operations keep a ready replica of each workload. */
+export function waitsForReplicas({ waitForReplicas }: Settings, policy: Policy): boolean {
+  return waitForReplicas ?? policy?.spec.waitForReplicas === true;
+}

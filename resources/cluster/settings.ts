@@ -277,10 +277,34 @@ export const SETTINGS = {
     label: "Canary drain",
     group: "Disruptions",
     flag: "--canary-drain <boolean>",
-    description: "`true` drains the canary of a configuration change where that is quick; " +
+    description: "`true` moves stateless replicas off the canary of a configuration change; " +
       "`false` does not. The default is the server's `risks.canaryDrains`.",
     ...BOOLEAN,
     read: (text) => text === undefined ? undefined : text !== "false",
+  },
+  waitForReplicas: {
+    key: "batuta.altlinux.org/wait-for-replicas",
+    label: "Wait for replicas",
+    group: "Disruptions",
+    flag: "--wait-for-replicas <boolean>",
+    description: "`true` makes every operation keep a ready replica of each workload; `false` " +
+      "does not. The default is the server's `risks.waitForReplicas`.",
+    ...BOOLEAN,
+    read: (text) => text === undefined ? undefined : text !== "false",
+  },
+  exemptWorkloads: {
+    key: "batuta.altlinux.org/exempt-workloads",
+    label: "Exempt workloads",
+    group: "Disruptions",
+    flag: "--exempt-workloads <names>",
+    examples: ["shop/web"],
+    description:
+      "comma-separated workloads, as `NAMESPACE/NAME`, whose replicas no drain waits for.",
+    syntax: [
+      "one or more workloads as NAMESPACE/NAME, such as shop/web",
+      (text) => listOf(text).every((name) => /^[a-z0-9-]+\/[a-z0-9.-]+$/i.test(name)),
+    ],
+    read: (text) => listOf(text?.toLowerCase()),
   },
   drainPodSelector: {
     key: "batuta.altlinux.org/drain-pod-selector",

@@ -8,6 +8,7 @@ import {
   DisruptionRequestSpecSchema,
   MachineDisruptionSpecSchema,
 } from "../../proto/gen/batuta/disruption_pb.ts";
+import { ClusterDrainStatusSpecSchema } from "../../proto/gen/batuta/drain_pb.ts";
 import { ClusterHookStatusSpecSchema } from "../../proto/gen/batuta/hook_pb.ts";
 import { writable } from "../access.ts";
 import { readBy } from "../field_policy.ts";
@@ -23,6 +24,16 @@ export const ClusterDisruptions = defineResource({
   type: "ClusterDisruptions.batuta.altlinux.org",
   namespace: "default",
   schema: ClusterDisruptionsSpecSchema,
+  writer: "controller",
+  permissions: OF_CLUSTER,
+  access: "readOnly",
+});
+
+/** The nodes that wait for replicas, and the workloads that they protect; the ID is the cluster's name. */
+export const ClusterDrainStatus = defineResource({
+  type: "ClusterDrainStatuses.batuta.altlinux.org",
+  namespace: "default",
+  schema: ClusterDrainStatusSpecSchema,
   writer: "controller",
   permissions: OF_CLUSTER,
   access: "readOnly",

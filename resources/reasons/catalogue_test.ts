@@ -32,7 +32,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     ClusterSkipped StagedUpgradeInProgress StagedUpgradeSoaking
     TalosAPIUnreachable TalosUpgradeInProgress TargetUnreachable WaitingForBootstrap
     WaitingForDisruptionBudget WaitingForHealthChecks WaitingForVolumeDetach DisruptionCallFailed
-    MachineOutOfService ShutdownPending WaitingForHook
+    MachineOutOfService ShutdownPending WaitingForHook WaitingForReplicas
     RebootInProgress HelmHookRunning CniChangeInTest
     WaitingForCanary WaitingForStateStore WaitingForProbeBaseline
     WaitingForControlPlaneHandover WaitingForDependency WaitingForDeprovisioning WaitingForEtcd
@@ -56,7 +56,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     StagedUpgradeNotPlanned NotificationDeliveryFailed NotificationTargetInvalid
     EarlierUpgradeUnfinished ManifestsLeftToApply
     DisruptionBudgetExhausted HealthCheckFailed HookFailed
-    CordonUnknown
+    CordonUnknown ReplicaNotReady
     EtcdMemberUnhealthy EtcdDiskTooFull EtcdDefragmentationFailed
     DisabledAddonsRunning PodsPredateCA
     RemovalBlocked RepairBlocked RolloutStopped UpgradeCheckFailed UpgradeWaitsForMachine
@@ -72,7 +72,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     BackupLocationUnavailable BootstrapTimedOut ConfigLost ConfigRollbackOverdue
     ControlPlaneRemovalStalled ControlPlaneRolloutStalled DiskEncryptionUnsafe DiskKeyRefused
     StateNotWritable AuditLogNotWritable DiskSpaceLow ServerOverloaded
-    DrainTimedOut DrainUsesBudget RebootStalled DuplicateHostname
+    DrainTimedOut DrainUsesBudget ChangeBreaksWorkload RebootStalled DuplicateHostname
     DuplicateUUID EtcdBackupFailed EtcdBackupScheduleDisabled EtcdDataLost EtcdDowngradeFailed
     EtcdRestoreConflict ForeignFinalizer HardwareMismatch HealthGateFailed ImportChangesMachines InstallationFailed
     GitAccessDenied GitAccountMissing GitChangesRefused GitCommitInvalid GitConfirmationRequired

@@ -78,8 +78,33 @@ export const DisruptionReason = defineReasons({
   DrainingCanary: {
     severity: "progress",
     message: (detail: string) => `draining the canary before its change${detail && `: ${detail}`}`,
-    description: "The machine that tests a change is drained first, if that is quick.",
-    nextStep: "Batuta continues within seconds, if necessary without the drain.",
+    description: "Stateless replicas leave the machine that tests a change.",
+    nextStep: "Batuta continues when their replacements are ready.",
+  },
+  WaitingForReplicas: {
+    severity: "progress",
+    message: (detail: string) => `waiting for replicas: ${detail}`,
+    description: "A node is changed only when its workloads have ready replicas on other nodes.",
+    nextStep: "Batuta continues when the replicas are ready.",
+  },
+  ReplicaNotReady: {
+    severity: "blocked",
+    message: (detail: string) => detail,
+    description: "A replica fails or has no room, so the rollout has stopped and the node is " +
+      "uncordoned. Nothing shows that the change is the cause, so nothing is undone.",
+    nextStep: "Fix the pod's error, or add the workload to the cluster setting exempt-workloads. " +
+      "If a new replica has started since, retry the rollout.",
+    command: "batuta ctl cluster show <cluster>",
+  },
+  ChangeBreaksWorkload: {
+    severity: "actionRequired",
+    message: (detail: string) => `the change breaks a workload: ${detail}`,
+    description: "A replica fails with the change and works without it. The rollout has stopped " +
+      "and the node is uncordoned.",
+    nextStep:
+      "Undo the change, or fix the cause and retry the rollout. To accept the failure, add " +
+      "the workload to the cluster setting exempt-workloads.",
+    command: "batuta ctl rollout status <cluster>",
   },
   WaitingForVolumeDetach: {
     severity: "progress",

@@ -51,7 +51,12 @@ export const RECOMMENDED_SETTINGS: readonly RecommendedSetting[] = [{
   key: "risks.canaryDrains",
   value: true,
   since: "0.5",
-  effect: "The machine that tests a configuration change is drained first, where that is quick.",
+  effect: "Stateless replicas leave the machine that tests a configuration change.",
+}, {
+  key: "risks.waitForReplicas",
+  value: true,
+  since: "0.6",
+  effect: "A rollout keeps a ready replica of each workload, and stops if a replacement fails.",
 }, {
   key: "risks.automaticRollback",
   value: true,

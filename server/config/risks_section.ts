@@ -42,9 +42,15 @@ export const RISKS = section({
   ),
   canaryDrains: flag(
     false,
-    "Drains the first machine that gets a configuration change, unless the change is inert or the " +
-      "drain is not quick. This is the default for clusters without the annotation " +
+    "Moves the stateless replicas off the first machine that gets a configuration change, unless " +
+      "the change is inert. This is the default for clusters without the annotation " +
       "`batuta.altlinux.org/canary-drain`.",
+  ),
+  waitForReplicas: flag(
+    false,
+    "Every operation keeps a ready replica of each workload, waits for the replacements of evicted " +
+      "pods, and stops if one fails. This is the default for clusters without the annotation " +
+      "`batuta.altlinux.org/wait-for-replicas`.",
   ),
   automaticRollback: flag(
     false,

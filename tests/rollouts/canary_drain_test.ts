@@ -5,7 +5,7 @@ import { deepStrictEqual, match, ok } from "node:assert/strict";
 import { ctl, within } from "../support/server_process.ts";
 import { CLUSTER, DEADLINE_MS, has, startEmptyCluster } from "./empty_cluster.ts";
 
-Deno.test("only the canary is drained, before its change, unless the plan says why not", async () => {
+Deno.test("only the canary is drained, before its change, and without a cordon", async () => {
   await using cleanup = new AsyncDisposableStack();
   const risks = { canaryDrains: true, automaticRollback: true };
   const site = await startEmptyCluster(cleanup, undefined, risks);
@@ -45,15 +45,15 @@ Deno.test("only the canary is drained, before its change, unless the plan says w
   };
 
   const sysctl = (key: string) => `machine: {sysctls: {vm.${key}: "10"}}`;
-  match(await plan(sysctl("swappiness")), /not drained .* PodDisruptionBudget shop\/web allows no/);
+  match(await plan(sysctl("swappiness")), /stay on their nodes .*shop\/web\S* \(PodDisruptionBudget\)/);
   deepStrictEqual(await rollOut(sysctl("swappiness"), "swappiness"), [
     "open serving",
     "open serving",
   ]);
   web.minAvailable = 1;
-  match(await plan(sysctl("dirty_ratio")), /Drains the canary before the change/);
+  match(await plan(sysctl("dirty_ratio")), /Drains the stateless replicas from the canary before the change/);
   deepStrictEqual(await rollOut(sysctl("dirty_ratio"), "dirty_ratio"), [
-    "cordoned empty",
+    "open empty",
     "open serving",
   ]);
   match(

@@ -26,7 +26,6 @@ interface World {
   readonly cannotList?: boolean;
   readonly isControlPlane?: boolean;
   readonly acceptsMisfits?: boolean;
-  readonly isDrainedAsCanary?: boolean;
 }
 
 const TAINTED = { taints: [{ key: "gpu", value: "secret", effect: "NoSchedule" }] };
@@ -73,8 +72,8 @@ async function evidenceOf(world: World, baseline: Subject["baseline"]) {
     target: { machineId: "a", address: "", boot: "" },
     cluster: { cluster: "c" } as KubernetesTarget,
   }, new AbortController().signal);
-  const { acceptsMisfits = false, isDrainedAsCanary = false } = world;
-  return { ...evidence, isControlPlane, acceptsMisfits, isDrainedAsCanary };
+  const { acceptsMisfits = false } = world;
+  return { ...evidence, isControlPlane, acceptsMisfits };
 }
 
 /** The findings, with "?" before an inconclusive one. */
@@ -149,8 +148,6 @@ Deno.test("an application that worked on the node must be ready again", async ()
   const [unready, crashing] = [UNREADY, CRASHING].map((status) => ({ pods: web({ status }) }));
   ok(unready && crashing);
   strictEqual(await found({}, unready), "pod shop/one is not ready");
-  const canary = { ...unready, a: { unschedulable: true }, isDrainedAsCanary: true };
-  strictEqual(await found({}, canary), "pod shop/one is not ready");
   strictEqual(await found({}, crashing), "pod shop/one is not ready (CrashLoopBackOff)");
   for (
     const fields of [{ createdAt: 990, status: CRASHING }, { createdAt: 600, status: UNREADY }]

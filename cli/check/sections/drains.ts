@@ -2,8 +2,7 @@
 
 /** Reports what would block the drain of a node, or go down in it. @module */
 
-import { isStorage } from "../../../controllers/rollout/disruption/drain.ts";
-import { isEvictedByDrain } from "../../../adapters/kubernetes/objects.ts";
+import { isEvictedByDrain, matchesNodeTerm } from "../../../adapters/kubernetes/objects.ts";
 import { type LiveCluster } from "../live_cluster.ts";
 import {
   attemptCheck,
@@ -13,18 +12,42 @@ import {
   onEachNode,
   orPassed,
 } from "../report.ts";
+import { whyProtected } from "../../../controllers/rollout/drain/baseline.ts";
 import {
   type ClusterPods,
-  listEvictable,
+  isStorage,
   readClusterPods,
-  whyNoRoom,
-  whyProtected,
-} from "../../../controllers/rollout/disruption/canary_pods.ts";
+} from "../../../controllers/rollout/drain/replicas.ts";
+import { strandedByDrain } from "../../../adapters/kubernetes/placement.ts";
+import type { PlacementPod } from "../../../adapters/kubernetes/placement_objects.ts";
+import { listedNames } from "../../../lib/base/words.ts";
 import { evaluateObjects } from "../../../controllers/safety/evidence/object_checks.ts";
 import { detectPresets } from "../../../controllers/safety/presets/detection.ts";
 import { codeOf } from "../../../lib/base/errors.ts";
 import { HEALTH_CHECK_PRESETS } from "../../../resources/cluster/health_check_presets.ts";
 import { describeStrictBudgets, needsEveryPod } from "../../../server/view/preview/pod_budgets.ts";
+
+function workloadsOf(pods: readonly PlacementPod[]): string[] {
+  return [...new Set(pods.map(({ workload }) => workload))];
+}
+
+function whyNoRoom(
+  cluster: ClusterPods,
+  node: string,
+  leaving: readonly PlacementPod[],
+): string | undefined {
+  const others = cluster.nodes.filter(({ name }) => name !== node);
+  const stranded = strandedByDrain(cluster, node).filter((pod) => leaving.includes(pod));
+  const pinned = stranded.filter(({ volumes }) =>
+    volumes.some((terms) => !others.some((each) => terms.some((one) => matchesNodeTerm(one, each))))
+  );
+  if (pinned.length > 0) {
+    return `local volumes bind ${listedNames(workloadsOf(pinned))} to the node`;
+  }
+  return stranded.length > 0
+    ? `no other node has the capacity for ${listedNames(workloadsOf(stranded))}`
+    : undefined;
+}
 
 function checkDrain(cluster: ClusterPods, node: string): CheckLine[] {
   // The pods of a storage operator belong to their node, and its preset judges them.
@@ -32,8 +55,12 @@ function checkDrain(cluster: ClusterPods, node: string): CheckLine[] {
     pod.node === node && isEvictedByDrain(pod) && !isStorage(pod)
   );
   const serving = leaving.filter(({ owners }) => !owners.includes("Job"));
-  const spared = listEvictable(serving, cluster.pods);
-  const down = serving.filter((pod) => !spared.includes(pod)).map(({ workload }) => workload);
+  const elsewhere = new Set(
+    workloadsOf(cluster.pods.filter((pod) => pod.isReady && pod.node !== node)),
+  );
+  const down = workloadsOf(
+    serving.filter(({ isReady, workload }) => isReady && !elsewhere.has(workload)),
+  );
   const budgets = cluster.budgets.filter((budget) => !needsEveryPod(budget));
   return [
     ...linesOf("warning", "DrainBlockedByPDB", whyProtected(budgets, leaving)),

@@ -36,7 +36,7 @@ import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import {
   findDisruptionWait,
-  isCanaryDrain,
+  isInPlaceChange,
   isNodeChange,
   nodeChangeIdOf,
 } from "../../safety/guards/operation_ids.ts";
@@ -48,7 +48,7 @@ import { isRefused } from "../../config/last_change.ts";
 import { changesNetwork } from "../../../talos/config/effects/settings.ts";
 import { planReturn, wasSkippedByRollout } from "../../rollout/gate/return_plan.ts";
 import { planTrial, trialFailure } from "./trial_plan.ts";
-import { prepareCanary } from "./canary_drain_plan.ts";
+import { prepareInPlace } from "./in_place_drain.ts";
 import { expecting } from "./drift.ts";
 import { lostConfig } from "./etcd_loss.ts";
 import {
@@ -227,7 +227,7 @@ function planApplyCall(
   const preparation = isRunning &&
     (preRebootBootId !== "" || facts.nodeChange !== undefined
       ? prepareReboot(machine, current, facts)
-      : prepareCanary(machine, current, pending, facts));
+      : prepareInPlace(machine, current, pending, facts));
   if (preparation) return preparation;
   const spec = { ...appliedSpec(config, facts), preRebootBootId };
   const lengthMs = trialMsOf(facts.maintenance?.spec);
@@ -271,7 +271,7 @@ function prepareReboot(
   { disruption, nodeChange, boot }: ApplyFacts,
 ): Write<typeof ClusterMachineConfigStatus, ConfigAction> | undefined {
   const { disruptionTicket, isRebootUnsent } = current.spec;
-  const earlier = isCanaryDrain(disruptionTicket) ? "" : disruptionTicket;
+  const earlier = isInPlaceChange(disruptionTicket) ? "" : disruptionTicket;
   const operationId = nodeChange !== undefined && !isNodeChange(earlier)
     ? nodeChangeIdOf(current.metadata.version)
     : earlier || `config/${current.metadata.version}`;

@@ -32,6 +32,7 @@ import { appliedTextSha256, hashConfig, nextAddressUpdate } from "../../config/c
 import type { Impact } from "../../../talos/config/effects/table.ts";
 import { impactOf } from "../../../talos/config/effects/settings.ts";
 import { findChanges } from "../../safety/probes/deferred.ts";
+import type { NodeDrain } from "../../../proto/gen/batuta/drain_pb.ts";
 
 /** The additional inputs of a configuration change. */
 export interface ApplyFacts extends ConfigStatusFacts, ReturnFacts {
@@ -42,8 +43,9 @@ export interface ApplyFacts extends ConfigStatusFacts, ReturnFacts {
   readonly etcdLoss?: EtcdLoss | undefined;
   readonly disruption?: MachineDisruptionSpec | undefined;
   readonly isPowerCycle?: boolean;
-  /** The machine is a canary that its cluster wants drained. */
-  readonly drainsCanary?: boolean;
+  /** The drain before a change that needs no reboot, and the decision of the drain rule. */
+  readonly inPlaceDrain?: "canary" | "inPlace" | undefined;
+  readonly replicas?: NodeDrain | undefined;
   /** Set before a call that reboots the machine. */
   readonly check?: FinalCheck | undefined;
   /** Set if that check refuses a drained machine, or if the machine must return its slot. */

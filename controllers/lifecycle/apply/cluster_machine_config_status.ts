@@ -60,7 +60,7 @@ import { CLUSTER_LOCK, SLOT_STATE } from "../../safety/guards/slot_state.ts";
 import { LIVE_STATUS } from "../../shared/live_status.ts";
 import { BOOT, TARGET } from "../../shared/talos_target.ts";
 import { findApplyBlocker, isSlotOutdated, outgrowsWave, planApply } from "./apply_plan.ts";
-import { DRAINS_CANARY, withdrawCanaryDrain } from "./canary_drain_plan.ts";
+import { findInPlaceYield, IN_PLACE_DRAIN, withdrawInPlaceDrain } from "./in_place_drain.ts";
 import type { ApplyFacts } from "./apply_steps.ts";
 import { type ConfigAction, kept } from "../config_facts.ts";
 import { isSameConfig } from "../../config/config_text.ts";
@@ -124,6 +124,7 @@ import { wasInstalled } from "../../config/install/installation_plan.ts";
 import { withDeferral } from "./deferral.ts";
 import { LAST_CALL, OBSERVATION, verdictOf, VERDICTS } from "../../rollout/observer/verdict.ts";
 import { UPGRADE_STATE } from "../../shared/rollout_inputs.ts";
+import { NODE_DRAIN } from "../../rollout/drain/decision.ts";
 
 /** The Talos calls of this controller. */
 export type ConfigPort =
@@ -170,7 +171,8 @@ const INPUTS = {
   slotState: SLOT_STATE,
   admission: ADMISSION,
   disruption: derived({ own: one(MachineDisruption) }, ({ own }) => own?.spec),
-  drainsCanary: DRAINS_CANARY,
+  inPlaceDrain: IN_PLACE_DRAIN,
+  replicas: NODE_DRAIN,
   isPowerCycle: quiet(
     derived({ settings: MACHINE_SETTINGS }, ({ settings }) => settings.rebootMode === "powercycle"),
   ),
@@ -283,7 +285,7 @@ export function planClusterMachineConfigStatus(
     (plan.spec.disruptionTicket || plan.spec.undrainedReason);
   const next = isOver
     ? { ...plan, spec: { ...plan.spec, disruptionTicket: "", undrainedReason: "" } }
-    : withdrawCanaryDrain(machine, facts, plan) ?? plan;
+    : withdrawInPlaceDrain(machine, facts, plan) ?? plan;
   return withRestoreWait(
     withAddressUpdate(machine, facts, withDeferral(machine, facts, next)),
     facts.current,
@@ -317,7 +319,7 @@ async function checkHealth(
   const refusal = !isApplying || trial
     ? undefined
     : findDisruptionWait(inputs.disruption, operationId)
-    ? findYield(inputs.disruption, operationId)
+    ? findYield(inputs.disruption, operationId) ?? findInPlaceYield(operationId, inputs)
     : check?.refusal;
   const returnsSlot = refusal !== undefined || isSlotOutdated(inputs) ||
     slotState.slot?.wave !== undefined &&

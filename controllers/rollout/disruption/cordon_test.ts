@@ -5,22 +5,25 @@
 import { match, ok, strictEqual } from "node:assert/strict";
 import { readPod, type Tree } from "../../../adapters/kubernetes/objects.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
-import { MachineDisruptionSpec_Step as Step } from "../../../proto/gen/batuta/disruption_pb.ts";
+import {
+  DisruptionPurpose as Purpose,
+  MachineDisruptionSpec_Step as Step,
+} from "../../../proto/gen/batuta/disruption_pb.ts";
 import { HealthGateFailureSpec_Evidence as Evidence } from "../../../proto/gen/batuta/incident_pb.ts";
 import { MachineUpgradeSpec_Step as UpgradeStep } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { Probe_Result as Result } from "../../../proto/gen/batuta/verification_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ConfigVerification } from "../../../resources/config/config_verification.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
-import { ANNOTATION_NOT_READY_REASON, ANNOTATION_WAS_READY } from "../../../resources/labels.ts";
+import { ANNOTATION_CLUSTER_LOCKED } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import {
   ClusterDisruptions,
+  ClusterDrainStatus,
   MachineDisruption,
 } from "../../../resources/maintenance/disruption.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
@@ -29,8 +32,9 @@ import { liveStatus } from "../../safety/evidence/testing.ts";
 import { clusterDisruptionsController } from "../scheduling/cluster_disruptions.ts";
 import { machineDisruptionController, type ProcedurePorts } from "./machine_disruption.ts";
 import { NOTHING_TO_DRAIN } from "./testing.ts";
-import { budgetObject, nodeObject, podObject } from "./testing_pods.ts";
+import { nodeObject, podObject } from "./testing_pods.ts";
 import { createWorld, reconcile } from "./testing_world.ts";
+import { clusterDrainStatusController } from "../drain/cluster_drain_status.ts";
 
 const CLOSED = { windows: [{ cron: "0 0 1 6 *", duration: "1h" }] };
 
@@ -40,15 +44,13 @@ function start() {
   const calls: string[] = [];
   const cluster = {
     pods: [podObject("web-1", "w"), podObject("web-2", "x")],
-    budgets: [] as Tree[],
     replacesOn: "x",
     startsReady: true,
-    eviction: "quick" as "quick" | "slow" | "refused",
+    eviction: "quick" as "quick" | "refused",
   };
   const list = (path: string): Tree[] => {
     if (!world.hasApi) throw new CodedError("unavailable", "No API");
     if (path.endsWith("/nodes")) return [nodeObject("w", world.isCordoned), nodeObject("x")];
-    if (path.endsWith("/poddisruptionbudgets")) return cluster.budgets;
     if (path.endsWith("/volumes")) return [{ on: world.replicas }];
     return path.includes("/pods") ? cluster.pods : [];
   };
@@ -70,7 +72,6 @@ function start() {
       calls.push("evict");
       cluster.pods = [
         ...cluster.pods.filter((pod) => readPod(pod).name !== name),
-        ...cluster.eviction === "slow" ? [podObject(name, "w", { isTerminating: true })] : [],
         podObject(`${name}0`, cluster.replacesOn, cluster.startsReady ? {} : { isReady: false }),
       ];
       return Promise.resolve({ kind: "evicted" });
@@ -87,14 +88,16 @@ function start() {
     requests,
     shutDown: talos.reboot,
   };
-  /** Runs both controllers for some seconds. Each call is like a new server process. */
+  /** Runs the controllers for some seconds. Each call is like a new server process. */
   const run = async (seconds = 5) => {
     const procedure = machineDisruptionController(ports);
     const budget = clusterDisruptionsController(ports);
+    const drains = clusterDrainStatusController(ports);
     let record;
     for (let round = 0; round < 2 * seconds; round++, world.nowMs += 500) {
       record = (await reconcile(world, procedure, MachineDisruption, "w"))?.spec;
       await reconcile(world, budget, ClusterDisruptions, "c");
+      await reconcile(world, drains, ClusterDrainStatus, "c");
     }
     return record;
   };
@@ -119,119 +122,69 @@ function start() {
 
 type Fixture = ReturnType<typeof start>;
 
-Deno.test("a canary is drained under a budget slot, and uncordoned after its health gate", async () => {
-  const { calls, run, change, hasSlot } = start();
-  change("canary/1");
-  strictEqual((await run())?.isDrained, true);
-  change("canary/1", false);
-  await run();
-  strictEqual(calls.join(), "cordon,evict");
-  ok(await hasSlot());
-  change("", false);
-  strictEqual(await run(), undefined);
-  strictEqual(calls.join(), "cordon,evict,uncordon");
-});
-
-Deno.test("an uncordoned canary keeps its budget slot while a replacement starts", async () => {
-  const { world, cluster, run, change, hasSlot } = start();
-  change("canary/1");
-  await run();
-  cluster.pods = [podObject("web-3", "x", { isReady: false, createdMs: world.nowMs })];
-  change("", false);
-  await run();
-  ok(!world.isCordoned && await hasSlot());
-  cluster.pods = [podObject("web-3", "x", { createdMs: world.nowMs })];
-  strictEqual(await run(), undefined);
-});
-
-Deno.test("a failed health check still holds the reboot of a machine that was a canary", async () => {
-  const { world, run, change } = start();
-  change("canary/1");
-  await run();
-  world.replicas = [];
-  change("", false);
-  await run(1.5);
-  change("config/2", true, "1");
-  strictEqual((await run())?.reasonCode, "HealthCheckFailed");
-});
-
-const BLOCKERS: Readonly<Record<string, readonly [(fixture: Fixture) => unknown, RegExp]>> = {
-  "the budget is used up": [({ world }) =>
-    world.put(ClusterMachineStatus, "x", {}, {
-      [ANNOTATION_NOT_READY_REASON]: "",
-      [ANNOTATION_WAS_READY]: "",
-    }), /budget is used up by x/],
-  "a health check fails": [({ world }) => world.replicas = ["w"], /"data"/],
-  "the maintenance window has closed": [
-    ({ world }) => world.put(ClusterMaintenance, "c", CLOSED),
-    /window/,
-  ],
-  "a PodDisruptionBudget has no slack": [
-    ({ cluster }) => cluster.budgets = [budgetObject("web", 0)],
-    /PodDisruptionBudget shop\/web/,
-  ],
-  "Kubernetes does not answer": [({ world }) => world.hasApi = false, /No API/],
-};
-
-for (const [name, [arrange, expected]] of Object.entries(BLOCKERS)) {
-  Deno.test(`a canary goes on at once and without a cordon if ${name}`, async () => {
-    const fixture = start();
-    arrange(fixture);
-    fixture.change("canary/1");
-    match((await fixture.run(3))?.skipReason ?? "", expected);
-    strictEqual(fixture.calls.join(), "");
-  });
+/** The worker has both replicas, and their replacements do not become ready. */
+function startWithLastReplica(): Fixture {
+  const fixture = start();
+  fixture.world.put(Cluster, "c", {}, { [SETTINGS.waitForReplicas.key]: "true" });
+  fixture.cluster.pods = [podObject("web-1", "w"), podObject("web-2", "w")];
+  fixture.cluster.startsReady = false;
+  return fixture;
 }
 
-Deno.test("a canary's drain is given up if an eviction is refused, or strands its pod", async () => {
-  const cases = [
-    [{ eviction: "refused" }, /not quick: eviction is blocked/, "cordon,uncordon"],
-    [{ replacesOn: "", eviction: "slow" }, /no other node takes/, "cordon,evict,uncordon"],
-  ] as const;
-  for (const [fields, reason, expected] of cases) {
-    const { cluster, calls, run, change } = start();
-    Object.assign(cluster, fields);
-    change("canary/1");
-    match((await run(17))?.skipReason ?? "", reason);
-    change("");
-    strictEqual(await run(), undefined);
-    strictEqual(calls.join(), expected);
-  }
+Deno.test("a failed replacement uncordons the node, and the drain goes on when it is ready", async () => {
+  const { world, cluster, calls, run, change } = startWithLastReplica();
+  change("config/1", true, "1");
+  strictEqual((await run())?.reasonCode, "WaitingForReplicas");
+  world.nowMs += 3_600_000;
+  const stopped = await run();
+  strictEqual(stopped?.reasonCode, "ReplicaNotReady");
+  match(stopped.reason, /pod shop\/web-20 of ReplicaSet shop\/web is not ready on node x \([^;]*$/);
+  strictEqual(calls.join(), "cordon,evict,uncordon");
+  cluster.pods = [podObject("web-1", "w"), podObject("web-20", "x")];
+  cluster.startsReady = true;
+  strictEqual((await run())?.isDrained, true);
+  strictEqual(calls.join(), "cordon,evict,uncordon,cordon,evict");
 });
 
-Deno.test("a canary waits for terminating pods only until its deadline", async () => {
-  const { cluster, run, change } = start();
-  cluster.eviction = "slow";
-  change("canary/1");
-  strictEqual((await run(10))?.step, Step.DRAIN);
-  strictEqual((await run(7))?.isDrained, true);
-});
-
-Deno.test("a canary with every replica of a workload waits longer for a replacement", async () => {
-  for (const becomesReady of [true, false]) {
-    const { cluster, calls, run, change } = start();
-    cluster.pods = [podObject("web-1", "w"), podObject("web-2", "w")];
-    cluster.startsReady = false;
-    change("canary/1");
-    strictEqual((await run(25))?.skipReason, "");
-    strictEqual(calls.join(), "cordon,evict");
-    if (becomesReady) cluster.pods.push(podObject("web-3", "x"));
-    const record = await run(25);
-    strictEqual(record?.isDrained, becomesReady);
-    match(record.skipReason, becomesReady ? /^$/ : /web has no ready pod on another node/);
-  }
-});
-
-Deno.test("a reboot that follows a canary's drain evicts the pods that have stayed", async () => {
-  for (const seconds of [1.5, 5]) {
-    const { cluster, run, change } = start();
-    cluster.pods.push(podObject("single-1", "w"));
-    change("canary/1");
-    await run(seconds);
-    change("config/2", true, "1");
+Deno.test("a drain waits neither for an exempt workload, nor on an older installation", async () => {
+  const { exemptWorkloads, waitForReplicas } = SETTINGS;
+  for (
+    const setting of [{ [exemptWorkloads.key]: "a/b, Shop/web," }, {
+      [waitForReplicas.key]: undefined,
+    }]
+  ) {
+    const { world, run, change } = startWithLastReplica();
+    world.put(Cluster, "c", {}, setting);
+    change("config/1", true, "1");
     strictEqual((await run())?.isDrained, true);
-    ok(cluster.pods.every((pod) => readPod(pod).node !== "w"));
   }
+});
+
+Deno.test("the correction of a broken machine waits for no replica", async () => {
+  const { world, run, change } = startWithLastReplica();
+  world.put(HealthGateFailure, "w", { configSha256: "bad", evidence: Evidence.CRASH_LOOP });
+  change("config/1", true, "1");
+  strictEqual((await run())?.step, Step.READY);
+});
+
+Deno.test("a lock stops the evictions of a drain that waits for a replica", async () => {
+  const { world, cluster, calls, run, change } = startWithLastReplica();
+  change("config/1", true, "1");
+  await run();
+  world.put(Cluster, "c", {}, { [ANNOTATION_CLUSTER_LOCKED]: "" });
+  cluster.pods = [podObject("web-1", "w"), podObject("web-20", "x")];
+  await run();
+  strictEqual(calls.join(), "cordon,evict");
+});
+
+Deno.test("a canary is not cordoned, and loses a cordon that release 0.5.0 has set", async () => {
+  const { world, calls, run, change, hasSlot } = start();
+  world.put(MachineDisruption, "w", { purpose: Purpose.CANARY, step: Step.DRAIN, cordoned: true });
+  world.isCordoned = true;
+  change("canary/1");
+  strictEqual(await run(15), undefined);
+  strictEqual(calls.join(), "uncordon,evict");
+  ok(!await hasSlot());
 });
 
 Deno.test("a node is uncordoned when it is back and its evicted pods fit nowhere else", async () => {
@@ -288,9 +241,9 @@ Deno.test("a healthy node is uncordoned while its gate waits, unless its change 
   for (const [arrange, isCordoned] of cases) {
     const fixture = start();
     const { world, run, change, hasSlot } = fixture;
-    change("canary/1");
+    change("node/1");
     await run();
-    change("canary/1", false);
+    change("node/1", false);
     arrange(fixture);
     await run(25);
     ok(world.isCordoned);
@@ -343,19 +296,4 @@ Deno.test("a machine that recovers during its installation stays cordoned for th
   world.put(HealthGateFailure, "w", { evidence: Evidence.TIMEOUT });
   strictEqual((await run())?.isDrained, true);
   ok(world.isCordoned && !calls.includes("uncordon"));
-});
-
-Deno.test("a canary's drain does not count for the reboot of a machine that recovers", async () => {
-  const { world, cluster, run, change } = start();
-  cluster.pods.push(podObject("single-1", "w"));
-  change("canary/1");
-  await run();
-  world.put(HealthGateFailure, "w", { configSha256: "bad", evidence: Evidence.CRASH_LOOP });
-  world.put(TalosMachineStatus, "w", liveStatus(false));
-  change("config/2", true, "1");
-  strictEqual((await run())?.step, Step.READY);
-  world.put(HealthGateFailure, "w", { evidence: Evidence.TIMEOUT });
-  world.put(TalosMachineStatus, "w", liveStatus(true));
-  strictEqual((await run())?.isDrained, true);
-  ok(cluster.pods.every((pod) => readPod(pod).node !== "w"));
 });

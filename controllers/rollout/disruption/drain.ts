@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Drains a node: cordons it, lists its pods once, then evicts those pods until they are gone.
+ * Empties a node that goes down: cordons it, lists its pods once, waits for the drain rule
+ * (`../drain/rule.ts`), and then evicts the remaining pods until they are gone.
  *
  * Like `kubectl drain`, a drain waits only for the pods of the first list. A pod that tolerates the
  * cordon may be scheduled on the same node again, and its replacement must not keep the drain going.
@@ -32,6 +33,8 @@ import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import { REPLACEMENT_MS } from "../../safety/timers.ts";
+import { describeRefusals, evictPods, nameOf } from "../drain/evictions.ts";
+import { isAttacher, isStorage } from "../drain/replicas.ts";
 
 /** A node of a cluster. */
 export interface NodeReference {
@@ -54,6 +57,8 @@ export interface Drain {
   readonly podSelector: string | undefined;
   /** The UIDs of the pods to wait for; absent until they are listed. */
   readonly pods: readonly string[] | undefined;
+  /** Why the drain rule does not allow the evictions yet. It moves the replicas itself. */
+  readonly wait?: Reason | undefined;
   readonly nowMs: number;
 }
 
@@ -64,9 +69,6 @@ export interface DrainRound {
   readonly isDone: boolean;
   readonly blocker?: Reason;
 }
-
-/** Evictions in flight for one node; each may wait for an admission webhook. */
-const PARALLEL_EVICTIONS = 8;
 
 /** The highest priority of a user's PriorityClass, which Longhorn has. The system classes are above. */
 const CRITICAL_PRIORITY = 1_000_000_000;
@@ -83,16 +85,6 @@ export async function setCordoned(
   } catch (error) {
     if (codeOf(error) !== "notFound") throw error;
   }
-}
-
-function isAttacher({ images }: KubernetesPod): boolean {
-  return images.some((image) => /(?:csi|external)-attacher/.test(image));
-}
-
-/** Whether a pod is part of a storage system. */
-export function isStorage(pod: KubernetesPod): boolean {
-  return "longhorn.io/component" in pod.labels || (pod.labels.app ?? "").startsWith("rook-ceph-") ||
-    isAttacher(pod);
 }
 
 /** Whether other pods may need this one in order to stop: it is critical, or part of the storage. */
@@ -117,6 +109,7 @@ export async function drainRound(
       (labelsMatch(queries, pod.labels) && !(isAlone && isInfrastructure(pod)))
   );
   const pods = remaining.map(({ uid }) => uid);
+  if (drain.wait !== undefined) return { pods, isDone: false, blocker: drain.wait };
   if (drain.pods === undefined && pods.length > 0) return { pods, isDone: false };
 
   const applications = remaining.filter((pod) => !isStrict || !isInfrastructure(pod));
@@ -137,7 +130,7 @@ export async function drainRound(
     .find(({ length }) => length > 0) ?? remaining;
   const held = await listHeldPods(kubernetes, drain, due, signal);
   const next = due.filter((pod) => !held.includes(pod));
-  const refusals = await evictPods(kubernetes, node, next, signal);
+  const refusals = await evictPods(kubernetes, node.cluster, next, signal);
   if (refusals.length > 0) {
     const isKept = (uid: string) => refusals.every(({ pod }) => pod.uid !== uid);
     return isAlone
@@ -182,10 +175,6 @@ async function listHeldPods(
     .flatMap(([owner, pods]) => busy.has(owner) ? pods : pods.slice(1));
 }
 
-function nameOf({ namespace, name }: KubernetesPod): string {
-  return `${namespace}/${name}`;
-}
-
 /**
  * The PersistentVolumes that are attached to a node although none of its pods uses them.
  *
@@ -214,47 +203,4 @@ async function listUnusedAttachments(
       claims.includes(["namespace", "name"].map((key) => asText(valueAt(metadata, key))).join("/"))
     ).map((claim) => valueAt(claim, "spec", "volumeName"));
   return attached.filter((volume) => !used.includes(volume));
-}
-
-interface Refusal {
-  readonly pod: KubernetesPod;
-  readonly budget: string;
-  readonly reason: string;
-}
-
-/** Evicts each pod once. A refused eviction does not prevent the others. */
-export async function evictPods(
-  kubernetes: Pick<DrainPort, "evict">,
-  { cluster }: NodeReference,
-  pods: readonly KubernetesPod[],
-  signal: AbortSignal,
-): Promise<Refusal[]> {
-  const running = pods.filter(({ isTerminating }) => !isTerminating);
-  const refusals: Refusal[] = [];
-  for (let start = 0; start < running.length; start += PARALLEL_EVICTIONS) {
-    const results = await Promise.allSettled(
-      running.slice(start, start + PARALLEL_EVICTIONS).map(async (pod) => ({
-        pod,
-        eviction: await kubernetes.evict(cluster, pod, { signal }),
-      })),
-    );
-    for (const result of results) {
-      // No API server answers, so the remaining evictions would fail too.
-      if (result.status === "rejected") throw result.reason;
-      const { pod, eviction } = result.value;
-      if (eviction.kind === "blocked") refusals.push({ pod, ...eviction });
-    }
-  }
-  return refusals;
-}
-
-/** The reason for evictions that were refused. */
-export function describeRefusals(refusals: readonly Refusal[]): Reason {
-  const blocked = refusals.map(({ pod, budget, reason }) =>
-    `${nameOf(pod)} (${budget === "" ? reason : `PodDisruptionBudget "${budget}"`})`
-  );
-  const message = `eviction is blocked for ${listedNames(blocked)}`;
-  return refusals.some(({ budget }) => budget !== "")
-    ? RemovalReason.DrainBlockedByPDB(message)
-    : RemovalReason.EvictionRefused(message);
 }

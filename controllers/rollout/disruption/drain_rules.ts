@@ -7,6 +7,10 @@ import { type DrainRules, type Situation } from "./procedure_facts.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
+import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
+import type { Reason } from "../../../lib/base/reason.ts";
+import { storedReason } from "../../../resources/reasons/catalogue.ts";
+import { RemovalReason } from "../../../resources/reasons/removal.ts";
 
 /** The pods of a broken machine may never terminate, but a refused eviction still holds its wipe. */
 export function drainRulesOf(situation: Situation): DrainRules {
@@ -14,6 +18,15 @@ export function drainRulesOf(situation: Situation): DrainRules {
   const isRemoval = record.purpose === Purpose.REMOVAL;
   const onlyEvicts = isRemoval ? record.isBroken : isOffAfterDrain(situation);
   return { onlyEvicts, isStrict: (drainMode !== "basic" || isRemoval && hasChecks) && !onlyEvicts };
+}
+
+/** The reason of a drain that waits. Only a wait for an eviction or a call times out. */
+export function describeBlocker({ blocker, blockerCode, hasListedPods }: Situation["record"], isLate: boolean, advice: string): Reason {
+  const { ChangeBreaksWorkload, ReplicaNotReady, WaitingForReplicas } = DisruptionReason;
+  const isAboutReplica = [ChangeBreaksWorkload, ReplicaNotReady, WaitingForReplicas].some(({ code }) => code === blockerCode);
+  if (!isLate || isAboutReplica) return storedReason(blockerCode, `draining the node: ${blocker}`);
+  const remedy = hasListedPods ? "add capacity or relax the PodDisruptionBudget" : "fix that error";
+  return RemovalReason.DrainTimedOut(`the node cannot be drained: ${blocker}; ${remedy}, or ${advice}`);
 }
 
 type Ending = "block" | "proceed";

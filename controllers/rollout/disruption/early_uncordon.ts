@@ -61,7 +61,6 @@ export function isBack(
           each.machine === id && each.step === "rebooted" && each.boot !== boot
         );
       case Purpose.CONFIG:
-      case Purpose.CANARY:
         // Some machines keep their WireGuard key across a reboot.
         return config?.spec.disruptionTicket === operationId && !config.spec.applyingSha256 &&
           (config.spec.preRebootBootId !== boot ||

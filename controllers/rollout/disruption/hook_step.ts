@@ -73,10 +73,10 @@ export function whileQueued(situation: Situation, move: Move): Move {
   return { ...move, changes };
 }
 
-/** An operation that takes over the drain of a canary has not passed the hooks. It keeps its slot. */
+/** A machine that is drained again has not passed the hooks that were set since. It keeps its slot. */
 export function requeueForHooks(situation: Situation): Move | undefined {
-  const { record, nowMs } = situation;
-  if (record.purpose === Purpose.CANARY || !lacksRequest(situation)) return undefined;
+  const { nowMs } = situation;
+  if (!lacksRequest(situation)) return undefined;
   return {
     changes: enter(Step.QUEUED, nowMs),
     waiting: WaitingForDisruptionBudget(),

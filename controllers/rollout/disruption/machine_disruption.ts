@@ -12,8 +12,6 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { momentOf } from "../../../lib/base/listening.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
-import type { Reason } from "../../../lib/base/reason.ts";
-import { redactParameters } from "../../../lib/base/redact.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import {
   every,
@@ -68,8 +66,7 @@ import {
   listPendingOperations,
   OPERATION_INPUTS,
 } from "../../safety/guards/pending_operations.ts";
-import { type DrainPort, drainRound, setCordoned } from "./drain.ts";
-import { drainCanary, hasStartingPods, inspectCanary } from "./canary_drain.ts";
+import { type DrainPort, setCordoned } from "./drain.ts";
 import { awaitsOnlyWorkloads, GATE_INPUTS, hasStrandedPods, isBack } from "./early_uncordon.ts";
 import { HOOK_STATUS } from "./hook_step.ts";
 import { planDisruption, WITHOUT_NODE } from "./procedure_plan.ts";
@@ -86,6 +83,7 @@ import { BlockedError } from "../../../lib/cosi/plan.ts";
 import { findMachineNode, type MachineNode, readCordon } from "./machine_node.ts";
 import { FINAL_CHECK_SOURCES, runFinalCheck } from "./final_check.ts";
 import {
+  blockerOf,
   type Changes,
   enter,
   type ProcedureAction,
@@ -94,6 +92,9 @@ import {
 import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
 import { LAST_CALL, verdictOf, VERDICTS } from "../observer/verdict.ts";
 import { baselineOf } from "../../safety/evidence/outcomes.ts";
+import { NODE_DRAIN } from "../drain/decision.ts";
+import { WAITS_FOR_REPLICAS } from "../drain/requests.ts";
+import { drainNode } from "./drain_call.ts";
 
 /** The external dependencies of the procedure. */
 export interface ProcedurePorts extends HealthPorts {
@@ -114,6 +115,8 @@ const DETAILS = {
     own: [...spec?.grants ?? [], ...spec?.waits ?? []].map((each) => [each.machine, each] as const),
   })),
   hooks: HOOK_STATUS,
+  replicas: NODE_DRAIN,
+  waitsForReplicas: WAITS_FOR_REPLICAS,
   live: LIVE_STATUS,
   condition: unread(group(CONDITION_INPUTS)),
   holds: unread(group(HOLD_INPUTS)),
@@ -140,9 +143,6 @@ type Facts = Awaited<ReturnType<typeof gatherFacts>>;
 
 /** By machine, the boot that has been told to reboot or to shut down. */
 type Reboots = Map<string, string>;
-
-/** The maximum length of a stored error, in characters. */
-const MAX_ERROR_LENGTH = 1_000;
 
 /** High, so that a slow eviction on one node does not delay other machines. */
 const CONCURRENCY = 256;
@@ -204,9 +204,7 @@ async function gatherFacts(
   const evidence = needsEvidence
     ? await readConditionEvidence(ports, machine, reader, signal)
     : { live };
-  const { nowMs, current } = inputs;
-  const ended = hasChecks && operations.length === 0 && node && current &&
-    { kubernetes: ports.kubernetes, node, record: current.spec, nowMs, signal };
+  const { current } = inputs;
   return {
     ...inputs,
     listening: momentOf(ports.clock).listening,
@@ -220,7 +218,8 @@ async function gatherFacts(
     drainMode: drainModeOf(settings, policy),
     hasNode: node !== undefined,
     hasChecks,
-    hasStartingPods: ended ? await hasStartingPods(ended) : false,
+    replicas: details.replicas,
+    waitsForReplicas: details.waitsForReplicas,
     evidence: isObserved ? evidence : undefined,
     cordon: await readCordon(ports.kubernetes, node, findNeededDrain(operations, inputs), signal),
     ...inputs.request?.spec.purpose === Purpose.DRAIN && {
@@ -275,11 +274,6 @@ async function checkReboot(
   return { verdict: withProbes(verdictOf(verdicts, LAST_CALL.ofReboot(reboot)), probes) };
 }
 
-function blockerOf(reason: Reason | undefined): Changes {
-  const { message = "", code = "" } = reason ?? {};
-  return { blocker: redactParameters(message).slice(0, MAX_ERROR_LENGTH), blockerCode: code };
-}
-
 async function makeCall(
   ports: ProcedurePorts & { readonly reboots: Reboots },
   machine: Member,
@@ -288,7 +282,7 @@ async function makeCall(
   signal: AbortSignal,
 ): Promise<Changes> {
   const { kubernetes, teardown, clock } = ports;
-  const { node, settings } = facts;
+  const { node } = facts;
   if (call === "deleteRequest") {
     await teardown.tearDown(DisruptionRequest, [machine.metadata.id], { signal });
     return {};
@@ -309,12 +303,6 @@ async function makeCall(
     return { ...blockerOf(undefined), reason: "", reasonCode: "", shutdown };
   }
   if (node === undefined) return {};
-  if (record.purpose === Purpose.CANARY && call !== "uncordon") {
-    const canary = { kubernetes, node, record, nowMs: clock.nowMs(), signal };
-    return call === "inspect"
-      ? await inspectCanary(canary, settings.drainPodSelector)
-      : await drainCanary(canary);
-  }
   switch (call) {
     case "inspect": {
       const nodes = await kubernetes.listNodes(node.cluster, { signal });
@@ -324,28 +312,8 @@ async function makeCall(
       const cordoned = record.cordoned || !found.isUnschedulable;
       return { ...enter(Step.DRAIN, clock.nowMs()), cordoned, isOnlyNode: nodes.length === 1 };
     }
-    case "drain": {
-      const { isStrict = true, onlyEvicts = false } = drain ?? {};
-      // A shutdown also ends the pods that the drain leaves.
-      const owners = new Set(record.owners);
-      const listLeavingPods: DrainPort["listLeavingPods"] = async (...request) => {
-        const present = await kubernetes.listLeavingPods(...request);
-        for (const { controller } of present) if (controller !== "") owners.add(controller);
-        return present.filter((pod) => !(onlyEvicts && pod.isTerminating));
-      };
-      const { pods, isDone, blocker } = await drainRound({ ...kubernetes, listLeavingPods }, {
-        node,
-        isStrict,
-        isOnlyNode: record.isOnlyNode,
-        podSelector: settings.drainPodSelector,
-        pods: record.hasListedPods ? record.pods : undefined,
-        nowMs: clock.nowMs(),
-      }, signal);
-      const changes = isDone
-        ? { ...enter(Step.READY, clock.nowMs()), isDrained: true }
-        : { pods: [...pods], hasListedPods: true, ...blockerOf(blocker) };
-      return { ...changes, owners: [...owners] };
-    }
+    case "drain":
+      return await drainNode(ports, { record, drain }, { ...facts, node }, signal);
     case "uncordon":
       await setCordoned(kubernetes, node, false, signal);
       return { cordoned: false };

@@ -19,6 +19,7 @@ import type { Cordon } from "./machine_node.ts";
 import type { ConditionEvidence } from "../../safety/evidence/condition.ts";
 import type { Holds } from "../../safety/guards/holds.ts";
 import { type OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
+import { redactParameters } from "../../../lib/base/redact.ts";
 
 /** The inputs of the procedure, in addition to the ClusterMachine. */
 export interface ProcedureFacts extends OperationFacts, Moment {
@@ -39,8 +40,6 @@ export interface ProcedureFacts extends OperationFacts, Moment {
   readonly hasChecks: boolean;
   /** Set while a machine is back and serves, and the server still keeps its node cordoned. */
   readonly cordonUse?: "useful" | "harmful" | undefined;
-  /** After a canary's drain in a cluster with health checks: a new pod is not ready yet. */
-  readonly hasStartingPods?: boolean;
   /** Before a requested reboot: the health checks that fail. */
   readonly failing?: readonly string[];
   readonly baseline?: OutcomeBaseline | undefined;
@@ -86,6 +85,15 @@ export function enter(step: Step, nowMs: number): Changes {
     : { isDrained: false, hadNoNode: false, isUncordonedEarly: false, servingSince: undefined };
   const cleared = { blocker: "", blockerCode: "", pods: [], hasListedPods: false };
   return { step, since: timestampFromMs(nowMs), ...drain, ...cleared };
+}
+
+/** The maximum length of a stored error, in characters. */
+const MAX_ERROR_LENGTH = 1_000;
+
+/** The fields that store why a call has not ended the step. */
+export function blockerOf(reason: Reason | undefined): Changes {
+  const { message = "", code = "" } = reason ?? {};
+  return { blocker: redactParameters(message).slice(0, MAX_ERROR_LENGTH), blockerCode: code };
 }
 
 /** The decision of one step. */

@@ -32,7 +32,6 @@ import {
   listPendingOperations,
   type PendingOperation,
 } from "../../safety/guards/pending_operations.ts";
-import { observeCanary, planCanaryDrain } from "./canary_drain.ts";
 import {
   abandonCordon,
   hasLostCordon,
@@ -61,7 +60,7 @@ import {
 } from "../../safety/guards/operation_ids.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
 import { beginAfterHooks, requeueForHooks, whileQueued, withoutHookRequest } from "./hook_step.ts";
-import { drainRulesOf, endOfDrain } from "./drain_rules.ts";
+import { drainRulesOf, endOfDrain, describeBlocker } from "./drain_rules.ts";
 
 type Member = Resource<typeof ClusterMachine>;
 
@@ -88,7 +87,9 @@ export function planDisruption(
   if (requestEnd !== undefined) return write(machine, stored, { ...requestEnd, retryAfterMs: 0 });
   const operations = listPendingOperations(machine, facts);
   const [first] = operations;
-  if (first === undefined) return planRelease(machine, stored, facts);
+  // Release 0.5.0 cordoned a canary, and drained it only in part.
+  const isOfCanary = stored.purpose === Purpose.CANARY && stored.step !== Step.UNCORDON;
+  if (first === undefined || isOfCanary) return planRelease(machine, stored, facts);
 
   const isOver = stored.step === Step.UNCORDON;
   // The budget slot ends with the uncordon. If that fails, the next operation may be the fix.
@@ -98,8 +99,7 @@ export function planDisruption(
   const begun = isOver
     ? { ...enqueue(first.operationId, facts.nowMs), ...withoutHookRequest(stored) }
     : {};
-  const canary = observeCanary(stored, first.purpose, first.operationId, facts.nowMs);
-  const observed = { ...stored, ...begun, ...canary, ...observe(stored, operations, facts) };
+  const observed = { ...stored, ...begun, ...observe(stored, operations, facts) };
   const found = { ...facts, id: machine.metadata.id, operations };
   const record = { ...observed, rebootSlot: decideRebootSlot({ ...found, record: observed }) };
   const isPending = operations.some(({ isSent }) => !isSent);
@@ -185,9 +185,6 @@ const STEPS: Readonly<Record<Step, (situation: Situation) => Move>> = {
     const waiting = DisruptionReason.WaitingForDisruptionBudget();
     const wait = findWait(situation);
     const hasSlot = admits(slot, record.purpose);
-    if (record.purpose === Purpose.CANARY) {
-      return planCanaryDrain(situation, { wait: wait?.waiting, hasSlot });
-    }
     if (!wait && hasSlot && !lacksRolloutSlot(record)) {
       return beginAfterHooks(situation, begin(situation));
     }
@@ -239,11 +236,9 @@ function needsDrain({ record, operations, drainMode, hasNode, evidence }: Situat
   // The pods of a broken machine may never terminate, so a requested drain follows its fix.
   const isFixFirst = record.isBroken && record.purpose !== Purpose.DRAIN;
   const drains = ({ purpose }: PendingOperation) =>
-    purpose === Purpose.CANARY
-      ? record.purpose === purpose
-      : CORRECTIONS.includes(purpose) && hasWorkingKubelet(evidence?.live) ||
-        applies("drain", asGuarded({ ...record, purpose })) &&
-          !(isFixFirst && purpose === Purpose.DRAIN);
+    CORRECTIONS.includes(purpose) && hasWorkingKubelet(evidence?.live) ||
+    applies("drain", asGuarded({ ...record, purpose })) &&
+      !(isFixFirst && purpose === Purpose.DRAIN);
   return operations.filter(drains).some(({ operationId, purpose }) =>
     purpose === Purpose.DRAIN ||
     drainMode !== "none" &&
@@ -277,9 +272,6 @@ function skipDrain({ record, hasNode, nowMs }: Situation): Move {
 function drain(situation: Situation): Move {
   const { record } = situation;
   const wait = findWait(situation);
-  if (record.purpose === Purpose.CANARY) {
-    return planCanaryDrain(situation, { wait: wait?.waiting, hasSlot: true });
-  }
   if (wait?.waiting && !isDrainBlocker(wait.waiting.code, record)) return wait;
   // The budget repeats a blocker to ask for the rollout slot, which an operation that has started
   // cannot return. Only another eviction shows that the blocker has ended.
@@ -307,21 +299,14 @@ function continueDrain(situation: Situation): Move {
   if (isLate && onTimeout === "proceed" || hasNoApi && withoutApi === "proceed") {
     return skipDrain(situation);
   }
-  const remedy = record.hasListedPods
-    ? "add capacity or relax the PodDisruptionBudget"
-    : "fix that error";
-  const waiting = isLate
-    ? RemovalReason.DrainTimedOut(
-      `the node cannot be drained: ${record.blocker}; ${remedy}, or ${advice}`,
-    )
-    : storedReason(record.blockerCode, `draining the node: ${record.blocker}`);
+  const waiting = describeBlocker(record, isLate, advice);
   return { call, drain: drainRulesOf(situation), waiting, retryAfterMs: CALL_RETRY_MS };
 }
 
 function planRelease(
   machine: Member,
   stored: MachineDisruptionSpec,
-  { current, config, request, setNode, hasNode, hasStartingPods, nowMs }: ProcedureFacts,
+  { current, config, request, setNode, hasNode, nowMs }: ProcedureFacts,
 ): Plan<typeof MachineDisruption, ProcedureAction> {
   const record = { ...stored, rebootSlot: RebootSlot.UNSPECIFIED };
   const isLeaving = isBeingRemoved(machine.metadata, setNode?.metadata);
@@ -330,11 +315,6 @@ function planRelease(
     return write(machine, record, {});
   }
   const isGone = isLeaving && (record.purpose === Purpose.REMOVAL || record.blocker !== "");
-  // The budget slot tells the health gate that the drain may explain a failed health check.
-  if (!record.cordoned && hasStartingPods) {
-    const changes = record.step === Step.UNCORDON ? {} : enter(Step.UNCORDON, nowMs);
-    return write(machine, { ...record, tickets: [] }, { changes, retryAfterMs: CALL_RETRY_MS });
-  }
   if (!record.cordoned || !hasNode || isGone) {
     // The record stays until a request to wipe disks has expired or its removal has begun.
     return request?.metadata.phase === "running"

@@ -10,6 +10,7 @@ import type { FinalCheck } from "./final_check.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { clear } from "../../safety/guards/guards.ts";
 import { observerController } from "../observer/testing.ts";
+import { clusterDrainStatusController } from "../drain/cluster_drain_status.ts";
 
 /** Kubernetes calls for a cluster without nodes. */
 export const NOTHING_TO_DRAIN: DrainPort = {
@@ -21,7 +22,7 @@ export const NOTHING_TO_DRAIN: DrainPort = {
   evict: () => Promise.resolve({ kind: "evicted" }),
 };
 
-/** Both controllers, and the observer. Without `teardown`, no request is ever deleted. */
+/** The controllers of the budget and the drain, and the observer. Without `teardown`, no request is ever deleted. */
 export function disruptionControllers(
   { kubernetes, teardown = { tearDown: () => Promise.resolve() }, ...others }:
     & Pick<ProcedurePorts, "talos" | "clock">
@@ -41,6 +42,7 @@ export function disruptionControllers(
   return [
     clusterDisruptionsController(ports),
     machineDisruptionController(ports),
+    clusterDrainStatusController(ports),
     observerController(ports),
   ];
 }

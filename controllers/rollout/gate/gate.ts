@@ -50,7 +50,6 @@ import {
   type Subject,
 } from "../../safety/evidence/evidence.ts";
 import { withOutcomes } from "../../safety/evidence/outcomes.ts";
-import { isCanaryDrain } from "../../safety/guards/operation_ids.ts";
 import { hasHadGoodPatches } from "./restored_patches.ts";
 import type { ClusterMaintenanceSpec } from "../../../proto/gen/batuta/maintenance_pb.ts";
 
@@ -156,7 +155,6 @@ export async function observe(
   const evidence = {
     ...collected,
     config: facts.applied?.spec.redactedCurrentMachineConfig,
-    isDrainedAsCanary: isCanaryDrain(facts.applied?.spec.disruptionTicket ?? ""),
     acceptsMisfits: before === "new" && await acceptsMisfits(labels[LABEL_CLUSTER] ?? "", reader),
   };
   const observation = evaluate(evidence);

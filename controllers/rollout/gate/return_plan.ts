@@ -177,7 +177,7 @@ export function planReturn(status: Status, facts: ReturnFacts): Return {
 }
 
 function describeUndrained({ spec: { undrainedReason } }: Status): string {
-  return undrainedReason && `; the canary was not drained (${undrainedReason})`;
+  return undrainedReason && `; the node was not drained (${undrainedReason})`;
 }
 
 function reasonOf(status: Status, finding: string, isOverdue: boolean, facts: ReturnFacts): Reason {

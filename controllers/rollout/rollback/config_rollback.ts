@@ -58,6 +58,7 @@ import {
 } from "./rollback_plan.ts";
 import { HOLDS } from "../../shared/holds.ts";
 import { CONFIG_INPUTS } from "../../config/generate/config_inputs.ts";
+import { BROKEN_WORKLOADS } from "./broken_workload.ts";
 
 /** The external dependencies of this controller. */
 export interface RollbackPorts {
@@ -75,6 +76,7 @@ const INPUTS = {
   status: one(ClusterMachineConfigStatus),
   failure: one(HealthGateFailure),
   watch: LATE_VERDICT,
+  drains: BROKEN_WORKLOADS,
   policy: unread(quiet(every(RiskPolicy))),
   maintenance: parent(ClusterMaintenance, LABEL_CLUSTER),
   holds: quiet(HOLDS),

@@ -42,8 +42,9 @@ import { isRetried } from "../../../resources/config/patch_versions.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { isRefused } from "../../config/last_change.ts";
 import type { Risk } from "../../safety/risk_decision.ts";
-import { type FailedChange, findLateFailure, type LateFacts } from "./late_rollback.ts";
+import { type FailedChange, findLateFailure } from "./late_rollback.ts";
 import { isProven, isUndoDue, UNDO_POLL_MS, type UndoFacts } from "./undo.ts";
+import { type BrokenWorkloadFacts, findBreakingChange } from "./broken_workload.ts";
 
 /** The risks of the configuration that the earlier patches generate now, or why they generate none. */
 export type Candidate = { readonly risks: readonly Risk[]; readonly reboots?: boolean } | {
@@ -51,7 +52,7 @@ export type Candidate = { readonly risks: readonly Risk[]; readonly reboots?: bo
 };
 
 /** The inputs of the plan. */
-export interface RollbackFacts extends UndoFacts, LateFacts {
+export interface RollbackFacts extends UndoFacts, BrokenWorkloadFacts {
   readonly current: Found<typeof ConfigRollback>;
   /** The patches as users have written them. In `desired`, held ones are at their good version. */
   readonly written?: Found<typeof ClusterMachineConfigPatch>;
@@ -165,7 +166,7 @@ export function findFailedChange(id: string, facts: RollbackFacts): Change | und
   if (failure && desired) {
     return { failure, before: applied?.spec.passed, after: toPatchSet(desired), isLate: false };
   }
-  const late = findLateFailure(id, facts);
+  const late = findLateFailure(id, facts) ?? findBreakingChange(id, facts);
   return late && { ...late, isLate: true };
 }
 

@@ -87,8 +87,6 @@ export interface Evidence {
   readonly config?: string | undefined;
   /** A user has acknowledged that a pending change leaves a workload no room. */
   readonly acceptsMisfits?: boolean;
-  /** The node is drained as a canary, which leaves every workload a ready pod. */
-  readonly isDrainedAsCanary?: boolean;
   readonly etcd?: EtcdMemberStatus | string | undefined;
   readonly node?: NodeEvidence | string | undefined;
   /** `/readyz` of the machine's own API server. */

@@ -51,21 +51,6 @@ export function runHealthChecks(
   );
 }
 
-/** Like {@linkcode runHealthChecks}, for a plan, which sends no request to an application. */
-export function runObjectChecks(
-  kubernetes: Pick<CheckCalls, "list">,
-  target: KubernetesTarget,
-  checks: HealthChecks,
-  signal: AbortSignal,
-  times: CheckTimes,
-): Promise<string | undefined> {
-  const evidence = { ...times, list: listOnce(kubernetes, target, signal) };
-  return findFailure(
-    checks,
-    (check) => isObjectCheck(check) ? runObjectCheck(check, evidence, signal) : PASSED,
-  );
-}
-
 /** Returns why the data is not known to survive a wipe. A request says nothing about that. */
 export function checkDataSurvives(
   kubernetes: Pick<CheckCalls, "list">,

@@ -48,7 +48,6 @@ interface Sources {
   readonly machineMs: number;
   readonly config: string;
   readonly isControlPlane: boolean;
-  readonly isDrainedAsCanary: boolean;
 }
 
 /** Returns the faults, or why the check cannot run. */
@@ -271,10 +270,9 @@ export function withOutcomes(
 }
 
 function sourcesOf(evidence: Evidence): Sources | undefined {
-  const { components: talos, node, config = "", isControlPlane, isDrainedAsCanary = false } =
-    evidence;
+  const { components: talos, node, config = "", isControlPlane } = evidence;
   if (typeof talos === "string" || talos.outcomes === undefined) return undefined;
-  const known = { talos, config, isControlPlane, isDrainedAsCanary };
+  const known = { talos, config, isControlPlane };
   if (typeof node === "string") return { ...known, workloads: node, machineMs: Infinity };
   const { workloads = "the machine has no Node", renewTime = "" } = node ?? {};
   return { ...known, workloads, machineMs: Date.parse(renewTime) || Infinity };

@@ -29,7 +29,6 @@ export interface WorkloadContext {
   readonly before: OutcomeBaseline;
   readonly ranBefore: (pod: NodePod) => boolean;
   readonly isControlPlane: boolean;
-  readonly isDrainedAsCanary: boolean;
   /** The machine's time; infinite if it is unknown. */
   readonly machineMs: number;
 }
@@ -79,10 +78,10 @@ function isApplication({ application, phase }: NodePod): boolean {
 /** The applications that worked on the node, and have only unready pods there now. */
 export function findUnready(
   { pods, node, downElsewhere }: NodeWorkloads,
-  { before, ranBefore, isControlPlane, isDrainedAsCanary, machineMs }: WorkloadContext,
+  { before, ranBefore, isControlPlane, machineMs }: WorkloadContext,
 ): Fault[] {
   // A pod may need another that was evicted, and that can return only after the uncordon.
-  if (node.isUnschedulable && !isDrainedAsCanary) return [];
+  if (node.isUnschedulable) return [];
   const hasHadTime = (pod: NodePod): boolean =>
     !isControlPlane && (ranBefore(pod) || !STARTING.includes(pod.reason)) ||
     Number.isFinite(machineMs) && machineMs - pod.unreadySinceMs >= WORKLOAD_START_MS;

@@ -70,11 +70,6 @@ export const OPERATIONS = {
     always: ["lock", "pause", "restore", "turn", "drain", "quorum"],
     unlessBroken: [...ADMISSION, "budget"],
   },
-  canary: {
-    title: "Drain of a canary, which is skipped instead of waiting",
-    always: ["lock", "pause", "restore", "turn", ...ADMISSION, "budget"],
-    unlessBroken: ["drain"],
-  },
   leaveEtcd: {
     title: "Removal: leaving etcd",
     always: ["lock", "pause", "restore", "identity", "quorum"],
@@ -155,7 +150,6 @@ export function asGuarded({ purpose, isBroken }: { purpose: Purpose; isBroken: b
     [Purpose.REMOVAL]: "wipe",
     [Purpose.REPAIR]: "repair",
     [Purpose.DRAIN]: "drain",
-    [Purpose.CANARY]: "canary",
   };
   return { operation: rows[purpose] ?? "reboot", isBroken };
 }

@@ -56,12 +56,17 @@ export function isNodeChange(operationId: string): boolean {
   return operationId.startsWith("node/");
 }
 
-/** The operation ID of a canary's drain. */
-export function canaryIdOf(serial: number): string {
-  return `canary/${serial}`;
+/** The operation ID of a change that needs no reboot, and waits for the drain rule. */
+export function inPlaceIdOf(serial: number, isCanary: boolean): string {
+  return `${isCanary ? "canary" : "in-place"}/${serial}`;
 }
 
-/** Such a drain is partial, and permits no reboot. */
+/** Such a change takes no machine down, so it has no MachineDisruption, and permits no reboot. */
+export function isInPlaceChange(operationId: string): boolean {
+  return operationId.startsWith("in-place/") || isCanaryDrain(operationId);
+}
+
+/** Whether all stateless replicas leave the node before such a change. */
 export function isCanaryDrain(operationId: string): boolean {
   return operationId.startsWith("canary/");
 }

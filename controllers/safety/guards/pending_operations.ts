@@ -30,7 +30,7 @@ import { DisruptionRequest, MachineDisruption } from "../../../resources/mainten
 import { SET_SLOTS } from "./slot_state.ts";
 import { BOOT } from "../../shared/talos_target.ts";
 import {
-  isCanaryDrain,
+  isInPlaceChange,
   isNodeChange,
   REMOVAL_ID,
   repairIdOf,
@@ -75,10 +75,8 @@ type Member = Resource<typeof ClusterMachine>;
 export function listPendingOperations(machine: Member, facts: OperationFacts): PendingOperation[] {
   if (facts.cluster?.metadata.phase !== "running") return [];
   if (isBeingRemoved(machine.metadata, facts.setNode?.metadata)) return ofRemoval(facts);
-  const { canaries = [], changes = [] } = Object.groupBy(
-    [facts.config, facts.taints].flatMap((each) => each?.spec.disruptionTicket || []),
-    (operationId) => isCanaryDrain(operationId) ? "canaries" : "changes",
-  );
+  const changes = [facts.config, facts.taints].flatMap((each) => each?.spec.disruptionTicket || [])
+    .filter((operationId) => !isInPlaceChange(operationId));
   const request = findRequest(machine, facts)?.spec;
   const reboot = facts.current?.spec.reboot;
   const isSent = request?.purpose === Purpose.DRAIN ||
@@ -98,7 +96,6 @@ export function listPendingOperations(machine: Member, facts: OperationFacts): P
     ...request && request.purpose !== Purpose.REMOVAL
       ? [{ purpose: request.purpose, operationId: request.ticket, isSent }]
       : [],
-    ...canaries.map((operationId) => ({ purpose: Purpose.CANARY, operationId, isSent: true })),
   ];
 }
 

@@ -199,15 +199,13 @@ export type MachineDisruptionSpec = Message<"batuta.MachineDisruptionSpec"> & {
   isUncordonedEarly: boolean;
 
   /**
-   * When the drain of a canary must have ended.
+   * Only release 0.5.0 has stored these two, for a canary.
    *
    * @generated from field: google.protobuf.Timestamp canary_deadline = 27;
    */
   canaryDeadline?: Timestamp | undefined;
 
   /**
-   * Why the canary goes on without its drain.
-   *
    * @generated from field: string skip_reason = 28;
    */
   skipReason: string;
@@ -786,7 +784,7 @@ export enum DisruptionPurpose {
   DRAIN = 6,
 
   /**
-   * The drain of a canary before a configuration change that needs no reboot.
+   * Only release 0.5.0 has stored it, for the cordon of a canary.
    *
    * @generated from enum value: DISRUPTION_PURPOSE_CANARY = 7;
    */

@@ -2,7 +2,7 @@
 
 /** Finds what would stop working if a cluster were detached from the server. @module */
 
-import { listAwaitingDrain } from "../../../controllers/kubernetes/awaiting_drain.ts";
+import { listAvoidedNodes } from "../../../controllers/kubernetes/awaiting_drain.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import type { Metadata, Resource } from "../../../lib/cosi/resource.ts";
 import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
@@ -40,7 +40,7 @@ function* findInCluster(state: StateView, { metadata, spec }: Resource<typeof Cl
     yield blocker("the cluster is moving between servers: finish or abort the move");
   }
   // Nobody would finish the rollout, or remove the taint of the Nodes that wait.
-  if (listAwaitingDrain(state, id, Date.now()).size > 0) {
+  if (listAvoidedNodes(state, id, Date.now()).size > 0) {
     yield blocker(
       `nodes wait for their drain: wait until the rollout ends, or see "${sh`batuta ctl rollout status ${id}`}"`,
     );

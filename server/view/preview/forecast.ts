@@ -31,7 +31,7 @@ import { predictRollout } from "./rollout.ts";
 import { predictUpgradeRisks } from "./upgrade_risks.ts";
 import { predictMaintenanceEffects } from "./maintenance.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
-import { predictCanaryDrains } from "./canary_drain.ts";
+import { predictDrains } from "./drains.ts";
 import { predictRollbackRisks } from "./rollback.ts";
 import { predictDurations } from "./duration.ts";
 import { waveChangeOf } from "../../../controllers/rollout/scheduling/wave_change.ts";
@@ -187,7 +187,7 @@ async function predictConsequences(
 ): Promise<Effect[]> {
   return [
     ...predictUntested(context, all),
-    ...await predictCanaryDrains(context, answered, all),
+    ...await predictDrains(context, answered, all),
     ...await predictRollbackRisks(context, answered),
     ...await predictDisruptions(context, all),
     ...predictRemovedChecks(context),

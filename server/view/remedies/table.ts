@@ -78,6 +78,7 @@ import {
   replaceMachines,
 } from "./membership.ts";
 import { type Advisor, forNamed, type Situation } from "./situation.ts";
+import { exemptFailing, undoBreaking } from "./workloads.ts";
 
 type Code =
   | keyof typeof BackupReason
@@ -204,6 +205,8 @@ const ADVISORS: { readonly [Name in Code]?: readonly Advisor[] } = {
   HealthCheckFailed: FAILED_CHECK,
   UpgradeCheckFailed: FAILED_CHECK,
   HookFailed: [fix("fixHook", "Fix the error of the hook's Job."), skipFailedHooks],
+  ReplicaNotReady: [fix("fixWorkload", "Fix the error of the pod."), cancelRemovals, exemptFailing],
+  ChangeBreaksWorkload: [undoBreaking, exemptFailing],
   DrainBlockedByPDB: BLOCKED_DRAIN,
   DrainTimedOut: BLOCKED_DRAIN,
   EvictionRefused: [

@@ -56,6 +56,7 @@ import { INSTALL_IMAGES, type Ports } from "./ports.ts";
 import { recordControllers } from "../../../controllers/rollout/records/controllers.ts";
 import type { Network } from "./network.ts";
 import { machineObservationController } from "../../../controllers/rollout/observer/machine_observation.ts";
+import { clusterDrainStatusController } from "../../../controllers/rollout/drain/cluster_drain_status.ts";
 
 /** The controllers of everything that changes a machine or takes it down. */
 export function controllersOf(
@@ -89,6 +90,7 @@ export function controllersOf(
     ...recordControllers(ports),
     clusterDisruptionsController(ports),
     machineDisruptionController(ports),
+    clusterDrainStatusController(ports),
     healthCheckController(ports),
     machineUpgradeController(ports),
     upgradeRolloutController(ports),

@@ -39,7 +39,7 @@ export function rowOf(
       return machine.config === undefined ? "install" : undefined;
     case "cordon":
     case "evict":
-      return cause === "drain" || cause === "canary" ? cause : undefined;
+      return cause === "drain" ? cause : undefined;
     case "shut down":
       return "shutdown";
     case "install":

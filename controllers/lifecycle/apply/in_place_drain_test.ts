@@ -22,7 +22,8 @@ import { fakeTarget } from "../../safety/etcd/testing.ts";
 import { liveStatus } from "../../safety/evidence/testing.ts";
 import { planApply } from "./apply_plan.ts";
 import type { ApplyFacts } from "./apply_steps.ts";
-import { withdrawCanaryDrain } from "./canary_drain_plan.ts";
+import { withdrawInPlaceDrain } from "./in_place_drain.ts";
+import { NodeDrain_State as State, NodeDrainSchema } from "../../../proto/gen/batuta/drain_pb.ts";
 
 type Status = SpecInit<typeof ClusterMachineConfigStatus>;
 
@@ -44,8 +45,14 @@ function configOf(fields: string): string {
 }
 
 function disruptionOf(fields: SpecInit<typeof MachineDisruption>): Partial<ApplyFacts> {
-  const spec = { purpose: Purpose.CANARY, tickets: ["canary/1"], ...fields };
+  const spec = { purpose: Purpose.REBOOT, ...fields };
   return { disruption: fakeResource(MachineDisruption, "m", spec as typeof fields).spec };
+}
+
+function decided(state: State, reason = "", request = "canary/1"): Partial<ApplyFacts> {
+  return {
+    replicas: create(NodeDrainSchema, { request, state, reason, reasonCode: "ReplicaNotReady" }),
+  };
 }
 
 /** The plan of a canary whose dry run has found no reboot. */
@@ -70,36 +77,38 @@ function planOf(status: Status, others: Partial<ApplyFacts> = {}, fields = SYSCT
     slotState: SLOT_STATE,
     nowMs: 0,
     target: fakeTarget("m"),
-    drainsCanary: true,
+    inPlaceDrain: "canary",
     ...others,
   };
   const first = planApply(MACHINE, facts);
-  const plan = withdrawCanaryDrain(MACHINE, facts, first) ?? first;
+  const plan = withdrawInPlaceDrain(MACHINE, facts, first) ?? first;
   ok(plan.kind === "write");
   return plan;
 }
 
 const INVALID = { config: fakeResource(ClusterMachineConfig, "m", { generationError: "bad" }) };
-const DRAINING = disruptionOf({ step: Step.DRAIN });
-const DRAINED = disruptionOf({ step: Step.READY });
+const DRAINING = decided(State.WAITING);
+const DRAINED = decided(State.ALLOWED);
 
 /** The call, the kind of operation, and why the canary is not drained. */
 const CASES: Readonly<Record<string, readonly [Status, Partial<ApplyFacts>, string]>> = {
   "asks for its drain": [{}, {}, "- canary "],
-  "is changed at once if its cluster drains no canary": [{}, { drainsCanary: false }, "apply  "],
+  "is changed at once if its cluster drains no canary": [
+    {},
+    { inPlaceDrain: undefined },
+    "apply  ",
+  ],
   "gets its fix at once": [{}, FAILED, "apply  "],
   "waits for its drain": [ASKED, DRAINING, "- canary "],
   "stays drained during its change": [ASKED, DRAINED, "apply canary "],
-  "withdraws a skipped drain": [ASKED, disruptionOf({ skipReason: "full" }), "-  full"],
+  "withdraws a skipped drain": [ASKED, decided(State.ALLOWED, "full"), "-  full"],
   "does not ask again": [{ undrainedReason: "full" }, {}, "apply  full"],
-  "does not wait for another operation": [
-    ASKED,
-    disruptionOf({ purpose: Purpose.REBOOT }),
-    "-  another operation waits to take the machine down",
-  ],
-  "is uncordoned by a lock": [ASKED, { ...DRAINED, ...LOCKED }, "-  "],
-  "is uncordoned if its configuration becomes invalid": [ASKED, { ...DRAINED, ...INVALID }, "-  "],
-  "stays drained after a failure": [ASKED, { ...DRAINED, ...LOCKED, ...FAILED }, "- canary "],
+  "does not wait for another drain": [ASKED, disruptionOf({ step: Step.DRAIN }), "apply canary "],
+  "keeps its request while a replica fails": [ASKED, decided(State.STOPPED, "web"), "- canary "],
+  "ignores an earlier decision": [ASKED, decided(State.ALLOWED, "", "canary/0"), "- canary "],
+  "is followed by machines that wait too": [{}, { inPlaceDrain: "inPlace" }, "- in-place "],
+  "withdraws its drain under a lock": [ASKED, { ...DRAINED, ...LOCKED }, "-  "],
+  "withdraws it if its configuration becomes invalid": [ASKED, { ...DRAINED, ...INVALID }, "-  "],
   "gets a full drain for a reboot": [{ ...ASKED, preRebootBootId: "1" }, DRAINED, "- config "],
 };
 
@@ -120,7 +129,7 @@ Deno.test("an inert change and a revert get no drain", () => {
 Deno.test("the status of a changed canary says why it was not drained", () => {
   const { spec } = planOf({ undrainedReason: "full" });
   const { waiting } = planOf({ ...spec, applyingSha256: "" } as Status);
-  match(waiting?.message ?? "", /the canary was not drained \(full\)/);
+  match(waiting?.message ?? "", /the node was not drained \(full\)/);
 });
 
 Deno.test("a further change of the Node does not reuse a drain that has ended early", () => {

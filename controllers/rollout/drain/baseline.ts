@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Records the workloads of a cluster, and decides which of them cannot move. A rollout does that
+ * before its first machine changes, because the change itself can take their room.
+ *
+ * @module
+ */
+
+import { create } from "@bufbuild/protobuf";
+import {
+  asText,
+  asTree,
+  matchesSelector,
+  type Tree,
+  valueAt,
+} from "../../../adapters/kubernetes/objects.ts";
+import { blockerOf } from "../../../adapters/kubernetes/placement.ts";
+import type {
+  Placement,
+  PlacementNode,
+  PlacementPod,
+} from "../../../adapters/kubernetes/placement_objects.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import {
+  type TrackedWorkload,
+  TrackedWorkload_Pin as Pin,
+  TrackedWorkloadSchema,
+} from "../../../proto/gen/batuta/drain_pb.ts";
+import { type ClusterPods, isStorage, type Replica } from "./replicas.ts";
+
+/** Takes the room for a pod's replacement on another node. Returns false if there is none. */
+export type ReserveRoom = (pod: PlacementPod) => boolean;
+
+/** The records of those of these workloads that have a ready replica. */
+export function takeBaseline(cluster: ClusterPods, names: Iterable<string>): TrackedWorkload[] {
+  const workloads = [...names].map((name) =>
+    cluster.replicas.get(name)?.filter(({ isReady }) => isReady) ?? []
+  );
+  const pins = findPins(cluster, workloads);
+  return workloads.flatMap((ready) => {
+    const [first] = ready;
+    return first === undefined ? [] : create(TrackedWorkloadSchema, {
+      name: first.workload,
+      revision: first.revision,
+      pin: pins.get(first.workload) ?? Pin.NONE,
+      isReplicated: ready.length > 1,
+      isSpread: countNodes(ready) > 1,
+      hasStrictBudget: whyProtected(cluster.budgets, [first]) !== undefined,
+      capacity: capacityFor(first, cluster.nodes),
+      startMs: Math.min(...ready.map(({ startMs }) => startMs)),
+    });
+  });
+}
+
+/** Whether an operator has exempted a workload, which is named as `KIND NAMESPACE/NAME`. */
+export function isExempt(workload: string, exempt: readonly string[]): boolean {
+  return exempt.includes(withoutKind(workload));
+}
+
+/** The `NAMESPACE/NAME` of a workload. */
+export function withoutKind(workload: string): string {
+  return workload.slice(workload.indexOf(" ") + 1);
+}
+
+/** A pod without a node counts as one more. */
+export function countNodes(pods: readonly PlacementPod[]): number {
+  return new Set(pods.map(({ node }) => node)).size;
+}
+
+/** Several replicas on one node get the free room first, because one of them must move. */
+export function byNeedForRoom(left: readonly Replica[], right: readonly Replica[]): number {
+  const rankOf = (pods: readonly Replica[]): number =>
+    pods.length > 1 && countNodes(pods) === 1 ? 0 : 1;
+  return rankOf(left) - rankOf(right);
+}
+
+/** Returns a function that begins a series of reservations on the schedulable nodes. */
+export function findFreeRoom({ nodes, pods }: Placement): () => ReserveRoom {
+  const running = Map.groupBy(pods, ({ node }) => node);
+  const podsOn = ({ name }: PlacementNode): PlacementPod[] => running.get(name) ?? [];
+  const open = nodes.filter(({ isReady, isUnschedulable }) => isReady && !isUnschedulable)
+    .sort((left, right) => podsOn(left).length - podsOn(right).length);
+  return () => {
+    const planned = new Map<PlacementNode, PlacementPod[]>();
+    const othersOn = (node: PlacementNode): PlacementPod[] => planned.get(node) ?? podsOn(node);
+    return (pod) => {
+      const node = open.find((each) =>
+        each.name !== pod.node && !blockerOf(pod, each, othersOn(each))
+      );
+      if (node !== undefined) planned.set(node, [...othersOn(node), pod]);
+      return node !== undefined;
+    };
+  };
+}
+
+/** How many such pods the nodes could hold if they were empty. Only the nodes can change that. */
+export function capacityFor(replica: PlacementPod, nodes: readonly PlacementNode[]): number {
+  const pod = { ...replica, volumes: [] };
+  const requests = Object.entries(pod.requests).filter(([, amount]) => amount > 0);
+  const countOn = ({ allocatable }: PlacementNode): number =>
+    Math.floor(
+      Math.min(...requests.map(([name, amount]) => (allocatable[name] ?? amount) / amount)),
+    );
+  return nodes.reduce((sum, node) => sum + (blockerOf(pod, node, []) ? 0 : countOn(node)), 0);
+}
+
+/** Names the budgets that allow no eviction of these pods now. */
+export function whyProtected(
+  budgets: readonly Tree[],
+  pods: readonly PlacementPod[],
+): string | undefined {
+  const names = budgets.flatMap(({ metadata, spec, status }) => {
+    const selector = valueAt(spec, "selector");
+    const namespace = asText(valueAt(metadata, "namespace"));
+    const isBlocking = Boolean(selector) && !valueAt(status, "disruptionsAllowed") &&
+      pods.some((pod) =>
+        pod.isReady && pod.namespace === namespace && matchesSelector(asTree(selector), pod.labels)
+      );
+    return isBlocking ? `${namespace}/${asText(valueAt(metadata, "name"))}` : [];
+  });
+  return names.length > 0
+    ? `PodDisruptionBudget ${listedNames(names)} allows no eviction`
+    : undefined;
+}
+
+/** Simulates the drain of each node by itself. */
+function findPins(cluster: ClusterPods, workloads: readonly Replica[][]): Map<string, Pin> {
+  const pins = new Map<string, Pin>();
+  const beginReservations = findFreeRoom(cluster);
+  for (
+    const pods of Map.groupBy(workloads.toSorted(byNeedForRoom).flat(), ({ node }) => node).values()
+  ) {
+    const reserve = beginReservations();
+    for (const pod of pods) {
+      if (!pins.get(pod.workload)) pins.set(pod.workload, pinOf(pod, cluster, reserve));
+    }
+  }
+  return pins;
+}
+
+function pinOf(pod: Replica, { nodes }: Placement, reserve: ReserveRoom): Pin {
+  if (isStorage(pod)) return Pin.STORAGE;
+  if (pod.sharesNode) return Pin.SHARED_NODE;
+  if (reserve(pod)) return Pin.NONE;
+  const blockers = nodes.filter(({ name }) => name !== pod.node).map((node) =>
+    blockerOf(pod, node, [])?.kind
+  );
+  if (blockers.includes(undefined)) return Pin.NO_ROOM;
+  if (blockers.includes("volume")) return Pin.LOCAL_VOLUME;
+  return blockers.includes("selector") ? Pin.NODE_SELECTOR : Pin.NO_ROOM;
+}

@@ -1,0 +1,292 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Plans all drains of a cluster from one list of its pods. The nodes are decided one after another,
+ * so no two of them rely on each other's replica.
+ *
+ * @module
+ */
+
+import { create } from "@bufbuild/protobuf";
+import {
+  type ClusterDrainStatusSpec,
+  ClusterDrainStatusSpecSchema,
+  type NodeDrain,
+  NodeDrain_State as State,
+  NodeDrainSchema,
+  type RolloutWorkloads,
+  RolloutWorkloadsSchema,
+  type TrackedWorkload,
+} from "../../../proto/gen/batuta/drain_pb.ts";
+import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
+import { TAINT_WAIT_MS, UNLISTED_PODS_MS } from "../../safety/timers.ts";
+import { byNeedForRoom, findFreeRoom } from "./baseline.ts";
+import { type DrainRequest, isInPlace, type RolloutContext, type RolloutNodes } from "./facts.ts";
+import { isRecreating, listAvoidedNodes } from "./failures.ts";
+import { type NodeFacts, planNode, withState } from "./node_plan.ts";
+import type { ClusterPods, Replica } from "./replicas.ts";
+import { hasSameKeys, updateWorkloads } from "./rollout_workloads.ts";
+import { isBlocked } from "./decision.ts";
+
+/** The inputs of the plan. */
+export interface DrainFacts {
+  readonly stored: ClusterDrainStatusSpec | undefined;
+  readonly requests: readonly DrainRequest[];
+  /** The rollouts of the requests, and the stored ones that have not ended. */
+  readonly rollouts: readonly RolloutNodes[];
+  /** Absent if no request waits. A string says why the pods could not be listed. */
+  readonly cluster: ClusterPods | string | undefined;
+  readonly exempt: readonly string[];
+  readonly waitsForReplicas: boolean;
+  readonly attempts: Pick<RolloutWorkloads, "patchAttempt" | "upgradeAttempt">;
+  /** The nodes on which a configuration has failed. */
+  readonly failedNodes: readonly string[];
+  /** An unhealthy machine waits for a rollout slot. */
+  readonly isFixWaiting: boolean;
+  readonly nowMs: number;
+}
+
+/** The next status, and the pods to evict before it is stored. */
+export interface DrainPlan {
+  readonly spec: ClusterDrainStatusSpec;
+  readonly evictions: readonly Replica[];
+}
+
+/** A request, and the decision about it so far. */
+interface Entry {
+  readonly request: DrainRequest;
+  drain: NodeDrain;
+  needsRoom?: boolean;
+}
+
+/** The results of one pass over the nodes. */
+interface Pass {
+  readonly entries: readonly Entry[];
+  readonly records: Map<RolloutNodes, Map<string, TrackedWorkload>>;
+  readonly evictions: Set<Replica>;
+  readonly avoided: Set<string>;
+}
+
+/** A call that was allowed takes effect within this time, in ms. */
+const CALL_IN_FLIGHT_MS = 30_000;
+
+export function planDrains(facts: DrainFacts): DrainPlan {
+  const { stored, cluster, attempts } = facts;
+  const pass: Pass = {
+    entries: listEntries(facts),
+    records: new Map(),
+    evictions: new Set(),
+    avoided: new Set(),
+  };
+  const kept = listKeptRollouts(facts);
+  if (typeof cluster === "object") decideNodes(pass, kept, cluster, facts);
+  if (typeof cluster === "string") {
+    for (const entry of pass.entries.filter(isOpen)) {
+      entry.drain = withRevocation(
+        entry.drain,
+        withoutPods(entry, cluster, kept, facts),
+        facts.nowMs,
+      );
+    }
+  }
+  const rollouts = facts.rollouts.flatMap((rollout) => {
+    const workloads = pass.records.get(rollout)?.values().toArray() ??
+      kept.find((each) => hasSameKeys(each, rollout))?.workloads.map(withoutTimer);
+    return workloads
+      ? create(RolloutWorkloadsSchema, { keys: [...rollout.keys], workloads, ...attempts })
+      : [];
+  });
+  const avoided = [
+    ...pass.avoided,
+    ...pass.entries.filter(needsTaint).map(({ request }) => request.node),
+    ...facts.failedNodes.filter((node) => stored?.avoidedNodes.includes(node)),
+  ];
+  return {
+    spec: create(ClusterDrainStatusSpecSchema, {
+      drains: pass.entries.map(({ drain }) => ({
+        ...drain,
+        mustYield: facts.isFixWaiting && isBlocked(drain),
+      })),
+      rollouts,
+      avoidedNodes: [...new Set(avoided)].sort(),
+      evictions: [...pass.evictions].map(({ uid }) => uid),
+    }),
+    // After a crash between the call and the write, nothing else would wait for the replacement.
+    evictions: [...pass.evictions].filter(({ uid }) => stored?.evictions.includes(uid)),
+  };
+}
+
+function isOpen({ request }: Entry): boolean {
+  return request.stage !== "changing";
+}
+
+function isDisrupted(entry: Entry): boolean {
+  return !isOpen(entry) || entry.drain.state === State.ALLOWED;
+}
+
+function withRevocation(before: NodeDrain, after: NodeDrain, nowMs: number): NodeDrain {
+  return before.state === State.ALLOWED && after.state !== State.ALLOWED
+    ? { ...after, revokedMs: nowMs }
+    : after;
+}
+
+function wasJustRevoked({ drain: { revokedMs } }: Entry, nowMs: number): boolean {
+  return revokedMs > 0 && Math.abs(nowMs - revokedMs) < CALL_IN_FLIGHT_MS;
+}
+
+function needsTaint({ request, drain }: Entry): boolean {
+  return drain.avoidedSinceMs > 0 && (request.kind === "canary" || request.stage === "draining");
+}
+
+/** The oldest drain goes first, after those that may have begun their change. */
+function listEntries({ requests, stored, nowMs }: DrainFacts): Entry[] {
+  const drains = new Map(stored?.drains.map((drain) => [drain.machine, drain]));
+  return requests.map((request): Entry => {
+    const { machine, id } = request;
+    const last = drains.get(machine);
+    const drain = last?.request === id
+      ? last
+      : create(NodeDrainSchema, { machine, request: id, sinceMs: nowMs });
+    return {
+      request,
+      drain: request.stage === "changing"
+        ? { ...withState(drain, State.WAITING), pods: [], hasListedPods: false }
+        : drain,
+    };
+  }).sort((left, right) =>
+    Number(isDisrupted(right)) - Number(isDisrupted(left)) ||
+    left.drain.sinceMs - right.drain.sinceMs
+  );
+}
+
+/** A retry ends the failures, but keeps the knowledge from before the first change. */
+function listKeptRollouts({ stored, attempts }: DrainFacts): RolloutWorkloads[] {
+  return (stored?.rollouts ?? []).map((rollout) => {
+    const isRetried = rollout.patchAttempt !== attempts.patchAttempt ||
+      rollout.upgradeAttempt !== attempts.upgradeAttempt;
+    if (!isRetried) return rollout;
+    const cleared = { failure: undefined, wasRecreated: false, awaitedPod: "", testPod: "" };
+    return {
+      ...rollout,
+      workloads: rollout.workloads.map((record) => ({ ...record, ...cleared })),
+    };
+  });
+}
+
+/** Between two drains nobody looks at the pods, so an unready one may have recovered meanwhile. */
+function withoutTimer(record: TrackedWorkload): TrackedWorkload {
+  return record.expectedReady > 0 ? record : { ...record, awaitedPod: "" };
+}
+
+/** If the API has not answered since before the rollout, the change may be its fix. */
+function withoutPods(
+  { request, drain }: Entry,
+  error: string,
+  kept: readonly RolloutWorkloads[],
+  facts: DrainFacts,
+): NodeDrain {
+  const hasBaseline = kept.some((each) => hasSameKeys(each, request) && each.workloads.length > 0);
+  const isLate = Math.abs(facts.nowMs - drain.sinceMs) >= UNLISTED_PODS_MS;
+  const goesOn = isInPlace(request) && (!facts.waitsForReplicas || (isLate && !hasBaseline));
+  const reason = DisruptionReason.DisruptionCallFailed(`the pods cannot be listed: ${error}`);
+  const own = { ...drain, session: request.session };
+  if (goesOn) return withState(own, State.ALLOWED, reason);
+  return drain.state === State.STOPPED ? own : withState(own, State.WAITING, reason);
+}
+
+function decideNodes(
+  pass: Pass,
+  stored: readonly RolloutWorkloads[],
+  cluster: ClusterPods,
+  facts: DrainFacts,
+): void {
+  const { entries } = pass;
+  const reserve = findFreeRoom(cluster)();
+  const cordoned = new Set(
+    cluster.nodes.filter(({ isUnschedulable }) => isUnschedulable).map(({ name }) => name),
+  );
+  const rebooting = nodesOf(entries.filter(({ request }) => request.kind === "reboot"))
+    .intersection(cordoned);
+  for (const entry of entries.filter(isOpen)) {
+    const { request } = entry;
+    const rollout = facts.rollouts.find((each) => hasSameKeys(each, request));
+    if (rollout === undefined) throw new TypeError(`The drain of ${request.node} has no rollout`);
+    const disrupted = entries.filter((other) =>
+      other !== entry && (isDisrupted(other) || wasJustRevoked(other, facts.nowMs))
+    );
+    const context: RolloutContext = {
+      ...rollout,
+      cluster,
+      disrupted: nodesOf(disrupted),
+      returning: nodesOf(disrupted.filter((other) => other.request.kind !== "departure")),
+      nowMs: facts.nowMs,
+    };
+    const records = pass.records.getOrInsertComputed(
+      rollout,
+      () => updateWorkloads({ stored, exempt: facts.exempt, rebooting }, context),
+    );
+    const workloads = [...records.values()].map((record) => ({
+      record,
+      // A pod that an earlier node is about to lose keeps no workload available.
+      pods: (cluster.replicas.get(record.name) ?? []).map((pod) =>
+        pass.evictions.has(pod) ? { ...pod, isReady: false } : pod
+      ),
+    })).sort((left, right) => byNeedForRoom(left.pods, right.pods));
+    const plan = planNode({
+      ...placeAmong(entries, entry, rebooting),
+      request,
+      stored: { ...entry.drain, session: request.session, stoppedBy: [] },
+      workloads,
+      waitsForReplicas: facts.waitsForReplicas,
+      reserve,
+    }, context);
+    entry.drain = withRevocation(entry.drain, plan.drain, facts.nowMs);
+    entry.needsRoom = plan.needsRoom === true;
+    for (const record of plan.records ?? []) records.set(record.name, record);
+    for (const pod of plan.evictions ?? []) pass.evictions.add(pod);
+    if (request.stage !== "suspended") {
+      recreateFailedPods(pass, [...records.values()], cordoned.has(request.node), context);
+    }
+  }
+}
+
+function nodesOf(entries: readonly Entry[]): Set<string> {
+  return new Set(entries.map(({ request }) => request.node));
+}
+
+function placeAmong(
+  entries: readonly Entry[],
+  entry: Entry,
+  rebooting: ReadonlySet<string>,
+): Pick<NodeFacts, "otherReboots" | "mustDefer"> {
+  const earlier = entries.slice(0, entries.indexOf(entry));
+  const reboots = (other: Entry): boolean => other !== entry && rebooting.has(other.request.node);
+  const isDraining = (other: Entry): boolean =>
+    !isDisrupted(other) && other.drain.state !== State.STOPPED;
+  const staysDeferred = entry.drain.state === State.DEFERRED && earlier.some(isDraining);
+  const mustDefer = staysDeferred || earlier.some(({ needsRoom }) => needsRoom);
+  if (earlier.some(reboots)) return { otherReboots: "earlier", mustDefer };
+  return { otherReboots: entries.some(reboots) ? "later" : "none", mustDefer };
+}
+
+/** Evicts the failed pods once the taints and the uncordon lead their replacements elsewhere. */
+function recreateFailedPods(
+  pass: Pass,
+  records: readonly TrackedWorkload[],
+  isCordoned: boolean,
+  context: RolloutContext,
+): void {
+  const { cluster, nowMs } = context;
+  // A comparison and a relocation need opposite taints.
+  const state = records.find(({ failure }) => isRecreating(failure))?.failure?.state;
+  for (const { name, failure } of records) {
+    if (failure === undefined || failure.state !== state) continue;
+    const avoided = new Set(listAvoidedNodes(failure, context));
+    for (const node of avoided) pass.avoided.add(node);
+    const isPrepared = !isCordoned && avoided.symmetricDifference(cluster.tainted).size === 0;
+    if (!isPrepared && nowMs - failure.sinceMs < TAINT_WAIT_MS) continue;
+    for (const pod of cluster.replicas.get(name) ?? []) {
+      if (!pod.isReady && failure.failedPods.includes(pod.uid)) pass.evictions.add(pod);
+    }
+  }
+}

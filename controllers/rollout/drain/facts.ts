@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The inputs of the drain rule. @module */
+
+import type { TrackedWorkload } from "../../../proto/gen/batuta/drain_pb.ts";
+import type { ClusterPods, Replica } from "./replicas.ts";
+
+/** A node that an operation wants to change or take down. */
+export interface DrainRequest {
+  readonly machine: string;
+  readonly node: string;
+  readonly id: string;
+  readonly session: string;
+  /**
+   * - `reboot`: the node is cordoned, loses all its pods, and returns.
+   * - `departure`: the same, but no other drain can wait for its return.
+   * - `inPlace`: its pods keep running, so only those move that the rule requires.
+   * - `canary`: the same, but all stateless replicas move.
+   */
+  readonly kind: "reboot" | "departure" | "inPlace" | "canary";
+  /**
+   * - `suspended`: no pod may be evicted, because of a hold.
+   * - `uncordoned`: the node has yet to be cordoned.
+   * - `changing`: the operation no longer waits, so the node's pods may stop at any moment.
+   */
+  readonly stage: "suspended" | "uncordoned" | "draining" | "changing";
+  /** The keys of its rollout. */
+  readonly keys: readonly string[];
+  readonly podSelector: string | undefined;
+}
+
+/** How far a rollout is. A removal, a repair or a requested drain counts as one without nodes. */
+export interface RolloutNodes {
+  readonly keys: readonly string[];
+  readonly changed: ReadonlyMap<string, { readonly machine: string; readonly sinceMs: number }>;
+  /** The nodes that have yet to get the change. */
+  readonly pending: ReadonlySet<string>;
+}
+
+/** A cluster, as one rollout sees it. */
+export interface RolloutContext extends RolloutNodes {
+  readonly cluster: ClusterPods;
+  /** The nodes that are being changed or taken down, or may be at any moment. */
+  readonly disrupted: ReadonlySet<string>;
+  /** Those of them that will return. */
+  readonly returning: ReadonlySet<string>;
+  readonly nowMs: number;
+}
+
+/** A workload with its present replicas. */
+export interface Workload {
+  readonly record: TrackedWorkload;
+  readonly pods: readonly Replica[];
+}
+
+/** Whether the node's pods keep running through its change. */
+export function isInPlace({ kind }: Pick<DrainRequest, "kind">): boolean {
+  return kind === "inPlace" || kind === "canary";
+}

@@ -1,0 +1,251 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Finds the nodes that wait for the drain rule, in the state that each operation stores. @module */
+
+import {
+  derived,
+  every,
+  first,
+  group,
+  type Labelled,
+  lookup,
+  narrowedMany,
+  one,
+  parent,
+  quiet,
+  type ReaderOf,
+  readInputs,
+  unread,
+} from "../../../lib/cosi/inputs.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
+import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
+import {
+  DisruptionPurpose as Purpose,
+  type MachineDisruptionSpec,
+  MachineDisruptionSpec_Step as Step,
+} from "../../../proto/gen/batuta/disruption_pb.ts";
+import {
+  type MachineRollout,
+  MachineRollout_Phase as Phase,
+} from "../../../proto/gen/batuta/rollout_record_pb.ts";
+import { ClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
+import { ClusterMachineIdentity } from "../../../resources/cluster/cluster_machine.ts";
+import { waitsForReplicas } from "../../../resources/cluster/disruption_budget.ts";
+import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import {
+  ClusterDisruptions,
+  MachineDisruption,
+} from "../../../resources/maintenance/disruption.ts";
+import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
+import {
+  isUnfinished,
+  keyOfChange,
+  operationOf,
+  queuedRollouts,
+  type RolloutOperation,
+} from "../../../resources/rollout/machine_rollouts.ts";
+import { RiskPolicy } from "../../../resources/risk/risk.ts";
+import { asGuarded, findRefusal } from "../../safety/guards/guards.ts";
+import { HOLD_INPUTS, readHolds } from "../../safety/guards/holds.ts";
+import {
+  isCanaryDrain,
+  isDrainBlocker,
+  isInPlaceChange,
+} from "../../safety/guards/operation_ids.ts";
+import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
+import { SESSION } from "../observer/verdict.ts";
+import { drainRequestOf } from "./decision.ts";
+import type { DrainRequest, RolloutNodes } from "./facts.ts";
+
+type ConfigStatus = Resource<typeof ClusterMachineConfigStatus>;
+
+/** During a CA rotation a new pod may be unable to start. */
+export const IS_ROTATING = derived(
+  { secret: parent(ClusterSecret, LABEL_CLUSTER) },
+  ({ secret }) => (secret?.spec.rotationStep ?? RotationStep.NONE) !== RotationStep.NONE,
+);
+
+/** Whether a machine waits for the drain rule, unless it is broken. */
+export const WAITS_FOR_REPLICAS = quiet(derived(
+  { settings: MACHINE_SETTINGS, policy: first(every(RiskPolicy)), isRotating: IS_ROTATING },
+  ({ settings, policy, isRotating }) =>
+    settings.drain !== "none" && waitsForReplicas(settings, policy) && !isRotating,
+));
+
+const MACHINE_INPUTS = {
+  identity: one(ClusterMachineIdentity),
+  records: one(MachineRolloutStatus),
+  settings: MACHINE_SETTINGS,
+  session: SESSION,
+  waits: WAITS_FOR_REPLICAS,
+};
+
+/** The inputs, for a Cluster. */
+export const REQUEST_SOURCES = unread(group({
+  disruptions: narrowedMany(
+    MachineDisruption,
+    LABEL_CLUSTER,
+    (spec) => spec && isDraining(spec) ? [spec.step, spec.hasListedPods] : undefined,
+  ),
+  configs: narrowedMany(
+    ClusterMachineConfigStatus,
+    LABEL_CLUSTER,
+    (spec) => spec?.disruptionTicket || undefined,
+  ),
+  records: narrowedMany(MachineRolloutStatus, LABEL_CLUSTER, (spec) => spec?.desired),
+  budget: lookup(ClusterDisruptions),
+  machine: quiet(group({ ...MACHINE_INPUTS, ...HOLD_INPUTS })),
+}));
+
+type Reader = ReaderOf<{ sources: typeof REQUEST_SOURCES }>;
+
+const OPERATIONS: Partial<Record<Purpose, RolloutOperation>> = {
+  [Purpose.CONFIG]: "config",
+  [Purpose.UPGRADE]: "upgrade",
+  [Purpose.REBOOT]: "reboot",
+};
+
+/** The phases in which a machine runs a change. */
+const RUNNING = [Phase.VERIFYING, Phase.PASSED, Phase.FAILED, Phase.DEGRADED];
+
+/** At most one request for each machine. */
+export async function listRequests(
+  cluster: string,
+  reader: Reader,
+  nowMs: number,
+): Promise<DrainRequest[]> {
+  const options = { labels: { [LABEL_CLUSTER]: cluster } };
+  const requests = new Map<string, DrainRequest>();
+  for (const status of await reader.list(ClusterMachineConfigStatus, options)) {
+    if (isInPlaceChange(status.spec.disruptionTicket)) {
+      requests.set(status.metadata.id, await ofInPlaceChange(status, reader, nowMs));
+    }
+  }
+  for (const disruption of await reader.list(MachineDisruption, options)) {
+    if (isDraining(disruption.spec)) {
+      requests.set(disruption.metadata.id, await ofDisruption(disruption, reader, nowMs));
+    }
+  }
+  return [...requests.values()];
+}
+
+/** Whether a disruption has its node cordoned, or may have it down. */
+export function isDraining({ step }: MachineDisruptionSpec): boolean {
+  return step === Step.DRAIN || step === Step.READY;
+}
+
+/** How far the rollout of these changes is. It has ended if no node is pending. */
+export async function readRolloutNodes(
+  cluster: string,
+  keys: readonly string[],
+  reader: Reader,
+): Promise<RolloutNodes> {
+  const machines: { machine: string; node: string; records: MachineRollout[] }[] = [];
+  for (
+    const { metadata: { id }, spec } of await reader.list(MachineRolloutStatus, {
+      labels: { [LABEL_CLUSTER]: cluster },
+    })
+  ) {
+    const records = spec.rollouts.filter((each) =>
+      !each.isSuperseded && keys.includes(keyOfChange(each.change))
+    );
+    const node = (await reader.find(ClusterMachineIdentity, id))?.spec.nodename;
+    if (node && records.length === keys.length) machines.push({ machine: id, node, records });
+  }
+  const isPending = (record: MachineRollout): boolean =>
+    isUnfinished(record) && !record.isSkipped && !RUNNING.includes(record.phase);
+  const pending = machines.filter(({ records }) => records.some(isPending));
+  const queuedMs = Math.min(...pending.map(({ records }) => instantMs(records[0]?.queued)));
+  const changed = machines.flatMap(({ machine, node, records }) => {
+    const running = records.filter(({ phase }) => RUNNING.includes(phase));
+    const sinceMs = Math.max(...running.map(({ received }) => instantMs(received)));
+    // All reboots have one key.
+    const isEarlierReboot = running.some((record) => operationOf(record) === "reboot") &&
+      sinceMs < queuedMs;
+    return running.length === 0 || records.some(isPending) || isEarlierReboot
+      ? []
+      : [[node, { machine, sinceMs }] as const];
+  });
+  return { keys, changed: new Map(changed), pending: new Set(pending.map(({ node }) => node)) };
+}
+
+async function ofInPlaceChange(
+  status: ConfigStatus,
+  reader: Reader,
+  nowMs: number,
+): Promise<DrainRequest> {
+  const { disruptionTicket: id, applyingSha256, trial } = status.spec;
+  const { request } = await readMachine(status, id, Purpose.CONFIG, reader);
+  const kind = isCanaryDrain(id) ? "canary" : "inPlace";
+  if (applyingSha256 === "" || trial !== undefined) return { ...request, kind, stage: "changing" };
+  return {
+    ...request,
+    kind,
+    stage: await isHeld(status, Purpose.CONFIG, reader, nowMs) ? "suspended" : "draining",
+  };
+}
+
+async function ofDisruption(
+  disruption: Resource<typeof MachineDisruption>,
+  reader: Reader,
+  nowMs: number,
+): Promise<DrainRequest> {
+  const { spec } = disruption;
+  const { purpose, step } = spec;
+  const { request, waits } = await readMachine(disruption, drainRequestOf(spec), purpose, reader);
+  const kind = purpose === Purpose.REMOVAL || purpose === Purpose.DRAIN ? "departure" : "reboot";
+  if (step === Step.READY || spec.isBroken || !waits) {
+    return { ...request, kind, stage: "changing" };
+  }
+  const isSuspended = await waitsForBudget(disruption, reader) ||
+    await isHeld(disruption, purpose, reader, nowMs);
+  if (isSuspended) return { ...request, kind, stage: "suspended" };
+  return { ...request, kind, stage: spec.hasListedPods ? "draining" : "uncordoned" };
+}
+
+/** The budget stops a drain if another machine has failed since its start. */
+async function waitsForBudget(
+  { metadata, spec }: Resource<typeof MachineDisruption>,
+  reader: Reader,
+): Promise<boolean> {
+  const budget = await reader.find(ClusterDisruptions, metadata.labels[LABEL_CLUSTER] ?? "");
+  const wait = budget?.spec.waits.find(({ machine }) => machine === metadata.id);
+  return wait !== undefined && !isDrainBlocker(wait.reasonCode, spec);
+}
+
+/** A drain that has begun outlasts its maintenance window. */
+async function isHeld(
+  machine: Labelled,
+  purpose: Purpose,
+  reader: Reader,
+  nowMs: number,
+): Promise<boolean> {
+  const holds = await readHolds(machine, purpose, reader, nowMs);
+  return findRefusal(asGuarded({ purpose, isBroken: false }), { ...holds, window: undefined }) !==
+    undefined;
+}
+
+async function readMachine(
+  machine: Labelled,
+  id: string,
+  purpose: Purpose,
+  reader: Reader,
+): Promise<{ request: Omit<DrainRequest, "kind" | "stage">; waits: boolean }> {
+  const { identity, records, settings, session, waits } = await readInputs(
+    MACHINE_INPUTS,
+    machine,
+    reader,
+  );
+  const operation = OPERATIONS[purpose];
+  const keys = operation === undefined ? [] : queuedRollouts(records?.spec, operation).sort();
+  const request = {
+    machine: machine.metadata.id,
+    node: identity?.spec.nodename ?? "",
+    id,
+    session,
+    keys: keys.length > 0 ? keys : [`${machine.metadata.id}/${id}`],
+    podSelector: settings.drainPodSelector,
+  };
+  return { request, waits };
+}

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Keeps the list of the workloads that a rollout protects. @module */
+
+import type { RolloutWorkloads, TrackedWorkload } from "../../../proto/gen/batuta/drain_pb.ts";
+import { isExempt, takeBaseline } from "./baseline.ts";
+import type { RolloutContext } from "./facts.ts";
+import { advanceFailure } from "./failures.ts";
+import { trackWorkload } from "./tracking.ts";
+
+/** The inputs, in addition to the cluster. */
+export interface WorkloadSources {
+  readonly stored: readonly RolloutWorkloads[];
+  readonly exempt: readonly string[];
+  /** The nodes that are cordoned for a reboot. They count as room. */
+  readonly rebooting: ReadonlySet<string>;
+}
+
+/** Whether both belong to the same rollout. */
+export function hasSameKeys(
+  left: { readonly keys: readonly string[] },
+  right: { readonly keys: readonly string[] },
+): boolean {
+  return left.keys.join() === right.keys.join();
+}
+
+/** The present records by name. New and redeployed workloads are added once they are ready. */
+export function updateWorkloads(
+  { stored, exempt, rebooting }: WorkloadSources,
+  context: RolloutContext,
+): Map<string, TrackedWorkload> {
+  const { cluster } = context;
+  const records = new Map(listStored(stored, context).map((record) => [record.name, record]));
+  const unknown = [...cluster.replicas]
+    .filter(([name, pods]) =>
+      !pods.some(({ revision }) => revision === records.get(name)?.revision)
+    )
+    .map(([name]) => name);
+  const nodes = cluster.nodes.map((node) =>
+    rebooting.has(node.name) ? { ...node, isReady: true, isUnschedulable: false } : node
+  );
+  for (const fresh of takeBaseline({ ...cluster, nodes }, unknown)) {
+    const { pin, isReplicated, isSpread, expectedReady } = records.get(fresh.name) ?? fresh;
+    records.set(fresh.name, { ...fresh, pin, isReplicated, isSpread, expectedReady });
+  }
+  const tracked = records.values().filter(({ name }) => !isExempt(name, exempt)).map(
+    (before): TrackedWorkload => {
+      const pods = cluster.replicas.get(before.name) ?? [];
+      const record = trackWorkload({ record: before, pods }, context);
+      const isDeleted = pods.length === 0 && record.expectedReady === 0;
+      return {
+        ...record,
+        failure: isDeleted ? undefined : advanceFailure({ record, pods }, context),
+      };
+    },
+  );
+  return new Map(tracked.map((record) => [record.name, record]));
+}
+
+/** A second patch that joins an unfinished one must not take a replica that the first had to keep. */
+function listStored(
+  stored: readonly RolloutWorkloads[],
+  context: RolloutContext,
+): TrackedWorkload[] {
+  const own = stored.find((each) => hasSameKeys(each, context));
+  if (own !== undefined) return own.workloads;
+  const joined = stored.findLast(({ keys }) => keys.every((key) => context.keys.includes(key)));
+  return (joined?.workloads ?? [])
+    .filter(({ name }) => context.cluster.replicas.get(name)?.some(({ isReady }) => isReady))
+    .map((record) => ({ ...record, isVerified: false, testPod: "", failure: undefined }));
+}

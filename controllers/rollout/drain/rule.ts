@@ -1,0 +1,193 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * The drain rule: decides for one workload whether it can spare a node, and which pods move first.
+ *
+ * 1. A workload that has had several ready replicas keeps one. It keeps one on an unchanged node
+ *    until a replica has stayed ready on a changed node.
+ * 2. A node waits until the replacements of evicted pods are ready.
+ * 3. A replica that does not become ready stops the rollout.
+ * 4. Pods that cannot move stay until the node is allowed to go down.
+ *
+ * @module
+ */
+
+import {
+  ReplicaFailure_State as FailureState,
+  TrackedWorkload_Pin as Pin,
+} from "../../../proto/gen/batuta/drain_pb.ts";
+import type { ReserveRoom } from "./baseline.ts";
+import { type DrainRequest, isInPlace, type RolloutContext, type Workload } from "./facts.ts";
+import { isStateless, type Replica } from "./replicas.ts";
+import {
+  describeAwaited,
+  findAwaitedPod,
+  hasLostRoom,
+  isOverdue,
+  needsReadyReplica,
+} from "./tracking.ts";
+
+/** The drain of one node. */
+export interface Drain extends Pick<DrainRequest, "node" | "kind"> {
+  /** The UIDs of the pods that may be evicted. */
+  readonly listed: ReadonlySet<string>;
+  /** The UIDs of those whose last eviction was refused. */
+  readonly refused: ReadonlySet<string>;
+  /** It is a canary that has used up the time for the moves that the rule does not require. */
+  readonly isLateCanary: boolean;
+  /** Other nodes are cordoned for a reboot, and will take pods again. */
+  readonly expectsRoom: boolean;
+  /** The node may have lost its remaining pods already, so no other drain delays it. */
+  readonly wasAllowed: boolean;
+  readonly reserve: ReserveRoom;
+}
+
+/** The answer for one workload. */
+export type Decision =
+  | { readonly kind: "allow" }
+  | { readonly kind: "evict"; readonly pods: readonly Replica[] }
+  | { readonly kind: "wait" | "waitForRoom" | "stop" | "blame"; readonly message: string };
+
+const ALLOW: Decision = { kind: "allow" };
+
+export function decide(workload: Workload, drain: Drain, context: RolloutContext): Decision {
+  return stopForFailure(workload) ??
+    awaitReplacements(workload, drain, context) ??
+    moveReplicas(workload, drain, context) ??
+    keepLastReplica(workload, drain, context);
+}
+
+/** Whether a drain of this kind moves a pod before its node changes, if there is room. */
+export function isMovable(pod: Replica, { record }: Workload, drain: Pick<Drain, "kind">): boolean {
+  if (record.pin !== Pin.NONE && record.pin !== Pin.NO_ROOM) return false;
+  return !isInPlace(drain) || (record.isReplicated && !record.hasStrictBudget && isStateless(pod));
+}
+
+function stopForFailure({ record: { failure } }: Workload): Decision | undefined {
+  if (failure === undefined) return undefined;
+  return {
+    kind: failure.state === FailureState.CAUSED_BY_CHANGE ? "blame" : "stop",
+    message: failure.message,
+  };
+}
+
+function awaitReplacements(
+  workload: Workload,
+  drain: Drain,
+  context: RolloutContext,
+): Decision | undefined {
+  if (workload.record.expectedReady === 0 || drain.wasAllowed) return undefined;
+  const pod = findAwaitedPod(workload, context);
+  // In a full cluster, the replacement starts when this node is back.
+  if (pod?.isUnschedulable && !drain.expectsRoom && !hasLostRoom(workload, context)) {
+    return undefined;
+  }
+  // The change may be the fix for pods that start on no node.
+  if (drain.isLateCanary && context.changed.size === 0) return undefined;
+  return awaitReplica(workload, drain, context);
+}
+
+function awaitReplica(workload: Workload, drain: Drain, context: RolloutContext): Decision {
+  const message = describeAwaited(workload, context);
+  if (drain.expectsRoom && findAwaitedPod(workload, context)?.isUnschedulable) {
+    return { kind: "waitForRoom", message };
+  }
+  return { kind: isOverdue(workload, context) ? "stop" : "wait", message };
+}
+
+function moveReplicas(
+  workload: Workload,
+  drain: Drain,
+  context: RolloutContext,
+): Decision | undefined {
+  const { record } = workload;
+  if (record.expectedReady > 0) return undefined;
+  const spare = listSpareReplicas(workload, drain, context);
+  const wanted = isInPlace(drain) ? selectInPlaceMoves(spare, workload, drain, context) : spare;
+  const pods = wanted.filter(drain.reserve);
+  if (pods.length > 0) return { kind: "evict", pods };
+
+  const [stranded] = wanted;
+  if (stranded === undefined || record.pin !== Pin.NONE) return undefined;
+  const isLast = hasLastReplica(workload, drain, context);
+  if (isInPlace(drain) && !isLast) return undefined;
+  const message =
+    `no other node has room for pod ${stranded.namespace}/${stranded.name} of ${record.name}`;
+  if (drain.expectsRoom) return { kind: "waitForRoom", message };
+  if (hasLostRoom(workload, context)) {
+    return { kind: "stop", message: `${message}, although one had before the change` };
+  }
+  if (!isLast || record.isSpread) return undefined;
+  // The plan has not named this workload, and only before the first change is that decided again.
+  return context.changed.size > 0 ? { kind: "stop", message } : ALLOW;
+}
+
+function keepLastReplica(workload: Workload, drain: Drain, context: RolloutContext): Decision {
+  if (!hasLastReplica(workload, drain, context)) return ALLOW;
+  const { record, pods } = workload;
+  const cannotMove = record.pin !== Pin.NONE || listMovable(workload, drain).length === 0;
+  if (cannotMove && !record.isSpread) return ALLOW;
+  // No node returns that would take the other replica, as when all workers are removed.
+  const staysPending = drain.kind === "departure" && !drain.expectsRoom &&
+    findAwaitedPod(workload, context)?.isUnschedulable;
+  if (staysPending && isOverdue(workload, context)) return ALLOW;
+  const twin = pods.find(({ isReady, node }) =>
+    isReady && node !== drain.node && context.disrupted.has(node)
+  );
+  return twin === undefined ? awaitReplica(workload, drain, context) : {
+    kind: "wait",
+    message: `the other ready replica of ${record.name} is on ${twin.node}, which goes first`,
+  };
+}
+
+/** Whether the node has the replica that the first rule keeps. */
+function hasLastReplica(workload: Workload, { node }: Drain, context: RolloutContext): boolean {
+  const { record, pods } = workload;
+  const { changed, pending, disrupted } = context;
+  const needsUnchangedNode = pending.has(node) && !record.isVerified;
+  const isAtStake = (pod: Replica): boolean =>
+    pod.node === node && (pod.isReady || needsUnchangedNode);
+  const isSafe = (pod: Replica): boolean =>
+    pod.isReady && pod.node !== node && !disrupted.has(pod.node) &&
+    !(needsUnchangedNode && changed.has(pod.node));
+  return needsReadyReplica(workload, context) && pods.some(isAtStake) && !pods.some(isSafe);
+}
+
+function listMovable(workload: Workload, drain: Drain): Replica[] {
+  return workload.pods.filter((pod) =>
+    drain.listed.has(pod.uid) && isMovable(pod, workload, drain)
+  );
+}
+
+/** The movable pods of the node, without the replica that must stay. */
+function listSpareReplicas(workload: Workload, drain: Drain, context: RolloutContext): Replica[] {
+  const movable = listMovable(workload, drain);
+  if (!hasLastReplica(workload, drain, context)) return movable;
+  const ready = workload.pods.filter(({ node, isReady }) => node === drain.node && isReady);
+  const kept = ready.find((pod) => !movable.includes(pod)) ?? ready[0];
+  return kept === undefined ? [] : movable.filter((pod) => pod !== kept);
+}
+
+/** Most changes are harmless, so a change without a reboot evicts few pods. */
+function selectInPlaceMoves(
+  spare: readonly Replica[],
+  workload: Workload,
+  drain: Drain,
+  context: RolloutContext,
+): Replica[] {
+  const { record, pods } = workload;
+  const ready = pods.filter(({ isReady }) => isReady);
+  if (ready.length < 2) return [];
+  if (ready.every(({ node }) => node === drain.node)) {
+    return spare.filter(({ isReady }) => isReady).slice(0, 1);
+  }
+
+  if (ready.length < pods.length || spare.some(({ uid }) => drain.refused.has(uid))) return [];
+  if (drain.kind === "canary") return drain.isLateCanary ? [] : [...spare];
+  // An empty canary proves nothing about the workloads that have left it, so one replica goes back.
+  const isUntested = record.hasLeftCanary && !record.isVerified &&
+    !pods.some(({ node }) => context.changed.has(node));
+  return isUntested
+    ? spare.filter(({ uid }) => ["", uid].includes(record.testPod)).slice(0, 1)
+    : [];
+}

@@ -1,0 +1,292 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** A Kubernetes cluster in virtual time: workload controllers, a scheduler and kubelets. @module */
+
+import type { Tree } from "../../../adapters/kubernetes/objects.ts";
+import { ROLLOUT_TAINT } from "../../../adapters/kubernetes/placement_objects.ts";
+
+/** A workload in the namespace `shop`. Each pod requests one CPU. */
+export interface App {
+  readonly name: string;
+  /** The first node of each replica. */
+  nodes: readonly string[];
+  readonly kind?:
+    | "stateless"
+    | "volume"
+    | "localVolume"
+    | "emptyDir"
+    | "leaderOnly"
+    | "sharedNode"
+    | "onePerNode"
+    | "job";
+  readonly startMs?: number;
+  /** The `minAvailable` of its PodDisruptionBudget. */
+  readonly minAvailable?: number;
+  /** How the change harms it. */
+  harm?: "none" | "allPods" | "newPods" | "label";
+  /** A fault that has nothing to do with the change. */
+  fault?: "none" | "outage" | "missingConfigMap" | "quota";
+}
+
+export interface TestNode {
+  readonly name: string;
+  isCordoned: boolean;
+  isTainted: boolean;
+  isDown: boolean;
+  changedMs: number | undefined;
+}
+
+export interface TestPod {
+  readonly app: App;
+  readonly ordinal: number;
+  readonly uid: string;
+  readonly createdMs: number;
+  node: TestNode | undefined;
+  startedMs: number;
+  isReady: boolean;
+  readyChangedMs: number;
+  /** When it is gone after its eviction. */
+  endsMs?: number;
+}
+
+const START_MS = 1e12;
+const TERMINATION_MS = 6_000;
+/** The default readiness probe notices a failure after this time. */
+const DETECTION_MS = 30_000;
+const HOST = "kubernetes.io/hostname";
+
+export class TestCluster {
+  nowMs = START_MS;
+  readonly nodes: readonly TestNode[];
+  pods: TestPod[] = [];
+  readonly evicted: TestPod[] = [];
+  #created = 0;
+
+  constructor(
+    names: readonly string[],
+    readonly cpus: number,
+    readonly apps: readonly App[],
+    readonly random: () => number,
+  ) {
+    this.nodes = names.map((name) => ({
+      name,
+      isCordoned: false,
+      isTainted: false,
+      isDown: false,
+      changedMs: undefined,
+    }));
+    for (const app of apps) {
+      for (const [ordinal, first] of app.nodes.entries()) {
+        this.#create(app, ordinal, START_MS / 2).node = this.nodes.find(({ name }) =>
+          name === first
+        );
+      }
+    }
+    this.advance(0);
+    this.advance(60_000);
+  }
+
+  /** The pods that answer requests. Kubernetes learns of a failure later. */
+  countServing(app: App): number {
+    return this.#podsOf(app).filter((pod) => pod.isReady && this.#works(pod, 0)).length;
+  }
+
+  /** Returns false if a PodDisruptionBudget refuses. */
+  evict(uid: string): boolean {
+    const pod = this.pods.find((each) => each.uid === uid && each.endsMs === undefined);
+    if (pod === undefined) return true;
+    if (pod.isReady && this.#countSpare(pod.app) <= 0) return false;
+    pod.endsMs = this.nowMs + TERMINATION_MS;
+    this.evicted.push(pod);
+    return true;
+  }
+
+  advance(ms: number): void {
+    const nowMs = this.nowMs += ms;
+    this.pods = this.pods.filter(({ endsMs = Infinity }) => endsMs > nowMs);
+    for (const app of this.apps) this.#scale(app);
+    for (const pod of this.pods) {
+      if (pod.node === undefined) this.#schedule(pod);
+      const isStandby = pod.app.kind === "leaderOnly" &&
+        this.#podsOf(pod.app).some((other) => other !== pod && other.isReady);
+      const isReady = this.#works(pod, pod.isReady ? DETECTION_MS : 0) && !isStandby;
+      if (isReady !== pod.isReady) Object.assign(pod, { isReady, readyChangedMs: nowMs });
+    }
+  }
+
+  list(path: string): Tree[] {
+    switch (path.replace(/.*\//, "")) {
+      case "nodes":
+        return this.nodes.map((node) => nodeObject(node, this.cpus));
+      case "pods":
+        return this.pods.map(podObject);
+      case "persistentvolumes":
+        return this.apps.filter(({ kind }) => kind === "localVolume").flatMap(volumeObjects);
+      case "poddisruptionbudgets":
+        return this.apps.filter(({ minAvailable }) => minAvailable).map((app) => ({
+          metadata: { namespace: "shop", name: app.name },
+          spec: { selector: { matchLabels: { app: app.name } } },
+          status: { disruptionsAllowed: Math.max(0, this.#countSpare(app)) },
+        }));
+      default:
+        return this.apps.filter((app) => hasVolume(app) === path.endsWith("/statefulsets"))
+          .map(({ name, nodes }) => ({
+            metadata: { namespace: "shop", name },
+            spec: { replicas: nodes.length },
+          }));
+    }
+  }
+
+  #podsOf(app: App): TestPod[] {
+    return this.pods.filter((pod) => pod.app === app && pod.endsMs === undefined);
+  }
+
+  #countSpare(app: App): number {
+    return this.#podsOf(app).filter(({ isReady }) => isReady).length - (app.minAvailable ?? 0);
+  }
+
+  #create(app: App, ordinal: number, createdMs: number): TestPod {
+    const uid = `${app.name}-${this.#created++}`;
+    const pod = {
+      app,
+      ordinal,
+      uid,
+      createdMs,
+      node: undefined,
+      startedMs: createdMs,
+      isReady: false,
+      readyChangedMs: createdMs,
+    };
+    this.pods.push(pod);
+    return pod;
+  }
+
+  /** A StatefulSet replaces a pod only when it is gone. */
+  #scale(app: App): void {
+    this.pods = this.pods.filter((pod) => pod.app !== app || pod.ordinal < app.nodes.length);
+    const present = hasVolume(app) ? this.pods.filter((pod) => pod.app === app) : this.#podsOf(app);
+    for (const ordinal of app.fault === "quota" ? [] : app.nodes.keys()) {
+      if (!present.some((pod) => pod.ordinal === ordinal)) this.#create(app, ordinal, this.nowMs);
+    }
+  }
+
+  #schedule(pod: TestPod): void {
+    const fitting = this.nodes.filter((node) => this.#fits(pod, node));
+    const preferred = fitting.filter(({ isTainted }) => !isTainted);
+    const choices = preferred.length > 0 ? preferred : fitting;
+    pod.node = choices[Math.floor(this.random() * choices.length)];
+    pod.startedMs = this.nowMs;
+  }
+
+  #fits({ app, ordinal }: TestPod, node: TestNode): boolean {
+    if (node.isCordoned || node.isDown) return false;
+    if (this.pods.filter((pod) => pod.node === node).length >= this.cpus) return false;
+    if (app.harm === "label" && node.changedMs !== undefined) return false;
+    const twins = this.#podsOf(app).flatMap((pod) => pod.node ?? []);
+    if (app.kind === "sharedNode") return twins.every((each) => each === node);
+    if (app.kind === "onePerNode") return !twins.includes(node);
+    return app.kind !== "localVolume" || app.nodes[ordinal] === node.name;
+  }
+
+  #works(pod: TestPod, delayMs: number): boolean {
+    const { app, node, startedMs } = pod;
+    if (node === undefined || node.isDown || app.fault === "outage" || lacksConfigMap(pod)) {
+      return false;
+    }
+    const { changedMs = Infinity } = node;
+    if (app.harm === "allPods" && this.nowMs >= changedMs + delayMs) return false;
+    if (app.harm === "newPods" && startedMs >= changedMs) return false;
+    return this.nowMs >= startedMs + (app.startMs ?? 2_000);
+  }
+}
+
+function hasVolume({ kind }: App): boolean {
+  return kind === "volume" || kind === "localVolume";
+}
+
+function lacksConfigMap({ app, createdMs }: TestPod): boolean {
+  return app.fault === "missingConfigMap" && createdMs > START_MS;
+}
+
+function nodeObject(
+  { name, isCordoned, isTainted, isDown, changedMs }: TestNode,
+  cpus: number,
+): Tree {
+  return {
+    metadata: { name, labels: { [HOST]: name, ...changedMs === undefined && { disk: "ssd" } } },
+    spec: { unschedulable: isCordoned, taints: isTainted ? [ROLLOUT_TAINT] : [] },
+    status: {
+      conditions: [{ type: "Ready", status: isDown ? "Unknown" : "True" }],
+      allocatable: { cpu: String(cpus), pods: "110" },
+    },
+  };
+}
+
+function volumeObjects({ name, nodes }: App): Tree[] {
+  return nodes.map((node, ordinal) => ({
+    spec: {
+      claimRef: { namespace: "shop", name: `${name}-${ordinal}` },
+      nodeAffinity: {
+        required: {
+          nodeSelectorTerms: [{
+            matchExpressions: [{ key: HOST, operator: "In", values: [node] }],
+          }],
+        },
+      },
+    },
+  }));
+}
+
+function podObject(pod: TestPod): Tree {
+  const { app, uid, node } = pod;
+  const term = {
+    requiredDuringSchedulingIgnoredDuringExecution: [{
+      topologyKey: HOST,
+      labelSelector: { matchLabels: { app: app.name } },
+    }],
+  };
+  const owner = hasVolume(app)
+    ? { kind: "StatefulSet", name: app.name }
+    : { kind: app.kind === "job" ? "Job" : "ReplicaSet", name: `${app.name}-1` };
+  const waiting = {
+    reason: "CreateContainerConfigError",
+    message: 'configmap "settings" not found',
+  };
+  return {
+    metadata: {
+      namespace: "shop",
+      name: uid,
+      uid,
+      labels: { app: app.name, "pod-template-hash": "1" },
+      ownerReferences: [{ ...owner, uid: app.name, controller: true }],
+      creationTimestamp: new Date(pod.createdMs).toISOString(),
+      deletionTimestamp: pod.endsMs && new Date(pod.endsMs).toISOString(),
+    },
+    spec: {
+      nodeName: node?.name,
+      nodeSelector: app.harm === "label" ? { disk: "ssd" } : {},
+      containers: [{ readinessProbe: {}, resources: { requests: { cpu: "1" } } }],
+      volumes: [
+        ...hasVolume(app)
+          ? [{ persistentVolumeClaim: { claimName: `${app.name}-${pod.ordinal}` } }]
+          : [],
+        ...app.kind === "emptyDir" ? [{ emptyDir: {} }] : [],
+      ],
+      affinity: {
+        ...app.kind === "sharedNode" && { podAffinity: term },
+        ...app.kind === "onePerNode" && { podAntiAffinity: term },
+      },
+    },
+    status: {
+      conditions: [
+        {
+          type: "Ready",
+          status: pod.isReady ? "True" : "False",
+          lastTransitionTime: new Date(pod.readyChangedMs).toISOString(),
+        },
+        ...node ? [] : [{ type: "PodScheduled", status: "False", reason: "Unschedulable" }],
+      ],
+      containerStatuses: lacksConfigMap(pod) ? [{ state: { waiting } }] : [],
+    },
+  };
+}

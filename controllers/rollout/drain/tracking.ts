@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Follows the replicas of one workload through a rollout. @module */
+
+import {
+  type TrackedWorkload,
+  TrackedWorkload_Pin as Pin,
+} from "../../../proto/gen/batuta/drain_pb.ts";
+import {
+  CONTAINER_CREATION_MS,
+  MISSING_REPLICA_MS,
+  REPLICA_START_MS,
+  RESTARTED_READY_MS,
+  STAYS_READY_MS,
+} from "../../safety/timers.ts";
+import { capacityFor, countNodes } from "./baseline.ts";
+import type { RolloutContext, Workload } from "./facts.ts";
+import { MAX_START_MS, type Replica } from "./replicas.ts";
+
+/** The nodes' allocatable memory varies by less than this between two kernels. */
+const CAPACITY_TOLERANCE = 0.02;
+
+/** Stands for a pod that its controller has not created. */
+const MISSING = "missing";
+
+/** Stands for a pod that is created only when its predecessor is gone. */
+const TERMINATING = "terminating";
+
+/** Adds one observation to the record of a workload. */
+export function trackWorkload(
+  { record, pods }: Workload,
+  context: RolloutContext,
+): TrackedWorkload {
+  return [trackReplicas, trackAwaitedPod, trackReplacements].reduce(
+    (next, track) => ({ ...next, ...track({ record: next, pods }, context) }),
+    record,
+  );
+}
+
+/** Whether a replica is ready, and has been for long enough to rely on it. */
+export function hasStayedReady(pod: Replica, { changed, nowMs }: RolloutContext): boolean {
+  // A pod without a readiness probe is ready between two crashes.
+  const periodMs = pod.hasRestarted ? RESTARTED_READY_MS : STAYS_READY_MS;
+  if (!pod.isReady || Math.abs(nowMs - pod.readyChangedMs) < periodMs) return false;
+  // A pod that ran through the change stays ready until its probe has failed often enough.
+  const changedMs = changed.get(pod.node)?.sinceMs ?? -Infinity;
+  return pod.createdMs > changedMs || Math.abs(nowMs - changedMs) >= pod.detectionMs + periodMs;
+}
+
+/** The newest replica that does not work. */
+export function findAwaitedPod({ pods }: Workload, context: RolloutContext): Replica | undefined {
+  return pods.filter((pod) => !works(pod, context)).sort((left, right) =>
+    right.createdMs - left.createdMs
+  )[0];
+}
+
+/** How long a replica of this workload may take to become ready. */
+export function startLimitMs({ startMs }: TrackedWorkload): number {
+  return REPLICA_START_MS + startMs;
+}
+
+/** Whether the awaited replica has used up its time. */
+export function isOverdue(workload: Workload, context: RolloutContext): boolean {
+  const { record } = workload;
+  const isCreating = findAwaitedPod(workload, context)?.reason === "ContainerCreating";
+  const limitMs = isCreating || record.awaitedPod === TERMINATING ? CONTAINER_CREATION_MS : startLimitMs(record);
+  return record.awaitedPod !== "" && context.nowMs - record.awaitedSinceMs >= limitMs;
+}
+
+/** Whether the nodes take fewer replicas of a movable workload than before the first change. */
+export function hasLostRoom(
+  { record, pods }: Workload,
+  { cluster, changed }: RolloutContext,
+): boolean {
+  const pod = pods.find(({ revision }) => revision === record.revision);
+  if (pod === undefined || changed.size === 0 || record.pin !== Pin.NONE) return false;
+  return capacityFor(pod, cluster.nodes) < record.capacity * (1 - CAPACITY_TOLERANCE);
+}
+
+/** Whether a workload has had several ready replicas, and has not been scaled down to one. */
+export function needsReadyReplica(
+  { record, pods }: Workload,
+  { cluster, returning }: RolloutContext,
+): boolean {
+  if (!record.isReplicated) return false;
+  if (pods.length > 1 || record.expectedReady > 1) return true;
+  const desired = cluster.desired?.get(record.name);
+  // An operator may create the other pod again only when its node is back.
+  return desired === undefined
+    ? returning.size > 0 || cluster.terminating.has(record.name)
+    : desired > 1;
+}
+
+/** Whether a workload has fewer pods than the rule relies on. */
+export function lacksPods({ record, pods }: Workload): boolean {
+  return pods.length < Math.max(record.expectedReady, record.isReplicated ? 2 : 0);
+}
+
+/** Names the awaited replica and its error. */
+export function describeAwaited(workload: Workload, context: RolloutContext): string {
+  const { name } = workload.record;
+  const pod = findAwaitedPod(workload, context);
+  if (pod === undefined) {
+    if (workload.record.awaitedPod === TERMINATING) return `an evicted pod of ${name} has not terminated`;
+    return lacksPods(workload)
+      ? `${name} has not replaced a pod`
+      : `no replica of ${name} has stayed ready on a changed node yet`;
+  }
+  const subject = `pod ${pod.namespace}/${pod.name} of ${name}`;
+  if (pod.node === "") return `${subject} is Pending (${pod.error || "it has no node"})`;
+  const error = pod.error ||
+    (pod.hasRestarted ? "it has restarted" : "its readiness probe has not passed");
+  const node = context.changed.has(pod.node) ? `the changed node ${pod.node}` : `node ${pod.node}`;
+  return `${subject} is not ready on ${node} (${error})`;
+}
+
+function works(pod: Replica, { nowMs }: RolloutContext): boolean {
+  const mayCrashAgain = pod.hasRestarted &&
+    Math.abs(nowMs - pod.readyChangedMs) < RESTARTED_READY_MS;
+  return pod.isReady && !mayCrashAgain;
+}
+
+function trackReplicas(
+  { record, pods }: Workload,
+  context: RolloutContext,
+): Partial<TrackedWorkload> {
+  const { cluster, changed, disrupted, returning, nowMs } = context;
+  const ready = pods.filter(({ isReady }) => isReady);
+  const steady = ready.filter((pod) => hasStayedReady(pod, context));
+  const mayLackPods = returning.size > 0 || cluster.terminating.has(record.name);
+  const isOnOneNode = ready.length > 1 && countNodes(pods) === 1 && !mayLackPods;
+  return {
+    isReplicated: record.isReplicated || steady.length > 1,
+    isSpread: countNodes(ready) > 1 || (record.isSpread && !isOnOneNode),
+    isVerified: record.isVerified ||
+      steady.some(({ node }) => changed.has(node) && !disrupted.has(node)),
+    // Rounded up, so that an outage causes few writes.
+    ...record.isReplicated && ready.length === 0 &&
+      { outageMs: Math.ceil(nowMs / REPLICA_START_MS) * REPLICA_START_MS },
+  };
+}
+
+function trackAwaitedPod(workload: Workload, context: RolloutContext): Partial<TrackedWorkload> {
+  const { record, pods } = workload;
+  const awaitedPod = identifyAwaited(workload, context);
+  if (awaitedPod === record.awaitedPod) return {};
+  // A replacement that was slower than expected gives the next ones more time.
+  const hasStarted = record.expectedReady > 0 &&
+    pods.some((pod) => pod.isReady && identify(pod) === record.awaitedPod);
+  const tookMs = hasStarted ? Math.min(context.nowMs - record.awaitedSinceMs, MAX_START_MS) : 0;
+  return {
+    awaitedPod,
+    awaitedSinceMs: awaitedPod === "" ? 0 : context.nowMs,
+    startMs: Math.max(record.startMs, tookMs),
+  };
+}
+
+/** Empty while no time limit runs, because the replica waits for a node. */
+function identifyAwaited(workload: Workload, context: RolloutContext): string {
+  const { cluster, returning } = context;
+  const pod = findAwaitedPod(workload, context);
+  if (pod === undefined) {
+    if (!lacksPods(workload)) return "";
+    return cluster.terminating.has(workload.record.name) ? TERMINATING : MISSING;
+  }
+  const awaitsNode = pod.node === "" ? returning.size > 0 : returning.has(pod.node);
+  return awaitsNode ? "" : identify(pod);
+}
+
+/** The time limit starts again when a pod gets its node, and when its containers are created. */
+function identify({ uid, node, reason }: Replica): string {
+  return [uid, node, reason === "ContainerCreating"].join("/");
+}
+
+function trackReplacements(workload: Workload, context: RolloutContext): Partial<TrackedWorkload> {
+  const { record, pods } = workload;
+  const { cluster, changed, nowMs } = context;
+  if (record.expectedReady === 0) return {};
+  const desired = cluster.desired?.get(record.name);
+  const working = pods.filter((pod) => works(pod, context));
+  const awaitsVerification = !record.isVerified &&
+    working.some((pod) => changed.has(pod.node) && !hasStayedReady(pod, context));
+  const isRestored = working.length >= Math.min(record.expectedReady, desired ?? Infinity) &&
+    !awaitsVerification;
+  const isNotReplaced = desired === undefined && record.awaitedPod === MISSING &&
+    nowMs - record.awaitedSinceMs >= MISSING_REPLICA_MS;
+  if (isRestored || isNotReplaced) return { expectedReady: 0, wasRecreated: false };
+  // The prediction leaves some constraints out. No node has changed, so the change is not the cause.
+  const fitsNowhere = changed.size === 0 && findAwaitedPod(workload, context)?.isUnschedulable &&
+    isOverdue(workload, context);
+  return fitsNowhere ? { pin: Pin.NO_ROOM } : {};
+}

@@ -1,0 +1,193 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Says which replicas a change moves, and names the workloads that cannot move. @module */
+
+import {
+  isExempt,
+  takeBaseline,
+  withoutKind,
+} from "../../../controllers/rollout/drain/baseline.ts";
+import type { DrainRequest, Workload } from "../../../controllers/rollout/drain/facts.ts";
+import { type ClusterPods, readClusterPods } from "../../../controllers/rollout/drain/replicas.ts";
+import { isMovable } from "../../../controllers/rollout/drain/rule.ts";
+import { findKubernetesTarget } from "../../../controllers/shared/kubernetes_target.ts";
+import { readMachineSettings } from "../../../controllers/shared/machine_settings.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
+import { listedNames } from "../../../lib/base/words.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
+import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { TrackedWorkload_Pin as Pin } from "../../../proto/gen/batuta/drain_pb.ts";
+import { Reboot, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import {
+  drainModeOf,
+  drainsCanary,
+  waitsForReplicas,
+} from "../../../resources/cluster/disruption_budget.ts";
+import { settingsOf } from "../../../resources/cluster/settings.ts";
+import { LABEL_NODE_NAME } from "../../../resources/labels.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
+import { type Effect, type PreviewContext, readerOf } from "./context.ts";
+import type { Difference } from "./differences.ts";
+
+/** These lines are not worth a slower plan, in ms. */
+const LOOKUP_MS = 4_000;
+
+const MAX_NAMES = 20;
+
+const PINS: Readonly<Record<Exclude<Pin, Pin.NONE>, string>> = {
+  [Pin.NO_ROOM]: "no room elsewhere",
+  [Pin.NODE_SELECTOR]: "node selector",
+  [Pin.LOCAL_VOLUME]: "local volume",
+  [Pin.SHARED_NODE]: "pods share a node",
+  [Pin.STORAGE]: "storage system",
+};
+
+/** The drains of one cluster. */
+export interface PlannedDrains {
+  readonly kind: Exclude<DrainRequest["kind"], "departure">;
+  readonly nodes: ReadonlySet<string>;
+  readonly waitsForReplicas: boolean;
+  readonly exempt: readonly string[];
+}
+
+/** The lines for each cluster whose machines these differences change, or these effects take down. */
+export async function predictDrains(
+  context: PreviewContext,
+  differences: readonly (Difference & { readonly reboot: Reboot })[],
+  effects: readonly Effect[],
+): Promise<Effect[]> {
+  const inPlace = differences.filter(({ reboot, settings = [] }) =>
+    reboot !== Reboot.YES && settings.some(({ effect }) => !effect.isInert)
+  );
+  const disruptive = effects.filter(({ disruption }) => disruption !== undefined);
+  const clusters = new Set([
+    ...inPlace.map(({ cluster }) => cluster),
+    ...disruptive.map(({ ref }) => ref.id),
+  ]);
+  const predicted = [...clusters].map(async (id): Promise<Effect[]> => {
+    const changed = inPlace.filter(({ cluster }) => cluster === id).flatMap(({ members }) =>
+      members.map(({ metadata }) => metadata.id)
+    );
+    const drains = findDrains(context, id, changed, disruptive.filter(({ ref }) => ref.id === id));
+    const lines = drains ? await describeCluster(context, id, drains) : [];
+    return lines.map((text) => ({ ref: refOf(Cluster, id), weight: Weight.NOTHING, text }));
+  });
+  return (await Promise.all(predicted)).flat();
+}
+
+/** The sentences about the workloads on the drained nodes. */
+export function describeDrains(cluster: ClusterPods, drains: PlannedDrains): string[] {
+  const { kind, nodes, exempt } = drains;
+  if (cluster.nodes.length === 1) {
+    return [
+      `The cluster has one node, so no pod can move${
+        kind === "reboot" ? ", and all stop while it is down" : ""
+      }.`,
+    ];
+  }
+  const workloads = takeBaseline(
+    cluster,
+    cluster.replicas.keys().filter((name) => !isExempt(name, exempt)),
+  )
+    .map((record) => ({
+      record,
+      pods: (cluster.replicas.get(record.name) ?? []).filter(({ node }) => nodes.has(node)),
+    }))
+    .filter(({ pods }) => pods.length > 0);
+  const staying = workloads.filter((workload) => whyStays(workload, drains) !== undefined);
+  const withReasons = staying.map((workload) =>
+    `${workload.record.name} (${whyStays(workload, drains)})`
+  );
+  const confined = staying.filter(({ record }) => !record.isSpread).map(({ record }) =>
+    record.name
+  );
+  const known = new Set(cluster.replicas.keys().map(withoutKind));
+  return [
+    ...kind === "canary"
+      ? ["Drains the stateless replicas from the canary before the change, without a cordon."]
+      : [],
+    ...drains.waitsForReplicas
+      ? [
+        "Keeps a ready replica of each workload that has several, and stops if a replacement fails.",
+      ]
+      : [],
+    ...kind === "reboot"
+      ? [
+        ...sentence("These cannot move, and are evicted last", withReasons),
+        ...sentence("These are down while their node is", confined),
+      ]
+      : sentence("These stay on their nodes during the change", withReasons),
+    ...sentence(
+      "These are exempt, and may lose all replicas",
+      exempt.map((name) => known.has(name) ? name : `${name} (not found)`),
+    ),
+  ];
+}
+
+function sentence(start: string, names: readonly string[]): string[] {
+  return names.length === 0 ? [] : [`${start}: ${listedNames(names, MAX_NAMES)}.`];
+}
+
+function whyStays(workload: Workload, drains: PlannedDrains): string | undefined {
+  const { record, pods } = workload;
+  if (record.pin !== Pin.NONE) return PINS[record.pin];
+  if (pods.every((pod) => isMovable(pod, workload, drains))) return undefined;
+  if (!record.isReplicated) return "one ready replica";
+  if (pods.some(({ hasLocalData }) => hasLocalData)) return "local data";
+  return record.hasStrictBudget ? "PodDisruptionBudget" : "stateful";
+}
+
+function findDrains(
+  { before, after }: PreviewContext,
+  id: string,
+  changed: readonly string[],
+  effects: readonly Effect[],
+): PlannedDrains | undefined {
+  const policy = peekResource(after, RiskPolicy, RISK_POLICY_ID);
+  const cluster = peekResource(after, Cluster, id);
+  if (cluster === undefined) return undefined;
+  const settings = settingsOf(cluster.metadata);
+  const modeOf = (machine: string): string =>
+    drainModeOf(readMachineSettings(after, id, machine), policy);
+  const down = effects.flatMap(({ disruption, machines = [] }) =>
+    machines.filter((machine) =>
+      disruption?.purpose !== Purpose.CONFIG || modeOf(machine) === "strict"
+    )
+  );
+  // A Kubernetes upgrade has no canary.
+  const isUpgrade =
+    cluster.spec.kubernetesVersion !== peekResource(before, Cluster, id)?.spec.kubernetesVersion;
+  const inPlaceKind = drainsCanary(settings, policy) && !isUpgrade ? "canary" : "inPlace";
+  const kind = down.length > 0 ? "reboot" : inPlaceKind;
+  const nodes = (kind === "reboot" ? down : changed).filter((machine) => modeOf(machine) !== "none")
+    .flatMap((machine) =>
+      peekResource(before, ClusterMachineStatus, machine)?.metadata.labels[LABEL_NODE_NAME] ?? []
+    );
+  const waits = waitsForReplicas(settings, policy);
+  if (nodes.length === 0 || (!waits && kind !== "canary")) return undefined;
+  return { kind, nodes: new Set(nodes), waitsForReplicas: waits, exempt: settings.exemptWorkloads };
+}
+
+async function describeCluster(
+  { kubernetes, before }: PreviewContext,
+  id: string,
+  drains: PlannedDrains,
+): Promise<string[]> {
+  const target = await findKubernetesTarget(id, readerOf(before));
+  if (kubernetes === undefined || target === undefined) return [];
+  const signal = AbortSignal.timeout(LOOKUP_MS);
+  try {
+    return describeDrains(
+      await readClusterPods((path) => kubernetes.list(target, path, { signal })),
+      drains,
+    );
+  } catch (error) {
+    if (codeOf(error) === undefined && !signal.aborted) throw error;
+    return [
+      "The workloads that cannot move are unknown, because the Kubernetes API does not list the pods.",
+    ];
+  }
+}
