@@ -1,0 +1,186 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Runs the applications' manifests in the simulated cluster, as Kubernetes's controllers would. @module */
+
+import type { Eviction } from "../../../adapters/kubernetes/api.ts";
+import { asText, asTree, type Tree, valueAt } from "../../../adapters/kubernetes/objects.ts";
+import type { Machine } from "../safety/machine.ts";
+import type { World } from "../safety/world.ts";
+import { type Owner, Pod } from "./pod.ts";
+import { admits, type Candidate, chooseNode } from "./scheduler.ts";
+
+const REVISION = "5d7bc";
+const CONTROL_PLANE_TAINT = { key: "node-role.kubernetes.io/control-plane", effect: "NoSchedule" };
+
+/** The pods of the manifests, and the faults that a test gives them. */
+export class Workloads {
+  pods: Pod[] = [];
+  hasConfigMap = true;
+  /** Decides whether the database of an application refuses a node. */
+  isRefused: (app: string, machine: Machine) => boolean = () => false;
+  /** The labels of a Node, besides its host name. */
+  labelsOf: (machine: Machine) => Readonly<Record<string, string>> = () => ({});
+  /** The taints that a client has written, by Node. */
+  readonly taints = new Map<string, readonly Tree[]>();
+  readonly #world: World;
+  readonly #objects: readonly Tree[];
+  readonly #owners: ReadonlyMap<Tree, Owner>;
+  #leader: Pod | undefined;
+  #created = 0;
+
+  constructor(world: World, objects: readonly Tree[]) {
+    this.#world = world;
+    this.#objects = objects;
+    this.#owners = new Map(
+      objects.filter(({ spec }) => valueAt(spec, "template")).map((each) => [each, ownerOf(each)]),
+    );
+  }
+
+  get nodes(): Candidate[] {
+    return [...this.#world.nodes].map(([name, node]) => ({
+      node,
+      labels: { "kubernetes.io/hostname": name, ...this.labelsOf(node.machine) },
+      taints: this.taints.get(name) ?? (node.machine.isControlPlane ? [CONTROL_PLANE_TAINT] : []),
+    }));
+  }
+
+  podsOf(app: string): Pod[] {
+    return this.pods.filter((pod) => pod.app === app);
+  }
+
+  advance(): void {
+    const { nowMs, hasApi } = this.#world;
+    if (hasApi) this.#reconcile();
+    const candidates = this.pods.filter((pod) =>
+      pod.env("ELECTION") && pod.isListening && !pod.endsMs
+    );
+    this.#leader = candidates.find((pod) => pod === this.#leader) ?? candidates[0];
+    for (const pod of this.pods) {
+      const wasReady = pod.isReady;
+      pod.advance(nowMs, hasApi, {
+        hasConfigMap: this.hasConfigMap,
+        reachesDatabase: pod.machine !== undefined && !this.isRefused(pod.app, pod.machine),
+        isLeader: pod === this.#leader,
+      });
+      if (wasReady !== pod.isReady) this.#note(pod, wasReady ? "is not ready" : "is ready");
+    }
+  }
+
+  evict(pod: Pod): Eviction {
+    const budget = this.list("poddisruptionbudgets").find((each) => selectedApp(each) === pod.app);
+    if (pod.isEndpoint && valueAt(budget, "status", "disruptionsAllowed") === 0) {
+      return { kind: "blocked", budget: pod.app, reason: "", retryAfterMs: 5_000 };
+    }
+    if (pod.endsMs === undefined) this.#note(pod, "is evicted");
+    pod.endsMs ??= this.#world.nowMs + 1_000 * Number(pod.spec.terminationGracePeriodSeconds);
+    this.#reconcile();
+    return { kind: "evicted" };
+  }
+
+  /** The objects of a collection other than pods and nodes, with their status. */
+  list(plural: string): Tree[] {
+    const replicaSets = [...this.#owners].filter(([, { kind }]) => kind === "ReplicaSet")
+      .map(([object, { kind, name }]) => ({
+        ...this.#withStatus(object),
+        kind,
+        metadata: { ...asTree(object.metadata), name },
+      }));
+    if (plural === "replicasets") return replicaSets;
+    return this.#objects.filter(({ kind }) => `${kind}s`.toLowerCase() === plural).map((each) =>
+      this.#withStatus(each)
+    );
+  }
+
+  #withStatus(object: Tree): Tree {
+    const countReady = (pods: readonly Pod[]): number =>
+      pods.filter(({ isEndpoint }) => isEndpoint).length;
+    if (object.kind === "PodDisruptionBudget") {
+      const app = selectedApp(object);
+      const expected = [...this.#owners.keys()].filter((each) => selectedApp(each) === app)
+        .reduce((sum, each) => sum + replicasOf(each), 0);
+      const allowed = Number(valueAt(object, "spec", "maxUnavailable")) - expected +
+        countReady(this.podsOf(app));
+      return { ...object, status: { disruptionsAllowed: Math.max(0, allowed) } };
+    }
+    if (!this.#owners.has(object)) return object;
+    const pods = this.pods.filter(({ owner, endsMs }) =>
+      owner === this.#owners.get(object) && !endsMs
+    );
+    if (object.kind === "DaemonSet") {
+      return {
+        ...object,
+        status: { desiredNumberScheduled: pods.length, numberReady: countReady(pods) },
+      };
+    }
+    const spec = { ...asTree(object.spec), replicas: replicasOf(object) };
+    return { ...object, spec, status: { replicas: pods.length, readyReplicas: countReady(pods) } };
+  }
+
+  #reconcile(): void {
+    const { nodes } = this;
+    const hasEnded = ({ endsMs, machine }: Pod): boolean =>
+      endsMs !== undefined &&
+      (machine === undefined || machine.isServing && this.#world.nowMs >= endsMs);
+    this.pods = this.pods.filter((pod) => !hasEnded(pod));
+    for (const [object, owner] of this.#owners) {
+      if (owner.kind === "DaemonSet") this.#fillNodes(owner, nodes);
+      else this.#fillReplicas(owner, replicasOf(object));
+    }
+    for (const pod of this.pods.filter(({ machine }) => machine === undefined)) {
+      pod.machine = chooseNode(pod, nodes, this.pods)?.machine;
+      if (pod.machine !== undefined) this.#note(pod, "is scheduled");
+    }
+  }
+
+  #fillNodes(owner: Owner, nodes: readonly Candidate[]): void {
+    for (
+      const { node: { machine } } of nodes.filter((each) =>
+        admits(each, asTree(owner.template.spec))
+      )
+    ) {
+      if (this.pods.some((pod) => pod.owner === owner && pod.machine === machine)) continue;
+      this.#create(owner, ++this.#created).machine = machine;
+    }
+  }
+
+  /** A StatefulSet reuses the name of a pod, so it waits for the end of that pod. */
+  #fillReplicas(owner: Owner, replicas: number): void {
+    const own = this.pods.filter((pod) => pod.owner === owner);
+    const living = own.filter(({ endsMs }) => endsMs === undefined);
+    for (let at = 0; at < replicas; at++) {
+      if (owner.kind === "StatefulSet") {
+        if (!own.some(({ name }) => name === `${owner.name}-${at}`)) this.#create(owner, at);
+      } else if (at >= living.length) this.#create(owner, ++this.#created);
+    }
+  }
+
+  #create(owner: Owner, suffix: number): Pod {
+    const pod = new Pod(owner, `${owner.name}-${suffix}`, this.#world.nowMs);
+    this.pods.push(pod);
+    return pod;
+  }
+
+  #note({ name, machine }: Pod, event: string): void {
+    this.#world.note(`  pod ${name} ${event} on ${machine?.id ?? "no node"}`);
+  }
+}
+
+function ownerOf({ kind, metadata, spec }: Tree): Owner {
+  const [name, template] = [asText(valueAt(metadata, "name")), asTree(valueAt(spec, "template"))];
+  return kind === "Deployment"
+    ? {
+      kind: "ReplicaSet",
+      name: `${name}-${REVISION}`,
+      template,
+      labels: { "pod-template-hash": REVISION },
+    }
+    : { kind: asText(kind), name, template, labels: { "controller-revision-hash": REVISION } };
+}
+
+function replicasOf({ spec }: Tree): number {
+  return Number(valueAt(spec, "replicas") ?? 1);
+}
+
+function selectedApp({ spec }: Tree): string {
+  return asText(valueAt(spec, "selector", "matchLabels", "app"));
+}
