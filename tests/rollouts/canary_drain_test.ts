@@ -45,13 +45,19 @@ Deno.test("only the canary is drained, before its change, and without a cordon",
   };
 
   const sysctl = (key: string) => `machine: {sysctls: {vm.${key}: "10"}}`;
-  match(await plan(sysctl("swappiness")), /stay on their nodes .*shop\/web\S* \(PodDisruptionBudget\)/);
+  match(
+    await plan(sysctl("swappiness")),
+    /stay on their nodes .*shop\/web\S* \(PodDisruptionBudget\)/,
+  );
   deepStrictEqual(await rollOut(sysctl("swappiness"), "swappiness"), [
     "open serving",
     "open serving",
   ]);
   web.minAvailable = 1;
-  match(await plan(sysctl("dirty_ratio")), /Drains the stateless replicas from the canary before the change/);
+  match(
+    await plan(sysctl("dirty_ratio")),
+    /Drains the stateless replicas from the canary before the change/,
+  );
   deepStrictEqual(await rollOut(sysctl("dirty_ratio"), "dirty_ratio"), [
     "open empty",
     "open serving",

@@ -21,12 +21,20 @@ export function drainRulesOf(situation: Situation): DrainRules {
 }
 
 /** The reason of a drain that waits. Only a wait for an eviction or a call times out. */
-export function describeBlocker({ blocker, blockerCode, hasListedPods }: Situation["record"], isLate: boolean, advice: string): Reason {
+export function describeBlocker(
+  { blocker, blockerCode, hasListedPods }: Situation["record"],
+  isLate: boolean,
+  advice: string,
+): Reason {
   const { ChangeBreaksWorkload, ReplicaNotReady, WaitingForReplicas } = DisruptionReason;
-  const isAboutReplica = [ChangeBreaksWorkload, ReplicaNotReady, WaitingForReplicas].some(({ code }) => code === blockerCode);
+  const isAboutReplica = [ChangeBreaksWorkload, ReplicaNotReady, WaitingForReplicas].some((
+    { code },
+  ) => code === blockerCode);
   if (!isLate || isAboutReplica) return storedReason(blockerCode, `draining the node: ${blocker}`);
   const remedy = hasListedPods ? "add capacity or relax the PodDisruptionBudget" : "fix that error";
-  return RemovalReason.DrainTimedOut(`the node cannot be drained: ${blocker}; ${remedy}, or ${advice}`);
+  return RemovalReason.DrainTimedOut(
+    `the node cannot be drained: ${blocker}; ${remedy}, or ${advice}`,
+  );
 }
 
 type Ending = "block" | "proceed";

@@ -60,7 +60,7 @@ import {
 } from "../../safety/guards/operation_ids.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
 import { beginAfterHooks, requeueForHooks, whileQueued, withoutHookRequest } from "./hook_step.ts";
-import { drainRulesOf, endOfDrain, describeBlocker } from "./drain_rules.ts";
+import { describeBlocker, drainRulesOf, endOfDrain } from "./drain_rules.ts";
 
 type Member = Resource<typeof ClusterMachine>;
 

@@ -89,13 +89,15 @@ export function clusterDrainStatusController(ports: ClusterDrainPorts): Controll
     plan: ({ metadata: { id } }, { found }): Plan<typeof ClusterDrainStatus, DrainPlan> => {
       const plan = planDrains(found);
       const { spec } = plan;
-const write = { kind: "write", labels: { [LABEL_CLUSTER]: id }, spec } as const;
+      const write = { kind: "write", labels: { [LABEL_CLUSTER]: id }, spec } as const;
       if (spec.drains.length + spec.rollouts.length + spec.avoidedNodes.length === 0) {
         // A finalizer that came and went with each rollout would conflict with users' writes.
-        return found.waitsForReplicas || found.stored !== undefined ? write : { kind: "destroy", reason: "no node is drained" };
+        return found.waitsForReplicas || found.stored !== undefined
+          ? write
+          : { kind: "destroy", reason: "no node is drained" };
       }
       return {
-...write,
+        ...write,
         retryAfterMs: nextPollMs(plan, found),
         ...plan.evictions.length > 0 && { action: plan },
       };

@@ -50,4 +50,3 @@ export function isBlocked({ state, reasonCode, reason }: NodeDrain): boolean {
 export function needsUncordon(drain: NodeDrain | undefined, request: string): boolean {
   return drain?.request === request && [State.STOPPED, State.DEFERRED].includes(drain.state);
 }
-

@@ -63,7 +63,9 @@ export function startLimitMs({ startMs }: TrackedWorkload): number {
 export function isOverdue(workload: Workload, context: RolloutContext): boolean {
   const { record } = workload;
   const isCreating = findAwaitedPod(workload, context)?.reason === "ContainerCreating";
-  const limitMs = isCreating || record.awaitedPod === TERMINATING ? CONTAINER_CREATION_MS : startLimitMs(record);
+  const limitMs = isCreating || record.awaitedPod === TERMINATING
+    ? CONTAINER_CREATION_MS
+    : startLimitMs(record);
   return record.awaitedPod !== "" && context.nowMs - record.awaitedSinceMs >= limitMs;
 }
 
@@ -101,7 +103,9 @@ export function describeAwaited(workload: Workload, context: RolloutContext): st
   const { name } = workload.record;
   const pod = findAwaitedPod(workload, context);
   if (pod === undefined) {
-    if (workload.record.awaitedPod === TERMINATING) return `an evicted pod of ${name} has not terminated`;
+    if (workload.record.awaitedPod === TERMINATING) {
+      return `an evicted pod of ${name} has not terminated`;
+    }
     return lacksPods(workload)
       ? `${name} has not replaced a pod`
       : `no replica of ${name} has stayed ready on a changed node yet`;

@@ -101,7 +101,10 @@ export function undoBlockingPatches(situation: Situation): Remedy[] {
 
 /** Undoes the rollouts with these keys. */
 export function undoByKeys(situation: Situation, keys: readonly string[]): Remedy[] {
-  return undo(situation, listRollouts(situation).filter(({ change }) => keys.includes(keyOfChange(change))));
+  return undo(
+    situation,
+    listRollouts(situation).filter(({ change }) => keys.includes(keyOfChange(change))),
+  );
 }
 
 /** Undoes the unfinished rollouts of some kinds. */

@@ -4,7 +4,10 @@
 
 import { refOf } from "../../../lib/cosi/resource.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
-import { ReplicaFailure_State as State, type RolloutWorkloads } from "../../../proto/gen/batuta/drain_pb.ts";
+import {
+  ReplicaFailure_State as State,
+  type RolloutWorkloads,
+} from "../../../proto/gen/batuta/drain_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { ClusterDrainStatus } from "../../../resources/maintenance/disruption.ts";
@@ -14,8 +17,10 @@ import type { Situation } from "./situation.ts";
 
 /** Undoes the changes that have been shown to break a workload. */
 export function undoBreaking(situation: Situation): Remedy[] {
-  const { rollouts = [] } = peekResource(situation.reader, ClusterDrainStatus, situation.cluster)?.spec ?? {};
-  const isCause = ({ workloads }: RolloutWorkloads): boolean => workloads.some(({ failure }) => failure?.state === State.CAUSED_BY_CHANGE);
+  const { rollouts = [] } =
+    peekResource(situation.reader, ClusterDrainStatus, situation.cluster)?.spec ?? {};
+  const isCause = ({ workloads }: RolloutWorkloads): boolean =>
+    workloads.some(({ failure }) => failure?.state === State.CAUSED_BY_CHANGE);
   return undoByKeys(situation, rollouts.filter(isCause).flatMap(({ keys }) => keys));
 }
 
@@ -27,7 +32,16 @@ export function exemptFailing({ reader, cluster }: Situation): Remedy[] {
   const { exemptWorkloads } = settingsOf(reader.peek(refOf(Cluster, cluster))?.metadata);
   return [commandRemedy(
     "Continue without waiting for the workload.",
-    ["cluster", "set", cluster, "--exempt-workloads", [...new Set([...exemptWorkloads, ...failing])].join(",")],
-    { loss: "protection", loses: `the last ready replica of ${failing.join(", ")}, until you reset the setting` },
+    [
+      "cluster",
+      "set",
+      cluster,
+      "--exempt-workloads",
+      [...new Set([...exemptWorkloads, ...failing])].join(","),
+    ],
+    {
+      loss: "protection",
+      loses: `the last ready replica of ${failing.join(", ")}, until you reset the setting`,
+    },
   )];
 }
