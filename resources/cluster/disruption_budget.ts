@@ -77,6 +77,6 @@ export function drainsCanary({ drain, canaryDrain }: Settings, policy: Policy): 
 }
 
 /** Whether a cluster's operations keep a ready replica of each workload. */
-export function waitsForReplicas({ waitForReplicas }: Settings, policy: Policy): boolean {
-  return waitForReplicas ?? policy?.spec.waitForReplicas === true;
+export function waitsForReplicas({ keepReplicas }: Settings, policy: Policy): boolean {
+  return keepReplicas ?? policy?.spec.keepReplicas === true;
 }

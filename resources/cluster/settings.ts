@@ -282,13 +282,13 @@ export const SETTINGS = {
     ...BOOLEAN,
     read: (text) => text === undefined ? undefined : text !== "false",
   },
-  waitForReplicas: {
-    key: "batuta.altlinux.org/wait-for-replicas",
-    label: "Wait for replicas",
+  keepReplicas: {
+    key: "batuta.altlinux.org/keep-replicas",
+    label: "Keep replicas",
     group: "Disruptions",
-    flag: "--wait-for-replicas <boolean>",
+    flag: "--keep-replicas <boolean>",
     description: "`true` makes every operation keep a ready replica of each workload; `false` " +
-      "does not. The default is the server's `risks.waitForReplicas`.",
+      "does not. The default is the server's `risks.keepReplicas`.",
     ...BOOLEAN,
     read: (text) => text === undefined ? undefined : text !== "false",
   },

@@ -53,7 +53,7 @@ export const RECOMMENDED_SETTINGS: readonly RecommendedSetting[] = [{
   since: "0.5",
   effect: "Stateless replicas leave the machine that tests a configuration change.",
 }, {
-  key: "risks.waitForReplicas",
+  key: "risks.keepReplicas",
   value: true,
   since: "0.6",
   effect: "A rollout keeps a ready replica of each workload, and stops if a replacement fails.",

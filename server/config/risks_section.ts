@@ -46,11 +46,11 @@ export const RISKS = section({
       "the change is inert. This is the default for clusters without the annotation " +
       "`batuta.altlinux.org/canary-drain`.",
   ),
-  waitForReplicas: flag(
+  keepReplicas: flag(
     false,
     "Every operation keeps a ready replica of each workload, waits for the replacements of evicted " +
       "pods, and stops if one fails. This is the default for clusters without the annotation " +
-      "`batuta.altlinux.org/wait-for-replicas`.",
+      "`batuta.altlinux.org/keep-replicas`.",
   ),
   automaticRollback: flag(
     false,

@@ -125,7 +125,7 @@ type Fixture = ReturnType<typeof start>;
 /** The worker has both replicas, and their replacements do not become ready. */
 function startWithLastReplica(): Fixture {
   const fixture = start();
-  fixture.world.put(Cluster, "c", {}, { [SETTINGS.waitForReplicas.key]: "true" });
+  fixture.world.put(Cluster, "c", {}, { [SETTINGS.keepReplicas.key]: "true" });
   fixture.cluster.pods = [podObject("web-1", "w"), podObject("web-2", "w")];
   fixture.cluster.startsReady = false;
   return fixture;
@@ -147,10 +147,10 @@ Deno.test("a failed replacement uncordons the node, and the drain goes on when i
 });
 
 Deno.test("a drain waits neither for an exempt workload, nor on an older installation", async () => {
-  const { exemptWorkloads, waitForReplicas } = SETTINGS;
+  const { exemptWorkloads, keepReplicas } = SETTINGS;
   for (
     const setting of [{ [exemptWorkloads.key]: "a/b, Shop/web," }, {
-      [waitForReplicas.key]: undefined,
+      [keepReplicas.key]: undefined,
     }]
   ) {
     const { world, run, change } = startWithLastReplica();

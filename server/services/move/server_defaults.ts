@@ -34,8 +34,8 @@ export function safeguardsOf(state: StateView, name: string): string[] {
       (!cluster || settingsOf(cluster.metadata).deletionProtection === undefined),
     "risks.requireAcknowledgement": risks?.requireAcknowledgement,
     "risks.strictDisruptions": risks?.strictDisruptions,
-    "risks.waitForReplicas": risks?.waitForReplicas &&
-      (!cluster || settingsOf(cluster.metadata).waitForReplicas === undefined),
+    "risks.keepReplicas": risks?.keepReplicas &&
+      (!cluster || settingsOf(cluster.metadata).keepReplicas === undefined),
     "risks.strictSettings": risks?.strictSettings,
   }).filter(([, isOn]) => isOn).map(([key]) => key);
 }
