@@ -208,3 +208,17 @@ Deno.test("answerKubernetes(): a watch of a node's pods reports their changes, a
   }
   assert.deepEqual(events, ["MODIFIED kube-flannel-two true", "MODIFIED kube-flannel-two false"]);
 });
+
+Deno.test("pods go to a node with a PreferNoSchedule taint only if no other node takes them", () => {
+  const nodes = tableOf("one", "two");
+  const taints = [{ key: "soft", value: "", effect: "PreferNoSchedule" }];
+  nodes.edit("one", { metadata: { labels: {}, taints } });
+  const pods = new PodTable(nodes, () => 2_000);
+  const deploy = (name: string): string[] => {
+    pods.deploy({ namespace: "default", name, replicas: 2, onControlPlanes: true });
+    return pods.list().filter(({ workload }) => workload === name).map(({ node }) => node);
+  };
+  assert.deepEqual(deploy("first"), ["two", "two"]);
+  nodes.edit("two", { unschedulable: true });
+  assert.deepEqual(deploy("second"), ["one", "one"]);
+});

@@ -235,12 +235,15 @@ export class PodTable {
 
   #nodesFor(deployment: Deployment): NodeRecord[] {
     const { onControlPlanes = false, toleratesCordon = false } = deployment;
-    return this.#nodes.list()
+    const fitting = this.#nodes.list()
       .filter(({ spec, unschedulable, metadata }) =>
         metadata.taints.every(({ effect }) => effect === "PreferNoSchedule") &&
         this.#isAnswering(spec.name) && (toleratesCordon || !unschedulable) &&
         (onControlPlanes || !spec.isControlPlane)
       );
+    // In kube-scheduler, a PreferNoSchedule taint outweighs the spreading of replicas.
+    const preferred = fitting.filter(({ metadata }) => metadata.taints.length === 0);
+    return preferred.length > 0 ? preferred : fitting;
   }
 }
 
