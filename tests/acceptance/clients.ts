@@ -12,7 +12,7 @@ const MAIN = fileURLToPath(new URL("../../main.ts", import.meta.url));
 
 const POLL_INTERVAL_MS = { first: 500, last: 5000 };
 
-/** Runs a client and returns its standard output. Throws, with all output, unless it exits with 0. */
+/** Runs a client and returns its standard output. Throws, with all `output`, unless it exits with 0. */
 export type Client = (args: readonly string[], input?: string) => Promise<string>;
 
 /** A resource as `ctl get -o json` prints it. */
@@ -55,7 +55,8 @@ export function createClient(
     const [output = "", errors] = [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes));
     if (code === 0) return output;
     const tail = `${output}${errors}`.trim().split("\n").slice(-40).join("\n");
-    throw new Error(`"${name} ${args.join(" ")}" exited with ${code}:\n${tail}`);
+    const error = new Error(`"${name} ${args.join(" ")}" exited with ${code}:\n${tail}`);
+    throw Object.assign(error, { output: `${output}${errors}` });
   };
 }
 

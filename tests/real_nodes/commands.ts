@@ -55,7 +55,7 @@ export async function runCommand({ ctl }: RealCluster, { args, input }: Command)
   const startMs = performance.now();
   const ending = await ctl(args, input).then(
     (output) => ({ hasSucceeded: true, output }),
-    (error) => ({ hasSucceeded: false, output: formatError(error) }),
+    (error) => ({ hasSucceeded: false, output: String(error.output ?? formatError(error)) }),
   );
   const seconds = Math.round((performance.now() - startMs) / 1000);
   const [, estimate = "no estimate"] = /rollout in lab takes ([^,.]+)/.exec(ending.output) ?? [];

@@ -5,6 +5,9 @@
 /** The client's rate for each application. */
 export const REQUESTS_PER_SECOND = 2;
 
+/** A request that takes longer has failed. */
+const TIMEOUT_SECONDS = 4;
+
 /** The command that runs a script. */
 export function perl(script: string, ...args: readonly string[]): string[] {
   return ["perl", "-MIO::Socket::IP", "-MPOSIX", "-e", script, ...args];
@@ -56,16 +59,17 @@ sub works {
 my $server = IO::Socket::IP->new(LocalPort => $ENV{PORT}, Listen => 64, ReuseAddr => 1) or die $@;
 while (1) {
   my $client = $server->accept or next;
-  next if fork // 1;
-  alarm 10;
+  next if $ENV{DATABASE} and fork // 1;
+  $client->sockopt(Socket::SO_RCVTIMEO, pack "l!l!", 1, 0);
   1 while readline($client) =~ /\S/;
   print $client works() ? "HTTP/1.0 200 OK\r\n\r\n$name " . "x" x 4096 : "HTTP/1.0 503 Unavailable\r\n\r\n";
-  _exit 0;
+  _exit 0 if $ENV{DATABASE};
 }`;
 
 /**
  * Calls each argument, `NAME,PROTOCOL,ADDRESS…`. It tries each address once, as a load balancer
  * does, so a request to one address is never repeated. Every line of output has the running totals.
+ * Several processes take turns, so a request that hangs delays no other.
  */
 export const CLIENT: string = GET + String.raw`
 $| = 1;
@@ -75,25 +79,35 @@ sub ask {
   vec(my $readable, fileno $server, 1) = 1;
   return select($readable, undef, undef, 1) && sysread $server, my $answer, 64;
 }
-my ($run, %names, %requests, %failed) = int rand 1e9;
-while (1) {
-  my ($start) = POSIX::times;
+sub now { (POSIX::times)[0] / sysconf(_SC_CLK_TCK) }
+sub call {
+  my ($protocol, @addresses) = @_;
+  for (@addresses) {
+    my @options = (PeerAddr => $_, Timeout => ${TIMEOUT_SECONDS} / @addresses, LocalHost => $ENV{SOURCE});
+    return 1 if $protocol eq "udp" ? ask(@options) : get(@options);
+  }
+  return 0;
+}
+$SIG{ALRM} = sub { die };
+$SIG{PIPE} = "IGNORE";
+pipe my $results, my $report or die $!;
+for my $turn (1 .. ${TIMEOUT_SECONDS * REQUESTS_PER_SECOND}) {
   for (@ARGV) {
-    my ($name, $protocol, @addresses) = split /,/;
-    my $child = fork // die $!;
-    $names{$child} = $name, next if $child;
-    alarm 4;
-    for (@addresses) {
-      my @options = (PeerAddr => $_, Timeout => 4 / @addresses, LocalHost => $ENV{SOURCE});
-      _exit 0 if $protocol eq "udp" ? ask(@options) : get(@options);
+    next if fork // die $!;
+    close $results;
+    my ($name, @target) = split /,/;
+    for (my $due = now() + $turn / ${REQUESTS_PER_SECOND};;) {
+      select undef, undef, undef, $due - now();
+      my $works = eval { alarm ${TIMEOUT_SECONDS}; my $works = call(@target); alarm 0; $works };
+      syswrite $report, "$name " . ($works ? 0 : 1) . "\n" or _exit 0;
+      do { $due += ${TIMEOUT_SECONDS} } while $due < now() - 1;
     }
-    _exit 1;
   }
-  select undef, undef, undef, 1 / ${REQUESTS_PER_SECOND} - ((POSIX::times)[0] - $start) / sysconf(_SC_CLK_TCK);
-  while ((my $child = waitpid -1, WNOHANG) > 0) {
-    my $name = delete $names{$child};
-    $requests{$name}++;
-    $failed{$name} += $? != 0;
-  }
-  print "requests $run", map(" $_=$failed{$_}/$requests{$_}", sort keys %requests), "\n";
+}
+my ($run, $count, %requests, %failed) = int rand 1e9;
+while (my ($name, $failure) = split " ", readline $results) {
+  $requests{$name}++;
+  $failed{$name} += $failure;
+  next if ++$count % @ARGV;
+  print "requests $run", map(" $_=$failed{$_}/$requests{$_}", sort keys %requests), "\n" or exit;
 }`;
