@@ -52,6 +52,16 @@ Deno.test("a Talos upgrade that an earlier release began fails, and its undo is 
   deepStrictEqual(await cluster.outcomes(), ["TALOS SUPERSEDED", "TALOS PROGRESSING"]);
 });
 
+Deno.test("an upgrade that waits for the approval of a risk has not failed", async () => {
+  await using cluster = await RecordedCluster.start(["a"]);
+  await cluster.put(Cluster, "c", { ...VERSIONS, talosVersion: NEW.version });
+  const unfit = { standing: UpgradeState.UNFIT, installed: OLD, target: NEW, error: "it is held" };
+  await cluster.put(MachineUpgrade, "a", { ...unfit, reasonCode: "ChangeUntested" });
+  deepStrictEqual(await cluster.phases("a"), ["TALOS QUEUED"]);
+  await cluster.put(MachineUpgrade, "a", unfit);
+  deepStrictEqual(await cluster.phases("a"), ["TALOS REJECTED"]);
+});
+
 Deno.test("new extensions are one rollout, although the machines' schematics differ", async () => {
   await using cluster = await RecordedCluster.start(["a", "b"]);
   for (const id of ["a", "b"]) {

@@ -228,6 +228,14 @@ Deno.test("a Kubernetes upgrade moves through its components, and a rollback rev
   ]);
 });
 
+Deno.test("a machine that fails the health gate in a Kubernetes upgrade is failed, not verifying", () => {
+  const step = { machine: "w1", component: "kubelet" };
+  const [upgrade] = listOperations(
+    factsOf([...RUNNING, ...kubernetesOf({ step }, { w1: Phase.FAILED })]),
+  );
+  strictEqual(upgrade?.machines.find(({ id }) => id === "w1")?.phase, "failed");
+});
+
 Deno.test("a Kubernetes upgrade stays at its last step until the manifests are applied", () => {
   const stepsWith = (annotations: Record<string, string>) =>
     stepLines(
