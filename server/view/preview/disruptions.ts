@@ -10,13 +10,13 @@
 import { sh } from "../../../lib/base/shell.ts";
 import { findKubernetesTarget } from "../../../controllers/shared/kubernetes_target.ts";
 import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
-import type { StateView } from "../../../lib/cosi/typed.ts";
+import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { isLimited, limitOfSet } from "../../../resources/cluster/disruption_budget.ts";
 import { readDisruptionPolicy } from "../../../controllers/safety/guards/policy.ts";
-import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { type MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { counted, type Effect, type PreviewContext, readerOf } from "./context.ts";
@@ -135,9 +135,15 @@ function warnOfDrains(state: StateView, cluster: string, effects: readonly Effec
 }
 
 async function findPodBudgets(
-  { kubernetes, before }: PreviewContext,
+  { kubernetes, before, after }: PreviewContext,
   cluster: string,
 ): Promise<Words[]> {
+  const [only, second] = listResources(after, MachineSetNode, { [LABEL_CLUSTER]: cluster });
+  const isSingleNode = only !== undefined && second === undefined;
+  // A strict drain of the only node leaves the pods that a budget protects.
+  if (
+    isSingleNode && readDisruptionPolicy(after, cluster, only.metadata.id).drainMode !== "basic"
+  ) return [];
   const target = await findKubernetesTarget(cluster, readerOf(before));
   const text = kubernetes && target &&
     await warnOfPodBudgets(kubernetes, target, AbortSignal.timeout(LOOKUP_MS));
