@@ -35,6 +35,7 @@ export interface Resources {
   "clusterdiskkeys": Schemas["ClusterDiskKeys.batuta.altlinux.org"];
   "clusterdisruptions": Schemas["ClusterDisruptions.batuta.altlinux.org"];
   "clusterdnsstatuses": Schemas["ClusterDnsStatuses.batuta.altlinux.org"];
+  "clusterdrainstatuses": Schemas["ClusterDrainStatuses.batuta.altlinux.org"];
   "clusterendpoints": Schemas["ClusterEndpoints.omni.sidero.dev"];
   "clusterhealthcheckstatuses": Schemas["ClusterHealthCheckStatuses.batuta.altlinux.org"];
   "clusterhookstatuses": Schemas["ClusterHookStatuses.batuta.altlinux.org"];
@@ -436,6 +437,7 @@ export interface Schemas {
   "ClusterDiskKeys.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterDiskKeySpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterDisruptions.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterDisruptionsSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterDnsStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterDnsStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterDrainStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterDrainStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterEndpoints.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterEndpointSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterHealthCheckStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterHealthCheckStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterHookStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterHookStatusSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -724,6 +726,7 @@ export interface Schemas {
   "batuta.ClusterDiskKeySpec": { keyId: string; deleted: boolean };
   "batuta.ClusterDisruptionsSpec": { grants: Schemas["batuta.DisruptionGrant"][]; waits: Schemas["batuta.DisruptionWait"][]; unavailable: string[]; checkRound?: string; lastMachine: string; lastMachineUntil?: string };
   "batuta.ClusterDnsStatusSpec": { sharedNode: string; pod: string; isSpreading: boolean; wasSpread: boolean; evicted: string[] };
+  "batuta.ClusterDrainStatusSpec": { drains: Schemas["batuta.NodeDrain"][]; rollouts: Schemas["batuta.RolloutWorkloads"][]; avoidedNodes: string[]; evictions: string[] };
   "batuta.ClusterHealthCheckStatusSpec": { checks: Schemas["batuta.HealthCheckStatus"][] };
   "batuta.ClusterHookStatusSpec": { runs: Schemas["batuta.HookRun"][] };
   "batuta.ClusterImportStatusSpec": { machines: string[]; blockers: string[]; changes: string[]; tainted: boolean; installers: Record<string, string> };
@@ -897,6 +900,7 @@ export interface Schemas {
   "batuta.MoveReport": { blockers: string[]; notes: string[] };
   "batuta.MovedCluster": { name: string; move?: Schemas["batuta.ClusterMoveSpec"]; serverVersion: string; resources: Schemas["batuta.MovedResource"][]; endpoint: string; secrets: string; site: string; proxyPasswordSha256: string; factoryCredentialsSha256: string; safeguards: string[] };
   "batuta.MovedResource": { type: string; id: string; labels: Record<string, string>; annotations: Record<string, string>; spec: string; version: number };
+  "batuta.NodeDrain": { machine: string; request: string; session: string; state: "WAITING" | "ALLOWED" | "DEFERRED" | "STOPPED"; reason: string; reasonCode: string; sinceMs: number; pods: string[]; hasListedPods: boolean; refusals: Schemas["batuta.RefusedEviction"][]; avoidedSinceMs: number; mustYield: boolean; stoppedBy: string[]; revokedMs: number };
   "batuta.NodeMetadataStatusSpec": { labels: string[]; taints: string[]; heldTaints: string[]; disruptionTicket: string };
   "batuta.NotificationAlertSpec": { key: string; event: string; status: string; cluster: string; labels: Record<string, string>; group: string; count: number; subjects: Schemas["batuta.NotificationAlertSpec.Subject"][]; startsMs: number; endsMs: number; fingerprint: string; cursorMs: number };
   "batuta.NotificationAlertSpec.Subject": { id: string; name: string; message: string };
@@ -950,6 +954,7 @@ export interface Schemas {
   "batuta.RebootVerificationSpec": { phase: "WAITING_FOR_CANARY" | "WAITING_FOR_SLOT" | "BASELINE" | "VERIFYING" | "PASSED"; disruption: string; boot: string; probes: Schemas["batuta.Probe"][]; hasRebooted: boolean; hasObjects: boolean };
   "batuta.ReceiveClusterRequest": { cluster?: Schemas["batuta.MovedCluster"]; dryRun: boolean };
   "batuta.RedirectMachineReply": { trialMs: number; problem: string };
+  "batuta.RefusedEviction": { pod: string; budget: string; reason: string };
   "batuta.ReleaseRequest": { machine: string; dryRun: boolean; loseEtcd: boolean; onlyIfDead: boolean };
   "batuta.RemoveGitSourceReply": Record<string, never>;
   "batuta.RemoveGitSourceRequest": { name: string };
@@ -957,6 +962,7 @@ export interface Schemas {
   "batuta.RepairEvent": { time?: string; machine: string; what: string; reason: string };
   "batuta.RepairRule": { after: string; replaceAfter: string; rebootOnly: boolean; outsideWindows: boolean };
   "batuta.ReplaceRequest": { machine: string; dryRun: boolean; successor: string; fingerprint: string };
+  "batuta.ReplicaFailure": { state: "COMPARING" | "RELOCATING" | "CAUSED_BY_CHANGE" | "UNEXPLAINED"; message: string; machine: string; revision: string; failedPods: string[]; otherPods: string[]; isComparable: boolean; sinceMs: number; allowedMs: number };
   "batuta.RequestedReboot": { ticket: string; boot: string; sent?: string; tolerated: string[]; baseline?: Schemas["batuta.OutcomeBaseline"] };
   "batuta.RestoreCheckSpec": { pending: string[]; differences: string[]; ownsPause: boolean; errors: Record<string, string>; isResumed: boolean; unresolved: string[]; unlisted: string[]; hasUnlistedEtcdMember: boolean; etcdMembers?: Schemas["batuta.RestoredNames"]; nodes?: Schemas["batuta.RestoredNames"]; cluster: string };
   "batuta.RestoredNames": { known: string[]; unknown: string[]; isListed: boolean };
@@ -967,7 +973,7 @@ export interface Schemas {
   "batuta.RevokeTokenRequest": { id: string };
   "batuta.Risk": { id: string; cluster: string; code: string; message: string; advice: string; verdict: "RISK_VERDICT_WARNING" | "RISK_VERDICT_ACKNOWLEDGED" | "RISK_VERDICT_UNACKNOWLEDGED" | "RISK_VERDICT_REFUSED"; machines: string[]; count: number; isExisting: boolean };
   "batuta.RiskAcknowledgementSpec": { comment: string };
-  "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; canaryDrains: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; automaticDefragmentation: boolean; confirmDisruptions: boolean; rolloutWaves: boolean; parallelKubeletUpgrades: boolean; confirmDiskOverwrite: boolean; confirmUnrecognizedDisks: boolean; confirmRestrictedPorts: boolean; automaticPresets: boolean; defaults: string; missingSettings: string[]; strictSettings: boolean; bootWithoutServer: boolean; confirmUntestedChanges: boolean };
+  "batuta.RiskPolicySpec": { requireAcknowledgement: boolean; deletionProtection: boolean; canaryReboots: boolean; canaryDrains: boolean; strictDisruptions: boolean; stagedGitUpgrades: boolean; automaticRollback: boolean; automaticDefragmentation: boolean; confirmDisruptions: boolean; rolloutWaves: boolean; parallelKubeletUpgrades: boolean; confirmDiskOverwrite: boolean; confirmUnrecognizedDisks: boolean; confirmRestrictedPorts: boolean; automaticPresets: boolean; keepReplicas: boolean; defaults: string; missingSettings: string[]; strictSettings: boolean; bootWithoutServer: boolean; confirmUntestedChanges: boolean };
   "batuta.RolloutBlocker": { kind: "RECONCILE" | "CONFIG" | "UPGRADE" | "HEALTH_GATE" | "MANIFESTS" | "CA_ROTATION" | "READINESS" | "REMOVAL"; id: string; message: string; isFailure: boolean };
   "batuta.RolloutCause": { type: string; id: string; name: string; verb: string; number: string; author: string; timeMs: number; manager: string; cluster: string };
   "batuta.RolloutChange": { kind: "CONFIG" | "PATCH" | "SECRET" | "SETTINGS" | "TALOS" | "IMAGE" | "KUBERNETES" | "REBOOT" | "ROTATION"; subject: string; revision: string };
@@ -979,6 +985,7 @@ export interface Schemas {
   "batuta.RolloutSpec": { id: string; change?: Schemas["batuta.RolloutChange"]; cause?: Schemas["batuta.RolloutCause"]; outcome: "PROGRESSING" | "FAILED" | "ROLLED_BACK" | "SUCCEEDED" | "PARTIAL" | "SUPERSEDED"; started?: string; ended?: string; machines: Schemas["batuta.RolloutSpec.Machine"][] };
   "batuta.RolloutSpec.Machine": { id: string; phase: "QUEUED" | "APPLYING" | "VERIFYING" | "PASSED" | "UNCHANGED" | "REJECTED" | "FAILED" | "DEGRADED" | "ROLLING_BACK" | "ROLLED_BACK"; hasReceived: boolean };
   "batuta.RolloutWatchSpec": { machines: Schemas["batuta.WatchedMachine"][]; failure?: Schemas["batuta.LateFailure"]; failures: Schemas["batuta.LateFailure"][] };
+  "batuta.RolloutWorkloads": { keys: string[]; workloads: Schemas["batuta.TrackedWorkload"][]; patchAttempt: number; upgradeAttempt: string };
   "batuta.RunRequest": { scale?: Schemas["batuta.ScaleOperation"]; upgrade?: Schemas["batuta.UpgradeOperation"]; revert?: Schemas["batuta.RevertOperation"]; rollout?: Schemas["batuta.RolloutOperation"]; dryRun: boolean; fingerprint: string; acceptRisks: string[] };
   "batuta.ScaleOperation": { cluster: string; set: string; controlPlanes?: number; workers?: number; selector: string; add: string[]; remove: string[]; move: string[]; createSet: boolean; machineClass: string; takeAll: boolean; autoscaleBy?: number };
   "batuta.SchedulingBaseline": { taints: string[]; selectedLabels: string[]; labels: Record<string, string>; allocatable: Record<string, number>; takenMs: number };
@@ -1020,6 +1027,7 @@ export interface Schemas {
   "batuta.TalosSessionStatusSpec": { connected: boolean; lastError: string; credentialsRefused: boolean; reconnecting: boolean; architecture: string; boot: string };
   "batuta.TokenExchangeRuleSpec": { issuer: string; audience: string; claims: Record<string, string>; account: string; role: string; clusters: string[]; ttl: string; ca: string; jwks: string; runAs?: Schemas["batuta.StoredAccount"] };
   "batuta.TokenInfo": { id: string; account: string; role: string; clusters: string[]; description: string; rule: string; created?: string; expiration?: string; lastUsed?: string; expired: boolean };
+  "batuta.TrackedWorkload": { name: string; revision: string; pin: "NONE" | "NO_ROOM" | "NODE_SELECTOR" | "LOCAL_VOLUME" | "SHARED_NODE" | "STORAGE"; isReplicated: boolean; isSpread: boolean; hasStrictBudget: boolean; capacity: number; startMs: number; isVerified: boolean; hasLeftCanary: boolean; testPod: string; expectedReady: number; awaitedPod: string; awaitedSinceMs: number; outageMs: number; wasRecreated: boolean; failure?: Schemas["batuta.ReplicaFailure"] };
   "batuta.TrialReply": { outcomes: string[]; refusal: string };
   "batuta.TrialRequest": { resources: Schemas["Resource"][] };
   "batuta.UntestedChange": { changeId: string; message: string; hold: string };

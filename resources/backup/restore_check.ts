@@ -96,7 +96,7 @@ export function whyNotAddable({ answer, cluster }: MachineRestoreCheckSpec): str
     case Answer.UNKNOWN_CLUSTER:
       return "runs in a cluster that the restored server does not know; adopt that cluster, or reset the machine";
     case Answer.SILENT:
-      return 'has not answered since the server was restored from a backup; if it is in no cluster, run "batuta ctl provider uncordon" for it';
+      return 'has not answered since the server was restored from a backup; if it is in no cluster, run "batuta ctl provider uncordon MACHINE"';
     default:
       return "has not answered since the server was restored from a backup, so the content of its disks is unknown; start and connect it first";
   }

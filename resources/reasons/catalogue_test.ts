@@ -168,7 +168,7 @@ Deno.test("every code is declared once and is documented", () => {
     for (const sentence of [description, nextStep]) match(sentence, /\.$/, code);
     match(
       command,
-      /^(?:batuta ctl(?: [\w-]+| <(?:machine|cluster|configpatch|drained|upgrade)>)+)?$/,
+      /^(?:batuta ctl(?: [\w-]+| <(?:machine|cluster|configpatch|drained|upgrade)>(?:\/[\w<>]+)?)+)?$/,
       code,
     );
   }

@@ -22,7 +22,7 @@ export const DisruptionReason = defineReasons({
         down.length === 1 ? "is" : "are"
       } not ready or drained on request`,
     description: "Machines that are down already count against the disruption budget.",
-    nextStep: "Bring the machine back or uncordon it. To continue without it, remove it, lock it " +
+    nextStep: "Bring the machine back or uncordon it. To continue without it, remove it, skip it " +
       "if it is a worker, or raise the budget.",
     command: "batuta ctl cluster show <cluster>",
   },
@@ -35,7 +35,7 @@ export const DisruptionReason = defineReasons({
     description: "A change waits for a machine that stays drained until a user uncordons it. " +
       "`ctl explain` and the web interface report this code.",
     nextStep:
-      "Uncordon the machine or return it to service when its maintenance is over. To continue without it, lock it " +
+      "Uncordon the machine or return it to service when its maintenance is over. To continue without it, skip it " +
       "if it is a worker, or raise the budget.",
     command: "batuta ctl machine uncordon <drained>",
   },
@@ -144,6 +144,6 @@ export const DisruptionReason = defineReasons({
     description: "A machine has not passed the health gate after a requested reboot. It keeps " +
       "its share of the disruption budget.",
     nextStep: "Fix the machine, or cancel the reboots.",
-    command: "batuta ctl cluster reboot <cluster> --cancel",
+    command: "batuta ctl rollout undo <cluster>/reboot",
   },
 });

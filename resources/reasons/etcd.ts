@@ -14,7 +14,7 @@ export const EtcdReason = defineReasons({
     description: "Half or more of the etcd members are down, so the Kubernetes API does not " +
       "work. Running pods continue. `ctl explain` and the web interface report this code.",
     nextStep:
-      "Bring the control planes back that are down. If they are lost for good, recover etcd with " +
+      "Bring back the control planes that are down. If they are lost for good, recover etcd with " +
       "`ctl cluster recover`. Keep every control plane that still runs: it has the data.",
   },
   EtcdQuorumAtRisk: {

@@ -31,7 +31,7 @@ export const GitSourceReason = defineReasons({
     message: (upgrade: string, detail: string) => `staged upgrade ${upgrade}: ${detail}`,
     description: "The staged upgrade of a commit has failed, or cannot be planned.",
     nextStep:
-      "Revert the commit, push a correction, or fix the cause and run `batuta ctl fleet resume`.",
+      "Revert the commit, push a correction, or fix the cause and run `batuta ctl rollout resume fleet/NAME`.",
   },
   GitUpgradeIncomplete: {
     severity: "actionRequired",
@@ -119,7 +119,7 @@ export const GitSourceReason = defineReasons({
     severity: "actionRequired",
     message: "the source is suspended, and the server differs from the commit",
     description: "A suspended git source lists its changes, but applies none.",
-    nextStep: "Review the changes, then run `batuta ctl source resume`.",
+    nextStep: "Review the changes, then run `batuta ctl rollout resume source/NAME`.",
   },
   GitHeldAfterRestore: {
     severity: "blocked",

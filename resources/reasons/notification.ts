@@ -16,6 +16,6 @@ export const NotificationReason = defineReasons({
     severity: "blocked",
     message: (error: string) => error,
     description: "The last attempt to send to the target failed. Messages are queued and retried.",
-    nextStep: "Correct the receiver or the target, and run `ctl notification test`.",
+    nextStep: "Correct the receiver or the target, and run `ctl notification test NAME`.",
   },
 });

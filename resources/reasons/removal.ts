@@ -31,7 +31,7 @@ export const RemovalReason = defineReasons({
     message: (detail: string) => detail,
     description: "A drain has exceeded the drain timeout. Batuta keeps evicting.",
     nextStep: "Add node capacity for the evicted pods, or relax the PodDisruptionBudget. To stop " +
-      "the pods with the node, run `ctl cluster upgrade --reboot-anyway` in an upgrade, or " +
+      "the pods with the node, run `ctl cluster upgrade CLUSTER --reboot-anyway` in an upgrade, or " +
       "`ctl machine release` in a removal.",
   },
   WaitingForReconnect: {

@@ -23,7 +23,7 @@ export const RiskReason = defineReasons({
   ),
   InstallDiskHasData: risk(
     "The installation would overwrite a disk that holds data, or may hold data.",
-    "Select another install disk, or acknowledge the risk if nobody needs the data.",
+    "Select another install disk, or approve the risk if nobody needs the data.",
   ),
   BootableDiskRemains: risk(
     "Another disk than the install disk has a boot loader, and Talos does not change the boot order. This risk only warns.",
@@ -31,11 +31,11 @@ export const RiskReason = defineReasons({
   ),
   FirewallBlocksCluster: risk(
     "The ingress firewall would block a port that the machines of the cluster need between them.",
-    "Add a NetworkRuleConfig that allows the port, or acknowledge the risk.",
+    "Add a NetworkRuleConfig that allows the port, or approve the risk.",
   ),
   FirewallBlocksWorkload: risk(
     "The ingress firewall would admit fewer sources to a port that a workload or a Service declares.",
-    "Allow all clients of the port in a NetworkRuleConfig. If you restrict it on purpose, acknowledge the risk, and the health gate leaves that port out.",
+    "Allow all clients of the port in a NetworkRuleConfig. If you restrict it on purpose, approve the risk, and the health gate leaves that port out.",
   ),
   FirewallBlocksServer: risk(
     "The ingress firewall would block the server on a machine that uses WireGuard over gRPC.",
@@ -43,11 +43,11 @@ export const RiskReason = defineReasons({
   ),
   ImmutableSettingChanged: risk(
     "The change replaces a setting on which a running cluster depends, such as its service subnet.",
-    "Restore the previous value, or acknowledge the risk if you migrate the cluster yourself.",
+    "Restore the previous value, or approve the risk if you migrate the cluster yourself.",
   ),
   NodeIdentityChanged: risk(
     "A running machine would get another node name or node IP. Local volumes stay bound to the old Node.",
-    "Undo the change, or move the node's data and acknowledge the risk.",
+    "Undo the change, or move the node's data and approve the risk.",
   ),
   HostnameNotUnique: risk(
     "A machine would get a host name that another member of the cluster has or gets.",
@@ -63,11 +63,11 @@ export const RiskReason = defineReasons({
   ),
   VolumeRemoved: risk(
     "A volume would leave the configuration of a running machine, so pods lose access to its data.",
-    "Restore the document and its name, or move the data and acknowledge the risk.",
+    "Restore the document and its name, or move the data and approve the risk.",
   ),
   ExtensionConfigRemoved: risk(
     "An extension service would lose its configuration. One that needs it blocks the next boot.",
-    "Restore the document, or remove the extension and acknowledge the risk.",
+    "Restore the document, or remove the extension and approve the risk.",
   ),
   NoMatchingAddress: risk(
     "The subnets of the configuration leave the kubelet or etcd without an address.",
@@ -75,19 +75,19 @@ export const RiskReason = defineReasons({
   ),
   ConfigDrift: risk(
     "Another tool, such as talosctl, has changed the machine's configuration. The server makes no change that would undo that.",
-    "To keep the change, add it to a config patch. To undo it, acknowledge the risk.",
+    "To keep the change, add it to a config patch. To undo it, approve the risk.",
   ),
   EndpointRemoved: risk(
     "The cluster's endpoint is the address of a control plane that is being removed or replaced.",
-    "Change the endpoint first. If another machine takes over the address, acknowledge the risk.",
+    "Change the endpoint first. If another machine takes over the address, approve the risk.",
   ),
   EndpointUnreachable: risk(
     "Nothing shows that the new control plane endpoint leads to the cluster's API.",
-    "Correct the URL. If only the nodes can reach it, acknowledge the risk.",
+    "Correct the URL. If only the nodes can reach it, approve the risk.",
   ),
   SettingRemoved: risk(
     "A file lacks a setting that the cluster has, such as a storage health check, so writing it removes the setting.",
-    "Add the annotation to the file. To remove the setting, acknowledge the risk.",
+    "Add the annotation to the file. To remove the setting, approve the risk.",
   ),
   SettingIgnored: risk(
     "A label or annotation under batuta.altlinux.org/ is misspelled, or on a resource where it has no effect.",
@@ -99,19 +99,19 @@ export const RiskReason = defineReasons({
   ),
   TaintEvictsPods: risk(
     "A new NoExecute taint removes the pods that do not tolerate it.",
-    "Add tolerations or capacity on other nodes, and acknowledge the risk.",
+    "Add tolerations or capacity on other nodes, and approve the risk.",
   ),
   WorkloadWithoutRoom: risk(
     "With the new taints, labels or reservations of the nodes, the scheduler could not place a workload's next pod.",
-    "Add tolerations or capacity, limit the patch to fewer machines, or acknowledge the risk.",
+    "Add tolerations or capacity, limit the patch to fewer machines, or approve the risk.",
   ),
   TaintNotInEffect: risk(
     "A worker's configuration has a taint that never reached its Node. Setting it changes where pods run.",
-    "Remove the taint from its config patch, or acknowledge the risk to set it.",
+    "Remove the taint from its config patch, or approve the risk to set it.",
   ),
   ImageLosesExtensions: risk(
     "The new image lacks system extensions that the machine runs, and that no user has removed.",
-    "List all extensions that the machine needs in its settings, or acknowledge the risk.",
+    "List all extensions that the machine needs in its settings, or approve the risk.",
   ),
   ImageLosesOverlay: risk(
     "The new image lacks the overlay with the firmware and bootloader of a single-board computer.",
@@ -119,11 +119,11 @@ export const RiskReason = defineReasons({
   ),
   OverlayChanged: risk(
     "The new image has another overlay, or other overlay options. A board that does not boot with them has no fallback.",
-    "Try the overlay on one board, and acknowledge the risk.",
+    "Try the overlay on one board, and approve the risk.",
   ),
   ImageLosesArguments: risk(
     "The new image lacks a kernel argument or configuration with which the machine reaches the server.",
-    "Add the argument to the machine's KernelArgs, or acknowledge the risk if the machine can do without it.",
+    "Add the argument to the machine's KernelArgs, or approve the risk if the machine can do without it.",
   ),
   ImageArgumentsIgnored: risk(
     "The machine boots with GRUB and a command line from its configuration, so a new image cannot change its join URL.",
@@ -135,7 +135,7 @@ export const RiskReason = defineReasons({
   ),
   CustomInstallerReplaced: risk(
     "An upgrade would replace a custom Talos image with one from the image factory.",
-    "Name your images in the annotation batuta.altlinux.org/installer-image or in imageFactory.installerImage, or give the machine an equivalent schematic and acknowledge the risk.",
+    "Name your images in the annotation batuta.altlinux.org/installer-image or in imageFactory.installerImage, or give the machine an equivalent schematic and approve the risk.",
   ),
   InstallImagePinned: risk(
     "A config patch sets machine.install.image, so a new machine would run another Talos version than its cluster.",
@@ -143,23 +143,23 @@ export const RiskReason = defineReasons({
   ),
   SecureBootSignerChanged: risk(
     "The new image may be signed with other keys. The firmware would refuse it, or the TPM would not unlock the disks.",
-    "Use images with the present keys, or enroll the new keys and acknowledge the risk.",
+    "Use images with the present keys, or enroll the new keys and approve the risk.",
   ),
   UnrequestedDowngrade: risk(
     "The cluster's Talos or Kubernetes version is below the running one, for example because of an outdated template or an upgrade by another tool.",
-    "Set the cluster to the running version, or acknowledge the risk to downgrade.",
+    "Set the cluster to the running version, or approve the risk to downgrade.",
   ),
   ManifestDataLoss: risk(
     "A manifest group would delete a Namespace, a CRD, a volume or its claim, or all its objects.",
-    "Add the objects again or move them to another group, or acknowledge the risk.",
+    "Add the objects again or move them to another group, or approve the risk.",
   ),
   ChangeUntested: risk(
     "No probe pod can test the change, for example because an admission policy refuses the pods.",
-    "Revert the change, or acknowledge the risk. If you remove the cause first, the next machine is tested.",
+    "Revert the change, or approve the risk. If you remove the cause first, the next machine is tested.",
   ),
   UnknownConfigDocument: risk(
     "The configuration has a document or a field that is newer than this Batuta, so only the machine can check it.",
-    "Upgrade Batuta, or let an Admin acknowledge the risk.",
+    "Upgrade Batuta, or let an Admin approve the risk.",
   ),
   UnusableConfigValue: risk(
     "Talos would accept a value, and then ignore it or fail when it uses it.",

@@ -4,7 +4,6 @@
 
 import { defineReasons } from "../../lib/base/reason.ts";
 import { listedNames } from "../../lib/base/words.ts";
-import { sh } from "../../lib/base/shell.ts";
 
 /** The end, the reason and the author of a pause. */
 export type PauseDetails = [until: string | undefined, note: string, author?: string];
@@ -23,7 +22,7 @@ export const RolloutReason = defineReasons({
     message: (...details: PauseDetails) => `the cluster is ${describePause(...details)}`,
     description: "An operator paused the cluster. No disruptive change starts during a pause.",
     nextStep: "Resume the cluster when disruptions are acceptable.",
-    command: "batuta ctl cluster resume <cluster>",
+    command: "batuta ctl rollout resume <cluster>",
   },
   AllClustersPaused: {
     severity: "blocked",
@@ -62,7 +61,7 @@ export const RolloutReason = defineReasons({
     message: (note: string = "") => `the machine is locked${note && ` (${note})`}`,
     description: "An operator locked the machine, so rollouts and upgrades skip it.",
     nextStep: "Unlock the machine when it may be changed.",
-    command: "batuta ctl machine unlock <machine>",
+    command: "batuta ctl rollout resume <machine>",
   },
   WaitingForRestoreCheck: {
     severity: "blocked",
@@ -125,7 +124,7 @@ export const RolloutReason = defineReasons({
     description: "After a change, a component keeps exiting, a check keeps failing, or the " +
       "machine has not become healthy in time. The rollout has stopped.",
     nextStep: "Fix or revert the change; this machine gets the correction first. To continue " +
-      "without the machine, remove it, or lock it if it is a worker.",
+      "without the machine, remove it, or skip it if it is a worker.",
     command: "batuta ctl machine logs <machine>",
   },
   PatchRolledBack: {
@@ -140,8 +139,8 @@ export const RolloutReason = defineReasons({
       (pods.length > 10 ? ` and ${pods.length - 10} more` : ""),
     description: "A config patch broke this machine, so the machine gets its earlier patches " +
       "back. The patch is unchanged, and reaches no further machine.",
-    nextStep: 'Fix or revert the patch. If the cause was elsewhere, run "batuta ctl patch retry".',
-    command: "batuta ctl patch retry <cluster>",
+    nextStep: "Fix or revert the patch. If the cause was elsewhere, resume its rollout.",
+    command: "batuta ctl rollout resume <cluster>/config",
   },
   RollbackProposed: {
     severity: "actionRequired",
@@ -150,21 +149,19 @@ export const RolloutReason = defineReasons({
       `it is not rolled back, because ${blocker}`,
     description: "A config patch seems to have degraded machines that had passed the health " +
       "gate. It reaches no further machine, but Batuta cannot roll it back by itself now.",
-    nextStep: 'Revert or fix the patch. If the cause was elsewhere, run "batuta ctl patch retry".',
-    command: "batuta ctl revert configpatch <configpatch>",
+    nextStep: "Revert or fix the patch. If the cause was elsewhere, resume its rollout.",
+    command: "batuta ctl rollout undo <cluster>/<configpatch>",
   },
   PatchSuspected: {
     severity: "actionRequired",
     message: (machine: string, patches: readonly string[], summary: string) =>
       `a check fails on ${machine} after the change of ${listedNames(patches)}: ${summary}; ` +
-      `nothing is rolled back; if the change is the cause, run ${
-        patches.map((patch) => `"${sh`batuta ctl revert configpatch ${patch}`}"`).join(" and ")
-      }`,
+      "nothing is rolled back, so undo the change if it is the cause",
     description: "An application or a check has begun to fail soon after a config patch passed " +
       "the health gate. A deployment or an outage looks the same, so Batuta undoes nothing.",
     nextStep: "Look for the cause, and revert the patch if it is to blame. This report blocks " +
       "nothing, and ends by itself.",
-    command: "batuta ctl revert configpatch <configpatch>",
+    command: "batuta ctl rollout undo <cluster>/<configpatch>",
   },
   RollbackDidNotHeal: {
     severity: "actionRequired",
@@ -186,7 +183,7 @@ export const RolloutReason = defineReasons({
     description:
       "A patch has broken a machine, so no further machine gets it. Other changes go on.",
     nextStep: "Fix or revert the patch. If the cause was elsewhere, retry the patch.",
-    command: "batuta ctl patch retry <cluster>",
+    command: "batuta ctl rollout resume <cluster>/config",
   },
   WaitingForHealthBaseline: {
     severity: "progress",
@@ -209,7 +206,7 @@ export const RolloutReason = defineReasons({
       "A machine passed the health gate in this rollout and has now been unhealthy for minutes.",
     nextStep:
       "Fix or revert the change. If the machine has failed for another reason, repair it, " +
-      "remove it, or lock it if it is a worker.",
+      "remove it, or skip it if it is a worker.",
   },
   LastHealthyApiServer: {
     severity: "blocked",

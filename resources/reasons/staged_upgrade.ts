@@ -31,7 +31,8 @@ export const StagedUpgradeReason = defineReasons({
     message: (detail: string) => detail,
     description: "A cluster is not ready, is locked or paused, is outside its maintenance " +
       "windows, or is busy with another operation. Its wave cannot finish without it.",
-    nextStep: "Batuta continues when the cluster is available. `ctl fleet skip` leaves it out.",
+    nextStep:
+      "Batuta continues when the cluster is available. `ctl rollout skip CLUSTER` leaves it out.",
     command: "batuta ctl fleet status <upgrade>",
   },
   StagedUpgradeNeedsApproval: {
@@ -40,7 +41,8 @@ export const StagedUpgradeReason = defineReasons({
       `wave ${wave} needs an approval${cause && `, because ${cause}`}`,
     description: "The earlier waves have passed their soak time. The staged upgrade asks for an " +
       "approval, or no probe pod could test the change on the canary.",
-    nextStep: "Check the changed clusters, and run `ctl fleet approve` or `ctl fleet abort`.",
+    nextStep:
+      "Check the changed clusters, and run `ctl rollout approve fleet/NAME` or `ctl rollout skip fleet/NAME`.",
     command: "batuta ctl fleet status <upgrade>",
   },
   ClusterNeedsDecision: {
@@ -48,7 +50,8 @@ export const StagedUpgradeReason = defineReasons({
     message: (detail: string) => detail,
     description: "A staged change has a risk in this cluster that nobody has accepted, could not " +
       "be tested there, or is held by its git source.",
-    nextStep: "Run the command in the message, or leave the cluster out with `ctl fleet skip`.",
+    nextStep:
+      "Run the command in the message, or leave the cluster out with `ctl rollout skip CLUSTER`.",
     command: "batuta ctl fleet status <upgrade>",
   },
   StagedChangeFailed: {
@@ -56,8 +59,9 @@ export const StagedUpgradeReason = defineReasons({
     message: (detail: string) => detail,
     description: "A machine has failed its health gate or was rolled back after a staged change, " +
       "the change was refused, or someone else has edited it.",
-    nextStep: "Run `ctl fleet revert`, or revert the commit. If the cause was elsewhere, run " +
-      "`ctl patch retry` for the cluster, and then `ctl fleet resume`.",
+    nextStep:
+      "Run `ctl rollout undo fleet/NAME`, or revert the commit. If the cause was elsewhere, run " +
+      "`ctl rollout resume CLUSTER/config`, and then `ctl rollout resume fleet/NAME`.",
     command: "batuta ctl explain cluster <cluster>",
   },
   StagedChangeStopped: {
@@ -74,7 +78,8 @@ export const StagedUpgradeReason = defineReasons({
     severity: "blocked",
     message: (actor: string) => `paused by ${actor}`,
     description: "The staged upgrade starts no further step, and changes no further machine.",
-    nextStep: "Remove `spec.paused` if it is set, or run `ctl fleet resume` or `ctl fleet abort`.",
+    nextStep:
+      "Remove `spec.paused` if it is set, or run `ctl rollout resume fleet/NAME` or `ctl rollout skip fleet/NAME`.",
     command: "batuta ctl fleet status <upgrade>",
   },
   StagedUpgradeAborted: {
@@ -87,8 +92,8 @@ export const StagedUpgradeReason = defineReasons({
     severity: "actionRequired",
     message: (detail: string) => detail,
     description: "The canary has failed, or more clusters than the failure budget allows.",
-    nextStep: "Fix or skip the failed clusters and run `ctl fleet resume`, or run " +
-      "`ctl fleet abort`. `ctl fleet revert` undoes a patch or a site revision.",
+    nextStep: "Fix or skip the failed clusters and run `ctl rollout resume fleet/NAME`, or run " +
+      "`ctl rollout skip fleet/NAME`. `ctl rollout undo fleet/NAME` undoes a patch or a site revision.",
     command: "batuta ctl fleet status <upgrade>",
   },
   ClusterUpgradeFailed: {
@@ -96,8 +101,8 @@ export const StagedUpgradeReason = defineReasons({
     message: (detail: string) => detail,
     description: "A step of a staged upgrade has failed on the cluster, or someone else has " +
       "changed its versions.",
-    nextStep: "Fix the cause. `ctl cluster upgrade --retry` repeats a failed upgrade of the " +
-      "cluster, and `--abort` rolls it back.",
+    nextStep: "Fix the cause. `ctl rollout resume CLUSTER/talos` repeats a failed upgrade of the " +
+      "cluster, and `ctl rollout undo CLUSTER` rolls it back.",
     command: "batuta ctl explain cluster <cluster>",
   },
   ClusterUnhealthyAfterUpgrade: {

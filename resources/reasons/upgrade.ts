@@ -80,8 +80,8 @@ export const UpgradeReason = defineReasons({
     message: (detail: string) => detail,
     description: "The installer failed, Talos booted its previous version again, or the machine " +
       "did not pass the health gate. Batuta does not retry automatically.",
-    nextStep: "Fix the cause and run `ctl cluster upgrade --retry`, or roll back with " +
-      "`--abort`.",
+    nextStep: "Fix the cause and run `ctl rollout resume CLUSTER/talos`, or roll back with " +
+      "`ctl rollout undo CLUSTER`.",
     command: "batuta ctl machine logs <machine>",
   },
   SchematicUnavailable: {

@@ -79,7 +79,7 @@ async function pause(state: StateCore, { metadata }: SetResource): Promise<void>
   if (pause !== undefined && pause.until === undefined) return;
   // A reason has at most 200 characters, so it has no names.
   const reason = "a scale-down from before the server's upgrade names too few machines: run " +
-    '"batuta ctl cluster scale --remove" or raise the size, and then resume the cluster';
+    '"batuta ctl cluster scale CLUSTER --remove MACHINE" or raise the size, and then resume the cluster';
   const { labels = {}, annotations = {} } = stored?.metadata ?? {};
   await putResource(state, ClusterMaintenance, {
     id,

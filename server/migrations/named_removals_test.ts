@@ -65,7 +65,10 @@ Deno.test("a stored scale-down removes its marked machines, and asks for the oth
     strictEqual(peekResource(state, MachineSetAllocation, "w")?.spec.unnamedSurplus, unnamed);
     const { pause, controlPlaneWatch } = peekResource(state, ClusterMaintenance, "prod")?.spec ??
       {};
-    match(pause?.reason ?? "", unnamed > 0 ? /^(?=.*cluster scale --remove).{1,200}$/ : /^$/);
+    match(
+      pause?.reason ?? "",
+      unnamed > 0 ? /^(?=.*cluster scale CLUSTER --remove).{1,200}$/ : /^$/,
+    );
     strictEqual(controlPlaneWatch, "1m");
     strictEqual(
       peekResource(state, MachineSet, "w")?.metadata.annotations[ANNOTATION_LEAVE_FIRST],

@@ -66,7 +66,7 @@ export function trialFailure({ lengthMs, step }: ConfigTrial): string {
   }
   return "The machine was unreachable with this configuration and rolled it back after " +
     `${printDuration(lengthMs / 1000)}: fix or remove the patch that changes its network, ` +
-    'or raise the try mode timeout with "batuta ctl cluster set CLUSTER --trial"';
+    'or raise the try mode timeout with "batuta ctl cluster set CLUSTER --trial DURATION"';
 }
 
 /** Whether the tried configuration has had time to take effect. */

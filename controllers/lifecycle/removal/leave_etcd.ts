@@ -116,7 +116,7 @@ export function memberOf(
   throw new BlockedError(
     RemovalReason.RemovalBlocked(
       `Cannot tell which etcd member belongs to the machine: no other machine claims ${names}; ` +
-        'remove the right member manually, or run "batuta ctl machine release"',
+        'remove the right member manually, or run "batuta ctl machine release MACHINE"',
     ),
   );
 }

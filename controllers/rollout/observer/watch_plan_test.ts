@@ -98,7 +98,7 @@ Deno.test("a machine is rolled back only if its own components fail, and no othe
 Deno.test("a report names the patch and its revert, and ends with the fault or a retry", () => {
   const machines = { B: failing("pods/shop") };
   const { waiting, failures: stored } = plan(machines);
-  match(waiting?.message ?? "", /on B .*it fails.*"batuta ctl revert configpatch a"/);
+  match(waiting?.message ?? "", /on B after the change of a: .*it fails.*undo the change/);
   strictEqual(plan({ B: {} }, { stored }).waiting, undefined);
   const policy = create(ClusterMaintenanceSpecSchema, { patchAttempt: 1 });
   strictEqual(plan(machines, { stored, policy }).waiting, undefined);

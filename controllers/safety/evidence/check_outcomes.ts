@@ -120,7 +120,7 @@ function judge(answer: AnsweredCheck, after: AfterChange): Finding | string | un
   const { check, result, isOutdated, sampling } = answer;
   const [title, changeMs] = [`health check "${check.name}"`, changeMsOf(after)];
   const advice =
-    `, or edit the check with "${sh`batuta ctl cluster set ${after.cluster} --health-checks`}"`;
+    `, or edit the check with "${sh`batuta ctl cluster set ${after.cluster} --health-checks CHECKS`}"`;
   const waitsForSamples = `${title} waits for samples from after the change; wait${advice}`;
   if (result.kind === "passed") {
     if (isOutdated) return `${title} waits for a status from after the change; wait${advice}`;

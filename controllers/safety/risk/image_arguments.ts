@@ -150,7 +150,8 @@ function findJoinUrlRisks(running: RunningImage, next: NextBoot): Risk[] {
       `the new image has the join URL ${url}, which the server does not serve; the machine ` +
         "needs that URL after a reset, and at every boot if the server unlocks its disks",
     ),
-    advice: 'add the URL to formerMachineApiUrls, and run "batuta ctl address update-images"',
+    advice:
+      'add the URL to formerMachineApiUrls, and run "batuta ctl address update-images CLUSTER"',
     isCertain,
     change: `${next.version} with ${url}`,
   }];

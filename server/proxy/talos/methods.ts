@@ -86,7 +86,7 @@ const INSTEAD: readonly (readonly [methods: string, advice: string])[] = [
   [
     `ApplyConfiguration GenerateConfiguration cosi.resource.State/Create cosi.resource.State/Update
      cosi.resource.State/Destroy cosi.resource.State/Teardown cosi.resource.State/TeardownAndDestroy`,
-    'the server writes the configuration; put the change into a ConfigPatch and run "batuta ctl apply"',
+    'the server writes the configuration; put the change into a ConfigPatch and run "batuta ctl apply -f FILE"',
   ],
   [
     "Reset EtcdLeaveCluster EtcdRemoveMemberByID",

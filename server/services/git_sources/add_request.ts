@@ -19,7 +19,7 @@ export function readAddRequest(state: StateView, request: AddGitSourceRequest) {
   const action = `Cannot add git source ${JSON.stringify(name.slice(0, 64))}`;
   const refusal = (rule: string) => new CodedError("invalidArgument", `${action}: ${rule}`);
   if (previous !== undefined && !request.replace) {
-    const command = sh`batuta ctl source create ${name} --replace`;
+    const command = sh`batuta ctl source create ${name} --replace URL`;
     throw new CodedError("alreadyExists", `${action}: it exists; change it with "${command}"`);
   }
   if (!/^\P{Cc}{0,8192}$/u.test(credentials?.password ?? "")) {

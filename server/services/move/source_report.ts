@@ -53,7 +53,7 @@ function* findInCluster(
   if (isTunnelUrl(endpointOf(state, id)) && controlPlanes.length === 1 && nodes.length > 1) {
     yield blocker(
       "the workers reach the only control plane through the server's load balancer, and would lose it " +
-        `during the move: run "${sh`batuta ctl cluster set ${id} --control-plane-endpoint`} https://CONTROL_PLANE:6443"`,
+        `during the move: run "${sh`batuta ctl cluster set ${id} --control-plane-endpoint https://CONTROL_PLANE:6443`}"`,
     );
   }
   for (const { metadata } of resourcesOf(state, id).slice(1)) {
@@ -71,7 +71,7 @@ function* findInCluster(
     if (surplusOf(set, members.map(({ metadata }) => metadata)) > 0) {
       yield blocker(
         `machine set ${set.metadata.id} is above its size, so the target would wipe machines: ` +
-          `raise the size, or run "${sh`batuta ctl cluster scale ${id} --remove`} MACHINE"`,
+          `raise the size, or run "${sh`batuta ctl cluster scale ${id} --remove MACHINE`}"`,
       );
     }
     if (allocationOf(set) === undefined || sizeOf(set) !== Infinity) continue;
@@ -111,7 +111,7 @@ function* findInMachine(state: StateView, id: string): Generator<Finding> {
   }
   if (peekResource(state, DisruptionRequest, id)) {
     yield blocker(
-      'a drain or a reboot is requested: wait for it, or run "batuta ctl machine uncordon"',
+      `a drain or a reboot is requested: wait for it, or run "${sh`batuta ctl machine uncordon ${id}`}"`,
     );
   }
   const config = configOfMachine(state, id);

@@ -63,7 +63,7 @@ function findClash(state: StateView, arrival: Arrival): string | undefined {
   const { id, labels } = resource.metadata;
   const stored = state.peek(resource.metadata);
   if (type === Link && peekResource(state, MachineRevocation, id)) {
-    return `machine ${id} is revoked on the target: run "${sh`batuta ctl machine unrevoke ${id}`}" there`;
+    return `machine ${id} is revoked on the target: run "${sh`batuta ctl machine readmit ${id}`}" there`;
   }
   if (stored === undefined) return undefined;
   if (

@@ -97,7 +97,7 @@ async function addTarget(request: Request, given: AddNotificationTargetRequest) 
   const { name, settings = create(NotificationSettingsSchema), credentials } = given;
   const previous = peekResource(state, NotificationTarget, name);
   if (previous !== undefined && !given.replace) {
-    const command = sh`batuta ctl notification create ${name} --replace`;
+    const command = sh`batuta ctl notification create ${name} --replace --type TYPE`;
     throw new CodedError("alreadyExists", `Target "${name}" exists; change it with "${command}"`);
   }
   const { type, username } = settingsOf(configOf(name, settings, {}).spec);

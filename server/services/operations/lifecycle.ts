@@ -122,7 +122,7 @@ function chooseDisk(operation: Operation, text: string, status: Status): Install
   }
   const present = systemDiskOf(status);
   if (present) {
-    const upgrade = sh`batuta ctl machine upgrade ${operation.id}`;
+    const upgrade = sh`batuta ctl machine upgrade ${operation.id} --talos VERSION`;
     throw refusal(operation, `Talos is already installed on "${present}"; use "${upgrade}"`);
   }
   const name = text.trim().slice(0, 256);

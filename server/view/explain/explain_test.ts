@@ -214,7 +214,7 @@ Deno.test("explain() reports a pause as blocked, regardless of its reason text",
   put(state, ClusterMaintenance, "prod", { pause });
   const text = await textOf(state, Machine, A);
   match(text, /^Blocked: the cluster is paused: Cannot reboot during the audit\n/);
-  match(text, /batuta ctl cluster resume prod\n/);
+  match(text, /batuta ctl rollout resume prod\n/);
   deepStrictEqual(await codesOf(state, Machine, B), []);
 });
 

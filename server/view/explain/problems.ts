@@ -34,6 +34,7 @@ export interface Problem {
 
 const MAX_SYMPTOMS = 8;
 const MAX_REFS = 20;
+const PLACEHOLDER = /<\w+>/g;
 
 /** These blockers do not end by themselves within a minute. */
 const LASTING: ReadonlySet<string> = new Set([
@@ -216,8 +217,6 @@ function fillIn(command: string, { machine, cluster, wait, ref }: Cause): string
     "<upgrade>": stagedUpgrade,
     "<configpatch>": wait?.blockers.find(({ type }) => type === ConfigPatch.type)?.id,
   };
-  const words = command.split(" ");
-  if (words.some((word) => Object.hasOwn(values, word) && !values[word])) return "";
-  return words.map((word) => Object.hasOwn(values, word) ? shellWord(values[word] ?? "") : word)
-    .join(" ");
+  if (command.match(PLACEHOLDER)?.some((name) => !values[name])) return "";
+  return command.replace(PLACEHOLDER, (name) => shellWord(values[name] ?? ""));
 }

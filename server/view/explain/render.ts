@@ -77,7 +77,7 @@ function linesOf(problem: Obstacle, nowMs: number, clusters: readonly string[] =
   const isRemedy = remedies.some((remedy) => remedy.command === command);
   const hasUndo = remedies.some(({ loss }) => loss === "change");
   const reverts = patches.map(({ id, change, advice }) =>
-    advice || (hasUndo ? "" : sh`batuta ctl revert ${String(change)} # ${id}`)
+    advice || (hasUndo ? "" : sh`batuta ctl rollout undo change/${String(change)} # ${id}`)
   );
   return [
     `${HEADINGS[parseSeverity(severity)]}: ${oneLine(reason)}`,

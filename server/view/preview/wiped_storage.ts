@@ -39,7 +39,7 @@ export function describeLostConnection(state: StateView, id: string): string[] {
     /(?:^|\s)(?:siderolink\.api=|talos\.config=(?!none\b))/.test(kernelCmdline);
   return mayReturn || LABEL_MACHINE_REQUEST_SET in labels || LABEL_STATIC_MACHINE in labels ? [] : [
     "its kernel arguments lack this server's address, so its removal may wait after the reset " +
-    'until you boot it from installation media or run "batuta ctl machine release"',
+    'until you boot it from installation media or run "batuta ctl machine release MACHINE"',
   ];
 }
 

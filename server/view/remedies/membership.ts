@@ -27,6 +27,7 @@ import { hasQuorumWithout } from "../fleet/quorum.ts";
 import { isConnected, type Row } from "../fleet/row.ts";
 import { readerOf } from "../preview/context.ts";
 import { MAX_COMMANDS, namesOf, type Situation } from "./situation.ts";
+import { findSkipNote } from "../../../resources/maintenance/skips.ts";
 
 /** The search for a free machine ends after this many. */
 const MAX_CANDIDATES = 20;
@@ -46,6 +47,8 @@ export async function replaceMachines(situation: Situation): Promise<Remedy[]> {
     if (node?.phase !== "running") return release(machine);
     // The wait of its machine set says what a requested replacement lacks.
     if (machine.flags & MachineFlag.REPLACING) return [];
+    const isLocked = machine.flags & MachineFlag.LOCKED && findSkipNote(node) === undefined;
+    if (isLocked) return unlock(machine);
     if (isSuccessor(situation, node)) return remove(machine);
     if (LABEL_FROM_CLASS in node.labels) return replace(machine, undefined);
     if (spares[at] !== undefined) return replace(machine, spares[at]);
@@ -93,6 +96,17 @@ function replace(machine: Row, spare: Row | undefined): Remedy {
     ["machine", "replace", machine.id, ...flags],
     lossOf(machine, spare),
     spare ? [machine, spare] : [machine],
+  );
+}
+
+/** A replacement ends a skip, but refuses any other lock. */
+function unlock(machine: Row): Remedy {
+  const loss: Loss = { loss: "protection", loses: "the machine's lock" };
+  return commandRemedy(
+    `Unlock ${namesOf(machine)}, to replace it next.`,
+    ["rollout", "resume", machine.id],
+    loss,
+    [machine],
   );
 }
 

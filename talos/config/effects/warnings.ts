@@ -37,7 +37,7 @@ export function listUntestedWarnings(changes: readonly SettingChange[]): string[
   return [
     ...warnings,
     `the effects of ${nameSettings(unknown)} are unknown: if the Talos documentation says that ` +
-    'the change needs a reboot, run "batuta ctl cluster reboot" after the rollout',
+    'the change needs a reboot, run "batuta ctl cluster reboot CLUSTER" after the rollout',
   ];
 }
 

@@ -88,12 +88,17 @@ function mediaCommand(version: string, image: ImageOptions, fingerprint: string)
   return ctl(
     "media",
     version,
-    ...image.board
-      ? ["--board", image.board]
-      : ["--platform", image.platform, "--arch", image.arch, "--format", image.format],
+    ...image.board ? ["--board", image.board] : [
+      "--platform",
+      image.platform,
+      "--arch",
+      image.arch,
+      "--format",
+      image.format,
+      ...image.secureBoot ? ["--secure-boot"] : [],
+    ],
     "--token",
     fingerprint,
-    ...image.secureBoot ? ["--secure-boot"] : [],
     ...image.grpcTunnel ? ["--grpc-tunnel"] : [],
     ...each("--extension", image.extension),
     ...each("--kernel-arg", image.kernelArg),

@@ -33,8 +33,8 @@ function CommandCard() {
     ...addresses ? ["--nodes", addresses] : [],
     ...usesGrpc ? ["--grpc-tunnel"] : [],
   ];
-  const command = (last: string) =>
-    ctl("cluster", "adopt", "--talosconfig", file.trim() || "talosconfig", ...options, last)
+  const command = (...flags: string[]) =>
+    ctl("cluster", "adopt", "--talosconfig", file.trim() || "talosconfig", ...options, ...flags)
       // A shell does not expand a quoted tilde.
       .replace("--talosconfig '~/", "--talosconfig ~/'");
   return (

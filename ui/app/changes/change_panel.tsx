@@ -76,7 +76,7 @@ function Details({ change }: { change: PastChange }) {
           icon="history"
           needs={needToWrite(type, cluster)}
           disabled={isSecret
-            ? "Use batuta ctl secret revert"
+            ? 'Use "batuta ctl secret revert"'
             : !isKept && "The previous content is not in the history"}
           run={() =>
             propose({

@@ -132,7 +132,7 @@ export function clusterProtection(id: string, isProtected: boolean): Proposal {
       };
       return {
         steps: [update(Cluster, stored, { annotations })],
-        command: ctl("cluster", isProtected ? "protect" : "unprotect", id),
+        command: ctl("cluster", "set", id, "--deletion-protection", isProtected ? "on" : "off"),
         notes: [
           isProtected
             ? "No client can delete the cluster or its last control plane."

@@ -99,10 +99,10 @@ async function planRecovery(api: Api, id: string, options: RestoreOptions): Prom
     ),
     command: ctl(
       "cluster",
-      ...options.snapshot ? ["restore", id, options.snapshot] : ["recover", id],
-      ...options.source ? ["--from", options.source] : [],
+      ...options.snapshot
+        ? ["restore", id, options.snapshot, ...options.noCopy ? ["--no-copy"] : []]
+        : ["recover", id, ...options.source ? ["--from", options.source] : []],
       ...options.without.flatMap((machine) => ["--without", machine]),
-      ...options.noCopy ? ["--no-copy"] : [],
     ),
   };
 }
