@@ -157,3 +157,10 @@ Deno.test("a cluster's explanation names the new mainboard of a disconnected mem
     `machine readmit ${WORKER} --as new`,
   ]]);
 });
+
+Deno.test("a cluster's wait that repeats that of a machine is no second cause", async () => {
+  const cluster = new StagedCluster()
+    .wait(DisruptionReason.HookFailed("the Job fails"), "worker-1")
+    .wait(DisruptionReason.HookFailed(`${WORKER}: the Job fails`));
+  deepStrictEqual(await adviceOf(cluster), [["HookFailed", "fixHook"]]);
+});

@@ -125,11 +125,11 @@ function keyOf(cause: Cause): string {
   return cause.causedBy ? `${ownKeyOf(cause)}\n${ownKeyOf(cause.causedBy)}` : ownKeyOf(cause);
 }
 
-/** The errors of the calls that a cause makes fail are left out. */
+/** Leaves out the copies of a cause, and the errors of the calls that it makes fail. */
 function symptomOf({ first, obstacle }: Problem): Obstacle[] {
   const { code, severity, count, machine, machineNames } = obstacle;
   const isFailedCall = first.wait?.state === "failing" && first.wait.code === code;
-  if (isFailedCall) return [];
+  if (isFailedCall || obstacle.causedBy === code) return [];
   const reason = code === ClusterReason.KubernetesAPIDown.code ? first.general : obstacle.reason;
   return [create(ObstacleSchema, { code, severity, reason, count, machine, machineNames })];
 }

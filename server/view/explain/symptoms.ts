@@ -104,6 +104,8 @@ const FOLLOWS_QUORUM_LOSS: ReadonlySet<string> = new Set([
 interface Candidates {
   readonly byCode: ReadonlyMap<string, Cause>;
   readonly byMachine: ReadonlyMap<string, Cause>;
+  /** By code. */
+  readonly ofMachines: ReadonlyMap<string, readonly Cause[]>;
   readonly ofControlPlane: Cause | undefined;
 }
 
@@ -115,9 +117,19 @@ export function linkSymptoms<C extends Cause>(all: readonly C[]): C[] {
   }
   return all.map((finding) => {
     const candidates = byCluster.get(finding.cluster);
-    const direct = candidates && findCause(finding, candidates);
-    return { ...finding, causedBy: direct && (findCause(direct, candidates) ?? direct) };
+    return { ...finding, causedBy: candidates && findRootCause(finding, candidates) };
   });
+}
+
+function findRootCause(finding: Cause, candidates: Candidates): Cause | undefined {
+  const direct = findCause(finding, candidates) ?? findOriginal(finding, candidates);
+  return direct && (findRootCause(direct, candidates) ?? direct);
+}
+
+/** The wait of a cluster or a machine set can repeat that of a machine. */
+function findOriginal({ machine, reason }: Cause, { ofMachines }: Candidates): Cause | undefined {
+  if (machine !== undefined) return undefined;
+  return ofMachines.get(reason.code)?.find((each) => reason.message.includes(each.reason.message));
 }
 
 function candidatesOf(causes: readonly Cause[]): Candidates {
@@ -127,6 +139,7 @@ function candidatesOf(causes: readonly Cause[]): Candidates {
   return {
     byCode: new Map(causes.map((cause) => [cause.reason.code, cause])),
     byMachine: new Map(faults.toReversed().map((fault) => [fault.ref.id, fault])),
+    ofMachines: Map.groupBy(causes.filter(({ machine }) => machine), ({ reason }) => reason.code),
     ofControlPlane: faults.find(({ machine }) => machine && isControlPlane(machine)),
   };
 }
