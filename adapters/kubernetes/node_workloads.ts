@@ -59,7 +59,7 @@ export interface NodeWorkloads {
   readonly osImage: string;
   /** Terminating pods are left out. */
   readonly pods: readonly NodePod[];
-  /** The requested workloads that are unready here and on most other nodes. */
+  /** The requested DaemonSets that are unready on most nodes, and applications on all. */
   readonly downElsewhere: readonly string[];
 }
 
@@ -139,7 +139,8 @@ async function listDownElsewhere(
   for (const [id, own] of unready.slice(0, MAX_OWNER_READS)) {
     const path = own[0]?.ownerPath;
     const { replicas = 0, readyReplicas = 0 } = asTree(path && (await find(path))?.status);
-    if (2 * Number(readyReplicas) < Number(replicas) - own.length) down.push(id);
+    // The other unready replicas may be on changed nodes too.
+    if (Number(readyReplicas) === 0 && Number(replicas) > own.length) down.push(id);
   }
   return down;
 }

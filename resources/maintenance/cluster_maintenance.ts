@@ -35,6 +35,7 @@ export const ClusterMaintenance = defineResource({
       networkTrial: APPLY,
       controlPlaneWatch: APPLY,
       skippedProbes: readBy("verification.ConfigVerificationController"),
+      drainAttempt: readBy("disruption.ClusterDrainStatusController"),
       patchAttempt: readBy("incident.ConfigRollbackController"),
       repair: readBy("repair.ClusterRepairStatusController"),
     },

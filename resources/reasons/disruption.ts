@@ -93,7 +93,7 @@ export const DisruptionReason = defineReasons({
     description: "A replica fails or has no room, so the rollout has stopped and the node is " +
       "uncordoned. Nothing shows that the change is the cause, so nothing is undone.",
     nextStep: "Fix the pod's error, or add the workload to the cluster setting exempt-workloads. " +
-      "If a new replica has started since, retry the rollout.",
+      "If a new replica has started since, resume the rollout.",
     command: "batuta ctl cluster show <cluster>",
   },
   ChangeBreaksWorkload: {
@@ -102,7 +102,7 @@ export const DisruptionReason = defineReasons({
     description: "A replica fails with the change and works without it. The rollout has stopped " +
       "and the node is uncordoned.",
     nextStep:
-      "Undo the change, or fix the cause and retry the rollout. To accept the failure, add " +
+      "Undo the change, or fix the cause and resume the rollout. To accept the failure, add " +
       "the workload to the cluster setting exempt-workloads.",
     command: "batuta ctl rollout status <cluster>",
   },

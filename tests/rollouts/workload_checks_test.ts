@@ -17,6 +17,7 @@ import { baselineOf, withOutcomes } from "../../controllers/safety/evidence/outc
 import { readSharedPlacement } from "../../controllers/safety/evidence/shared_placement.ts";
 import { fakeComponents, liveStatus } from "../../controllers/safety/evidence/testing.ts";
 import { at, type NodeFields, nodeOf, type PodFields, podOf } from "./workloads.ts";
+import { isRevisionOf } from "../../controllers/safety/evidence/workloads.ts";
 
 interface World {
   readonly a?: NodeFields;
@@ -44,7 +45,7 @@ async function evidenceOf(world: World, baseline: Subject["baseline"]) {
   const find = (path: string) =>
     Promise.resolve(
       path.endsWith("/shop/replicasets/web-1")
-        ? { status: { replicas: 2, readyReplicas } }
+        ? { status: { replicas: 5, readyReplicas } }
         : { items },
     );
   const outcomes = { diagnostics: [], controllers: [], nodeSettings: [], staleAddresses: [] };
@@ -152,7 +153,7 @@ Deno.test("an application that worked on the node must be ready again", async ()
   for (
     const fields of [{ createdAt: 990, status: CRASHING }, { createdAt: 600, status: UNREADY }]
   ) {
-    match(await found({}, { pods: [podOf("new", "a", fields)] }), /^pod shop\/new is not ready/);
+    match(await found({}, { pods: [podOf("new", "a", fields)] }), /^\?pod shop\/new is not ready/);
   }
   strictEqual(await found(unready, crashing), "", "it was failing");
   strictEqual(await found({ pods: web({ createdAt: 990 }) }, crashing), "", "it had just started");
@@ -167,6 +168,20 @@ Deno.test("an outage elsewhere is no fault, and an unchanged node costs no list 
   match(await found({}, { pods: web({ status: UNREADY }), readyReplicas: 0 }), /^\?.*other nodes$/);
   match(await found({}, { a: TAINTED, cannotList: true }), /^\?the room .* no answer$/);
   strictEqual(await found({}, { a: { labels: { disk: "ssd", rack: "1" } }, cannotList: true }), "");
+});
+
+Deno.test("an exemption covers the revisions of exactly that workload", () => {
+  const revisions = [
+    "shop/web-5d9c/",
+    "shop/web/web-7f",
+    "shop/web-api-5d9c/",
+    "shop/web-db/web-db-7f",
+    "lab/web-5d9c/",
+  ];
+  deepStrictEqual(
+    revisions.filter((each) => isRevisionOf(each, ["shop/web"])),
+    revisions.slice(0, 2),
+  );
 });
 
 Deno.test("a pod that awaits a rare probe after a restart of the kubelet has not failed", async () => {

@@ -191,6 +191,7 @@ async function gatherFacts(
     waitsForReplicas: waits,
     attempts: {
       patchAttempt: maintenance?.spec.patchAttempt ?? 0,
+      drainAttempt: maintenance?.spec.drainAttempt ?? 0,
       upgradeAttempt: settings.upgradeAttempt ?? "",
     },
     failedNodes: stored?.avoidedNodes.length ? await listFailedNodes(id, reader) : [],

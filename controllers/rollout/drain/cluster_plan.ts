@@ -20,13 +20,15 @@ import {
 } from "../../../proto/gen/batuta/drain_pb.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { TAINT_WAIT_MS, UNLISTED_PODS_MS } from "../../safety/timers.ts";
-import { byNeedForRoom, findFreeRoom } from "./baseline.ts";
+import { findFreeRoom } from "./baseline.ts";
 import { type DrainRequest, isInPlace, type RolloutContext, type RolloutNodes } from "./facts.ts";
 import { isRecreating, listAvoidedNodes } from "./failures.ts";
 import { type NodeFacts, planNode, withState } from "./node_plan.ts";
 import type { ClusterPods, Replica } from "./replicas.ts";
 import { hasSameKeys, updateWorkloads } from "./rollout_workloads.ts";
 import { isBlocked } from "./decision.ts";
+
+const ATTEMPTS = ["patchAttempt", "upgradeAttempt", "drainAttempt"] as const;
 
 /** The inputs of the plan. */
 export interface DrainFacts {
@@ -38,7 +40,7 @@ export interface DrainFacts {
   readonly cluster: ClusterPods | string | undefined;
   readonly exempt: readonly string[];
   readonly waitsForReplicas: boolean;
-  readonly attempts: Pick<RolloutWorkloads, "patchAttempt" | "upgradeAttempt">;
+  readonly attempts: Pick<RolloutWorkloads, (typeof ATTEMPTS)[number]>;
   /** The nodes on which a configuration has failed. */
   readonly failedNodes: readonly string[];
   /** An unhealthy machine waits for a rollout slot. */
@@ -162,9 +164,7 @@ function listEntries({ requests, stored, nowMs }: DrainFacts): Entry[] {
 /** A retry ends the failures, but keeps the knowledge from before the first change. */
 function listKeptRollouts({ stored, attempts }: DrainFacts): RolloutWorkloads[] {
   return (stored?.rollouts ?? []).map((rollout) => {
-    const isRetried = rollout.patchAttempt !== attempts.patchAttempt ||
-      rollout.upgradeAttempt !== attempts.upgradeAttempt;
-    if (!isRetried) return rollout;
+    if (ATTEMPTS.every((key) => rollout[key] === attempts[key])) return rollout;
     const cleared = { failure: undefined, wasRecreated: false, awaitedPod: "", testPod: "" };
     return {
       ...rollout,
@@ -231,7 +231,7 @@ function decideNodes(
       pods: (cluster.replicas.get(record.name) ?? []).map((pod) =>
         pass.evictions.has(pod) ? { ...pod, isReady: false } : pod
       ),
-    })).sort((left, right) => byNeedForRoom(left.pods, right.pods));
+    }));
     const plan = planNode({
       ...placeAmong(entries, entry, rebooting),
       request,

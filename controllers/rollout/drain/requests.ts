@@ -27,6 +27,7 @@ import {
 import {
   type MachineRollout,
   MachineRollout_Phase as Phase,
+  type MachineRolloutStatusSpec,
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { ClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
 import { ClusterMachineIdentity } from "../../../resources/cluster/cluster_machine.ts";
@@ -226,6 +227,17 @@ async function isHeld(
     undefined;
 }
 
+/** An upgrade whose drain has timed out is no longer queued, but must keep its rollout's baseline. */
+function listKeys(
+  records: MachineRolloutStatusSpec | undefined,
+  operation: RolloutOperation,
+): string[] {
+  if (operation === "config") return queuedRollouts(records, operation).sort();
+  return (records?.rollouts ?? []).filter((each) =>
+    isUnfinished(each) && operationOf(each) === operation
+  ).map(({ change }) => keyOfChange(change));
+}
+
 async function readMachine(
   machine: Labelled,
   id: string,
@@ -238,7 +250,7 @@ async function readMachine(
     reader,
   );
   const operation = OPERATIONS[purpose];
-  const keys = operation === undefined ? [] : queuedRollouts(records?.spec, operation).sort();
+  const keys = operation === undefined ? [] : listKeys(records?.spec, operation);
   const request = {
     machine: machine.metadata.id,
     node: identity?.spec.nodename ?? "",

@@ -3,7 +3,7 @@
 /** Keeps the list of the workloads that a rollout protects. @module */
 
 import type { RolloutWorkloads, TrackedWorkload } from "../../../proto/gen/batuta/drain_pb.ts";
-import { isExempt, takeBaseline } from "./baseline.ts";
+import { byNeedForRoom, isExempt, takeBaseline } from "./baseline.ts";
 import type { RolloutContext } from "./facts.ts";
 import { advanceFailure } from "./failures.ts";
 import { trackWorkload } from "./tracking.ts";
@@ -54,7 +54,9 @@ export function updateWorkloads(
       };
     },
   );
-  return new Map(tracked.map((record) => [record.name, record]));
+  const podsOf = ({ name }: TrackedWorkload) => cluster.replicas.get(name) ?? [];
+  const ordered = [...tracked].sort((left, right) => byNeedForRoom(podsOf(left), podsOf(right)));
+  return new Map(ordered.map((record) => [record.name, record]));
 }
 
 /** A second patch that joins an unfinished one must not take a replica that the first had to keep. */

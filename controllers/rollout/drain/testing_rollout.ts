@@ -103,7 +103,7 @@ export class TestRollout {
       cluster: this.hasApi ? pods : "no answer",
       exempt: this.exempt,
       waitsForReplicas: this.waitsForReplicas,
-      attempts: { patchAttempt: this.patchAttempt, upgradeAttempt: "" },
+      attempts: { patchAttempt: this.patchAttempt, upgradeAttempt: "", drainAttempt: 0 },
       failedNodes: [],
       isFixWaiting: false,
       nowMs: cluster.nowMs,

@@ -52,6 +52,9 @@ import {
 import { withOutcomes } from "../../safety/evidence/outcomes.ts";
 import { hasHadGoodPatches } from "./restored_patches.ts";
 import type { ClusterMaintenanceSpec } from "../../../proto/gen/batuta/maintenance_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { settingsOf } from "../../../resources/cluster/settings.ts";
+import { isRevisionOf } from "../../safety/evidence/workloads.ts";
 
 /** The external dependencies of the health gate. */
 export interface HealthPorts extends EvidencePorts {
@@ -62,6 +65,7 @@ export interface HealthPorts extends EvidencePorts {
 const INPUTS = {
   member: one(ClusterMachine),
   machine: one(Machine),
+  cluster: parent(Cluster, LABEL_CLUSTER),
   applied: one(ClusterMachineConfigStatus),
   failure: one(HealthGateFailure),
   patches: one(AppliedPatches),
@@ -140,8 +144,15 @@ export async function observe(
     changedMs: instantMs(facts.applied?.spec.lastChange?.time),
     nowMs: ports.clock.nowMs(),
   });
-  const baseline = typeof before === "object" && (isCutOff || isRestored)
-    ? { ...before, applications: [], ...isCutOff && { daemonSets: [] } }
+  const { exemptWorkloads } = settingsOf(facts.cluster?.metadata);
+  const isJudged = (revision: string): boolean =>
+    !isCutOff && !isRestored && !isRevisionOf(revision, exemptWorkloads);
+  const baseline = typeof before === "object"
+    ? {
+      ...before,
+      applications: before.applications.filter(isJudged),
+      ...isCutOff && { daemonSets: [] },
+    }
     : before;
   const collected = await collectEvidence(ports, {
     baseline,

@@ -145,14 +145,11 @@ function describeDisruption(check: HealthCheck, after: AfterChange): string | un
   const { machine, before, disruptions, boot, nowMs } = after;
   const baselineMs = instantMs(before.time);
   // The check has passed in spite of a drain that a user requested earlier.
-  // A canary's drain leaves every workload a ready pod, so it explains no failed HTTP request.
-  const isHttp = !isObjectCheck(check) && check.query === undefined;
   // A machine that is out of service may go down long after its drain, and a check notices that late.
   const wentDown = (id: string): boolean =>
     (after.downSinceMs?.get(id) ?? -Infinity) >= baselineMs - RECOVERY_MS;
   const down = disruptions?.grants.find(({ machine: id, purpose, since }) =>
-    (purpose !== DisruptionPurpose.DRAIN || instantMs(since) >= baselineMs || wentDown(id)) &&
-    !(isHttp && purpose === DisruptionPurpose.CANARY)
+    purpose !== DisruptionPurpose.DRAIN || instantMs(since) >= baselineMs || wentDown(id)
   );
   const nameOf = (id: string): string => id === machine ? "the machine" : id;
   if (down !== undefined) return `while ${nameOf(down.machine)} is drained or down`;

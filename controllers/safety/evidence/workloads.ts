@@ -71,6 +71,14 @@ export function listWorking(pods: readonly NodePod[], machineMs: number): string
     ).map(([id]) => id);
 }
 
+/** Whether a revision, as `NAMESPACE/CONTROLLER/HASH`, is one of these `NAMESPACE/NAME` workloads. */
+export function isRevisionOf(revision: string, workloads: readonly string[]): boolean {
+  const [namespace, controller = "", hash] = revision.split("/");
+  // A Deployment has the hash in the name of its ReplicaSet.
+  const names = hash ? [controller] : [controller, controller.replace(/-[^-]+$/, "")];
+  return names.some((name) => workloads.includes(`${namespace}/${name}`));
+}
+
 function isApplication({ application, phase }: NodePod): boolean {
   return application !== "" && phase !== "Succeeded" && phase !== "Failed";
 }
@@ -90,9 +98,10 @@ export function findUnready(
     const pod = own.find(hasHadTime);
     if (pod === undefined || own.some(({ isReady }) => isReady)) return [];
     const isDown = downElsewhere.includes(item);
-    const isInconclusive = isDown || awaitsProbe(pod, machineMs);
+    // A new pod may start on no node. Only the drain rule can compare it with another new one.
+    const isInconclusive = isDown || !ranBefore(pod) || awaitsProbe(pod, machineMs);
     const message = `pod ${pod.name} is not ready` + (pod.reason && ` (${pod.reason})`) +
-      (isDown ? ", like most replicas on other nodes" : "");
+      (isDown ? ", like the replicas on other nodes" : "");
     return { item, message, isInconclusive, isStarting: STARTING.includes(pod.reason) };
   });
 }

@@ -30,6 +30,7 @@ import { MachineDisruption } from "../../../resources/maintenance/disruption.ts"
 import { readCordon } from "../../../controllers/rollout/disruption/machine_node.ts";
 import type { ClearedMachine } from "./destructive_calls.ts";
 import { peekHolds } from "../../../controllers/shared/holds.ts";
+import { predictPinned } from "./pinned_workloads.ts";
 
 type Urgency = Pick<PowerRequest, "now" | "force">;
 type Send = (machine: ClearedMachine) => Promise<void>;
@@ -57,7 +58,8 @@ export async function reboot(
     });
     const effect = `it ${policy.drainMode === "none" ? "" : "is drained and "}${verb}, once the ` +
       "disruption budget and the health checks allow it";
-    return { effects: [effect, ...ofEtcd], isQueued: true };
+    const pinned = operation.dryRun ? await predictPinned(operation) : [];
+    return { effects: [effect, ...ofEtcd, ...pinned], isQueued: true };
   }
   const ofEtcd = await takeDown(operation, "reboot", request, send);
   const effect = cluster === undefined ? `it ${verb}` : `it ${verb}; it is not drained first`;

@@ -5,7 +5,7 @@
 import { create } from "@bufbuild/protobuf";
 import { ctl } from "../../../lib/base/shell.ts";
 import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
-import { listResources } from "../../../lib/cosi/typed.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { UpgradeOperationSchema } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -41,6 +41,8 @@ import {
   type VerbContext,
 } from "./rollout_target.ts";
 import { expandUpgrade } from "./upgrade.ts";
+import { ClusterDrainStatus } from "../../../resources/maintenance/disruption.ts";
+import { keyOfChange } from "../../../resources/rollout/machine_rollouts.ts";
 
 /** Lifts the hold of the target itself. A failed change is tried again only if the target names it. */
 export function expandResume(context: VerbContext, target: Target): Expansion {
@@ -130,6 +132,14 @@ function retryRollouts(
       notes: [noteOn(id, text, Weight.RESTART)],
     };
   }
+  if (rollouts.some((rollout) => hasFailedReplica(context, id, rollout))) {
+    const drainAttempt = (readMaintenance(context, id).drainAttempt ?? 0) + 1;
+    const text = "Tries the failed replicas on the changed nodes again. They can fail again.";
+    return {
+      changes: editMaintenance(context, id, { drainAttempt }),
+      notes: [noteOn(id, text, Weight.RESTART)],
+    };
+  }
   const failed = rollouts.find(hasFailed);
   if (failed === undefined) {
     return {
@@ -146,6 +156,17 @@ function retryRollouts(
     `${
       describeRollout(failed)
     } continues by itself when the failed machine recovers; run "${undo}", or skip that machine`,
+  );
+}
+
+function hasFailedReplica(
+  { state }: VerbContext,
+  cluster: string,
+  { change }: NamedRollout,
+): boolean {
+  const { rollouts = [] } = peekResource(state, ClusterDrainStatus, cluster)?.spec ?? {};
+  return rollouts.some(({ keys, workloads }) =>
+    keys.includes(keyOfChange(change)) && workloads.some(({ failure }) => failure)
   );
 }
 

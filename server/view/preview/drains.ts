@@ -15,7 +15,7 @@ import { readMachineSettings } from "../../../controllers/shared/machine_setting
 import { codeOf } from "../../../lib/base/errors.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
-import { peekResource } from "../../../lib/cosi/typed.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { TrackedWorkload_Pin as Pin } from "../../../proto/gen/batuta/drain_pb.ts";
 import { Reboot, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
@@ -27,13 +27,13 @@ import {
   waitsForReplicas,
 } from "../../../resources/cluster/disruption_budget.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
-import { LABEL_NODE_NAME } from "../../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_NODE_NAME } from "../../../resources/labels.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
-import { type Effect, type PreviewContext, readerOf } from "./context.ts";
+import { changesToTypes, type Effect, type PreviewContext, readerOf } from "./context.ts";
 import type { Difference } from "./differences.ts";
 
 /** These lines are not worth a slower plan, in ms. */
-const LOOKUP_MS = 4_000;
+export const LOOKUP_MS = 4_000;
 
 const MAX_NAMES = 20;
 
@@ -63,14 +63,19 @@ export async function predictDrains(
     reboot !== Reboot.YES && settings.some(({ effect }) => !effect.isInert)
   );
   const disruptive = effects.filter(({ disruption }) => disruption !== undefined);
+  const upgraded = changesToTypes(context, Cluster).map(({ ref }) => ref.id).filter((id) =>
+    upgradesKubernetes(context, id)
+  );
   const clusters = new Set([
+    ...upgraded,
     ...inPlace.map(({ cluster }) => cluster),
     ...disruptive.map(({ ref }) => ref.id),
   ]);
   const predicted = [...clusters].map(async (id): Promise<Effect[]> => {
-    const changed = inPlace.filter(({ cluster }) => cluster === id).flatMap(({ members }) =>
-      members.map(({ metadata }) => metadata.id)
-    );
+    const members = upgraded.includes(id)
+      ? listResources(context.before, ClusterMachineStatus, { [LABEL_CLUSTER]: id })
+      : inPlace.filter(({ cluster }) => cluster === id).flatMap(({ members }) => members);
+    const changed = members.map(({ metadata }) => metadata.id);
     const drains = findDrains(context, id, changed, disruptive.filter(({ ref }) => ref.id === id));
     const lines = drains ? await describeCluster(context, id, drains) : [];
     return lines.map((text) => ({ ref: refOf(Cluster, id), weight: Weight.NOTHING, text }));
@@ -127,6 +132,27 @@ export function describeDrains(cluster: ClusterPods, drains: PlannedDrains): str
   ];
 }
 
+/** The workloads on a node that cannot move, each with the reason; empty if there are none. */
+export function describePinned(cluster: ClusterPods, node: string): string {
+  const own = new Set(
+    cluster.pods.filter((pod) => pod.node === node).map(({ workload }) => workload),
+  );
+  const pinned = takeBaseline(cluster, own).flatMap(({ name, pin }) =>
+    pin === Pin.NONE ? [] : `${name} (${PINS[pin]})`
+  );
+  return listedNames(pinned, MAX_NAMES);
+}
+
+function upgradesKubernetes(
+  { before, after }: Pick<PreviewContext, "before" | "after">,
+  id: string,
+): boolean {
+  const [from, to] = [before, after].map((state) =>
+    peekResource(state, Cluster, id)?.spec.kubernetesVersion
+  );
+  return from !== to;
+}
+
 function sentence(start: string, names: readonly string[]): string[] {
   return names.length === 0 ? [] : [`${start}: ${listedNames(names, MAX_NAMES)}.`];
 }
@@ -158,8 +184,7 @@ function findDrains(
     )
   );
   // A Kubernetes upgrade has no canary.
-  const isUpgrade =
-    cluster.spec.kubernetesVersion !== peekResource(before, Cluster, id)?.spec.kubernetesVersion;
+  const isUpgrade = upgradesKubernetes({ before, after }, id);
   const inPlaceKind = drainsCanary(settings, policy) && !isUpgrade ? "canary" : "inPlace";
   const kind = down.length > 0 ? "reboot" : inPlaceKind;
   const nodes = (kind === "reboot" ? down : changed).filter((machine) => modeOf(machine) !== "none")

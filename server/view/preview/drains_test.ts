@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { type ClusterPods, readClusterPods } from "../../../controllers/rollout/drain/replicas.ts";
+import { type App, TestCluster } from "../../../controllers/rollout/drain/testing_cluster.ts";
+import { describeDrains, describePinned } from "./drains.ts";
+
+const APPS: App[] = [
+  { name: "web", nodes: ["a", "b"] },
+  { name: "spool", nodes: ["a", "b"], kind: "emptyDir" },
+  { name: "db", nodes: ["a", "b"], kind: "localVolume" },
+  { name: "pair", nodes: ["a", "a"], kind: "sharedNode" },
+  { name: "store", nodes: ["b"], kind: "volume" },
+];
+const DRAINS = { nodes: new Set("ab"), waitsForReplicas: true, exempt: [] };
+const PINNED = "StatefulSet shop/db (local volume), Deployment shop/pair (pods share a node)";
+
+function read(apps: App[], cpus = 16): Promise<ClusterPods> {
+  const cluster = new TestCluster(["a", "b"], cpus, apps, () => 0);
+  return readClusterPods((path) => Promise.resolve(cluster.list(path)));
+}
+
+Deno.test("the plan of a reboot names the workloads that cannot move, and those that go down", async () => {
+  deepStrictEqual(
+    describeDrains(await read(APPS), { ...DRAINS, kind: "reboot", exempt: ["shop/wbe"] }),
+    [
+      "Keeps a ready replica of each workload that has several, and stops if a replacement fails.",
+      `These cannot move, and are evicted last: ${PINNED}.`,
+      "These are down while their node is: Deployment shop/pair.",
+      "These are exempt, and may lose all replicas: shop/wbe (not found).",
+    ],
+  );
+  strictEqual(describePinned(await read(APPS), "b"), "StatefulSet shop/db (local volume)");
+  strictEqual(
+    describePinned(await read(APPS.slice(0, 1), 1), "b"),
+    "Deployment shop/web (no room elsewhere)",
+  );
+});
+
+Deno.test("the plan of a patch drains the canary beside the pods that stay", async () => {
+  deepStrictEqual(
+    describeDrains(await read(APPS), { ...DRAINS, kind: "canary", waitsForReplicas: false }),
+    [
+      "Drains the stateless replicas from the canary before the change, without a cordon.",
+      `These stay on their nodes during the change: Deployment shop/spool (local data), ${PINNED}, StatefulSet shop/store (one ready replica).`,
+    ],
+  );
+});
