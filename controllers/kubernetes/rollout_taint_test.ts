@@ -16,7 +16,7 @@ import {
   ClusterMachineConfigStatus,
 } from "../../resources/config/machine_config.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
+import { ClusterDrainStatus, MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
@@ -24,6 +24,8 @@ import { ANNOTATION_CLUSTER_LOCKED, ANNOTATION_MACHINE_LOCKED } from "../../reso
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { rolloutTaintReconciler } from "./rollout_taint.ts";
 import { startDueCluster } from "./testing_rollout.ts";
+import { NodeDrain_State as DrainState } from "../../proto/gen/batuta/drain_pb.ts";
+import { ClusterSurvey } from "../../resources/risk/cluster_survey.ts";
 
 const TAINT = { key: "batuta.altlinux.org/awaiting-drain", effect: "PreferNoSchedule" };
 const FOREIGN = { key: "gpu", effect: "NoSchedule" };
@@ -94,6 +96,15 @@ Deno.test("no taint outlasts a pause, a lock, a stop or a failure, also after a 
     [(put) => put(Cluster, "c", {}, { [SETTINGS.drain.key]: "none" }), ""],
     [(put) => put(MachineUpgrade, "a", { standing: UpgradeState.FAILED }), ""],
     [(put) => put(MachineSetNode, "a", {}, { [ANNOTATION_MACHINE_LOCKED]: "" }), "b"],
+    [(put) => put(ClusterSurvey, "c", { presets: ["rook-ceph"] }), ""],
+    [
+      (put) =>
+        put(ClusterDrainStatus, "c", {
+          drains: [{ state: DrainState.STOPPED }],
+          avoidedNodes: ["b"],
+        }),
+      "b",
+    ],
     [stopping("RolloutStopped"), ""],
     [stopping("ChangeFailedOnCanary"), ""],
     [stopping("WaitingForRolloutSlot"), "ab", 3_600_000],

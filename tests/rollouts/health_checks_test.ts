@@ -64,15 +64,15 @@ Deno.test("a health check stops a patch at its first machine", async (t) => {
     await site.settled(() => !workers.some(has("harmful")));
   });
 
-  await t.step("a check that only the canary's drain fails lets the patch pass", async () => {
+  await t.step("a check that a cordon would fail lets the patch pass", async () => {
     await setChecks(CHECKS + NO_CORDON);
     await site.patch("500-pods", "machine: {kubelet: {extraConfig: {maxPods: 200}}}", "workers");
-    let wasDrained = false;
+    let wasCordoned = false;
     await site.settled(() => {
-      wasDrained ||= nodes.list().some(({ unschedulable }) => unschedulable);
+      wasCordoned ||= nodes.list().some(({ unschedulable }) => unschedulable);
       return workers.every(has("maxPods"));
     });
-    ok(wasDrained);
+    ok(!wasCordoned);
     deepStrictEqual(await listResources(server.state, ConfigRollback), []);
   });
 
@@ -99,12 +99,12 @@ Deno.test("a health check stops a patch at its first machine", async (t) => {
     await site.settled(() => !workers.some(has("podPidsLimit")));
   });
 
-  await t.step("a Job that only the canary's cordon fails lets the patch pass", async () => {
+  await t.step("a Job that a cordon would fail lets the patch pass", async () => {
     let hasFailed = false;
     failJobsIf(() => nodes.list().some(({ unschedulable }) => unschedulable) && (hasFailed = true));
     await site.patch("600-qps", "machine: {kubelet: {extraConfig: {kubeAPIQPS: 60}}}", "workers");
     await site.settled(() => workers.every(has("kubeAPIQPS")));
-    ok(hasFailed);
+    ok(!hasFailed);
     deepStrictEqual(await listResources(server.state, ConfigRollback), []);
   });
 });

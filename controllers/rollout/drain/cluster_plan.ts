@@ -14,6 +14,7 @@ import {
   type NodeDrain,
   NodeDrain_State as State,
   NodeDrainSchema,
+  ReplicaFailure_State as FailureState,
   type RolloutWorkloads,
   RolloutWorkloadsSchema,
   type TrackedWorkload,
@@ -100,6 +101,9 @@ export function planDrains(facts: DrainFacts): DrainPlan {
   });
   const avoided = [
     ...pass.avoided,
+    ...facts.waitsForReplicas
+      ? facts.rollouts.flatMap((each) => listSuspectNodes(each, rollouts))
+      : [],
     ...pass.entries.filter(needsTaint).map(({ request }) => request.node),
     ...facts.failedNodes.filter((node) => stored?.avoidedNodes.includes(node)),
   ];
@@ -116,6 +120,17 @@ export function planDrains(facts: DrainFacts): DrainPlan {
     // After a crash between the call and the write, nothing else would wait for the replacement.
     evictions: [...pass.evictions].filter(({ uid }) => stored?.evictions.includes(uid)),
   };
+}
+
+/** The nodes that run a failed change are the emptiest. Avoiding most nodes would overload the rest. */
+function listSuspectNodes(rollout: RolloutNodes, tracked: readonly RolloutWorkloads[]): string[] {
+  const { changed, pending, isRolledBack } = rollout;
+  const breaksWorkload = tracked.find((each) => hasSameKeys(each, rollout))?.workloads.some((
+    { failure },
+  ) => failure?.state === FailureState.CAUSED_BY_CHANGE);
+  return (isRolledBack || breaksWorkload) && changed.size <= pending.size
+    ? [...changed.keys()]
+    : [];
 }
 
 function isOpen({ request }: Entry): boolean {

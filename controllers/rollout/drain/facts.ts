@@ -35,6 +35,8 @@ export interface RolloutNodes {
   readonly changed: ReadonlyMap<string, { readonly machine: string; readonly sinceMs: number }>;
   /** The nodes that have yet to get the change. */
   readonly pending: ReadonlySet<string>;
+  /** A machine has got its earlier patches back. The other changed nodes keep the patch. */
+  readonly isRolledBack?: boolean;
 }
 
 /** A cluster, as one rollout sees it. */

@@ -16,7 +16,7 @@ import { CANARY_DRAIN_MS, TAINT_WAIT_MS } from "../../safety/timers.ts";
 import { type ReserveRoom, withoutKind } from "./baseline.ts";
 import { describeRefusals, nameOf } from "./evictions.ts";
 import { type DrainRequest, isInPlace, type RolloutContext, type Workload } from "./facts.ts";
-import { diagnose } from "./failures.ts";
+import { diagnose, isRecreating } from "./failures.ts";
 import type { Replica } from "./replicas.ts";
 import { decide, type Decision, type Drain } from "./rule.ts";
 
@@ -97,15 +97,18 @@ function planStop(
   );
   const first = stops.find(({ kind }) => kind === "blame") ?? stops[0];
   if (first === undefined) return undefined;
-  const reason = first.kind === "blame"
-    ? ChangeBreaksWorkload(first.message)
+  const records = stops.map(({ workload }) =>
+    request.stage === "suspended" ? workload.record : diagnose(workload, request, context)
+  );
+  // Until the new pod has failed or started, the first one may only have been slow.
+  const hold = records.every(({ failure }) => isRecreating(failure))
+    ? WaitingForReplicas(`${first.message}, and is tried on another node`)
     : ReplicaNotReady(first.message);
-  const stoppedBy = stops.map(({ workload }) => withoutKind(workload.record.name));
+  const reason = first.kind === "blame" ? ChangeBreaksWorkload(first.message) : hold;
+  const stoppedBy = records.map(({ name }) => withoutKind(name));
   return {
     drain: { ...withState(stored, State.STOPPED, reason), stoppedBy, avoidedSinceMs: 0 },
-    records: request.stage === "suspended"
-      ? []
-      : stops.map(({ workload }) => diagnose(workload, request, context)),
+    records,
   };
 }
 

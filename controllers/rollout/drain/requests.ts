@@ -40,6 +40,7 @@ import {
 } from "../../../resources/maintenance/disruption.ts";
 import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 import {
+  isRolledBack,
   isUnfinished,
   keyOfChange,
   operationOf,
@@ -168,7 +169,12 @@ export async function readRolloutNodes(
       ? []
       : [[node, { machine, sinceMs }] as const];
   });
-  return { keys, changed: new Map(changed), pending: new Set(pending.map(({ node }) => node)) };
+  return {
+    keys,
+    isRolledBack: machines.some(({ records }) => records.some(isRolledBack)),
+    changed: new Map(changed),
+    pending: new Set(pending.map(({ node }) => node)),
+  };
 }
 
 async function ofInPlaceChange(

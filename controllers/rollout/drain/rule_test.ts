@@ -32,6 +32,7 @@ Deno.test("a change that breaks new pods stops after one node, and the replica c
   for (const [operation, nodes] of cases) {
     const rollout = start(operation, "abc", web(nodes, { harm: "newPods" }));
     strictEqual(await outcomeOf(rollout), `a ChangeBreaksWorkload ${nodes.length}`);
+    deepStrictEqual(rollout.status?.avoidedNodes, ["a"]);
     match(
       rollout.stop?.reason ?? "",
       /pod shop\/web-\d of Deployment shop\/web is not ready on the changed node a .* new replica has started/,
@@ -132,6 +133,22 @@ Deno.test("pods that stay on a canary do not keep the others from moving", async
   );
   strictEqual(await outcomeOf(rollout), "ab - 2,2,2,2,1,2");
   deepStrictEqual(rollout.cluster.evicted.map(({ app }) => app.name), ["web", "web"]);
+});
+
+Deno.test("two nodes that have one replica each do not go at once", async () => {
+  for (const operation of ["kubernetes", "reboot"] as const) {
+    const app = web("bc", { kind: "localVolume", harm: "allPods" });
+    const rollout = start(operation, "abc", app);
+    rollout.parallelism = 2;
+    match(await outcomeOf(rollout), /^ab \w+ 1$/);
+  }
+});
+
+Deno.test("no pod is evicted before that intent is stored", async () => {
+  const rollout = start("reboot", "ab", web("ab"));
+  rollout.crashShare = 1;
+  await rollout.run(1);
+  deepStrictEqual(rollout.cluster.evicted, []);
 });
 
 Deno.test("a PodDisruptionBudget that blocks a reboot is named", async () => {

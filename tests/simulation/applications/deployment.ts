@@ -16,6 +16,7 @@ import { observeCluster } from "../rollouts/watches.ts";
 import { CLUSTER } from "../safety/world.ts";
 import { taintCalls, withApplications } from "./api.ts";
 import { Workloads } from "./workloads.ts";
+import { KubernetesSession } from "../../../resources/kubernetes/session.ts";
 
 const WORKER_LABELS = { pool: "edge" };
 
@@ -45,6 +46,8 @@ export async function deployApplications(site: RolloutSite): Promise<SimulatedAp
     kubernetes: withApplications(ports.kubernetes, workloads),
   });
   await site.stopServer();
+  // The reconciler of the taints needs one.
+  await site.user.put(KubernetesSession, CLUSTER, { spec: { endpoints: ["kubernetes"] } });
   site.onStep.push(() => workloads.advance(), rolloutTaintStep(site, workloads));
   await site.pass(1.5 * MINUTE_MS);
 

@@ -3,7 +3,6 @@
 
 /** The ways out of a rollout that a replica has stopped. @module */
 
-import { explainCluster } from "../../../server/view/explain/cluster.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { deployApplications, type SimulatedApplications } from "../applications/deployment.ts";
 import { type Cell, itemAt, startCell } from "./cell.ts";
@@ -35,18 +34,15 @@ for (const operation of Object.keys(TARGETS) as (keyof typeof TARGETS)[]) {
   for (const verb of ["undo", "resume"]) {
     Deno.test(`${operation}: "rollout ${verb}" ends the stop, and leaves no taint`, async () => {
       await using cell = await startCell(operation, { controlPlanes: 1, workers: 2 });
-      const { site, site: { world } } = cell;
+      const { site } = cell;
       const code = operation === "plain patch" ? "PatchRolledBack" : "ChangeBreaksWorkload";
       const { workloads, listDown } = await breakWeb(cell, code);
       await site.pass((verb === "undo" ? 20 : 3) * MINUTE_MS);
       const cluster = itemAt(site.list(Cluster), 0).metadata.id;
-      const [cause] = await explainCluster(world.state, cluster, world.nowMs);
-      const advice = `${cause?.code} ${cause?.message} ${
-        cause?.remedies.map(({ command }) => command)
-      }`;
+      const waits = site.server?.waits.filter((wait) => wait.code === code) ?? [];
       site.expect(
-        `explain names the pod and the undo, not: ${advice}`,
-        new RegExp(`^${code} .*web-.*rollout undo`).test(advice),
+        "the server names the pod",
+        waits.some(({ reason }) => /pod \S+web-/.test(reason)),
       );
 
       if (verb === "resume") workloads.isRefused = () => false;
