@@ -22,7 +22,7 @@ import { readTimeout } from "../usage.ts";
 import { getCluster } from "./list.ts";
 import type { ClusterProgress } from "../../../proto/gen/batuta/progress_pb.ts";
 import { type Server } from "../answers.ts";
-import { checkEnding, followRollout, isCurrent } from "../rollout/follow.ts";
+import { checkEnding, findBrokenWorkload, followRollout, isCurrent } from "../rollout/follow.ts";
 
 interface RebootOptions extends ConnectOptions, ConfirmOptions {
   readonly set?: string;
@@ -120,6 +120,7 @@ async function followReboots(
       isCurrent(progress) &&
       reboots(progress).flatMap(({ machines }) => machines)
         .every(({ id, phase }) => phase === "done" || !own.has(id)),
+    findStop: (progress) => findBrokenWorkload(reboots(progress)),
   });
   checkEnding(ending, "The reboot", cluster);
 }

@@ -25,7 +25,7 @@ import { isData, type OutputOptions } from "../output/formats.ts";
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import { readProblems } from "../problems.ts";
 import { createRedrawing, type Show } from "../output/redraw.ts";
-import { createLogDisplay, findRolledBack, followRollout } from "../rollout/follow.ts";
+import { createLogDisplay, findLastingStop, followRollout } from "../rollout/follow.ts";
 import { fieldLines, onlyCauses, remedyLines } from "../../../resources/reasons/problem_text.ts";
 
 /** The options of `cluster status`. */
@@ -79,7 +79,7 @@ export async function runClusterStatus(
       untilMs,
       isReached: ({ phase, blockers }) =>
         !isLive || phase === "" || !watch && blockers.length === 0,
-      findStop: (view) => watch ? undefined : findRolledBack(view),
+      findStop: (view) => watch ? undefined : findLastingStop(view),
     }, (view, isLast) => {
       if (isLast || isData(output)) return;
       if (isTerminal || watch) show((isBrief) => lines(view, isBrief), false);

@@ -33,7 +33,7 @@ import { checkDryRun, type RiskOptions } from "../plan/risks.ts";
 import { readTimeout } from "../usage.ts";
 import { oneLine } from "../../../lib/base/words.ts";
 import type { WaitOptions } from "../wait_options.ts";
-import { checkEnding, findStopped, followRollout } from "../rollout/follow.ts";
+import { checkEnding, findBrokenWorkload, findStopped, followRollout } from "../rollout/follow.ts";
 
 interface UpgradeOptions extends ConnectOptions, UpgradeRequest, RiskOptions, WaitOptions {
   readonly dryRun?: boolean;
@@ -117,12 +117,14 @@ async function follow(
       const failure = awaited(progress).find(({ isFailure }) => isFailure);
       const hasFailed = failure?.kind === Blocker.UPGRADE || progress.upgrade?.isDone;
       if (failure && hasFailed) return { message: oneLine(failure.message) };
-      // A machine fails the health gate minutes before its step of the upgrade times out.
-      return findStopped(
-        progress.operations.filter(({ kind, phase }) =>
-          kind === "kubernetes" && phase === "failed"
-        ),
+      const upgrades = progress.operations.filter(({ kind }) =>
+        ["talos", "kubernetes"].includes(kind)
       );
+      // A machine fails the health gate minutes before its step of the upgrade times out.
+      const failed = upgrades.filter(({ kind, phase }) =>
+        kind === "kubernetes" && phase === "failed"
+      );
+      return findStopped(failed) ?? findBrokenWorkload(upgrades);
     },
   });
   if (ending.outcome === "stopped") {

@@ -11,6 +11,7 @@ import {
   RolloutBlocker_Kind as Blocker,
 } from "../../../proto/gen/batuta/progress_pb.ts";
 import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
+import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { writeOutput } from "../../output_write.ts";
 import { progressFrames, type Server, SERVER_AWAY } from "../answers.ts";
 import { firstFrame } from "../live_view.ts";
@@ -67,14 +68,21 @@ export function findStopped(operations: readonly Operation[]): Stop | undefined 
   return isRollout(kind) ? { message } : { message, graceMs: MEMBERSHIP_GRACE_MS };
 }
 
+/** An operation that a drain has shown to break a workload. It continues only after a command. */
+export function findBrokenWorkload(operations: readonly Operation[]): Stop | undefined {
+  const { code } = DisruptionReason.ChangeBreaksWorkload;
+  return findStopped(operations.filter(({ obstacle }) => obstacle?.code === code));
+}
+
 /**
- * A completed rollback, for the commands that have always waited while a rollout is paused, blocked
- * or failing. Those states can end by themselves, and scripts rely on that.
+ * A completed rollback or a broken workload, for the commands that have always waited while a rollout
+ * is paused, blocked or failing. Those states can end by themselves, and scripts rely on that.
  */
-export function findRolledBack({ operations }: ClusterProgress): Stop | undefined {
-  return findStopped(
-    operations.filter(({ machines }) => machines.some(({ phase }) => phase === "rolled-back")),
+export function findLastingStop({ operations }: ClusterProgress): Stop | undefined {
+  const rolledBack = operations.filter(({ machines }) =>
+    machines.some(({ phase }) => phase === "rolled-back")
   );
+  return findStopped(rolledBack) ?? findBrokenWorkload(operations);
 }
 
 /** Writes one line for each change, with the time of day. */

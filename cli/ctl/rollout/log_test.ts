@@ -7,7 +7,7 @@ import {
   ClusterProgressSchema,
   type OperationSchema,
 } from "../../../proto/gen/batuta/progress_pb.ts";
-import { findRolledBack } from "./follow.ts";
+import { findLastingStop } from "./follow.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { settledGoal } from "./goal.ts";
 import { createRolloutLog } from "./log.ts";
@@ -93,11 +93,25 @@ Deno.test("a released wait outlasts every state that can end by itself", () => {
     ["rolled-back", "rolling-back"],
   ] as const;
   for (const [phase, ofMachine] of states) {
-    strictEqual(findRolledBack(frameOf([ofMachine], { phase, needsPerson: true })), undefined);
+    strictEqual(findLastingStop(frameOf([ofMachine], { phase, needsPerson: true })), undefined);
   }
-  deepStrictEqual(findRolledBack(frameOf(["done", "rolled-back"], ROLLED_BACK)), {
+  deepStrictEqual(findLastingStop(frameOf(["done", "rolled-back"], ROLLED_BACK)), {
     message: "Patch was rolled back on w1: kubelet [2J exits",
   });
+});
+
+Deno.test("a released wait ends when a change breaks a workload, but not for an unready replica", () => {
+  const blockedBy = (code: string): ClusterProgress =>
+    frameOf(["done", "applying"], {
+      phase: "blocked",
+      headline: code,
+      obstacle: { code },
+      needsPerson: true,
+    });
+  deepStrictEqual(findLastingStop(blockedBy("ChangeBreaksWorkload")), {
+    message: "ChangeBreaksWorkload",
+  });
+  strictEqual(findLastingStop(blockedBy("ReplicaNotReady")), undefined);
 });
 
 Deno.test("the wait for a patch ignores the completed rollback of another patch, but not its own", () => {

@@ -6,7 +6,7 @@ import { CodedError } from "../../../lib/base/errors.ts";
 import { oneLine } from "../../../lib/base/words.ts";
 import type { ChangeSet } from "../../../resources/templates/change_set.ts";
 import type { Server } from "../answers.ts";
-import { findRolledBack, followRollout, isCurrent } from "../rollout/follow.ts";
+import { findLastingStop, followRollout, isCurrent } from "../rollout/follow.ts";
 
 /**
  * Says which clusters match their templates, and which are still changing.
@@ -27,7 +27,7 @@ export async function reportRollouts(
     const { progress, cause } = await followRollout(server, cluster, {
       untilMs,
       isReached: ({ blockers }) => blockers.length === 0,
-      findStop: findRolledBack,
+      findStop: findLastingStop,
     }, waitMs === undefined ? () => {} : undefined);
     const [first] = progress.blockers;
     if (first !== undefined && (waitMs !== undefined || isCurrent(progress) && first.isFailure)) {
