@@ -58,23 +58,28 @@ function incompatibleUpgrade(part: "talos" | "kubernetes"): Step {
 const MISSING_CONFIG_MAP: Step = {
   name: "missing-configmap",
   async run(cluster, undo) {
-    const { kubectl, applications } = cluster;
+    const { kubectl, eventually, applications } = cluster;
     await kubectl(["delete", IN_NAMESPACE, "configmap/orphan"]);
     const changed = undo.use(await trackConfigs(cluster));
-    undo.defer(async () => {
-      await applyObjects(kubectl, ORPHAN_CONFIG);
-      await cluster.untilReady();
-      await applications.untilWhole();
-      expectNoOutage(cluster, "finished after the repair");
-      deepStrictEqual(changed.count(), WORKERS.length);
-    });
+    undo.defer(() => applyObjects(kubectl, ORPHAN_CONFIG));
     const patch = { name: "backlog", patch: sysctls({ "net.core.somaxconn": "8192" }) };
-    const { hasSucceeded, output, timing } = await runCommand(cluster, createPatch(patch));
-    ok(!hasSucceeded, output);
-    match(output, /acceptance\/orphan-.*CreateContainerConfigError/);
+    const ending = runCommand(cluster, createPatch(patch));
+    await eventually("the patch is held", async () => {
+      match(
+        await explain(cluster),
+        /acceptance\/orphan-.*CreateContainerConfigError[^]*ReplicaNotReady/,
+      );
+    });
     await applications.untilWhole(["orphan"]);
     deepStrictEqual(await findResources(cluster.state, ConfigRollback), []);
-    expectNoOutage(cluster, `held at worker ${changed.count()} after ${timing}`);
+    expectNoOutage(cluster, `held at worker ${changed.count()}`);
+
+    await applyObjects(kubectl, ORPHAN_CONFIG);
+    const { hasSucceeded, output, timing } = await ending;
+    ok(hasSucceeded, output);
+    await applications.untilWhole();
+    expectNoOutage(cluster, `rolled out after the repair, in ${timing}`);
+    deepStrictEqual(changed.count(), WORKERS.length);
   },
 };
 
