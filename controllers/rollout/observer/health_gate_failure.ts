@@ -108,7 +108,7 @@ async function readFailureLog(
 /** A machine keeps its slot through further changes, so its last good change is older than the slot. */
 function suspectsOf(
   { history, patchText }: FailurePorts,
-  { metadata, spec: { lastChange } }: Status,
+  { metadata, spec: { lastChange, clusterMachineConfigSha256 } }: Status,
   { diffs, slotState, current, patches }: Facts,
 ) {
   if (lastChange === undefined) return current?.spec.patches ?? [];
@@ -125,6 +125,7 @@ function suspectsOf(
   const goodMs = good?.timeMs ?? instantMs(metadata.created);
   const untested = applied.filter(({ timeMs }) => timeMs > goodMs);
   const { passed, pending } = patches?.spec ?? {};
+  const isRecorded = patches?.spec.configSha256 === clusterMachineConfigSha256;
   return findSuspects({
     machine: metadata,
     history: history.list(),
@@ -132,6 +133,7 @@ function suspectsOf(
     changedMs,
     diff: [...untested, lastChange].map(({ diff }) => diff).join("\n"),
     changed: passed && pending ? changedPatches(passed, pending) : [],
+    applied: passed && pending && isRecorded ? [...passed.ids, ...pending.ids] : undefined,
     earlier: current?.spec.patches ?? [],
     textOf: (bytes) => patchText({ metadata, spec: fromBinary(ConfigPatch.schema, bytes) }),
   });

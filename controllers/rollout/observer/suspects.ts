@@ -33,6 +33,8 @@ export interface SuspectFacts {
   readonly earlier: readonly SuspectPatch[];
   /** The patches that are known to differ. After a rollback, their change predates `goodMs`. */
   readonly changed?: readonly string[];
+  /** The patches of both configurations, if known. A held patch is in neither, even when it is deleted. */
+  readonly applied?: readonly string[] | undefined;
   readonly textOf: (protoSpec: Uint8Array) => string;
 }
 
@@ -73,7 +75,7 @@ export function findSuspects(facts: SuspectFacts): SuspectPatch[] {
   const { machine, history, goodMs, changedMs, diff, earlier, textOf } = facts;
   const past = history.filter(({ type, timeMs }) =>
     type === ConfigPatch.type && timeMs <= changedMs
-  );
+  ).filter(({ id }) => facts.applied?.includes(id) ?? true);
   const latest = new Set(facts.changed?.map((patch) => past.find(({ id }) => id === patch)));
   const changes = past.filter((change) => change.timeMs > goodMs || latest.has(change));
   const effectOf = (content: PastChange["before"]): string =>

@@ -19,7 +19,11 @@ function patch(text: string, labels: Record<string, string> = OWN) {
 type Content = ReturnType<typeof patch> | undefined;
 
 /** The machine got its last good configuration at 10, and the failing one at 20. */
-function suspects(changes: [number, string, Content, Content][], earlier: string[] = []) {
+function suspects(
+  changes: [number, string, Content, Content][],
+  earlier: string[] = [],
+  applied?: string[],
+) {
   return findSuspects({
     machine: { id: "w1", labels: OWN },
     history: changes.toReversed().map(([timeMs, id, before, after]) =>
@@ -32,6 +36,7 @@ function suspects(changes: [number, string, Content, Content][], earlier: string
     goodMs: 10,
     changedMs: 20,
     diff: DIFF,
+    applied,
     earlier: earlier.map((id) => create(SuspectPatchSchema, { id })),
     textOf: (bytes) => new TextDecoder().decode(bytes),
   }).map((one) => `${one.id} ${one.firstChange}-${one.lastChange}${one.isInDiff ? " diff" : ""}`);
@@ -57,6 +62,16 @@ Deno.test("deleting or disabling a patch is a change too", () => {
   const disabled = { ...rack, labels: { ...OWN, [LABEL_DISABLED]: "" } };
   deepStrictEqual(suspects([[11, "rack", rack, undefined]]), ["rack 11-11 diff"]);
   deepStrictEqual(suspects([[11, "rack", rack, disabled]]), ["rack 11-11 diff"]);
+});
+
+Deno.test("deleting a patch after its rollback is not blamed for the machine's next failure", () => {
+  const changes: Parameters<typeof suspects>[0] = [[11, "held", patch(BAD), undefined], [
+    12,
+    "next",
+    undefined,
+    patch(BAD),
+  ]];
+  deepStrictEqual(suspects(changes, [], ["next"]), ["next 12-12 diff"]);
 });
 
 Deno.test("a later patch is blamed only after the earlier suspect is gone", () => {
