@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, fail, strictEqual } from "node:assert/strict";
+import { listeningFrom } from "../../lib/base/testing_clock.ts";
+import type { CallEvents } from "../../lib/rpc/grpc/client_call.ts";
 import { systemClock } from "../../lib/base/clock.ts";
 import { CodedError } from "../../lib/base/errors.ts";
 import { silentLogger } from "../../lib/base/log.ts";
@@ -26,9 +28,11 @@ async function startFixture(failure?: CodedError, clock = systemClock) {
     updates.arrived = Promise.withResolvers();
   };
   const refusal = new CodedError("permissionDenied", "resource type is not supported");
+  const watches: CallEvents[] = [];
   const channel: Pick<TalosSession["channel"], "connect" | "subscribe"> = {
     connect: () => failure ? Promise.reject(failure) : Promise.resolve(),
     subscribe: (_path, _request, events) => {
+      watches.push(events);
       events.onEnd(failure ?? refusal);
       return { pause: () => {}, resume: () => {}, cancel: () => {} };
     },
@@ -79,6 +83,10 @@ async function startFixture(failure?: CodedError, clock = systemClock) {
     answer: (index: number) => answers[index]?.resolve(ANSWER),
     until: async (isTrue: () => boolean) => {
       while (!isTrue()) await updates.arrived.promise;
+    },
+    cutOff: () => {
+      failure = new CodedError("unavailable", "The connection was closed");
+      watches.at(-1)?.onEnd(failure);
     },
     asked: () => answers.length,
     [Symbol.asyncDispose]: async () => {
@@ -167,3 +175,23 @@ Deno.test("a machine's next session does not wait for the first sessions of othe
   await fixture.until(() => fixture.asked() > 128 && fixture.asked() === opened.length);
   deepStrictEqual([opened.length, opened.at(-1)], [130, "boot-2"]);
 });
+
+for (const [stallMs, expected] of [[180_000, "reconnecting"], [10_000, "down"]] as const) {
+  Deno.test(`a session that ends after a stall of ${stallMs} ms is ${expected}`, async () => {
+    let nowMs = 0;
+    await using fixture = await startFixture(undefined, {
+      nowMs: () => nowMs,
+      sleep: (_ms, signal) => systemClock.sleep(1, signal),
+      listening: () => listeningFrom(0, [600_000 - stallMs, 600_000]),
+    });
+    const { talosCache, told, until } = fixture;
+    talosCache.follow(TARGET);
+    await until(() => fixture.asked() === 1);
+    fixture.answer(0);
+    await until(() => told.length === 1);
+    nowMs = 600_000;
+    fixture.cutOff();
+    await until(() => told.length === 2);
+    deepStrictEqual(told, ["boot-1 up", `boot-1 ${expected}`]);
+  });
+}

@@ -73,7 +73,7 @@ async function measure(directory: string): Promise<void> {
   await untilAll(state, IS_AVAILABLE, count, AbortSignal.timeout(JOIN_MS));
   await Deno.writeTextFile(`${directory}/patch.yaml`, PATCH);
   const size = [`--control-planes=${CONTROL_PLANES}`, `--workers=${WORKERS}`];
-  const wait = ["--yes", "--wait", "--timeout=20m"];
+  const wait = ["--yes", "--wait", "--timeout=40m"];
   const commands = {
     "creation": ["cluster", "create", "edge", `--talos=${TALOS_VERSION}`, ...size, ...wait],
     "backup": ["backup", "create", "edge"],
