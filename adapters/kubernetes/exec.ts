@@ -9,6 +9,7 @@
 
 import { Buffer } from "node:buffer";
 import { randomBytes } from "node:crypto";
+import { setListeningTimeout } from "../../lib/base/event_loop_lag.ts";
 import { CodedError, formatError } from "../../lib/base/errors.ts";
 import { readText } from "../../lib/rpc/http1/client.ts";
 import { failureOf, MAX_REASON } from "./api_errors.ts";
@@ -47,7 +48,12 @@ const [CONTINUATION, BINARY] = [0, 2];
 export function createExec(caller: Pick<KubernetesCaller, "stream">): Exec {
   return async (target, { namespace, pod, command }, options = {}) => {
     const query = new URLSearchParams(command.map((word) => ["command", word]));
-    const timeout = AbortSignal.timeout(options.timeoutMs ?? SLOW_CALL_MS);
+    const expired = new AbortController();
+    const timeout = expired.signal;
+    const cancelTimeout = setListeningTimeout(
+      () => expired.abort(),
+      options.timeoutMs ?? SLOW_CALL_MS,
+    );
     try {
       const response = await caller.stream(target, {
         method: "GET",
@@ -67,6 +73,8 @@ export function createExec(caller: Pick<KubernetesCaller, "stream">): Exec {
       options.signal?.throwIfAborted();
       const cause = timeout.aborted ? "the kubelet does not answer" : formatError(error);
       throw new CodedError("unavailable", cause);
+    } finally {
+      cancelTimeout();
     }
   };
 }

@@ -2,6 +2,7 @@
 
 /** Sends a GET request to a Service through the API server's proxy. @module */
 
+import { setListeningTimeout } from "../../lib/base/event_loop_lag.ts";
 import { CodedError } from "../../lib/base/errors.ts";
 import { readText } from "../../lib/rpc/http1/client.ts";
 import type { KubernetesCaller } from "./caller.ts";
@@ -52,7 +53,7 @@ export function serviceProxyCalls(caller: Pick<KubernetesCaller, "stream">): Ser
     getFromService: async (target, request, { signal }) => {
       const { namespace, service, port, path, maxBytes, timeoutMs } = request;
       const ended = new AbortController();
-      const timer = setTimeout(() => ended.abort(), timeoutMs);
+      const cancelTimeout = setListeningTimeout(() => ended.abort(), timeoutMs);
       try {
         const response = await caller.stream(target, {
           method: "GET",
@@ -69,7 +70,7 @@ export function serviceProxyCalls(caller: Pick<KubernetesCaller, "stream">): Ser
         if (signal.aborted || !ended.signal.aborted) throw error;
         throw new CodedError("deadlineExceeded", `No answer within ${timeoutMs} ms`);
       } finally {
-        clearTimeout(timer);
+        cancelTimeout();
       }
     },
   };

@@ -291,8 +291,7 @@ async function callOnce(
   signal: AbortSignal,
 ): Promise<InspectionResult | undefined> {
   try {
-    const bounded = AbortSignal.any([signal, AbortSignal.timeout(CALL_MS)]);
-    const { links, isAuthenticated } = await talos.links(target, { signal: bounded });
+    const { links, isAuthenticated } = await talos.links(target, { signal, timeoutMs: CALL_MS });
     const cards = physicalMacAddresses(links);
     return cards.length === 0 ? undefined : { isMember: isAuthenticated, cards };
   } catch {
