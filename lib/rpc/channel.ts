@@ -18,6 +18,7 @@ import { type CallEvents, type CallOptions, ClientCall } from "./grpc/client_cal
 import { ClientStream, type RawStream } from "./grpc/client_stream.ts";
 import { FrameReader } from "./http2/frame_reader.ts";
 import { Http2Code } from "./http2/frames.ts";
+import { refuseAbove } from "./http2/goaway.ts";
 import type { HeaderTemplate } from "./http2/hpack_encoder.ts";
 import { type Limits, withLimits } from "./http2/limits.ts";
 import { requestTemplate } from "./grpc/request_template.ts";
@@ -387,15 +388,5 @@ class LazyChannel implements Channel {
 
   #wakeAll(): void {
     for (const wake of this.#roomWaiters.splice(0)) wake();
-  }
-}
-
-/** Resets the streams that, according to the peer's GOAWAY, were not processed. */
-function refuseAbove(session: Session, lastStreamId: number): void {
-  for (const stream of [...session.streams.values()]) {
-    if (stream.id <= lastStreamId) continue;
-    session.forget(stream, true);
-    stream.release();
-    stream.events.onReset(Http2Code.RefusedStream);
   }
 }

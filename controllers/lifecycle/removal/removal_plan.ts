@@ -17,7 +17,6 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { listenedMs } from "../../../lib/base/listening.ts";
-import { sh } from "../../../lib/base/shell.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import {
@@ -32,11 +31,6 @@ import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import { type ConfigStatusFacts, kept } from "../config_facts.ts";
 import type { RemovalAction, RemovalFacts } from "./removal_facts.ts";
 import {
-  describeForceRemoval,
-  OPERATOR_TIMEOUT_MS,
-  withTimeoutNotice,
-} from "../../safety/etcd/overdue.ts";
-import {
   AWAY_MS,
   CALL_IGNORED_MS,
   CLEAN_UP_MS,
@@ -49,6 +43,7 @@ import type { Reason } from "../../../lib/base/reason.ts";
 import { FINAL_CHECK_POLL_MS } from "../../rollout/disruption/final_check.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { findWorkerWait } from "./workers_behind.ts";
+import { disconnectedMessage, forceRemoveAdvice, timeoutMessage } from "./removal_messages.ts";
 
 /** The result of a step. */
 type Outcome =
@@ -252,19 +247,6 @@ function waitForEtcd(situation: Situation, reason: string): Outcome {
   return { kind: "wait", waiting };
 }
 
-function timeoutMessage(
-  { elapsedMs, current }: Situation,
-  reason = "bring the other control planes back",
-): string | undefined {
-  if (elapsedMs < OPERATOR_TIMEOUT_MS) return undefined;
-  return withTimeoutNotice(elapsedMs, reason, describeForceRemoval(current.metadata.id));
-}
-
-/** Advice on how to force the removal. */
-function forceRemoveAdvice({ current }: Situation): string {
-  return `force-remove the machine with "${sh`batuta ctl machine release ${current.metadata.id}`}"`;
-}
-
 /** Resets the machine, and waits until it has no configuration. */
 function resetStep(situation: Situation): Outcome {
   const { facts, removal, triedMs } = situation;
@@ -294,13 +276,6 @@ function waitForConnection(situation: Situation): Outcome {
 
 function msSinceReset({ removal, progress }: Situation): number {
   return removal.nowMs - instantMs(progress.resetAt);
-}
-
-function disconnectedMessage({ progress: { resetAt } }: Situation): string {
-  const toldAt = resetAt && new Date(instantMs(resetAt)).toISOString();
-  return toldAt === undefined
-    ? "the machine must be reset and is not connected"
-    : `the machine accepted a reset at ${toldAt} and has not come back`;
 }
 
 function maintenanceOutcome({ facts, current, progress, elapsedMs }: Situation): Outcome {
