@@ -4,8 +4,8 @@
  * Creates a cluster over a slow and lossy line, patches its network, upgrades it and backs it up,
  * with `batuta ctl` and the default timers. Fails if one of the commands fails.
  *
- * Usage: `slow_line_bench.ts [ROUND_TRIP_MS]`. The whole run takes longer than a benchmark without
- * a size may, so then the cluster has one machine instead of four.
+ * Usage: `slow_line_bench.ts [ROUND_TRIP_MS]`. Four machines at 1,200 ms take about 40 minutes.
+ * Without a size, the cluster has one machine at 600 ms.
  *
  * @module
  */
@@ -22,7 +22,7 @@ import { sized } from "./figures.ts";
 import { type Goal, logUnexpectedExit, untilAll } from "./fleet_client.ts";
 import { secondsSince, show } from "./fleet_site.ts";
 
-const ROUND_TRIP_MS = Number(Deno.args[0] ?? sized(1_200, 100));
+const ROUND_TRIP_MS = Number(Deno.args[0] ?? sized(600, 100));
 const [CONTROL_PLANES, WORKERS] = Deno.args.length > 0 ? [3, 1] : [1, 0];
 
 /** The share of datagrams that are lost, in each direction. */

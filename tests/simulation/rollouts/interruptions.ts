@@ -2,6 +2,8 @@
 
 /** The columns of the table in which something else happens during a rollout. @module */
 
+import { peekResource } from "../../../lib/cosi/typed.ts";
+import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 import type { Machine } from "../safety/machine.ts";
 import type { Call } from "./calls.ts";
 import { type Cell, GATE_MS, NEXT_MS, STOPPED_MS } from "./cell.ts";
@@ -106,8 +108,10 @@ export async function serverIsDownForLong(cell: Cell): Promise<void> {
   const { site } = cell;
   site.downtimeMs = 2 * NEXT_MS;
   await cell.start();
-  await cell.reaches(1);
-  await site.step();
+  const { id } = await cell.reaches(1);
+  const isInGate = (): boolean =>
+    peekResource(site.world.state, MachineObservation, id)?.spec.verdicts[0] !== undefined;
+  if (cell.operation.reboots > 0) await site.until(`${id} is in its health gate`, isInGate);
   site.server?.crashAfter(0);
   await site.until("the server crashes", () => site.server === undefined);
   await site.pass(site.downtimeMs);
