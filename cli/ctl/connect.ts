@@ -33,6 +33,8 @@ import { findKeyCa, findKeyVariable, findSigner, openLogin } from "./login/crede
 export type ConnectOptions = {
   /** Set for a command with `--wait`. */
   readonly subjects?: Subjects | undefined;
+  /** Replaces the network for a server in the same process. No command line can set it. */
+  readonly openLocalChannel?: (() => Channel) | undefined;
   readonly endpoint?: string | undefined;
   /** The name of a saved context. */
   readonly context?: string | undefined;
@@ -132,6 +134,7 @@ function usesOwnLogin({ context }: ConnectOptions): boolean {
 
 /** Connects using the options, the environment and the saved logins; see {@linkcode connectTo}. */
 export async function openChannel(options: ConnectOptions): Promise<Channel> {
+  if (options.openLocalChannel !== undefined) return options.openLocalChannel();
   const selection = selectServer(options);
   const { server } = selection;
   if (usesOwnLogin(options)) return await connectToContext(options.context ?? "", options.ca);

@@ -26,13 +26,7 @@ import { JoinToken } from "../../resources/link/join_token.ts";
 import { Link } from "../../resources/link/link.ts";
 import { MachineStatus } from "../../resources/machine/machine.ts";
 import { MaintenanceTask } from "../../resources/machine/maintenance_task.ts";
-import { Controller } from "../../resources/system/meta.ts";
-import {
-  ControllerWait,
-  LABEL_ITEM_ID,
-  LABEL_ITEM_TYPE,
-  LABEL_OPEN_WAIT,
-} from "../../resources/system/controller_wait.ts";
+import { ENGINE_STATUS_TYPES } from "./engine_status.ts";
 import { TalosSessionStatus } from "../../resources/talos/talos_session.ts";
 import { connectImageFactory } from "../api/schematics.ts";
 import { readInstallerVersion } from "../services/bundles/installer_version.ts";
@@ -194,13 +188,7 @@ export function startControllers(
     controllers,
     reconcilers: reconcilersOf(state, kubernetes, clock),
     clock,
-    shows: {
-      controllers: Controller,
-      waits: ControllerWait,
-      itemTypeLabel: LABEL_ITEM_TYPE,
-      itemIdLabel: LABEL_ITEM_ID,
-      openLabel: LABEL_OPEN_WAIT,
-    },
+    shows: ENGINE_STATUS_TYPES,
     startup: startupOf(state.snapshot(Link).length, talosCache.isBusy),
     destroys: DESTROYED_TYPES,
     logger: log,

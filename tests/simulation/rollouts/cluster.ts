@@ -45,6 +45,8 @@ export interface Layout {
 /** The options of a run. */
 export interface ClusterOptions extends Partial<Layout> {
   readonly seed?: number;
+  /** Runs before the server starts. */
+  readonly prepare?: (site: RolloutSite) => void;
   /** The keys of `risks` that differ from the defaults. */
   readonly risks?: Content<typeof RiskPolicy>["spec"];
 }
@@ -72,7 +74,7 @@ const SNAPSHOTS = new Map<string, Snapshot>();
 
 /** A healthy cluster whose server has just started, and has nothing to do. */
 export async function startCluster(
-  { seed = 1, risks = {}, ...chosen }: ClusterOptions = {},
+  { seed = 1, risks = {}, prepare, ...chosen }: ClusterOptions = {},
 ): Promise<RolloutSite> {
   const layout = { ...LAYOUT, ...chosen };
   const key = JSON.stringify(layout);
@@ -82,6 +84,7 @@ export async function startCluster(
   await bootMachines(site.world, snapshot, layout);
   await site.world.restore(snapshot.resources);
   await site.user.edit(RiskPolicy, RISK_POLICY_ID, risks);
+  prepare?.(site);
   await site.pass(3 * site.stepMs);
   site.world.trace.length = 0;
   site.world.note(`control planes: ${site.controlPlanes.map(({ id }) => id).join(" ")}`);

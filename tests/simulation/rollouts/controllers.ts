@@ -77,12 +77,13 @@ const PLAIN_VOLUME = {
   failedSlots: [],
 } as const;
 
-/** Every controller that takes part in a rollout. */
+/** Every controller that takes part in a rollout, and those whose names begin with one of `extra`. */
 export function listRolloutControllers(
   state: State,
   ports: Ports,
   api: Api,
   network: Network,
+  extra: readonly string[] = [],
 ): Controller[] {
   const { world } = network;
   const { read } = machineCalls(network);
@@ -120,6 +121,7 @@ export function listRolloutControllers(
     get: (known, name) => Reflect.get(known, name) ?? { clock: world.clock },
   });
   return controllerCatalogue(adapters as Adapters).filter(({ name }) =>
+    extra.some((start) => name.startsWith(start)) ||
     !LEFT_OUT.some((start) => name.startsWith(start))
   );
 }

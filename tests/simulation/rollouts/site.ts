@@ -11,6 +11,7 @@ import { Client } from "../safety/client.ts";
 import { type Machine, withShortIds } from "../safety/machine.ts";
 import { Server } from "../safety/server.ts";
 import { World } from "../safety/world.ts";
+import type { Judge } from "../safety/network.ts";
 import { CallLog } from "./calls.ts";
 import { listRolloutControllers } from "./controllers.ts";
 import { PendingCrypto } from "./pending_crypto.ts";
@@ -49,13 +50,17 @@ export class RolloutSite implements AsyncDisposable {
   lacksNetwork: (machine: Machine) => boolean = () => false;
   /** Changes the ports of the next server process, for example to hide evidence from it. */
   wrapPorts: (ports: Ports) => Ports = (ports) => ports;
+  /** The beginnings of the names of further controllers that the next server process runs. */
+  extraControllers: readonly string[] = [];
+  /** Hears of the calls of the next server process. */
+  judge: Judge;
   readonly #crypto = new PendingCrypto();
   #restartMs = 0;
   #waits = new Set<string>();
 
   constructor(seed: number) {
     this.world = new World(seed);
-    this.calls = new CallLog(this.world);
+    this.judge = this.calls = new CallLog(this.world);
     this.user = new RolloutUser(this.world, new Client(this));
     // Plans yield by real time, which would make a run unrepeatable.
     longLoops.isSpent = () => false;
@@ -90,10 +95,15 @@ export class RolloutSite implements AsyncDisposable {
     if (world.nowMs >= this.#restartMs) {
       this.server ??= new Server(
         world,
-        this.calls,
+        this.judge,
         noMetrics,
         (state, ports, ...rest) =>
-          listRolloutControllers(state, this.wrapPorts(withOutcomes(ports, world)), ...rest),
+          listRolloutControllers(
+            state,
+            this.wrapPorts(withOutcomes(ports, world)),
+            ...rest,
+            this.extraControllers,
+          ),
       );
     }
     world.advance();

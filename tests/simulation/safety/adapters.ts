@@ -13,6 +13,7 @@ import {
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import {
+  LABEL_AVAILABLE,
   LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
   LABEL_CONNECTED,
@@ -135,12 +136,13 @@ export class Adapters {
         hardware,
         schematic,
         platformMetadata: { platform: "metal" },
-        network: { addresses: [`${machine.address}/24`] },
+        cluster: labels?.[LABEL_CLUSTER] ?? "",
+        network: { hostname: machine.hostname, addresses: [`${machine.address}/24`] },
       },
       labels: {
         ...machine.isProvided ? machine.origin : { pool: "" },
         ...isConnected && { [LABEL_CONNECTED]: "" },
-        ...labels ?? (isFree ? { [LABEL_READY_TO_USE]: "" } : {}),
+        ...labels ?? (isFree ? { [LABEL_AVAILABLE]: "", [LABEL_READY_TO_USE]: "" } : {}),
       },
     });
     if (isReachable) this.#reportCopies(machine);

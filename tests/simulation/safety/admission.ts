@@ -4,9 +4,10 @@
 
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
-import { hardwareUuidOf } from "../../../resources/link/identity.ts";
+import { describeClaim, hardwareUuidOf } from "../../../resources/link/identity.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { type Claimants, createClaimants } from "../../../server/join/claimants.ts";
+import { createJoinRefusals, type JoinRefusals } from "../../../server/join/refusals.ts";
 import type { Machine } from "./machine.ts";
 import type { World } from "./world.ts";
 
@@ -16,15 +17,13 @@ const COPY_UUID = "cccccccc-0000-4000-8000-000000000000";
 export class Admission {
   readonly claimants: Claimants;
   readonly #world: World;
+  readonly #refusals: JoinRefusals;
 
   constructor(world: World) {
     const { state, clock } = world;
     this.#world = world;
-    this.claimants = createClaimants({
-      state,
-      clock,
-      refusals: { clear: () => Promise.resolve() },
-    });
+    this.#refusals = createJoinRefusals(state, clock);
+    this.claimants = createClaimants({ state, clock, refusals: this.#refusals });
   }
 
   /** Answers the join requests that present this machine's node token. */
@@ -38,6 +37,7 @@ export class Admission {
     if (link === undefined || !isClaimed) return machine.claimedSinceMs = undefined;
     const claimant = isCopy ? { uuid: COPY_UUID, publicKey: "copy" } : { uuid, publicKey: boot };
     await this.claimants.record(link, { ...claimant, address, isCopy });
+    await this.#refusals.record(id, describeClaim(id, { ...claimant, address, isCopy }), address);
     machine.claimedSinceMs ??= nowMs;
   }
 }

@@ -19,7 +19,7 @@ import {
   createNodePort,
   type NodePort,
 } from "../../../controllers/clusters/allocation/node_port.ts";
-import type { ChangePort, HistoryPort } from "../../../controllers/shared/change_port.ts";
+import type { ChangePort } from "../../../controllers/shared/change_port.ts";
 import type { ChangeSetService } from "../../../proto/gen/batuta/change_set_pb.ts";
 import type { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
@@ -38,8 +38,9 @@ import {
   createRequestPort,
   type RequestPort,
 } from "../../../controllers/rollout/disruption/request_port.ts";
+import { createCliServices, RETENTION_MS, type ServiceParts } from "./services.ts";
 import type { Ports } from "./ports.ts";
-import { machineAccess } from "./machine_access.ts";
+import { bootIdService, machineAccess } from "./machine_access.ts";
 import type { Network } from "./network.ts";
 import { withRecording } from "../../../server/changes/history/recording.ts";
 
@@ -50,10 +51,12 @@ export interface Api {
   /** The change sets of git sources. */
   readonly changePort: ChangePort;
   /** The changes that this process has made for clients. */
-  readonly history: HistoryPort;
+  readonly history: ChangeHistory;
   /** Shares its lock with the requests. */
   readonly nodePort: NodePort;
   readonly requestPort: RequestPort;
+  /** Creates all services that the CLI calls. */
+  createServices(runtime: ServiceParts["runtime"]): Service[];
   /** A write without a plan, as from `omnictl`. */
   write(verb: "create" | "update", draft: ResourceDraft): Promise<void>;
   /** A deletion without a plan. */
@@ -75,7 +78,7 @@ export function createApi(network: Network, ports: Ports, mayFail: () => void): 
     types: CATALOGUE,
     decompressor: createDecompressor(),
   };
-  const book = new ChangeHistory(state, world.clock, 60_000);
+  const book = new ChangeHistory(state, world.clock, RETENTION_MS);
   const policy = withRecording(createPolicy(base), { ...base, book });
   const parts = { ...base, policy, book };
   const sources: ConfigSources = { ...ports, patchText: ({ spec }) => spec.data };
@@ -90,10 +93,20 @@ export function createApi(network: Network, ports: Ports, mayFail: () => void): 
     answers: (id) => Promise.resolve(world.machine(id).isReachable),
   });
   const caller = { path: "", metadata: new Metadata([]), remoteAddress: "", signal } as CallContext;
+  const changeSetService = createChangeSetService(changeSets, run);
+  const changes = createChangePort(authorizer, changeSets);
   return {
-    changeSets: clientOf(createChangeSetService(changeSets, run), caller),
+    createServices: (
+      runtime,
+    ) => [
+      changeSetService,
+      operations,
+      bootIdService(network),
+      ...createCliServices({ ...parts, changes, runtime, signal }),
+    ],
+    changeSets: clientOf(changeSetService, caller),
     machines: clientOf(operations, caller),
-    changePort: createChangePort(authorizer, changeSets),
+    changePort: changes,
     history: book,
     nodePort: createNodePort(state),
     requestPort: createRequestPort(state),

@@ -2,6 +2,7 @@
 
 /** The etcd calls of the Talos API. @module */
 
+import { nameOfBackup } from "../../../adapters/backups/archive.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
 import type { BackupPorts } from "../../../controllers/clusters/backup/backup_target.ts";
 import type { DefragmentationPorts } from "../../../controllers/safety/etcd/defragmentation.ts";
@@ -121,7 +122,7 @@ async function* emptySnapshot(): AsyncGenerator<Uint8Array> {}
 
 /** The calls of an etcd restore. Snapshots have no content here; the simulation `restore` follows that. */
 export function restorePorts(network: Network): BackupPorts {
-  const { world: { etcd, clock }, oracle } = network;
+  const { world: { etcd, clock, etcdBackups: backups }, oracle } = network;
   const { read, write } = machineCalls(network);
   const etcdDisk: EtcdDiskApi = {
     inspect: (target) => read(target, (machine) => inspect(machine, etcd)),
@@ -157,9 +158,14 @@ export function restorePorts(network: Network): BackupPorts {
         Promise.resolve({ uuid, cluster: "", createdMs: clock.nowMs(), versions }),
       read: emptySnapshot,
       probe: unexpected,
-      check: unexpected,
-      list: unexpected,
-      save: unexpected,
+      check: () => Promise.resolve(),
+      list: () => Promise.resolve(backups.toReversed()),
+      save() {
+        const createdMs = clock.nowMs();
+        const backup = { name: nameOfBackup(createdMs), createdMs, sizeBytes: 0 };
+        backups.push(backup);
+        return Promise.resolve(backup);
+      },
       remove: unexpected,
     }),
   };

@@ -61,6 +61,8 @@ export interface Surroundings {
 /** One machine. Time passes only by {@linkcode Machine.advance}. */
 export class Machine {
   readonly id: string;
+  /** Without one, messages show the UUID. */
+  hostname = "";
   address: string;
   disks: Disks;
   stage: Stage = "maintenance";

@@ -4,7 +4,8 @@
 
 import { fromBinary } from "@bufbuild/protobuf";
 import type { Channel } from "../../../lib/rpc/channel.ts";
-import { encodeMessage } from "../../../lib/rpc/grpc/service.ts";
+import { MachineService } from "../../../proto/gen/talos/machine_pb.ts";
+import { encodeMessage, implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import { StorageService } from "../../../proto/gen/talos/storage_pb.ts";
 import type { MachineAccess } from "../../../server/services/operations/destructive_calls.ts";
 import type { Machine } from "./machine.ts";
@@ -53,4 +54,18 @@ function listDisks(machine: Machine): Uint8Array {
     systemDisk: isSystemDisk,
   }));
   return encodeMessage(StorageService.method.disks.output, { messages: [{ disks }] });
+}
+
+/** The one call that the CLI makes through the Talos proxy: it reads the boot ID of a machine. */
+export function bootIdService(network: Network): Service {
+  return implementService(MachineService, {
+    async *read({ path }, { metadata }) {
+      if (!path.endsWith("/boot_id")) await unexpected();
+      const { id: machineId, boot } = network.world.machine(String(metadata.get("nodes")));
+      yield await machineCalls(network).read(
+        { machineId, boot },
+        ({ boots }) => ({ bytes: new TextEncoder().encode(String(boots)) }),
+      );
+    },
+  });
 }

@@ -24,6 +24,8 @@ import {
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { MachineRequestStatus } from "../../../resources/provider/machine_request.ts";
 import { type Api, createApi } from "./api.ts";
+import type { Service } from "../../../lib/rpc/grpc/service.ts";
+import { ENGINE_STATUS_TYPES } from "../../../server/start/engine_status.ts";
 import { Adapters } from "./adapters.ts";
 import { createPorts } from "./ports.ts";
 import { CLUSTER, type World } from "./world.ts";
@@ -52,6 +54,7 @@ export class Server {
   #pointsLeft = Infinity;
   /** The same for the writes of requests alone. */
   #requestPointsLeft = Infinity;
+  #services: Service[] | undefined;
   #work = { atMs: 0, count: 0 };
 
   constructor(world: World, oracle: Judge, metrics = noMetrics, listControllers = controllersOf) {
@@ -96,6 +99,7 @@ export class Server {
         this.adapters.admission.claimants,
         restoreCheckReconciler({ ...ports, state: world.state, log }),
       ],
+      ...world.publishesWaits && { shows: ENGINE_STATUS_TYPES },
       destroys: [
         Cluster,
         MachineSet,
@@ -142,6 +146,11 @@ export class Server {
     world.violate("progress", "controllers keep working while no time passes");
     this.#pointsLeft = -1;
     void this.#runtime.stop();
+  }
+
+  /** The services that the CLI calls. */
+  get services(): readonly Service[] {
+    return this.#services ??= this.api.createServices(this.#runtime);
   }
 
   get isDead(): boolean {

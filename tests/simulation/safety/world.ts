@@ -2,6 +2,7 @@
 
 /** The machines, etcd, Nodes and volumes of one run. They outlive the server. @module */
 
+import type { StoredBackup } from "../../../adapters/backups/archive.ts";
 import { commitOf } from "../../../adapters/git/testing_checkout.ts";
 import { createState, type StateCore } from "../../../lib/cosi/state/core.ts";
 import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
@@ -44,12 +45,16 @@ export class World {
   readonly etcd = new Etcd();
   readonly profile: Profile;
   readonly databases = new Databases();
+  /** The oldest is first. */
+  readonly etcdBackups: StoredBackup[] = [];
   readonly probePods = new BarePodTable();
   readonly machines: Machine[] = [];
   readonly nodes = new Map<string, Node>();
   volumes: Volume[] = [];
   /** As with Longhorn's default, a PodDisruptionBudget keeps the last replica from a drain. */
   readonly protectsLastReplica: boolean;
+  /** The next server stores its waits, which `explain` needs and which takes time. */
+  publishesWaits = false;
   /** The health check Job fails. */
   isJobFailing = false;
   /** The server's watches of Nodes and static pods have no answer. */

@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Runs the real `batuta ctl` in this process and in virtual time. @module */
+
+import type { CommandUnknownOpts } from "@commander-js/extra-typings";
+import { ctlCommand } from "../../../cli/ctl/command.ts";
+import { type Clock, systemClock } from "../../../lib/base/clock.ts";
+import { formatError } from "../../../lib/base/errors.ts";
+import { nextTick } from "../../../lib/base/tick.ts";
+import type { Service } from "../../../lib/rpc/grpc/service.ts";
+import { openLocalChannel } from "./local_channel.ts";
+
+/** The server that a command calls. */
+export interface CtlTarget {
+  readonly services: readonly Service[];
+  readonly clock: Clock;
+  /** Lets one step of time pass. */
+  step(): Promise<void>;
+}
+
+/** The end of a command. The user interrupts one that waits for too long. */
+export interface CtlResult {
+  readonly outcome: "succeeded" | "failed" | "interrupted";
+  /** Standard output and standard error together. */
+  readonly output: string;
+}
+
+/** A command that has not ended after this many turns of the event loop waits for the clock. */
+const TURNS = 30;
+
+/** Runs the words after `batuta ctl`, and answers each question with yes. */
+export async function runCtl(
+  { services, clock, step }: CtlTarget,
+  args: readonly string[],
+  patienceMs: number,
+): Promise<CtlResult> {
+  await loadImplementations();
+  const interrupt = new AbortController();
+  const ctl = withoutExit(ctlCommand(args[0]));
+  ctl.setOptionValue("openLocalChannel", () => openLocalChannel(services, interrupt.signal));
+  let output = "";
+  using _process = redirectProcess(clock, (text) => output += text);
+  let outcome: CtlResult["outcome"] | undefined;
+  ctl.parseAsync([...args, "--yes"], { from: "user" }).then(
+    () => outcome = Deno.exitCode === 0 ? "succeeded" : "failed",
+    (error) => {
+      outcome = interrupt.signal.aborted ? "interrupted" : "failed";
+      output += outcome === "failed" ? `batuta: ${formatError(error)}\n` : "^C\n";
+    },
+  );
+  const endMs = clock.nowMs() + patienceMs;
+  for (let turn = 1; outcome === undefined; turn++) {
+    await (turn % TURNS === 0 ? step() : nextTick());
+    if (clock.nowMs() > endMs) interrupt.abort();
+  }
+  return { outcome, output };
+}
+
+let loading: Promise<unknown> | undefined;
+
+/** Commands import their code when they run. That takes real time, in which virtual time would pass. */
+function loadImplementations(): Promise<unknown> {
+  const folders = [
+    "cluster",
+    "explain",
+    "history",
+    "machine",
+    "maintenance",
+    "patch",
+    "risk",
+    "rollout",
+    "settings",
+    "staged_upgrades",
+    "adoption",
+  ];
+  return loading ??= Promise.all(folders.flatMap((name) => {
+    const folder = new URL(`../../../cli/ctl/${name}/`, import.meta.url);
+    return [...Deno.readDirSync(folder)].filter(({ name }) => !/(_test|testing)\.ts$/.test(name))
+      .map(({ name }) => import(new URL(name, folder).href));
+  }));
+}
+
+function withoutExit(command: CommandUnknownOpts): CommandUnknownOpts {
+  command.commands.forEach(withoutExit);
+  return command.exitOverride().configureOutput({ outputError: () => {} });
+}
+
+/** Replaces the clock and the output of the process, and takes the network away. */
+function redirectProcess(clock: Clock, write: (text: string) => void): Disposable {
+  const cleanup = new DisposableStack();
+  const replace = <T extends object, K extends keyof T>(object: T, key: K, value: T[K]): void => {
+    cleanup.adopt(object[key], (original) => void (object[key] = original));
+    object[key] = value;
+  };
+  replace(Date, "now", () => clock.nowMs());
+  replace(systemClock, "sleep", (ms, signal) => clock.sleep(ms, signal));
+  replace(Deno, "exitCode", 0);
+  replace(
+    Deno,
+    "connect",
+    (): Promise<never> => Promise.reject(new TypeError("A simulation has no network")),
+  );
+  for (const level of ["log", "warn", "error"] as const) {
+    replace(console, level, (...values: unknown[]) => write(`${values.join(" ")}\n`));
+  }
+  replace(Deno.stdout, "isTerminal", () => false);
+  replace(Deno.stdout, "writeSync", (bytes) => {
+    write(new TextDecoder().decode(bytes));
+    return bytes.length;
+  });
+  return cleanup;
+}

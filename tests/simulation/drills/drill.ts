@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Runs a drill: the operator reads only `explain`, does what it says first, and repeats. @module */
+
+import type { Remedy } from "../../../resources/reasons/remedy.ts";
+import { splitWords } from "../../../soulstack/hosts/ini.ts";
+import { MINUTE_MS } from "../rollouts/site.ts";
+import { CLUSTER } from "../safety/world.ts";
+import { listFaults } from "./health.ts";
+import { readProtections } from "./losses.ts";
+import { takeManualStep } from "./manual_steps.ts";
+import { type Scene, type SceneOptions, startScene } from "./scene.ts";
+
+/** The output of `explain -o json`. */
+interface Explanation {
+  readonly text: string;
+  readonly problems: readonly { readonly remedies: readonly Remedy[] }[];
+}
+
+/** Causes an incident. */
+export type Staging = (scene: Scene) => unknown;
+
+const MAX_STEPS = 3;
+/** The operator reads `explain` after the staging and each step, and then at this interval. */
+const READ_EVERY_MINUTES = 3;
+/** A cluster is stuck if neither the server nor the operator acts for this long. No timeout is longer. */
+const STUCK_MS = 20 * MINUTE_MS;
+const ENDLESS_MS = 90 * MINUTE_MS;
+
+/** Declares a drill as a test. */
+export function drill(name: string, stage: Staging, options: SceneOptions = {}): void {
+  Deno.test(name, async () => {
+    await using scene = await startScene(options);
+    await stage(scene);
+    const steps = await followAdvice(scene);
+    if (Deno.env.has("BATUTA_TIMELINE")) console.log(scene.site.timeline);
+    console.log(steps.map((step, at) => `${at + 1}. ${step}`).join("\n"));
+  });
+}
+
+/** Ends the incident, and returns the steps. Throws with the timeline if the advice fails. */
+async function followAdvice(scene: Scene): Promise<string[]> {
+  const { site, world } = scene;
+  const steps: string[] = [];
+  const startMs = world.changedMs = world.nowMs;
+  for (;;) {
+    await scene.wait(READ_EVERY_MINUTES);
+    const { problems: [first] } = await readExplanation(scene);
+    const faults = listFaults(scene);
+    if (first === undefined && faults.length === 0) break;
+    const step = await followFirstPossible(scene, first?.remedies ?? []);
+    if (step !== undefined) steps.push(step);
+    site.expect(`${MAX_STEPS} steps are enough: ${steps.join("; ")}`, steps.length <= MAX_STEPS);
+    const isStuck = world.nowMs - world.changedMs > STUCK_MS || world.nowMs - startMs > ENDLESS_MS;
+    site.expect(
+      `the advice ends the incident: ${faults.join(", ") || "explain still lists a problem"}`,
+      !isStuck,
+    );
+  }
+  site.expect("the staging causes an incident that needs the operator", steps.length > 0);
+  return steps;
+}
+
+async function readExplanation(scene: Scene): Promise<Explanation> {
+  const { outcome, output } = await scene.runQuietly(["explain", CLUSTER, "-o", "json"]);
+  scene.site.expect(`explain answers: ${output}`, outcome === "succeeded");
+  const explanation: Explanation = JSON.parse(output);
+  scene.world.note(`$ batuta ctl explain ${CLUSTER}\n${explanation.text}`);
+  return explanation;
+}
+
+async function followFirstPossible(
+  scene: Scene,
+  remedies: readonly Remedy[],
+): Promise<string | undefined> {
+  for (const remedy of remedies) {
+    if (remedy.action === "command") {
+      await runCommand(scene, remedy);
+      return remedy.command;
+    }
+    if (takeManualStep(scene, remedy.action, remedy.machines)) {
+      scene.world.command("manual step", remedy.description);
+      return remedy.description;
+    }
+    scene.world.note(`impossible: ${remedy.description}`);
+  }
+}
+
+async function runCommand(scene: Scene, { command, loss, machines }: Remedy): Promise<void> {
+  const { site, world, losses } = scene;
+  if (loss === "disk" || loss === "data") { for (const id of machines) losses.erasable.add(id); }
+  losses.acceptsDataLoss ||= loss === "data";
+  losses.acceptsOutage ||= ["availability", "protection", "data"].includes(loss);
+  const protections = readProtections(world);
+  const [_batuta, _ctl, ...args] = splitWords(command);
+  const { outcome, output } = await scene.run(args);
+  site.expect(`"${command}" works: ${output.trim().split("\n").at(-1)}`, outcome !== "failed");
+  site.expect(
+    `"${command}" names the protection that it turns off`,
+    loss === "protection" || readProtections(world) === protections,
+  );
+}

@@ -1,0 +1,284 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The cluster of a drill, and the actions that stage an incident in it. docs/internals/drills.md lists them. @module */
+
+import { publishDefinitions } from "../../../server/api/definitions.ts";
+import { CATALOGUE } from "../../../resources/catalogue.ts";
+import { NAMESPACES } from "../../../resources/namespaces.ts";
+import { ctl } from "../../../lib/base/shell.ts";
+import { splitWords } from "../../../soulstack/hosts/ini.ts";
+import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
+import { KubernetesHealthCheck } from "../../../resources/kubernetes/health_check.ts";
+import { SETTINGS } from "../../../resources/cluster/settings.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import type { ManualStep } from "../../../resources/reasons/remedy.ts";
+import { FeaturesConfig } from "../../../resources/system/server.ts";
+import { type CtlResult, runCtl } from "../cli/ctl.ts";
+import type { Call } from "../rollouts/calls.ts";
+import { type ClusterOptions, LAYOUT, plugIn, startCluster } from "../rollouts/cluster.ts";
+import { HookJobs, HOOKS } from "../rollouts/hook_jobs.ts";
+import { NEXT } from "../rollouts/operations.ts";
+import { MINUTE_MS, type RolloutSite } from "../rollouts/site.ts";
+import { IN_CLUSTER } from "../rollouts/user.ts";
+import { JOB } from "../safety/cluster.ts";
+import type { Machine } from "../safety/machine.ts";
+import { BAD_RELEASES, CRASHING, REFUSED, UNHEALTHY } from "../safety/versions.ts";
+import { CLUSTER, type World } from "../safety/world.ts";
+import { Losses } from "./losses.ts";
+
+/** The options of a drill. */
+export interface SceneOptions extends Omit<ClusterOptions, "prepare"> {
+  /** The number of free machines. */
+  readonly spares?: number;
+}
+
+/** The controllers that rollouts do without, and incidents need. */
+const INCIDENT_CONTROLLERS = [
+  "backup.Etcd",
+  "cluster.ControlPlaneStatus",
+  "etcd.",
+  "incident.",
+  "upgrade.Staged",
+  "upgrade.MachineExtensions",
+];
+
+/** Every other version of the drills is an upgrade from this one. */
+const FIRST_TALOS = "1.13.0";
+
+/** The operator interrupts a command that waits for longer. */
+const PATIENCE_MS = 5 * MINUTE_MS;
+
+/** Starts a healthy cluster. */
+export async function startScene({ spares = 2, ...options }: SceneOptions): Promise<Scene> {
+  const prepared = Promise.withResolvers<Scene>();
+  const prepare = (site: RolloutSite): void => prepared.resolve(new Scene(site, spares));
+  const { user, world } = await startCluster({
+    workers: 3,
+    talos: FIRST_TALOS,
+    ...options,
+    prepare,
+  });
+  await publishDefinitions(world.state, CATALOGUE, NAMESPACES);
+  await user.put(FeaturesConfig, "features", { spec: {} });
+  const badReleases = Object.values(BAD_RELEASES).map((patch) => `1.35${patch}`);
+  const compatibleKubernetesVersions = [LAYOUT.kubernetes, NEXT.kubernetes, ...badReleases];
+  for (const version of [FIRST_TALOS, NEXT.talos, CRASHING, REFUSED, UNHEALTHY]) {
+    await user.put(OfferedTalosVersion, version, {
+      spec: { version, compatibleKubernetesVersions },
+    });
+  }
+  return await prepared.promise;
+}
+
+/** Machines are named `cp-1`, `worker-1`, `spare-1` and so on. */
+export class Scene implements AsyncDisposable {
+  readonly site: RolloutSite;
+  readonly world: World;
+  readonly losses: Losses;
+  /** The number of machines that a healthy cluster has. */
+  readonly size: { controlPlanes: number; workers: number };
+  /** The manual steps that the operator cannot take. */
+  readonly impossible = new Set<ManualStep>();
+  /** The manual steps for faults that a drill has made itself. Each returns whether it was possible. */
+  readonly repairs = new Map<ManualStep, () => boolean>();
+  /** The conditions that each machine must meet in the end, by their descriptions. */
+  readonly goals = new Map<string, (machine: Machine) => boolean>();
+  hooks: HookJobs | undefined;
+  #spares = 0;
+
+  constructor(site: RolloutSite, spares: number) {
+    const { world, controlPlanes, workers } = site;
+    this.site = site;
+    this.world = world;
+    this.size = { controlPlanes: controlPlanes.length, workers: workers.length };
+    site.judge = this.losses = new Losses(world, site.calls);
+    site.extraControllers = INCIDENT_CONTROLLERS;
+    world.publishesWaits = true;
+    site.onStep.push(() => void site.server?.api.history.save().catch(() => {}));
+    controlPlanes.forEach((machine, at) => machine.hostname = `cp-${at + 1}`);
+    workers.forEach((machine, at) => machine.hostname = `worker-${at + 1}`);
+    while (this.#spares < spares) this.addSpare();
+  }
+
+  machine(name: string): Machine {
+    return this.world.machines.find(({ hostname }) => hostname === name) ??
+      this.world.machine(name);
+  }
+
+  /** Runs a command without adding it to the timeline. */
+  async runQuietly(args: readonly string[]): Promise<CtlResult> {
+    const { services } = await this.site.user.client.connect();
+    return await runCtl(
+      { services, clock: this.world.clock, step: () => this.site.step() },
+      args,
+      PATIENCE_MS,
+    );
+  }
+
+  /** Runs a command, which may fail. */
+  async run(args: readonly string[]): Promise<CtlResult> {
+    this.world.command(`$ ${ctl(...args)}`);
+    const result = await this.runQuietly(args);
+    this.world.note(`the command has ${result.outcome}:\n${result.output}`);
+    return result;
+  }
+
+  /** Runs the words after `batuta ctl`, which must succeed. The word `FILE` names a file with this text. */
+  async ctl(line: string, file = ""): Promise<void> {
+    using cleanup = new DisposableStack();
+    const path = cleanup.adopt(Deno.makeTempFileSync({ suffix: ".yaml" }), Deno.removeSync);
+    Deno.writeTextFileSync(path, file);
+    const { outcome, output } = await this.run(
+      splitWords(line).map((word) => word === "FILE" ? path : word),
+    );
+    this.site.expect(
+      `the staging runs "${line}": ${output.trim().split("\n").at(-1)}`,
+      outcome === "succeeded",
+    );
+  }
+
+  /** Creates a patch for the whole cluster. */
+  patch(name: string, yaml: string, options = ""): Promise<void> {
+    return this.ctl(`patch create ${name} --cluster ${CLUSTER} --file FILE ${options}`, yaml);
+  }
+
+  /** Starts the removal of a machine, after which the cluster is smaller. */
+  remove(name: string): Promise<void> {
+    const { id, isControlPlane } = this.machine(name);
+    this.losses.erasable.add(id);
+    this.size[isControlPlane ? "controlPlanes" : "workers"]--;
+    return this.ctl(`cluster scale ${CLUSTER} --remove ${name} --no-wait`);
+  }
+
+  async wait(minutes: number): Promise<void> {
+    await this.site.pass(minutes * MINUTE_MS);
+  }
+
+  /** Waits for the next such call to a machine whose name begins like this, and returns the name. */
+  async nextCall(action: Call["action"], prefix = ""): Promise<string> {
+    const { all, all: { length } } = this.site.calls;
+    const find = (): Call | undefined =>
+      all.slice(length).find((call) =>
+        call.action === action && call.machine.hostname.startsWith(prefix)
+      );
+    await this.site.until(
+      `the staging sees the call "${action}"`,
+      () => find() !== undefined,
+      20 * MINUTE_MS,
+    );
+    return find()?.machine.hostname ?? "";
+  }
+
+  addSpare(): void {
+    plugIn(this.world, FIRST_TALOS).hostname = `spare-${++this.#spares}`;
+  }
+
+  #strike(fault: string, names: readonly string[], strike: (machine: Machine) => void): void {
+    this.world.fault(fault, names.join(" "));
+    for (const name of names) strike(this.machine(name));
+  }
+
+  /** The machines stay off until the operator powers them on. */
+  powerOff(...names: string[]): void {
+    this.#strike("power off", names, (machine) => {
+      machine.isSwitchedOff = true;
+      machine.cutPower(Infinity);
+    });
+  }
+
+  /** No physical step brings the machines back. */
+  kill(...names: string[]): void {
+    this.#strike("dead", names, (machine) => {
+      machine.isDead = true;
+      machine.cutPower(Infinity);
+    });
+  }
+
+  /** The machines run, and reach neither the server nor each other. */
+  unplug(...names: string[]): void {
+    this.#strike(
+      "unplugged",
+      names,
+      (machine) => machine.tunnelCutUntilMs = machine.isolatedUntilMs = Infinity,
+    );
+  }
+
+  /** The kubelets crash until the next boot. */
+  crashKubelet(...names: string[]): void {
+    this.#strike("crashing kubelet", names, (machine) => {
+      machine.isHung = true;
+      machine.components?.breakKubelet();
+    });
+  }
+
+  replaceMainboard(name: string): void {
+    this.#strike("new mainboard", [name], (machine) => machine.replaceMainboard());
+  }
+
+  /** Somebody runs `talosctl reset`. */
+  resetByHand(name: string): void {
+    this.#strike("reset by hand", [name], (machine) => machine.reset());
+  }
+
+  /** A PodDisruptionBudget refuses to evict the application from these machines. */
+  blockDrain(...names: string[]): void {
+    this.#strike("tight PodDisruptionBudget", names, ({ id }) => {
+      const node = this.world.nodes.get(id);
+      if (node !== undefined) node.isProtected = true;
+    });
+  }
+
+  /** etcd reaches its quota. The named control planes also have no room for a defragmentation. */
+  fillEtcd(...fullDisks: string[]): void {
+    const { databases, etcd, nowMs } = this.world;
+    databases.fill(etcd.members, nowMs);
+    this.#strike(
+      "full etcd",
+      fullDisks,
+      ({ member }) => member && databases.freeBytes.set(member, 0),
+    );
+  }
+
+  /** Adds a health check that runs a Job. */
+  addHealthCheck(result: "passing" | "failing"): Promise<void> {
+    this.world.isJobFailing = result === "failing";
+    return this.site.user.put(KubernetesHealthCheck, "storage", {
+      spec: { job: JOB },
+      labels: IN_CLUSTER,
+    });
+  }
+
+  /** Adds hooks, one of whose Jobs fails. */
+  async addFailingHook(job: "before" | "after"): Promise<void> {
+    await this.site.stopServer();
+    this.hooks = new HookJobs(this.site);
+    this.hooks.failing = job === "before" ? "silence" : "expire";
+    await this.site.user.edit(Cluster, CLUSTER, {}, { [SETTINGS.hooks.key]: HOOKS });
+    await this.wait(0.5);
+  }
+
+  async restartServer(): Promise<void> {
+    this.world.fault("the server restarts");
+    await this.site.stopServer();
+  }
+
+  /** Backs up the server. The result restores that backup, which ends each permission to erase. */
+  backUpServer(): () => Promise<void> {
+    const backup = this.site.backUp();
+    return async () => {
+      this.world.fault("the server is restored");
+      this.losses.erasable.clear();
+      await this.site.restore(backup);
+      await publishDefinitions(this.world.state, CATALOGUE, NAMESPACES);
+    };
+  }
+
+  /** The incident is over only when each machine of the cluster also meets this condition. */
+  requireInTheEnd(description: string, isMet: (machine: Machine) => boolean): void {
+    this.goals.set(description, isMet);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.site[Symbol.asyncDispose]();
+  }
+}

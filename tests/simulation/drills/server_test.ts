@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
+// Drills in which the server was restored from a backup.
+
+import { drill } from "./drill.ts";
+
+drill("restored server: a worker has joined since the backup", async (scene) => {
+  const restore = scene.backUpServer();
+  await scene.ctl("cluster scale one --add spare-1");
+  scene.size.workers++;
+  await restore();
+});
+
+drill("restored server: a patch was applied since the backup", async (scene) => {
+  const restore = scene.backUpServer();
+  await scene.patch("label", 'machine: {nodeLabels: {a: "1"}}', "--wait");
+  await restore();
+});
+
+drill("restored server: a removal was canceled since the backup", async (scene) => {
+  await scene.ctl("cluster pause one");
+  await scene.ctl("cluster scale one --remove worker-3 --no-wait");
+  const restore = scene.backUpServer();
+  await scene.ctl("machine wipe worker-3 --cancel");
+  await restore();
+});
+
+drill("restored server: a worker is dead", async (scene) => {
+  const restore = scene.backUpServer();
+  scene.kill("worker-1");
+  await restore();
+});
+
+drill("restored server: etcd has lost its quorum", async (scene) => {
+  const restore = scene.backUpServer();
+  scene.powerOff("cp-1", "cp-2");
+  await restore();
+});

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The services that only the CLI calls: resources, views, the history and staged upgrades. @module */
+
+import type { ChangePort } from "../../../controllers/shared/change_port.ts";
+import { silentLogger } from "../../../lib/base/log.ts";
+import { createStateService } from "../../../lib/cosi/remote/service.ts";
+import type { Service } from "../../../lib/rpc/grpc/service.ts";
+import { CATALOGUE } from "../../../resources/catalogue.ts";
+import { createRemovals } from "../../../server/api/removals.ts";
+import { createYamlSpecOf } from "../../../server/api/yaml.ts";
+import type { ChangeHistory } from "../../../server/changes/history/change_history.ts";
+import { EventPages } from "../../../server/changes/history/event_pages.ts";
+import { readableChanges } from "../../../server/changes/history/readable.ts";
+import { createHistoryService } from "../../../server/services/history/service.ts";
+import { createStagedUpgradeService } from "../../../server/services/staged_upgrades/service.ts";
+import { Announcements } from "../../../server/view/announcement_feed.ts";
+import { shareFleet } from "../../../server/view/fleet/table.ts";
+import { createViewService, type ViewOptions } from "../../../server/view/service.ts";
+
+/** The parts of one server process. */
+export interface ServiceParts extends
+  Pick<
+    ViewOptions,
+    "authorizer" | "clock" | "decompressor" | "policy" | "runtime" | "signal" | "state"
+  > {
+  readonly book: ChangeHistory;
+  readonly changes: ChangePort;
+}
+
+/** How long the history keeps a change. No run takes longer. */
+export const RETENTION_MS = 24 * 3_600_000;
+
+/** Stands in for a part that the simulated server lacks, and throws when it is used. */
+function absent<T extends object>(name: string): T {
+  return new Proxy({} as T, {
+    get() {
+      throw new TypeError(`The simulated server has no ${name}`);
+    },
+  });
+}
+
+/** Creates the services. */
+export function createCliServices(parts: ServiceParts): Service[] {
+  const { state, policy, clock, decompressor: { decompress } } = parts;
+  const yamlSpecOf = createYamlSpecOf(CATALOGUE, decompress);
+  const events = new EventPages(state, clock, RETENTION_MS);
+  return [
+    createStateService(state, { policy, yamlSpecOf, removalOf: createRemovals(state) }),
+    createHistoryService({
+      ...parts,
+      events,
+      decompress,
+      logs: absent("logs"),
+      secretsOf: () => [],
+    }),
+    createStagedUpgradeService(parts),
+    createViewService({
+      ...parts,
+      yamlSpecOf,
+      readableChanges,
+      log: silentLogger,
+      fleet: shareFleet(parts),
+      announcements: new Announcements(),
+      doctor: absent("configuration file"),
+      logs: absent("logs"),
+      usage: absent("usage samples"),
+    }),
+  ];
+}
