@@ -39,6 +39,16 @@ export const BackupReason = defineReasons({
     nextStep: "Take the machines back. They are neither wiped nor rebooted.",
     command: "batuta ctl cluster readopt <cluster>",
   },
+  ClusterDiffersAfterRestore: {
+    severity: "actionRequired",
+    message: (first: string, others: number) =>
+      `the server was restored from a backup, and the cluster differs from it: ${first}${
+        others > 0 ? ` (and ${others} more)` : ""
+      }`,
+    description: "A cluster has changed since the backup from which the server was restored.",
+    nextStep: "Read all differences, and do what each one says. Then resume the cluster.",
+    command: "batuta ctl get restorechecks <cluster> -o yaml",
+  },
   InstallationNotConfirmed: {
     severity: "actionRequired",
     message: (cluster: string, machine: string) =>

@@ -3,7 +3,7 @@
 /** `ctl explain CLUSTER` without an API server, for simulations. @module */
 
 import { WaitRegistry } from "../../../lib/cosi/engine/waits.ts";
-import { refOf } from "../../../lib/cosi/resource.ts";
+import { type Ref, refOf } from "../../../lib/cosi/resource.ts";
 import type { StateView } from "../../../lib/cosi/typed.ts";
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -12,11 +12,12 @@ import { diagnose } from "./diagnosis.ts";
 import { createReader, Explainer } from "./explain.ts";
 import { causesOf } from "./problems.ts";
 
-/** The problems of a cluster, for a caller who may read everything. */
+/** The problems of a cluster and of other resources, for a caller who may read everything. */
 export async function explainCluster(
   state: StateView,
   cluster: string,
   nowMs: number,
+  others: readonly Ref[] = [],
 ): Promise<Obstacle[]> {
   const visible: FilteredView = {
     has: () => true,
@@ -25,6 +26,8 @@ export async function explainCluster(
     snapshot: (...query) => state.snapshot(...query),
   };
   const reader = createReader(state, visible, { waits: new WaitRegistry() }, nowMs);
-  const { trees } = await new Explainer(reader).explainAll([refOf(Cluster, cluster)]);
-  return (await diagnose(reader, trees.flatMap(causesOf), Infinity)).obstacles;
+  const explainer = new Explainer(reader);
+  const { trees } = await explainer.explainAll([refOf(Cluster, cluster)]);
+  for (const ref of others) trees.push(await explainer.explain(ref));
+  return (await diagnose(reader, causesOf({ text: cluster, because: trees }), Infinity)).obstacles;
 }

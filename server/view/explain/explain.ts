@@ -36,7 +36,7 @@ import type { FilteredView } from "../filtered_view.ts";
 import { listDrained } from "../../../resources/maintenance/drains.ts";
 import { isConnected, machineFinder, type Row } from "../fleet/row.ts";
 import type { Explanation } from "./explanation.ts";
-import { findingOf, findingOfQuorum } from "./findings.ts";
+import { findingOf, findingOfQuorum, findingOfRestore } from "./findings.ts";
 import { incidentOf } from "./incident.ts";
 import { causesOf } from "./problems.ts";
 import { describeResource } from "./render.ts";
@@ -120,7 +120,7 @@ export class Explainer {
     return refusal === undefined ? tree : { ...tree, because: [this.#leaf(ref.id, refusal)] };
   }
 
-  /** No controller waits for a finished drain, a refused member or a lost quorum. */
+  /** No controller waits for a finished drain, a refused member, a lost quorum or a restore. */
   async #cluster(ref: Ref): Promise<Explanation> {
     const tree = await this.#withSource(ref);
     const drained = listDrained(peekResource(this.#reader, ClusterDisruptions, ref.id)?.spec)
@@ -129,12 +129,17 @@ export class Explainer {
         ...this.#leaf(id, reasonOfDrain(this.#reader.findMachine(id)?.cause)),
         ref: refOf(MachineStatus, id),
       }));
-    const unawaited = [...this.#quorum(ref.id), ...this.#refusedMembers(ref.id), ...drained];
+    const unawaited = [
+      ...this.#ofCluster(ref.id, findingOfQuorum),
+      ...this.#ofCluster(ref.id, findingOfRestore),
+      ...this.#refusedMembers(ref.id),
+      ...drained,
+    ];
     return { ...tree, because: [...tree.because, ...unawaited] };
   }
 
-  #quorum(cluster: string): Explanation[] {
-    const finding = findingOfQuorum(this.#reader, cluster);
+  #ofCluster(cluster: string, find: typeof findingOfQuorum): Explanation[] {
+    const finding = find(this.#reader, cluster);
     if (finding === undefined) return [];
     return [{ text: finding.reason.message, ref: refOf(Cluster, cluster), because: [], finding }];
   }
@@ -186,7 +191,7 @@ export class Explainer {
       because.unshift(this.#leaf(id, reason, reason === cause ? sinceMs : undefined));
     }
     if (cause !== undefined && machine.cluster !== "") {
-      because.push(...this.#quorum(machine.cluster));
+      because.push(...this.#ofCluster(machine.cluster, findingOfQuorum));
     }
     return tree;
   }

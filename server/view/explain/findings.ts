@@ -33,6 +33,8 @@ import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { listDrained, subcommandToEndDrain } from "../../../resources/maintenance/drains.ts";
 import { API_WAITS } from "../fleet/suspects.ts";
 import { ctl } from "../../../lib/base/shell.ts";
+import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
+import { BackupReason } from "../../../resources/reasons/backup.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { findQuorumLoss, isPoweredOff } from "../fleet/quorum.ts";
 
@@ -138,4 +140,15 @@ function isApiDown(reader: FindingReader, cluster: string): boolean {
   const members = reader.snapshot(ClusterMachineStatus, selection).map(({ metadata }) => metadata);
   return !isControlPlaneChanging(members.flatMap(({ id }) => reader.findMachine(id) ?? [])) &&
     reader.nowMs - Math.max(...[balancer.metadata, ...members].map(writtenMs)) >= API_GRACE_MS;
+}
+
+/** The finding for the differences from a restored state. An idle cluster has no wait for them. */
+export function findingOfRestore(reader: FindingReader, cluster: string): Finding | undefined {
+  const { differences = [], unresolved = [], isResumed } =
+    peekResource(reader, RestoreCheck, cluster)?.spec ?? {};
+  // A resume accepts all differences but the unresolved ones.
+  const [first, ...others] = new Set([...unresolved, ...isResumed ? [] : differences]);
+  if (first === undefined) return undefined;
+  const reason = BackupReason.ClusterDiffersAfterRestore(first, others.length);
+  return { ...findingOf(reader.findMachine, cluster, reason), cluster };
 }

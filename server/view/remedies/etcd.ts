@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The remedies for etcd, and for a restored server. @module */
+/** The remedies for etcd. @module */
 
 import { staysFull } from "../../../controllers/safety/etcd/database_size.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
@@ -13,12 +13,7 @@ import {
   EtcdDefragmentationStatus,
 } from "../../../resources/cluster/etcd_database.ts";
 import { printTime } from "../../../resources/maintenance/hold.ts";
-import {
-  commandRemedy,
-  manualRemedy,
-  NO_LOSS,
-  type Remedy,
-} from "../../../resources/reasons/remedy.ts";
+import { commandRemedy, manualRemedy, type Remedy } from "../../../resources/reasons/remedy.ts";
 import { findQuorumLoss } from "../fleet/quorum.ts";
 import { isConnected, type Row } from "../fleet/row.ts";
 import { powerCycle, powerOn } from "./machines.ts";
@@ -90,30 +85,4 @@ export function freeEtcdSpace({ reader, cluster }: Situation): Remedy[] {
     { loss: "availability", loses: "each control plane in turn, for one reboot" },
   );
   return staysFull(results, databases) ? [raiseQuota] : [defragment, raiseQuota];
-}
-
-/** Takes back the machines that joined after the server's backup. */
-export function readopt({ cluster }: Situation): Remedy[] {
-  const description = "Take back the machines that have joined since the server's backup.";
-  return [commandRemedy(description, ["cluster", "readopt", cluster], NO_LOSS)];
-}
-
-/** Confirms the installations that were pending in the server's backup. */
-export function confirmInstallations({ cluster, machines, named }: Situation): Remedy[] {
-  const all = [...machines, ...named];
-  return [commandRemedy(
-    "Confirm the pending installations.",
-    ["cluster", "readopt", cluster, "--install"],
-    { loss: "disk", loses: "the content of the install disks that the plan names" },
-    all,
-  )];
-}
-
-/** For a restored server that waits for machines which will not come. */
-export function forgetMissing({ cluster }: Situation): Remedy[] {
-  return [commandRemedy(
-    "Continue without the machines that the server does not know.",
-    ["cluster", "readopt", cluster, "--forget-missing"],
-    { loss: "protection", loses: "the etcd members and Nodes that have no machine" },
-  )];
 }

@@ -11,6 +11,7 @@ import {
   ANNOTATION_REPLACE,
   ANNOTATION_REPLACES,
   LABEL_AVAILABLE,
+  LABEL_CLUSTER,
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_FROM_CLASS,
   LABEL_MACHINE_SET,
@@ -162,5 +163,27 @@ export function keepSurplus({ reader, ref, cluster }: Situation): Remedy[] {
     `Keep all ${nodes.length} machines. You can scale down again afterwards.`,
     ["cluster", "scale", cluster, ...flags, String(nodes.length)],
     { loss: "change", loses: "the smaller size" },
+  )];
+}
+
+/** With two control planes, etcd has no quorum while either is upgraded. */
+export async function addThirdControlPlane(situation: Situation): Promise<Remedy[]> {
+  const { reader, cluster } = situation;
+  const nodes = listResources(reader, MachineSetNode, {
+    [LABEL_CLUSTER]: cluster,
+    [LABEL_CONTROL_PLANE_ROLE]: "",
+  })
+    .filter(({ metadata }) => metadata.phase === "running");
+  if (nodes.length !== 2) return [];
+  const hasClass = nodes.some(({ metadata }) => LABEL_FROM_CLASS in metadata.labels);
+  if (!hasClass && (await listSpares(situation)).length === 0) {
+    const description =
+      "Boot a new machine from the boot media, to add a third control plane next.";
+    return [manualRemedy(description, "addMachine", NO_LOSS)];
+  }
+  return [commandRemedy(
+    "Add a third control plane.",
+    ["cluster", "scale", cluster, "--control-planes", "3"],
+    { loss: "disk", loses: "the content of the install disk that the plan names" },
   )];
 }

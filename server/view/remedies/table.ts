@@ -35,14 +35,13 @@ import {
   undoSuspects,
   undoUnfinished,
 } from "./changes.ts";
+import { completeControlPlane, freeEtcdSpace, regainQuorum } from "./etcd.ts";
 import {
-  completeControlPlane,
   confirmInstallations,
   forgetMissing,
-  freeEtcdSpace,
   readopt,
-  regainQuorum,
-} from "./etcd.ts";
+  resolveDifferences,
+} from "./server_restore.ts";
 import {
   approveWave,
   behindLock,
@@ -72,6 +71,7 @@ import {
 } from "./machines.ts";
 import {
   addMachine,
+  addThirdControlPlane,
   cancelRemovals,
   keepSurplus,
   releaseLeaving,
@@ -159,6 +159,7 @@ const ADVISORS: { readonly [Name in Code]?: readonly Advisor[] } = {
   LastHealthyApiServer: [repairControlPlanes],
   ControlPlaneRolloutStalled: [repairControlPlanes],
   KubernetesAPIDown: [repairControlPlanes],
+  ClusterDiffersAfterRestore: [resolveDifferences],
   MembersNotReadopted: [readopt],
   InstallationNotConfirmed: [confirmInstallations],
   EtcdNotFoundAfterRestore: [readopt, forgetMissing],
@@ -176,7 +177,7 @@ const ADVISORS: { readonly [Name in Code]?: readonly Advisor[] } = {
   InvalidConfig: [undoSuspects],
   TalosUpgradeFailed: [forNamed(undoSuspects), retry("talos"), forNamed(repairMachines)],
   TalosUpgradeStalled: [forNamed(restart), forNamed(repairMachines)],
-  UpgradeNotPossible: [undoUpgrade],
+  UpgradeNotPossible: [addThirdControlPlane, undoUpgrade],
   SchematicUnavailable: [undoUpgrade],
   InstallerPullFailed: [
     fix("fixRegistry", "Make the installer image available to the machine."),

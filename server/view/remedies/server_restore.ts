@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The remedies for a server that was restored from a backup. @module */
+
+import { peekResource } from "../../../lib/cosi/typed.ts";
+import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
+import { commandRemedy, NO_LOSS, type Remedy } from "../../../resources/reasons/remedy.ts";
+import type { Situation } from "./situation.ts";
+
+/** Resolves the differences in the membership, and only then resumes the cluster. */
+export function resolveDifferences(situation: Situation): Remedy[] {
+  const { reader, cluster } = situation;
+  const check = peekResource(reader, RestoreCheck, cluster)?.spec;
+  if (check === undefined) return [];
+  if (check.unlisted.length > 0) return readopt(situation);
+  const hasUnknownNames = [check.etcdMembers, check.nodes].some((names) => names?.unknown.length);
+  if (hasUnknownNames) return forgetMissing(situation);
+  // Each of these is also a problem of its machine, which has the remedies.
+  if (check.unresolved.length > 0) return [];
+  return [commandRemedy(
+    "Resume the cluster, after you have repeated the changes that you want to keep.",
+    ["rollout", "resume", cluster],
+    { loss: "protection", loses: "the pause, so the machines return to the restored state" },
+  )];
+}
+
+/** Takes back the machines that joined after the server's backup. */
+export function readopt({ cluster }: Situation): Remedy[] {
+  const description = "Take back the machines that have joined since the server's backup.";
+  return [commandRemedy(description, ["cluster", "readopt", cluster], NO_LOSS)];
+}
+
+/** Confirms the installations that were pending in the server's backup. */
+export function confirmInstallations({ cluster, machines, named }: Situation): Remedy[] {
+  const all = [...machines, ...named];
+  return [commandRemedy(
+    "Confirm the pending installations.",
+    ["cluster", "readopt", cluster, "--install"],
+    { loss: "disk", loses: "the content of the install disks that the plan names" },
+    all,
+  )];
+}
+
+/** For a restored server that waits for machines which will not come. */
+export function forgetMissing({ cluster }: Situation): Remedy[] {
+  return [commandRemedy(
+    "Continue without the machines that the server does not know.",
+    ["cluster", "readopt", cluster, "--forget-missing"],
+    { loss: "protection", loses: "the etcd members and Nodes that have no machine" },
+  )];
+}
