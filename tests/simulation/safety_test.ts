@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { createCluster } from "./safety/cluster.ts";
-import { followAdvice } from "./safety/progress.ts";
+import { carryOut } from "./safety/remedies.ts";
 import { simulateSafety } from "./safety/safety.ts";
 import { Site } from "./safety/site.ts";
 import { simulateSeeds } from "./simulate.ts";
@@ -20,7 +20,10 @@ Deno.test("the user repairs a failing Job before a retry only if the rollback na
   await site.step();
   site.world.isJobFailing = true;
   const follow = (reason: string) =>
-    followAdvice(site, { code: "PatchRolledBack", id: "m1", reason }, Infinity);
+    carryOut(site, { action: "command", args: ["rollout", "undo", "one/config"], machines: [] }, {
+      code: "PatchRolledBack",
+      reason,
+    });
   await follow("a change was rolled back: the kubelet fails");
   strictEqual(site.world.isJobFailing, true);
   await follow('a change was rolled back: the job probe fails: health check "one" fails');

@@ -162,7 +162,8 @@ export class StatusPublisher {
   }
 }
 
-function waitResource(wait: ItemWait, types: StatusTypes): Desired<StatusTypes["waits"]> {
+/** The resource in which a wait is published. */
+export function waitResource(wait: ItemWait, types: StatusTypes): Desired<StatusTypes["waits"]> {
   return {
     labels: {
       [types.itemTypeLabel]: wait.type,

@@ -40,7 +40,7 @@ drill("full etcd: a control plane is dead", (scene) => {
 
 drill("full etcd: it waits for a removal, which waits for a health check Job", async (scene) => {
   await scene.addHealthCheck("passing");
-  scene.kill("cp-2");
+  scene.isolate("cp-2");
   scene.fillEtcd();
   await scene.wait(2);
   await scene.remove("cp-2");

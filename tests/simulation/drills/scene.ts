@@ -203,6 +203,11 @@ export class Scene implements AsyncDisposable {
     );
   }
 
+  /** The machines reach the server, and no other machine. */
+  isolate(...names: string[]): void {
+    this.#strike("isolated", names, (machine) => machine.isolatedUntilMs = Infinity);
+  }
+
   /** The kubelets crash until the next boot. */
   crashKubelet(...names: string[]): void {
     this.#strike("crashing kubelet", names, (machine) => {

@@ -15,9 +15,10 @@ import { peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineDisruptionSpec_Step as Step } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import type { SimulationResult } from "../simulation.ts";
+import { Advice } from "./advice.ts";
 import { createCluster } from "./cluster.ts";
 import { disturb, endFaults, finishHardwareWork, startOperation, undoSomething } from "./events.ts";
-import { followAdvice, listUnfinished, listUnreverted } from "./progress.ts";
+import { listUnfinished, listUnreverted } from "./progress.ts";
 
 import { EndlessRun, Site } from "./site.ts";
 import { STEP_MS } from "./world.ts";
@@ -61,17 +62,20 @@ export async function simulateSafety(seed: number, steps = 120): Promise<Simulat
   ) {
     if (code !== "NotApplicable") world.note(`${controller} ${id}: ${code}: ${reason}`);
   }
+  if (world.problems.length > 0) { for (const line of run.advice.lines) world.note(line); }
   const { problems, trace, counts } = world;
   return { seed, problems, trace, counts, required: ROW_EVENTS };
 }
 
 class Run {
   readonly #site: Site;
-  /** Since when each item has waited with each reason code. */
-  #waitingMs = new Map<string, number>();
+  readonly advice: Advice;
+  /** The items that wait, with their reason codes. */
+  #waiting = new Set<string>();
 
   constructor(site: Site) {
     this.#site = site;
+    this.advice = new Advice(site);
   }
 
   async disturb(steps: number): Promise<void> {
@@ -135,28 +139,26 @@ class Run {
     // Without faults there are no races to find, and longer steps save half of the polls.
     await this.#site.step(isAtRest ? 2 * STEP_MS : STEP_MS);
     await this.#site.backups.followReport();
-    await this.#readWaits(isAtRest);
+    this.#countWaits();
+    if (isAtRest) await this.advice.follow();
   }
 
   /** Counts each wait once. */
-  async #readWaits(followsAdvice: boolean): Promise<void> {
+  #countWaits(): void {
     const { world } = this.#site;
-    const [before, now] = [this.#waitingMs, new Map<string, number>()];
+    const [before, now] = [this.#waiting, new Set<string>()];
     for (const wait of this.#site.server?.waits ?? []) {
       const { controller, id, code, state, reason } = wait;
       if (state === "stopped") world.violate("fatal", `${controller} ${id}: ${reason}`);
       if (code in EngineReason) continue;
       const key = `${controller} ${id} ${code}`;
-      const sinceMs = before.get(key) ?? world.nowMs;
       if (!before.has(key)) {
         const isDrained =
           peekResource(world.state, MachineDisruption, id)?.spec.step === Step.READY;
         world.record(`wait: ${code}${isDrained ? ", once admitted" : ""}`, `${id}: ${reason}`);
       }
-      const isFollowed = followsAdvice &&
-        await followAdvice(this.#site, wait, world.nowMs - sinceMs);
-      now.set(key, isFollowed ? world.nowMs : sinceMs);
+      now.add(key);
     }
-    this.#waitingMs = now;
+    this.#waiting = now;
   }
 }
