@@ -4,6 +4,12 @@
 
 import { peekHolds } from "../../../controllers/shared/holds.ts";
 import { RolloutChange_Kind as Kind } from "../../../proto/gen/batuta/rollout_record_pb.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import { listResources } from "../../../lib/cosi/typed.ts";
+import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import type { BackupReason } from "../../../resources/reasons/backup.ts";
 import type { ClusterReason } from "../../../resources/reasons/cluster.ts";
@@ -108,13 +114,38 @@ function liftHold(situation: Situation): Remedy[] | Promise<Remedy[]> {
   return hold === undefined ? [] : listRemedies({ ...situation, code: hold.blocker.code });
 }
 
+/** For a machine whose replacement was requested: the remedies of the waits of its machine set. */
+async function continueReplacement(situation: Situation): Promise<Remedy[]> {
+  const { reader, machines } = situation;
+  const replaced = machines.find(({ flags }) => flags & MachineFlag.REPLACING);
+  const set = replaced &&
+    reader.peek(refOf(MachineSetNode, replaced.id))?.metadata.labels[LABEL_MACHINE_SET];
+  if (set === undefined) return [];
+  const ofSet = { ...situation, ref: refOf(MachineSet, set), machines: [], named: [] };
+  const waits = listResources(reader, ControllerWait, { [LABEL_ITEM_ID]: set });
+  return (await Array.fromAsync(waits, ({ spec: { code } }) => listRemedies({ ...ofSet, code })))
+    .flat();
+}
+
+/** If the failed canary needs no repair or has left, only an undo ends the wait. */
+async function adviseFailedCanary(situation: Situation): Promise<Remedy[]> {
+  const ofCanary = {
+    ...situation,
+    machines: situation.named.filter(({ cluster }) => cluster === situation.cluster),
+  };
+  const remedies = [...undoHeld(ofCanary), ...await repairMachines(ofCanary)];
+  return remedies.length > 0
+    ? remedies
+    : await undoUnfinished(Kind.PATCH, Kind.SETTINGS)(situation);
+}
+
 const undoUpgrade = undoUnfinished(Kind.TALOS, Kind.IMAGE);
 const AWAITED_MACHINE = [forNamed(endDrains), forNamed(undoSuspects), forNamed(repairMachines)];
 const FAILED_CHECK = [
   fix("fixHealthCheck", "Repair the application or the storage that the health check tests."),
   cancelRemovals,
 ];
-const FORCED_DRAIN = [cancelRemovals, rebootAnyway, releaseLeaving];
+const FORCED_DRAIN = [cancelRemovals, forNamed(rebootAnyway), releaseLeaving];
 const BLOCKED_DRAIN = [
   fix(
     "relaxPodDisruptionBudget",
@@ -127,15 +158,15 @@ const freeDisk = fix("freeDiskSpace", "Free disk space on the machine.");
 
 const ADVISORS: { readonly [Name in Code]?: readonly Advisor[] } = {
   // Machines
-  MachineDisconnected: [repairMachines],
-  MachinePoweredOff: [repairMachines],
-  MachineUnhealthy: [undoSuspects, repairMachines],
+  MachineDisconnected: [repairMachines, continueReplacement],
+  MachinePoweredOff: [repairMachines, continueReplacement],
+  MachineUnhealthy: [undoSuspects, repairMachines, continueReplacement],
   MachineRebooting: [adviseLostReboot],
   MachineReturned: [confirmHardware],
   MachineCopied: [fix("powerOff", "Switch off the machine that runs the copy of the disk.")],
   NodeTokenMismatch: [readmit],
   HardwareMismatch: [readmit],
-  ConfigLost: [replaceMachines],
+  ConfigLost: [replaceMachines, continueReplacement],
   ConfigRollbackOverdue: [powerCycle],
   NoInstallDisk: [emptyDisk],
   InstallDiskHasData: [emptyDisk, approveRisks],
@@ -168,7 +199,7 @@ const ADVISORS: { readonly [Name in Code]?: readonly Advisor[] } = {
   // Failed changes
   HealthGateFailed: [undoSuspects, repairMachines],
   RolloutStopped: AWAITED_MACHINE,
-  ChangeFailedOnCanary: [forNamed(undoHeld), forNamed(repairMachines)],
+  ChangeFailedOnCanary: [adviseFailedCanary],
   PatchRolledBack: HELD_PATCH,
   RollbackProposed: HELD_PATCH,
   PatchHeld: HELD_PATCH,
