@@ -33,7 +33,7 @@ drill("bad patch: it breaks an API server", async (scene) => {
 drill("bad patch: the cluster was paused while the canary failed", async (scene) => {
   await scene.patch("tuning", BAD_KUBELET);
   await scene.nextCall("configure");
-  await scene.ctl("cluster pause one");
+  await scene.ctl("rollout pause one");
 });
 
 drill("bad patch: an urgent patch follows", async (scene) => {
@@ -60,7 +60,7 @@ drill("a staged patch was paused and forgotten", async (scene) => {
     'machine: {sysctls: {a: "1"}}',
   );
   await scene.nextCall("configure");
-  await scene.ctl("fleet pause cve");
+  await scene.ctl("rollout pause fleet/cve");
   scene.requireInTheEnd("has the patch", ({ config }) => config?.settings.sysctl === 1);
 });
 
@@ -68,6 +68,7 @@ drill("an urgent patch and an upgrade wait for a window", async (scene) => {
   await scene.ctl("cluster window create one --cron '0 2 * * 0' --for 4h");
   await scene.ctl("cluster upgrade one --talos 1.13.10 --no-wait");
   await patchUrgently(scene);
+  scene.intended.add("OutsideMaintenanceWindow");
   scene.requireInTheEnd("is not upgraded", ({ version }) => version !== "1.13.10");
 });
 
@@ -89,3 +90,8 @@ for (const [fault, version] of [["breaks the kubelet", "1.35.7"], ["has no image
     (scene) => scene.ctl(`cluster upgrade one --kubernetes ${version} --no-wait`),
   );
 }
+
+drill("a patch waits for a forgotten global pause", async (scene) => {
+  await scene.ctl("rollout pause --all");
+  await patchUrgently(scene);
+});

@@ -14,7 +14,7 @@ import { type Scene, type SceneOptions, startScene } from "./scene.ts";
 /** The output of `explain -o json`. */
 interface Explanation {
   readonly text: string;
-  readonly problems: readonly { readonly remedies: readonly Remedy[] }[];
+  readonly problems: readonly { readonly code: string; readonly remedies: readonly Remedy[] }[];
 }
 
 /** Causes an incident. */
@@ -47,7 +47,8 @@ async function followAdvice(scene: Scene): Promise<string[]> {
     await scene.wait(READ_EVERY_MINUTES);
     const { problems: [first] } = await readExplanation(scene);
     const faults = listFaults(scene);
-    if (first === undefined && faults.length === 0) break;
+    const isExplainQuiet = first === undefined || scene.intended.has(first.code);
+    if (isExplainQuiet && faults.length === 0) break;
     const step = await followFirstPossible(scene, first?.remedies ?? []);
     if (step !== undefined) steps.push(step);
     site.expect(`${MAX_STEPS} steps are enough: ${steps.join("; ")}`, steps.length <= MAX_STEPS);

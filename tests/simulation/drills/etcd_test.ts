@@ -40,8 +40,12 @@ drill("full etcd: a control plane is dead", (scene) => {
 
 drill("full etcd: it waits for a removal, which waits for a health check Job", async (scene) => {
   await scene.addHealthCheck("passing");
-  scene.isolate("cp-2");
-  scene.fillEtcd();
+  // An orphaned learner keeps the new control plane out of etcd until its removal has begun.
+  scene.world.etcd.add("orphan", "10.0.1.1", true).isRunning = false;
+  await scene.ctl("cluster scale one --add spare-1 --set control-planes --no-wait");
+  scene.size.controlPlanes++;
   await scene.wait(2);
-  await scene.remove("cp-2");
+  scene.fillEtcd();
+  await scene.remove("spare-1");
+  await scene.wait(3);
 });

@@ -26,7 +26,7 @@ drill("a locked worker is dead", async (scene) => {
 });
 
 drill("a worker dies in a paused cluster", async (scene) => {
-  await scene.ctl("cluster pause one");
+  await scene.ctl("rollout pause one");
   scene.kill("worker-2");
 });
 

@@ -83,6 +83,8 @@ export class Scene implements AsyncDisposable {
   readonly repairs = new Map<ManualStep, () => boolean>();
   /** The conditions that each machine must meet in the end, by their descriptions. */
   readonly goals = new Map<string, (machine: Machine) => boolean>();
+  /** The reason codes that `explain` may still lead with in the end, because the operator wants that wait. */
+  readonly intended = new Set<string>();
   hooks: HookJobs | undefined;
   #spares = 0;
 

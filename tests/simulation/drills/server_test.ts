@@ -18,7 +18,7 @@ drill("restored server: a patch was applied since the backup", async (scene) => 
 });
 
 drill("restored server: a removal was canceled since the backup", async (scene) => {
-  await scene.ctl("cluster pause one");
+  await scene.ctl("rollout pause one");
   await scene.ctl("cluster scale one --remove worker-3 --no-wait");
   const restore = scene.backUpServer();
   await scene.ctl("machine wipe worker-3 --cancel");

@@ -130,7 +130,9 @@ const undo: Step = async (site, { args: [target], problem }) => {
   if (problem.reason.includes("apiServer")) await user.patches.change("kube-apiserver");
 };
 
-const resume: Step = ({ user }, { args: [target, option], machines: [machine] }) => {
+const resume: Step = ({ user }, { args: [target, option], machines: [machine], problem }) => {
+  // The lock of a machine that will come back stays, unless something waits for the lock itself.
+  if (machine?.isDead === false && problem.code === "MachineDisconnected") return;
   if (machine !== undefined) return user.hold(machine, false);
   if (option === "--now") return user.openWindow();
   if (target === CLUSTER) return user.hold("pause", false);
@@ -138,13 +140,11 @@ const resume: Step = ({ user }, { args: [target, option], machines: [machine] })
   return user.patches.hasMistake || user.retryPatches();
 };
 
-/** The user's own lock of the machine would hold its removal. */
 function erasing(command: "replaceDead" | "wipe"): Step {
   return async ({ user, membership }, reading) => {
     const [machine] = reading.machines;
     if (machine === undefined || reading.args.includes("--cancel")) return;
     if (!isLost(machine, reading) || !user.isStaying(machine)) return;
-    await user.hold(machine, false);
     await membership[command](machine);
   };
 }
