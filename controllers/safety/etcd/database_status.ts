@@ -64,6 +64,11 @@ export const DATABASE_INPUTS = {
     { all: many(ClusterMachineStatus, LABEL_CLUSTER, { [LABEL_CONTROL_PLANE_ROLE]: "" }) },
     ({ all }) => all.filter((member) => memberStateOf(member) !== "departed"),
   )),
+  /** A machine can join etcd after its removal has found no member, and its status never shows that. */
+  departed: quiet(derived(
+    { all: many(ClusterMachineStatus, LABEL_CLUSTER, { [LABEL_CONTROL_PLANE_ROLE]: "" }) },
+    ({ all }) => all.filter((member) => memberStateOf(member) === "departed"),
+  )),
   configs: lookup(ClusterMachineConfigStatus),
   targets: OTHER_TARGETS,
 };

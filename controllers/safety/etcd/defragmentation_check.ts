@@ -34,7 +34,7 @@ import { clear, findRefusal, type GuardOf, type Refusals } from "../guards/guard
 import { HOLD_INPUTS, type Holds, readHolds } from "../guards/holds.ts";
 import { DATABASE_INPUTS, databaseOf } from "./database_status.ts";
 import { type Evidence, findNext, type Members, type Status } from "./defragmentation_plan.ts";
-import { etcdFaultOf, isEtcdRunning } from "./etcd_health.ts";
+import { etcdFaultOf, isEtcdMember, isEtcdRunning } from "./etcd_health.ts";
 import { listAbsences } from "./mutex.ts";
 import { listConnected, memberHex, memberName, type SurveyPort, trySurveyEtcd } from "./survey.ts";
 import { sh } from "../../../lib/base/shell.ts";
@@ -80,7 +80,7 @@ export async function checkDefragmentation(
   context: CheckContext,
 ): Promise<Check> {
   const { reader } = context;
-  const { controlPlanes } = await readInputs(DATABASE_INPUTS, cluster, reader);
+  const { controlPlanes, departed } = await readInputs(DATABASE_INPUTS, cluster, reader);
   const readState = async () => ({
     ...await readAllHolds(controlPlanes, status, context),
     turn: await findOtherChange(cluster, controlPlanes, context),
@@ -93,7 +93,9 @@ export async function checkDefragmentation(
     quorum: polled?.alarms.length ? undefined : findUnhealthy(controlPlanes, [], context),
   });
   if (held !== undefined) return { refusal: held };
-  const read = await readMembers(controlPlanes, polled, context);
+  const mayHaveJoined = polled?.alarms.length ? departed.filter((each) => !isEtcdMember(each)) : [];
+  const asked = [...controlPlanes.filter(isEtcdRunning), ...mayHaveJoined];
+  const read = await readMembers(asked, polled, context);
   if (typeof read === "string") {
     const advice = polled?.alarms.length ? adviseRelease(controlPlanes) : "";
     return { refusal: EtcdReason.EtcdMemberUnhealthy(read + advice) };
@@ -179,7 +181,7 @@ async function readMembers(
   polled: Parameters<typeof databaseOf>[2],
   { talos, reader, signal }: CheckContext,
 ): Promise<{ members: Members; targetOf: (machine: string) => TalosTarget } | string> {
-  const targets = await listConnected(controlPlanes.filter(isEtcdRunning), reader);
+  const targets = await listConnected(controlPlanes, reader);
   const survey = await trySurveyEtcd(talos, targets, signal);
   if (survey === undefined) return "no etcd member is reachable that has a quorum";
   const databases: EtcdDatabase[] = [];
