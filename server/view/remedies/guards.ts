@@ -138,6 +138,8 @@ export function rebootAnyway({ reader, cluster, machines }: Situation): Remedy[]
     !peekResource(reader, ClusterMachineStatus, id)?.spec.isRemoved
   );
   if (machine === undefined || machine.flags & MachineFlag.DRAIN_REQUESTED) return [];
+  const { rebootAnyway: chosen } = settingsOf(reader.peek(refOf(Cluster, cluster))?.metadata);
+  if (chosen === "always" || chosen === (machine.targetTalos ?? "always")) return [];
   const scope = machine.targetTalos ? "during this upgrade" : 'until you set it to "default"';
   return [commandRemedy(
     "Reboot each machine when its drain times out.",

@@ -5,11 +5,17 @@
 import { peekHolds } from "../../../controllers/shared/holds.ts";
 import { RolloutChange_Kind as Kind } from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
-import { listResources } from "../../../lib/cosi/typed.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
+import { hasFailed, HEALTH_CHECK, JOB } from "../../../controllers/safety/probes/results.ts";
+import {
+  ConfigVerification,
+  RebootVerification,
+} from "../../../resources/config/config_verification.ts";
+import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import type { BackupReason } from "../../../resources/reasons/backup.ts";
 import type { ClusterReason } from "../../../resources/reasons/cluster.ts";
@@ -139,10 +145,31 @@ async function adviseFailedCanary(situation: Situation): Promise<Remedy[]> {
     : await undoUnfinished(Kind.PATCH, Kind.SETTINGS)(situation);
 }
 
+const fixHealthCheck = fix(
+  "fixHealthCheck",
+  "Repair the application or the storage that the health check tests.",
+);
+
+/** A machine can fail a health check without a fault of its own, and with no change left to undo. */
+async function adviseFailedGate(situation: Situation): Promise<Remedy[]> {
+  const { reader, machines } = situation;
+  const remedies = [...undoSuspects(situation), ...await repairMachines(situation)];
+  const failsHealthCheck = machines.some(({ id }) => {
+    const probes = [ConfigVerification, RebootVerification].flatMap((type) =>
+      peekResource(reader, type, id)?.spec.probes ?? []
+    );
+    return probes.some((probe) =>
+      hasFailed(probe) && (probe.kind === JOB || probe.test === HEALTH_CHECK)
+    ) ||
+      peekResource(reader, HealthGateFailure, id)?.spec.isOfCluster;
+  });
+  return remedies.length === 0 && failsHealthCheck ? await fixHealthCheck(situation) : remedies;
+}
+
 const undoUpgrade = undoUnfinished(Kind.TALOS, Kind.IMAGE);
 const AWAITED_MACHINE = [forNamed(endDrains), forNamed(undoSuspects), forNamed(repairMachines)];
 const FAILED_CHECK = [
-  fix("fixHealthCheck", "Repair the application or the storage that the health check tests."),
+  fixHealthCheck,
   cancelRemovals,
 ];
 const FORCED_DRAIN = [cancelRemovals, forNamed(rebootAnyway), releaseLeaving];
@@ -197,7 +224,7 @@ const ADVISORS: { readonly [Name in Code]?: readonly Advisor[] } = {
   WaitingForRestoreCheck: [powerOn, releaseLeaving],
 
   // Failed changes
-  HealthGateFailed: [undoSuspects, repairMachines],
+  HealthGateFailed: [adviseFailedGate],
   RolloutStopped: AWAITED_MACHINE,
   ChangeFailedOnCanary: [adviseFailedCanary],
   PatchRolledBack: HELD_PATCH,
@@ -215,7 +242,7 @@ const ADVISORS: { readonly [Name in Code]?: readonly Advisor[] } = {
     undoUpgrade,
   ],
   KubernetesUpgradeFailed: [undoUnfinished(Kind.KUBERNETES)],
-  RebootStalled: [cancelReboots, undoSuspects, repairMachines],
+  RebootStalled: [cancelReboots, adviseFailedGate],
 
   // Changes that wait
   ClusterPaused: [resumeCluster],
