@@ -91,7 +91,9 @@ async function runCommand(scene: Scene, { command, loss, machines }: Remedy): Pr
   const { site, world, losses } = scene;
   if (loss === "disk" || loss === "data") { for (const id of machines) losses.erasable.add(id); }
   losses.acceptsDataLoss ||= loss === "data";
-  losses.acceptsOutage ||= ["availability", "protection", "data"].includes(loss);
+  // Skipping a machine or lifting a hold permits no reboot without a drain.
+  const isHoldOnly = command.startsWith("batuta ctl rollout ");
+  losses.acceptsOutage ||= !isHoldOnly && ["availability", "protection", "data"].includes(loss);
   const protections = readProtections(world);
   const [_batuta, _ctl, ...args] = splitWords(command);
   const { outcome, output } = await scene.run(args);

@@ -48,4 +48,4 @@ drill("full etcd: it waits for a removal, which waits for a health check Job", a
   scene.fillEtcd();
   await scene.remove("spare-1");
   await scene.wait(3);
-});
+}, MANUAL_DEFRAGMENTATION);

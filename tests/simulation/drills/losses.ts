@@ -22,6 +22,7 @@ export class Losses implements Judge {
   acceptsDataLoss = false;
   /** A machine may go down with its pods, or with the quorum. */
   acceptsOutage = false;
+  judgesDrains = true;
   readonly etcd: EtcdJudge = {
     judgeMaintenance: (call, { id }) => this.#world.record(`CALL etcd ${call}`, id),
     judgeOrphanRemoval: () => this.#world.record("CALL remove an etcd member without a machine"),
@@ -78,7 +79,7 @@ export class Losses implements Judge {
     const losesQuorum = hasQuorum && voters.length > 2 && others.length * 2 <= voters.length;
     if (losesQuorum) this.#report(`etcd loses its quorum with ${id}`);
     const isHealthy = isReady && components?.isHealthy;
-    const runsApplication = nodes.get(id)?.pods.has("application");
+    const runsApplication = this.judgesDrains && nodes.get(id)?.pods.has("application");
     if (isHealthy && runsApplication) this.#report(`${id} goes down without a drain`);
   }
 

@@ -13,6 +13,7 @@ import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import type { ManualStep } from "../../../resources/reasons/remedy.ts";
 import { FeaturesConfig } from "../../../resources/system/server.ts";
+import { deployApplications, type SimulatedApplications } from "../applications/deployment.ts";
 import { type CtlResult, runCtl } from "../cli/ctl.ts";
 import type { Call } from "../rollouts/calls.ts";
 import { type ClusterOptions, LAYOUT, plugIn, startCluster } from "../rollouts/cluster.ts";
@@ -262,6 +263,12 @@ export class Scene implements AsyncDisposable {
     this.hooks.failing = job === "before" ? "silence" : "expire";
     await this.site.user.edit(Cluster, CLUSTER, {}, { [SETTINGS.hooks.key]: HOOKS });
     await this.wait(0.5);
+  }
+
+  /** Replaces the one pod of each node with real workloads, whose clients then judge the drains. */
+  deployApplications(): Promise<SimulatedApplications> {
+    this.losses.judgesDrains = false;
+    return deployApplications(this.site);
   }
 
   async restartServer(): Promise<void> {

@@ -113,7 +113,6 @@ const MANUAL_STEPS: Readonly<Record<ManualStep, Step>> = {
 /** The user takes back only bad changes, and reboots that have stalled. */
 const undo: Step = async (site, { args: [target], problem }) => {
   const { world, user } = site;
-  if (problem.reason.includes("health check")) fixJob(site);
   if (target === `${CLUSTER}/talos`) return await user.upgrade();
   if (target === `${CLUSTER}/reboot`) {
     for (const machine of world.machines) {
@@ -198,6 +197,8 @@ export async function carryOut(
   if (step === undefined) world.violate("advice", `the simulated user does not know "${name}"`);
   const countActs = (): number => world.commands + world.machines.length;
   const before = countActs();
+  // Before an undo or a retry, the user rules out the other cause that the message names.
+  if (name.startsWith("rollout") && problem.reason.includes("health check")) fixJob(site);
   await step?.(site, {
     args: args.slice(2),
     machines: machines.map((id) => world.machine(id)),
