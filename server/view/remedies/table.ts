@@ -264,7 +264,12 @@ const ADVISORS: { readonly [Name in Code]?: readonly Advisor[] } = {
   HealthCheckFailed: FAILED_CHECK,
   UpgradeCheckFailed: FAILED_CHECK,
   HookFailed: [fix("fixHook", "Fix the error of the hook's Job."), skipFailedHooks],
-  ReplicaNotReady: [fix("fixWorkload", "Fix the error of the pod."), cancelRemovals, exemptFailing],
+  ReplicaNotReady: [
+    fix("fixWorkload", "Fix the error of the pod."),
+    cancelRemovals,
+    undoUnfinished(Kind.PATCH, Kind.SETTINGS, Kind.TALOS, Kind.IMAGE, Kind.KUBERNETES),
+    exemptFailing,
+  ],
   ChangeBreaksWorkload: [undoBreaking, exemptFailing],
   DrainBlockedByPDB: BLOCKED_DRAIN,
   DrainTimedOut: BLOCKED_DRAIN,
