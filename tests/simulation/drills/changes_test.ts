@@ -34,7 +34,7 @@ drill("bad patch: the cluster was paused while the canary failed", async (scene)
   await scene.patch("tuning", BAD_KUBELET);
   await scene.nextCall("configure");
   await scene.ctl("rollout pause one");
-});
+}, { inManual: "kubelet keeps exiting" });
 
 drill("bad patch: an urgent patch follows", async (scene) => {
   await scene.patch("tuning", BAD_KUBELET);

@@ -8,6 +8,7 @@ import { MINUTE_MS } from "../rollouts/site.ts";
 import { CLUSTER } from "../safety/world.ts";
 import { listFaults } from "./health.ts";
 import { readProtections } from "./losses.ts";
+import { expectInManual } from "./manual.ts";
 import { takeManualStep } from "./manual_steps.ts";
 import { type Scene, type SceneOptions, startScene } from "./scene.ts";
 
@@ -15,6 +16,12 @@ import { type Scene, type SceneOptions, startScene } from "./scene.ts";
 interface Explanation {
   readonly text: string;
   readonly problems: readonly { readonly code: string; readonly remedies: readonly Remedy[] }[];
+}
+
+/** The options of a drill. */
+export interface DrillOptions extends SceneOptions {
+  /** A text in the block of the manual that shows the output of this drill. */
+  readonly inManual?: string;
 }
 
 /** Causes an incident. */
@@ -28,11 +35,16 @@ const STUCK_MS = 20 * MINUTE_MS;
 const ENDLESS_MS = 90 * MINUTE_MS;
 
 /** Declares a drill as a test. */
-export function drill(name: string, stage: Staging, options: SceneOptions = {}): void {
+export function drill(
+  name: string,
+  stage: Staging,
+  { inManual, ...options }: DrillOptions = {},
+): void {
   Deno.test(name, async () => {
     await using scene = await startScene(options);
     await stage(scene);
     const steps = await followAdvice(scene);
+    if (inManual !== undefined) expectInManual(scene, inManual);
     if (Deno.env.has("BATUTA_TIMELINE")) console.log(scene.site.timeline);
     console.log(steps.map((step, at) => `${at + 1}. ${step}`).join("\n"));
   });

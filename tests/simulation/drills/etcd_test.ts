@@ -8,7 +8,9 @@ const MANUAL_DEFRAGMENTATION = { risks: { automaticDefragmentation: false } };
 
 drill("lost quorum: two control planes are off", (scene) => scene.powerOff("cp-1", "cp-3"));
 
-drill("lost quorum: two control planes are dead", (scene) => scene.kill("cp-1", "cp-3"));
+drill("lost quorum: two control planes are dead", (scene) => scene.kill("cp-1", "cp-3"), {
+  inManual: "has lost its quorum",
+});
 
 drill("lost quorum: one control plane is off, and one is dead", (scene) => {
   scene.kill("cp-1");
@@ -24,7 +26,10 @@ drill("lost quorum: during a Talos upgrade", async (scene) => {
   scene.requireInTheEnd("is upgraded", ({ version }) => version === "1.13.10");
 });
 
-drill("full etcd: nothing else is wrong", (scene) => scene.fillEtcd(), MANUAL_DEFRAGMENTATION);
+drill("full etcd: nothing else is wrong", (scene) => scene.fillEtcd(), {
+  ...MANUAL_DEFRAGMENTATION,
+  inManual: "NOSPACE",
+});
 
 drill("full etcd: a disk is full too", (scene) => scene.fillEtcd("cp-2"));
 

@@ -6,7 +6,7 @@ import { drill } from "./drill.ts";
 
 drill("a worker is off", (scene) => scene.powerOff("worker-2"));
 
-drill("a worker is dead", (scene) => scene.kill("worker-2"));
+drill("a worker is dead", (scene) => scene.kill("worker-2"), { inManual: "Replace worker-2" });
 
 drill("a worker is dead, and no machine is free", (scene) => scene.kill("worker-2"), { spares: 0 });
 

@@ -50,7 +50,7 @@ drill("blocked drain: the budget cannot be relaxed", async (scene) => {
   scene.blockDrain("worker-2");
   scene.impossible.add("relaxPodDisruptionBudget").add("fixWorkload");
   await scene.ctl("cluster upgrade one --talos 1.13.10 --no-wait");
-}, { controlPlanes: 1 });
+}, { controlPlanes: 1, inManual: "eviction is blocked" });
 
 drill("blocked drain: in a removal, while another worker is off", async (scene) => {
   scene.blockDrain("worker-2");

@@ -27,7 +27,7 @@ import { BAD_RELEASES, CRASHING, REFUSED, UNHEALTHY } from "../safety/versions.t
 import { CLUSTER, type World } from "../safety/world.ts";
 import { Losses } from "./losses.ts";
 
-/** The options of a drill. */
+/** The cluster with which a drill starts. */
 export interface SceneOptions extends Omit<ClusterOptions, "prepare"> {
   /** The number of free machines. */
   readonly spares?: number;

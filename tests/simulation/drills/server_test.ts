@@ -9,7 +9,7 @@ drill("restored server: a worker has joined since the backup", async (scene) => 
   await scene.ctl("cluster scale one --add spare-1");
   scene.size.workers++;
   await restore();
-});
+}, { inManual: "was restored from a backup" });
 
 drill("restored server: a patch was applied since the backup", async (scene) => {
   const restore = scene.backUpServer();
