@@ -32,7 +32,7 @@ const TURNS = 30;
 export async function runCtl(
   { services, clock, step }: CtlTarget,
   args: readonly string[],
-  patienceMs: number,
+  timeoutMs: number,
 ): Promise<CtlResult> {
   await loadImplementations();
   const interrupt = new AbortController();
@@ -48,7 +48,7 @@ export async function runCtl(
       output += outcome === "failed" ? `batuta: ${formatError(error)}\n` : "^C\n";
     },
   );
-  const endMs = clock.nowMs() + patienceMs;
+  const endMs = clock.nowMs() + timeoutMs;
   for (let turn = 1; outcome === undefined; turn++) {
     await (turn % TURNS === 0 ? step() : nextTick());
     if (clock.nowMs() > endMs) interrupt.abort();

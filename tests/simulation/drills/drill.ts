@@ -10,7 +10,7 @@ import { listFaults } from "./health.ts";
 import { readProtections } from "./losses.ts";
 import { expectInManual } from "./manual.ts";
 import { takeManualStep } from "./manual_steps.ts";
-import { type Scene, type SceneOptions, startScene } from "./scene.ts";
+import { type Fixture, type FixtureOptions, startFixture } from "./fixture.ts";
 
 /** The output of `explain -o json`. */
 interface Explanation {
@@ -19,13 +19,13 @@ interface Explanation {
 }
 
 /** The options of a drill. */
-export interface DrillOptions extends SceneOptions {
+export interface DrillOptions extends FixtureOptions {
   /** A text in the block of the manual that shows the output of this drill. */
   readonly inManual?: string;
 }
 
 /** Causes an incident. */
-export type Staging = (scene: Scene) => unknown;
+export type Staging = (fixture: Fixture) => unknown;
 
 const MAX_STEPS = 3;
 /** The operator reads `explain` after the staging and each step, and then at this interval. */
@@ -41,27 +41,27 @@ export function drill(
   { inManual, ...options }: DrillOptions = {},
 ): void {
   Deno.test(name, async () => {
-    await using scene = await startScene(options);
-    await stage(scene);
-    const steps = await followAdvice(scene);
-    if (inManual !== undefined) expectInManual(scene, inManual);
-    if (Deno.env.has("BATUTA_TIMELINE")) console.log(scene.site.timeline);
+    await using fixture = await startFixture(options);
+    await stage(fixture);
+    const steps = await followAdvice(fixture);
+    if (inManual !== undefined) expectInManual(fixture, inManual);
+    if (Deno.env.has("BATUTA_TIMELINE")) console.log(fixture.site.timeline);
     console.log(steps.map((step, at) => `${at + 1}. ${step}`).join("\n"));
   });
 }
 
 /** Ends the incident, and returns the steps. Throws with the timeline if the advice fails. */
-async function followAdvice(scene: Scene): Promise<string[]> {
-  const { site, world } = scene;
+export async function followAdvice(fixture: Fixture): Promise<string[]> {
+  const { site, world } = fixture;
   const steps: string[] = [];
   const startMs = world.changedMs = world.nowMs;
   for (;;) {
-    await scene.wait(READ_EVERY_MINUTES);
-    const { problems: [first] } = await readExplanation(scene);
-    const faults = listFaults(scene);
-    const isExplainQuiet = first === undefined || scene.intended.has(first.code);
+    await fixture.wait(READ_EVERY_MINUTES);
+    const { problems: [first] } = await readExplanation(fixture);
+    const faults = listFaults(fixture);
+    const isExplainQuiet = first === undefined || fixture.intended.has(first.code);
     if (isExplainQuiet && faults.length === 0) break;
-    const step = await followFirstPossible(scene, first?.remedies ?? []);
+    const step = await followFirstPossible(fixture, first?.remedies ?? []);
     if (step !== undefined) steps.push(step);
     site.expect(`${MAX_STEPS} steps are enough: ${steps.join("; ")}`, steps.length <= MAX_STEPS);
     const isStuck = world.nowMs - world.changedMs > STUCK_MS || world.nowMs - startMs > ENDLESS_MS;
@@ -74,33 +74,33 @@ async function followAdvice(scene: Scene): Promise<string[]> {
   return steps;
 }
 
-async function readExplanation(scene: Scene): Promise<Explanation> {
-  const { outcome, output } = await scene.runQuietly(["explain", CLUSTER, "-o", "json"]);
-  scene.site.expect(`explain answers: ${output}`, outcome === "succeeded");
+async function readExplanation(fixture: Fixture): Promise<Explanation> {
+  const { outcome, output } = await fixture.runQuietly(["explain", CLUSTER, "-o", "json"]);
+  fixture.site.expect(`explain answers: ${output}`, outcome === "succeeded");
   const explanation: Explanation = JSON.parse(output);
-  scene.world.note(`$ batuta ctl explain ${CLUSTER}\n${explanation.text}`);
+  fixture.world.note(`$ batuta ctl explain ${CLUSTER}\n${explanation.text}`);
   return explanation;
 }
 
 async function followFirstPossible(
-  scene: Scene,
+  fixture: Fixture,
   remedies: readonly Remedy[],
 ): Promise<string | undefined> {
   for (const remedy of remedies) {
     if (remedy.action === "command") {
-      await runCommand(scene, remedy);
+      await runCommand(fixture, remedy);
       return remedy.command;
     }
-    if (takeManualStep(scene, remedy.action, remedy.machines)) {
-      scene.world.command("manual step", remedy.description);
+    if (takeManualStep(fixture, remedy.action, remedy.machines)) {
+      fixture.world.command("manual step", remedy.description);
       return remedy.description;
     }
-    scene.world.note(`impossible: ${remedy.description}`);
+    fixture.world.note(`impossible: ${remedy.description}`);
   }
 }
 
-async function runCommand(scene: Scene, { command, loss, machines }: Remedy): Promise<void> {
-  const { site, world, losses } = scene;
+async function runCommand(fixture: Fixture, { command, loss, machines }: Remedy): Promise<void> {
+  const { site, world, losses } = fixture;
   if (loss === "disk" || loss === "data") { for (const id of machines) losses.erasable.add(id); }
   losses.acceptsDataLoss ||= loss === "data";
   // Skipping a machine or lifting a hold permits no reboot without a drain.
@@ -108,7 +108,7 @@ async function runCommand(scene: Scene, { command, loss, machines }: Remedy): Pr
   losses.acceptsOutage ||= !isHoldOnly && ["availability", "protection", "data"].includes(loss);
   const protections = readProtections(world);
   const [_batuta, _ctl, ...args] = splitWords(command);
-  const { outcome, output } = await scene.run(args);
+  const { outcome, output } = await fixture.run(args);
   site.expect(`"${command}" works: ${output.trim().split("\n").at(-1)}`, outcome !== "failed");
   site.expect(
     `"${command}" names the protection that it turns off`,

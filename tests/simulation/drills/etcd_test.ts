@@ -6,51 +6,54 @@ import { drill } from "./drill.ts";
 
 const MANUAL_DEFRAGMENTATION = { risks: { automaticDefragmentation: false } };
 
-drill("lost quorum: two control planes are off", (scene) => scene.powerOff("cp-1", "cp-3"));
+drill("lost quorum: two control planes are off", (fixture) => fixture.powerOff("cp-1", "cp-3"));
 
-drill("lost quorum: two control planes are dead", (scene) => scene.kill("cp-1", "cp-3"), {
+drill("lost quorum: two control planes are dead", (fixture) => fixture.kill("cp-1", "cp-3"), {
   inManual: "has lost its quorum",
 });
 
-drill("lost quorum: one control plane is off, and one is dead", (scene) => {
-  scene.kill("cp-1");
-  scene.powerOff("cp-2");
+drill("lost quorum: one control plane is off, and one is dead", (fixture) => {
+  fixture.kill("cp-1");
+  fixture.powerOff("cp-2");
 });
 
-drill("lost quorum: all control planes are off", (scene) => scene.powerOff("cp-1", "cp-2", "cp-3"));
+drill(
+  "lost quorum: all control planes are off",
+  (fixture) => fixture.powerOff("cp-1", "cp-2", "cp-3"),
+);
 
-drill("lost quorum: during a Talos upgrade", async (scene) => {
-  await scene.ctl("cluster upgrade one --talos 1.13.10 --no-wait");
-  const rebooting = await scene.nextCall("reboot", "cp");
-  scene.powerOff(rebooting, rebooting === "cp-1" ? "cp-2" : "cp-1");
-  scene.requireInTheEnd("is upgraded", ({ version }) => version === "1.13.10");
+drill("lost quorum: during a Talos upgrade", async (fixture) => {
+  await fixture.ctl("cluster upgrade one --talos 1.13.10 --no-wait");
+  const rebooting = await fixture.nextCall("reboot", "cp");
+  fixture.powerOff(rebooting, rebooting === "cp-1" ? "cp-2" : "cp-1");
+  fixture.requireInTheEnd("is upgraded", ({ version }) => version === "1.13.10");
 });
 
-drill("full etcd: nothing else is wrong", (scene) => scene.fillEtcd(), {
+drill("full etcd: nothing else is wrong", (fixture) => fixture.fillEtcd(), {
   ...MANUAL_DEFRAGMENTATION,
   inManual: "NOSPACE",
 });
 
-drill("full etcd: a disk is full too", (scene) => scene.fillEtcd("cp-2"));
+drill("full etcd: a disk is full too", (fixture) => fixture.fillEtcd("cp-2"));
 
-drill("full etcd: a control plane is off", (scene) => {
-  scene.powerOff("cp-2");
-  scene.fillEtcd();
+drill("full etcd: a control plane is off", (fixture) => {
+  fixture.powerOff("cp-2");
+  fixture.fillEtcd();
 }, MANUAL_DEFRAGMENTATION);
 
-drill("full etcd: a control plane is dead", (scene) => {
-  scene.kill("cp-2");
-  scene.fillEtcd();
+drill("full etcd: a control plane is dead", (fixture) => {
+  fixture.kill("cp-2");
+  fixture.fillEtcd();
 });
 
-drill("full etcd: it waits for a removal, which waits for a health check Job", async (scene) => {
-  await scene.addHealthCheck("passing");
+drill("full etcd: it waits for a removal, which waits for a health check Job", async (fixture) => {
+  await fixture.addHealthCheck("passing");
   // An orphaned learner keeps the new control plane out of etcd until its removal has begun.
-  scene.world.etcd.add("orphan", "10.0.1.1", true).isRunning = false;
-  await scene.ctl("cluster scale one --add spare-1 --set control-planes --no-wait");
-  scene.size.controlPlanes++;
-  await scene.wait(2);
-  scene.fillEtcd();
-  await scene.remove("spare-1");
-  await scene.wait(3);
+  fixture.world.etcd.add("orphan", "10.0.1.1", true).isRunning = false;
+  await fixture.ctl("cluster scale one --add spare-1 --set control-planes --no-wait");
+  fixture.size.controlPlanes++;
+  await fixture.wait(2);
+  fixture.fillEtcd();
+  await fixture.remove("spare-1");
+  await fixture.wait(3);
 }, MANUAL_DEFRAGMENTATION);

@@ -3,7 +3,7 @@
 /** Judges the health of a cluster by its machines. It reads nothing from the server. @module */
 
 import type { Machine } from "../safety/machine.ts";
-import type { Scene } from "./scene.ts";
+import type { Fixture } from "./fixture.ts";
 
 /** The properties in which the machines of a cluster agree once no rollout is half done. */
 const SHARED: Readonly<Record<string, (machine: Machine) => unknown>> = {
@@ -14,8 +14,8 @@ const SHARED: Readonly<Record<string, (machine: Machine) => unknown>> = {
 };
 
 /** The reasons why the cluster is not healthy. */
-export function listFaults(scene: Scene): string[] {
-  const { world: { machines, etcd, databases }, size } = scene;
+export function listFaults(fixture: Fixture): string[] {
+  const { world: { machines, etcd, databases }, size } = fixture;
   const members = machines.filter(({ config, isDead }) => config !== undefined && !isDead);
   const controlPlanes = members.filter(({ isControlPlane }) => isControlPlane);
   const counts = [
@@ -25,7 +25,7 @@ export function listFaults(scene: Scene): string[] {
   ] as const;
   return [
     ...members.flatMap((machine) => {
-      const fault = findFault(scene, machine);
+      const fault = findFault(fixture, machine);
       return fault === undefined ? [] : `${machine.hostname} ${fault}`;
     }),
     ...counts.filter(([, count, wanted]) => count !== wanted)
@@ -33,11 +33,11 @@ export function listFaults(scene: Scene): string[] {
     ...Object.entries(SHARED).filter(([, read]) => new Set(members.map(read)).size > 1)
       .map(([name]) => `the machines differ in their ${name}`),
     ...databases.alarms.keys().map((alarm) => `etcd has the alarm ${alarm}`),
-    ...scene.hooks?.isClean === false ? ["a hook is not undone"] : [],
+    ...fixture.hooks?.isClean === false ? ["a hook is not undone"] : [],
   ];
 }
 
-function findFault({ world, goals }: Scene, machine: Machine): string | undefined {
+function findFault({ world, goals }: Fixture, machine: Machine): string | undefined {
   const { id, components, isControlPlane, member } = machine;
   const node = world.nodes.get(id);
   if (!machine.isReachable) return "is not connected";

@@ -4,7 +4,7 @@
 
 import { readExample } from "../../support/manual_pages.ts";
 import { withShortIds } from "../safety/machine.ts";
-import type { Scene } from "./scene.ts";
+import type { Fixture } from "./fixture.ts";
 
 const PAGE = "docs/operate/incidents.md";
 
@@ -17,7 +17,7 @@ function normalize(text: string): string {
 }
 
 /** The drill must have printed the block that has this text. The page wraps lines, and `…` marks an omission. */
-export function expectInManual({ site }: Scene, part: string): void {
+export function expectInManual({ site }: Fixture, part: string): void {
   const printed = normalize(site.timeline);
   for (const shown of readExample(PAGE, part).split("…").map(normalize)) {
     site.expect(`the drill prints what ${PAGE} shows: ${shown}`, printed.includes(shown));

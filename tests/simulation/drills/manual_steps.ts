@@ -4,10 +4,10 @@
 
 import type { ManualStep } from "../../../resources/reasons/remedy.ts";
 import type { Machine } from "../safety/machine.ts";
-import type { Scene } from "./scene.ts";
+import type { Fixture } from "./fixture.ts";
 
 /** Returns whether the step is possible. One that finds nothing to repair is not. */
-type Step = (scene: Scene, machines: readonly Machine[]) => boolean;
+type Step = (fixture: Fixture, machines: readonly Machine[]) => boolean;
 
 const BOOT_DELAY_MS = 5_000;
 
@@ -17,7 +17,7 @@ function forEach<T>(items: readonly T[], act: (item: T) => unknown): boolean {
 }
 
 const STEPS: Readonly<Partial<Record<ManualStep, Step>>> = {
-  powerOn: (_scene, machines) =>
+  powerOn: (_fixture, machines) =>
     forEach(
       machines.filter(({ isSwitchedOff, tunnelCutUntilMs }) =>
         isSwitchedOff || tunnelCutUntilMs > 0
@@ -27,13 +27,14 @@ const STEPS: Readonly<Partial<Record<ManualStep, Step>>> = {
         machine.switchOn();
       },
     ),
-  powerCycle: (_scene, machines) => forEach(machines, (machine) => machine.cutPower(BOOT_DELAY_MS)),
-  powerOff: (_scene, machines) => forEach(machines, (machine) => machine.copiedUntilMs = 0),
-  addMachine(scene) {
-    scene.addSpare();
+  powerCycle: (_fixture, machines) =>
+    forEach(machines, (machine) => machine.cutPower(BOOT_DELAY_MS)),
+  powerOff: (_fixture, machines) => forEach(machines, (machine) => machine.copiedUntilMs = 0),
+  addMachine(fixture) {
+    fixture.addSpare();
     return true;
   },
-  emptyDisk: (_scene, machines) =>
+  emptyDisk: (_fixture, machines) =>
     forEach(machines.flatMap(({ disks }) => disks.all), (disk) => disk.content = "nothing"),
   freeDiskSpace: ({ world }, machines) =>
     machines.filter(({ member }) => member && world.databases.freeBytes.delete(member)).length > 0,
@@ -55,8 +56,12 @@ const STEPS: Readonly<Partial<Record<ManualStep, Step>>> = {
 };
 
 /** Takes a step for those of the machines that are not dead. Returns whether it was possible. */
-export function takeManualStep(scene: Scene, step: ManualStep, ids: readonly string[]): boolean {
-  if (scene.impossible.has(step)) return false;
-  const machines = ids.map((id) => scene.machine(id)).filter(({ isDead }) => !isDead);
-  return (scene.repairs.get(step) ?? STEPS[step])?.(scene, machines) ?? false;
+export function takeManualStep(
+  fixture: Fixture,
+  step: ManualStep,
+  ids: readonly string[],
+): boolean {
+  if (fixture.impossible.has(step)) return false;
+  const machines = ids.map((id) => fixture.machine(id)).filter(({ isDead }) => !isDead);
+  return (fixture.repairs.get(step) ?? STEPS[step])?.(fixture, machines) ?? false;
 }

@@ -4,71 +4,71 @@
 
 import { OPERATIONS } from "../rollouts/operations.ts";
 import { drill } from "./drill.ts";
-import type { Scene } from "./scene.ts";
+import type { Fixture } from "./fixture.ts";
 
 for (const [name, { start, action }] of Object.entries(OPERATIONS)) {
-  drill(`${name}: a worker dies`, async (scene) => {
-    await start(scene.site);
-    scene.kill(await scene.nextCall(action, "worker"));
+  drill(`${name}: a worker dies`, async (fixture) => {
+    await start(fixture.site);
+    fixture.kill(await fixture.nextCall(action, "worker"));
   }, { controlPlanes: 1 });
 }
 
 for (const name of ["patch that reboots", "Talos upgrade", "Kubernetes upgrade"] as const) {
-  drill(`${name}: a control plane dies`, async (scene) => {
-    await OPERATIONS[name].start(scene.site);
-    scene.kill(await scene.nextCall(OPERATIONS[name].action, "cp"));
+  drill(`${name}: a control plane dies`, async (fixture) => {
+    await OPERATIONS[name].start(fixture.site);
+    fixture.kill(await fixture.nextCall(OPERATIONS[name].action, "cp"));
   });
 }
 
-drill("removal: the worker dies", async (scene) => {
-  await scene.remove("worker-3");
-  scene.kill("worker-3");
+drill("removal: the worker dies", async (fixture) => {
+  await fixture.remove("worker-3");
+  fixture.kill("worker-3");
 });
 
-drill("scale-up: the new worker dies", async (scene) => {
-  await scene.ctl("cluster scale one --add spare-1 --no-wait");
-  scene.size.workers++;
-  scene.kill("spare-1");
+drill("scale-up: the new worker dies", async (fixture) => {
+  await fixture.ctl("cluster scale one --add spare-1 --no-wait");
+  fixture.size.workers++;
+  fixture.kill("spare-1");
 });
 
-async function upgradeTalos(scene: Scene): Promise<void> {
-  await scene.ctl("cluster upgrade one --talos 1.13.10 --no-wait");
-  scene.requireInTheEnd("is upgraded", ({ version }) => version === "1.13.10");
+async function upgradeTalos(fixture: Fixture): Promise<void> {
+  await fixture.ctl("cluster upgrade one --talos 1.13.10 --no-wait");
+  fixture.requireInTheEnd("is upgraded", ({ version }) => version === "1.13.10");
 }
 
-drill("Talos upgrade: a worker stays off", async (scene) => {
-  await upgradeTalos(scene);
-  scene.powerOff(await scene.nextCall("reboot", "worker"));
+drill("Talos upgrade: a worker stays off", async (fixture) => {
+  await upgradeTalos(fixture);
+  fixture.powerOff(await fixture.nextCall("reboot", "worker"));
 }, { controlPlanes: 1 });
 
-drill("blocked drain: in an upgrade", async (scene) => {
-  scene.blockDrain("worker-2");
-  await upgradeTalos(scene);
+drill("blocked drain: in an upgrade", async (fixture) => {
+  fixture.blockDrain("worker-2");
+  await upgradeTalos(fixture);
 }, { controlPlanes: 1 });
 
-drill("blocked drain: the budget cannot be relaxed", async (scene) => {
-  scene.blockDrain("worker-2");
-  scene.impossible.add("relaxPodDisruptionBudget").add("fixWorkload");
-  await scene.ctl("cluster upgrade one --talos 1.13.10 --no-wait");
+drill("blocked drain: the budget cannot be relaxed", async (fixture) => {
+  fixture.blockDrain("worker-2");
+  fixture.impossible.add("relaxPodDisruptionBudget").add("fixWorkload");
+  await fixture.ctl("cluster upgrade one --talos 1.13.10 --no-wait");
 }, { controlPlanes: 1, inManual: "eviction is blocked" });
 
-drill("blocked drain: in a removal, while another worker is off", async (scene) => {
-  scene.blockDrain("worker-2");
-  await scene.remove("worker-2");
-  scene.powerOff("worker-1");
+drill("blocked drain: in a removal, while another worker is off", async (fixture) => {
+  fixture.blockDrain("worker-2");
+  await fixture.remove("worker-2");
+  fixture.powerOff("worker-1");
 });
 
-drill("a forgotten drain uses the disruption budget", async (scene) => {
-  await scene.ctl("machine drain worker-1");
-  await upgradeTalos(scene);
+drill("a forgotten drain uses the disruption budget", async (fixture) => {
+  await fixture.ctl("machine drain worker-1");
+  await upgradeTalos(fixture);
 }, { controlPlanes: 1 });
 
-drill("a health check fails before an upgrade", async (scene) => {
-  await scene.addHealthCheck("failing");
-  await upgradeTalos(scene);
+drill("a health check fails before an upgrade", async (fixture) => {
+  await fixture.addHealthCheck("failing");
+  await upgradeTalos(fixture);
 }, { controlPlanes: 1 });
 
-drill("a hook fails before a reboot", async (scene) => {
-  await scene.addFailingHook("before");
-  await scene.ctl("machine reboot worker-1 --no-wait");
+drill("a hook fails before a reboot", async (fixture) => {
+  await fixture.addFailingHook("before");
+  await fixture.ctl("machine reboot worker-1 --no-wait");
 });

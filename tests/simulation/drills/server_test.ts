@@ -4,35 +4,35 @@
 
 import { drill } from "./drill.ts";
 
-drill("restored server: a worker has joined since the backup", async (scene) => {
-  const restore = scene.backUpServer();
-  await scene.ctl("cluster scale one --add spare-1");
-  scene.size.workers++;
+drill("restored server: a worker has joined since the backup", async (fixture) => {
+  const restore = fixture.backUpServer();
+  await fixture.ctl("cluster scale one --add spare-1");
+  fixture.size.workers++;
   await restore();
 }, { inManual: "was restored from a backup" });
 
-drill("restored server: a patch was applied since the backup", async (scene) => {
-  const restore = scene.backUpServer();
-  await scene.patch("label", 'machine: {nodeLabels: {a: "1"}}', "--wait");
+drill("restored server: a patch was applied since the backup", async (fixture) => {
+  const restore = fixture.backUpServer();
+  await fixture.patch("label", 'machine: {nodeLabels: {a: "1"}}', "--wait");
   await restore();
 });
 
-drill("restored server: a removal was canceled since the backup", async (scene) => {
-  await scene.ctl("rollout pause one");
-  await scene.ctl("cluster scale one --remove worker-3 --no-wait");
-  const restore = scene.backUpServer();
-  await scene.ctl("machine wipe worker-3 --cancel");
+drill("restored server: a removal was canceled since the backup", async (fixture) => {
+  await fixture.ctl("rollout pause one");
+  await fixture.ctl("cluster scale one --remove worker-3 --no-wait");
+  const restore = fixture.backUpServer();
+  await fixture.ctl("machine wipe worker-3 --cancel");
   await restore();
 });
 
-drill("restored server: a worker is dead", async (scene) => {
-  const restore = scene.backUpServer();
-  scene.kill("worker-1");
+drill("restored server: a worker is dead", async (fixture) => {
+  const restore = fixture.backUpServer();
+  fixture.kill("worker-1");
   await restore();
 });
 
-drill("restored server: etcd has lost its quorum", async (scene) => {
-  const restore = scene.backUpServer();
-  scene.powerOff("cp-1", "cp-2");
+drill("restored server: etcd has lost its quorum", async (fixture) => {
+  const restore = fixture.backUpServer();
+  fixture.powerOff("cp-1", "cp-2");
   await restore();
 });

@@ -28,7 +28,7 @@ import { CLUSTER, type World } from "../safety/world.ts";
 import { Losses } from "./losses.ts";
 
 /** The cluster with which a drill starts. */
-export interface SceneOptions extends Omit<ClusterOptions, "prepare"> {
+export interface FixtureOptions extends Omit<ClusterOptions, "prepare"> {
   /** The number of free machines. */
   readonly spares?: number;
 }
@@ -47,12 +47,12 @@ const INCIDENT_CONTROLLERS = [
 const FIRST_TALOS = "1.13.0";
 
 /** The operator interrupts a command that waits for longer. */
-const PATIENCE_MS = 5 * MINUTE_MS;
+const COMMAND_TIMEOUT_MS = 5 * MINUTE_MS;
 
 /** Starts a healthy cluster. */
-export async function startScene({ spares = 2, ...options }: SceneOptions): Promise<Scene> {
-  const prepared = Promise.withResolvers<Scene>();
-  const prepare = (site: RolloutSite): void => prepared.resolve(new Scene(site, spares));
+export async function startFixture({ spares = 2, ...options }: FixtureOptions): Promise<Fixture> {
+  const prepared = Promise.withResolvers<Fixture>();
+  const prepare = (site: RolloutSite): void => prepared.resolve(new Fixture(site, spares));
   const { user, world } = await startCluster({
     workers: 3,
     talos: FIRST_TALOS,
@@ -72,7 +72,7 @@ export async function startScene({ spares = 2, ...options }: SceneOptions): Prom
 }
 
 /** Machines are named `cp-1`, `worker-1`, `spare-1` and so on. */
-export class Scene implements AsyncDisposable {
+export class Fixture implements AsyncDisposable {
   readonly site: RolloutSite;
   readonly world: World;
   readonly losses: Losses;
@@ -114,7 +114,7 @@ export class Scene implements AsyncDisposable {
     return await runCtl(
       { services, clock: this.world.clock, step: () => this.site.step() },
       args,
-      PATIENCE_MS,
+      COMMAND_TIMEOUT_MS,
     );
   }
 
