@@ -86,6 +86,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     NoControlPlane NoInstallDisk NodeTokenMismatch ParentNotFound ProviderDoesNotOwnMachine
     ProviderNotFound ReconcileStopped RemovalTimedOut RepairAbandoned RepeatedFailure
     RequestRejected ResourceNotFound SchematicUnavailable TalosUpgradeFailed TalosUpgradeStalled
+    ClusterDiffersAfterRestore
     ClusterNeedsDecision StagedChangeFailed StagedUpgradeNeedsApproval
     ClusterUnhealthyAfterUpgrade ClusterUpgradeFailed NoUpgradePath StagedUpgradeStopped
     TalosVersionNotOffered TargetStillUnreachable TooManyExposedServices UpgradeNotPossible
