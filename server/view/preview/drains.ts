@@ -30,6 +30,7 @@ import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { LABEL_CLUSTER, LABEL_NODE_NAME } from "../../../resources/labels.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { changesToTypes, type Effect, type PreviewContext, readerOf } from "./context.ts";
+import { estimateReplicaWaitMs } from "./replica_waits.ts";
 import type { Difference } from "./differences.ts";
 
 /** These lines are not worth a slower plan, in ms. */
@@ -76,9 +77,11 @@ export async function predictDrains(
       ? listResources(context.before, ClusterMachineStatus, { [LABEL_CLUSTER]: id })
       : inPlace.filter(({ cluster }) => cluster === id).flatMap(({ members }) => members);
     const changed = members.map(({ metadata }) => metadata.id);
-    const drains = findDrains(context, id, changed, disruptive.filter(({ ref }) => ref.id === id));
-    const lines = drains ? await describeCluster(context, id, drains) : [];
-    return lines.map((text) => ({ ref: refOf(Cluster, id), weight: Weight.NOTHING, text }));
+    const own = disruptive.filter(({ ref }) => ref.id === id);
+    const drains = findDrains(context, id, changed, own);
+    const atOnce = Math.max(1, ...own.map(({ disruption }) => disruption?.atOnce ?? 1));
+    const lines = drains ? await describeCluster(context, id, drains, atOnce) : [];
+    return lines.map((line) => ({ ref: refOf(Cluster, id), weight: Weight.NOTHING, ...line }));
   });
   return (await Promise.all(predicted)).flat();
 }
@@ -200,19 +203,25 @@ async function describeCluster(
   { kubernetes, before }: PreviewContext,
   id: string,
   drains: PlannedDrains,
-): Promise<string[]> {
+  atOnce: number,
+): Promise<Pick<Effect, "text" | "duration">[]> {
   const target = await findKubernetesTarget(id, readerOf(before));
   if (kubernetes === undefined || target === undefined) return [];
   const signal = AbortSignal.timeout(LOOKUP_MS);
   try {
-    return describeDrains(
-      await readClusterPods((path) => kubernetes.list(target, path, { signal })),
-      drains,
+    const cluster = await readClusterPods((path) => kubernetes.list(target, path, { signal }));
+    const ms = drains.waitsForReplicas ? estimateReplicaWaitMs(cluster, drains, atOnce) : 0;
+    const duration = { ms, isInSequence: true };
+    return describeDrains(cluster, drains).map((text, at) =>
+      at === 0 ? { text, duration } : { text }
     );
   } catch (error) {
     if (codeOf(error) === undefined && !signal.aborted) throw error;
     return [
-      "The workloads that cannot move are unknown, because the Kubernetes API does not list the pods.",
+      {
+        text:
+          "The workloads that cannot move are unknown, because the Kubernetes API does not list the pods.",
+      },
     ];
   }
 }

@@ -185,15 +185,16 @@ async function predictConsequences(
   { all, moves }: Readonly<Record<"all" | "moves", readonly Effect[]>>,
   answered: readonly Answered[],
 ): Promise<Effect[]> {
+  const drains = await predictDrains(context, answered, all);
   return [
     ...predictUntested(context, all),
-    ...await predictDrains(context, answered, all),
+    ...drains,
     ...await predictRollbackRisks(context, answered),
     ...await predictDisruptions(context, all),
     ...predictRemovedChecks(context),
     ...await runNewChecks(context),
     ...predictIneffectiveChecks(context, all),
-    ...predictDurations(all),
+    ...predictDurations([...all, ...drains]),
     ...await predictWipedStorage(context, moves),
   ];
 }

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Estimates how long the drains of a rollout wait for replicas. @module */
+
+import { isExempt, takeBaseline } from "../../../controllers/rollout/drain/baseline.ts";
+import type { DrainRequest, Workload } from "../../../controllers/rollout/drain/facts.ts";
+import {
+  type ClusterPods,
+  MAX_START_MS,
+  type Replica,
+} from "../../../controllers/rollout/drain/replicas.ts";
+import { isMovable } from "../../../controllers/rollout/drain/rule.ts";
+import { STAYS_READY_MS } from "../../../controllers/safety/timers.ts";
+
+/** The assumed time for a taint or a cordon, an eviction and the scheduler, in ms. */
+const EVICTION_MS = 5_000;
+
+/** The drains whose waits are estimated. */
+interface Drains extends Pick<DrainRequest, "kind"> {
+  readonly nodes: ReadonlySet<string>;
+  readonly exempt: readonly string[];
+}
+
+/** @param atOnce How many nodes reboot in parallel. */
+export function estimateReplicaWaitMs(
+  cluster: ClusterPods,
+  drains: Drains,
+  atOnce: number,
+): number {
+  if (cluster.nodes.length < 2) return 0;
+  const names = cluster.replicas.keys().filter((name) => !isExempt(name, drains.exempt));
+  const workloads = takeBaseline(cluster, names).map((record): Workload => ({
+    record,
+    pods: (cluster.replicas.get(record.name) ?? []).filter(({ node, isReady }) =>
+      isReady && drains.nodes.has(node)
+    ),
+  }));
+  const moving = workloads.flatMap((each) =>
+    each.pods.filter((pod) => isMovable(pod, each, drains))
+  );
+  // Each node waits for its slowest replacement.
+  const allNodesMs = Map.groupBy(moving, ({ node }) => node).values()
+    .reduce((sum, pods) => sum + Math.max(...pods.map(replacementMsOf)), 0);
+  if (drains.kind === "reboot") return allNodesMs / Math.min(atOnce, drains.nodes.size);
+  // The replicas leave the canary, and one of each workload goes back.
+  const moves = drains.kind === "canary" ? Math.min(2, drains.nodes.size) : 0;
+  // The last replica of a workload waits until a probe on a changed node would have failed.
+  const detectionMs = workloads.filter(({ record, pods }) => record.isSpread && pods.length > 1)
+    .reduce((most, { pods }) => Math.max(most, pods[0]?.detectionMs ?? 0), 0);
+  return Math.max(moves * allNodesMs / drains.nodes.size, detectionMs);
+}
+
+/** A startup probe gives only an upper limit, so the pod's last start counts if it is known. */
+function replacementMsOf({ readyChangedMs, createdMs, startMs }: Replica): number {
+  const observedMs = readyChangedMs - createdMs;
+  const isKnown = observedMs >= 0 && observedMs < MAX_START_MS;
+  return EVICTION_MS + (isKnown ? Math.min(observedMs, startMs) : startMs / 2) + STAYS_READY_MS;
+}

@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { ok } from "node:assert/strict";
+import { readClusterPods } from "../../../controllers/rollout/drain/replicas.ts";
+import { type App, TestCluster } from "../../../controllers/rollout/drain/testing_cluster.ts";
+import { TestRollout } from "../../../controllers/rollout/drain/testing_rollout.ts";
+import { estimateReplicaWaitMs } from "./replica_waits.ts";
+
+const NODES = ["a", "b", "c"];
+
+for (const [operation, kind] of [["patch", "canary"], ["reboot", "reboot"]] as const) {
+  Deno.test(`the waits of a ${operation} for replicas are estimated within a factor of two`, async () => {
+    const measure = async (...apps: App[]): Promise<[number, number]> => {
+      const cluster = new TestCluster(NODES, 8, apps, () => 0);
+      cluster.advance(60_000);
+      for (const pod of cluster.pods) pod.readyChangedMs = pod.createdMs + (pod.app.startMs ?? 0);
+      const pods = await readClusterPods((path) => Promise.resolve(cluster.list(path)));
+      const startMs = cluster.nowMs;
+      await new TestRollout(cluster, operation).run(30);
+      return [
+        cluster.nowMs - startMs,
+        estimateReplicaWaitMs(pods, { kind, nodes: new Set(NODES), exempt: [] }, 1),
+      ];
+    };
+    const [emptyMs] = await measure();
+    for (const startMs of [10_000, 40_000, 120_000]) {
+      const [realMs, estimateMs] = await measure({ name: "web", nodes: NODES, startMs });
+      const ratio = estimateMs / (realMs - emptyMs);
+      ok(ratio > 0.5 && ratio < 2, `${estimateMs} ms for ${realMs - emptyMs} ms`);
+    }
+  });
+}
