@@ -12,7 +12,7 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { messageOf, type Reason } from "../../../lib/base/reason.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
-import { type FactsOf, one } from "../../../lib/cosi/inputs.ts";
+import { type FactsOf, narrowed, one } from "../../../lib/cosi/inputs.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
 import { instantMs, type Metadata, type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
 import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
@@ -62,6 +62,8 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { CLUSTER_HOLDS } from "../../shared/holds.ts";
 import { type FailedMachine, FAILURE_SOURCES, listFailedMachines } from "./failed_machines.ts";
 import { TALOS_UPGRADE_STATE } from "../../shared/rollout_inputs.ts";
+import { hasStoppedDrain } from "../../rollout/drain/decision.ts";
+import { ClusterDrainStatus } from "../../../resources/maintenance/disruption.ts";
 
 const INPUTS = {
   os: one(RotateTalosCA),
@@ -73,6 +75,7 @@ const INPUTS = {
   holds: CLUSTER_HOLDS,
   talos: TALOS_UPGRADE_STATE,
   rollout: one(KubernetesRollout),
+  drains: narrowed(ClusterDrainStatus, hasStoppedDrain),
   taint: one(ClusterTaint),
   pods: one(PodRestartStatus),
   sources: BLOCKER_SOURCES,
@@ -261,6 +264,10 @@ function whyNotYet(
   }
   if (isKubernetesUpgrading(facts.rollout?.spec)) {
     return queued("waiting for the Kubernetes upgrade to finish");
+  }
+  // No drain waits for replicas during a rotation.
+  if (hasStoppedDrain(facts.drains?.spec)) {
+    return queued("waiting for a drain that a replica has stopped");
   }
   if (facts.absence !== undefined) return OperationReason.CARotationBlocked(facts.absence);
   return findHold(facts.holds, "startOperation", { nowMs: facts.nowMs })?.blocker;

@@ -2,12 +2,15 @@
 
 /** How strict the drain of each operation is, and how it ends if it cannot finish. @module */
 
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { isOffAfterDrain } from "./out_of_service.ts";
-import { type DrainRules, type Situation } from "./procedure_facts.ts";
+import { type Changes, type DrainRules, type Situation } from "./procedure_facts.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
-import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
+import { countedMs } from "../../../lib/base/listening.ts";
+import { instantMs } from "../../../lib/cosi/resource.ts";
+import { isReplicaWait } from "../drain/decision.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
@@ -20,17 +23,31 @@ export function drainRulesOf(situation: Situation): DrainRules {
   return { onlyEvicts, isStrict: (drainMode !== "basic" || isRemoval && hasChecks) && !onlyEvicts };
 }
 
-/** The reason of a drain that waits. Only a wait for an eviction or a call times out. */
+/** The stored reason is one call older than the blocker, so they differ when a wait has just ended. */
+export function observeReplicaWait(
+  { reasonCode, blockerCode }: Situation["record"],
+  nowMs: number,
+): Changes {
+  const hasEnded = isReplicaWait(reasonCode) && !isReplicaWait(blockerCode);
+  return hasEnded ? { replicaWaitEnded: timestampFromMs(nowMs) } : {};
+}
+
+/** Only a wait for an eviction or a call times out. */
+export function isDrainLate(situation: Situation): boolean {
+  const { since, replicaWaitEnded = since, blockerCode, reasonCode } = situation.record;
+  if (isReplicaWait(blockerCode)) return false;
+  const startMs = Math.max(instantMs(since), instantMs(replicaWaitEnded));
+  const hasTimedOut = reasonCode === RemovalReason.DrainTimedOut.code;
+  return countedMs(situation, startMs, hasTimedOut) > situation.settings.drainTimeoutMs;
+}
+
+/** The reason of a drain that waits. */
 export function describeBlocker(
   { blocker, blockerCode, hasListedPods }: Situation["record"],
   isLate: boolean,
   advice: string,
 ): Reason {
-  const { ChangeBreaksWorkload, ReplicaNotReady, WaitingForReplicas } = DisruptionReason;
-  const isAboutReplica = [ChangeBreaksWorkload, ReplicaNotReady, WaitingForReplicas].some((
-    { code },
-  ) => code === blockerCode);
-  if (!isLate || isAboutReplica) return storedReason(blockerCode, `draining the node: ${blocker}`);
+  if (!isLate) return storedReason(blockerCode, `draining the node: ${blocker}`);
   const remedy = hasListedPods ? "add capacity or relax the PodDisruptionBudget" : "fix that error";
   return RemovalReason.DrainTimedOut(
     `the node cannot be drained: ${blocker}; ${remedy}, or ${advice}`,

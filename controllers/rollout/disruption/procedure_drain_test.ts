@@ -3,6 +3,7 @@
 // Which operations drain a node, what the drain waits for, and how it may end.
 
 import { create } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { fakeResource } from "../../../lib/cosi/testing.ts";
 import {
@@ -243,4 +244,19 @@ Deno.test("a queued machine is uncordoned only if it has a node and no budget sl
     written({ cordoned: true }, { ...budgetSlotOf("old"), hasNode: false }).action,
     undefined,
   );
+});
+
+Deno.test("the drain timeout neither ends nor counts a wait for replicas", () => {
+  const forced = { ...LATE, settings: { ...settingsOf(), rebootAnyway: "always" } };
+  for (const facts of [LATE, forced, { ...LATE, ...REMOVAL, ...BASIC }]) {
+    for (const blockerCode of ["WaitingForReplicas", "ReplicaNotReady", "ChangeBreaksWorkload"]) {
+      strictEqual(decide({ ...BLOCKED, blockerCode }, facts), `DRAIN drain ${blockerCode}`);
+    }
+    const replicaWaitEnded = timestampFromMs(LATE.nowMs);
+    const resumed = { ...BLOCKED, blockerCode: "DrainingNode", replicaWaitEnded };
+    strictEqual(decide(resumed, facts), "DRAIN drain DrainingNode");
+    const justResumed = { ...BLOCKED, blockerCode: "DrainingNode", reasonCode: "ReplicaNotReady" };
+    strictEqual(decide(justResumed, facts), "DRAIN drain DrainingNode");
+    match(decide(resumed, { ...facts, nowMs: 2 * LATE.nowMs }), /^READY|DrainTimedOut/);
+  }
 });

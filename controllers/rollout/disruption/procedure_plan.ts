@@ -60,7 +60,13 @@ import {
 } from "../../safety/guards/operation_ids.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
 import { beginAfterHooks, requeueForHooks, whileQueued, withoutHookRequest } from "./hook_step.ts";
-import { describeBlocker, drainRulesOf, endOfDrain } from "./drain_rules.ts";
+import {
+  describeBlocker,
+  drainRulesOf,
+  endOfDrain,
+  isDrainLate,
+  observeReplicaWait,
+} from "./drain_rules.ts";
 
 type Member = Resource<typeof ClusterMachine>;
 
@@ -171,6 +177,7 @@ function observe(
     ),
     ...condition?.times,
     ...observeCordon(stored, facts),
+    ...observeReplicaWait(stored, nowMs),
     isBroken: condition?.kind === "broken",
     mustYield: false,
   };
@@ -280,7 +287,7 @@ function drain(situation: Situation): Move {
 }
 
 function continueDrain(situation: Situation): Move {
-  const { record, settings } = situation;
+  const { record } = situation;
   const call = record.step === Step.INSPECT ? "inspect" : "drain";
   const hasTimedOut = record.reasonCode === RemovalReason.DrainTimedOut.code;
   const elapsedMs = countedMs(situation, instantMs(record.since), hasTimedOut);
@@ -292,7 +299,7 @@ function continueDrain(situation: Situation): Move {
     const waiting = call === "drain" ? RemovalReason.DrainingNode("draining the node") : CORDONING;
     return { call, drain: drainRulesOf(situation), waiting, retryAfterMs: 0 };
   }
-  const isLate = elapsedMs > settings.drainTimeoutMs;
+  const isLate = isDrainLate(situation);
   // An API that has listed the nodes is there, whatever it refuses afterwards.
   const hasNoApi = call === "inspect" && elapsedMs > NO_API_MS;
   const { onTimeout, withoutApi, advice } = endOfDrain(situation);

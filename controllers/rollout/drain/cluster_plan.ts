@@ -222,6 +222,12 @@ function decideNodes(
   );
   const rebooting = nodesOf(entries.filter(({ request }) => request.kind === "reboot"))
     .intersection(cordoned);
+  const sources = {
+    stored,
+    evicting: facts.stored?.evictions ?? [],
+    exempt: facts.exempt,
+    rebooting,
+  };
   for (const entry of entries.filter(isOpen)) {
     const { request } = entry;
     const rollout = facts.rollouts.find((each) => hasSameKeys(each, request));
@@ -238,7 +244,7 @@ function decideNodes(
     };
     const records = pass.records.getOrInsertComputed(
       rollout,
-      () => updateWorkloads({ stored, exempt: facts.exempt, rebooting }, context),
+      () => updateWorkloads(sources, context),
     );
     const workloads = [...records.values()].map((record) => ({
       record,

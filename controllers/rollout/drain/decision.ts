@@ -6,7 +6,11 @@ import type { Reason } from "../../../lib/base/reason.ts";
 import { derived, partitioned, quiet } from "../../../lib/cosi/inputs.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import type { MachineDisruptionSpec } from "../../../proto/gen/batuta/disruption_pb.ts";
-import { type NodeDrain, NodeDrain_State as State } from "../../../proto/gen/batuta/drain_pb.ts";
+import {
+  type ClusterDrainStatusSpec,
+  type NodeDrain,
+  NodeDrain_State as State,
+} from "../../../proto/gen/batuta/drain_pb.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterDrainStatus } from "../../../resources/maintenance/disruption.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
@@ -49,4 +53,17 @@ export function isBlocked({ state, reasonCode, reason }: NodeDrain): boolean {
 /** Whether the node must take pods again while it waits. */
 export function needsUncordon(drain: NodeDrain | undefined, request: string): boolean {
   return drain?.request === request && [State.STOPPED, State.DEFERRED].includes(drain.state);
+}
+
+/** Whether a drain waits for a replica. Only an exemption overrides that, and no timeout does. */
+export function isReplicaWait(reasonCode: string | undefined): boolean {
+  const { ChangeBreaksWorkload, ReplicaNotReady, WaitingForReplicas } = DisruptionReason;
+  return [ChangeBreaksWorkload, ReplicaNotReady, WaitingForReplicas].some(({ code }) =>
+    code === reasonCode
+  );
+}
+
+/** Whether a replica has stopped a drain of the cluster. */
+export function hasStoppedDrain(spec: ClusterDrainStatusSpec | undefined): boolean {
+  return spec?.drains.some(({ state }) => state === State.STOPPED) ?? false;
 }

@@ -17,7 +17,7 @@ import {
   ReplicaFailureSchema,
   type TrackedWorkload,
 } from "../../../proto/gen/batuta/drain_pb.ts";
-import { REPLICA_START_MS } from "../../safety/timers.ts";
+import { REPLICA_START_MS, TAINT_WAIT_MS } from "../../safety/timers.ts";
 import { type DrainRequest, isInPlace, type RolloutContext, type Workload } from "./facts.ts";
 import { isStateless, type Replica } from "./replicas.ts";
 import {
@@ -31,6 +31,9 @@ import {
 
 /** An unchanged node may have the image or the volume already. */
 const OF_IMAGE_OR_VOLUME = ["ContainerCreating", "ErrImagePull", "ImagePullBackOff"];
+
+/** The reasons of a pod that has met no error. */
+const STARTING = ["", "ContainerCreating", "PodInitializing"];
 
 /** Whether the failed pods are being created again on other nodes. */
 export function isRecreating(failure: ReplicaFailure | undefined): boolean {
@@ -107,6 +110,22 @@ function isControl(pod: Replica, revision: string, context: RolloutContext): boo
     hasStayedReady(pod, context);
 }
 
+/** A pause or a server restart can come before the eviction. The diagnosis then begins again. */
+export function withoutInterruptedDiagnosis(
+  { record, pods }: Workload,
+  evicting: readonly string[],
+  nowMs: number,
+): TrackedWorkload {
+  const { failure } = record;
+  if (failure === undefined || !isRecreating(failure)) return record;
+  const isEvictionDue = nowMs - failure.sinceMs >= 2 * TAINT_WAIT_MS;
+  const isLeft = ({ uid, isReady }: Replica): boolean =>
+    !isReady && failure.failedPods.includes(uid) && !evicting.includes(uid);
+  return isEvictionDue && pods.some(isLeft)
+    ? { ...record, failure: undefined, wasRecreated: false }
+    : record;
+}
+
 /** The next state of a workload's failure; absent if it has ended, or has proved nothing. */
 export function advanceFailure(
   workload: Workload,
@@ -119,9 +138,15 @@ export function advanceFailure(
     return undefined;
   }
   if (!isRecreating(failure)) return failure;
+  // The cause may have ended everywhere since, as when a missing ConfigMap is created.
+  const hasError = ({ uid, node, reason, hasRestarted }: Replica): boolean =>
+    !failure.failedPods.includes(uid) && node !== "" &&
+    (hasRestarted || !STARTING.includes(reason));
+  const isComparable = failure.isComparable &&
+    !successors.some((pod) => !context.changed.has(pod.node) && hasError(pod));
   const control = successors.find((pod) => isControl(pod, failure.revision, context));
   if (control === undefined) {
-    return hasFailedAgain(failure, workload, context) ? undefined : failure;
+    return hasFailedAgain(failure, workload, context) ? undefined : { ...failure, isComparable };
   }
   if (failure.state === State.RELOCATING) return undefined;
   // The failed pod may only have been a little slower than this one.
@@ -130,7 +155,7 @@ export function advanceFailure(
   if (wasSlow) return undefined;
   return {
     ...failure,
-    state: failure.isComparable ? State.CAUSED_BY_CHANGE : State.UNEXPLAINED,
+    state: isComparable ? State.CAUSED_BY_CHANGE : State.UNEXPLAINED,
     message:
       `${failure.message}, while a new replica has started on the unchanged node ${control.node}`,
   };

@@ -28,6 +28,7 @@ import {
   type MachineRollout,
   MachineRollout_Phase as Phase,
   type MachineRolloutStatusSpec,
+  RolloutChange_Kind as Kind,
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { ClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
 import { ClusterMachineIdentity } from "../../../resources/cluster/cluster_machine.ts";
@@ -132,9 +133,11 @@ export async function listRequests(
   return [...requests.values()];
 }
 
-/** Whether a disruption has its node cordoned, or may have it down. */
-export function isDraining({ step }: MachineDisruptionSpec): boolean {
-  return step === Step.DRAIN || step === Step.READY;
+/** Whether a disruption is emptying its node, or may have it down. */
+export function isDraining({ step, purpose }: MachineDisruptionSpec): boolean {
+  if (purpose === Purpose.CANARY) return false;
+  // Nothing follows a requested drain, and a user may lift its cordon.
+  return step === Step.DRAIN || (step === Step.READY && purpose !== Purpose.DRAIN);
 }
 
 /** How far the rollout of these changes is. It has ended if no node is pending. */
@@ -143,23 +146,20 @@ export async function readRolloutNodes(
   keys: readonly string[],
   reader: Reader,
 ): Promise<RolloutNodes> {
-  const machines: { machine: string; node: string; records: MachineRollout[] }[] = [];
-  for (
-    const { metadata: { id }, spec } of await reader.list(MachineRolloutStatus, {
-      labels: { [LABEL_CLUSTER]: cluster },
-    })
-  ) {
-    const records = spec.rollouts.filter((each) =>
-      !each.isSuperseded && keys.includes(keyOfChange(each.change))
-    );
-    const node = (await reader.find(ClusterMachineIdentity, id))?.spec.nodename;
-    if (node && records.length === keys.length) machines.push({ machine: id, node, records });
-  }
+  const all = await listMachineRecords(cluster, reader);
+  const machines = all
+    .map((each) => ({
+      ...each,
+      records: each.records.filter(({ change }) => keys.includes(keyOfChange(change))),
+    }))
+    .filter(({ records }) => records.length === keys.length);
   const isPending = (record: MachineRollout): boolean =>
     isUnfinished(record) && !record.isSkipped && !RUNNING.includes(record.phase);
   const pending = machines.filter(({ records }) => records.some(isPending));
   const queuedMs = Math.min(...pending.map(({ records }) => instantMs(records[0]?.queued)));
-  const changed = machines.flatMap(({ machine, node, records }) => {
+  const isOfPatch = pending.some(({ records }) => records.some(isPatch));
+  const siblings = isOfPatch ? listPatchedSince(queuedMs, all, machines) : [];
+  const changed = [...machines, ...siblings].flatMap(({ machine, node, records }) => {
     const running = records.filter(({ phase }) => RUNNING.includes(phase));
     const sinceMs = Math.max(...running.map(({ received }) => instantMs(received)));
     // All reboots have one key.
@@ -175,6 +175,41 @@ export async function readRolloutNodes(
     changed: new Map(changed),
     pending: new Set(pending.map(({ node }) => node)),
   };
+}
+
+/** The current rollouts of a machine that has a node. */
+interface MachineRecords {
+  readonly machine: string;
+  readonly node: string;
+  readonly records: readonly MachineRollout[];
+}
+
+async function listMachineRecords(cluster: string, reader: Reader): Promise<MachineRecords[]> {
+  const machines: MachineRecords[] = [];
+  const labels = { [LABEL_CLUSTER]: cluster };
+  for (const { metadata: { id }, spec } of await reader.list(MachineRolloutStatus, { labels })) {
+    const node = (await reader.find(ClusterMachineIdentity, id))?.spec.nodename;
+    const records = spec.rollouts.filter(({ isSuperseded }) => !isSuperseded);
+    if (node) machines.push({ machine: id, node, records });
+  }
+  return machines;
+}
+
+function isPatch({ change }: MachineRollout): boolean {
+  return change?.kind === Kind.PATCH;
+}
+
+/** One change often comes as a patch for each machine or set, so those nodes are not unchanged. */
+function listPatchedSince(
+  sinceMs: number,
+  all: readonly MachineRecords[],
+  excluded: readonly MachineRecords[],
+): MachineRecords[] {
+  const ids = new Set(excluded.map(({ machine }) => machine));
+  const isRecent = (record: MachineRollout): boolean =>
+    isPatch(record) && instantMs(record.received) >= sinceMs;
+  return all.filter(({ machine }) => !ids.has(machine))
+    .map((each) => ({ ...each, records: each.records.filter(isRecent) }));
 }
 
 async function ofInPlaceChange(

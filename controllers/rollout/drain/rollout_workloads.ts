@@ -5,12 +5,14 @@
 import type { RolloutWorkloads, TrackedWorkload } from "../../../proto/gen/batuta/drain_pb.ts";
 import { byNeedForRoom, isExempt, takeBaseline } from "./baseline.ts";
 import type { RolloutContext } from "./facts.ts";
-import { advanceFailure } from "./failures.ts";
+import { advanceFailure, withoutInterruptedDiagnosis } from "./failures.ts";
 import { trackWorkload } from "./tracking.ts";
 
 /** The inputs, in addition to the cluster. */
 export interface WorkloadSources {
   readonly stored: readonly RolloutWorkloads[];
+  /** The UIDs of the pods that the last pass has decided to evict. */
+  readonly evicting: readonly string[];
   readonly exempt: readonly string[];
   /** The nodes that are cordoned for a reboot. They count as room. */
   readonly rebooting: ReadonlySet<string>;
@@ -26,7 +28,7 @@ export function hasSameKeys(
 
 /** The present records by name. New and redeployed workloads are added once they are ready. */
 export function updateWorkloads(
-  { stored, exempt, rebooting }: WorkloadSources,
+  { stored, evicting, exempt, rebooting }: WorkloadSources,
   context: RolloutContext,
 ): Map<string, TrackedWorkload> {
   const { cluster } = context;
@@ -40,13 +42,19 @@ export function updateWorkloads(
     rebooting.has(node.name) ? { ...node, isReady: true, isUnschedulable: false } : node
   );
   for (const fresh of takeBaseline({ ...cluster, nodes }, unknown)) {
-    const { pin, isReplicated, isSpread, expectedReady } = records.get(fresh.name) ?? fresh;
+    const { pin, isReplicated, isSpread, expectedReady } = records.get(fresh.name) ??
+      withBrokenReplicas(fresh, context);
     records.set(fresh.name, { ...fresh, pin, isReplicated, isSpread, expectedReady });
   }
   const tracked = records.values().filter(({ name }) => !isExempt(name, exempt)).map(
     (before): TrackedWorkload => {
       const pods = cluster.replicas.get(before.name) ?? [];
-      const record = trackWorkload({ record: before, pods }, context);
+      const resumed = withoutInterruptedDiagnosis(
+        { record: before, pods },
+        evicting,
+        context.nowMs,
+      );
+      const record = trackWorkload({ record: resumed, pods }, context);
       const isDeleted = pods.length === 0 && record.expectedReady === 0;
       return {
         ...record,
@@ -57,6 +65,19 @@ export function updateWorkloads(
   const podsOf = ({ name }: TrackedWorkload) => cluster.replicas.get(name) ?? [];
   const ordered = [...tracked].sort((left, right) => byNeedForRoom(podsOf(left), podsOf(right)));
   return new Map(ordered.map((record) => [record.name, record]));
+}
+
+/** The patch of another machine may have broken a replica before this rollout's first drain. */
+function withBrokenReplicas(
+  record: TrackedWorkload,
+  { cluster, changed }: RolloutContext,
+): TrackedWorkload {
+  const hasBroken = cluster.replicas.get(record.name)?.some((pod) => {
+    const changedMs = changed.get(pod.node)?.sinceMs ?? Infinity;
+    const ranThroughChange = pod.createdMs < changedMs && pod.revision === record.revision;
+    return ranThroughChange && !pod.isReady && pod.readyChangedMs >= changedMs;
+  });
+  return hasBroken ? { ...record, isReplicated: true, isSpread: true } : record;
 }
 
 /** A second patch that joins an unfinished one must not take a replica that the first had to keep. */

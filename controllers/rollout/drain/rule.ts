@@ -25,6 +25,7 @@ import {
   hasLostRoom,
   isOverdue,
   needsReadyReplica,
+  startLimitMs,
 } from "./tracking.ts";
 
 /** The drain of one node. */
@@ -53,6 +54,7 @@ const ALLOW: Decision = { kind: "allow" };
 export function decide(workload: Workload, drain: Drain, context: RolloutContext): Decision {
   return stopForFailure(workload) ??
     awaitReplacements(workload, drain, context) ??
+    awaitStartingTwin(workload, drain, context) ??
     moveReplicas(workload, drain, context) ??
     keepLastReplica(workload, drain, context);
 }
@@ -85,6 +87,25 @@ function awaitReplacements(
   // The change may be the fix for pods that start on no node.
   if (drain.isLateCanary && context.changed.size === 0) return undefined;
   return awaitReplica(workload, drain, context);
+}
+
+/** The baseline has missed a replica that an earlier operation has just restarted. */
+function awaitStartingTwin(
+  workload: Workload,
+  drain: Drain,
+  context: RolloutContext,
+): Decision | undefined {
+  const { record, pods } = workload;
+  const isFirstToGoDown = !isInPlace(drain) && !drain.wasAllowed && context.changed.size === 0;
+  if (record.isReplicated || !isFirstToGoDown) return undefined;
+  const ready = pods.filter(({ isReady }) => isReady);
+  if (ready.length !== 1 || ready[0]?.node !== drain.node) return undefined;
+  const isStarting = ({ node, hasRestarted, createdMs, readyChangedMs }: Replica): boolean =>
+    !["", drain.node].includes(node) && !hasRestarted &&
+    Math.abs(context.nowMs - Math.max(createdMs, readyChangedMs)) < startLimitMs(record);
+  return pods.some(isStarting)
+    ? { kind: "wait", message: describeAwaited(workload, context) }
+    : undefined;
 }
 
 function awaitReplica(workload: Workload, drain: Drain, context: RolloutContext): Decision {

@@ -20,6 +20,8 @@ export interface App {
     | "onePerNode"
     | "job";
   readonly startMs?: number;
+  /** How long a new pod is in `ContainerCreating` before that. */
+  readonly creationMs?: number;
   /** The `minAvailable` of its PodDisruptionBudget. */
   readonly minAvailable?: number;
   /** How the change harms it. */
@@ -119,7 +121,7 @@ export class TestCluster {
       case "nodes":
         return this.nodes.map((node) => nodeObject(node, this.cpus));
       case "pods":
-        return this.pods.map(podObject);
+        return this.pods.map((pod) => podObject(pod, this.nowMs));
       case "persistentvolumes":
         return this.apps.filter(({ kind }) => kind === "localVolume").flatMap(volumeObjects);
       case "poddisruptionbudgets":
@@ -196,7 +198,7 @@ export class TestCluster {
     const { changedMs = Infinity } = node;
     if (app.harm === "allPods" && this.nowMs >= changedMs + delayMs) return false;
     if (app.harm === "newPods" && startedMs >= changedMs) return false;
-    return this.nowMs >= startedMs + (app.startMs ?? 2_000);
+    return this.nowMs >= startedMs + (app.creationMs ?? 0) + (app.startMs ?? 2_000);
   }
 }
 
@@ -237,7 +239,15 @@ function volumeObjects({ name, nodes }: App): Tree[] {
   }));
 }
 
-function podObject(pod: TestPod): Tree {
+function waitingStateOf(pod: TestPod, nowMs: number): Tree | undefined {
+  if (lacksConfigMap(pod)) {
+    return { reason: "CreateContainerConfigError", message: 'configmap "settings" not found' };
+  }
+  const isCreating = nowMs < pod.startedMs + (pod.app.creationMs ?? 0);
+  return isCreating ? { reason: "ContainerCreating" } : undefined;
+}
+
+function podObject(pod: TestPod, nowMs: number): Tree {
   const { app, uid, node } = pod;
   const term = {
     requiredDuringSchedulingIgnoredDuringExecution: [{
@@ -248,10 +258,7 @@ function podObject(pod: TestPod): Tree {
   const owner = hasVolume(app)
     ? { kind: "StatefulSet", name: app.name }
     : { kind: app.kind === "job" ? "Job" : "ReplicaSet", name: `${app.name}-1` };
-  const waiting = {
-    reason: "CreateContainerConfigError",
-    message: 'configmap "settings" not found',
-  };
+  const waiting = waitingStateOf(pod, nowMs);
   return {
     metadata: {
       namespace: "shop",
@@ -286,7 +293,7 @@ function podObject(pod: TestPod): Tree {
         },
         ...node ? [] : [{ type: "PodScheduled", status: "False", reason: "Unschedulable" }],
       ],
-      containerStatuses: lacksConfigMap(pod) ? [{ state: { waiting } }] : [],
+      containerStatuses: waiting ? [{ state: { waiting } }] : [],
     },
   };
 }

@@ -149,14 +149,23 @@ function trackAwaitedPod(workload: Workload, context: RolloutContext): Partial<T
   const awaitedPod = identifyAwaited(workload, context);
   if (awaitedPod === record.awaitedPod) return {};
   // A replacement that was slower than expected gives the next ones more time.
-  const hasStarted = record.expectedReady > 0 &&
-    pods.some((pod) => pod.isReady && identify(pod) === record.awaitedPod);
-  const tookMs = hasStarted ? Math.min(context.nowMs - record.awaitedSinceMs, MAX_START_MS) : 0;
+  const started = pods.find((pod) => pod.isReady && record.awaitedPod.startsWith(`${pod.uid}/`));
+  const tookMs = started !== undefined && record.expectedReady > 0
+    ? startMsOf(started, record, context)
+    : 0;
   return {
     awaitedPod,
     awaitedSinceMs: awaitedPod === "" ? 0 : context.nowMs,
     startMs: Math.max(record.startMs, tookMs),
   };
+}
+
+/** A comparison counts the creation of the containers too, and would else be repeated for ever. */
+function startMsOf(pod: Replica, record: TrackedWorkload, { nowMs }: RolloutContext): number {
+  if (record.wasRecreated) return Math.min(pod.readyChangedMs - pod.createdMs, MAX_START_MS);
+  return identify(pod) === record.awaitedPod
+    ? Math.min(nowMs - record.awaitedSinceMs, MAX_START_MS)
+    : 0;
 }
 
 /** Empty while no time limit runs, because the replica waits for a node. */

@@ -52,6 +52,8 @@ export class Pod {
   answers = false;
   /** Its condition in the API, which lags. */
   isReady = false;
+  /** A probe that times out takes longer than one that is refused. */
+  unreadyAfterMs = UNREADY_AFTER_MS;
   readonly #createdMs: number;
   readonly #container: Tree;
   #run: { readonly boot: number; readonly sinceMs: number } | undefined;
@@ -93,7 +95,7 @@ export class Pod {
     this.answers = this.isListening &&
       (this.env("ELECTION") ? needs.isLeader : needs.reachesDatabase);
     if (this.answers) this.#answeredMs = nowMs;
-    const passesProbe = nowMs - this.#answeredMs < UNREADY_AFTER_MS;
+    const passesProbe = nowMs - this.#answeredMs < this.unreadyAfterMs;
     if (hasKubelet) this.#setReady(passesProbe, nowMs);
     else if (hasApi && !machine.components?.isNodeReady) this.#setReady(false, nowMs);
   }
