@@ -14,7 +14,6 @@ export const MOVED_PAGES: Readonly<Record<string, string>> = {
   "clusters/auto-repair": "clusters/safety#auto-repair",
   "clusters/autoscaling": "machines/providers#autoscaling",
   "clusters/discovery": "clusters/networking#cluster-discovery",
-  "clusters/drains": "clusters/safety#drains-and-poddisruptionbudgets",
   "clusters/endpoint": "clusters/networking#control-plane-endpoint",
   "clusters/export": "clusters/adopt#export-a-cluster",
   "clusters/exposed-services": "clusters/networking#exposed-services",

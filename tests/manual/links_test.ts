@@ -59,7 +59,7 @@ Deno.test("common search terms appear in a heading of the right page, and in the
     "air-gapped": "install/air-gapped.md",
     "high availability": "install/high-availability.md",
     "SSO": "access/users-and-sso.md",
-    "PodDisruptionBudget": "clusters/safety.md",
+    "PodDisruptionBudget": "clusters/drains.md",
     "troubleshooting": "operate/troubleshooting.md",
   };
   for (const [term, file] of Object.entries(expected)) {

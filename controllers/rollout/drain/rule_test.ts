@@ -144,6 +144,31 @@ Deno.test("two nodes that have one replica each do not go at once", async () => 
   }
 });
 
+Deno.test("two removals do not evict both replicas at once", async () => {
+  const app = web("bc");
+  const rollout = start("removal", "abcd", app);
+  rollout.queue.pop();
+  rollout.parallelism = 2;
+  rollout.onStep = () => ok(rollout.cluster.countServing(app) > 0);
+  await rollout.run(5);
+  ok(rollout.isDone);
+});
+
+Deno.test("two drains that need each other's room take turns", async () => {
+  const filler = web("aaaaaaaa", { name: "filler", kind: "localVolume" });
+  const rollout = start("reboot", "abc", filler, web("bb"), web("cc", { name: "api" }));
+  rollout.parallelism = 2;
+  strictEqual(await outcomeOf(rollout), "abc - 8,2,2");
+});
+
+Deno.test("a pod that is only a little faster on an unchanged node blames nothing", async () => {
+  const app = web("bb", { startMs: 90_000 });
+  const rollout = start("reboot", "ab", app);
+  await rollout.run(5, () => rollout.cluster.evicted.length === 2);
+  Object.assign(app, { startMs: 40_000 });
+  strictEqual(await outcomeOf(rollout), "ab - 2");
+});
+
 Deno.test("no pod is evicted before that intent is stored", async () => {
   const rollout = start("reboot", "ab", web("ab"));
   rollout.crashShare = 1;

@@ -80,7 +80,7 @@ export function DisruptionBudgetCard({ id }: { readonly id: string }) {
     <Card
       title="Disruption budget"
       actions={actions}
-      help="clusters/safety#drains-and-poddisruptionbudgets"
+      help="clusters/drains"
     >
       <Load of={remote} what="the disruption budget">{() => <Facts items={facts} />}</Load>
       {dialog === "budget" && cluster && (
