@@ -201,9 +201,11 @@ function isRebooting(
   return reboot.boot === run.boot || instantMs(reboot.sent) >= run.nowMs;
 }
 
-type Health = Pick<VerificationFacts, "verdict" | "hasKubelet" | "regression"> & {
-  readonly hasFailedChange?: boolean;
-};
+type Health =
+  & Pick<VerificationFacts, "verdict" | "hasKubelet" | "isKubeletRestarting" | "regression">
+  & {
+    readonly hasFailedChange?: boolean;
+  };
 
 /** Whether the machine's last change has failed, and the gate's verdict once it has the new one. */
 export function readHealth(machine: Member, inputs: FactsOf<typeof INPUTS>, nowMs: number): Health {
@@ -226,11 +228,13 @@ export function readHealth(machine: Member, inputs: FactsOf<typeof INPUTS>, nowM
   }
   if (isApplied) {
     if (phase === Phase.PASSED || !isSettling || applied === undefined) return {};
-    const { hasKubelet = false, ...verdict } = verdictOf(
+    const { hasKubelet, ...verdict } = verdictOf(
       inputs.verdicts,
       LAST_CALL.ofConfig(applied),
     );
-    return { hasFailedChange, verdict, hasKubelet };
+    const isKubeletRestarting = hasKubelet === false && !verdict.isPassed &&
+      inputs.failedSha256 !== running;
+    return { hasFailedChange, verdict, hasKubelet: hasKubelet ?? false, isKubeletRestarting };
   }
   const isPrepared = phase === Phase.VERIFYING && configSha256 === sha256;
   if (hasFailedChange || isPrepared) return { hasFailedChange };

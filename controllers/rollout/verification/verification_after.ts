@@ -38,7 +38,10 @@ export function verify(
   facts: VerificationFacts,
 ): VerificationPlan {
   const { boot, verdict, live, applied } = facts;
-  const before = withCurrentResults(stored, verdict);
+  const before = withCurrentResults(
+    facts.isKubeletRestarting ? withoutFailures(stored) : stored,
+    verdict,
+  );
   const probes = withoutSkipped(before.probes, facts.maintenance?.spec.skippedProbes).filter((
     probe,
   ) => !lacksBaseline(probe));
@@ -100,6 +103,14 @@ function withCurrentResults(spec: Spec, verdict: VerificationFacts["verdict"]): 
   }
   const probes = spec.probes.map((probe) => probe.result === Result.PASSED ? reopen(probe) : probe);
   return { ...spec, probes, probePeriod: "", probeAttempt: spec.probeAttempt + 1 };
+}
+
+/** No probe is repeated before the machine is healthy again, so one failure would count as lasting. */
+function withoutFailures(spec: Spec): Spec {
+  const probes = spec.probes.map((probe) =>
+    isOpen(probe) && probe.result === Result.FAILED ? { ...reopen(probe), message: "" } : probe
+  );
+  return { ...spec, probes };
 }
 
 function runOf({ configSha256, probeAttempt }: Spec, boot: string): string {

@@ -371,3 +371,17 @@ Deno.test("probes from within a stabilization period count only if that period p
   deepStrictEqual(runWith({ ...passed, probePeriod: "2" }), repeated);
   deepStrictEqual(runWith({ isPassed: false, reason: "no heartbeat" }, passed), repeated);
 });
+
+Deno.test("a probe that failed as the kubelet restarted has no result until it runs again", () => {
+  const resultsAfter = (isKubeletRestarting: boolean): unknown[] => {
+    const more = {};
+    const { settle } = startMachine(more);
+    settle(BASE, MIRROR);
+    settle(MIRROR, MIRROR, { result: Result.FAILED });
+    Object.assign(more, { verdict: { isPassed: false, reason: "a" }, isKubeletRestarting });
+    const spec = settle(MIRROR, MIRROR);
+    return [spec?.phase, ...new Set(spec?.probes.map(({ result }) => result))];
+  };
+  deepStrictEqual(resultsAfter(true), [Phase.VERIFYING, Result.PENDING]);
+  deepStrictEqual(resultsAfter(false), [Phase.VERIFYING, Result.FAILED]);
+});
