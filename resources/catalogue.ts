@@ -77,19 +77,7 @@ import {
   MachineSetStatus,
 } from "./cluster/machine_set_statuses.ts";
 import { ClusterTemplateRecord } from "./cluster/handover.ts";
-import {
-  ClusterMaintenance,
-  GlobalPause,
-  RolloutHoldStatus,
-} from "./maintenance/cluster_maintenance.ts";
-import { ClusterRepairStatus } from "./maintenance/cluster_repair_status.ts";
-import {
-  ClusterDisruptions,
-  ClusterDrainStatus,
-  ClusterHookStatus,
-  DisruptionRequest,
-  MachineDisruption,
-} from "./maintenance/disruption.ts";
+import { MAINTENANCE_TYPES } from "./maintenance/catalogue.ts";
 import { UNWRITTEN_CLUSTER } from "./cluster/unwritten.ts";
 import {
   ClusterMachineConfig,
@@ -267,16 +255,8 @@ export const CATALOGUE: readonly ResourceType[] = [
   Rollout,
   MachineRolloutStatus,
   AutoRevertStatus,
-  ClusterMaintenance,
-  GlobalPause,
-  RolloutHoldStatus,
+  ...MAINTENANCE_TYPES,
   ClusterTemplateRecord,
-  ClusterRepairStatus,
-  ClusterDisruptions,
-  ClusterDrainStatus,
-  ClusterHookStatus,
-  MachineDisruption,
-  DisruptionRequest,
   MachineSetStatus,
   NodeForceDestroyRequest,
   MachineAssignment,

@@ -31,7 +31,8 @@ const SOURCES: readonly Source[] = [
   },
   {
     name: "the maintenance windows",
-    pattern: /\w\??\.windows\b(?!\.length)|\b(?:openUntil|outsideWindows|findOpening)\b/,
+    pattern:
+      /\w\??\.windows\b(?!\.length)|\b(?:openUntil|outsideWindows|findOpening|firstOpenMs)\b/,
     allowed: [],
   },
   {

@@ -32,6 +32,10 @@ const INTERFACE = [
   "disruption/final_check.ts",
   "disruption/machine_node.ts",
   "disruption/request_port.ts",
+  // The changes that pass a hold, which plans and the rollout verbs predict.
+  "observer/phases.ts",
+  "records/hold_status.ts",
+  "records/undo.ts",
   // The pace of a rollout, which plans predict.
   "gate/period.ts",
   "scheduling/budget_facts.ts",

@@ -21,6 +21,7 @@ import { doctorCommand } from "./doctor/command.ts";
 import { EVERYDAY_TASKS, RISK_NOTE } from "./everyday.ts";
 import { eventsCommand } from "./events/command.ts";
 import { explainCommand } from "./explain/command.ts";
+import { hideFormerSpellings } from "./former_spellings.ts";
 import { fleetCommand } from "./staged_upgrades/command.ts";
 import { formatExamples, type ShortHelp, WITHOUT_ALIASES, withShortHelp } from "./help.ts";
 import { historyCommands } from "./history/command.ts";
@@ -36,7 +37,7 @@ import { patchCommand } from "./patch/command.ts";
 import { providerCommand } from "./provider/command.ts";
 import { apiResourcesCommand, resourceCommands } from "./resource/command.ts";
 import { riskCommand } from "./risk/command.ts";
-import { addWait, rolloutCommand } from "./rollout/command.ts";
+import { addNow, addWait, rolloutCommand } from "./rollout/command.ts";
 import { secretCommand } from "./secret/command.ts";
 import { netbootCommand, siteCommand } from "./site/command.ts";
 import { sourceCommand } from "./git_sources/command.ts";
@@ -138,17 +139,20 @@ const TASKS: Readonly<Record<string, Readonly<Record<string, Declaration>>>> = {
 const FORMER = ["list", "watch", "token"];
 
 const SHORT_HELP: ShortHelp = {
-  commands: `login kubeconfig cluster patch template backup machine media explain events doctor
-    get apply user serviceaccount`.split(/\s+/),
-  others: "contexts, talosconfig, rollouts, secrets, git sources, fleet upgrades and patches, " +
-    "join tokens, providers, risks, history, reverts, other resource verbs, audit, " +
-    "notifications and server settings",
+  commands:
+    `login kubeconfig cluster patch rollout template backup machine media explain events doctor
+    get apply user`.split(/\s+/),
+  others: "contexts, talosconfig, secrets, git sources, fleet upgrades and patches, " +
+    "join tokens, providers, risks, history, other resource verbs, audit, " +
+    "service accounts, notifications and server settings",
 };
 
 /** Hides aliases. A script can pass `--yes` to every command, without knowing which ones may ask. */
 function finish(command: CommandUnknownOpts, words: readonly string[] = []): CommandUnknownOpts {
   command.configureHelp({ ...WITHOUT_ALIASES, ...command.configureHelp() });
+  hideFormerSpellings(command, words);
   for (const child of command.commands) finish(child, [...words, child.name()]);
+  addNow(command, words.join(" "));
   if (command.commands.length === 0) addWait(command, words.join(" "));
   if (command.commands.length > 0 || command.options.some(({ long }) => long === "--yes")) {
     return command;

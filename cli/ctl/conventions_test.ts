@@ -5,6 +5,7 @@
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual, throws } from "node:assert/strict";
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { ctlCommand } from "./command.ts";
+import { FORMER_SPELLINGS } from "./former_spellings.ts";
 import { listLeaves, printsData } from "./testing.ts";
 import { timeoutOption } from "./wait_options.ts";
 
@@ -12,13 +13,13 @@ const LEAVES = listLeaves();
 
 /** The names of the commands that change something. Any other command counts as one that reads. */
 const ACTIONS =
-  `abort accept acknowledge adopt readopt apply approve bucket cordon create defragment delete drain edit
+  `accept adopt readopt apply approve bucket cordon create defragment delete drain edit
   install patch
   key link lock login logout make-default offer pause power-cycle power-on readmit reboot
   recover reject release rename renew replace reset-token restart-service restore resume revert
   revoke rotate scale set set-role shutdown silence skip split sync test uncordon unlock
   out-of-service return-to-service defragment
-  move retry undo unrevoke update-images upgrade use wipe withdraw`.split(/\s+/);
+  move undo unrevoke update-images upgrade use wipe withdraw`.split(/\s+/);
 
 /** These write a file or speak a protocol of another program. */
 const FOR_OTHER_PROGRAMS = [
@@ -132,7 +133,7 @@ Deno.test("every command that writes can wait", () => {
     planning.flatMap(([words, command]) => waitOf(command)?.hidden ? words : []).sort(),
     WAIT_ANYWAY,
   );
-  for (const words of ["patch retry", "cluster resume", "machine uncordon", "risk acknowledge"]) {
+  for (const words of ["rollout undo", "rollout resume", "machine uncordon", "rollout approve"]) {
     ok(flagsOf(LEAVES.get(words) ?? ctlCommand()).includes("--wait"), words);
   }
   assertParses("patch delete a", { wait: undefined, timeout: "30m" });
@@ -153,6 +154,9 @@ Deno.test("released spellings mean what they meant", () => {
     "template status -f t": { wait: true, timeout: "5m" },
     "template status --wait 1m -f t": { wait: true, timeout: "1m", file: "t" },
     "fleet status --wait 2026": { wait: true, timeout: "none", args: "2026" },
+    "cluster upgrade a --abort": { abort: true },
+    "fleet abort a": { name: "abort", args: "a" },
+    "patch retry a": { name: "retry", args: "a" },
     "source add a b": { name: "create" },
     "source suspend a": { name: "pause" },
     "notification remove a": { name: "delete" },
@@ -171,6 +175,11 @@ Deno.test("released spellings mean what they meant", () => {
 });
 
 Deno.test("the help is grouped by task, and shows no former spelling", () => {
+  for (const line of FORMER_SPELLINGS) {
+    const [words = "", flag] = line.split(" --");
+    const help = LEAVES.get(words)?.helpInformation();
+    ok(flag ? help?.includes(`--${flag}`) === false : help === undefined, line);
+  }
   const ctl = ctlCommand();
   for (const group of [ctl, ...ctl.commands]) {
     const help = group.helpInformation();

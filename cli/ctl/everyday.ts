@@ -21,7 +21,7 @@ export const EVERYDAY_TASKS: readonly Example[] = [
   ["replace a dead machine", "machine replace MACHINE --with SPARE --release"],
   ["upgrade to a minor version", "cluster upgrade CLUSTER --talos 1.14"],
   ["follow a patch or upgrade", "rollout status CLUSTER"],
-  ["undo a patch", "revert configpatch PATCH --wait"],
+  ["undo a patch", "rollout undo CLUSTER/PATCH --wait"],
   ["patch many clusters", "fleet patch NAME -f FILE -l SELECTOR --canary TEST-CLUSTER"],
   ["why a node is not ready", "explain MACHINE"],
   ["what happened last night", "events --since 12h"],

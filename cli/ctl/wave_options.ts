@@ -27,7 +27,7 @@ export function wavesOption() {
 export function approvalOption() {
   return new Option(
     "--approval <when>",
-    'when the next wave waits for "fleet approve" (default: never)',
+    'when the next wave waits for "rollout approve" (default: never)',
   )
     .choices(["after-canary", "each-wave"]);
 }

@@ -1006,7 +1006,7 @@ export interface Schemas {
   "batuta.SiteSpec": { revision: string; netbootUrl: string; netbootNetworks: string[] };
   "batuta.SkipStagedClusterRequest": { name: string; cluster: string };
   "batuta.SlotWave": { change: string; configVersion: string; size: number; afterNumber: string };
-  "batuta.StagedChange": { patch: string; set: string; weight: number; siteRevision: string; gitSource: string; reverts: string; repairs: string[] };
+  "batuta.StagedChange": { patch: string; set: string; weight: number; siteRevision: string; gitSource: string; reverts: string; repairs: string[]; now?: boolean };
   "batuta.StagedCluster": { name: string; state: "PENDING" | "UPGRADING" | "UPGRADED" | "FAILED" | "SKIPPED"; wave: number; talosVersion: string; kubernetesVersion: string; steps: Schemas["batuta.StagedUpgradeStep"][]; step: number; stepStartedMs: number; startedMs: number; finishedMs: number; failingSinceMs: number; code: string; message: string; pendingManifests: string[]; fromTemplate: boolean; writtenMs: number; attemptedMs: number; changedMachines: number; effect: string; isUntested: boolean; ignoredChecks: string[] };
   "batuta.StagedUpgradeConfigSpec": { selector: string; clusters: string[]; talosVersion: string; kubernetesVersion: string; canary: string; waves: string[]; soak: string; concurrency: number; maxFailures: number; allManifests: boolean; paused: boolean; fingerprint: string; runAs?: Schemas["batuta.StoredAccount"]; approval: string; change?: Schemas["batuta.StagedChange"] };
   "batuta.StagedUpgradeInfo": { name: string; spec?: Schemas["batuta.StagedUpgradeSpec"] };

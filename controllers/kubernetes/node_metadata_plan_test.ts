@@ -57,7 +57,7 @@ Deno.test("the server sets, changes and removes only its own labels and taints",
 Deno.test("a taint that no plan has shown waits for an acknowledgement and a drain", () => {
   const held = settle({ ...START, wanted: { labels: {}, taints: [TAINT] }, unplanned: [TAINT] });
   deepStrictEqual([held.node, held.owned.disruptionTicket], [START.node, ""]);
-  const [, id = ""] = /risk acknowledge ([\w-]+)/.exec(held.waiting) ?? [];
+  const [, id = ""] = /rollout approve ([\w-]+)/.exec(held.waiting) ?? [];
   const accepted = { ...held, acceptance: { ...START.acceptance, acknowledged: [id] } };
   const drainBlocker = RolloutReason.ClusterPaused(undefined, "");
   strictEqual(settle({ ...accepted, drainBlocker }).owned.disruptionTicket, "");

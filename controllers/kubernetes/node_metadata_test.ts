@@ -62,7 +62,7 @@ Deno.test("a taint that release 0.3.0 stored and ignored waits for a user", asyn
   await using _ = harness;
   let id = "";
   await harness.eventuallyWaits(controller.name, "m", (wait) => {
-    id = /risk acknowledge ([\w-]+)/.exec(JSON.stringify(wait))?.[1] ?? "";
+    id = /rollout approve ([\w-]+)/.exec(JSON.stringify(wait))?.[1] ?? "";
     ok(id);
   });
   await harness.settled();

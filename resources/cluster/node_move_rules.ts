@@ -65,7 +65,7 @@ function findBlocker(
   const [cluster = "", set = ""] = [labels[LABEL_CLUSTER], labels[LABEL_MACHINE_SET]];
   if (phase !== "running" || context.isLeaving(MachineSet, set)) return "it is being removed";
   if (ANNOTATION_MACHINE_LOCKED in annotations) {
-    return `it is locked; run "${sh`batuta ctl machine unlock ${id}`}"`;
+    return `it is locked; run "${sh`batuta ctl rollout resume ${id}`}"`;
   }
   if (ANNOTATION_CLUSTER_LOCKED in (context.find(Cluster, cluster)?.metadata.annotations ?? {})) {
     return `cluster "${cluster}" is locked`;

@@ -12,13 +12,10 @@
 
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Reason } from "../../lib/base/reason.ts";
-import { nextCronMs } from "../../lib/lang/cron.ts";
-import { parseDuration } from "../../lib/lang/duration.ts";
 import type { RestoreCheckSpec } from "../../proto/gen/batuta/durability_pb.ts";
 import type {
   ClusterMaintenanceSpec,
   MaintenancePause,
-  MaintenanceWindow,
   RolloutHoldStatusSpec,
   RolloutHoldStatusSpec_Exemption,
 } from "../../proto/gen/batuta/maintenance_pb.ts";
@@ -28,6 +25,7 @@ import { BackupReason } from "../reasons/backup.ts";
 import type { Metadata } from "../../lib/cosi/resource.ts";
 import type { StagedStopSpec_Change } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { ANNOTATION_CLUSTER_LOCKED, ANNOTATION_MACHINE_LOCKED } from "../labels.ts";
+import { firstOpenMs } from "./schedule.ts";
 import { findSkipNote } from "./skips.ts";
 
 /** The cause of a hold. */
@@ -384,38 +382,7 @@ function findRestoreReason(
   return RolloutReason.ClusterPaused(...detailsOf(pause));
 }
 
-/** The occurrence of a maintenance window that contains `nowMs`, or else its next occurrence. */
-export function findOpening(
-  { cron, duration, timeZone }: MaintenanceWindow,
-  nowMs: number,
-): { readonly fromMs: number; readonly toMs: number } | undefined {
-  const lengthMs = (parseDuration(duration) ?? 0) * 1000;
-  const fromMs = nextCronMs(cron, timeZone.trim() || "UTC", nowMs - lengthMs);
-  return fromMs === undefined ? undefined : { fromMs, toMs: fromMs + lengthMs };
-}
-
 /** Formats a time in UTC, to the second. */
 export function printTime(ms: number): string {
   return new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
-}
-
-/** The last two results, for now and for the end of a pause: the scheduler asks for every machine. */
-const OPENINGS = new WeakMap<
-  MaintenanceWindow[],
-  { fromMs: number; openMs: number | undefined }[]
->();
-
-function firstOpenMs(
-  { windows, openUntil }: ClusterMaintenanceSpec,
-  fromMs: number,
-): number | undefined {
-  if (windows.length === 0) return fromMs;
-  if (openUntil !== undefined && fromMs < timestampMs(openUntil)) return fromMs;
-  const known = OPENINGS.get(windows) ?? [];
-  const cached = known.find((each) => each.fromMs === fromMs);
-  if (cached !== undefined) return cached.openMs;
-  const starts = windows.flatMap((window) => findOpening(window, fromMs)?.fromMs ?? []);
-  const openMs = starts.length === 0 ? undefined : Math.max(fromMs, Math.min(...starts));
-  OPENINGS.set(windows, [...known.slice(-1), { fromMs, openMs }]);
-  return openMs;
 }

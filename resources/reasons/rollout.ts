@@ -8,7 +8,8 @@ import { listedNames } from "../../lib/base/words.ts";
 /** The end, the reason and the author of a pause. */
 export type PauseDetails = [until: string | undefined, note: string, author?: string];
 
-function describePause(...[until = "", note, author = ""]: PauseDetails): string {
+/** Such as "paused by alice until 2027-01-01T12:00:00Z: sale". */
+export function describePause(...[until = "", note, author = ""]: PauseDetails): string {
   return `paused${author && ` by ${author}`}${until && ` until ${until}`}${note && `: ${note}`}`;
 }
 

@@ -87,7 +87,7 @@ export function describeRisk(
   { id, message, advice, verdict }: Pick<Risk, "id" | "message" | "advice" | "verdict">,
 ): string {
   const alternative = verdict === RiskVerdict.UNACKNOWLEDGED
-    ? `, or ${isAdminRisk(id) ? "let an Admin " : ""}run "${sh`batuta ctl risk acknowledge ${id}`}"`
+    ? `, or ${isAdminRisk(id) ? "let an Admin " : ""}run "${sh`batuta ctl rollout approve ${id}`}"`
     : "";
   return `${message}; ${advice}${alternative}`;
 }

@@ -92,7 +92,7 @@ const checkPlan: UpgradeRule = ({ metadata: { id }, spec, stored }, refuse, { fi
   }
   const status = stored && find(StagedUpgrade, id)?.spec;
   if (status && isUnderWay(status)) {
-    const advice = `wait for its end, or run "${sh`batuta ctl fleet abort ${id}`}"`;
+    const advice = `wait for its end, or run "${sh`batuta ctl rollout skip fleet/${id}`}"`;
     refuse(`spec.${changed}`, `cannot change once the staged upgrade has started; ${advice}`);
   }
   const isOffered = (field: "talosVersion" | "kubernetesVersion", all: string[], scope = "") => {

@@ -280,7 +280,10 @@ Deno.test("a change names the one owner of the version or size that it touches",
     spec: { clusters: [{ name: "a" }] },
   });
   match(await upgrade(channel), /versions that staged upgrade spring manages/);
-  match(await upgrade({ ...channel, ...git }), /git source fleet manages.*source pause fleet/);
+  match(
+    await upgrade({ ...channel, ...git }),
+    /git source fleet manages.*rollout pause source\/fleet/,
+  );
   strictEqual(await upgrade(git, "hidden"), "");
   match(owners(node("a-one")), /a cluster that git source fleet manages/);
   match(owners(remove(Cluster, "a")), /git source fleet/);

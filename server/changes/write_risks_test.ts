@@ -122,7 +122,7 @@ Deno.test("omnictl removes a setting only after an acknowledgement", async () =>
   const { state, update, stored } = await start(true);
   const refusal = String(await update(OMNICTL, {}).catch(String));
   deepStrictEqual(stored(), CHECKS);
-  const id = /risk acknowledge ([\w-]+)/.exec(refusal)?.[1] ?? "";
+  const id = /rollout approve ([\w-]+)/.exec(refusal)?.[1] ?? "";
   await putResource(state, RiskAcknowledgement, { id, labels: { [LABEL_CLUSTER]: "a" }, spec: {} });
   await update(OMNICTL, {});
   deepStrictEqual(stored(), {});

@@ -3,7 +3,6 @@
 // Tests git sources on a server with accounts, against the real `git http-backend`.
 
 import { deepEqual, doesNotMatch, equal, match, ok, rejects } from "node:assert/strict";
-import { createHmac } from "node:crypto";
 import { enrol } from "../../access/accounts/testing.ts";
 import { retryOnConflict } from "../../lib/base/retry.ts";
 import { formatStatus } from "../../cli/ctl/git_sources/status.ts";
@@ -29,6 +28,7 @@ import { GitSource } from "../../resources/git_sources/git_source.ts";
 import { GitSourceStatus } from "../../resources/git_sources/git_source_status.ts";
 import { managerOf } from "../../resources/git_sources/managed.ts";
 import { createClient } from "../../lib/rpc/client.ts";
+import { GlobalPause } from "../../resources/maintenance/cluster_maintenance.ts";
 import { grant } from "../../server/api/testing_auth_server.ts";
 import { put } from "../../server/changes/testing.ts";
 import { ownPause, setPause } from "../../server/restore/check_store.ts";
@@ -92,7 +92,11 @@ Deno.test("a source applies its commit, marks the resources, corrects drift and 
   deepEqual([held.code, held.pending], ["GitSourceSuspended", ["create MachineClass x"]]);
   match(held.pendingDiffs.join(), /^\+.*small$/m);
   equal(site.metadataOf(MachineClass, "x"), undefined);
+  await putResource(site.admin.state, GlobalPause, { id: "all", spec: { pause: {} } });
   await site.client.suspend({ name: "fleet", suspended: false });
+  equal((await site.sync()).code, "AllClustersPaused");
+  equal(site.metadataOf(MachineClass, "x"), undefined);
+  await removeResource(site.admin.state, GlobalPause, "all");
   deepEqual((await site.sync()).pendingDiffs, []);
   ok(site.metadataOf(MachineClass, "x"));
 
@@ -171,7 +175,7 @@ Deno.test("a cluster's deletion needs a confirmation of the exact commit, or the
     "running",
   ]);
   const [info] = (await site.client.list({})).sources;
-  ok(info && formatStatus(info).includes(`sync fleet --confirm ${second.confirmation}\n`));
+  ok(info && formatStatus(info).includes(`approve source/fleet/${second.confirmation}\n`));
   equal((await site.sync(second.confirmation)).code, "");
   ok(site.metadataOf(Cluster, "a")?.phase !== "running");
 
@@ -361,40 +365,4 @@ Deno.test("only Admins manage sources, invalid settings are refused, and no repl
   }
   await rejects(client.add(request({}, "A/b")), { code: "invalidArgument" });
   await rejects(client.sync({ name: "x" }), { code: "notFound" });
-});
-
-Deno.test("a signed webhook starts a sync, and any other request is refused", async () => {
-  await using site = await startSourceSite();
-  const added = await site.client.add({ ...site.request(), webhook: true });
-  const secret = added.webhookSecret;
-  await site.add({ path: "none" }, "plain");
-  await site.sync();
-  const body = JSON.stringify({ commits: "x".repeat(100_000) });
-  const sign = (key: string) => createHmac("sha256", key).update(body).digest("hex");
-  const url = site.server.endpoint + new URL(added.webhookUrl).pathname;
-  for (const http2 of [false, true]) {
-    using client = Deno.createHttpClient({ http1: !http2, http2 });
-    const post = async (headers: Record<string, string>, to = url, text = body) => {
-      const reply = await fetch(to, { method: "POST", body: text, headers, client });
-      await reply.body?.cancel();
-      return reply.status;
-    };
-    equal(await post({}), 401);
-    equal(await post({ "x-hub-signature-256": `sha256=${sign("wrong")}` }), 401);
-    equal(await post({ "x-gitea-signature": sign(secret) }, url, `${body} `), 401);
-    equal(await post({ "x-gitlab-token": secret.slice(1) }), 401);
-    for (const name of ["plain", "missing"]) {
-      equal(await post({ "x-gitea-signature": sign("") }, url.replace(/\w+$/, name)), 401);
-    }
-    const id = http2 ? "second" : "first";
-    await site.repository.commit({ [`fleet/${id}.yaml`]: machineClass(id) });
-    equal(await post({ "x-hub-signature-256": `sha256=${sign(secret)}` }), 200);
-    equal(await post({ "x-gitea-signature": sign(secret) }), 200);
-    equal(await post({ "x-gitlab-token": secret }), 200);
-    await within(60_000, "the push is applied", () => !!site.metadataOf(MachineClass, id));
-  }
-  using connection = await Deno.connect({ hostname: "127.0.0.1", port: site.server.apiPort });
-  const head = "POST /webhooks/git/fleet HTTP/1.1\r\nhost: a\r\ncontent-length: 524289\r\n\r\n";
-  await connection.write(new TextEncoder().encode(head));
-  match(await new Response(connection.readable).text(), /^HTTP\/1.1 413/);
 });

@@ -124,7 +124,7 @@ export async function refuseUpgradeOfManaged({ ctl, server: { state } }: Site): 
   };
   const before = peekResource(state, Cluster, CLUSTER)?.metadata.annotations ?? {};
   await annotate({ ...before, [ANNOTATION_MANAGED_BY_GITOPS]: managerNameOf("fleet") });
-  match(await errorsWith(false), /"fleet" manages it.*"batuta ctl source pause fleet"/);
+  match(await errorsWith(false), /"fleet" manages it.*"batuta ctl rollout pause source\/fleet"/);
   match(await errorsWith(true), /spec\.talosVersion/);
   await annotate(before);
   await removeResource(state, GitSource, "fleet");

@@ -48,7 +48,7 @@ export async function holdPruning(site: Site): Promise<void> {
     "the same risk is pending",
     () => peekResource(state, ClusterRiskStatus, CLUSTER)?.spec.risks[0]?.id === risk?.id,
   );
-  match((await ctl("cluster status --wait 1s")).errors, /manifest group app: .*risk acknowledge/);
+  match((await ctl("cluster status --wait 1s")).errors, /manifest group app: .*rollout approve/);
   ok(hasNamespace());
 
   equal((await ctl(`risk acknowledge ${risk?.id}`)).code, 0);

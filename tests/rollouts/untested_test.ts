@@ -40,7 +40,7 @@ Deno.test("an untested patch or upgrade stops after one machine until it is acce
     });
     match(reason, /denied by a policy/);
     strictEqual(machines.filter(isChanged).length, 1);
-    const [, id] = /risk acknowledge ([\w-]+)/.exec(reason) ?? [];
+    const [, id] = /rollout approve ([\w-]+)/.exec(reason) ?? [];
     ok(id !== undefined, reason);
     await putResource(state, RiskAcknowledgement, { id, spec: {}, labels });
     await within(

@@ -90,7 +90,7 @@ Deno.test(
         match(refusal, /lacks batuta.altlinux.org\/health-checks/);
         strictEqual((await show()).settings["health-checks"], "longhorn");
         strictEqual(await omnictl("diff", { "health-checks": "longhorn" }), "");
-        await run(/risk acknowledge [\w-]+/.exec(refusal)?.[0] ?? "");
+        await run(`${/rollout approve [\w-]+/.exec(refusal)?.[0]} --yes`);
         await omnictl("sync");
         strictEqual(await omnictl("diff"), "");
       },

@@ -185,7 +185,7 @@ export function clusterCommand(): CommandUnknownOpts {
   ], formerCommands());
   return withShortHelp(group, {
     commands:
-      "list status show create scale delete set upgrade manifests pause resume reboot restore adopt export"
+      "list status show create scale delete set upgrade manifests reboot restore adopt export"
         .split(" "),
     others:
       "cluster labels, CA rotation, maintenance windows, locks, a lost quorum, a full etcd, forced removals and moves to another server",

@@ -15,6 +15,7 @@ import { type ContextsOptions, printList } from "../across_contexts.ts";
 import { wordsOf } from "../../../lib/base/words.ts";
 import { isData, type OutputOptions } from "../output/formats.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
+import { warnOfHolds } from "../rollout/holds.ts";
 import { readSelection } from "../usage.ts";
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
 import type { Channel } from "../../../lib/rpc/client.ts";
@@ -99,6 +100,7 @@ export async function runClusterList(
   if (options.output === "name" || isData(options.output)) return;
   if (hasPlanned) console.error("* except for machines that are out of service");
   warnOfProblems(shown);
+  await warnOfHolds(options);
 }
 
 /** Reads a cluster that {@linkcode getCluster} has found. */

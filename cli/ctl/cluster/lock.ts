@@ -47,7 +47,7 @@ export async function runClusterLock(
     } else if (!isLocked && stored !== undefined) {
       const { spec, metadata: { labels, annotations } } = stored;
       const content = { spec, labels, annotations: without(annotations, REMOVED_BY_UNLOCK) };
-      await confirmWrite(channel, Cluster, id, content, question, options);
+      await confirmWrite(channel, Cluster, id, content, question, { ...options, liftsHold: true });
     }
     // The server refuses an unlock together with other changes.
     if (options.acceptChanges) {

@@ -11,6 +11,7 @@ import {
 } from "../../../proto/gen/batuta/progress_pb.ts";
 import { writeOutput } from "../../output_write.ts";
 import { progressFrames } from "../answers.ts";
+import { holdsData, renderHolds } from "../rollout/render.ts";
 import { getCluster, rowOf } from "./list.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { readTimeout } from "../usage.ts";
@@ -57,6 +58,7 @@ export async function runClusterStatus(
       ...progress.operations.flatMap(({ headline, phase }) =>
         phase === "watching" ? [] : oneLine(headline)
       ),
+      ...renderHolds(progress),
       ...progress.secondsLeft > 0 ? [`${aboutDuration(progress.secondsLeft)} left`] : [],
     ];
     // A wait continues while the server is away, and its last frame says so.
@@ -119,6 +121,7 @@ async function describe(
   const names = await readHostNames(state);
   return {
     ...rowOf(status, problems),
+    ...progress.holds.length > 0 && { holds: holdsData(progress) },
     rolledOut: blockers.length === 0,
     secondsLeft: progress.secondsLeft || null,
     blockers: blockers.map(({ kind, id, message, isFailure }) => (

@@ -3,6 +3,7 @@
 /** `batuta ctl cluster upgrade`: changes the versions of a cluster and follows its machines. @module */
 
 import { CodedError } from "../../../lib/base/errors.ts";
+import { ctl } from "../../../lib/base/shell.ts";
 import { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
 import { selectionOf } from "../../../lib/cosi/typed.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
@@ -21,6 +22,7 @@ import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { isSameVersions, type Versions } from "../../../resources/talos/upgrade_path.ts";
 import { writeOutput } from "../../output_write.ts";
 import type { Server } from "../answers.ts";
+import { startNow } from "../rollout/now.ts";
 import { getCluster } from "./list.ts";
 import { renderLogs, renderNotes, renderPlan } from "./upgrade_view.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
@@ -37,6 +39,7 @@ import { checkEnding, findBrokenWorkload, findStopped, followRollout } from "../
 
 interface UpgradeOptions extends ConnectOptions, UpgradeRequest, RiskOptions, WaitOptions {
   readonly dryRun?: boolean;
+  readonly now?: boolean;
 }
 
 /** Shows the server's plan, starts the upgrade, and follows until the upgrade has ended or stopped. */
@@ -44,6 +47,11 @@ export async function runClusterUpgrade(word: string, options: UpgradeOptions): 
   const waitMs = readTimeout(options.timeout);
   if ([options.talos, options.kubernetes].some((version) => version?.trim() === "")) {
     throw usageError("--talos and --kubernetes need a version, such as 1.14 or 1.14.2");
+  }
+  if (options.now && !options.talos && !options.kubernetes) {
+    throw usageError(
+      '--now needs a version; "batuta ctl rollout resume --now" starts a waiting upgrade',
+    );
   }
   await withState(options, async (state, channel) => {
     const id = await getCluster(state, word);
@@ -70,6 +78,16 @@ export async function runClusterUpgrade(word: string, options: UpgradeOptions): 
     if (hasChanges(plan)) {
       const { fingerprint } = plan;
       await applyChanges(channel, { case: "upgrade", value }, { ...options, fingerprint });
+    }
+    if (options.now) {
+      await startNow(
+        { state, channel },
+        id,
+        ({ kind }) =>
+          (kind === "talos" && talos !== "") || (kind === "kubernetes" && kubernetes !== "")
+            ? [kind]
+            : [],
+      );
     }
     if (options.wait) await follow({ state, channel }, id, wanted, Date.now() + waitMs);
   });
@@ -131,7 +149,9 @@ async function follow(
     writeOutput(renderLogs(await firstFrame(frames(server.state, id))));
     throw new CodedError(
       "failedPrecondition",
-      `The upgrade of cluster "${id}" has stopped (--abort rolls it back): ${ending.cause}`,
+      `The upgrade of cluster "${id}" has stopped ("${
+        ctl("rollout", "undo", id)
+      }" rolls it back): ${ending.cause}`,
     );
   }
   checkEnding(ending, `The upgrade of cluster "${id}"`, id);

@@ -15,6 +15,7 @@ import {
 import { create } from "@bufbuild/protobuf";
 import { print, timeOrNull } from "../output/print.ts";
 import type { OutputOptions } from "../output/formats.ts";
+import { warnOfHolds } from "../rollout/holds.ts";
 import { findTarget } from "./target.ts";
 
 interface ExplainOptions extends ConnectOptions {
@@ -36,6 +37,7 @@ export async function runExplain(
         : explain({ state, channel }, ...await findTarget(state, word, id), options),
   );
   print(options.output, { problems: obstacles.map(problemOf), text }, () => text);
+  await warnOfHolds(options, [word, id]);
 }
 
 function problemOf(obstacle: Obstacle) {

@@ -19,6 +19,7 @@ import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { printRows } from "../output/rows.ts";
+import { warnOfHolds } from "../rollout/holds.ts";
 import { readSeconds, readTimeout } from "../usage.ts";
 import { formatStatus, rowOf } from "./status.ts";
 import type { Format, OutputOptions } from "../output/formats.ts";
@@ -169,6 +170,7 @@ export async function runList(
     wide: ["account", "message"],
     empty: 'There are no git sources; register one with "batuta ctl source create".',
   });
+  await warnOfHolds(options);
 }
 
 /** The source with this name. */

@@ -3,7 +3,7 @@
 /** Formats the status of git sources. @module */
 
 import { create } from "@bufbuild/protobuf";
-import { sh } from "../../../lib/base/shell.ts";
+import { ctl } from "../../../lib/base/shell.ts";
 import { oneLine } from "../../../lib/base/words.ts";
 import {
   type GitSourceError,
@@ -72,7 +72,7 @@ export function formatStatus(info: GitSourceInfo): string {
     .concat(status.ignored.length > MAX_IGNORED ? 'and more; see "-o yaml", or use --exclude' : []);
   const nextStep = status.confirmation === ""
     ? findReason(status.code)?.nextStep
-    : sh`batuta ctl source sync ${name} --confirm ${status.confirmation}`;
+    : ctl("rollout", "approve", `source/${name}/${status.confirmation}`);
   return [
     ...Object.entries(fields).filter(([, value]) => value !== "")
       .map(([label, value]) => `${`${label}:`.padEnd(12)}${oneLine(value)}`),

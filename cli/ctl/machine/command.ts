@@ -336,6 +336,6 @@ export function machineCommand(): CommandUnknownOpts {
       "list show config logs diff set label out-of-service return-to-service reboot shutdown replace wipe move delete"
         .split(" "),
     others:
-      "drains, cordons, power, services, locks, forced removals, installations outside of a cluster and machine identity",
+      "drains, cordons, power, services, forced removals, installations outside of a cluster and machine identity",
   });
 }

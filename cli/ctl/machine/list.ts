@@ -15,6 +15,7 @@ import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { getCluster, versionCell } from "../cluster/list.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { type ContextsOptions, printList, spansContexts } from "../across_contexts.ts";
+import { warnOfHolds } from "../rollout/holds.ts";
 import { readSelection } from "../usage.ts";
 import { compareNames, wordsOf } from "../../../lib/base/words.ts";
 import { type Format, isData } from "../output/formats.ts";
@@ -102,6 +103,7 @@ export async function runMachineList(options: ListOptions): Promise<void> {
   if (cluster !== undefined && !isClusterFound) {
     throw new CodedError("notFound", `Cannot find cluster "${cluster}" in any of the contexts`);
   }
+  await warnOfHolds(options);
 }
 
 /** The disks that can hold Talos or data. */

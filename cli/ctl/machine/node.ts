@@ -63,7 +63,7 @@ export async function runMachineLock(
         machine,
         content,
         `Unlock machine ${word}?`,
-        options,
+        { ...options, liftsHold: true },
       );
     }
     const { effects } = await operations[isLocked ? "lock" : "unlock"]({ machine });

@@ -17,6 +17,8 @@ import {
   type ClusterMaintenanceSpec as Spec,
   ClusterMaintenanceSpecSchema as Schema,
 } from "../../../proto/gen/batuta/maintenance_pb.ts";
+import { CURRENT_USER_ID, CurrentUser } from "../../../resources/auth/current_user.ts";
+import { nameOf } from "../../../resources/auth/names.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { withoutWindows, withWindow } from "../../../resources/maintenance/windows.ts";
 import { usageError } from "../../usage.ts";
@@ -34,6 +36,7 @@ import type { OutputOptions } from "../output/formats.ts";
 /** The options of all maintenance commands. */
 export interface MaintenanceSettings {
   readonly for?: string;
+  readonly author?: string;
   readonly reason?: string;
   readonly except?: readonly string[];
   readonly cron?: string;
@@ -65,11 +68,11 @@ function fromNow(ms: number) {
 
 /** How each subcommand changes the settings. */
 export const CHANGES = {
-  pause: (fields, { reason = "", except = [], for: length }) => {
+  pause: (fields, { reason = "", author = "", except = [], for: length }) => {
     const end = length === undefined
       ? {}
       : { until: fromNow(readSeconds("--for", length, "30m or 48h") * 1000) };
-    return { ...fields, pause: { reason: reason.trim(), except: [...except], ...end } };
+    return { ...fields, pause: { reason: reason.trim(), author, except: [...except], ...end } };
   },
   resume: ({ pause: _, ...fields }) => fields,
   create: (fields, { cron = "", for: duration = "", timeZone = "" }) => ({
@@ -112,6 +115,12 @@ export const CHANGES = {
 /** The name of a maintenance subcommand. */
 export type MaintenanceChange = keyof typeof CHANGES;
 
+/** Empty on a server without accounts. */
+async function readOwnName(state: State): Promise<string> {
+  const identity = (await findResource(state, CurrentUser, CURRENT_USER_ID))?.spec.identity ?? "";
+  return identity === "anonymous" ? "" : nameOf(identity);
+}
+
 /** Runs a subcommand. A call that changes nothing needs only read permission. */
 export async function runMaintenance(
   change: MaintenanceChange,
@@ -122,11 +131,16 @@ export async function runMaintenance(
     const cluster = await getCluster(state, word);
     const names = (options.except ?? []).flatMap((list) => list.match(/[^\s,]+/g) ?? []);
     const except = [...new Set(await Promise.all(names.map((one) => resolveMachine(state, one))))];
+    const author = change === "pause" ? await readOwnName(state) : "";
     const written = await updateMaintenance(
       state,
       cluster,
-      (fields) => CHANGES[change](fields, { ...options, except }),
-      (draft) => confirmChanges(channel, [applyChange(draft)], "Let the changes start?", options),
+      (fields) => CHANGES[change](fields, { ...options, except, author }),
+      (draft) =>
+        confirmChanges(channel, [applyChange(draft)], "Let the changes start?", {
+          ...options,
+          liftsHold: change !== "repair" && change !== "maintenance",
+        }),
     );
     const describe = change === "repair" ? describeRepairs : describeMaintenance;
     printDescription(options.output, await describe(state, cluster, written));

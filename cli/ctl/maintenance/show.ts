@@ -15,11 +15,13 @@ import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { LABEL_CLUSTER, LABEL_NODE_NAME } from "../../../resources/labels.ts";
 import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repair_status.ts";
-import { findHold, findOpening, printTime } from "../../../resources/maintenance/hold.ts";
+import { findHold, printTime } from "../../../resources/maintenance/hold.ts";
+import { findOpening } from "../../../resources/maintenance/schedule.ts";
 import { controlPlaneWatchMsOf, trialMsOf } from "../../../resources/maintenance/timings.ts";
 import { createTable } from "../output/table.ts";
 import { listedNames, oneLine } from "../../../lib/base/words.ts";
 import { type Description, timeOrNull } from "../output/print.ts";
+import { findGlobalPause } from "../rollout/holds.ts";
 
 const MAX_NAMES = 10;
 
@@ -82,7 +84,11 @@ export async function describeMaintenance(
   spec: Spec,
 ): Promise<Description> {
   const nowMs = Date.now();
-  const hold = findHold({ maintenance: spec }, "request", { nowMs });
+  const hold = findHold(
+    { maintenance: spec, globalPause: await findGlobalPause(state) },
+    "request",
+    { nowMs },
+  );
   const { members, nameOf } = await readMembers(state, cluster);
   const sets = await findResources(state, MachineSet, selectionOf({ [LABEL_CLUSTER]: cluster }));
   const slots = await Promise.all(

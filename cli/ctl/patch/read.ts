@@ -24,6 +24,7 @@ import { type ConnectOptions, withState } from "../connect.ts";
 import { type HostNames, readHostNames, resolveMachine } from "../machine/name.ts";
 import { printRows } from "../output/rows.ts";
 import type { OutputOptions } from "../output/formats.ts";
+import { warnOfHolds } from "../rollout/holds.ts";
 import { readSelection } from "../usage.ts";
 import { print } from "../output/print.ts";
 import type { LabelQuery } from "../../../lib/cosi/state/label_query.ts";
@@ -162,4 +163,5 @@ export async function runPatchList(
       empty: "no config patches",
     });
   });
+  await warnOfHolds(options);
 }

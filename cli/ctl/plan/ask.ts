@@ -30,6 +30,9 @@ import {
 import { applyChange, canForce, planChanges, refusalOf } from "./change_set.ts";
 import { formatEffects } from "./print.ts";
 
+/** The options of a question. With `liftsHold`, the effects are printed even if nobody is asked. */
+type AskOptions = ConfirmOptions & { readonly liftsHold?: boolean };
+
 /** Identifies each reboot and deletion of data in a plan. */
 export function listDisruptions({ preview }: ChangePlan): string[] {
   const { actions = [], risks = [] } = preview ?? {};
@@ -78,11 +81,17 @@ export async function confirmChanges(
   channel: Channel,
   changes: readonly Change[],
   question: string,
-  options: ConfirmOptions & { readonly force?: boolean | undefined },
+  options: AskOptions & { readonly force?: boolean | undefined },
 ): Promise<string | undefined> {
-  if (!await asksAlways(channel, options)) return undefined;
+  const mayAsk = await asksAlways(channel, options);
+  if (!mayAsk && !options.liftsHold) return undefined;
   const plan = await planChanges(channel, changes);
-  if (!isDisruptive(plan) || !canForce(plan)) return undefined;
+  if (!canForce(plan)) return undefined;
+  if (!mayAsk || !isDisruptive(plan)) {
+    const releases = plan.preview?.actions.some(({ isWarning }) => !isWarning);
+    if (options.liftsHold && releases) console.error(formatEffects(plan));
+    return undefined;
+  }
   const refusal = refusalOf(plan);
   if (refusal !== undefined && options.force === false) return undefined;
   showBeforeQuestion(formatEffects(plan), options);
@@ -97,7 +106,7 @@ export async function confirmWrite<T extends ResourceType>(
   id: string,
   content: Content<T>,
   question: string,
-  options: ConfirmOptions,
+  options: AskOptions,
 ): Promise<void> {
   const change = applyChange(draftOf(type, newMetadata(type, id), content));
   await confirmChanges(channel, [change], question, options);

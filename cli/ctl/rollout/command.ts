@@ -63,6 +63,10 @@ function verbCommands(): CommandUnknownOpts[] {
       "undo",
       "take the failed or latest change back; a failed machine gets that even during a pause",
     )
+      .option(
+        "--soak <duration>",
+        "for a staged patch: time between the waves of the undo (default: as before)",
+      )
       .addOption(acceptRiskOption()),
     verbCommand(
       "skip",
@@ -188,5 +192,23 @@ export function addWait(command: CommandUnknownOpts, words: string): void {
       });
     }
     await (await import("./wait.ts")).waitAfter(command.opts(), aftermath, Date.now() + timeoutMs);
+  });
+}
+
+/** The commands that write patches, and get `--now` from a hook. */
+const PATCH_WRITES = ["patch create", "patch edit", "patch delete"];
+
+/** Gives `--now` to a command that starts one rollout. Its hook must precede that of `--wait`. */
+export function addNow(command: CommandUnknownOpts, words: string): void {
+  if (![...PATCH_WRITES, "cluster upgrade"].includes(words)) return;
+  command.option("--now", "start this change, and no other, outside the maintenance windows");
+  command.hook("preAction", () => {
+    if (command.opts().now) {
+      console.error("With --now, the wait for a maintenance window in this plan does not apply.");
+    }
+  }).hook("postAction", async () => {
+    const { now, dryRun } = command.opts();
+    if (!now || dryRun || !PATCH_WRITES.includes(words)) return;
+    await (await import("./now.ts")).startPatchesNow(command.opts());
   });
 }

@@ -10,6 +10,7 @@ import {
 } from "../../../proto/gen/batuta/progress_pb.ts";
 import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { findStopped, type Goal, isCurrent, MEMBERSHIP_GRACE_MS } from "./follow.ts";
 
 /** `rollouts` leaves out machines that join or leave, and manifest groups. */
@@ -43,13 +44,15 @@ export function settledGoal(
   scope: Scope,
   untilMs: number,
   patches: readonly string[] = [],
+  /** The command had `--now`, so the changes that wait for a window are not its own. */
+  isUrgent = false,
 ): Required<Goal> {
   const isInScope = (kind: string): boolean =>
     isRollout(kind) || (scope === "all" && kind !== "manifests");
   const awaited = ({ operations }: ClusterProgress) =>
     operations.filter((one) =>
       one.phase !== "watching" && isInScope(one.kind) && !isOtherRollback(one, patches)
-    );
+    ).filter((one) => !isUrgent || !waitsForWindow(one));
   const manifests = ({ blockers }: ClusterProgress) =>
     blockers.filter(({ kind }) => scope === "all" && kind === Blocker.MANIFESTS);
   return {
@@ -62,6 +65,10 @@ export function settledGoal(
         (failure && { message: oneLine(failure.message), graceMs: MEMBERSHIP_GRACE_MS });
     },
   };
+}
+
+function waitsForWindow({ phase, obstacle }: Operation): boolean {
+  return phase === "queued" || obstacle?.code === RolloutReason.OutsideMaintenanceWindow.code;
 }
 
 /** The last line of a wait. Rollouts go on without locked machines, and it names them. */

@@ -44,7 +44,7 @@ const ROLLED_BACK = {
   headline: "Patch was rolled back on w1",
   needsPerson: true,
   obstacle: { reason: "kubelet\x1b[2J exits" },
-  actions: [{ label: "Retry", command: "batuta ctl patch retry prod" }],
+  actions: [{ label: "Retry", command: "batuta ctl rollout resume prod/config" }],
 };
 
 Deno.test("a log has one line for each change, and none for a new detail or count", () => {
@@ -64,7 +64,7 @@ Deno.test("a log has one line for each change, and none for a new detail or coun
     "w1: rolled back",
     "Patch was rolled back on w1",
     "  Cause: kubelet [2J exits",
-    "  Retry: batuta ctl patch retry prod",
+    "  Retry: batuta ctl rollout resume prod/config",
   ]);
 });
 

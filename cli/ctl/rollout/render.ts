@@ -10,6 +10,7 @@ import type {
   Operation_Check as Check,
   Operation_Machine as Machine,
 } from "../../../proto/gen/batuta/progress_pb.ts";
+import type { ShownHold } from "../../../resources/maintenance/active_holds.ts";
 import { timeOf } from "../output/rows.ts";
 import { createTable } from "../output/table.ts";
 
@@ -132,4 +133,21 @@ export function renderOperations(
     ...operations.flatMap((operation) => renderOperation(operation, isBrief)),
     ...secondsLeft > 0 ? [`${aboutDuration(secondsLeft)} left`] : [],
   ];
+}
+
+/** A hold with its author, reason and end, and the command that lifts it. */
+export function describeHold({ message, command }: ShownHold, cluster = ""): string {
+  return oneLine(`Held${cluster && ` in ${cluster}`}: ${message}. To lift that: ${command}`);
+}
+
+/** The holds of a cluster that no operation reports as its blocker. */
+export function renderHolds({ holds, operations }: ClusterProgress): string[] {
+  return holds.filter(({ message }) =>
+    !operations.some(({ obstacle }) => obstacle?.reason === message)
+  ).map((hold) => describeHold(hold));
+}
+
+/** The holds of a cluster, for `-o json`. */
+export function holdsData({ holds }: ClusterProgress): ShownHold[] {
+  return holds.map(({ code, message, command }) => ({ code, message, command }));
 }

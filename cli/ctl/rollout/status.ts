@@ -14,7 +14,7 @@ import { print } from "../output/print.ts";
 import { readTimeout } from "../usage.ts";
 import { checkEnding, followRollout } from "./follow.ts";
 import { describeSettled, settledGoal } from "./goal.ts";
-import { renderOperations } from "./render.ts";
+import { holdsData, renderHolds, renderOperations } from "./render.ts";
 
 interface StatusOptions extends ConnectOptions, OutputOptions {
   readonly wait: boolean | undefined;
@@ -27,12 +27,17 @@ function printOnce(cluster: string, progress: ClusterProgress, { output }: Outpu
     cluster,
     needsPerson: operations.some(({ needsPerson }) => needsPerson),
     secondsLeft: secondsLeft || null,
+    ...progress.holds.length > 0 && { holds: holdsData(progress) },
     operations: operations.map((one) => toJson(OperationSchema, one, { alwaysEmitImplicit: true })),
   };
   const lines = operations.length > 0
     ? renderOperations(progress, false)
     : [describeSettled(cluster, progress)];
-  print(output, data, () => lines.map((line) => `${line}\n`).join(""));
+  print(
+    output,
+    data,
+    () => [...lines, ...renderHolds(progress)].map((line) => `${line}\n`).join(""),
+  );
 }
 
 /** Follows the operations of a cluster to their end. Data is printed once, unless `wait` is set. */
@@ -50,6 +55,10 @@ export async function runRolloutStatus(
     const ending = await followRollout(server, cluster, goal, isText ? undefined : () => {});
     if (!isText) printOnce(cluster, ending.progress, options);
     checkEnding(ending, "The rollout", cluster);
-    if (isText) writeOutput(`${describeSettled(cluster, ending.progress)}\n`);
+    if (isText) {
+      writeOutput(
+        [...renderHolds(ending.progress), describeSettled(cluster, ending.progress), ""].join("\n"),
+      );
+    }
   });
 }

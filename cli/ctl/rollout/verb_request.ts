@@ -8,6 +8,7 @@ import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import type { RolloutVerb } from "../../../resources/rollout/verbs.ts";
 import { writeOutput } from "../../output_write.ts";
+import { usageError } from "../../usage.ts";
 import {
   applyChanges,
   hasChanges,
@@ -26,6 +27,7 @@ export interface VerbOptions extends ReviewOptions {
   readonly for?: string;
   readonly except?: readonly string[];
   readonly now?: boolean;
+  readonly soak?: string;
   readonly wait?: boolean;
   readonly timeout?: string;
 }
@@ -55,7 +57,8 @@ export function operationOfVerb(
   return { case: "rollout", value: { verb, target, selector, all, reason, now, except, until } };
 }
 
-function printEffects(plan: ChangePlan): void {
+/** Prints the effects and warnings of a plan, if it has any. */
+export function printEffects(plan: ChangePlan): void {
   const effects = formatEffects(plan);
   if (effects !== "") writeOutput(`${effects}\n`, () => {});
 }
@@ -67,6 +70,7 @@ export async function runOnServer(
   target: string,
   options: VerbOptions,
 ): Promise<void> {
+  if (options.soak !== undefined) throw usageError("--soak is only for the undo of fleet/NAME");
   const operation = operationOfVerb(verb, target, options);
   const { question, result } = WORDS[verb];
   if (verb === "pause" && !options.dryRun && !options.except) {

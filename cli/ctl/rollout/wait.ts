@@ -51,7 +51,8 @@ async function noteOwner(state: State, ref: Ref): Promise<void> {
   else subjects.machines.add(labels[LABEL_MACHINE] ?? ref.id);
 }
 
-async function listClusters(state: State): Promise<string[]> {
+/** The clusters that the running command has touched. */
+export async function listClusters(state: State): Promise<string[]> {
   const { clusters, machines, sources, resources } = subjectsOf(state);
   const refs = resources.values();
   await Promise.all(Array.from({ length: SURVEY_SIZE }, async () => {
@@ -71,7 +72,8 @@ async function listClusters(state: State): Promise<string[]> {
     .map(({ metadata }) => metadata.id);
 }
 
-function listWrittenPatches({ resources }: Subjects): string[] {
+/** The IDs of the patches that the running command has planned or written. */
+export function listWrittenPatches({ resources }: Subjects): string[] {
   return [...resources.values()].flatMap(({ type, id }) => type === ConfigPatch.type ? id : []);
 }
 
@@ -177,7 +179,7 @@ async function untilStagesEnd(channel: Channel, name: string, untilMs: number): 
 
 /** Waits for what the server does after the command's write. Data on standard output stays alone. */
 export function waitAfter(
-  options: ConnectOptions & Partial<OutputOptions>,
+  options: ConnectOptions & Partial<OutputOptions> & { readonly now?: boolean },
   aftermath: Exclude<Aftermath, "stages">,
   untilMs: number,
 ): Promise<void> {
@@ -188,7 +190,7 @@ export function waitAfter(
     if (aftermath === "readoption") return await untilReadopted(state, subjects, untilMs);
     for (const source of subjects.sources) await untilStagesEnd(channel, source, untilMs);
     const isQuiet = options.output !== undefined && isData(options.output);
-    const goal = settledGoal(aftermath, untilMs, listWrittenPatches(subjects));
+    const goal = settledGoal(aftermath, untilMs, listWrittenPatches(subjects), options.now);
     await followAll({ state, channel }, await listClusters(state), goal, isQuiet);
   });
 }

@@ -58,6 +58,7 @@ function patchCommand(): CommandUnknownOpts {
       .option("-l, --selector <selector>", "patch the clusters whose labels match")
       .option("--cluster <name>", "patch this cluster; repeatable", collect)
       .option("--set <name>", "patch only this machine set, such as control-planes or workers")
+      .option("--now", "wait neither for maintenance windows nor for an unfinished upgrade")
       .option("--weight <number>", "from 0 to 999; within a scope, the highest weight wins", "500"),
   )
     .addOption(dryRunOption())

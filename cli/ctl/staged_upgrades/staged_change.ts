@@ -43,6 +43,7 @@ interface Selection {
 interface PatchOptions extends ChangeOptions, Selection {
   readonly file: string;
   readonly set?: string;
+  readonly now?: boolean;
   readonly weight: string;
 }
 
@@ -125,7 +126,12 @@ export async function runPatch(patch: string, options: PatchOptions): Promise<vo
   if (!/^\d{1,3}$/.test(options.weight.trim())) {
     throw usageError(`--weight must be from 0 to 999: got "${options.weight}"`);
   }
-  const settings = changeSettingsOf({ patch, set, weight: Number(options.weight) }, options);
+  const settings = changeSettingsOf({
+    patch,
+    set,
+    weight: Number(options.weight),
+    now: options.now,
+  }, options);
   const patchText = checkPatchText(readText(file), file === "-" ? "standard input" : `"${file}"`);
   await withFleet(options, (client) => startChange(client, { settings, patchText }, options));
 }

@@ -32,6 +32,7 @@ import { confirmDisruption } from "../plan/ask.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { isServerAway, withTimeout } from "../live_view.ts";
 import { printRows } from "../output/rows.ts";
+import { warnOfHolds } from "../rollout/holds.ts";
 import { readCount, readList, readTimeout, readWait } from "../usage.ts";
 import { formatPlan, formatStatus, rowOf } from "./print.ts";
 import type { Format, OutputOptions } from "../output/formats.ts";
@@ -131,6 +132,7 @@ export async function runList(
     wide: ["change", "account", "code", "message"],
     empty: `${NONE}.`,
   });
+  await warnOfHolds(options);
 }
 
 /** Shows one staged upgrade, by default the newest. */
@@ -182,7 +184,7 @@ export async function runSkip(
     : "";
   const hint = info.spec?.phase === Phase.RUNNING
     ? ""
-    : `; continue with "${sh`batuta ctl fleet resume ${info.name}`}"`;
+    : `; continue with "${sh`batuta ctl rollout resume fleet/${info.name}`}"`;
   writeOutput(`cluster "${cluster.trim()}" is skipped${canary}${hint}\n`);
 }
 

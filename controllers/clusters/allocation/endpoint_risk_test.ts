@@ -44,7 +44,7 @@ async function acknowledge(harness: Harness): Promise<void> {
     "p",
     ({ code }) => strictEqual(code, "EndpointRemoved"),
   );
-  const [, id = ""] = /risk acknowledge ([\w-]+)/.exec(reason) ?? [];
+  const [, id = ""] = /rollout approve ([\w-]+)/.exec(reason) ?? [];
   await harness.create(RiskAcknowledgement, id, {}, { labels: { [LABEL_CLUSTER]: "c" } });
 }
 

@@ -18,6 +18,8 @@ import {
   ClusterMachine,
   ClusterMachineStatus,
 } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
+import { EtcdDatabaseStatus, refusesWrites } from "../../../resources/cluster/etcd_database.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { nameOf, withNames } from "../../../resources/cluster/upgrade_summary.ts";
@@ -83,6 +85,12 @@ export function withChange(seen: Observation, cluster: string, facts: ChangeFact
     ...seen,
     manager: undefined,
     isFromTemplate: false,
+    notReady: change.now && isServing(state, cluster) ? undefined : seen.notReady,
+    hold: () => seen.hold(change.now),
+    upgrade() {
+      const progress = seen.upgrade();
+      return change.now && progress.kind !== "failed" ? { kind: "done" } : progress;
+    },
     sourceHold: change.gitSource === "" ? () => undefined : seen.sourceHold,
     change: {
       content: () => contentOf(cluster, facts),
@@ -99,6 +107,16 @@ export function withChange(seen: Observation, cluster: string, facts: ChangeFact
           .some(({ isOutcome }) => !isOutcome) === true,
     },
   };
+}
+
+/** A cluster with a waiting upgrade is not ready, although nothing is wrong with it. */
+function isServing(state: StateView, cluster: string): boolean {
+  const { machines, kubernetesAPIReady = false } =
+    peekResource(state, ClusterStatus, cluster)?.spec ?? {};
+  const areMachinesHealthy = machines !== undefined && machines.healthy === machines.total;
+  const acceptsWrites = kubernetesAPIReady &&
+    !refusesWrites(peekResource(state, EtcdDatabaseStatus, cluster));
+  return areMachinesHealthy && acceptsWrites;
 }
 
 function contentOf(

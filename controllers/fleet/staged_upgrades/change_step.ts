@@ -49,7 +49,7 @@ export async function writeChange(
   const unseen = risks.find(({ id }) => !staged.write.risks.includes(id));
   if (unseen !== undefined) {
     // The command comes first, because a long message is cut.
-    const command = sh`batuta ctl risk acknowledge ${unseen.id}`;
+    const command = sh`batuta ctl rollout approve ${unseen.id}`;
     const text = describeRisk({ ...unseen, verdict: RiskVerdict.WARNING });
     return setReason(entry, ClusterNeedsDecision(`a risk needs "${command}": ${text}`));
   }

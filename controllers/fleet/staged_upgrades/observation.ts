@@ -43,7 +43,7 @@ import {
   ANNOTATION_OUT_OF_SYNC,
   LABEL_CLUSTER,
 } from "../../../resources/labels.ts";
-import { type Hold, listHolds } from "../../../resources/maintenance/hold.ts";
+import { type Hold, listHolds, passesHold } from "../../../resources/maintenance/hold.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
@@ -131,7 +131,7 @@ export interface Observation {
   /** Why the cluster is not ready, apart from machines that are out of service. */
   readonly notReady: string | undefined;
   /** Why no step may start: a lock, a pause, a closed window, a planned absence or another operation. */
-  hold(): string | undefined;
+  hold(isUrgent?: boolean): string | undefined;
   /** Whether only a user can end that hold. */
   isHeldByUser(): boolean;
   /** Why the cluster's git source lets no step start. */
@@ -174,8 +174,8 @@ export function observeCluster(
     manager: owner && owner.kind !== "staged upgrade" ? describeOwner(owner) : undefined,
     isFromTemplate: ANNOTATION_FROM_TEMPLATE in cluster.metadata.annotations,
     notReady: whyNotReady(state, name),
-    hold: () =>
-      holds()[0]?.blocker.message ??
+    hold: (isUrgent) =>
+      holds().find(({ kind }) => !isUrgent || !passesHold(false, kind))?.blocker.message ??
         (find(ClusterSecretsRotationStatus)?.spec.phase ? "a CA rotation is running" : undefined) ??
         describeLockedMachines(state, name) ?? describeOutOfService(state, name, isPlannedAbsence),
     isHeldByUser() {

@@ -100,17 +100,21 @@ export function newPlan(id: string, config: StagedUpgradeConfigSpec, facts: Plan
     throw new CodedError(
       "failedPrecondition",
       `Cannot roll the change out, because of cluster "${failed.name}": ${failed.message}; ` +
-        `correct the change, or run "${sh`batuta ctl patch retry ${failed.name}`}" first`,
+        `correct the change, or run "${sh`batuta ctl rollout resume ${failed.name}/config`}" first`,
     );
   }
   for (const { metadata: { id: other }, spec } of listResources(facts.state, StagedUpgrade)) {
     const taken = plan.clusters.find(({ name, wave }) => wave >= 0 && ownsCluster(spec, name));
     // A revert ends its original before it starts.
     if (taken === undefined || [id, settings.change?.reverts].includes(other)) continue;
+    const mayPass = Boolean(settings.change?.patch) && spec.settings?.change === undefined;
+    if (mayPass && settings.change?.now) continue;
     throw new CodedError(
       "failedPrecondition",
       `Cannot upgrade cluster "${taken.name}": it belongs to staged upgrade "${other}"; ` +
-        `wait until that ends, or run "${sh`batuta ctl fleet abort ${other}`}"`,
+        `wait until that ends, ${
+          mayPass ? "pass it with --now, " : ""
+        }or run "${sh`batuta ctl rollout skip fleet/${other}`}"`,
     );
   }
   const outline = JSON.stringify(plan.clusters.map(({ name, wave, steps }) => [name, wave, steps]));

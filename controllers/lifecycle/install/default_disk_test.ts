@@ -35,7 +35,7 @@ async function outcomeOf(
     machine.put(RiskPolicy, policy);
     const isHeld = await machine.hold() !== undefined;
     const check = machine.check(path, ...disks);
-    await (isHeld ? rejects(check, /risk acknowledge/) : check);
+    await (isHeld ? rejects(check, /rollout approve/) : check);
     verdicts.push(isHeld ? "wait" : (await machine.pending()).length > 0 ? "warn" : "go");
   }
   return `${path} ${verdicts.join(" ")}`;
@@ -138,7 +138,7 @@ Deno.test("a disk of no known format is not taken because the disks with data go
       machine.join();
       if (hasWaited) strictEqual(await machine.report(...before), "");
       await machine.report(LUN);
-      await rejects(machine.check("/dev/sda", LUN), /also has .*Ceph.*risk acknowledge/);
+      await rejects(machine.check("/dev/sda", LUN), /also has .*Ceph.*rollout approve/);
     }
   }
 });

@@ -67,7 +67,7 @@ Deno.test("the last check refuses a disk that has changed since its choice", asy
   await rejects(machine.check("/dev/sda", { ...A, content: CEPH }), /now has Ceph/);
   await rejects(machine.check("/dev/sda", { ...A, content: undefined }), /cannot be read/);
   await rejects(machine.check("/dev/sda", { ...A, readonly: true }), /read-only/);
-  await rejects(machine.check("/dev/sda", { ...A, content: SYSTEM }), /risk acknowledge/);
+  await rejects(machine.check("/dev/sda", { ...A, content: SYSTEM }), /rollout approve/);
   await machine.check("/dev/sda", { ...B, systemDisk: true });
 });
 
@@ -82,7 +82,7 @@ Deno.test("an acknowledgement covers one content of one disk, also after a reboo
   await machine.report(B, ceph);
   strictEqual(await machine.hold(), undefined);
   await machine.check("/dev/sdb", B, ceph);
-  await rejects(machine.check("/dev/sdb", B, { ...A, content: SYSTEM }), /risk acknowledge/);
+  await rejects(machine.check("/dev/sdb", B, { ...A, content: SYSTEM }), /rollout approve/);
 });
 
 Deno.test("the server's settings and a consent decide which named disks wait", async () => {
@@ -158,7 +158,7 @@ Deno.test("one of two disks with data is not overwritten because the other goes 
     await machine.report(second);
     await rejects(machine.check("/dev/sda", second), /is missing/);
     await machine.report(first);
-    await rejects(machine.check("/dev/sda", first), /risk acknowledge/);
+    await rejects(machine.check("/dev/sda", first), /rollout approve/);
     await machine.report(A);
     strictEqual(await machine.hold(), undefined);
   }

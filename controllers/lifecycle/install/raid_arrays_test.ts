@@ -40,7 +40,7 @@ Deno.test("one acknowledgement names the arrays of the install disk, and no othe
     const machine = await add(disks, install);
     match(machine.message, /destroys the arrays \/dev\/md126 .*sda and .*sdb.*swap.*md127 .*ext4/);
     doesNotMatch(machine.message, /md0/);
-    await rejects(machine.check("/dev/sda", ...disks), /risk acknowledge/);
+    await rejects(machine.check("/dev/sda", ...disks), /rollout approve/);
     machine.acknowledge();
     deepStrictEqual(await machine.check("/dev/sda", ...disks), ["/dev/md126", "/dev/md127"]);
   }
@@ -72,7 +72,7 @@ Deno.test("an acknowledgement covers no other array, member or content", async (
     pair(contentOf(SYSTEM, "vfat", "xfs")),
   ];
   for (const disks of changed) {
-    await rejects(machine.check("/dev/sda", ...disks), /risk acknowledge/);
+    await rejects(machine.check("/dev/sda", ...disks), /rollout approve/);
   }
   const unread = { ...ROOT, content: undefined };
   await rejects(machine.check("/dev/sda", ...MEMBERS, unread), /md127, which cannot be read/);
@@ -113,6 +113,6 @@ Deno.test("prepareDisk() destroys each array once, and stops when the disks chan
     );
   await prepare(RENTED);
   deepStrictEqual(destroyed.splice(0), ["/dev/md126", "/dev/md127"]);
-  await rejects(prepare([...MEMBERS, array("md127", "xfs")]), /risk acknowledge/);
+  await rejects(prepare([...MEMBERS, array("md127", "xfs")]), /rollout approve/);
   deepStrictEqual(destroyed, ["/dev/md126"]);
 });

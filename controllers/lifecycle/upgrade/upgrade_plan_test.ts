@@ -182,7 +182,7 @@ const CASES: Readonly<Record<string, readonly [Changes, Partial<UpgradeFacts>, R
   "advises no downgrade of a machine that is newer than its cluster": [
     { installed: NEW },
     { seen: V14 },
-    /^FAILED (?!.*--retry).*runs Talos 1.14.0, which is newer/,
+    /^FAILED (?!.*rollout resume).*runs Talos 1.14.0, which is newer/,
   ],
   "does not try a failure again": [{ failure: "no", attempt: "1" }, LATE, /^FAILED/],
   "tries it again on request": [{ failure: "no" }, { attempt: "1" }, /^DUE/],

@@ -64,7 +64,7 @@ import { FINAL_CHECK_POLL_MS } from "../../rollout/disruption/final_check.ts";
 const ETCD_DOWNGRADE_TIMEOUT_MS = 2 * 60_000;
 
 const RECOVERY_ADVICE =
-  'roll back the upgrade, or retry it with "batuta ctl cluster upgrade --retry"';
+  'roll back the upgrade, or retry it with "batuta ctl rollout resume CLUSTER/talos"';
 
 /** The failure message for a machine that runs a different image than was installed. */
 export function describeFallback(running: Image, target: Image): string {

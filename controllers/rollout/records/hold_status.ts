@@ -11,7 +11,7 @@ import { create } from "@bufbuild/protobuf";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import { many, narrowedMany, onDemand, outside, unread } from "../../../lib/cosi/inputs.ts";
-import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import {
   type RolloutControl,
   type RolloutHoldStatusSpec,
@@ -22,6 +22,7 @@ import {
   type MachineRollout,
   MachineRollout_Phase as Phase,
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
+import { StagedCluster_State } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
@@ -39,8 +40,11 @@ import {
   patchOfChange,
   readRollouts,
   type RecordedRollout,
-} from "../../../resources/rollout/recorded.ts";
+} from "../../shared/recorded_rollouts.ts";
 import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
+import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import { StagedWrites } from "../../../resources/staged_upgrades/staged_writes.ts";
+import { clustersIn } from "../../../resources/staged_upgrades/summary.ts";
 import { CLUSTER_HOLDS } from "../../shared/holds.ts";
 import { isFailedPhase } from "../observer/phases.ts";
 import { undoesFailure } from "./undo.ts";
@@ -67,7 +71,13 @@ export function rolloutHoldStatusController(
       observations: unread(
         narrowedMany(MachineObservation, LABEL_CLUSTER, (spec) => isFailedPhase(spec?.phase)),
       ),
-      state: onDemand(Rollout, MachineRolloutStatus, MachineObservation),
+      state: onDemand(
+        Rollout,
+        MachineRolloutStatus,
+        MachineObservation,
+        StagedUpgrade,
+        StagedWrites,
+      ),
       nowMs: outside(() => clock.nowMs()),
     },
     output: RolloutHoldStatus,
@@ -105,13 +115,31 @@ export function deriveRolloutHolds(
       patch: patchOfChange(each.change),
     };
   });
+  const urgentPatches = rollouts.length > 0 ? listUrgentStagedPatches(state, cluster) : [];
   const candidates = rollouts.filter(({ stored }) =>
     !paused.some(({ rollout }) => rollout === stored?.id)
   )
-    .flatMap((each) => listCandidates(state, each, controlOf(each)?.now === true));
+    .flatMap((each) =>
+      listCandidates(
+        state,
+        each,
+        controlOf(each)?.now || urgentPatches.includes(patchOfChange(each.change)),
+      )
+    );
   if (paused.length === 0 && candidates.length === 0) return undefined;
   const spec = create(RolloutHoldStatus.schema, { paused });
   return { ...spec, exemptions: selectExemptions(candidates, { ...holds, rollouts: spec }, nowMs) };
+}
+
+/** The IDs of the patches that a staged upgrade with `now` is rolling out in a cluster. */
+function listUrgentStagedPatches(state: StateView, cluster: string): string[] {
+  return listResources(state, StagedUpgrade)
+    .filter(({ spec }) =>
+      spec.settings?.change?.now &&
+      clustersIn(spec, StagedCluster_State.UPGRADING).some(({ name }) => name === cluster)
+    )
+    .flatMap(({ metadata }) => peekResource(state, StagedWrites, metadata.id)?.spec.writes ?? [])
+    .flatMap((write) => write.cluster === cluster && write.id !== "" ? write.id : []);
 }
 
 /** A machine that may be exempt for one rollout. */

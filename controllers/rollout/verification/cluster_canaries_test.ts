@@ -125,7 +125,7 @@ const TESTED = { baseline: Result.PASSED, result: Result.PASSED };
 const DENIED = { ...PASSED, probes: [{ test: "new-pod", ...NO_BASELINE }] };
 
 function riskIdOf(hold: string): string {
-  return /risk acknowledge (one-\w+)/.exec(hold)?.[1] ?? "";
+  return /rollout approve (one-\w+)/.exec(hold)?.[1] ?? "";
 }
 
 /** The outcome for "w2" after the canary "w1" has passed with these probes. */

@@ -73,7 +73,7 @@ function getNode(operation: Operation): Node {
 function getUnlocked(operation: Operation): Node {
   const node = getNode(operation);
   if (!(ANNOTATION_MACHINE_LOCKED in node.metadata.annotations)) return node;
-  throw refusal(operation, `it is locked; run "${sh`batuta ctl machine unlock ${operation.id}`}"`);
+  throw refusal(operation, `it is locked; run "${sh`batuta ctl rollout resume ${operation.id}`}"`);
 }
 
 /** A replacement ends the skip of a machine, but no other lock. */
@@ -109,7 +109,7 @@ export async function setLocked(operation: Operation, isLocked: boolean): Promis
   if (isLocked && LABEL_CONTROL_PLANE_ROLE in node.metadata.labels) {
     throw refusal(
       operation,
-      'it is a control plane; "batuta ctl cluster pause" pauses the whole cluster',
+      'it is a control plane; "batuta ctl rollout pause" pauses the whole cluster',
     );
   }
   await annotate(operation, node, ANNOTATION_MACHINE_LOCKED, isLocked ? "" : undefined);
@@ -189,7 +189,7 @@ function checkGitSource(operation: Operation, { metadata }: Node): void {
   throw refusal(
     operation,
     `git source ${name} wipes every machine that its template does not list; list it there, or ` +
-      `first run "${sh`batuta ctl source pause ${name}`}"`,
+      `first run "${sh`batuta ctl rollout pause source/${name}`}"`,
   );
 }
 

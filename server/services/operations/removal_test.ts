@@ -294,7 +294,7 @@ Deno.test("a cancellation is refused while git would remove a listed machine aga
     });
     await putResource(pool.state, GitSource, { id: "fleet", spec: { allowDestructive: true } });
     await pool.edit(3, { phase: "tearingDown" });
-    await rejects(keep(pool.on(3)), /source pause fleet/);
+    await rejects(keep(pool.on(3)), /rollout pause source\/fleet/);
     await putResource(pool.state, GitSource, { id: "fleet", spec });
     strictEqual(await pool.reconcile(() => keep(pool.on(3))), "0: 1 2 3");
   }

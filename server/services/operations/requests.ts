@@ -80,7 +80,7 @@ export async function putRequest(
       operation,
       stored.spec.purpose === Purpose.DRAIN
         ? `it is drained on request; run "${sh`batuta ctl machine uncordon ${id}`}" first`
-        : `its reboot is not finished; "${sh`batuta ctl cluster reboot ${cluster} --cancel`}" withdraws it`,
+        : `its reboot is not finished; "${sh`batuta ctl rollout undo ${cluster}/reboot`}" withdraws it`,
     );
   }
   const { ticket, boot } = stored && isSame && purpose !== Purpose.DRAIN ? stored.spec : {

@@ -30,7 +30,7 @@ import {
   patchOfChange,
   readRollouts,
   type RecordedRollout,
-} from "../../../resources/rollout/recorded.ts";
+} from "../../../controllers/shared/recorded_rollouts.ts";
 import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
 import { viewOf } from "../../view/progress/blockers.ts";
 import type { Expansion } from "./expansion.ts";
@@ -42,6 +42,7 @@ import {
   noteOn,
 } from "./rollout_maintenance.ts";
 import {
+  canLeaveOut,
   findNode,
   isUnended,
   listClusters,
@@ -170,7 +171,7 @@ function pauseRollouts(
   if (rollouts.length === 0) throw refuse(context, "the rollout has ended");
   const pause = pauseOf(context);
   const notes = rollouts.map((each) => {
-    const others = isInseparable(each) ? " Other configuration changes wait too." : "";
+    const others = isInseparable(context, each) ? " Other configuration changes wait too." : "";
     return noteOn(cluster, `Pauses ${describeRollout(each)}${describeEnd(pause)}.${others}`);
   });
   return {
@@ -183,6 +184,7 @@ function pauseRollouts(
 }
 
 /** Whether every configuration that is generated now has the change. */
-function isInseparable({ change }: RecordedRollout): boolean {
-  return patchOfChange(change) === "" && ["config", "rotation"].includes(kindOfChange(change));
+function isInseparable({ state }: VerbContext, rollout: RecordedRollout): boolean {
+  if (patchOfChange(rollout.change) !== "") return !canLeaveOut(state, rollout);
+  return ["config", "rotation"].includes(kindOfChange(rollout.change));
 }

@@ -20,7 +20,7 @@ import {
   describeRollout,
   kindOfChange,
   patchOfChange,
-} from "../../../resources/rollout/recorded.ts";
+} from "../../../controllers/shared/recorded_rollouts.ts";
 import type { Expansion } from "./expansion.ts";
 import {
   describeRemaining,
@@ -34,6 +34,7 @@ import {
   hasFailed,
   isUnended,
   listChoices,
+  listInseparable,
   listRollouts,
   type NamedRollout,
   refuse,
@@ -195,6 +196,20 @@ function startNow(context: VerbContext, target: Target): Expansion {
         ...describeRemaining(context, id, {}, "all"),
       ],
     };
+  }
+  const others = listInseparable(context.state, id, named).filter(({ change }) =>
+    patchOfChange(change) !== ""
+  ).map(describeRollout);
+  if (others.length > 0 && readMaintenance(context, id).windows.length > 0) {
+    throw refuse(
+      context,
+      `it would also start ${
+        others.join(", ")
+      }, because the server separates patches only with risks.automaticRollback; ` +
+        `undo the other patches first, or start everything with "${
+          ctl("cluster", "window", "open", id)
+        }"`,
+    );
   }
   const maintenance = {
     ...readMaintenance(context, id),

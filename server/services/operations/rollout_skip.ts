@@ -9,7 +9,7 @@ import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts"
 import { ANNOTATION_MACHINE_LOCKED } from "../../../resources/labels.ts";
 import { skipNoteOf } from "../../../resources/maintenance/skips.ts";
 import { isFailing } from "../../../resources/rollout/machine_rollouts.ts";
-import { describeRollout } from "../../../resources/rollout/recorded.ts";
+import { describeRollout } from "../../../controllers/shared/recorded_rollouts.ts";
 import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
 import type { Expansion } from "./expansion.ts";
 import { noteOn } from "./rollout_maintenance.ts";

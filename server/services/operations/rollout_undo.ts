@@ -22,7 +22,7 @@ import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/upgrade.t
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { isDone, isFailing, isRolledBack } from "../../../resources/rollout/machine_rollouts.ts";
-import { describeRollout, patchOfChange } from "../../../resources/rollout/recorded.ts";
+import { describeRollout, patchOfChange } from "../../../controllers/shared/recorded_rollouts.ts";
 import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
@@ -33,6 +33,7 @@ import {
   hasFailed,
   isUnended,
   listChoices,
+  listInseparable,
   listRollouts,
   type NamedRollout,
   refuse,
@@ -61,6 +62,13 @@ export function expandUndo(context: VerbContext, target: Target): Expansion {
     {
       changes: [],
       notes: chosen.map((each) => noteOn(id, `Undoes ${describeRollout(each)} in cluster ${id}.`)),
+    },
+    {
+      changes: [],
+      notes: listInseparable(context.state, id, chosen).map((each) => ({
+        ref: refOf(Cluster, id),
+        text: `With the undo, a machine also gets ${describeRollout(each)}, even during a pause.`,
+      })),
     },
     ...upgrades.length > 0 ? [undoUpgrades(context, cluster, upgrades)] : [],
     ...chosen.filter((each) => !isUpgrade(each)).map((each) => undoChange(context, id, each)),

@@ -12,8 +12,10 @@ import { InfraMachine, InfraMachineConfig } from "../../../resources/provider/in
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
+  ANNOTATION_MACHINE_LOCKED,
   ANNOTATION_MAY_DRAIN,
   ANNOTATION_MAY_LEAVE,
+  ANNOTATION_REPLACE,
   LABEL_CLUSTER,
   LABEL_HARDWARE_UUID,
   LABEL_MACHINE,
@@ -191,4 +193,22 @@ Deno.test("a provider powers on a machine that returns to service, unless it is 
   const { effects } = await operations.returnToService({ machine: MEMBER });
   assert.match(effects.join(), /its provider switches it on/);
   assert.deepEqual(stored(), { isKeptOff: false, isReturning: true });
+});
+
+Deno.test("a replacement ends a skip, but no other lock", async () => {
+  await using site = await startOperationService();
+  const find = () => peekResource(site.state, MachineSetNode, MEMBER)?.metadata;
+  const replaceLocked = async (value: string) => {
+    const annotations = { [ANNOTATION_MACHINE_LOCKED]: value };
+    await putResource(site.state, MachineSetNode, {
+      id: MEMBER,
+      spec: {},
+      labels: find()?.labels ?? {},
+      annotations,
+    });
+    await site.operations.replace({ machine: MEMBER, successor: FREE });
+  };
+  await assert.rejects(replaceLocked(""), /it is locked/);
+  await replaceLocked("skipped by alice");
+  assert.deepEqual(find()?.annotations, { [ANNOTATION_REPLACE]: FREE });
 });

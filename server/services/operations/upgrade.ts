@@ -97,7 +97,7 @@ function refuseManaged(state: StateView, { metadata, spec }: ClusterResource, wa
   throw new CodedError(
     "failedPrecondition",
     `Cannot change the versions of cluster "${metadata.id}": the git source "${name}" manages it and would set them back; ` +
-      `change them in its repository, or first run "${sh`batuta ctl source pause ${name}`}"`,
+      `change them in its repository, or first run "${sh`batuta ctl rollout pause source/${name}`}"`,
   );
 }
 

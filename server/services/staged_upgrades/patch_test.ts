@@ -263,7 +263,7 @@ Deno.test("a risk that the start did not show holds its cluster, even as a warni
   );
   match(
     fleet.statusOf()?.message ?? "",
-    /c: a risk needs "batuta ctl risk acknowledge c-0123456789"/,
+    /c: a risk needs "batuta ctl rollout approve c-0123456789"/,
   );
   strictEqual(fleet.statusOf()?.needsUser, true);
   risks.set("c", riskOf("c", RiskVerdict.ACKNOWLEDGED));

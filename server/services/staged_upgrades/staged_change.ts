@@ -107,8 +107,15 @@ export function normalChange(given: StagedChange, text: string): StagedChange {
   if (patch === "" && (set !== "" || given.weight > 0)) {
     throw invalid("only a patch has a machine set and a weight");
   }
+  if (patch === "" && given.now) throw invalid("only a patch can pass the maintenance windows");
   const siteRevision = given.siteRevision.trim().toLowerCase();
-  return create(StagedChangeSchema, { patch, set, weight: given.weight, siteRevision });
+  return create(StagedChangeSchema, {
+    patch,
+    set,
+    weight: given.weight,
+    siteRevision,
+    now: given.now || undefined,
+  });
 }
 
 /** The staged upgrade that has not ended, and rolls the same change out to the same clusters. */

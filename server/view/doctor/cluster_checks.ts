@@ -2,6 +2,7 @@
 
 /** The doctor's checks of one cluster's backups, size, protection and versions. @module */
 
+import { peekHolds } from "../../../controllers/shared/holds.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import { describeLastBackup } from "../../../controllers/fleet/alerts/clusters.ts";
@@ -21,8 +22,10 @@ import { describeOwner, resourceOwnerOf } from "../../../resources/cluster/field
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
+import { listActiveHolds } from "../../../resources/maintenance/active_holds.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
 import { DoctorReason } from "../../../resources/reasons/doctor.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import {
   configureCommand,
@@ -125,4 +128,17 @@ export function checkVersions(
         "The server offers no upgrade to supported versions. Add the missing releases first.",
     });
   return [{ ...finding, isSerious: isIncompatible }];
+}
+
+/** A forgotten pause holds every fix and repair. Without a cluster, reports the global pause. */
+export function checkPauses({ state, nowMs }: DoctorFacts, cluster = ""): Finding[] {
+  const { AllClustersPaused, ClusterPaused, RolloutPaused } = RolloutReason;
+  const wanted = cluster === ""
+    ? [AllClustersPaused.code]
+    : [ClusterPaused.code, RolloutPaused.code];
+  return listActiveHolds(cluster, peekHolds(state, cluster), nowMs)
+    .filter(({ code }) => wanted.includes(code))
+    .map(({ command, ...reason }) =>
+      findingOf({ ...reason, severity: "blocked" }, { cluster, commands: [command] })
+    );
 }

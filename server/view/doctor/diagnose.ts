@@ -17,6 +17,7 @@ import { checkNextBoot } from "./boot_check.ts";
 import {
   checkControlPlanes,
   checkEtcdBackups,
+  checkPauses,
   checkProtection,
   checkVersions,
 } from "./cluster_checks.ts";
@@ -63,6 +64,7 @@ export async function diagnose(given: DoctorFacts): Promise<Diagnosis> {
     skipped.push("the next boot of machines whose configuration you may not read");
   }
   findings.push(
+    ...checkPauses(facts),
     ...checkExpiries(facts),
     ...checkTalosSupport(facts),
     ...await checkIgnoredKeys(facts),
@@ -84,6 +86,7 @@ export async function diagnose(given: DoctorFacts): Promise<Diagnosis> {
       ...checkFailureDomains(state, id),
       ...checkDrains(state, id),
       ...checkLeases(state, id),
+      ...checkPauses(facts, id),
       ...checkProtection(facts, cluster),
       ...checkVersions(cluster, judgeVersions(cluster.spec)),
     );

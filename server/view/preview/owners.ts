@@ -29,7 +29,7 @@ import type { Step } from "./trial.ts";
 
 const CONSEQUENCES: Readonly<Record<Owner["kind"], (name: string) => string>> = {
   "git source": (name) =>
-    `its next sync undoes the change, so make it in the repository, or run "${sh`batuta ctl source pause ${name}`}"`,
+    `its next sync undoes the change, so make it in the repository, or run "${sh`batuta ctl rollout pause source/${name}`}"`,
   "GitOps tool": () => "its next run may undo the change, so make the change there too",
   "staged upgrade": (name) =>
     `the cluster no longer follows its plan; see "${sh`batuta ctl fleet status ${name}`}"`,

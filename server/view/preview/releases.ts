@@ -37,7 +37,7 @@ import {
   kindOfChange,
   readRollouts,
   type RecordedRollout,
-} from "../../../resources/rollout/recorded.ts";
+} from "../../../controllers/shared/recorded_rollouts.ts";
 import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { clustersIn } from "../../../resources/staged_upgrades/summary.ts";
 import { ControllerWait } from "../../../resources/system/controller_wait.ts";

@@ -22,7 +22,7 @@ import { findHold, isPause } from "../../../resources/maintenance/hold.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
-import { patchOfChange } from "../../../resources/rollout/recorded.ts";
+import { patchOfChange } from "../../../controllers/shared/recorded_rollouts.ts";
 import { commandOfVerb, type VerbRequest } from "../../../resources/rollout/verbs.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { listDrained, subcommandToEndDrain } from "../../../resources/maintenance/drains.ts";

@@ -34,7 +34,7 @@ import { ClusterMachineConfig } from "../../../resources/config/machine_config.t
 import { patchOfVersion } from "../../../resources/config/patch_versions.ts";
 import { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import type { RecordedRollout } from "../../../resources/rollout/recorded.ts";
+import type { RecordedRollout } from "../../../controllers/shared/recorded_rollouts.ts";
 import {
   blockerOf,
   machineAt,

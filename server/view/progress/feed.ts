@@ -24,7 +24,7 @@ import { listActiveHolds } from "../../../resources/maintenance/active_holds.ts"
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
 import { managerOf, sourceOfManager } from "../../../resources/git_sources/managed.ts";
-import { readRollouts } from "../../../resources/rollout/recorded.ts";
+import { readRollouts } from "../../../controllers/shared/recorded_rollouts.ts";
 import { ControllerWait } from "../../../resources/system/controller_wait.ts";
 import { encodeMessage } from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";

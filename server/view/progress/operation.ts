@@ -23,7 +23,7 @@ import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
 import { LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { withHostNames } from "../../../resources/machine/host_names.ts";
-import type { RecordedRollout } from "../../../resources/rollout/recorded.ts";
+import type { RecordedRollout } from "../../../controllers/shared/recorded_rollouts.ts";
 import type { Row } from "../fleet/row.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { type Obstacle, ObstacleSchema } from "../../../proto/gen/batuta/view_pb.ts";

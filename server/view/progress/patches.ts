@@ -18,7 +18,7 @@ import {
   LABEL_DISABLED,
   LABEL_MACHINE,
 } from "../../../resources/labels.ts";
-import type { RecordedRollout } from "../../../resources/rollout/recorded.ts";
+import type { RecordedRollout } from "../../../controllers/shared/recorded_rollouts.ts";
 import { counted } from "../preview/context.ts";
 import { machinesOf } from "./blockers.ts";
 import {

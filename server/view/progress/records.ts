@@ -7,7 +7,7 @@ import {
   type Operation_Change as Change,
   Operation_ChangeSchema as ChangeSchema,
 } from "../../../proto/gen/batuta/progress_pb.ts";
-import { type RecordedRollout, startMsOf } from "../../../resources/rollout/recorded.ts";
+import { type RecordedRollout, startMsOf } from "../../../controllers/shared/recorded_rollouts.ts";
 import { DONE, type Position, type ProgressFacts } from "./operation.ts";
 import { isDone, isFailing } from "../../../resources/rollout/machine_rollouts.ts";
 import {

@@ -2,7 +2,7 @@
 
 /** Builds the resources of a cluster for the tests of its progress. @module */
 
-import { readRollouts } from "../../../resources/rollout/recorded.ts";
+import { readRollouts } from "../../../controllers/shared/recorded_rollouts.ts";
 import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
 import type {
   MachineRollout_Phase as Phase,

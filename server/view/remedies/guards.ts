@@ -11,7 +11,7 @@ import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { ClusterHookStatus } from "../../../resources/maintenance/disruption.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { commandRemedy, type Loss, type Remedy } from "../../../resources/reasons/remedy.ts";
-import { describeRollout, readRollouts } from "../../../resources/rollout/recorded.ts";
+import { describeRollout, readRollouts } from "../../../controllers/shared/recorded_rollouts.ts";
 import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { MAX_COMMANDS, namesOf, type Situation } from "./situation.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";

@@ -203,3 +203,20 @@ Deno.test("an undo withdraws the remaining reboots", async () => {
   await cell.site.user.rollout({ verb: "undo", target: CLUSTER });
   await cell.spares(cell.untouched, STOPPED_MS);
 });
+
+Deno.test("--now is refused if another patch cannot be left out", async () => {
+  await using cell = await startCell("plain patch", {
+    ...SMALL,
+    risks: { automaticRollback: false },
+  });
+  const { site, site: { user } } = cell;
+  await user.openWindow(1);
+  await user.patch("other", OTHER_PATCH);
+  await cell.start();
+  await site.pass(STARTING_MS);
+  match(
+    await user.rollout({ verb: "resume", target: targetOf("plain patch"), now: true }),
+    /would also start patch other/,
+  );
+  await cell.spares(cell.machines, GATE_MS);
+});

@@ -78,9 +78,9 @@ uiTest("a bad patch is reverted from the Fleet page", {
     strictEqual(await hrefOf(hostname), `/ui/machines/${broken.uuid}`);
     strictEqual(await hrefOf("500-pods"), "/ui/clusters/one/config?patch=500-pods");
     await assertAccessible(page);
-    await savePictures(page, "machine", button(page, "Revert"));
+    await savePictures(page, "machine", button(page, "Undo"));
 
-    await button(page, "Revert").click();
+    await button(page, "Undo").click();
     const effects = region(preview(page), "Expected effects");
     await effects.getByText("max-podz").first().waitFor();
     const text = await effects.innerText();
@@ -91,7 +91,7 @@ uiTest("a bad patch is reverted from the Fleet page", {
     }
     await savePictures(page, "preview", effects);
 
-    await button(preview(page), "Revert").click();
+    await button(preview(page), "Undo").click();
     await button(page, "Done").click();
     await page.getByText(headline).waitFor({ state: "detached" });
     await ui.until("no machine has the patch", () => findBroken().length === 0);

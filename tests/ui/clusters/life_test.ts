@@ -250,7 +250,7 @@ uiTest(
         await page.getByLabel("Filter clusters").fill("!ONE");
         await button(page, "Clear the filter").click();
         await page.getByRole("row", { name: /one.*running/ }).getByRole("checkbox").click();
-        await button(page, "Delete 1 cluster").click();
+        await choose(page, "Delete 1 cluster");
         ok(await button(preview(page), "Delete").isDisabled());
         const reader = await ui.open("/ui/clusters/one", { role: "Reader" });
         hang(members());

@@ -103,7 +103,7 @@ uiTest("rollouts are followed and steered in the browser", {
     const reader = await ui.open("/ui/clusters/one", { role: "Reader" });
     await reader.getByText(/^A configuration change was rolled back/).waitFor();
     ok(await button(reader, "Retry").isDisabled());
-    strictEqual(await button(reader, "Revert").count(), 0);
+    strictEqual(await button(reader, "Undo").count(), 0);
     doesNotMatch(await reader.locator("body").innerText(), /one-pods|operator@/);
     await reader.close();
 
@@ -111,15 +111,15 @@ uiTest("rollouts are followed and steered in the browser", {
     await page.getByText(headline).waitFor();
     await inspect(page, "rollback");
     await button(page, "Retry").click();
-    await preview(page).getByText("batuta ctl patch retry one").waitFor();
+    await preview(page).getByText("batuta ctl rollout resume one/config").waitFor();
     await Promise.all([
       ui.until("one machine gets the patch again", () => having("max-podz").length === 1),
       confirmPreview(page, "Retry"),
     ]);
     await ui.until("it is rolled back again", () => having("max-podz").length === 0);
     await page.getByText(headline).waitFor();
-    await button(page, "Revert").click();
-    await confirmPreview(page, "Revert");
+    await button(page, "Undo").click();
+    await confirmPreview(page, "Undo");
     await page.getByText(headline).waitFor({ state: "detached" });
     strictEqual(peekResource(ui.state, ConfigPatch, "500-one-pods"), undefined);
     await untilReady(ui, 3);

@@ -66,8 +66,8 @@ uiTest(
     await untilCompleted();
     deepStrictEqual(patched(), [true, true]);
 
-    await button(head, "Revert").click();
-    await confirmPreview(page, "Revert");
+    await button(head, "Undo").click();
+    await confirmPreview(page, "Undo");
     await page.getByRole("heading", { name: "revert-2" }).waitFor();
     await untilCompleted();
     deepStrictEqual(patched(), [false, false]);

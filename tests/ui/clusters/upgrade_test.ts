@@ -44,7 +44,7 @@ uiTest("a cluster is upgraded in the browser", { machines: 2, cluster: true }, a
     await region(page, "Health gates").getByText("the cluster is paused").waitFor();
     await talos.getByText("0 of 2 machines upgraded").waitFor();
     await blocker.getByText("the cluster is paused").first().waitFor();
-    await act("Roll back");
+    await act("Undo", "Undo");
     await page.getByText("is at Talos 1.12.11").waitFor();
     await act("Resume");
     deepStrictEqual(versions(), ["v1.12.11", "v1.12.11"]);

@@ -82,7 +82,7 @@ export const RESOURCE_STEPS: Steps = {
     match(await block(page, "Diff"), /-.*red.*\n\+.*blue/);
     await assertAccessible(page);
     await press(page, "Revert");
-    match(await block(page, "Command"), /ctl revert \d+/);
+    match(await block(page, "Command"), /ctl rollout undo change\/\d+/);
     await see(page.getByRole("region", { name: "Requested changes" }), /\+.*tint: red/);
     await confirmPreview(page, "Revert");
     await runsWith("red");

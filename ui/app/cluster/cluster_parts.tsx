@@ -14,6 +14,7 @@ import { Empty } from "../../core/parts/load.tsx";
 import { Link, Text } from "../../core/parts/text.tsx";
 import { ManagerNotice } from "../git_sources/manager_notice.tsx";
 import { isLockedCluster } from "./cluster_proposals.ts";
+import { GlobalPauseNotice } from "./global_pause.tsx";
 import type { Health } from "./health.ts";
 import { ClusterRisks } from "./risks.tsx";
 
@@ -62,6 +63,7 @@ export function BlockedNotices({ cluster }: { readonly cluster: Resource<typeof 
   const hold = useDisruptionBlock(cluster.metadata.id);
   return (
     <>
+      <GlobalPauseNotice />
       <ManagerNotice metadata={cluster.metadata} />
       {isImporting(cluster.metadata)
         ? (

@@ -22,16 +22,12 @@ import { useDisruptionBlock } from "./cluster_parts.tsx";
 import { caRotation } from "./cluster_proposals.ts";
 import { clusterOperatorRole } from "./cluster_view.ts";
 import { DisruptionBudgetCard } from "./disruption_budget.tsx";
+import { PauseDialog } from "./pause_dialog.tsx";
 import { SettingsCard } from "./setting_forms.tsx";
 import { parseDurationField } from "./duration_field.ts";
-import {
-  pausing,
-  resumption,
-  windowAddition,
-  windowOpening,
-  windowRemoval,
-} from "./maintenance_proposals.ts";
+import { windowAddition, windowOpening, windowRemoval } from "./maintenance_proposals.ts";
 import { RepairCard } from "./repair.tsx";
+import { pauseProposal } from "./verb_proposals.ts";
 
 /** Returns the pause action (or "Resume" for a paused cluster) and its dialog. */
 export function usePause(id: string, label: string): { action: Action; dialog: ReactNode } {
@@ -40,46 +36,15 @@ export function usePause(id: string, label: string): { action: Action; dialog: R
   const needs = clusterOperatorRole(id);
   return {
     action: useDisruptionBlock(id)?.kind === "pause"
-      ? { label: "Resume", needs, run: () => propose(resumption(id)) }
+      ? { label: "Resume", needs, run: () => propose(pauseProposal("resume", [id])) }
       : { label, needs, run: () => setDialog("pause") },
-    dialog: dialog === "pause" && <PauseDialog id={id} onClose={() => setDialog("")} />,
+    dialog: dialog === "pause" && <PauseDialog scope={[id]} onClose={() => setDialog("")} />,
   };
 }
 
 interface DialogProps {
   readonly id: string;
   readonly onClose: () => void;
-}
-
-function PauseDialog({ id, onClose }: DialogProps) {
-  const propose = usePropose();
-  const [reason, setReason] = useState("");
-  const [length, setLength] = useState("");
-  const { word, error } = parseDurationField(length);
-  const preview = () => propose({ ...pausing(id, reason.trim(), word), onDone: onClose });
-  return (
-    <Dialog title="Pause the cluster" onClose={onClose}>
-      <Form submit="Preview" needs={clusterOperatorRole(id)} disabled={error} onSubmit={preview}>
-        <p className="muted">
-          While the cluster is paused, no new upgrade, configuration change or repair starts.
-          Operations already running on a machine finish.
-        </p>
-        <TextField
-          label="Reason"
-          value={reason}
-          onChange={setReason}
-          hint="Shown to other users while the cluster is paused."
-        />
-        <TextField
-          label="Duration"
-          value={length}
-          onChange={setLength}
-          error={error}
-          hint="For example 30m or 2d. Leave empty to pause until the cluster is resumed."
-        />
-      </Form>
-    </Dialog>
-  );
 }
 
 function WindowDialog({ id, onClose }: DialogProps) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Actions for the preview dialog that pause or resume a cluster and edit its maintenance windows.
+ * Actions for the preview dialog that edit the maintenance windows and auto-repair of a cluster.
  *
  * @module
  */
@@ -57,36 +57,6 @@ function proposalOf(
 
 function fromNow(length: string) {
   return timestampFromMs(Date.now() + parseDurationField(length).ms);
-}
-
-/** Pauses disruptive operations for `length`, or until resumed if `length` is empty. */
-export function pausing(id: string, reason: string, length: string): Proposal {
-  const pause = { reason, ...length && { until: fromNow(length) } };
-  const words = [
-    "pause",
-    id,
-    ...reason ? ["--reason", reason] : [],
-    ...length ? ["--for", length] : [],
-  ];
-  return proposalOf(`Pause ${id}`, id, words, (fields) => ({ ...fields, pause }));
-}
-
-/** Ends a pause. */
-export function resumption(id: string): Proposal {
-  return proposalOf(`Resume ${id}`, id, ["resume", id], ({ pause: _, ...fields }) => fields);
-}
-
-/** Applies the patches that were rolled back once more. */
-export function patchRetry(id: string): Proposal {
-  const edit: Edit = (fields) => ({ ...fields, patchAttempt: fields.patchAttempt + 1 });
-  const note = "The patches that were rolled back are rolled out again, unchanged. " +
-    "They can break a machine again.";
-  const { title, plan } = proposalOf(`Retry the patches of ${id}`, id, [], edit, note);
-  return {
-    title,
-    verb: "Retry",
-    plan: async (api) => ({ ...await plan(api), command: ctl("patch", "retry", id) }),
-  };
 }
 
 /** Adds a window. */

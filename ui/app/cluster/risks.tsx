@@ -36,7 +36,7 @@ export function acknowledgement(risk: Risk, comment: string): Proposal {
     plan: async (api) => ({
       steps: [await put(api, RiskAcknowledgement, id, content)],
       notes: [`The change goes ahead in ${cluster}, although ${message}.`],
-      command: ctl("risk", "acknowledge", id, ...comment ? ["--comment", comment] : []),
+      command: ctl("rollout", "approve", id, ...comment ? ["--reason", comment] : []),
       follow: [],
     }),
   };

@@ -51,7 +51,7 @@ export function rebootCancellation(id: string, rows: readonly MachineRow[]): Pro
     verb: "Cancel reboots",
     plan: async (api) => ({
       ...await planCalls(api, "Cancel reboot", rows, {}),
-      command: ctl("cluster", "reboot", id, "--cancel"),
+      command: ctl("rollout", "undo", `${id}/reboot`),
     }),
   };
 }

@@ -112,7 +112,7 @@ export function StrategyDialog(props: { set: Resource<typeof MachineSet>; onClos
         />
         <p className="muted">
           A changed or upgraded machine must pass the{" "}
-          <HelpLink to="clusters/rollouts#the-health-gate">health gate</HelpLink>{" "}
+          <HelpLink to="reference/rollout-rules#the-health-gate">health gate</HelpLink>{" "}
           before the next one starts.
         </p>
       </Form>

@@ -4,12 +4,14 @@
 
 import { useMemo } from "react";
 import type { Resource } from "../../../lib/cosi/resource.ts";
+import type { MaintenancePause } from "../../../proto/gen/batuta/maintenance_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterStatus, OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
 import { describeVersions } from "../../../resources/cluster/running_versions.ts";
 import { LABEL_TAINTED } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { findHold } from "../../../resources/maintenance/hold.ts";
+import { detailsOf, findHold } from "../../../resources/maintenance/hold.ts";
+import { describePause } from "../../../resources/reasons/rollout.ts";
 import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
 import { both, type Remote } from "../../core/connection/remote.ts";
 import { userLabelsOf } from "../../core/fleet/filter.ts";
@@ -49,7 +51,7 @@ function rowOf(
   status: Resource<typeof ClusterStatus> | undefined,
   activities: readonly Activity[],
   members: readonly MachineRow[],
-  isPaused: boolean,
+  pause: MaintenancePause | undefined,
   isOutdated: boolean,
   problem: Obstacle | undefined,
 ) {
@@ -59,7 +61,7 @@ function rowOf(
   const health = withProblem(healthOf(status?.spec, activities, members), problem);
   const remarks = [
     isLockedCluster(cluster) && "locked",
-    isPaused && "paused",
+    pause && describePause(...detailsOf(pause)),
     LABEL_TAINTED in (status?.metadata.labels ?? {}) && "tainted",
     health.text,
     isOutdated && activities.length === 0 && "patch release available",
@@ -79,6 +81,7 @@ function rowOf(
     labels,
     versions,
     health,
+    isPaused: pause !== undefined,
     remarks,
     words,
     machines: status?.spec.machines,
@@ -105,12 +108,12 @@ export function useClusterRows(): Remote<readonly ClusterRow[]> {
     const membersOf = Map.groupBy(fleet ?? [], ({ cluster }) => cluster);
     const statusOf = new Map(statuses.map((one) => [one.metadata.id, one]));
     const tasksOf = Map.groupBy(tasks ?? [], ({ spec }) => spec.resourceId);
-    const paused = new Set(
+    const paused = new Map(
       maintenances?.filter(({ spec }) =>
         spec.pause &&
         findHold({ maintenance: spec }, "request", { nowMs: Date.now() })?.kind === "pause"
       )
-        .map(({ metadata }) => metadata.id),
+        .map(({ metadata, spec }) => [metadata.id, spec.pause]),
     );
     const outdated = new Set(
       releases?.filter(({ spec }) => spec.outdated).map(({ metadata }) => metadata.id),
@@ -124,7 +127,7 @@ export function useClusterRows(): Remote<readonly ClusterRow[]> {
         statusOf.get(id),
         activities,
         membersOf.get(id) ?? [],
-        paused.has(id),
+        paused.get(id),
         outdated.has(id),
         findClusterProblem(problems ?? [], id),
       );

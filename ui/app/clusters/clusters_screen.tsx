@@ -19,6 +19,9 @@ import { useLastBackups } from "../backup_store/last_backup.tsx";
 import { clusterDeletion } from "../cluster/cluster_proposals.ts";
 import { useClusterSettings } from "../cluster/cluster_settings.tsx";
 import { clusterOperatorRole } from "../cluster/cluster_view.ts";
+import { GlobalPauseNotice, useGlobalPause } from "../cluster/global_pause.tsx";
+import { PauseDialog } from "../cluster/pause_dialog.tsx";
+import { pauseProposal } from "../cluster/verb_proposals.ts";
 import { columnsOf } from "./cluster_columns.tsx";
 import { parseClusterFilter } from "./cluster_filter.ts";
 import { clusterStateWord, useClusterRows } from "./cluster_rows.ts";
@@ -59,10 +62,18 @@ export function ClustersScreen() {
     needs: "Operator",
     run: () => navigate("/adopt"),
   };
+  const [dialog, setDialog] = useParam("dialog");
+  const pauseAll: Action[] = useGlobalPause()
+    ? []
+    : [{ label: "Pause all", icon: "pause", needs: "Operator", run: () => setDialog("pause") }];
+  const needs = clusterOperatorRole(chosen[0] ?? "");
+  const pause: Action = rows.every(({ id, isPaused }) => isPaused || !selected.has(id))
+    ? { label: "Resume", needs, run: () => propose(pauseProposal("resume", chosen)) }
+    : { label: "Pause", needs, run: () => setDialog("pause") };
   const remove: Action = {
     label: `Delete ${count(chosen.length, "cluster")}`,
     kind: "danger",
-    needs: clusterOperatorRole(chosen[0] ?? ""),
+    needs,
     run: () => propose({ ...clusterDeletion(chosen), onDone: () => setSelection("") }),
   };
   return (
@@ -70,7 +81,9 @@ export function ClustersScreen() {
       title="Clusters"
       help="clusters/create"
       fill
-      actions={chosen.length > 0 ? [settings.labels, settings.channel, remove] : [adopt, create]}
+      actions={chosen.length > 0
+        ? [pause, settings.labels, settings.channel, remove]
+        : [...pauseAll, adopt, create]}
       summary={remote.value &&
         `${rows.length < all.length ? `${formatNumber(rows.length)} of ` : ""}${
           count(all.length, "cluster")
@@ -81,6 +94,7 @@ export function ClustersScreen() {
           refOf(Cluster, id)
         )}
     >
+      <GlobalPauseNotice />
       <Load
         of={remote}
         what="clusters"
@@ -133,6 +147,12 @@ export function ClustersScreen() {
         )}
       </Load>
       {settings.dialog}
+      {dialog === "pause" && (
+        <PauseDialog
+          scope={chosen.length > 0 ? chosen : "all"}
+          onClose={() => setDialog("")}
+        />
+      )}
     </Page>
   );
 }

@@ -35,7 +35,7 @@ export function sourceConfirmation({ name, status }: Source): Proposal {
       notes: status.destructive,
       weight: "dataLoss",
       name,
-      command: ctl("source", "sync", name, "--confirm", status.confirmation),
+      command: ctl("rollout", "approve", `source/${name}/${status.confirmation}`),
     }),
   };
 }
@@ -57,7 +57,7 @@ export function sourceSuspension({ name, suspended: resumes, status }: Source): 
           ...status.destructive,
         ]
         : ["No commit is applied and no drift is undone. The status still lists the differences."],
-      command: ctl("source", resumes ? "resume" : "pause", name),
+      command: ctl("rollout", resumes ? "resume" : "pause", `source/${name}`),
     }),
   };
 }

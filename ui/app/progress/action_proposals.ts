@@ -5,65 +5,40 @@
 import { refOf } from "../../../lib/cosi/resource.ts";
 import type { Operation_Action as Offer } from "../../../proto/gen/batuta/progress_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
 import type { MachineRow } from "../../core/fleet/row.ts";
 import { planCalls } from "../../core/operations/call_plan.ts";
-import { revertPlan } from "../../core/preview/operation.ts";
 import type { Proposal } from "../../core/preview/proposal.ts";
+import { capitalize } from "../../core/text/format.ts";
 import { clusterLock } from "../cluster/cluster_proposals.ts";
-import {
-  patchRetry,
-  pausing,
-  resumption,
-  windowOpening,
-} from "../cluster/maintenance_proposals.ts";
-import { acknowledgement } from "../cluster/risks.tsx";
-import { rebootCancellation } from "../cluster/rolling_reboot.tsx";
-import { upgradeProposal } from "../upgrade/upgrade_proposals.ts";
+import { windowOpening } from "../cluster/maintenance_proposals.ts";
+import { verbProposal } from "../cluster/verb_proposals.ts";
 
-function riskAcceptance(cluster: string, id: string): Proposal {
-  return {
-    title: `Acknowledge risk ${id}`,
-    verb: "Acknowledge",
-    async plan(api) {
-      const status = await api.find(ClusterRiskStatus, cluster);
-      const risk = status?.spec.risks.find((one) => one.id === id);
-      if (risk === undefined) return { steps: [], problems: [`Risk ${id} no longer exists.`] };
-      return await acknowledgement(risk, "").plan(api);
-    },
-  };
+/** The label of the confirm button. */
+function confirmLabelOf({ kind, operation }: Offer): string | undefined {
+  if (kind === "retry-patches") return "Retry";
+  return operation && operation.verb !== "resume" ? capitalize(operation.verb) : undefined;
 }
 
 function findProposal(
   cluster: string,
-  { kind, label, change, targets }: Offer,
+  offer: Offer,
   members: readonly MachineRow[],
 ): Proposal | undefined {
+  const { kind, label, targets, operation } = offer;
+  if (operation !== undefined) {
+    return verbProposal(
+      operation.all ? label : `${label} in cluster ${cluster}`,
+      [operation],
+      confirmLabelOf(offer),
+    );
+  }
   const wanted = new Set(targets);
   const rows = members.filter(({ id }) => wanted.has(id));
   switch (kind) {
-    case "pause":
-      return { ...pausing(cluster, "", ""), verb: "Pause" };
-    case "resume":
-      return resumption(cluster);
     case "open-window":
       return windowOpening(cluster);
     case "unlock-cluster":
       return clusterLock(cluster, false);
-    case "retry-patches":
-      return patchRetry(cluster);
-    case "revert":
-      return {
-        title: `Revert change ${change}`,
-        verb: "Revert",
-        plan: (api) => revertPlan(api, change),
-      };
-    case "retry-upgrade":
-      return upgradeProposal(`Retry the upgrade of ${cluster}`, cluster, { retry: true });
-    case "abort-upgrade":
-      return upgradeProposal(`Roll back the upgrade of ${cluster}`, cluster, { abort: true });
-    case "accept-risk":
-      return riskAcceptance(cluster, targets[0] ?? "");
     case "uncordon":
       return {
         title: label,
@@ -76,8 +51,6 @@ function findProposal(
         verb: "Return to service",
         plan: (api) => planCalls(api, "Return to service", rows, {}),
       };
-    case "cancel-reboot":
-      return rebootCancellation(cluster, rows);
   }
 }
 

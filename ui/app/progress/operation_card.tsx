@@ -34,6 +34,10 @@ const MAX_FAULTS = 5;
 const ICONS: Readonly<Record<string, IconName>> = {
   "pause": "pause",
   "resume": "play",
+  "resume-all": "play",
+  "resume-rollout": "play",
+  "start-now": "play",
+  "undo": "history",
   "revert": "history",
   "abort-upgrade": "history",
   "retry-patches": "refresh",
@@ -58,7 +62,7 @@ function useOffers(cluster: string): (offer: Offer) => Action[] {
     return proposal === undefined ? [] : [{
       label: offer.label,
       icon: ICONS[offer.kind],
-      needs: clusterOperatorRole(cluster),
+      needs: offer.operation?.all ? "Operator" : clusterOperatorRole(cluster),
       disabled: members === undefined && offer.targets.length > 0 && "The machines are loading",
       run: () => propose(proposal),
     }];

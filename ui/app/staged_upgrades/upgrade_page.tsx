@@ -118,7 +118,7 @@ export function UpgradePage({ upgrade }: { upgrade: Upgrade }) {
     : control("Resume", change && spec.phase === Phase.FAILED ? undefined : "primary");
   const open = (name: string) => navigate(path`/upgrades?upgrade=${name}`);
   const revert: Action[] = change?.gitSource !== "" ? [] : [{
-    ...{ label: "Revert", kind: spec.phase === Phase.FAILED ? "primary" : undefined, needs },
+    ...{ label: "Undo", kind: spec.phase === Phase.FAILED ? "primary" : undefined, needs },
     run: () => propose(upgradeRevert(upgrade, open)),
   }];
   const controlOf = (cluster: StagedCluster) =>

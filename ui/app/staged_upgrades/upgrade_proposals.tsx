@@ -15,6 +15,7 @@ import {
   type StagedUpgradeSpec,
   StagedUpgradeSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
+import { listControlEffects } from "../../../resources/staged_upgrades/control_effects.ts";
 import {
   clustersIn,
   describePlan,
@@ -48,7 +49,7 @@ interface Start {
 
 function commandOf({ name, settings }: Start): string {
   const { change } = settings;
-  if (change?.reverts) return ctl("fleet", "revert", change.reverts);
+  if (change?.reverts) return ctl("rollout", "undo", `fleet/${change.reverts}`);
   const options = {
     name,
     selector: settings.selector,
@@ -144,7 +145,7 @@ export function upgradeStart(given: Start, onDone: (name: string) => void): Prop
   const { reverts } = request.settings.change ?? {};
   return {
     title: reverts ? `Revert staged upgrade ${reverts}` : "Start a staged upgrade",
-    verb: reverts ? "Revert" : "Start",
+    verb: reverts ? "Undo" : "Start",
     plan: (api) =>
       plan(api).catch((error) => {
         if (!REFUSALS.includes(codeOf(error) ?? "")) throw error;
@@ -186,8 +187,9 @@ export function upgradeControl(
     verb,
     plan: () => ({
       steps: [call(`${verb} ${name}`, run)],
-      notes,
-      command: ctl("fleet", method, name),
+      notes: [...notes, ...listControlEffects(method, spec)],
+      basis: notes,
+      command: ctl("rollout", method === "abort" ? "skip" : method, `fleet/${name}`),
     }),
   };
 }
@@ -207,7 +209,7 @@ export function clusterSkip(name: string, { name: cluster, wave }: StagedCluster
           : "Its wave can finish without it, and it no longer counts against the failure budget.",
         STEPS_FINISH,
       ],
-      command: ctl("fleet", "skip", name, cluster),
+      command: ctl("rollout", "skip", `fleet/${name}/${cluster}`),
     }),
   };
 }

@@ -3,14 +3,13 @@
 /** Upgrade actions for the preview dialog: start, roll back, retry, and skip a machine. @module */
 
 import { wordsOf } from "../../../lib/base/words.ts";
-import { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
 import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
 import type { UpgradeRequest } from "../../../resources/cluster/upgrade_request.ts";
 import type { Api } from "../../core/connection/api.ts";
 import { operationPlan } from "../../core/preview/operation.ts";
 import type { Proposal } from "../../core/preview/proposal.ts";
-import { call } from "../../core/preview/steps.ts";
 import { ctl } from "../../core/text/safe.ts";
+import { verbProposal } from "../cluster/verb_proposals.ts";
 
 /** The operation that `ctl cluster upgrade` runs with the same options. */
 export function upgradeProposal(
@@ -42,19 +41,8 @@ export function skipProposal(
   { id, name }: { readonly id: string; readonly name: string },
   isSkipped: boolean,
 ): Proposal {
-  const method = isSkipped ? "lock" : "unlock";
-  return {
-    title: `${isSkipped ? "Skip" : "Include"} ${name}`,
-    plan: async (api) => {
-      const send = (dryRun: boolean) =>
-        api.client(MachineOperationService)[method]({ machine: id, dryRun });
-      return {
-        steps: [
-          call(`${isSkipped ? "Lock" : "Unlock"} ${name}`, async () => void await send(false)),
-        ],
-        notes: (await send(true)).effects,
-        command: ctl("machine", method, id),
-      };
-    },
-  };
+  return verbProposal(`${isSkipped ? "Skip" : "Include"} ${name}`, [{
+    verb: isSkipped ? "skip" : "resume",
+    target: id,
+  }]);
 }

@@ -63,7 +63,9 @@ export async function revertPlan(api: Api, change: bigint): Promise<Plan> {
     case: "revert",
     value: { change },
   });
-  if (plan.steps.length > 0) return { ...plan, command: ctl("revert", String(change)) };
+  if (plan.steps.length > 0) {
+    return { ...plan, command: ctl("rollout", "undo", `change/${change}`) };
+  }
   return {
     steps: [],
     problems: plan.problems ?? ["The resource already has its previous content."],

@@ -37,15 +37,15 @@ function Suspect({ patch, cluster }: { patch: Patch; cluster: string }) {
   const propose = usePropose();
   const revert = () =>
     propose({
-      title: `Revert the change of ${id}`,
-      verb: "Revert",
+      title: `Undo the change of ${id}`,
+      verb: "Undo",
       plan: async (api) => (await import("../preview/operation.ts")).revertPlan(api, change),
     });
   return (
     <div className="row">
       {change > 0n && (
         <Button
-          label="Revert"
+          label="Undo"
           kind="primary"
           icon="history"
           needs={{ role: "Operator", cluster }}

@@ -10,18 +10,18 @@ import {
   RolloutChange_Kind as Kind,
   type RolloutSpec,
 } from "../../proto/gen/batuta/rollout_record_pb.ts";
-import type { RolloutKind } from "../cluster/operation_kinds.ts";
-import { LABEL_CLUSTER } from "../labels.ts";
-import { findHold, type Hold, type HoldState } from "../maintenance/hold.ts";
-import { isFailing, isUnfinished } from "./machine_rollouts.ts";
+import type { RolloutKind } from "../../resources/cluster/operation_kinds.ts";
+import { LABEL_CLUSTER } from "../../resources/labels.ts";
+import { findHold, type Hold, type HoldState } from "../../resources/maintenance/hold.ts";
+import { isFailing, isUnfinished } from "../../resources/rollout/machine_rollouts.ts";
 import {
   continues,
   isAwaited,
   latestRollouts,
   participantsByChange,
   participantsOf,
-} from "./participants.ts";
-import { MachineRolloutStatus, Rollout } from "./rollout.ts";
+} from "../../resources/rollout/participants.ts";
+import { MachineRolloutStatus, Rollout } from "../../resources/rollout/rollout.ts";
 
 /** The latest rollout of one change. */
 export interface RecordedRollout {

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Prints the pauses that are in effect, below a list and to standard error. @module */
+
+import { codeOf } from "../../../lib/base/errors.ts";
+import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { findResources } from "../../../lib/cosi/typed.ts";
+import type { MaintenancePause } from "../../../proto/gen/batuta/maintenance_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { listActiveHolds } from "../../../resources/maintenance/active_holds.ts";
+import {
+  ClusterMaintenance,
+  GlobalPause,
+  RolloutHoldStatus,
+} from "../../../resources/maintenance/cluster_maintenance.ts";
+import type { ContextsOptions } from "../across_contexts.ts";
+import { withState } from "../connect.ts";
+import { isData, type OutputOptions } from "../output/formats.ts";
+import { describeHold } from "./render.ts";
+
+const MAX_LINES = 10;
+/** A list also works with an older server, and for a role that may not read a type. */
+const NO_ANSWER = ["invalidArgument", "notFound", "permissionDenied"];
+
+function listIfOffered<T extends ResourceType>(
+  state: State,
+  type: T,
+): Promise<readonly Resource<T>[]> {
+  return findResources(state, type).catch((error) => {
+    if (NO_ANSWER.includes(codeOf(error) ?? "")) return [];
+    throw error;
+  });
+}
+
+/** The stored global pause, which may have ended. */
+export async function findGlobalPause(state: State): Promise<MaintenancePause | undefined> {
+  return (await listIfOffered(state, GlobalPause))[0]?.spec.pause;
+}
+
+/** Prints the global pause, and the pauses of the cluster that the command names, or else of all. */
+export async function warnOfHolds(
+  options: ContextsOptions & OutputOptions & { readonly cluster?: string | undefined },
+  args: readonly (string | undefined)[] = [],
+): Promise<void> {
+  const isForPeople = options.output !== "name" && !isData(options.output);
+  if (!isForPeople || options.contexts || options.allContexts) return;
+  await withState(options, async (state) => {
+    const [globalPause, clusters, maintenances, statuses] = await Promise.all([
+      findGlobalPause(state),
+      listIfOffered(state, Cluster),
+      listIfOffered(state, ClusterMaintenance),
+      listIfOffered(state, RolloutHoldStatus),
+    ]);
+    const named = clusters.find(({ metadata }) => [options.cluster, ...args].includes(metadata.id));
+    const lines = listActiveHolds("", { globalPause }, Date.now()).map((hold) =>
+      describeHold(hold)
+    );
+    for (const { metadata: { id }, spec } of maintenances) {
+      if (named !== undefined && named.metadata.id !== id) continue;
+      const rollouts = statuses.find(({ metadata }) => metadata.id === id)?.spec;
+      // A closed window is the normal state of a cluster.
+      const holds = listActiveHolds(
+        id,
+        { maintenance: { ...spec, windows: [] }, rollouts },
+        Date.now(),
+      );
+      lines.push(...holds.map((hold) => describeHold(hold, id)));
+    }
+    for (const line of lines.slice(0, MAX_LINES)) console.error(line);
+    if (lines.length > MAX_LINES) console.error('"batuta ctl doctor" lists the other pauses.');
+  });
+}
