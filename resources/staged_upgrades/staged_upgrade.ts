@@ -66,10 +66,11 @@ export function ownsCluster(spec: StagedUpgradeSpec, cluster: string): boolean {
     spec.clusters.some(({ name, state }) => name === cluster && state !== State.SKIPPED);
 }
 
-/** Identifies the run of its health checks that a cluster needs, as a step or after a soak time. */
+/** Identifies the run of its health checks that a cluster needs: before its turn, as a step, or after a soak time. */
 export function checkRoundOf(
-  { state, steps, step, stepStartedMs }: StagedCluster,
+  { state, steps, step, baselineMs, stepStartedMs }: StagedCluster,
 ): string | undefined {
+  if (state === State.PENDING && baselineMs > 0) return `staged/before/${baselineMs}`;
   const isChecking = state === State.UPGRADED ||
     state === State.UPGRADING && steps[step]?.kind === Kind.HEALTH_CHECKS;
   return isChecking && stepStartedMs > 0 ? `staged/${stepStartedMs}` : undefined;

@@ -15,13 +15,17 @@ import {
 } from "../../../lib/cosi/typed.ts";
 import {
   DisruptionPurpose,
+  type HealthCheckStatus,
   HealthCheckStatus_Result,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { disruptionBudgetOf, drainModeOf } from "../../../resources/cluster/disruption_budget.ts";
 import { settingsIn, valuesByLabel } from "../../../resources/cluster/setting_fields.ts";
 import { SETTINGS, settingsOf } from "../../../resources/cluster/settings.ts";
-import { KubernetesHealthCheck } from "../../../resources/kubernetes/health_check.ts";
+import {
+  KubernetesHealthCheck,
+  KubernetesHealthCheckStatus,
+} from "../../../resources/kubernetes/health_check.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
@@ -37,6 +41,12 @@ import {
   ClusterHealthCheckStatus,
   describeCheckStatus,
 } from "../../../resources/kubernetes/health_check_status.ts";
+import {
+  describeJobCheck,
+  type JobCheck,
+  jobCheckOf,
+} from "../../../resources/kubernetes/job_checks.ts";
+import { codeOf } from "../../../lib/base/errors.ts";
 
 /** Stores the settings that are given, which the server validates, and prints all of them. */
 export async function runClusterDisruptions(
@@ -81,7 +91,8 @@ export async function describeDisruptions(state: State, id: string): Promise<Des
   const survey = policy?.spec.automaticPresets
     ? await findResource(state, ClusterSurvey, id)
     : undefined;
-  const statuses = (await findResource(state, ClusterHealthCheckStatus, id))?.spec.checks ?? [];
+  const statuses = await readCheckStatuses(state, id);
+  const jobChecks = await Promise.all(jobs.map((job) => readJobCheck(state, job.metadata.id)));
   const data = {
     cluster: id,
     maxUnavailable: maxUnavailable === Infinity ? null : maxUnavailable,
@@ -114,6 +125,7 @@ export async function describeDisruptions(state: State, id: string): Promise<Des
       [SETTINGS.drain.label]: data.drain,
     }),
     ...statuses.map((status) => ["Check", describeCheckStatus(status)] as const),
+    ...jobChecks.map((check) => ["Check", describeJobCheck(check)] as const),
     ...data.down.map(({ machine, purpose }) =>
       ["Down", names.inText(`${machine}: ${purpose}`)] as const
     ),
@@ -124,4 +136,16 @@ export async function describeDisruptions(state: State, id: string): Promise<Des
   const lines = rows.filter(([, value]) => value !== "")
     .map(([label, value]) => `${`${label}: `.padEnd(17)}${oneLine(value)}\n`);
   return { data, text: lines.join("") };
+}
+
+async function readCheckStatuses(state: State, id: string): Promise<HealthCheckStatus[]> {
+  const published = await findResource(state, ClusterHealthCheckStatus, id).catch((error) => {
+    // An older server does not have the type.
+    if (codeOf(error) !== "invalidArgument" && codeOf(error) !== "permissionDenied") throw error;
+  });
+  return published?.spec.checks ?? [];
+}
+
+async function readJobCheck(state: State, name: string): Promise<JobCheck> {
+  return jobCheckOf(name, (await findResource(state, KubernetesHealthCheckStatus, name))?.spec);
 }

@@ -67,8 +67,9 @@ export function createCheckRunner(ports: CheckPorts): CheckRunner {
     const due: { cluster: StagedCluster; checks: HealthChecks; lastMs: number }[] = [];
     for (const cluster of status?.clusters ?? []) {
       const { name, state, stepStartedMs } = cluster;
+      const isInCheckStep = state === State.UPGRADING && checkRoundOf(cluster) !== undefined;
       const isChecked = status !== undefined && !hasEnded(status) &&
-        (state === State.UPGRADED || checkRoundOf(cluster) !== undefined);
+        (state === State.UPGRADED || isInCheckStep);
       const checks = isChecked
         ? await findClusterChecks(await reader.find(Cluster, name), reader)
         : undefined;

@@ -138,7 +138,7 @@ export function watchHealth(cluster: StagedCluster, seen: Observation, facts: Fa
 
 /** The results of the health checks in the cluster's current round. */
 export function checksOf(cluster: StagedCluster, seen: Observation): Progress {
-  return seen.checks(checkRoundOf(cluster), cluster.stepStartedMs);
+  return seen.checks(checkRoundOf(cluster), cluster.stepStartedMs, cluster.ignoredChecks);
 }
 
 /** Runs the health checks of an upgraded cluster again after a time. Returns whether they passed. */

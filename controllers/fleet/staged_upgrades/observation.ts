@@ -15,7 +15,6 @@ import type { Identified } from "../../../lib/cosi/inputs.ts";
 import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import {
   EtcdBackupStatusSpec_Status as BackupStatus,
-  KubernetesHealthCheckStatusSpec_State as CheckState,
   TalosUpgradeStatusSpec_Phase as TalosPhase,
 } from "../../../proto/gen/omni/specs_pb.ts";
 import { EtcdBackupStatus, EtcdManualBackup } from "../../../resources/backup/etcd_backups.ts";
@@ -69,6 +68,7 @@ import { ClusterSurvey } from "../../../resources/risk/cluster_survey.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { ClusterHealthCheckStatus } from "../../../resources/kubernetes/health_check_status.ts";
 import { HealthCheckStatus_Result as CheckResult } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { type JobCheck, listJobChecks } from "../../../resources/kubernetes/job_checks.ts";
 
 /** The types that {@linkcode observeCluster} reads. */
 export const OBSERVED_TYPES = [
@@ -145,7 +145,9 @@ export interface Observation {
   /** The backup that was requested since a time; `undefined` if none was. */
   backup(sinceMs: number): Progress | undefined;
   /** The health checks of all forms. The Jobs count only in a round, and a pass only since `sinceMs`. */
-  checks(round: string | undefined, sinceMs: number): Progress;
+  checks(round: string | undefined, sinceMs: number, ignored?: readonly string[]): Progress;
+  /** Whether the Job of some health check has neither passed nor failed in this round. */
+  awaitsJobs(round: string | undefined): boolean;
   /** The keys of the health checks that have this outcome in their published status. */
   checkKeys(outcome: "passing" | "notPassing"): string[];
   /** The steps that the cluster needs besides its version changes. */
@@ -163,7 +165,7 @@ export function observeCluster(
   const cluster = peekResource(state, Cluster, name);
   if (cluster?.metadata.phase !== "running") return undefined;
   const find = <T extends ResourceType>(type: T) => peekResource(state, type, name);
-  const listChecks = () => listResources(state, KubernetesHealthCheck, { [LABEL_CLUSTER]: name });
+  const listChecks = () => listJobChecks(state, name);
   const healthChecks = peekClusterChecks(state, name);
   const source = sourceOfManager(managerOf(cluster.metadata) ?? "") ?? "";
   const delegate = delegateOf(peekResource(state, GitSourceStatus, source)?.spec, name);
@@ -195,19 +197,27 @@ export function observeCluster(
         ? find(KubernetesUpgradeManifestStatus)?.metadata.annotations[ANNOTATION_OUT_OF_SYNC]
         : undefined,
     backup: (sinceMs) => backupProgress(find(EtcdManualBackup), find(EtcdBackupStatus), sinceMs),
-    checks: (round, sinceMs) => {
+    checks: (round, sinceMs, ignored = []) => {
       const parts = [
-        ...round === undefined ? [] : [jobsProgress(state, listChecks(), round)],
+        ...round === undefined
+          ? []
+          : [jobsProgress(listChecks().filter(({ key }) => !ignored.includes(key)), round)],
         ...healthChecks === undefined ? [] : [runProgress(lastRun, sinceMs)],
       ];
       const progress: Progress = parts.find(({ kind }) => kind === "checkFailed") ??
         parts.findLast(({ kind }) => kind !== "done") ?? { kind: "done" };
       return withOutOfService(state, name, progress);
     },
-    checkKeys: (outcome) =>
-      (find(ClusterHealthCheckStatus)?.spec.checks ?? [])
-        .filter(({ result }) => (result === CheckResult.PASSED) === (outcome === "passing"))
-        .map(({ key }) => key),
+    awaitsJobs: (round) => listChecks().some((check) => lacksResult(check, round)),
+    checkKeys: (outcome) => {
+      const others = (find(ClusterHealthCheckStatus)?.spec.checks ?? []).map(({ key, result }) => ({
+        key,
+        isPassing: result === CheckResult.PASSED,
+      }));
+      const jobs = listChecks().filter(({ isPassing, failure }) => isPassing || failure !== "");
+      return [...others, ...jobs].filter(({ isPassing }) => isPassing === (outcome === "passing"))
+        .map(({ key }) => key);
+    },
     needs: () => ({
       backup: listResources(state, EtcdBackupStoreStatus)
         .some(({ spec }) => spec.configurationName !== "disabled"),
@@ -344,19 +354,19 @@ function runProgress(run: CheckRun | undefined, sinceMs: number): Progress {
   return { kind: run !== undefined && run.startedMs >= sinceMs ? "done" : "running" };
 }
 
-function jobsProgress(
-  state: StateView,
-  checks: readonly Resource<typeof KubernetesHealthCheck>[],
-  round: string,
-): Progress {
-  const open = checks.flatMap(({ metadata: { id } }) => {
-    const status = peekResource(state, KubernetesHealthCheckStatus, id);
-    const result = status?.spec.checkRound === round ? status.spec : undefined;
-    return result?.state === CheckState.PASSED
-      ? []
-      : { id, output: result?.output || result?.error };
-  });
-  const failing = open.find(({ output }) => output);
-  if (failing) return { kind: "checkFailed", text: `"${failing.id}" fails: ${failing.output}` };
-  return { kind: open.length === 0 ? "done" : "running" };
+function jobsProgress(checks: readonly JobCheck[], round: string): Progress {
+  const current = checks.filter((check) => check.round === round);
+  const failing = current.find(({ failure }) => failure !== "");
+  if (failing) return { kind: "checkFailed", text: `"${failing.name}" fails: ${failing.failure}` };
+  return {
+    kind: current.filter(({ isPassing }) => isPassing).length === checks.length
+      ? "done"
+      : "running",
+  };
+}
+
+/** The round of a waiting drain goes first, and lasts while a Job fails. So a failure in it counts too. */
+function lacksResult(check: JobCheck, round: string | undefined): boolean {
+  const failsNow = check.round !== undefined && check.failure !== "";
+  return !failsNow && !(check.isPassing && check.round === round);
 }

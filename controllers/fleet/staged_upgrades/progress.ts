@@ -16,7 +16,7 @@ import {
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { printTime } from "../../../resources/maintenance/hold.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
-import { isUnchanged } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import { checkRoundOf, isUnchanged } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { clustersIn, describeCounts } from "../../../resources/staged_upgrades/summary.ts";
 import {
   type Facts,
@@ -31,6 +31,7 @@ import { followChange } from "./change_progress.ts";
 import { replaceCanary } from "./controls.ts";
 import { findBlocker, replan } from "./plan.ts";
 import { listedNames } from "../../../lib/base/words.ts";
+import { type Observation } from "./observation.ts";
 
 const { StagedUpgradeInProgress, StagedUpgradeWaitsForCluster } = StagedUpgradeReason;
 const { ClusterNeedsDecision, StagedUpgradeNeedsApproval } = StagedUpgradeReason;
@@ -181,18 +182,34 @@ function startClusters(
   for (const cluster of pending) {
     const isRepair = facts.settings.change?.repairs.includes(cluster.name);
     const seen = room > 0 || isRepair ? facts.observe(cluster.name) : undefined;
-    if (seen === undefined) continue;
-    const blocker = findBlocker(seen);
-    if (blocker !== undefined) {
-      setReason(cluster, blocker);
+    const blocker = seen && findBlocker(seen);
+    const isFirstTurn = cluster.startedMs === 0;
+    if (seen === undefined || blocker !== undefined) {
+      if (blocker !== undefined) setReason(cluster, blocker);
+      // The results of its Jobs would be outdated at its next chance.
+      cluster.baselineMs = 0;
+      continue;
+    }
+    if (isFirstTurn && !isRepair && awaitBaseline(cluster, seen, nowMs)) {
+      room--;
       continue;
     }
     const noPath = replan(cluster, seen, facts.findPath);
     if (noPath !== undefined) return setState(cluster, State.FAILED, nowMs, noPath);
     setState(cluster, State.UPGRADING, nowMs, StagedUpgradeInProgress("starting"));
     // After a resume, a check may fail because of the change.
-    if (cluster.startedMs === 0) cluster.ignoredChecks = seen.checkKeys("notPassing");
+    if (isFirstTurn) cluster.ignoredChecks = seen.checkKeys("notPassing");
     cluster.startedMs = nowMs;
     room--;
   }
+}
+
+/** Requests a run of the health checks' Jobs before the change. Returns whether one still runs. */
+function awaitBaseline(cluster: StagedCluster, seen: Observation, nowMs: number): boolean {
+  cluster.baselineMs ||= nowMs;
+  const isWaiting = seen.awaitsJobs(checkRoundOf(cluster));
+  if (isWaiting) {
+    setReason(cluster, StagedUpgradeInProgress("running the health checks before the change"));
+  } else cluster.baselineMs = 0;
+  return isWaiting;
 }

@@ -24,11 +24,9 @@ export const WORKLOAD_CHECKS = partitioned(ClusterRiskStatus, LABEL_CLUSTER, (sp
   return {
     shared: risks.filter(({ code, verdict }) =>
       code === RiskReason.FirewallBlocksWorkload.code && verdict === RiskVerdict.UNACKNOWLEDGED
-    ).length,
+    ).map(({ id }) => id).join(),
     own: Object.keys({ ...placementChecks, ...firewallChecks })
-      .map((id) =>
-        [id, `${placementChecks[id]} ${firewallChecks[id]}`] as const
-      ),
+      .map((id) => [id, `${placementChecks[id]} ${firewallChecks[id]}`] as const),
   };
 });
 

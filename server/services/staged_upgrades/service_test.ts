@@ -157,6 +157,8 @@ Deno.test("a health check that fails after the canary's upgrade holds the next w
   await putResource(fleet.state, KubernetesHealthCheck, { id: "ceph", labels, spec: {} });
   await (await fleet.clientOf("ops@example.com", "Operator")).create(ALL);
   await fleet.settle();
+  await fleet.answerCheck();
+  await fleet.settle();
   await fleet.finish("a");
   await fleet.settle();
   await fleet.answerCheck("degraded");
@@ -172,6 +174,8 @@ Deno.test("the health checks run again after the soak time", async () => {
   await putResource(fleet.state, KubernetesHealthCheck, { id: "ceph", labels, spec: {} });
   const settings = { ...ALL.settings, soakSeconds: 600 };
   await (await fleet.clientOf("ops@example.com", "Operator")).create({ ...ALL, settings });
+  await fleet.settle();
+  await fleet.answerCheck();
   await fleet.settle();
   await fleet.finish("a");
   const windows = [{ cron: "0 2 * * *", duration: "1h" }];
@@ -284,6 +288,8 @@ Deno.test("a cluster that becomes unready during its health checks fails", async
   const labels = { [LABEL_CLUSTER]: "a" };
   await putResource(fleet.state, KubernetesHealthCheck, { id: "ceph", labels, spec: {} });
   await (await fleet.clientOf("ops@example.com", "Operator")).create(ALL);
+  await fleet.settle();
+  await fleet.answerCheck();
   await fleet.settle();
   await fleet.finish("a");
   await fleet.settle();

@@ -7,6 +7,11 @@ import { HealthCheckStatus_Result as Result } from "../../../proto/gen/batuta/di
 import { ClusterHealthCheckStatus } from "../../../resources/kubernetes/health_check_status.ts";
 import { keyOfCheck, listHealthChecks } from "../../../controllers/safety/evidence/check_syntax.ts";
 import { putResource } from "../../../lib/cosi/typed.ts";
+import {
+  KubernetesHealthCheck,
+  KubernetesHealthCheckStatus,
+} from "../../../resources/kubernetes/health_check.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 
 Deno.test("a query judges the whole soak time: no answer holds, and a failure stops", async () => {
   let values = ["0"];
@@ -64,4 +69,23 @@ Deno.test("a check that failed before a cluster's turn counts only once it has p
   await publish(Result.FAILED);
   await fleet.settle(60_000);
   match(fleet.upgrade()?.message ?? "", /"shop" fails/);
+});
+
+Deno.test("a Job runs before a cluster's turn, and holds nothing if it fails then", async () => {
+  await using fleet = await startFleet();
+  await putResource(fleet.state, KubernetesHealthCheck, {
+    id: "ceph",
+    labels: { [LABEL_CLUSTER]: "a" },
+    spec: {},
+  });
+  await putResource(fleet.state, KubernetesHealthCheckStatus, {
+    id: "ceph",
+    spec: { error: "a failure of last week" },
+  });
+  await (await fleet.clientOf("ops@example.com", "Operator")).create(ALL);
+  strictEqual(await fleet.settle(), "running: pending pending pending");
+  await fleet.answerCheck("degraded");
+  strictEqual(await fleet.settle(), "running: upgrading pending pending");
+  await fleet.finish("a");
+  match(await fleet.settle() ?? "", /^running: upgraded /);
 });

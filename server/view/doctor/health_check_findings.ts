@@ -2,26 +2,20 @@
 
 /** The doctor's findings for the health checks that protect nothing. @module */
 
-import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
-import { KubernetesHealthCheckStatusSpec_State as JobState } from "../../../proto/gen/omni/specs_pb.ts";
-import { KubernetesHealthCheckStatus } from "../../../resources/kubernetes/health_check.ts";
+import { peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import {
   ClusterHealthCheckStatus,
   whyCheckIsIneffective,
 } from "../../../resources/kubernetes/health_check_status.ts";
-import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { DoctorReason } from "../../../resources/reasons/doctor.ts";
 import { type Finding, findingOf } from "./finding.ts";
+import { listIneffectiveJobs } from "../../../resources/kubernetes/job_checks.ts";
 
 /** None is serious: a check also fails while storage rebuilds after a planned reboot. */
 export function checkHealthChecks(state: StateView, cluster: string): Finding[] {
   const { checks = [] } = peekResource(state, ClusterHealthCheckStatus, cluster)?.spec ?? {};
-  const failedJobs = listResources(state, KubernetesHealthCheckStatus, { [LABEL_CLUSTER]: cluster })
-    .filter(({ spec }) => spec.state === JobState.FAILED);
   return [
     ...checks.flatMap((status) => whyCheckIsIneffective(status) ?? []),
-    ...failedJobs.map(({ metadata, spec }) =>
-      `the Job of health check "${metadata.id}" failed in its last run: ${spec.error}`
-    ),
+    ...listIneffectiveJobs(state, cluster),
   ].map((message) => findingOf(DoctorReason.HealthCheckIneffective(message), { cluster }));
 }

@@ -22,6 +22,7 @@ import {
   whyCheckIsIneffective,
 } from "../../../resources/kubernetes/health_check_status.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { listIneffectiveJobs } from "../../../resources/kubernetes/job_checks.ts";
 
 /** One warning for each check that a remaining cluster loses. */
 export function predictRemovedChecks(context: PreviewContext): Effect[] {
@@ -76,10 +77,13 @@ export function predictIneffectiveChecks(
     if (
       after.peek(ref)?.metadata.phase !== "running" || typeof filteredView.look(ref) === "string"
     ) return [];
-    return listHealthChecks(peekClusterChecks(after, cluster))
+    const problems = listHealthChecks(peekClusterChecks(after, cluster))
       .flatMap((check) => peekCheckStatus(before, cluster, check) ?? [])
-      .flatMap((status) => warningOf(status) ?? [])
-      .map((warning) => ({ ref, ...warning }));
+      .flatMap((status) => whyCheckIsIneffective(status) ?? []);
+    return [...problems, ...listIneffectiveJobs(after, cluster)].map((problem) => ({
+      ref,
+      text: `The ${problem}.`,
+    }));
   });
 }
 
