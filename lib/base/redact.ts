@@ -71,3 +71,8 @@ export function redactArgument(text: string): string {
 export function redactUrl(text: string): string {
   return text.replace(/^(\w+:\/\/)?[^?]*@/, `$1${REDACTED}@`).replace(/\?.+/s, `?${REDACTED}`);
 }
+
+/** Hides the passwords of all URLs in a text. A reference such as `$(secret:proxy)` stays. */
+export function redactUrlPasswords(text: string): string {
+  return text.replace(/(:\/\/[^\s/:]*:)(?!\$\(secret:)[^\s/]+@/g, `$1${REDACTED}@`);
+}

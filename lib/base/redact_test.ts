@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { redactParameters } from "./redact.ts";
+import { redactParameters, redactUrlPasswords } from "./redact.ts";
+import { strictEqual } from "node:assert/strict";
 
 const LINES: readonly (readonly [line: string, redacted: string])[] = [
   [
@@ -48,3 +49,17 @@ for (const [line, redacted] of LINES) {
     assert.equal(redactParameters(line), redacted);
   });
 }
+
+Deno.test("only the password of a URL is hidden", () => {
+  strictEqual(
+    redactUrlPasswords("+ https_proxy: http://me@corp:hu:s@h@proxy:3128"),
+    "+ https_proxy: http://me@corp:REDACTED@proxy:3128",
+  );
+  for (
+    const text of [
+      "http://me:$(secret:proxy@1)@proxy",
+      "oci://registry:5000/app@sha256:0",
+      "ssh://git@host:22/a",
+    ]
+  ) strictEqual(redactUrlPasswords(text), text);
+});

@@ -9,7 +9,7 @@
 
 import { fromBinary, toJson } from "@bufbuild/protobuf";
 import { stringify } from "yaml";
-import { REDACTED } from "../../lib/base/redact.ts";
+import { REDACTED, redactUrlPasswords } from "../../lib/base/redact.ts";
 import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
 import type { ChangePlan } from "../../proto/gen/batuta/change_set_pb.ts";
 import { diffTexts } from "../../talos/config/diff.ts";
@@ -38,7 +38,8 @@ export async function addResourceDiffs(
     if (resource === undefined || draft === undefined || length > MAX_TOTAL_LENGTH) continue;
     await context.pause();
     const before = replaced === undefined ? "" : textOf(replaced, decompressor);
-    resource.diff = diffTexts(before, textOf(draft, decompressor)) || ONLY_HIDDEN;
+    resource.diff = redactUrlPasswords(diffTexts(before, textOf(draft, decompressor))) ||
+      ONLY_HIDDEN;
     length += resource.diff.length;
   }
 }

@@ -11,6 +11,7 @@ import type { State } from "../../../lib/cosi/state/state.ts";
 import { findResources } from "../../../lib/cosi/typed.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import {
+  ANNOTATION_SECRETS,
   LABEL_CLUSTER,
   LABEL_CLUSTER_MACHINE,
   LABEL_MACHINE_SET,
@@ -39,6 +40,7 @@ import { readEndpoint } from "./endpoint.ts";
 import { claimNamed, listFree, pickFree } from "../../../resources/templates/free_machines.ts";
 import { chooseVersions, readInventory } from "./free_machines.ts";
 import { readClusterLabels } from "./label.ts";
+import { withSecretList } from "../../../resources/config/secret_list.ts";
 
 /** The options that describe a new cluster. */
 export interface TemplateOptions extends VipOptions {
@@ -109,7 +111,9 @@ function readPatches(option: string, values: readonly string[] = []): PatchItem[
     let name = stem;
     for (let number = 2; used.has(name); number++) name = `${stem}-${number}`;
     used.add(name);
-    return { name, inline: checkPatchText(text, path === undefined ? option : `"${path}"`) };
+    const inline = checkPatchText(text, path === undefined ? option : `"${path}"`);
+    const annotations = withSecretList({}, "", inline);
+    return { name, inline, ...ANNOTATION_SECRETS in annotations && { annotations } };
   });
 }
 

@@ -9,6 +9,7 @@ import type { State } from "../../../lib/cosi/state/state.ts";
 import { draftOf, findResource } from "../../../lib/cosi/typed.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import {
+  ANNOTATION_SECRETS,
   LABEL_CLUSTER,
   LABEL_CLUSTER_MACHINE,
   LABEL_MACHINE,
@@ -25,6 +26,7 @@ import { applyChange, deleteChange } from "../plan/change_set.ts";
 import { creationOf, reviewAndApply, type ReviewOptions } from "../plan/review.ts";
 import { getPatch, type PatchOptions, textOfPatch } from "./read.ts";
 import { subjectsOf } from "../rollout/subjects.ts";
+import { withSecretList } from "../../../resources/config/secret_list.ts";
 
 type WriteOptions = PatchOptions & ReviewOptions & { readonly wait?: boolean };
 
@@ -100,6 +102,12 @@ export async function runPatchCreate(word: string, options: CreateOptions): Prom
     throw usageError("pass --cluster, --machine or both, to select the machines to patch");
   }
   const data = readPatch(options.file);
+  const annotations = withSecretList({ name }, "", data);
+  if (options.cluster === undefined && ANNOTATION_SECRETS in annotations) {
+    throw usageError(
+      "a patch that refers to a secret needs --cluster, because a secret belongs to one cluster",
+    );
+  }
   await withState(options, async (state, channel) => {
     const { labels, target } = await resolveScope(state, options);
     // A template puts the name last, and its sync would delete a patch with such an ID as its own.
@@ -112,7 +120,7 @@ export async function runPatchCreate(word: string, options: CreateOptions): Prom
         }"`,
       );
     }
-    const change = creationOf(ConfigPatch, id, { spec: { data }, labels, annotations: { name } });
+    const change = creationOf(ConfigPatch, id, { spec: { data }, labels, annotations });
     if (await reviewAndApply(channel, [change], { question: `Create patch ${id}?` }, options)) {
       report({ id, labels }, "created", options);
     }
@@ -128,7 +136,8 @@ export async function runPatchEdit(
   await withState(options, async (state, channel) => {
     const patch = await getPatch(state, word, options);
     const write = async (metadata: Metadata, data: string): Promise<void> => {
-      const change = applyChange(draftOf(ConfigPatch, metadata, { spec: { data } }));
+      const annotations = withSecretList(metadata.annotations, textOfPatch(patch), data);
+      const change = applyChange(draftOf(ConfigPatch, metadata, { spec: { data }, annotations }));
       const question = `Change patch ${metadata.id}?`;
       if (await reviewAndApply(channel, [change], { question }, options)) {
         report(metadata, "updated", options);

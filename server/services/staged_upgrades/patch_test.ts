@@ -381,3 +381,24 @@ Deno.test("a site revision goes in stages, and invalid requests are refused", as
     [["a", "2"]],
   );
 });
+
+Deno.test("a patch for a set that no cluster has is refused", async () => {
+  await using fleet = await startPatchFleet();
+  await putResource(fleet.state, MachineSet, {
+    id: "a-workers",
+    labels: { [LABEL_CLUSTER]: "a" },
+    spec: {},
+  });
+  await rejects(
+    fleet.start({ change: { ...CHANGE, set: "worker" } }),
+    /no selected cluster has a machine set "worker"; the sets of "a" are a-workers/,
+  );
+});
+
+Deno.test("the name of a patch finds its only staged upgrade", async () => {
+  await using fleet = await startPatchFleet();
+  await fleet.start({ selector: "", clusters: ["a"] });
+  strictEqual((await fleet.client.list({ name: "pods" })).upgrades[0]?.name, "u");
+  await fleet.start({ selector: "", clusters: ["b"] }, { name: "v" });
+  await rejects(fleet.client.abort({ name: "pods" }), /name one of [uv], [uv]$/);
+});

@@ -110,10 +110,24 @@ function listReadable(request: Request) {
     .sort((a, b) => b.spec.createdMs - a.spec.createdMs);
 }
 
+/** The staged upgrade with this name, or else the only one that rolls out a patch with this name. */
 function get(request: Request, given: string) {
-  const found = listReadable(request).find(({ name }) => name === given.trim().toLowerCase());
+  const all = listReadable(request);
+  const found = all.find(({ name }) => name === given.trim().toLowerCase());
   if (found !== undefined) return found;
   const name = JSON.stringify(given.slice(0, 64));
+  const ofPatch = all.filter(({ spec }) => {
+    const { patch, reverts } = spec.settings?.change ?? {};
+    return patch !== "" && patch === given.trim() && !reverts;
+  });
+  if (ofPatch.length > 1) {
+    const names = ofPatch.map((each) => each.name).join(", ");
+    throw new CodedError(
+      "notFound",
+      `The patch ${name} has several staged upgrades; name one of ${names}`,
+    );
+  }
+  if (ofPatch[0] !== undefined) return ofPatch[0];
   throw new CodedError(
     "notFound",
     `There is no staged upgrade ${name}; see "batuta ctl fleet list"`,

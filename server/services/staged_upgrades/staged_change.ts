@@ -43,6 +43,9 @@ import {
 } from "../../../controllers/fleet/staged_upgrades/writes.ts";
 import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
 import { computeWrites } from "./writes.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
+import { lookUpSet, namesOfSets } from "../../../resources/cluster/set_names.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 
 /** The clusters of a staged change that are planned at its start. All are planned at their turn. @limit Rollouts */
 const PLANNED_CLUSTERS = 50;
@@ -190,6 +193,18 @@ async function planWrite(staged: StagedWrite, { state, changes, actor }: ChangeC
   return { diff: effects[0]?.diff ?? "", risks, mayReboot };
 }
 
+/** A cluster without the set is skipped, but a set that no cluster has is a typo. */
+function requireSet(state: StateView, clusters: readonly string[], set: string): void {
+  const setsOf = (cluster: string) =>
+    listResources(state, MachineSet, { [LABEL_CLUSTER]: cluster });
+  if (clusters.some((cluster) => lookUpSet(setsOf(cluster), cluster, set))) return;
+  const [first = ""] = clusters;
+  throw invalid(
+    `no selected cluster has a machine set ${JSON.stringify(set.slice(0, 100))}; ` +
+      `the sets of "${first}" are ${namesOfSets(setsOf(first)) || "none"}`,
+  );
+}
+
 /** Computes the writes, and plans those of the first clusters with the caller's permissions. */
 export async function prepareChange(
   name: string,
@@ -199,7 +214,8 @@ export async function prepareChange(
 ): Promise<PreparedChange> {
   const { state } = context;
   const clusters = selectClusters(name, settingsOf(given), context).map(({ name }) => name);
-  const { reverts } = given.change;
+  const { reverts, set } = given.change;
+  if (set !== "" && reverts === "") requireSet(state, clusters, set);
   const written = peekResource(state, StagedUpgrade, reverts)?.spec.clusters
     .flatMap(({ name, startedMs }) => startedMs > 0 ? name : []) ?? [];
   const reverted = new Map(

@@ -47,6 +47,7 @@ import {
 import { digestOf } from "./input_digest.ts";
 import { listLeftByTalos } from "./left_by_talos.ts";
 import type { PredictedRisk } from "./risks.ts";
+import { redactUrlPasswords } from "../../../lib/base/redact.ts";
 
 /** Members of one cluster with equal changed lines, or with the same error. */
 export interface Difference {
@@ -209,5 +210,5 @@ async function compare(
     if (stored?.origin?.isOutdated && !origin?.isOutdated) warnings.push(HAS_CORRECTIONS);
     return { warnings: [...warnings, ...listLeftByTalos(before, after)], settings };
   };
-  return { diff: diffTexts(before, after) || ONLY_SECRETS, analyze };
+  return { diff: redactUrlPasswords(diffTexts(before, after)) || ONLY_SECRETS, analyze };
 }

@@ -2,7 +2,8 @@
 
 import { deepStrictEqual } from "node:assert/strict";
 import { ANNOTATION_SECRETS } from "../../../resources/labels.ts";
-import { parseItemName, withSecretList } from "./item_metadata.ts";
+import { parseItemName } from "./item_metadata.ts";
+import { withSecretList } from "../../../resources/config/secret_list.ts";
 
 Deno.test("a typed name gives an ID with a weight, and a name without it", () => {
   deepStrictEqual(parseItemName("prod", " my rack "), { id: "500-prod-my-rack", name: "my-rack" });

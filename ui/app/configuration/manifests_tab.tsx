@@ -36,7 +36,8 @@ import { visible } from "../../core/text/safe.ts";
 import { clusterOperatorRole } from "../cluster/cluster_view.ts";
 import { ManagerNotice } from "../git_sources/manager_notice.tsx";
 import { useFields } from "../parts/fields.ts";
-import { parseItemName, withSecretList } from "./item_metadata.ts";
+import { parseItemName } from "./item_metadata.ts";
+import { withSecretList } from "../../../resources/config/secret_list.ts";
 
 const MODES = [
   { value: String(Mode.FULL), label: "Keep in sync" },

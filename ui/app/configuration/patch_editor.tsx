@@ -28,10 +28,11 @@ import { clusterOperatorRole } from "../cluster/cluster_view.ts";
 import { ManagerNotice } from "../git_sources/manager_notice.tsx";
 import { lostSecrets } from "./draft_secrets.ts";
 import { useDraft } from "./drafts.ts";
-import { parseItemName, withSecretList } from "./item_metadata.ts";
+import { parseItemName } from "./item_metadata.ts";
 import { patchDeletion, patchSwitch } from "./patch_proposals.ts";
 import { ResultSection } from "./result.tsx";
 import { type ClusterOutline, scopeOf, scopesOf } from "./scopes.ts";
+import { withSecretList } from "../../../resources/config/secret_list.ts";
 
 interface PatchEditorProps {
   readonly outline: ClusterOutline;
