@@ -7,6 +7,7 @@ import { collect } from "../repeated_option.ts";
 import type { ConnectOptions } from "./connect.ts";
 import { DEFAULT_ENDPOINT } from "./endpoint.ts";
 import { outputOption, type TextFormat } from "./output/formats.ts";
+import { usageError } from "../usage.ts";
 
 /** A command that connects to a server. */
 export function serverCommand(name: string, description: string): Command<[], ConnectOptions> {
@@ -110,4 +111,21 @@ export function namespaceOption() {
 /** The name of a resource type. */
 export function typeArgument() {
   return new Argument("<type>", "resource type: its name, an alias or a unique prefix");
+}
+
+/** The option `--cluster` of a command whose first argument is the cluster. */
+export function clusterOption() {
+  return new Option("-c, --cluster <name>", "the cluster, instead of the first argument");
+}
+
+/** The arguments of a command with {@linkcode clusterOption}, as if the cluster were the first. */
+export function clusterFirst(
+  { cluster }: { readonly cluster?: string },
+  ...args: (string | undefined)[]
+): (string | undefined)[] {
+  if (cluster === undefined) return args;
+  if (args.at(-1) !== undefined) {
+    throw usageError("name the cluster either as an argument or with --cluster");
+  }
+  return [cluster, ...args];
 }

@@ -56,3 +56,20 @@ export function readSeconds(option: string, text: string, examples: string): num
   if (seconds >= 1) return seconds;
   throw usageError(`${option} must be a duration such as ${examples}: got "${text}"`);
 }
+
+/** Parses an age, or a date or time that is in UTC unless it has an offset. Returns ms since the epoch. */
+export function readPastTime(option: string, text: string): number {
+  const seconds = parseDuration(text) ?? 0;
+  if (seconds >= 1) return Date.now() - seconds * 1000;
+  const time = text.trim();
+  const hasOffset = /:.*[z+-]/i.test(time);
+  try {
+    return (hasOffset
+      ? Temporal.Instant.from(time)
+      : Temporal.PlainDateTime.from(time).toZonedDateTime("UTC")).epochMilliseconds;
+  } catch {
+    throw usageError(
+      `${option} must be a duration such as 12h, or a time such as 2026-03-01T14:00: got "${text}"`,
+    );
+  }
+}

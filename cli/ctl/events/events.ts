@@ -13,14 +13,16 @@ import { type ConnectOptions, withState } from "../connect.ts";
 import { resolveMachine } from "../machine/name.ts";
 import type { Format } from "../output/formats.ts";
 import { printRows, timeOf } from "../output/rows.ts";
-import { readCount, readList, readSeconds } from "../usage.ts";
+import { readCount, readList, readPastTime } from "../usage.ts";
+import { usageError } from "../../usage.ts";
 
 interface EventsOptions extends ConnectOptions {
-  readonly cluster?: string;
+  readonly cluster?: string | undefined;
   readonly machine?: string;
   readonly kind?: readonly string[];
   readonly failures?: boolean;
   readonly since?: string;
+  readonly until?: string;
   readonly limit?: string;
   readonly output: Format;
 }
@@ -52,11 +54,13 @@ function formatLines(events: readonly HistoryEvent[]): string {
 
 /** Lists the matching events. */
 export async function runEvents(options: EventsOptions): Promise<void> {
-  const { output, since } = options;
+  const { output, since, until } = options;
   const limit = readCount("--limit", options.limit ?? (since ? "0" : DEFAULT_LIMIT)) || Infinity;
-  const sinceMs = since === undefined
-    ? 0
-    : Date.now() - readSeconds("--since", since, "12h") * 1000;
+  const sinceMs = since === undefined ? 0 : readPastTime("--since", since);
+  const untilMs = until === undefined ? 0 : readPastTime("--until", until);
+  if (until !== undefined && untilMs <= sinceMs) {
+    throw usageError(`--until must be later than --since: got "${until}"`);
+  }
   await withState(options, async (state, channel) => {
     const query = {
       cluster: options.cluster?.trim() ?? "",
@@ -64,6 +68,7 @@ export async function runEvents(options: EventsOptions): Promise<void> {
       kinds: readList(options.kind),
       failuresOnly: options.failures === true,
       sinceMs,
+      untilMs,
     };
     const history = createClient(HistoryService, channel);
     const events: HistoryEvent[] = [];

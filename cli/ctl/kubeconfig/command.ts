@@ -3,7 +3,14 @@
 /** Declares `batuta ctl kubeconfig` and `kubetoken`. @module */
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
-import { commandGroup, listCommand, serverCommand } from "../options.ts";
+import {
+  clusterFirst,
+  clusterOption,
+  commandGroup,
+  listCommand,
+  serverCommand,
+} from "../options.ts";
+import { usageError } from "../../usage.ts";
 
 /** The command `kubeconfig`. */
 export function kubeconfigCommand(): CommandUnknownOpts {
@@ -11,7 +18,7 @@ export function kubeconfigCommand(): CommandUnknownOpts {
     "kubeconfig",
     "add a cluster to your kubeconfig and make it the current context",
   )
-    .argument("<cluster>", "cluster name")
+    .argument("[cluster]", "cluster name").addOption(clusterOption())
     .argument("[file]", 'file to update, or "-" to print (default: $KUBECONFIG or ~/.kube/config)')
     .option(
       "--service-account <user>",
@@ -33,9 +40,11 @@ export function kubeconfigCommand(): CommandUnknownOpts {
       "--force",
       "replace the kubeconfig's existing cluster entry of the same name that has another address",
     )
-    .action(async (cluster, file, options) =>
-      (await import("./kubeconfig.ts")).runKubeconfig(cluster, file, options)
-    );
+    .action(async (first, second, options) => {
+      const [cluster, file] = clusterFirst(options, first, second);
+      if (cluster === undefined) throw usageError("missing required argument 'cluster'");
+      await (await import("./kubeconfig.ts")).runKubeconfig(cluster, file, options);
+    });
 }
 
 /** The command `kubetoken`. */

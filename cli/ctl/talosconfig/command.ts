@@ -3,7 +3,7 @@
 /** Declares `batuta ctl talosconfig`. @module */
 
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
-import { serverCommand } from "../options.ts";
+import { clusterFirst, clusterOption, serverCommand } from "../options.ts";
 
 /** The command `talosconfig`. */
 export function talosconfigCommand(): CommandUnknownOpts {
@@ -22,10 +22,12 @@ export function talosconfigCommand(): CommandUnknownOpts {
       "--break-glass",
       "issue an emergency certificate for direct Talos API access that bypasses the server; marks the cluster as tainted (credentials exist outside the server's control)",
     )
-    .action(async (cluster, file, options) =>
-      (await import("./talosconfig.ts")).runTalosconfig(cluster, {
+    .addOption(clusterOption())
+    .action(async (first, second, options) => {
+      const [cluster, file] = clusterFirst(options, first, second);
+      await (await import("./talosconfig.ts")).runTalosconfig(cluster, {
         ...(file === undefined ? {} : { file }),
         ...options,
-      })
-    );
+      });
+    });
 }

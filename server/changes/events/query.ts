@@ -5,7 +5,7 @@
 import { CodedError } from "../../../lib/base/errors.ts";
 import { parseMachineId } from "../../../lib/base/ids.ts";
 import { longLoops } from "../../../lib/cosi/state/slices.ts";
-import { peekResource } from "../../../lib/cosi/typed.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import type { Caller } from "../../../lib/rpc/grpc/caller.ts";
 import type { EventList, EventQuery, HistoryEvent } from "../../../proto/gen/batuta/history_pb.ts";
 import { type Role, satisfies } from "../../../resources/auth/roles.ts";
@@ -16,6 +16,8 @@ import type { Stored } from "../history/event_encoding.ts";
 import type { EventPages } from "../history/event_pages.ts";
 import { type HistorySources, readableChanges, rolesOf } from "../history/readable.ts";
 import { eventIdOf, eventOfChange, machineOfChange } from "./change_text.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { LABEL_HARDWARE_UUID } from "../../../resources/labels.ts";
 
 /** The history, and what decides who may read it. */
 export interface EventSources extends HistorySources {
@@ -84,8 +86,14 @@ export async function listEvents(
   call: Caller,
   query: EventQuery,
 ): Promise<Pick<EventList, "events" | "nextPageToken">> {
-  const { machine, hasKind, hasCluster, before, limit } = filterOf(query);
+  const { machine: uuid, hasKind, hasCluster, before, limit } = filterOf(query);
   const { authorizer, state, book, events } = sources;
+  const visible = createFilteredView(authorizer, state, call);
+  // A member keeps its ID when its hardware gets a new UUID.
+  const [readmitted] = uuid === ""
+    ? []
+    : listResources(state, Link, { [LABEL_HARDWARE_UUID]: uuid });
+  const machine = readmitted?.metadata.id ?? uuid;
   const sinceMs = Math.max(query.sinceMs, events.oldestMs);
   const isInRange = (at: Position): boolean => at.timeMs >= sinceMs && newestFirst(at, before) > 0;
 
@@ -93,7 +101,6 @@ export async function listEvents(
     hasCluster(each.cluster) && isInRange({ timeMs: each.timeMs, id: eventIdOf(each) }) &&
     (machine === "" || machineOfChange(each) === machine)
   );
-  const visible = createFilteredView(authorizer, state, call);
   const hostNameOf = (id: string) =>
     peekResource(visible, MachineStatus, id)?.spec.network?.hostname;
   let found = readableChanges(sources, call, changes).map((change): Match => ({
