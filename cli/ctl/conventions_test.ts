@@ -113,9 +113,23 @@ Deno.test("--wait is a switch, and --timeout limits the wait", () => {
 /** These have a plan, and always return only when their work is done. */
 const WAIT_ANYWAY = [
   "backup restore",
+  "cluster lock",
   "cluster move",
   "cluster recover",
   "cluster restore",
+  "cluster window create",
+  "machine cordon",
+  "machine delete",
+  "machine install",
+  "machine reset-token",
+  "machine restart-service",
+  "machine revoke",
+  "machine split",
+  "machine upgrade",
+  "provider cordon",
+  "provider delete",
+  "provider reject",
+  "provider uncordon",
 ];
 
 Deno.test("every command that writes can wait", () => {
@@ -140,6 +154,27 @@ Deno.test("every command that writes can wait", () => {
   assertParses("patch delete a --dry-run --timeout 1m", { wait: true, timeout: "1m" });
   assertParses("user delete a --wait", { wait: true });
   throws(() => parse("cluster list --wait"), /unknown option/);
+});
+
+/** The commands and groups that write, but change no machine. */
+const CHANGE_NO_MACHINE = [
+  ...["login", "logout", "context", "user", "serviceaccount", "kubetoken", "jointoken"],
+  ...["notification", "kubernetes-release", "talos-release", "backup create", "backup bucket"],
+  ...["provider create", "provider key", "secret delete", "source delete"],
+];
+
+/** Their changes come from git, so `apply --dry-run` on a checkout shows the plan. */
+const PLANNED_IN_GIT = ["source create", "source sync"];
+
+Deno.test("every command that changes a machine has --dry-run", () => {
+  const exempt = [...CHANGE_NO_MACHINE, ...PLANNED_IN_GIT];
+  const lacking = [...LEAVES]
+    .filter(([, command]) => [...ACTIONS, "label", "manifests", "open"].includes(command.name()))
+    .flatMap(([words, command]) => flagsOf(command).includes("--dry-run") ? [] : words);
+  deepStrictEqual(
+    lacking.filter((words) => !exempt.some((start) => `${words} `.startsWith(`${start} `))),
+    [],
+  );
 });
 
 Deno.test("released spellings mean what they meant", () => {

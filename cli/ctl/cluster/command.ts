@@ -8,6 +8,7 @@ import { maintenanceCommands } from "../maintenance/command.ts";
 import {
   acceptRiskOption,
   commandGroup,
+  dryRunOption,
   labelsArgument,
   optionalCluster,
   readingCommand,
@@ -61,6 +62,7 @@ function statusCommand(): CommandUnknownOpts {
 function labelCommand(): CommandUnknownOpts {
   return showing("label", "set or remove labels of a cluster; without labels, show them")
     .addArgument(labelsArgument())
+    .addOption(dryRunOption())
     .action(async (cluster, labels, options) =>
       (await import("./label.ts")).runClusterLabel(cluster, labels, options)
     );
@@ -118,6 +120,7 @@ function manifestsCommand(): CommandUnknownOpts {
     .option("--apply", "apply the manifest changes and wait for the new pods")
     .option("--delete-data", "also prune Namespaces, CRDs, volumes and claims; asks first")
     .option("--overwrite", "also apply objects that Flux, Argo CD or Helm manage; asks first")
+    .addOption(dryRunOption())
     .action(async (cluster, options) =>
       (await import("./manifests.ts")).runClusterManifests(cluster, options)
     );
@@ -131,9 +134,10 @@ function lockCommand(name: "lock" | "unlock", description: string): CommandUnkno
       "finish an import although it changes or reboots running machines",
     );
   }
-  return command.action(async (cluster, options) =>
-    (await import("./lock.ts")).runClusterLock(cluster, name === "lock", options)
-  );
+  return command.addOption(dryRunOption())
+    .action(async (cluster, options) =>
+      (await import("./lock.ts")).runClusterLock(cluster, name === "lock", options)
+    );
 }
 
 function rotateCommand(): CommandUnknownOpts {
@@ -145,6 +149,7 @@ function rotateCommand(): CommandUnknownOpts {
     .argument("<cluster>", "cluster name")
     .argument("<ca>", "talos-ca or kubernetes-ca")
     .addOption(yesOption())
+    .addOption(dryRunOption())
     .action(async (cluster, ca, options) =>
       (await import("./rotate.ts")).runClusterRotate(cluster, ca, options)
     );

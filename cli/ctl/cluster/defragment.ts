@@ -21,8 +21,9 @@ import { readHostNames } from "../machine/name.ts";
 import { readTimeout } from "../usage.ts";
 import { followCluster } from "./follow.ts";
 import { getCluster } from "./list.ts";
+import { type DryRunOptions, planDryRun, writeOf } from "../plan/dry_run.ts";
 
-interface DefragmentOptions extends ConnectOptions, ConfirmOptions {
+interface DefragmentOptions extends ConnectOptions, ConfirmOptions, DryRunOptions {
   readonly now?: boolean;
   readonly cancel?: boolean;
   readonly wait: boolean;
@@ -36,7 +37,7 @@ export async function runClusterDefragment(
 ): Promise<void> {
   const timeoutMs = readTimeout(options.timeout);
   const { now = false, cancel = false } = options;
-  await withState(options, async (state) => {
+  await withState(options, async (state, channel) => {
     const id = await getCluster(state, name);
     const selection = selectionOf({ [LABEL_CLUSTER]: id, [LABEL_CONTROL_PLANE_ROLE]: "" });
     const { length } = await findResources(state, ClusterMachine, selection);
@@ -46,15 +47,30 @@ export async function runClusterDefragment(
         `Cannot defragment the etcd of cluster "${id}": it has no control plane`,
       );
     }
-    if (length < 3 && !cancel) {
-      const effects = [
+    const mayStall = length < 3 && !cancel;
+    const effects = mayStall
+      ? [
         `Cluster ${id} has no spare etcd member, so its Kubernetes API may stall for some seconds.`,
-      ];
+      ]
+      : [];
+    const request = crypto.randomUUID();
+    const spec = { request, now, cancel };
+    if (options.dryRun) {
+      const action = cancel
+        ? `stop defragmenting the etcd of cluster ${id}`
+        : `defragment the etcd members of cluster ${id} in turn`;
+      return await planDryRun(
+        channel,
+        [writeOf(EtcdDefragmentation, id, { spec })],
+        action,
+        effects,
+      );
+    }
+    if (mayStall) {
       await confirm({ effects, question: `Defragment the etcd of cluster ${id}?` }, options);
     }
     const names = await readHostNames(state);
-    const request = crypto.randomUUID();
-    await putResource(state, EtcdDefragmentation, { id, spec: { request, now, cancel } });
+    await putResource(state, EtcdDefragmentation, { id, spec });
     const printed = new Set<string>();
     let isStored = false;
     const follow = (signal: AbortSignal) =>

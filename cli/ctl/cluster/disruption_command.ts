@@ -3,7 +3,7 @@
 /** Declares `batuta ctl cluster reboot` and `disruptions`. @module */
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
-import { readingCommand, yesOption } from "../options.ts";
+import { dryRunOption, readingCommand, yesOption } from "../options.ts";
 import { addSettingOptions } from "../setting_options.ts";
 import { waitingCommand } from "../wait_options.ts";
 
@@ -23,6 +23,7 @@ export function rebootCommand(): CommandUnknownOpts {
         .conflicts(["powerCycle", "now"]),
     )
     .addOption(yesOption())
+    .addOption(dryRunOption())
     .action(async (cluster, options) =>
       (await import("./reboot.ts")).runClusterReboot(cluster, options)
     );

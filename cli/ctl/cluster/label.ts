@@ -9,9 +9,10 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { usageError } from "../../usage.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { printLabels, readLabelEdits } from "../labels.ts";
-import { isData, type OutputOptions } from "../output/formats.ts";
+import { isData, type OutputOptions, requireText } from "../output/formats.ts";
 import { applyChange, warnOfOwners } from "../plan/change_set.ts";
 import { getCluster, isUserLabel, readCluster, userLabelsOf } from "./list.ts";
+import { type DryRunOptions, planDryRun } from "../plan/dry_run.ts";
 
 /** Parses changes to a cluster's labels, and refuses those of the server. */
 export function readClusterLabels(words: readonly string[]): ReturnType<typeof readLabelEdits> {
@@ -25,9 +26,10 @@ export function readClusterLabels(words: readonly string[]): ReturnType<typeof r
 export async function runClusterLabel(
   name: string,
   words: readonly string[],
-  options: ConnectOptions & OutputOptions,
+  options: ConnectOptions & OutputOptions & DryRunOptions,
 ): Promise<void> {
   const edits = readClusterLabels(words);
+  if (options.dryRun) requireText(options.output, "--dry-run");
   await withState(options, async (state, channel) => {
     const id = await getCluster(state, name);
     const { labels, isChanged } = await retryOnConflict(async () => {
@@ -39,11 +41,16 @@ export async function runClusterLabel(
         else next.set(key, value);
       }
       const labels = Object.fromEntries(next);
-      if (sameRecord(labels, metadata.labels)) return { labels, isChanged: false };
-      await warnOfOwners(channel, [applyChange(draftOf(Cluster, metadata, { spec, labels }))]);
+      const changes = [applyChange(draftOf(Cluster, metadata, { spec, labels }))];
+      if (options.dryRun) await planDryRun(channel, changes, `label cluster ${id}`, words);
+      if (options.dryRun || sameRecord(labels, metadata.labels)) {
+        return { labels, isChanged: false };
+      }
+      await warnOfOwners(channel, changes);
       await replaceResource(state, Cluster, stored, { spec, labels });
       return { labels, isChanged: true };
     });
+    if (options.dryRun) return;
     if (edits.size === 0 || isData(options.output)) {
       return printLabels(options.output, userLabelsOf(labels));
     }

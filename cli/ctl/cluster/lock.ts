@@ -5,7 +5,7 @@
 import { CodedError } from "../../../lib/base/errors.ts";
 import { retryOnConflict } from "../../../lib/base/retry.ts";
 import { sameRecord } from "../../../lib/cosi/state/same_record.ts";
-import { findResource, replaceResource } from "../../../lib/cosi/typed.ts";
+import { draftOf, findResource, replaceResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { REMOVED_BY_UNLOCK } from "../../../resources/cluster/adoption.ts";
 import {
@@ -16,7 +16,11 @@ import {
 import type { ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { confirmDisruption, confirmWrite } from "../plan/ask.ts";
-import { getCluster } from "./list.ts";
+import { getCluster, readCluster } from "./list.ts";
+import { type DryRunOptions, planDryRun, printDryRun } from "../plan/dry_run.ts";
+import { applyChange } from "../plan/change_set.ts";
+import { type Channel } from "../../../lib/rpc/channel.ts";
+import { type Resource } from "../../../lib/cosi/resource.ts";
 
 type Annotations = Readonly<Record<string, string>>;
 
@@ -24,14 +28,51 @@ function without(annotations: Annotations, names: readonly string[]): Annotation
   return Object.fromEntries(Object.entries(annotations).filter(([name]) => !names.includes(name)));
 }
 
+const IMPORT_EFFECT = "The import changes running machines, and may reboot them.";
+
+/** Locking again takes over a lock that a file set, so that another file cannot remove it. */
+function withLock(annotations: Annotations, isLocked: boolean): Annotations {
+  return isLocked
+    ? {
+      [ANNOTATION_CLUSTER_LOCKED]: "",
+      ...without(annotations, [ANNOTATION_CLUSTER_LOCKED_BY_APPLY]),
+    }
+    : without(annotations, REMOVED_BY_UNLOCK);
+}
+
+async function previewLock(
+  channel: Channel,
+  { metadata, spec }: Resource<typeof Cluster>,
+  isLocked: boolean,
+  { acceptChanges }: { readonly acceptChanges?: boolean },
+): Promise<void> {
+  const action = `${isLocked ? "lock" : "unlock"} cluster ${metadata.id}`;
+  // The consent and the unlock are two writes of one resource, which a plan cannot express.
+  if (acceptChanges) {
+    return printDryRun(action, [
+      IMPORT_EFFECT,
+      '"batuta ctl machine diff" shows the change of a machine.',
+    ]);
+  }
+  const annotations = withLock(metadata.annotations, isLocked);
+  await planDryRun(
+    channel,
+    [applyChange(draftOf(Cluster, metadata, { spec, annotations }))],
+    action,
+  );
+}
+
 /** Sets or removes the lock annotation. Unlocking also ends an import, and cancels a detach. */
 export async function runClusterLock(
   name: string,
   isLocked: boolean,
-  options: ConnectOptions & ConfirmOptions & { readonly acceptChanges?: boolean },
+  options: ConnectOptions & ConfirmOptions & DryRunOptions & { readonly acceptChanges?: boolean },
 ): Promise<void> {
   await withState(options, async (state, channel) => {
     const id = await getCluster(state, name);
+    if (options.dryRun) {
+      return await previewLock(channel, await readCluster(state, id), isLocked, options);
+    }
     const annotate = (change: (annotations: Annotations) => Annotations): Promise<void> =>
       retryOnConflict(async () => {
         const stored = await findResource(state, Cluster, id);
@@ -42,7 +83,7 @@ export async function runClusterLock(
       });
     const [stored, question] = [await findResource(state, Cluster, id), `Unlock cluster ${id}?`];
     if (options.acceptChanges) {
-      const effects = ["The import changes running machines, and may reboot them."];
+      const effects = [IMPORT_EFFECT];
       await confirmDisruption(channel, { effects, question }, options);
     } else if (!isLocked && stored !== undefined) {
       const { spec, metadata: { labels, annotations } } = stored;
@@ -53,15 +94,7 @@ export async function runClusterLock(
     if (options.acceptChanges) {
       await annotate((stored) => ({ ...stored, [ANNOTATION_ACCEPT_IMPORT_CHANGES]: "" }));
     }
-    // Locking again takes over a lock that a file set, so that another file cannot remove it.
-    await annotate((stored) =>
-      isLocked
-        ? {
-          [ANNOTATION_CLUSTER_LOCKED]: "",
-          ...without(stored, [ANNOTATION_CLUSTER_LOCKED_BY_APPLY]),
-        }
-        : without(stored, REMOVED_BY_UNLOCK)
-    ).catch(async (error) => {
+    await annotate((stored) => withLock(stored, isLocked)).catch(async (error) => {
       // The consent must not apply to a later unlock, whose changes may differ.
       if (options.acceptChanges) {
         await annotate((stored) => without(stored, [ANNOTATION_ACCEPT_IMPORT_CHANGES]));

@@ -13,8 +13,9 @@ import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { isData, type OutputOptions } from "../output/formats.ts";
 import { print } from "../output/print.ts";
+import { type DryRunOptions } from "../plan/dry_run.ts";
 
-interface ManifestOptions extends ConnectOptions, ConfirmOptions, OutputOptions {
+interface ManifestOptions extends ConnectOptions, ConfirmOptions, DryRunOptions, OutputOptions {
   readonly apply?: boolean;
   readonly deleteData?: boolean;
   readonly overwrite?: boolean;
@@ -74,9 +75,10 @@ async function chooseOverwrites(
 /** Prints the differences and the objects that pruning keeps, and applies them when asked. */
 export async function runClusterManifests(
   cluster: string,
-  options: ManifestOptions,
+  given: ManifestOptions,
 ): Promise<void> {
-  const { apply: applied = false } = options;
+  const applied = given.apply === true && !given.dryRun;
+  const options = { ...given, apply: applied };
   await withState(options, async (_state, channel) => {
     const replies = sync(channel, cluster, !applied, {
       deleteData: await chooseDeletions(channel, cluster, options),
@@ -104,7 +106,8 @@ export async function runClusterManifests(
       }
     }
     const objects = changes.length === 1 ? "1 object" : `${changes.length} objects`;
-    const outcome = applied ? "changed" : "would change; add --apply to apply the changes";
+    const hint = given.dryRun ? " (dry run)" : "; add --apply to apply the changes";
+    const outcome = applied ? "changed" : `would change${hint}`;
     const all = released.length > 0 ? "all other" : "all";
     print(
       options.output,

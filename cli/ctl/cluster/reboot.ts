@@ -23,8 +23,9 @@ import { getCluster } from "./list.ts";
 import type { ClusterProgress } from "../../../proto/gen/batuta/progress_pb.ts";
 import { type Server } from "../answers.ts";
 import { checkEnding, findBrokenWorkload, followRollout, isCurrent } from "../rollout/follow.ts";
+import { type DryRunOptions, printDryRun } from "../plan/dry_run.ts";
 
-interface RebootOptions extends ConnectOptions, ConfirmOptions {
+interface RebootOptions extends ConnectOptions, ConfirmOptions, DryRunOptions {
   readonly set?: string;
   readonly powerCycle?: boolean;
   readonly now?: boolean;
@@ -36,7 +37,7 @@ interface RebootOptions extends ConnectOptions, ConfirmOptions {
 /** Requests a reboot of every machine that is not locked, and follows the reboots. */
 export async function runClusterReboot(name: string, options: RebootOptions): Promise<void> {
   const untilMs = Date.now() + readTimeout(options.timeout);
-  const { powerCycle = false, now = false } = options;
+  const { powerCycle = false, now = false, dryRun = false } = options;
   await withState(options, async (state, channel) => {
     const cluster = await getCluster(state, name);
     const operations = createClient(MachineOperationService, channel);
@@ -57,8 +58,9 @@ export async function runClusterReboot(name: string, options: RebootOptions): Pr
     if (options.cancel) {
       let count = 0;
       for (const { id } of nodes) {
-        count += (await operations.cancelReboot({ machine: id })).effects.length;
+        count += (await operations.cancelReboot({ machine: id, dryRun })).effects.length;
       }
+      if (dryRun) return printDryRun(`withdraw ${count} of the reboots in cluster ${cluster}`);
       if (count > 0) console.error("A reboot that has already started continues.");
       return console.log(`reboots withdrawn in cluster ${cluster}: ${count}`);
     }
@@ -87,15 +89,16 @@ export async function runClusterReboot(name: string, options: RebootOptions): Pr
           "Cannot do a rolling reboot: the server is too old; upgrade it",
         );
       }
-      if (options.wait) boots.set(machine, await readBootId(machines, machine));
+      if (options.wait && !dryRun) boots.set(machine, await readBootId(machines, machine));
     }
     const effects = [...Map.groupBy(ids, (id) => effectOf.get(id))]
       .map(([effect, some]) => `${some.length > 1 ? "each of " : ""}${listed(some)}: ${effect}`);
+    const locked = nodes.map(({ id }) => id).filter((id) => !ids.includes(id));
+    if (locked.length > 0) effects.push(`locked, and not rebooted: ${listed(locked)}`);
+    if (dryRun) return printDryRun(`reboot cluster ${cluster}`, effects);
     await confirm({ effects, question: `Reboot cluster ${cluster}?` }, options);
     for (const machine of ids) await operations.reboot({ ...request, machine });
     for (const effect of effects) console.log(effect);
-    const locked = nodes.map(({ id }) => id).filter((id) => !ids.includes(id));
-    if (locked.length > 0) console.log(`locked, and not rebooted: ${listed(locked)}`);
     if (!options.wait) return;
     await followReboots({ state, channel }, cluster, new Set(ids), untilMs);
     for (const [id, boot] of boots) {

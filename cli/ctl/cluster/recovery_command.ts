@@ -4,7 +4,7 @@
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { collect } from "../../repeated_option.ts";
-import { serverCommand, yesOption } from "../options.ts";
+import { dryRunOption, serverCommand, yesOption } from "../options.ts";
 import { waitingCommand } from "../wait_options.ts";
 
 function recoveryCommand(name: string, description: string) {
@@ -60,6 +60,7 @@ export function defragmentCommand(): CommandUnknownOpts {
       new Option("--cancel", "stop after the member that is being defragmented").conflicts("now"),
     )
     .addOption(yesOption())
+    .addOption(dryRunOption())
     .action(async (cluster, options) =>
       (await import("./defragment.ts")).runClusterDefragment(cluster, options)
     );

@@ -26,6 +26,7 @@ import { checkEnding, followRollout } from "../rollout/follow.ts";
 import { describeAbsentMember } from "../../../resources/rotation/absent_members.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { type DryRunOptions, planDryRun, printDryRun, writeOf } from "../plan/dry_run.ts";
 
 const READ_INTERVAL_MS = 500;
 
@@ -54,7 +55,7 @@ const CAS = [
 export async function runClusterRotate(
   word: string,
   which: string,
-  options: ConnectOptions & ConfirmOptions & WaitOptions,
+  options: ConnectOptions & ConfirmOptions & WaitOptions & DryRunOptions,
 ): Promise<void> {
   const timeoutMs = readTimeout(options.timeout);
   const ca = CAS.find(({ words }) => words.test(which.trim()));
@@ -76,16 +77,21 @@ export async function runClusterRotate(
       if (absence !== undefined) {
         console.error(`Warning: the rotation will not begin while ${absence}`);
       }
-      await confirm({
-        question: `Rotate the ${ca.name} CA of cluster "${id}"?`,
-        effects: [...ca.during ?? [], `afterwards, ${ca.after}`],
-      }, options);
-      await putResource(state, ca.type, {
-        id,
-        spec: {},
-        annotations: { timestamp: new Date().toISOString() },
-      });
+      const subject = `the ${ca.name} CA of cluster "${id}"`;
+      const effects = [...ca.during ?? [], `afterwards, ${ca.after}`];
+      const request = { spec: {}, annotations: { timestamp: new Date().toISOString() } };
+      if (options.dryRun) {
+        return await planDryRun(
+          channel,
+          [writeOf(ca.type, id, request)],
+          `rotate ${subject}`,
+          effects,
+        );
+      }
+      await confirm({ question: `Rotate ${subject}?`, effects }, options);
+      await putResource(state, ca.type, { id, ...request });
     }
+    if (options.dryRun) return printDryRun(`follow the running CA rotation of cluster "${id}"`);
     if (!options.wait) return console.log(`CA rotation of ${id} requested`);
     await followRotation({ state, channel }, id, before?.metadata.version, Date.now() + timeoutMs);
     console.log(`CA rotated; ${ca.after}`);

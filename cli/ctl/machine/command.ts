@@ -61,6 +61,7 @@ function powerCommands(): CommandUnknownOpts[] {
         "--force",
         "ignore pauses, maintenance windows and the disruption budget; skip the drain and the etcd quorum check",
       )
+      .addOption(dryRunOption())
       .action(async (machine, options) =>
         (await import("./power.ts")).runMachineReboot(machine, options)
       ),
@@ -71,6 +72,7 @@ function powerCommands(): CommandUnknownOpts[] {
         "--force",
         "ignore pauses and maintenance windows; skip the drain and the etcd quorum check",
       )
+      .addOption(dryRunOption())
       .action(async (machine, options) =>
         (await import("./power.ts")).runMachineShutdown(machine, options)
       ),
@@ -80,11 +82,13 @@ function powerCommands(): CommandUnknownOpts[] {
       "the machine is on",
       "10m",
     )
+      .addOption(dryRunOption())
       .action(async (machine, options) =>
         (await import("../provider/machines.ts")).runMachinePowerOn(machine, options)
       ),
     onMachine("restart-service", "restart a Talos service on a machine immediately")
       .argument("<service>", "service name, such as kubelet")
+      .addOption(dryRunOption())
       .action(async (machine, service, options) =>
         (await import("./service.ts")).runServiceRestart(machine, service, options)
       ),
@@ -111,6 +115,7 @@ function serviceCommands(): CommandUnknownOpts[] {
       "its node gets pods again",
       "20m",
     )
+      .addOption(dryRunOption())
       .action(async (machine, options) => (await load()).runReturnToService(machine, options)),
   ];
 }
@@ -119,10 +124,12 @@ function drainCommands(): CommandUnknownOpts[] {
   const load = () => import("./drain.ts");
   return [
     onMachine("cordon", "schedule no new pods on the node of a machine")
+      .addOption(dryRunOption())
       .action(async (machine, options) =>
         (await load()).runMachineCordon(machine, "cordon", options)
       ),
     onMachine("uncordon", "schedule pods on the node of a machine again, and end its drain")
+      .addOption(dryRunOption())
       .action(async (machine, options) =>
         (await load()).runMachineCordon(machine, "uncordon", options)
       ),
@@ -133,6 +140,7 @@ function drainCommands(): CommandUnknownOpts[] {
       "15m",
     )
       .option("--now", "ignore a cluster pause and maintenance windows")
+      .addOption(dryRunOption())
       .action(async (machine, options) => (await load()).runMachineDrain(machine, options)),
   ];
 }
@@ -144,9 +152,11 @@ function lifecycleCommands(): CommandUnknownOpts[] {
       .requiredOption("--disk <name>", "disk to overwrite, such as /dev/sda")
       .option("--talos <version>", "Talos version (default: the version that the machine runs)")
       .option("-y, --yes", "do not ask for confirmation; required without a terminal")
+      .addOption(dryRunOption())
       .action(async (machine, options) => (await load()).runMachineLifecycle(machine, options)),
     onMachine("upgrade", "upgrade the installed Talos of a machine that is in no cluster")
       .requiredOption("--talos <version>", "target Talos version")
+      .addOption(dryRunOption())
       .action(async (machine, options) => (await load()).runMachineLifecycle(machine, options)),
   ];
 }
@@ -190,6 +200,7 @@ function membershipCommands(): CommandUnknownOpts[] {
       .option("--no-release", "wait until a disconnected machine is back, and wipe it then")
       .addOption(new Option("--cancel", "cancel a pending replacement").conflicts("with"))
       .addOption(yesOption())
+      .addOption(dryRunOption())
       .action(async (machine, options) =>
         (await import("./node.ts")).runMachineReplace(machine, options)
       ),
@@ -218,6 +229,7 @@ function membershipCommands(): CommandUnknownOpts[] {
         "-y, --yes",
         "do not ask for confirmation; without a terminal, the wipe requires this",
       )
+      .addOption(dryRunOption())
       .action(async (machine, options) =>
         (await import("./node.ts")).runMachineWipe(machine, options)
       ),
@@ -242,6 +254,7 @@ function identityCommands(): CommandUnknownOpts[] {
     onMachine("delete", "unregister a machine that is in no cluster; it can join again")
       .alias("remove")
       .addOption(yesOption())
+      .addOption(dryRunOption())
       .action(async (machine, options) =>
         (await import("./remove.ts")).runMachineRemove(machine, options)
       ),
@@ -263,7 +276,7 @@ function identityCommands(): CommandUnknownOpts[] {
         )
           .conflicts(["for", "from", "bootFromDisk"]),
       )
-      .option("--dry-run", "with --as: show the plan, and change nothing")
+      .addOption(dryRunOption())
       .option("-y, --yes", "with --as: do not ask for confirmation; required without a terminal")
       .action(async (machine, options) =>
         (await import("./readmit.ts")).runMachineReadmit(machine, options)
@@ -273,13 +286,16 @@ function identityCommands(): CommandUnknownOpts[] {
         "--reason <text>",
         'why the machine is revoked, shown by "batuta ctl get machinerevocations"',
       )
+      .addOption(dryRunOption())
       .action(async (machine, options) => (await load()).runMachineRevoke(machine, options)),
     onMachine(
       "reset-token",
       "invalidate the node token of a powered-off machine, so that it gets a new one",
     )
+      .addOption(dryRunOption())
       .action(async (machine, options) => (await load()).runMachineResetToken(machine, options)),
     onMachine("split", "assign new UUIDs to other machines that report this machine's UUID")
+      .addOption(dryRunOption())
       .action(async (machine, options) => (await load()).runMachineSplit(machine, options)),
   ];
 }
@@ -315,6 +331,7 @@ function changeCommands(): CommandUnknownOpts[] {
       'show or change the labels that select a machine; it labels no Node, "set --node-label" does',
     )
       .addArgument(labelsArgument())
+      .addOption(dryRunOption())
       .action(async (machine, labels, options) =>
         (await import("./label.ts")).runMachineLabel(machine, labels, options)
       ),

@@ -17,6 +17,7 @@ import { readTimeout } from "../usage.ts";
 import { readHostNames } from "./name.ts";
 import { withMachine } from "./operations.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
+import { type DryRunOptions, printDryRun } from "../plan/dry_run.ts";
 
 const POLL_MS = 1_000;
 
@@ -24,10 +25,12 @@ const POLL_MS = 1_000;
 export async function runMachineCordon(
   word: string,
   method: "cordon" | "uncordon",
-  options: ConnectOptions,
+  options: ConnectOptions & DryRunOptions,
 ): Promise<void> {
+  const { dryRun = false } = options;
   await withMachine(word, options, async ({ operations, machine }) => {
-    const { effects } = await operations[method]({ machine });
+    const { effects } = await operations[method]({ machine, dryRun });
+    if (dryRun) return printDryRun(`${method} machine ${word}`, effects);
     console.log(`machine ${word} is ${method}ed: ${oneLine(effects.join("; "))}`);
   });
 }
@@ -35,15 +38,17 @@ export async function runMachineCordon(
 /** Drains a machine's node, and waits until its pods are gone. */
 export async function runMachineDrain(
   word: string,
-  options: ConnectOptions & {
+  options: ConnectOptions & DryRunOptions & {
     readonly now?: boolean;
     readonly wait: boolean;
     readonly timeout: string;
   },
 ): Promise<void> {
   const untilMs = Date.now() + readTimeout(options.timeout);
+  const { now = false, dryRun = false } = options;
   await withMachine(word, options, async ({ state, operations, machine }) => {
-    const { effects } = await operations.drain({ machine, now: options.now ?? false });
+    const { effects } = await operations.drain({ machine, now, dryRun });
+    if (dryRun) return printDryRun(`drain machine ${word}`, effects);
     console.log(`machine ${word}: ${oneLine(effects.join("; "))}`);
     if (!options.wait) return;
     await followRequests(state, [machine], untilMs, (request, disruption) => {

@@ -15,6 +15,7 @@ import { MachineRevocation, SharedUUID } from "../../../resources/link/admission
 import { createClient } from "../../../lib/rpc/client.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { readHostNames, resolveMachine } from "./name.ts";
+import { type DryRunOptions, planDryRun, printDryRun, writeOf } from "../plan/dry_run.ts";
 
 /** The timeout for the server to remove a WireGuard peer. */
 const DISCONNECT_TIMEOUT_MS = 30_000;
@@ -22,11 +23,16 @@ const DISCONNECT_TIMEOUT_MS = 30_000;
 /** Revokes a machine, and waits until its WireGuard peer is removed. */
 export function runMachineRevoke(
   word: string,
-  options: ConnectOptions & { readonly reason?: string },
+  options: ConnectOptions & DryRunOptions & { readonly reason?: string },
 ): Promise<void> {
-  return withState(options, async (state) => {
+  return withState(options, async (state, channel) => {
     const id = await resolveMachine(state, word);
-    await putResource(state, MachineRevocation, { id, spec: { reason: options.reason ?? "" } });
+    const spec = { reason: options.reason ?? "" };
+    if (options.dryRun) {
+      const action = `disconnect machine ${word}, and refuse it until it is readmitted`;
+      return await planDryRun(channel, [writeOf(MachineRevocation, id, { spec })], action);
+    }
+    await putResource(state, MachineRevocation, { id, spec });
     if (await findResource(state, Link, id) === undefined) {
       console.log(
         `no machine has joined with UUID ${id}; join requests with this UUID will be refused`,
@@ -65,9 +71,13 @@ async function peerIsGone(state: State, id: string): Promise<void> {
 }
 
 /** Invalidates the node token of a disconnected machine. */
-export function runMachineResetToken(word: string, options: ConnectOptions): Promise<void> {
+export function runMachineResetToken(
+  word: string,
+  options: ConnectOptions & DryRunOptions,
+): Promise<void> {
   return withState(options, async (state, channel) => {
     const id = await resolveMachine(state, word);
+    if (options.dryRun) return await previewTokenReset(state, id, word);
     await createClient(ManagementService, channel).resetNodeUniqueToken({ id });
     console.log(
       `the node token of machine ${
@@ -77,10 +87,30 @@ export function runMachineResetToken(word: string, options: ConnectOptions): Pro
   });
 }
 
+async function previewTokenReset(state: State, id: string, word: string): Promise<void> {
+  const link = await findResource(state, Link, id);
+  const doing = `Cannot reset the node token of machine "${word}"`;
+  if (link === undefined) throw new CodedError("notFound", `${doing}: it has not joined`);
+  if (await findResource(state, MachineRevocation, id)) {
+    throw new CodedError("failedPrecondition", `${doing}: it is revoked; readmit it instead`);
+  }
+  if (link.spec.connected) {
+    throw new CodedError("failedPrecondition", `${doing}: it is connected; power it off first`);
+  }
+  printDryRun(`invalidate the node token of machine ${word}`);
+}
+
 /** Marks a UUID as shared by several machines. */
-export function runMachineSplit(word: string, options: ConnectOptions): Promise<void> {
-  return withState(options, async (state) => {
+export function runMachineSplit(
+  word: string,
+  options: ConnectOptions & DryRunOptions,
+): Promise<void> {
+  return withState(options, async (state, channel) => {
     const id = await resolveMachine(state, word);
+    if (options.dryRun) {
+      const action = `assign a new UUID to each additional machine that reports ${id}`;
+      return await planDryRun(channel, [writeOf(SharedUUID, id, { spec: {} })], action);
+    }
     await putResource(state, SharedUUID, { id, spec: {} });
     console.log(
       `each additional machine with UUID ${id} gets a new UUID at its next join request`,

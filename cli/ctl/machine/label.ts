@@ -15,12 +15,13 @@ import { readHostNames, resolveMachine } from "./name.ts";
 import { confirmWrite } from "../plan/ask.ts";
 import { printLabels, readLabelEdits } from "../labels.ts";
 import { type OutputOptions, requireText } from "../output/formats.ts";
+import { type DryRunOptions, planDryRun, writeOf } from "../plan/dry_run.ts";
 
 /** Sets and removes labels and keeps the others. Without edits, prints all labels. */
 export async function runMachineLabel(
   word: string,
   words: readonly string[],
-  options: ConnectOptions & ConfirmOptions & OutputOptions,
+  options: ConnectOptions & ConfirmOptions & OutputOptions & DryRunOptions,
 ): Promise<void> {
   const edits = readLabelEdits(words);
   if (edits.size > 0) requireText(options.output, "the labels");
@@ -48,6 +49,15 @@ export async function runMachineLabel(
         }
       }
       const content = { spec: {}, labels: Object.fromEntries(next) };
+      if (options.dryRun) {
+        await planDryRun(
+          channel,
+          [writeOf(MachineLabel, id, content)],
+          `label machine ${word}`,
+          words,
+        );
+        return false;
+      }
       if (sameRecord(before, content.labels)) return false;
       // A machine class may take the machine, which overwrites its disk.
       await confirmWrite(channel, MachineLabel, id, content, `Label machine ${word}?`, options);
@@ -55,6 +65,7 @@ export async function runMachineLabel(
       else await replaceResource(state, MachineLabel, stored, content);
       return true;
     });
+    if (options.dryRun) return;
     const name = (await readHostNames(state)).inText(id);
     console.log(`labels of machine ${name} ${isChanged ? "updated" : "unchanged"}`);
     if (!(LABEL_CLUSTER in shown)) return;

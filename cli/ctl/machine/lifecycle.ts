@@ -29,11 +29,13 @@ import {
 } from "../../../resources/machine/disks.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import type { InstallDisk } from "../../../proto/gen/batuta/disk_pb.ts";
+import { type DryRunOptions, printDryRun } from "../plan/dry_run.ts";
+import { explainOldServer } from "../plan/change_set.ts";
 
 /** Longer than the time after which the server fails a task, in ms. */
 const TASK_MS = 50 * 60_000;
 
-interface LifecycleOptions extends ConnectOptions, ConfirmOptions {
+interface LifecycleOptions extends ConnectOptions, ConfirmOptions, DryRunOptions {
   readonly talos?: string;
   /** Absent for an upgrade. */
   readonly disk?: string;
@@ -42,7 +44,15 @@ interface LifecycleOptions extends ConnectOptions, ConfirmOptions {
 /** Installs or upgrades Talos, and prints each step until the machine is back. */
 export async function runMachineLifecycle(word: string, options: LifecycleOptions): Promise<void> {
   const { talos: version = "", disk } = options;
-  await withMachine(word, options, async ({ state, channel, machine: machineId }) => {
+  await withMachine(word, options, async ({ state, channel, operations, machine: machineId }) => {
+    if (options.dryRun) {
+      const { effects } = await operations.planInstallation({ machine: machineId, version, disk })
+        .catch(explainOldServer);
+      return printDryRun(
+        `${disk === undefined ? "upgrade" : "install"} Talos on machine ${word}`,
+        effects,
+      );
+    }
     const found = disk === undefined ? undefined : await findDisk(state, machineId, disk);
     const shown = found ? describeDisk(found) : disk;
     if (disk !== undefined && !options.yes && !willAsk(options)) {
@@ -54,11 +64,13 @@ export async function runMachineLifecycle(word: string, options: LifecycleOption
     }
     if (disk !== undefined) {
       await confirm({ question: `Overwrite ${shown} of machine ${word}?` }, options);
-    } else {await confirmDisruption(
+    } else {
+      await confirmDisruption(
         channel,
         { question: `Upgrade and reboot machine ${word}?` },
         options,
-      );}
+      );
+    }
     const operation = disk === undefined ? Operation.UPGRADE : Operation.INSTALL;
     const earlier = await readRequest(state, machineId);
     const steps = createClient(ManagementService, channel)

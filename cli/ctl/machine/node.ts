@@ -30,10 +30,11 @@ import { Machine } from "../../../resources/machine/machine.ts";
 import { usageError } from "../../usage.ts";
 import type { Client } from "../../../lib/rpc/client.ts";
 import type { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
+import { type DryRunOptions, printDryRun } from "../plan/dry_run.ts";
 
 type Node = Resource<typeof MachineSetNode>;
 
-interface LeaveOptions extends ConnectOptions {
+interface LeaveOptions extends ConnectOptions, DryRunOptions {
   readonly wait: boolean;
   readonly timeout: string;
   readonly with?: string;
@@ -79,6 +80,7 @@ async function cancel(
   options: LeaveOptions,
 ): Promise<void> {
   const planned = await operations.cancelReplacement({ machine, dryRun: true });
+  if (options.dryRun) return printDryRun(`cancel ${subject}`, planned.effects);
   if (planned.alsoWipes !== "") {
     await confirm({ effects: planned.effects, question: `Cancel ${subject}?` }, options);
   }
@@ -109,7 +111,9 @@ export async function runMachineReplace(word: string, options: LeaveOptions): Pr
     const names = await readHostNames(state);
     const plan = effects.map(names.inText);
     const asked = askToReplace(names.withUuid(machine), leftByRelease, releases);
-    await confirm({ ...asked, effects: [...asked.effects ?? [], ...plan] }, options);
+    const shown = [...asked.effects ?? [], ...plan];
+    if (options.dryRun) return printDryRun(`replace machine ${names.withUuid(machine)}`, shown);
+    await confirm({ ...asked, effects: shown }, options);
     const started = await operations.replace({
       machine,
       successor,
@@ -188,6 +192,10 @@ export async function runMachineWipe(word: string, options: LeaveOptions): Promi
     }
     const names = await readHostNames(state);
     const request = { machine, disks: [...disks], dataDisks: [...dataDisk], zeroes };
+    if (options.dryRun) {
+      const { effects } = await operations.wipe({ ...request, dryRun: true });
+      return printDryRun(`wipe machine ${names.withUuid(machine)}`, effects.map(names.inText));
+    }
     const planned = yes ? undefined : await operations.wipe({ ...request, dryRun: true });
     if (planned !== undefined) {
       const effects = planned.effects.map(names.inText);

@@ -15,8 +15,9 @@ import type { ConnectOptions } from "../connect.ts";
 import { readTimeout } from "../usage.ts";
 import { followRequests, isDrainOver } from "./drain.ts";
 import { withMachine } from "./operations.ts";
+import { type DryRunOptions, printDryRun } from "../plan/dry_run.ts";
 
-interface WaitOptions extends ConnectOptions {
+interface WaitOptions extends ConnectOptions, DryRunOptions {
   readonly wait: boolean;
   readonly timeout: string;
 }
@@ -25,7 +26,6 @@ interface OutOfServiceOptions extends WaitOptions, ConfirmOptions {
   readonly reason: string;
   readonly powerOff?: boolean;
   readonly now?: boolean;
-  readonly dryRun?: boolean;
 }
 
 /** Takes a machine out of service, and waits for its drain and its shutdown. */
@@ -66,7 +66,9 @@ export async function runOutOfService(word: string, options: OutOfServiceOptions
 export async function runReturnToService(word: string, options: WaitOptions): Promise<void> {
   const untilMs = Date.now() + readTimeout(options.timeout);
   await withMachine(word, options, async ({ state, operations, machine }) => {
-    const { effects } = await operations.returnToService({ machine });
+    const { dryRun = false } = options;
+    const { effects } = await operations.returnToService({ machine, dryRun });
+    if (dryRun) return printDryRun(`return machine ${word} to service`, effects);
     console.log(`machine ${word}: ${oneLine(effects.join("; "))}`);
     if (!options.wait) return;
     await followRequests(state, [machine], untilMs, (request, disruption) => {

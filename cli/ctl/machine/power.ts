@@ -16,8 +16,9 @@ import { asksAlways } from "../plan/ask.ts";
 import { readTimeout } from "../usage.ts";
 import { type OnMachine, withMachine } from "./operations.ts";
 import { followRequests, isRebootOver } from "./drain.ts";
+import { type DryRunOptions, printDryRun } from "../plan/dry_run.ts";
 
-interface PowerOptions extends ConnectOptions, ConfirmOptions {
+interface PowerOptions extends ConnectOptions, ConfirmOptions, DryRunOptions {
   readonly force?: boolean;
   readonly now?: boolean;
 }
@@ -40,6 +41,10 @@ export async function runMachineReboot(word: string, options: RebootOptions): Pr
     const { channel, operations, machine: id } = on;
     const powerCycle = options.powerCycle ?? false;
     const request = { machine: id, now, force, powerCycle };
+    if (options.dryRun) {
+      const { effects } = await operations.reboot({ ...request, dryRun: true });
+      return printDryRun(`reboot machine ${word}`, effects);
+    }
     if (await asksAlways(channel, options)) {
       const { effects } = await operations.reboot({ ...request, dryRun: true });
       await confirm({ effects, question: `Reboot machine ${word}?` }, options);
@@ -74,6 +79,10 @@ export async function runMachineReboot(word: string, options: RebootOptions): Pr
 export async function runMachineShutdown(word: string, options: PowerOptions): Promise<void> {
   const { now = false, force = false } = options;
   await withMachine(word, options, async ({ operations, machine }) => {
+    if (options.dryRun) {
+      const { effects } = await operations.shutdown({ machine, now, force, dryRun: true });
+      return printDryRun(`shut down machine ${word}`, effects);
+    }
     await confirm({
       question: `Shut down machine ${word}?`,
       effects: ["the server can power it on again only through a bare-metal provider"],

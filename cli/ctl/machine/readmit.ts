@@ -19,6 +19,8 @@ import { confirm, type ConfirmOptions, willAsk } from "../confirm.ts";
 import { withMachine } from "./operations.ts";
 import { findIdentityDoubt } from "../../../resources/link/identity.ts";
 import { readSeconds } from "../usage.ts";
+import { planDryRun, writeOf } from "../plan/dry_run.ts";
+import { deleteChange } from "../plan/change_set.ts";
 
 interface ReadmitOptions extends ConnectOptions, ConfirmOptions {
   readonly as?: string;
@@ -57,15 +59,28 @@ function readmitAs(word: string, as: string, options: ReadmitOptions): Promise<v
 /** Allows the next machine with this UUID to join once without its node token. */
 export async function runMachineReadmit(word: string, options: ReadmitOptions): Promise<void> {
   if (options.as !== undefined) return await readmitAs(word, options.as, options);
-  if (options.dryRun) throw usageError("--dry-run needs --as");
   const seconds = Math.floor(readSeconds("--for", options.for, "1h"));
   const from = options.from?.trim();
   if (from !== undefined && isIP(from) === 0) {
     throw usageError(`--from must be an IP address such as 192.0.2.7: got "${from}"`);
   }
-  await withState(options, async (state) => {
+  await withState(options, async (state, channel) => {
     const id = await resolveMachine(state, word);
-    if (await findResource(state, MachineRevocation, id) !== undefined) {
+    const spec = { validFor: { seconds: BigInt(seconds) } };
+    const annotations = {
+      ...from !== undefined && { [ANNOTATION_READMIT_FROM]: from },
+      ...options.bootFromDisk && { [ANNOTATION_READMIT_FROM_DISK]: "" },
+    };
+    const revocation = await findResource(state, MachineRevocation, id);
+    if (options.dryRun) {
+      const changes = [
+        ...revocation ? [deleteChange(revocation.metadata)] : [],
+        writeOf(MachineReadmission, id, { spec, annotations }),
+      ];
+      const action = `let the next machine with UUID ${id} join once within ${options.for}`;
+      return await planDryRun(channel, changes, action, revocation && ["it is no longer revoked"]);
+    }
+    if (revocation !== undefined) {
       await state.teardownAndDestroy(refOf(MachineRevocation, id));
       console.log(
         `machine ${
@@ -79,11 +94,6 @@ export async function runMachineReadmit(word: string, options: ReadmitOptions): 
     if (await findResource(state, MachineReadmission, id) !== undefined) {
       await state.teardownAndDestroy(ref);
     }
-    const spec = { validFor: { seconds: BigInt(seconds) } };
-    const annotations = {
-      ...from !== undefined && { [ANNOTATION_READMIT_FROM]: from },
-      ...options.bootFromDisk && { [ANNOTATION_READMIT_FROM_DISK]: "" },
-    };
     await createResource(state, MachineReadmission, id, { spec, annotations });
     console.log(`the next machine with UUID ${id} can join once within ${options.for}`);
     if (link === undefined) {

@@ -16,13 +16,15 @@ import { type ConnectOptions, withState } from "../connect.ts";
 import { removeOne } from "../resource/delete.ts";
 import { readHostNames, resolveMachine } from "./name.ts";
 import { untilInterrupted } from "../signal.ts";
+import { type DryRunOptions, planDryRun } from "../plan/dry_run.ts";
+import { deleteChange } from "../plan/change_set.ts";
 
 /** Unregisters a machine by deleting its Link, which also deletes its node token and status. */
 export async function runMachineRemove(
   word: string,
-  options: ConnectOptions & ConfirmOptions,
+  options: ConnectOptions & ConfirmOptions & DryRunOptions,
 ): Promise<void> {
-  await withState(options, async (state) => {
+  await withState(options, async (state, channel) => {
     const id = await resolveMachine(state, word);
     const link = await findResource(state, Link, id);
     if (link === undefined) {
@@ -33,10 +35,15 @@ export async function runMachineRemove(
     }
     const names = await readHostNames(state);
     await refuseMember(state, id, names.inText(id));
-    await confirm({
-      effects: ["Deletes the machine's registration and node token. Its disks are not wiped."],
-      question: `Remove machine ${names.withUuid(id)} from the server?`,
-    }, options);
+    const effects = ["Deletes the machine's registration and node token. Its disks are not wiped."];
+    if (options.dryRun) {
+      const action = `remove machine ${names.withUuid(id)} from the server`;
+      return await planDryRun(channel, [deleteChange(link.metadata)], action, effects);
+    }
+    await confirm(
+      { effects, question: `Remove machine ${names.withUuid(id)} from the server?` },
+      options,
+    );
     const { namespace, type } = Link;
     await untilInterrupted((signal) => removeOne(state, { namespace, type, id }, signal));
     console.log(

@@ -31,7 +31,8 @@ import { resolveMachine } from "../machine/name.ts";
 import { describeMaintenance, describeRepairs } from "./show.ts";
 import { printDescription } from "../output/print.ts";
 import { readSeconds, readWait } from "../usage.ts";
-import type { OutputOptions } from "../output/formats.ts";
+import { type OutputOptions, requireText } from "../output/formats.ts";
+import { type DryRunOptions, planDryRun, writeOf } from "../plan/dry_run.ts";
 
 /** The options of all maintenance commands. */
 export interface MaintenanceSettings {
@@ -57,6 +58,7 @@ export type MaintenanceOptions =
   & MaintenanceSettings
   & ConnectOptions
   & ConfirmOptions
+  & DryRunOptions
   & OutputOptions;
 
 type Fields = Omit<Spec, "$typeName" | "$unknown">;
@@ -132,6 +134,18 @@ export async function runMaintenance(
     const names = (options.except ?? []).flatMap((list) => list.match(/[^\s,]+/g) ?? []);
     const except = [...new Set(await Promise.all(names.map((one) => resolveMachine(state, one))))];
     const author = change === "pause" ? await readOwnName(state) : "";
+    if (options.dryRun) {
+      requireText(options.output, "--dry-run");
+      const stored = await findResource(state, ClusterMaintenance, cluster);
+      const { $typeName: _, ...fields } = stored?.spec ?? create(Schema);
+      const spec = CHANGES[change](fields, options);
+      const write = writeOf(ClusterMaintenance, cluster, { ...stored?.metadata, spec });
+      return await planDryRun(
+        channel,
+        [write],
+        `change the maintenance windows of cluster ${cluster}`,
+      );
+    }
     const written = await updateMaintenance(
       state,
       cluster,

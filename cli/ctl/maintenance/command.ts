@@ -5,7 +5,7 @@
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { collect } from "../../repeated_option.ts";
 import type { MaintenanceChange, MaintenanceOptions } from "./change.ts";
-import { commandGroup, optionalCluster, readingCommand } from "../options.ts";
+import { commandGroup, dryRunOption, optionalCluster, readingCommand } from "../options.ts";
 
 function onCluster(name: MaintenanceChange, description: string) {
   return readingCommand(name, description).addArgument(optionalCluster());
@@ -32,14 +32,17 @@ function windowCommand(): CommandUnknownOpts {
         "time zone of the cron expression, such as Europe/Berlin",
         "UTC",
       )
+      .addOption(dryRunOption())
       .action(run("create")),
     onCluster("open", "open a one-time maintenance window now")
       .option("--for <duration>", "how long the maintenance window stays open; 0 closes it", "1h")
+      .addOption(dryRunOption())
       .action(run("open")),
     onCluster("delete", "delete maintenance windows; without any, operations can start at any time")
       .alias("remove")
       .option("--cron <expression>", "delete the maintenance windows with this cron expression")
       .addOption(new Option("--all", "delete all windows").conflicts("cron"))
+      .addOption(dryRunOption())
       .action(run("delete")),
   ]);
 }

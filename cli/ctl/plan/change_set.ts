@@ -135,7 +135,8 @@ export async function applyChanges(
   });
 }
 
-function explainOldServer(error: unknown): never {
+/** Rethrows an error, with advice if the server lacks the method that plans. */
+export function explainOldServer(error: unknown): never {
   if (codeOf(error) !== "unimplemented") throw error;
   throw new CodedError(
     "unimplemented",

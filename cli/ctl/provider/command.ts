@@ -5,7 +5,7 @@
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { ttlOption } from "../account/shared.ts";
 import type { MachineVerb } from "./machines.ts";
-import { commandGroup, listCommand, serverCommand, yesOption } from "../options.ts";
+import { commandGroup, dryRunOption, listCommand, serverCommand, yesOption } from "../options.ts";
 import { outputOption } from "../output/formats.ts";
 import { timeoutOption, waitingCommand } from "../wait_options.ts";
 
@@ -16,6 +16,7 @@ function onMachines(verb: MachineVerb, description: string, until?: string) {
     ? serverCommand(verb, description)
     : waitingCommand(verb, description, { wait: undefined, until, timeout: "30m" });
   return command.argument("<machine...>", "machine UUIDs or hostnames")
+    .addOption(dryRunOption())
     .action(async (machines, options) =>
       (await import("./machines.ts")).runOnMachines(verb, machines, options)
     );
@@ -62,6 +63,7 @@ export function providerCommand(): CommandUnknownOpts {
       )
       .addOption(yesOption())
       .addOption(timeoutOption("10m"))
+      .addOption(dryRunOption())
       .action(async (id, options) => (await import("./remove.ts")).runProviderRemove(id, options)),
     onMachines(
       "accept",

@@ -27,6 +27,7 @@ import { confirmDisruption } from "../plan/ask.ts";
 import { readTimeout } from "../usage.ts";
 import { waitFor } from "../live_view.ts";
 import type { WaitOptions } from "../wait_options.ts";
+import { type DryRunOptions, planDryRun, printDryRun, writeOf } from "../plan/dry_run.ts";
 
 const CHANGES = {
   accept: ["is accepted", () => ({ acceptanceStatus: Acceptance.ACCEPTED })],
@@ -42,11 +43,30 @@ const CHANGES = {
 /** The subcommands that change an InfraMachineConfig. */
 export type MachineVerb = keyof typeof CHANGES;
 
+const ACTIONS: Readonly<Record<MachineVerb, string>> = {
+  accept: "let the provider wipe all disks of these machines, and offer them to clusters",
+  reject: "tell the provider not to manage these machines",
+  cordon: "stop the provider from wiping, rebooting or powering these machines",
+  uncordon: "let the provider wipe, reboot and power these machines again",
+  "power-cycle": "cut the power of these machines, without a drain",
+};
+
+async function readChangedConfig(state: State, verb: MachineVerb, id: string) {
+  const [, change] = CHANGES[verb];
+  const stored = await findResource(state, InfraMachineConfig, id);
+  return { stored, spec: { ...stored?.spec ?? create(InfraMachineConfig.schema), ...change() } };
+}
+
 /** Changes the InfraMachineConfig of each machine. If any name is wrong, nothing changes. */
 export async function runOnMachines(
   verb: MachineVerb,
   words: readonly string[],
-  options: ConnectOptions & ConfirmOptions & { readonly wipe?: boolean } & Partial<WaitOptions>,
+  options:
+    & ConnectOptions
+    & ConfirmOptions
+    & DryRunOptions
+    & { readonly wipe?: boolean }
+    & Partial<WaitOptions>,
 ): Promise<void> {
   const timeoutMs = readTimeout(options.timeout ?? "none");
   if (verb === "accept" && options.wipe !== true) {
@@ -88,16 +108,22 @@ export async function runOnMachines(
       }
       ids.add(id);
     }
-    const [outcome, change] = CHANGES[verb];
+    const [outcome] = CHANGES[verb];
     const names = await readHostNames(state);
+    if (options.dryRun) {
+      const changes = await Array.fromAsync(ids, async (id) => {
+        const { stored, spec } = await readChangedConfig(state, verb, id);
+        return writeOf(InfraMachineConfig, id, { ...stored?.metadata, spec });
+      });
+      return await planDryRun(channel, changes, ACTIONS[verb], [...ids].map(names.withUuid));
+    }
     if (verb === "accept" || verb === "power-cycle") {
       const action = verb === "accept" ? "Wipe all disks of" : "Cut the power of";
       const question = `${action} ${names.inText([...ids].join(", "))}?`;
       await confirmDisruption(channel, { question }, options);
     }
     for (const id of ids) {
-      const stored = await findResource(state, InfraMachineConfig, id);
-      const spec = { ...stored?.spec ?? create(InfraMachineConfig.schema), ...change() };
+      const { stored, spec } = await readChangedConfig(state, verb, id);
       if (stored === undefined) await createResource(state, InfraMachineConfig, id, { spec });
       else await replaceResource(state, InfraMachineConfig, stored, { spec });
       console.log(`machine ${names.withUuid(id)} ${outcome}`);
@@ -129,12 +155,17 @@ async function isCarriedOut(state: State, verb: MachineVerb, id: string): Promis
 /** Powers on a machine, and waits until its provider confirms it. */
 export async function runMachinePowerOn(
   word: string,
-  options: ConnectOptions & { readonly wait: boolean; readonly timeout: string },
+  options: ConnectOptions & DryRunOptions & { readonly wait: boolean; readonly timeout: string },
 ): Promise<void> {
   const untilMs = Date.now() + readTimeout(options.timeout);
   await withState(options, async (state, channel) => {
     const machineId = await resolveMachine(state, word);
-    await createClient(MachineOperationService, channel).powerOn({ machine: machineId });
+    const { dryRun = false } = options;
+    const { effects } = await createClient(MachineOperationService, channel).powerOn({
+      machine: machineId,
+      dryRun,
+    });
+    if (dryRun) return printDryRun(`power on machine ${word}`, effects);
     console.log(`asked the provider to power on machine ${word}`);
     if (!options.wait) return;
     const isOn = async (state: State): Promise<boolean> =>

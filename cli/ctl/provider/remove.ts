@@ -17,8 +17,10 @@ import { requireProvider } from "./status.ts";
 import { readTimeout } from "../usage.ts";
 import { oneLine } from "../../../lib/base/words.ts";
 import { waitFor } from "../live_view.ts";
+import { type DryRunOptions, planDryRun, printDryRun } from "../plan/dry_run.ts";
+import { deleteChange } from "../plan/change_set.ts";
 
-interface RemoveOptions extends ConnectOptions, ConfirmOptions {
+interface RemoveOptions extends ConnectOptions, ConfirmOptions, DryRunOptions {
   readonly request?: string;
   readonly force?: boolean;
   readonly timeout: string;
@@ -28,7 +30,7 @@ interface RemoveOptions extends ConnectOptions, ConfirmOptions {
 export async function runProviderRemove(id: string, options: RemoveOptions): Promise<void> {
   const untilMs = Date.now() + readTimeout(options.timeout);
   const { request, force = false } = options;
-  await withState(options, async (state) => {
+  await withState(options, async (state, channel) => {
     await requireProvider(state, id);
     const chosen =
       (await state.list(MachineRequest, selectionOf({ [LABEL_INFRA_PROVIDER_ID]: id })))
@@ -42,12 +44,27 @@ export async function runProviderRemove(id: string, options: RemoveOptions): Pro
         `Cannot find machine request "${request}": see "${sh`batuta ctl provider status ${id}`}"`,
       );
     }
+    const effects = chosen.map((each) =>
+      force
+        ? `Abandons request ${each.id}; its machine may keep running.`
+        : `Removes the machine of request ${each.id} from its cluster and destroys it.`
+    );
+    if (options.dryRun) {
+      // A plan cannot delete a request, because a controller owns it.
+      if (chosen.length > 0) {
+        return printDryRun(
+          request === undefined ? `remove provider "${id}"` : `remove request "${request}"`,
+          effects,
+        );
+      }
+      return await planDryRun(
+        channel,
+        [deleteChange(refOf(InfraProvider, id))],
+        `remove provider "${id}"`,
+      );
+    }
     await confirm({
-      effects: chosen.map((each) =>
-        force
-          ? `Abandons request ${each.id}; its machine may keep running.`
-          : `Removes the machine of request ${each.id} from its cluster and destroys it.`
-      ),
+      effects,
       question: request === undefined ? `Remove provider "${id}"?` : `Remove request "${request}"?`,
     }, options);
     for (const each of chosen) {

@@ -5,6 +5,7 @@
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import {
   acceptRiskOption,
+  dryRunOption,
   namespaceOption,
   selectorOption,
   serverCommand,
@@ -63,6 +64,7 @@ export function resourceCommands(): CommandUnknownOpts[] {
       .addArgument(typeArgument())
       .argument("<id>", "resource ID")
       .addOption(namespaceOption())
+      .addOption(dryRunOption())
       .action(async (type, id, options) => (await import("./edit.ts")).runEdit(type, id, options)),
     waitingCommand("delete", "delete resources and wait until they are gone", {
       wait: true,
@@ -74,6 +76,7 @@ export function resourceCommands(): CommandUnknownOpts[] {
       .addOption(selectorOption())
       .addOption(namespaceOption())
       .addOption(yesOption())
+      .addOption(dryRunOption())
       .action(async (type, ids, options) =>
         (await import("./delete.ts")).runDelete(type, ids, options)
       ),

@@ -28,9 +28,10 @@ import { usageError } from "../../usage.ts";
 import { readHostNames, resolveIds } from "../machine/name.ts";
 import { acrossRestarts, withTimeout } from "../live_view.ts";
 import type { WaitOptions } from "../wait_options.ts";
+import { type DryRunOptions, planDryRun, printDryRun } from "../plan/dry_run.ts";
 
 /** Options of `delete`. */
-interface DeleteOptions extends ConnectOptions, ConfirmOptions, WaitOptions {
+interface DeleteOptions extends ConnectOptions, ConfirmOptions, DryRunOptions, WaitOptions {
   readonly namespace?: string;
   readonly selector?: string;
 }
@@ -65,6 +66,17 @@ export async function runDelete(
       : (await state.list(kind, { labelQueries: [query] })).map(({ metadata }) => metadata.id);
     const refs = found.map((id) => ({ ...kind, id }));
     await warnOfOwners(channel, refs.map(deleteChange));
+    if (options.dryRun) {
+      if (query === undefined) await Promise.all(refs.map((ref) => state.get(ref)));
+      if (refs.length === 0) return printDryRun("delete nothing");
+      const names = found.map((await readHostNames(state)).withUuid);
+      return await planDryRun(
+        channel,
+        refs.map(deleteChange),
+        `delete ${definition.displayType}`,
+        names,
+      );
+    }
     checkNotDeclined(options);
     if (willAsk(options) && refs.length > 0) {
       await showEffects(state, channel, refs);

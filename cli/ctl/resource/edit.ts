@@ -19,12 +19,13 @@ import { resolveType } from "./type_names.ts";
 import { yamlDocument } from "../../../resources/text/print.ts";
 import { resolveIds } from "../machine/name.ts";
 import { subjectsOf } from "../rollout/subjects.ts";
+import { type DryRunOptions, planDryRun } from "../plan/dry_run.ts";
 
 /** Edits one resource; if the edit is refused, the error names the file that keeps it. */
 export async function runEdit(
   word: string,
   name: string,
-  options: ConnectOptions & ConfirmOptions & { readonly namespace?: string },
+  options: ConnectOptions & ConfirmOptions & DryRunOptions & { readonly namespace?: string },
 ): Promise<void> {
   await withState(options, async (state, channel) => {
     const { type, namespace } = await resolveType(state, word);
@@ -60,6 +61,9 @@ export async function runEdit(
           } cannot be edited, because the server manages it. If a deletion is stuck, run ` +
             `"${sh`batuta ctl explain ${word} ${id}`}"`,
         );
+      }
+      if (options.dryRun) {
+        return await planDryRun(channel, [applyChange(draft)], `apply the edit of ${type}/${id}`);
       }
       await warnOfOwners(channel, [applyChange(draft)]);
       await confirmChanges(channel, [applyChange(draft)], "Apply the edit?", options);

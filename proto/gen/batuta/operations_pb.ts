@@ -18,7 +18,40 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/operations.proto.
  */
 export const file_batuta_operations: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvb3BlcmF0aW9ucy5wcm90bxIGYmF0dXRhIlwKEE9wZXJhdGlvblJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEhcKCmFsc29fd2lwZXMYAyABKAlIAIgBAUINCgtfYWxzb193aXBlcyJyCgxQb3dlclJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgsKA25vdxgDIAEoCBINCgVmb3JjZRgEIAEoCBITCgtwb3dlcl9jeWNsZRgFIAEoCBIPCgdyb2xsaW5nGAYgASgIIj0KDERyYWluUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSCwoDbm93GAMgASgIImcKE091dE9mU2VydmljZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgsKA25vdxgDIAEoCBIOCgZyZWFzb24YBCABKAkSEQoJcG93ZXJfb2ZmGAUgASgIIloKDlJlcGxhY2VSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIRCglzdWNjZXNzb3IYAyABKAkSEwoLZmluZ2VycHJpbnQYBCABKAkidwoLV2lwZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEg0KBWRpc2tzGAMgAygJEhIKCmRhdGFfZGlza3MYBCADKAkSDgoGemVyb2VzGAUgASgIEhMKC2ZpbmdlcnByaW50GAYgASgJIlsKDlJlbGVhc2VSZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIRCglsb3NlX2V0Y2QYAyABKAgSFAoMb25seV9pZl9kZWFkGAQgASgIIkIKEFJlYWRtaXRBc1JlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEgwKBHV1aWQYAyABKAkijwEKDlJlYWRvcHRSZXF1ZXN0Eg8KB2NsdXN0ZXIYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBIQCghtYWNoaW5lcxgDIAMoCRILCgNzZXQYBCABKAkSDwoHaW5zdGFsbBgFIAEoCBIWCg5mb3JnZXRfbWlzc2luZxgGIAEoCBITCgtmaW5nZXJwcmludBgHIAEoCSJGCgxSZWFkb3B0UmVwbHkSDwoHZWZmZWN0cxgBIAMoCRITCgtmaW5nZXJwcmludBgCIAEoCRIQCghpbnN0YWxscxgDIAMoCSJ2Cg5PcGVyYXRpb25SZXBseRIPCgdlZmZlY3RzGAEgAygJEhEKCWlzX3F1ZXVlZBgCIAEoCBIXCg9sZWZ0X2J5X3JlbGVhc2UYAyADKAkSEgoKYWxzb193aXBlcxgEIAEoCRITCgtmaW5nZXJwcmludBgFIAEoCSJjChJDaGVja0hlYWx0aFJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIRCgl0b2xlcmF0ZWQYAiADKAkSKQoIYmFzZWxpbmUYAyABKAsyFy5iYXR1dGEuT3V0Y29tZUJhc2VsaW5lIm4KEENoZWNrSGVhbHRoUmVwbHkSDgoGcGFzc2VkGAEgASgIEg4KBnJlYXNvbhgCIAEoCRIPCgdmYWlsaW5nGAMgAygJEikKCGJhc2VsaW5lGAQgASgLMhcuYmF0dXRhLk91dGNvbWVCYXNlbGluZTLuCAoXTWFjaGluZU9wZXJhdGlvblNlcnZpY2USNgoGUmVib290EhQuYmF0dXRhLlBvd2VyUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI6CgZDb3Jkb24SGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI8CghVbmNvcmRvbhIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjUKBURyYWluEhQuYmF0dXRhLkRyYWluUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJHChBUYWtlT3V0T2ZTZXJ2aWNlEhsuYmF0dXRhLk91dE9mU2VydmljZVJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSQwoPUmV0dXJuVG9TZXJ2aWNlEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSQAoMQ2FuY2VsUmVib290EhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSQwoLQ2hlY2tIZWFsdGgSGi5iYXR1dGEuQ2hlY2tIZWFsdGhSZXF1ZXN0GhguYmF0dXRhLkNoZWNrSGVhbHRoUmVwbHkSOAoIU2h1dGRvd24SFC5iYXR1dGEuUG93ZXJSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjsKB1Bvd2VyT24SGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI4CgRMb2NrEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOgoGVW5sb2NrEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOQoHUmVwbGFjZRIWLmJhdHV0YS5SZXBsYWNlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJFChFDYW5jZWxSZXBsYWNlbWVudBIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjMKBFdpcGUSEy5iYXR1dGEuV2lwZVJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOQoHUmVsZWFzZRIWLmJhdHV0YS5SZWxlYXNlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI9CglSZWFkbWl0QXMSGC5iYXR1dGEuUmVhZG1pdEFzUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI3CgdSZWFkb3B0EhYuYmF0dXRhLlJlYWRvcHRSZXF1ZXN0GhQuYmF0dXRhLlJlYWRvcHRSZXBseWIGcHJvdG8z", [file_batuta_rollout]);
+  fileDesc("ChdiYXR1dGEvb3BlcmF0aW9ucy5wcm90bxIGYmF0dXRhIlcKF1BsYW5JbnN0YWxsYXRpb25SZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHdmVyc2lvbhgCIAEoCRIRCgRkaXNrGAMgASgJSACIAQFCBwoFX2Rpc2siXAoQT3BlcmF0aW9uUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSFwoKYWxzb193aXBlcxgDIAEoCUgAiAEBQg0KC19hbHNvX3dpcGVzInIKDFBvd2VyUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSCwoDbm93GAMgASgIEg0KBWZvcmNlGAQgASgIEhMKC3Bvd2VyX2N5Y2xlGAUgASgIEg8KB3JvbGxpbmcYBiABKAgiPQoMRHJhaW5SZXF1ZXN0Eg8KB21hY2hpbmUYASABKAkSDwoHZHJ5X3J1bhgCIAEoCBILCgNub3cYAyABKAgiZwoTT3V0T2ZTZXJ2aWNlUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSCwoDbm93GAMgASgIEg4KBnJlYXNvbhgEIAEoCRIRCglwb3dlcl9vZmYYBSABKAgiWgoOUmVwbGFjZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEhEKCXN1Y2Nlc3NvchgDIAEoCRITCgtmaW5nZXJwcmludBgEIAEoCSJ3CgtXaXBlUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSDQoFZGlza3MYAyADKAkSEgoKZGF0YV9kaXNrcxgEIAMoCRIOCgZ6ZXJvZXMYBSABKAgSEwoLZmluZ2VycHJpbnQYBiABKAkiWwoOUmVsZWFzZVJlcXVlc3QSDwoHbWFjaGluZRgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEhEKCWxvc2VfZXRjZBgDIAEoCBIUCgxvbmx5X2lmX2RlYWQYBCABKAgiQgoQUmVhZG1pdEFzUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEg8KB2RyeV9ydW4YAiABKAgSDAoEdXVpZBgDIAEoCSKPAQoOUmVhZG9wdFJlcXVlc3QSDwoHY2x1c3RlchgBIAEoCRIPCgdkcnlfcnVuGAIgASgIEhAKCG1hY2hpbmVzGAMgAygJEgsKA3NldBgEIAEoCRIPCgdpbnN0YWxsGAUgASgIEhYKDmZvcmdldF9taXNzaW5nGAYgASgIEhMKC2ZpbmdlcnByaW50GAcgASgJIkYKDFJlYWRvcHRSZXBseRIPCgdlZmZlY3RzGAEgAygJEhMKC2ZpbmdlcnByaW50GAIgASgJEhAKCGluc3RhbGxzGAMgAygJInYKDk9wZXJhdGlvblJlcGx5Eg8KB2VmZmVjdHMYASADKAkSEQoJaXNfcXVldWVkGAIgASgIEhcKD2xlZnRfYnlfcmVsZWFzZRgDIAMoCRISCgphbHNvX3dpcGVzGAQgASgJEhMKC2ZpbmdlcnByaW50GAUgASgJImMKEkNoZWNrSGVhbHRoUmVxdWVzdBIPCgdtYWNoaW5lGAEgASgJEhEKCXRvbGVyYXRlZBgCIAMoCRIpCghiYXNlbGluZRgDIAEoCzIXLmJhdHV0YS5PdXRjb21lQmFzZWxpbmUibgoQQ2hlY2tIZWFsdGhSZXBseRIOCgZwYXNzZWQYASABKAgSDgoGcmVhc29uGAIgASgJEg8KB2ZhaWxpbmcYAyADKAkSKQoIYmFzZWxpbmUYBCABKAsyFy5iYXR1dGEuT3V0Y29tZUJhc2VsaW5lMrsJChdNYWNoaW5lT3BlcmF0aW9uU2VydmljZRI2CgZSZWJvb3QSFC5iYXR1dGEuUG93ZXJSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjoKBkNvcmRvbhIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjwKCFVuY29yZG9uEhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSNQoFRHJhaW4SFC5iYXR1dGEuRHJhaW5SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EkcKEFRha2VPdXRPZlNlcnZpY2USGy5iYXR1dGEuT3V0T2ZTZXJ2aWNlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJDCg9SZXR1cm5Ub1NlcnZpY2USGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJACgxDYW5jZWxSZWJvb3QSGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRJDCgtDaGVja0hlYWx0aBIaLmJhdHV0YS5DaGVja0hlYWx0aFJlcXVlc3QaGC5iYXR1dGEuQ2hlY2tIZWFsdGhSZXBseRI4CghTaHV0ZG93bhIULmJhdHV0YS5Qb3dlclJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSOwoHUG93ZXJPbhIYLmJhdHV0YS5PcGVyYXRpb25SZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjgKBExvY2sSGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI6CgZVbmxvY2sSGC5iYXR1dGEuT3BlcmF0aW9uUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI5CgdSZXBsYWNlEhYuYmF0dXRhLlJlcGxhY2VSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EkUKEUNhbmNlbFJlcGxhY2VtZW50EhguYmF0dXRhLk9wZXJhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHkSMwoEV2lwZRITLmJhdHV0YS5XaXBlUmVxdWVzdBoWLmJhdHV0YS5PcGVyYXRpb25SZXBseRI5CgdSZWxlYXNlEhYuYmF0dXRhLlJlbGVhc2VSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5Ej0KCVJlYWRtaXRBcxIYLmJhdHV0YS5SZWFkbWl0QXNSZXF1ZXN0GhYuYmF0dXRhLk9wZXJhdGlvblJlcGx5EjcKB1JlYWRvcHQSFi5iYXR1dGEuUmVhZG9wdFJlcXVlc3QaFC5iYXR1dGEuUmVhZG9wdFJlcGx5EksKEFBsYW5JbnN0YWxsYXRpb24SHy5iYXR1dGEuUGxhbkluc3RhbGxhdGlvblJlcXVlc3QaFi5iYXR1dGEuT3BlcmF0aW9uUmVwbHliBnByb3RvMw", [file_batuta_rollout]);
+
+/**
+ * An installation or an upgrade of a machine that is in no cluster.
+ *
+ * @generated from message batuta.PlanInstallationRequest
+ */
+export type PlanInstallationRequest = Message<"batuta.PlanInstallationRequest"> & {
+  /**
+   * @generated from field: string machine = 1;
+   */
+  machine: string;
+
+  /**
+   * Empty installs the version that the machine runs.
+   *
+   * @generated from field: string version = 2;
+   */
+  version: string;
+
+  /**
+   * The disk to overwrite; absent for an upgrade.
+   *
+   * @generated from field: optional string disk = 3;
+   */
+  disk?: string | undefined;
+};
+
+/**
+ * Describes the message batuta.PlanInstallationRequest.
+ * Use `create(PlanInstallationRequestSchema)` to create a new message.
+ */
+export const PlanInstallationRequestSchema: GenMessage<PlanInstallationRequest> = /*@__PURE__*/
+  messageDesc(file_batuta_operations, 0);
 
 /**
  * An operation without options.
@@ -51,7 +84,7 @@ export type OperationRequest = Message<"batuta.OperationRequest"> & {
  * Use `create(OperationRequestSchema)` to create a new message.
  */
 export const OperationRequestSchema: GenMessage<OperationRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 0);
+  messageDesc(file_batuta_operations, 1);
 
 /**
  * A reboot or a shutdown.
@@ -104,7 +137,7 @@ export type PowerRequest = Message<"batuta.PowerRequest"> & {
  * Use `create(PowerRequestSchema)` to create a new message.
  */
 export const PowerRequestSchema: GenMessage<PowerRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 1);
+  messageDesc(file_batuta_operations, 2);
 
 /**
  * A drain.
@@ -135,7 +168,7 @@ export type DrainRequest = Message<"batuta.DrainRequest"> & {
  * Use `create(DrainRequestSchema)` to create a new message.
  */
 export const DrainRequestSchema: GenMessage<DrainRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 2);
+  messageDesc(file_batuta_operations, 3);
 
 /**
  * Takes a machine out of service.
@@ -180,7 +213,7 @@ export type OutOfServiceRequest = Message<"batuta.OutOfServiceRequest"> & {
  * Use `create(OutOfServiceRequestSchema)` to create a new message.
  */
 export const OutOfServiceRequestSchema: GenMessage<OutOfServiceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 3);
+  messageDesc(file_batuta_operations, 4);
 
 /**
  * A replacement.
@@ -218,7 +251,7 @@ export type ReplaceRequest = Message<"batuta.ReplaceRequest"> & {
  * Use `create(ReplaceRequestSchema)` to create a new message.
  */
 export const ReplaceRequestSchema: GenMessage<ReplaceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 4);
+  messageDesc(file_batuta_operations, 5);
 
 /**
  * A wipe.
@@ -270,7 +303,7 @@ export type WipeRequest = Message<"batuta.WipeRequest"> & {
  * Use `create(WipeRequestSchema)` to create a new message.
  */
 export const WipeRequestSchema: GenMessage<WipeRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 5);
+  messageDesc(file_batuta_operations, 6);
 
 /**
  * A forced end of a removal.
@@ -308,7 +341,7 @@ export type ReleaseRequest = Message<"batuta.ReleaseRequest"> & {
  * Use `create(ReleaseRequestSchema)` to create a new message.
  */
 export const ReleaseRequestSchema: GenMessage<ReleaseRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 6);
+  messageDesc(file_batuta_operations, 7);
 
 /**
  * A confirmation of a member's new hardware.
@@ -339,7 +372,7 @@ export type ReadmitAsRequest = Message<"batuta.ReadmitAsRequest"> & {
  * Use `create(ReadmitAsRequestSchema)` to create a new message.
  */
 export const ReadmitAsRequestSchema: GenMessage<ReadmitAsRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 7);
+  messageDesc(file_batuta_operations, 8);
 
 /**
  * The decisions about a cluster's machines after a restore of the server.
@@ -398,7 +431,7 @@ export type ReadoptRequest = Message<"batuta.ReadoptRequest"> & {
  * Use `create(ReadoptRequestSchema)` to create a new message.
  */
 export const ReadoptRequestSchema: GenMessage<ReadoptRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 8);
+  messageDesc(file_batuta_operations, 9);
 
 /**
  * The plan of a ReadoptRequest.
@@ -431,7 +464,7 @@ export type ReadoptReply = Message<"batuta.ReadoptReply"> & {
  * Use `create(ReadoptReplySchema)` to create a new message.
  */
 export const ReadoptReplySchema: GenMessage<ReadoptReply> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 9);
+  messageDesc(file_batuta_operations, 10);
 
 /**
  * The result of an operation.
@@ -480,7 +513,7 @@ export type OperationReply = Message<"batuta.OperationReply"> & {
  * Use `create(OperationReplySchema)` to create a new message.
  */
 export const OperationReplySchema: GenMessage<OperationReply> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 10);
+  messageDesc(file_batuta_operations, 11);
 
 /**
  * One observation of a machine's health.
@@ -515,7 +548,7 @@ export type CheckHealthRequest = Message<"batuta.CheckHealthRequest"> & {
  * Use `create(CheckHealthRequestSchema)` to create a new message.
  */
 export const CheckHealthRequestSchema: GenMessage<CheckHealthRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 11);
+  messageDesc(file_batuta_operations, 12);
 
 /**
  * The verdict of the health gate.
@@ -557,7 +590,7 @@ export type CheckHealthReply = Message<"batuta.CheckHealthReply"> & {
  * Use `create(CheckHealthReplySchema)` to create a new message.
  */
 export const CheckHealthReplySchema: GenMessage<CheckHealthReply> = /*@__PURE__*/
-  messageDesc(file_batuta_operations, 12);
+  messageDesc(file_batuta_operations, 13);
 
 /**
  * Operations on one machine. A call returns once the operation has started. A refusal says what to
@@ -743,6 +776,16 @@ export const MachineOperationService: GenService<{
     methodKind: "unary";
     input: typeof ReadoptRequestSchema;
     output: typeof ReadoptReplySchema;
+  },
+  /**
+   * The dry run of ManagementService.MaintenanceLifecycle. It never changes anything.
+   *
+   * @generated from rpc batuta.MachineOperationService.PlanInstallation
+   */
+  planInstallation: {
+    methodKind: "unary";
+    input: typeof PlanInstallationRequestSchema;
+    output: typeof OperationReplySchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_batuta_operations, 0);

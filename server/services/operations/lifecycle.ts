@@ -58,7 +58,7 @@ import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 /** The caller's request. The disk is absent for an upgrade. */
 export interface LifecycleRequest {
   readonly version: string;
-  readonly disk?: string;
+  readonly disk?: string | undefined;
 }
 
 type Status = Resource<typeof MachineStatus>;
@@ -153,29 +153,46 @@ function chooseDisk(operation: Operation, text: string, status: Status): Install
   );
 }
 
+/** Validates a request, and chooses its version and disk. */
+async function checkTask(operation: Operation, asked: LifecycleRequest) {
+  const { state, id } = operation;
+  const stored = peekResource(state, MaintenanceTask, id);
+  if (isTaskActive(stored, peekResource(state, MaintenanceTaskStatus, id))) {
+    throw refusal(operation, "another installation or upgrade is in progress");
+  }
+  if (asked.disk === undefined && asked.version.trim() === "") {
+    throw invalid(operation, "name the version to upgrade to");
+  }
+  const { status, boot } = await readFreeMachine(operation);
+  const running = status.spec.talosVersion.replace(/^v/, "");
+  const image = chooseVersion(operation, asked.version, running);
+  const installDisk = asked.disk === undefined
+    ? undefined
+    : chooseDisk(operation, asked.disk, status);
+  const disk = installDisk?.path ?? "";
+  const schematic = status.spec.schematic?.fullId ?? "";
+  const unfit = disk === ""
+    ? whyUnfit({ ...image, schematic }, { talos: running, schematic }, status, "")
+    : whyNoTalosStep(running, image.talos);
+  if (unfit !== undefined) throw refusal(operation, unfit);
+  return { stored, image, disk, installDisk, boot };
+}
+
+/** Validates a request like {@linkcode startTask}, and returns its effects. */
+export async function planTask(operation: Operation, asked: LifecycleRequest): Promise<string[]> {
+  const { image, installDisk } = await checkTask(operation, asked);
+  return [
+    ...installDisk ? [`the installation overwrites ${describeDisk(installDisk)}`] : [],
+    `it reboots into Talos ${image.version}`,
+    ...warnOfBootableDisks(operation, installDisk),
+  ];
+}
+
 /** Validates and stores the task, and returns the ID of the request. */
 export function startTask(operation: Operation, asked: LifecycleRequest): Promise<string> {
   const { state, authorizer, call, clock, id } = operation;
   return retryOnConflict(async () => {
-    const stored = peekResource(state, MaintenanceTask, id);
-    if (isTaskActive(stored, peekResource(state, MaintenanceTaskStatus, id))) {
-      throw refusal(operation, "another installation or upgrade is in progress");
-    }
-    if (asked.disk === undefined && asked.version.trim() === "") {
-      throw invalid(operation, "name the version to upgrade to");
-    }
-    const { status, boot } = await readFreeMachine(operation);
-    const running = status.spec.talosVersion.replace(/^v/, "");
-    const image = chooseVersion(operation, asked.version, running);
-    const installDisk = asked.disk === undefined
-      ? undefined
-      : chooseDisk(operation, asked.disk, status);
-    const disk = installDisk?.path ?? "";
-    const schematic = status.spec.schematic?.fullId ?? "";
-    const unfit = disk === ""
-      ? whyUnfit({ ...image, schematic }, { talos: running, schematic }, status, "")
-      : whyNoTalosStep(running, image.talos);
-    if (unfit !== undefined) throw refusal(operation, unfit);
+    const { stored, image, disk, installDisk, boot } = await checkTask(operation, asked);
     const deadline = timestampFromMs(clock.nowMs() + TASK_MS);
     const spec = { ...image, disk, installDisk, boot, deadline, request: crypto.randomUUID() };
     if (stored === undefined) await createResource(state, MaintenanceTask, id, { spec });
@@ -201,7 +218,7 @@ export async function* followTask(
   last: Step = Step.DONE,
 ): AsyncGenerator<string> {
   const { state, id, call } = operation;
-  yield* warnOfBootableDisks(operation);
+  yield* warnOfBootableDisks(operation, peekResource(state, MaintenanceTask, id)?.spec.installDisk);
   for (let said = "";; await systemClock.sleep(POLL_MS, call.signal)) {
     call.signal.throwIfAborted();
     const status = peekResource(state, MaintenanceTaskStatus, id)?.spec;
@@ -225,8 +242,10 @@ export async function* followTask(
   }
 }
 
-function warnOfBootableDisks({ state, id }: Operation): string[] {
-  const installDisk = peekResource(state, MaintenanceTask, id)?.spec.installDisk;
+function warnOfBootableDisks(
+  { state, id }: Operation,
+  installDisk: InstallDisk | undefined,
+): string[] {
   const devices = peekResource(state, MachineStatus, id)?.spec.hardware?.blockdevices ?? [];
   const disks = physicalDisksOf(checkDisks(devices)).map(({ disk }) => disk);
   const warning = installDisk && describeBootableDisks(installDisk, disks);

@@ -28,7 +28,7 @@ import { findNodes } from "../../proxy/talos/nodes.ts";
 import { type Operation, type OperationParts, refusal, withFingerprint } from "./operation.ts";
 import { wipeDisks } from "./disks.ts";
 import { checkHealth, healthReaderOf } from "./health.ts";
-import { followTask, startTask } from "./lifecycle.ts";
+import { followTask, planTask, startTask } from "./lifecycle.ts";
 import { findDisplaced, keep, replace, setLocked, wipeMember } from "./membership.ts";
 import { returnToService, takeOutOfService } from "./out_of_service.ts";
 import { powerOn, reboot, shutDown } from "./power.ts";
@@ -178,6 +178,13 @@ export function createOperationService(parts: OperationParts): Service {
           : removeMember(operation, () => wipeMember(operation, dataDisks));
       },
     ),
+    planInstallation: (request, call) => {
+      const verb = request.disk === undefined ? "upgrade" : "install Talos on";
+      return serve(verb, (operation) => planTask(operation, request))(
+        { ...request, dryRun: true },
+        call,
+      );
+    },
     readopt: (request, call) => readopt(parts, request, call),
     readmitAs: serve(
       "readmit",
