@@ -18,6 +18,8 @@ import { sampleEvent } from "../../changes/events/testing.ts";
 import { ChangeHistory } from "../../changes/history/change_history.ts";
 import { EventPages } from "../../changes/history/event_pages.ts";
 import { createHistoryService } from "./service.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { withHardwareUuid } from "../../../resources/link/identity.ts";
 
 type Query = MessageInitShape<typeof EventQuerySchema>;
 
@@ -123,4 +125,19 @@ Deno.test("ListEvents filters, and its pages have each event once, also at equal
   for (const query of [{ machine: "worker" }, { kinds: ["outages"] }, { pageToken: "x" }]) {
     await rejects(list(admin, query), { code: "invalidArgument" });
   }
+});
+
+Deno.test("ListEvents finds a member by the UUID of its new hardware", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const { server, events } = await start(cleanup);
+  const [id, uuid] = [crypto.randomUUID(), crypto.randomUUID()];
+  await putResource(server.state, Link, {
+    id,
+    labels: withHardwareUuid({ id, labels: {} }, uuid),
+    spec: {},
+  });
+  events.add(sampleEvent("drained", Date.now(), { machine: id }));
+  await events.save();
+  const reply = await list(await server.as("admin@example.org", "Admin"), { machine: uuid });
+  deepStrictEqual(reply.events.map(({ text }) => text), ["drained"]);
 });

@@ -11,7 +11,7 @@ import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
 import { InfraMachineConfigSpec_AcceptanceStatus as Acceptance } from "../../../proto/gen/omni/specs_pb.ts";
 import { MachineService } from "../../../proto/gen/talos/machine_pb.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
-import { type Scene, startScene } from "../drills/scene.ts";
+import { type Fixture, startFixture } from "../drills/fixture.ts";
 import { NEXT } from "../rollouts/operations.ts";
 import { type CtlResult, runCtl } from "./ctl.ts";
 import { InfraMachine, InfraMachineConfig } from "../../../resources/provider/infra_machine.ts";
@@ -96,29 +96,29 @@ const READING_SERVICES = [
 ];
 
 /** Gives the commands something to cancel or end, and a provider. */
-async function prepare(scene: Scene): Promise<void> {
-  scene.addSpare();
-  const blank = scene.machine("spare-4");
+async function prepare(fixture: Fixture): Promise<void> {
+  fixture.addSpare();
+  const blank = fixture.machine("spare-4");
   blank.disks = new Disks(blank.id, ["nothing"]);
-  scene.powerOff("spare-3");
-  await scene.ctl("cluster set one --max-unavailable 1");
-  await scene.ctl("machine out-of-service worker-3 --reason fan");
-  await scene.ctl("machine reboot worker-2 --no-wait");
-  await scene.ctl("machine wipe worker-4 --no-wait");
-  await scene.wait(3);
-  const { state } = scene.world;
+  fixture.powerOff("spare-3");
+  await fixture.ctl("cluster set one --max-unavailable 1");
+  await fixture.ctl("machine out-of-service worker-3 --reason fan");
+  await fixture.ctl("machine reboot worker-2 --no-wait");
+  await fixture.ctl("machine wipe worker-4 --no-wait");
+  await fixture.wait(3);
+  const { state } = fixture.world;
   const provided = {
-    id: scene.machine("spare-2").id,
+    id: fixture.machine("spare-2").id,
     spec: { acceptanceStatus: Acceptance.ACCEPTED },
   };
   await putResource(state, InfraMachine, provided);
   await putResource(state, InfraMachineConfig, provided);
   await putResource(state, InfraProvider, { id: "unused", spec: {} });
-  await scene.wait(0.5);
+  await fixture.wait(0.5);
 }
 
 /** Fails if a machine gets a call, or if a resource other than a controller's changes. */
-async function dryRun({ site, world }: Scene, line: string): Promise<CtlResult> {
+async function dryRun({ site, world }: Fixture, line: string): Promise<CtlResult> {
   const { services: served } = await site.user.client.connect();
   const services = [...READING_SERVICES, ...served];
   const observe = () => [
@@ -149,12 +149,12 @@ Deno.test("each command with --dry-run has a line here, or always makes a plan",
 });
 
 Deno.test("a dry run changes nothing, also with --yes", async (t) => {
-  await using scene = await startScene({ workers: 4, spares: 3 });
-  await prepare(scene);
+  await using fixture = await startFixture({ workers: 4, spares: 3 });
+  await prepare(fixture);
   Deno.env.set("VISUAL", `perl -pi -e s/1[.]13[.]0/${NEXT.talos}/`);
   for (const [line, expected] of Object.entries({ ...ACCEPTED, ...REFUSED })) {
     await t.step(line, async () => {
-      const { outcome, output } = await dryRun(scene, line);
+      const { outcome, output } = await dryRun(fixture, line);
       strictEqual(outcome, line in ACCEPTED ? "succeeded" : "failed", output);
       match(output, expected);
     });

@@ -6,15 +6,15 @@ import { peekResource, putResource } from "../../../lib/cosi/typed.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { ConfigSecret, secretId } from "../../../resources/config/config_secret.ts";
 import { ANNOTATION_SECRETS } from "../../../resources/labels.ts";
-import { startScene } from "../drills/scene.ts";
+import { startFixture } from "../drills/fixture.ts";
 import { IN_CLUSTER } from "../rollouts/user.ts";
 
 const patchWith = (secret: string): string =>
   `machine: {registries: {config: {example.org: {auth: {username: a, password: "$(secret:${secret})"}}}}}`;
 
 Deno.test("patch create and edit list the secrets that a patch refers to", async () => {
-  await using scene = await startScene({});
-  const { state } = scene.world;
+  await using fixture = await startFixture({});
+  const { state } = fixture.world;
   for (const name of ["old", "new"]) {
     await putResource(state, ConfigSecret, {
       id: secretId("one", name),
@@ -24,9 +24,9 @@ Deno.test("patch create and edit list the secrets that a patch refers to", async
   }
   const listed = () =>
     peekResource(state, ConfigPatch, "500-registry-one")?.metadata.annotations[ANNOTATION_SECRETS];
-  await scene.patch("registry", patchWith("old"));
+  await fixture.patch("registry", patchWith("old"));
   strictEqual(listed(), "old");
-  await scene.ctl("patch edit 500-registry-one -f FILE", patchWith("new"));
+  await fixture.ctl("patch edit 500-registry-one -f FILE", patchWith("new"));
   strictEqual(listed(), "new");
-  await rejects(scene.patch("other", patchWith("typo")), /"typo", which the cluster lacks/);
+  await rejects(fixture.patch("other", patchWith("typo")), /"typo", which the cluster lacks/);
 });
