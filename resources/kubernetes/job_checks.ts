@@ -4,10 +4,8 @@
 
 import { oneLine } from "../../lib/base/words.ts";
 import type { SpecOf } from "../../lib/cosi/resource.ts";
-import { listResources, peekResource, type StateView } from "../../lib/cosi/typed.ts";
 import { KubernetesHealthCheckStatusSpec_State as State } from "../../proto/gen/omni/specs_pb.ts";
-import { LABEL_CLUSTER } from "../labels.ts";
-import { KubernetesHealthCheck, KubernetesHealthCheckStatus } from "./health_check.ts";
+import type { KubernetesHealthCheckStatus } from "./health_check.ts";
 
 /** A KubernetesHealthCheck with its last result. */
 export interface JobCheck {
@@ -38,14 +36,6 @@ export function jobCheckOf(
   };
 }
 
-/** The checks of a cluster. */
-export function listJobChecks(state: StateView, cluster: string): JobCheck[] {
-  return listResources(state, KubernetesHealthCheck, { [LABEL_CLUSTER]: cluster })
-    .map(({ metadata: { id } }) =>
-      jobCheckOf(id, peekResource(state, KubernetesHealthCheckStatus, id)?.spec)
-    );
-}
-
 /** Such as `"ceph" passed in its last run`. */
 export function describeJobCheck({ name, round, isPassing, failure }: JobCheck): string {
   if (isPassing) return `"${name}" passed in its last run`;
@@ -53,13 +43,4 @@ export function describeJobCheck({ name, round, isPassing, failure }: JobCheck):
     return `"${name}" failed in its last run: ${oneLine(failure).slice(0, MAX_FAILURE_LENGTH)}`;
   }
   return `"${name}" ${round === undefined ? "has no result yet" : "is running"}`;
-}
-
-/** Why some Jobs of a cluster may not stop a bad change. */
-export function listIneffectiveJobs(state: StateView, cluster: string): string[] {
-  return listJobChecks(state, cluster).filter(({ failure }) => failure !== "").map((check) =>
-    `health check ${
-      describeJobCheck(check)
-    }; while its Job fails, it cannot stop a bad patch, and drains and reboots wait`
-  );
 }

@@ -68,7 +68,8 @@ import { ClusterSurvey } from "../../../resources/risk/cluster_survey.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { ClusterHealthCheckStatus } from "../../../resources/kubernetes/health_check_status.ts";
 import { HealthCheckStatus_Result as CheckResult } from "../../../proto/gen/batuta/disruption_pb.ts";
-import { type JobCheck, listJobChecks } from "../../../resources/kubernetes/job_checks.ts";
+import type { JobCheck } from "../../../resources/kubernetes/job_checks.ts";
+import { listJobChecks } from "../../safety/evidence/job_results.ts";
 
 /** The types that {@linkcode observeCluster} reads. */
 export const OBSERVED_TYPES = [

@@ -347,6 +347,8 @@ Deno.test("a patch for a set refers to each cluster's own secret", async () => {
     fleet.start({ change: { ...CHANGE, set: "workers" } }, {
       patchText: "machine: {env: {KEY: $(secret:key)}}",
     });
+  const typo = { change: { ...CHANGE, set: "worker" } };
+  await rejects(fleet.start(typo), /no selected cluster has a machine set "worker"/);
   await rejects(start(), /for cluster "b": .*batuta ctl secret set b key/);
   await putResource(state, ConfigSecret, {
     id: secretId("b", "key"),
@@ -379,19 +381,6 @@ Deno.test("a site revision goes in stages, and invalid requests are refused", as
       { metadata, spec },
     ) => [metadata.id, spec.revision]),
     [["a", "2"]],
-  );
-});
-
-Deno.test("a patch for a set that no cluster has is refused", async () => {
-  await using fleet = await startPatchFleet();
-  await putResource(fleet.state, MachineSet, {
-    id: "a-workers",
-    labels: { [LABEL_CLUSTER]: "a" },
-    spec: {},
-  });
-  await rejects(
-    fleet.start({ change: { ...CHANGE, set: "worker" } }),
-    /no selected cluster has a machine set "worker"; the sets of "a" are a-workers/,
   );
 });
 

@@ -9,7 +9,7 @@ import {
 } from "../../../resources/kubernetes/health_check_status.ts";
 import { DoctorReason } from "../../../resources/reasons/doctor.ts";
 import { type Finding, findingOf } from "./finding.ts";
-import { listIneffectiveJobs } from "../../../resources/kubernetes/job_checks.ts";
+import { listIneffectiveJobs } from "../../../controllers/safety/evidence/job_results.ts";
 
 /** None is serious: a check also fails while storage rebuilds after a planned reboot. */
 export function checkHealthChecks(state: StateView, cluster: string): Finding[] {

@@ -22,7 +22,7 @@ import {
   whyCheckIsIneffective,
 } from "../../../resources/kubernetes/health_check_status.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { listIneffectiveJobs } from "../../../resources/kubernetes/job_checks.ts";
+import { listIneffectiveJobs } from "../../../controllers/safety/evidence/job_results.ts";
 
 /** One warning for each check that a remaining cluster loses. */
 export function predictRemovedChecks(context: PreviewContext): Effect[] {
