@@ -319,6 +319,7 @@ export interface Calls {
   "batuta.MachineOperationService/Cordon": { request: Schemas["batuta.OperationRequest"]; reply: Schemas["batuta.OperationReply"] };
   "batuta.MachineOperationService/Drain": { request: Schemas["batuta.DrainRequest"]; reply: Schemas["batuta.OperationReply"] };
   "batuta.MachineOperationService/Lock": { request: Schemas["batuta.OperationRequest"]; reply: Schemas["batuta.OperationReply"] };
+  "batuta.MachineOperationService/PlanInstallation": { request: Schemas["batuta.PlanInstallationRequest"]; reply: Schemas["batuta.OperationReply"] };
   "batuta.MachineOperationService/PowerOn": { request: Schemas["batuta.OperationRequest"]; reply: Schemas["batuta.OperationReply"] };
   "batuta.MachineOperationService/ReadmitAs": { request: Schemas["batuta.ReadmitAsRequest"]; reply: Schemas["batuta.OperationReply"] };
   "batuta.MachineOperationService/Readopt": { request: Schemas["batuta.ReadoptRequest"]; reply: Schemas["batuta.ReadoptReply"] };
@@ -936,6 +937,7 @@ export interface Schemas {
   "batuta.PatchStatus": { id: string; phase: string; text: string; done: number; total: number };
   "batuta.PinnedSettings": { contract: string; initialContract: string; allowsEmbeddedDiscovery: boolean; annotations: Record<string, string>; installers: Record<string, string>; bootsWithoutServer: boolean; ownAddresses: Record<string, string> };
   "batuta.PinnedVolume": { name: string; claim: string; node: string };
+  "batuta.PlanInstallationRequest": { machine: string; version: string; disk?: string };
   "batuta.PlanRequest": { changes: Schemas["batuta.view.v1.Change"][] };
   "batuta.PlannedResource": { ref?: Schemas["batuta.view.v1.Ref"]; outcome: string; diff: string; manager: string };
   "batuta.PlatformLabels": { labels: Record<string, string> };
@@ -1007,7 +1009,7 @@ export interface Schemas {
   "batuta.SkipStagedClusterRequest": { name: string; cluster: string };
   "batuta.SlotWave": { change: string; configVersion: string; size: number; afterNumber: string };
   "batuta.StagedChange": { patch: string; set: string; weight: number; siteRevision: string; gitSource: string; reverts: string; repairs: string[]; now?: boolean };
-  "batuta.StagedCluster": { name: string; state: "PENDING" | "UPGRADING" | "UPGRADED" | "FAILED" | "SKIPPED"; wave: number; talosVersion: string; kubernetesVersion: string; steps: Schemas["batuta.StagedUpgradeStep"][]; step: number; stepStartedMs: number; startedMs: number; finishedMs: number; failingSinceMs: number; code: string; message: string; pendingManifests: string[]; fromTemplate: boolean; writtenMs: number; attemptedMs: number; changedMachines: number; effect: string; isUntested: boolean; ignoredChecks: string[] };
+  "batuta.StagedCluster": { name: string; state: "PENDING" | "UPGRADING" | "UPGRADED" | "FAILED" | "SKIPPED"; wave: number; talosVersion: string; kubernetesVersion: string; steps: Schemas["batuta.StagedUpgradeStep"][]; step: number; stepStartedMs: number; startedMs: number; finishedMs: number; failingSinceMs: number; code: string; message: string; pendingManifests: string[]; fromTemplate: boolean; writtenMs: number; attemptedMs: number; changedMachines: number; effect: string; isUntested: boolean; ignoredChecks: string[]; baselineMs: number };
   "batuta.StagedUpgradeConfigSpec": { selector: string; clusters: string[]; talosVersion: string; kubernetesVersion: string; canary: string; waves: string[]; soak: string; concurrency: number; maxFailures: number; allManifests: boolean; paused: boolean; fingerprint: string; runAs?: Schemas["batuta.StoredAccount"]; approval: string; change?: Schemas["batuta.StagedChange"] };
   "batuta.StagedUpgradeInfo": { name: string; spec?: Schemas["batuta.StagedUpgradeSpec"] };
   "batuta.StagedUpgradeRequest": { name: string };
