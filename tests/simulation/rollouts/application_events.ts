@@ -4,7 +4,7 @@
 
 import { type ApplicationName, REPLICATED } from "../../support/applications/manifests.ts";
 import { deployApplications, type SimulatedApplications } from "../applications/deployment.ts";
-import { type Cell, STOPPED_MS } from "./cell.ts";
+import { type Cell, NEXT_MS, STOPPED_MS } from "./cell.ts";
 import { MINUTE_MS } from "./site.ts";
 
 /** A rollout that has made no call for this long has reached its verdict. */
@@ -37,8 +37,17 @@ export function breaksReplicas(cell: Cell): Promise<void> {
 }
 
 /** The same for one replica with a volume, which must come back. */
-export function breaksOnlyReplica(cell: Cell): Promise<void> {
-  return losesDatabase(cell, "store");
+export async function breaksOnlyReplica(cell: Cell): Promise<void> {
+  if (cell.name !== "Kubernetes upgrade") return await losesDatabase(cell, "store");
+  // The pod stays on its node, and no upgrade is rolled back, so it needs the user's undo.
+  const { site } = cell;
+  const { workloads, listDown } = await deployApplications(site);
+  workloads.isRefused = (app, machine) => app === "store" && cell.runs(machine);
+  await cell.start();
+  await site.until("the upgrade fails", () => site.waitCodes.includes("HealthGateFailed"));
+  site.expect("store is down", listDown().includes("store"));
+  await cell.operation.undo(site);
+  await site.until("store answers again", () => listDown().length === 0, NEXT_MS);
 }
 
 async function losesDatabase(cell: Cell, victim: ApplicationName): Promise<void> {
@@ -52,6 +61,7 @@ export async function takesRoom(cell: Cell): Promise<void> {
   const applications = await deployApplications(cell.site);
   const { workloads, workloads: { labelsOf } } = applications;
   workloads.labelsOf = (machine) => cell.runs(machine) ? {} : labelsOf(machine);
+  if (cell.name === "Kubernetes upgrade") return await expectNoEviction(cell, applications);
   await expectStop(cell, applications);
 }
 
@@ -60,6 +70,7 @@ export async function cannotRestart(cell: Cell): Promise<void> {
   const { site } = cell;
   const applications = await deployApplications(site);
   applications.workloads.hasConfigMap = false;
+  if (cell.name === "Kubernetes upgrade") return await expectNoEviction(cell, applications);
   await expectStop(cell, applications);
   site.expect("nothing is undone", cell.changed.every((each) => cell.has(each)));
   const reasons = site.server?.waits.map(({ reason }) => reason) ?? [];
@@ -69,6 +80,18 @@ export async function cannotRestart(cell: Cell): Promise<void> {
   );
   applications.workloads.hasConfigMap = true;
   await cell.finishes();
+}
+
+/** A new kubelet takes over the running pods, so a harm to new pods does not show. */
+async function expectNoEviction(
+  cell: Cell,
+  { workloads, harmed }: SimulatedApplications,
+): Promise<void> {
+  const before = [...workloads.pods];
+  await cell.start();
+  await cell.finishes();
+  cell.site.expect("every pod stays", before.every((pod) => workloads.pods.includes(pod)));
+  cell.site.expect("no request fails", harmed.size === 0);
 }
 
 /** A worker stays unchanged and uncordoned, and every application answers without help. */
