@@ -72,6 +72,7 @@ export function callIngress(
     env: { SOURCE: OUTSIDE_ADDRESS },
     stdin: "null",
     stdout: "piped",
+    stderr: "null",
     signal: stop.signal,
   }).spawn();
   const reading = requests.read(child.stdout);

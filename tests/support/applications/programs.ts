@@ -5,8 +5,14 @@
 /** The client's rate for each application. */
 export const REQUESTS_PER_SECOND = 2;
 
-/** A request that takes longer has failed. */
-const TIMEOUT_SECONDS = 4;
+/** A connection that takes longer has failed, and a whole request is slow. */
+export const SLOW_SECONDS = 4;
+
+/**
+ * A request that takes longer has failed. A DNS query can get lost when a CoreDNS pod exits, and the
+ * resolver repeats it after five seconds.
+ */
+const TIMEOUT_SECONDS = 8;
 
 /** The command that runs a script. */
 export function perl(script: string, ...args: readonly string[]): string[] {
@@ -83,12 +89,12 @@ sub now { (POSIX::times)[0] / sysconf(_SC_CLK_TCK) }
 sub call {
   my ($protocol, @addresses) = @_;
   for (@addresses) {
-    my @options = (PeerAddr => $_, Timeout => ${TIMEOUT_SECONDS} / @addresses, LocalHost => $ENV{SOURCE});
+    my @options = (PeerAddr => $_, Timeout => ${SLOW_SECONDS} / @addresses, LocalHost => $ENV{SOURCE});
     return 1 if $protocol eq "udp" ? ask(@options) : get(@options);
   }
   return 0;
 }
-$SIG{ALRM} = sub { die };
+$SIG{ALRM} = sub { die "timeout\n" };
 $SIG{PIPE} = "IGNORE";
 pipe my $results, my $report or die $!;
 for my $turn (1 .. ${TIMEOUT_SECONDS * REQUESTS_PER_SECOND}) {
@@ -99,15 +105,18 @@ for my $turn (1 .. ${TIMEOUT_SECONDS * REQUESTS_PER_SECOND}) {
     for (my $due = now() + $turn / ${REQUESTS_PER_SECOND};;) {
       select undef, undef, undef, $due - now();
       my $works = eval { alarm ${TIMEOUT_SECONDS}; my $works = call(@target); alarm 0; $works };
-      syswrite $report, "$name " . ($works ? 0 : 1) . "\n" or _exit 0;
+      warn "$name has failed: ", ($@ || $!) =~ s/\n//r, "\n" unless $works;
+      my $result = !$works ? "failed" : now() - $due > ${SLOW_SECONDS} ? "slow" : "ok";
+      syswrite $report, "$name $result\n" or _exit 0;
       do { $due += ${TIMEOUT_SECONDS} } while $due < now() - 1;
     }
   }
 }
-my ($run, $count, %requests, %failed) = int rand 1e9;
-while (my ($name, $failure) = split " ", readline $results) {
+my ($run, $count, %requests, %failed, %slow) = int rand 1e9;
+while (my ($name, $result) = split " ", readline $results) {
   $requests{$name}++;
-  $failed{$name} += $failure;
+  $failed{$name} += $result eq "failed";
+  $slow{$name} += $result eq "slow";
   next if ++$count % @ARGV;
-  print "requests $run", map(" $_=$failed{$_}/$requests{$_}", sort keys %requests), "\n" or exit;
+  print "requests $run", map(" $_=$failed{$_}/$requests{$_}/$slow{$_}", sort keys %requests), "\n" or exit;
 }`;

@@ -4,7 +4,7 @@
 
 import { TextLineStream } from "../line_stream.ts";
 import { REPLICATED } from "./manifests.ts";
-import { REQUESTS_PER_SECOND } from "./programs.ts";
+import { REQUESTS_PER_SECOND, SLOW_SECONDS } from "./programs.ts";
 
 /** With one of two replicas out of reach, this many equal results in a row have a chance of 1 in 1,024. */
 const CONCLUSIVE_SERIES = 10;
@@ -12,12 +12,14 @@ const CONCLUSIVE_SERIES = 10;
 /** A shorter silence of a client may be a move to another node, or a late log. */
 const SILENT_SECONDS = 10;
 
+type Totals = Record<"requests" | "failed" | "slow", number>;
+
+const NONE: Readonly<Totals> = { requests: 0, failed: 0, slow: 0 };
+
 /** The requests to one application in one period. */
-export interface RequestCounts {
+export interface RequestCounts extends Totals {
   /** The application, or `APPLICATION/PROTOCOL`. */
   readonly name: string;
-  requests: number;
-  failed: number;
   /** The longest series of failures. */
   failedInARow: number;
 }
@@ -30,7 +32,7 @@ export interface Requests {
 
 /** Each client process logs running totals, so a gap in its log loses no request. */
 export class RequestLog {
-  readonly #totals = new Map<string, { requests: number; failed: number }>();
+  readonly #totals = new Map<string, Totals>();
   readonly #series = new Map<string, { successes: number; failures: number }>();
   readonly #period = new Map<string, RequestCounts>();
   #startMs = performance.now();
@@ -40,12 +42,15 @@ export class RequestLog {
     const text = output.pipeThrough(new TextDecoderStream());
     for await (const line of text.pipeThrough(new TextLineStream())) {
       const [, run] = /^requests (\d+)/.exec(line) ?? [];
-      for (const [, name = "", failed, requests] of line.matchAll(/(\S+)=(\d+)\/(\d+)/g)) {
-        const now = { requests: Number(requests), failed: Number(failed) };
-        const before = this.#totals.get(`${run} ${name}`) ?? { requests: 0, failed: 0 };
+      for (
+        const [, name = "", failed, requests, slow] of line.matchAll(/(\S+)=(\d+)\/(\d+)\/(\d+)/g)
+      ) {
+        const now = { requests: Number(requests), failed: Number(failed), slow: Number(slow) };
+        const before = this.#totals.get(`${run} ${name}`) ?? NONE;
         if (now.requests <= before.requests) continue;
         this.#totals.set(`${run} ${name}`, now);
         this.#add(name, now.requests - before.requests, now.failed - before.failed);
+        this.#countsOf(name).slow += now.slow - before.slow;
       }
     }
   }
@@ -75,7 +80,7 @@ export class RequestLog {
   }
 
   #countsOf(name: string): RequestCounts {
-    return this.#period.getOrInsert(name, { name, requests: 0, failed: 0, failedInARow: 0 });
+    return this.#period.getOrInsert(name, { name, ...NONE, failedInARow: 0 });
   }
 
   #add(name: string, requests: number, failed: number): void {
@@ -106,11 +111,13 @@ export function describeRequests(period: Requests): string {
     replicatedOf(period).reduce((total, counts) => total + counts[field], 0);
   const losses = period.counts.filter(({ failed }) => failed > 0)
     .map(({ name, requests, failed }) => `${name} lost ${failed} of ${requests}`);
+  const slow = period.counts.reduce((total, counts) => total + counts.slow, 0);
   const fewest = Math.min(...period.counts.map(({ requests }) => requests));
   const silentSeconds = Math.round(period.seconds - fewest / REQUESTS_PER_SECOND);
   return [
     `${sum("failed")} of ${sum("requests")} requests to replicated applications failed`,
     ...losses,
+    ...slow > 0 ? [`${slow} took over ${SLOW_SECONDS} s`] : [],
     ...silentSeconds >= SILENT_SECONDS ? [`the client was down for ${silentSeconds} s`] : [],
   ].join(", ");
 }
