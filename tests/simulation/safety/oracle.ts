@@ -88,11 +88,7 @@ export class Oracle {
       if (isServing) history.servedMs = nowMs;
       if (member?.isRunning) history.votedMs = nowMs;
       if (!member?.isRunning || !etcd.hasQuorum) history.votelessMs = nowMs;
-      // A machine that has ignored its reset stays up once a restore has canceled its removal.
-      const staysUp = !machine.isGoingDown && this.#user.isStaying(machine);
-      if (isServing && (history.endedBoot !== machine.boots || staysUp)) {
-        history.endedBoot = undefined;
-      }
+      if (isServing && history.endedBoot !== machine.boots) history.endedBoot = undefined;
       history.wasInService ||= serverAgeMs > UNSEEN_MS && this.#isSound(machine);
     }
   }
