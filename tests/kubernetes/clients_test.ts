@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 /** Unmodified kubectl, Helm and omnictl through the proxy to a real Kubernetes, with accounts. */
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Tests a bare-metal machine in two clusters, one after the other, with a static provider that
 // controls its power through IPMI.

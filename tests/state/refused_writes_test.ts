@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
 
 // Runs a server with encrypted machines while its store refuses writes from random moments on.
 
