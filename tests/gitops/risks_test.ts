@@ -131,7 +131,7 @@ async function changeSubnet(site: Site): Promise<void> {
   const { id } = await untilHeld(site, "ImmutableSettingChanged");
   match(stopped.errors, new RegExp(`10.96.0.0/12 to 10.112.0.0/12.*--accept-risk ${id}`, "s"));
   match((await site.ctl("risk list")).out, new RegExp(`${id} .*unacknowledged +2`));
-  match((await site.ctl(`explain cluster ${CLUSTER}`)).out, new RegExp(`acknowledge ${id}`));
+  match((await site.ctl(`explain cluster ${CLUSTER}`)).out, new RegExp(`rollout approve ${id}`));
   match((await site.ctl(`cluster status ${CLUSTER}`)).out, /service subnet changes/);
   const { preview } = await planChanges(admin.channel, [deleteChange(refOf(ConfigPatch, "net"))]);
   deepEqual([preview?.effects, preview?.risks], [[], []], "no machine has the patch");
