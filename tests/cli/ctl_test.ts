@@ -280,7 +280,9 @@ Deno.test("batuta ctl apply keeps the lock of a cluster until it is unlocked", (
     equal(same, 0, "Clusters.omni.sidero.dev/one unchanged\n");
     match(same.errors, /stays locked.*"batuta ctl cluster unlock one"/);
     equal(await ctl("apply -f -", CLUSTER("1.34.2")), 1, "");
-    equal(await ctl("cluster unlock one"), 0, "cluster one is unlocked\n");
+    const unlocked = await ctl("cluster unlock one");
+    equal(unlocked, 0, "cluster one is unlocked\n");
+    match(unlocked.errors, /releases are unknown: .*the server is older/);
     equal(await ctl("apply -f -", CLUSTER("1.34.2")), 0, "Clusters.omni.sidero.dev/one updated\n");
   }));
 

@@ -10,7 +10,8 @@
  * @module
  */
 
-import { codeOf } from "../../../lib/base/errors.ts";
+import { visible } from "../../../lib/base/control_characters.ts";
+import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import { createRemoteState } from "../../../lib/cosi/remote/client.ts";
 import type { ResourceType } from "../../../lib/cosi/resource.ts";
 import { type Content, draftOf, findResource, newMetadata } from "../../../lib/cosi/typed.ts";
@@ -83,13 +84,13 @@ export async function confirmChanges(
   question: string,
   options: AskOptions & { readonly force?: boolean | undefined },
 ): Promise<string | undefined> {
-  const mayAsk = await asksAlways(channel, options);
-  if (!mayAsk && !options.liftsHold) return undefined;
+  if (!await asksAlways(channel, options)) {
+    if (options.liftsHold) await planChanges(channel, changes).then(printReleases, warnOfNoPlan);
+    return undefined;
+  }
   const plan = await planChanges(channel, changes);
-  if (!canForce(plan)) return undefined;
-  if (!mayAsk || !isDisruptive(plan)) {
-    const releases = plan.preview?.actions.some(({ isWarning }) => !isWarning);
-    if (options.liftsHold && releases) console.error(formatEffects(plan));
+  if (!isDisruptive(plan) || !canForce(plan)) {
+    if (options.liftsHold) printReleases(plan);
     return undefined;
   }
   const refusal = refusalOf(plan);
@@ -97,6 +98,18 @@ export async function confirmChanges(
   showBeforeQuestion(formatEffects(plan), options);
   await confirm({ question }, options);
   return refusal === undefined || options.force ? plan.fingerprint : undefined;
+}
+
+function printReleases(plan: ChangePlan): void {
+  const releases = plan.preview?.actions.some(({ isWarning }) => !isWarning);
+  if (releases && canForce(plan)) console.error(formatEffects(plan));
+}
+
+/** A script's pause or unlock must also work with a server that is too old or too busy to plan. */
+function warnOfNoPlan(error: unknown): void {
+  if (codeOf(error) === undefined) throw error;
+  const cause = visible(formatError(error));
+  console.error(`Warning: the changes that this releases are unknown: ${cause}`);
 }
 
 /** {@linkcode confirmChanges} for the whole content of one resource. */
