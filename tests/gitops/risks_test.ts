@@ -14,6 +14,7 @@ import { ConfigSecret, secretId } from "../../resources/config/config_secret.ts"
 import { ANNOTATION_SECRETS, LABEL_CLUSTER } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { MachineVolumeStatus } from "../../resources/risk/machine_volume_status.ts";
+import { readRollouts } from "../../controllers/shared/recorded_rollouts.ts";
 import { ClusterRiskStatus, RiskAcknowledgement } from "../../resources/risk/risk.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
 import { createClient } from "../../lib/rpc/client.ts";
@@ -131,11 +132,22 @@ async function changeSubnet(site: Site): Promise<void> {
   const { id } = await untilHeld(site, "ImmutableSettingChanged");
   match(stopped.errors, new RegExp(`10.96.0.0/12 to 10.112.0.0/12.*--accept-risk ${id}`, "s"));
   match((await site.ctl("risk list")).out, new RegExp(`${id} .*unacknowledged +2`));
-  match((await site.ctl(`explain cluster ${CLUSTER}`)).out, new RegExp(`rollout approve ${id}`));
+  await site.until(
+    "the rollout is recorded",
+    () =>
+      readRollouts(state, CLUSTER).some(({ stored, records }) =>
+        stored?.change?.subject === "net" && records.size === 2
+      ),
+  );
+  const { out: explained } = await site.ctl(`explain cluster ${CLUSTER}`);
+  const [, undo] = /Remedy 1: +Undo .*"net"\.\n +batuta ctl (.*)/.exec(explained) ?? [];
+  ok(undo, explained);
+  match(explained, new RegExp(`Remedy 2: .*\n +batuta ctl rollout approve ${id}`));
   match((await site.ctl(`cluster status ${CLUSTER}`)).out, /service subnet changes/);
   const { preview } = await planChanges(admin.channel, [deleteChange(refOf(ConfigPatch, "net"))]);
   deepEqual([preview?.effects, preview?.risks], [[], []], "no machine has the patch");
-  await removeResource(admin.state, ConfigPatch, "net");
+  const undone = await site.ctl(undo);
+  equal(undone.code, 0, undone.errors);
   await untilNoRisks(site);
 
   const accepted = await site.ctl(`apply -f - --accept-risk ${id}`, file);

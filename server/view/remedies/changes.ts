@@ -21,7 +21,7 @@ import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
 import { keyOfChange } from "../../../resources/rollout/machine_rollouts.ts";
 import { latestRollouts } from "../../../resources/rollout/participants.ts";
 import { Rollout } from "../../../resources/rollout/rollout.ts";
-import { listSuspectRollouts } from "./suspect_changes.ts";
+import { listSuspectRollouts, listWaitingRollouts } from "./suspect_changes.ts";
 import { isConnected } from "../fleet/row.ts";
 import { type Advisor, MAX_COMMANDS, type Situation } from "./situation.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
@@ -115,6 +115,16 @@ export function undoUnfinished(...kinds: readonly Kind[]): Advisor {
       situation,
       unfinished.filter(({ change }) => change && kinds.includes(change.kind)),
     );
+  };
+}
+
+/** Undoes the changes of some kinds that the problem keeps from its machines. */
+export function undoWaiting(...kinds: readonly Kind[]): Advisor {
+  return (situation) => {
+    const waiting = situation.machines.slice(0, MAX_COMMANDS)
+      .flatMap(({ id }) => listWaitingRollouts(situation.reader, id))
+      .filter(({ change }) => change && kinds.includes(change.kind));
+    return undoByKeys(situation, waiting.map(({ change }) => keyOfChange(change)));
   };
 }
 

@@ -10,7 +10,11 @@ import {
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { ConfigRollback, heldPatches } from "../../../resources/config/config_rollback.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
-import { isFailing, isRolledBack } from "../../../resources/rollout/machine_rollouts.ts";
+import {
+  isFailing,
+  isRolledBack,
+  isUnfinished,
+} from "../../../resources/rollout/machine_rollouts.ts";
 import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 
 /** The desired changes that have failed on a machine, or else those that it is verifying. */
@@ -24,6 +28,12 @@ export function listSuspectRollouts(state: StateView, machine: string): MachineR
   );
   const failed = desired.filter(hasFailed);
   return failed.length > 0 ? failed : desired.filter(({ phase }) => phase === Phase.VERIFYING);
+}
+
+/** The desired changes that a machine has not received, except for the undo of a failed one. */
+export function listWaitingRollouts(state: StateView, machine: string): MachineRollout[] {
+  const all = peekResource(state, MachineRolloutStatus, machine)?.spec.rollouts ?? [];
+  return all.filter((each) => isUnfinished(each) && !each.received && !isUndo(each, all));
 }
 
 /** The IDs of the patches that may have broken a machine. */

@@ -46,6 +46,7 @@ import {
   undoHeld,
   undoSuspects,
   undoUnfinished,
+  undoWaiting,
 } from "./changes.ts";
 import { completeControlPlane, freeEtcdSpace, regainQuorum } from "./etcd.ts";
 import {
@@ -181,6 +182,8 @@ const BLOCKED_DRAIN = [
   ...FORCED_DRAIN,
 ];
 const HELD_PATCH = [forNamed(undoHeld), retry("config")];
+const RISKY_CONFIG = [undoWaiting(Kind.PATCH, Kind.SETTINGS), approveRisks];
+const RISKY_IMAGE = [undoWaiting(Kind.TALOS, Kind.IMAGE), approveRisks];
 const freeDisk = fix("freeDiskSpace", "Free disk space on the machine.");
 
 const ADVISORS: { readonly [Name in Code]?: readonly Advisor[] } = {
@@ -243,6 +246,23 @@ const ADVISORS: { readonly [Name in Code]?: readonly Advisor[] } = {
   ],
   KubernetesUpgradeFailed: [undoUnfinished(Kind.KUBERNETES)],
   RebootStalled: [cancelReboots, adviseFailedGate],
+
+  // Changes that would do harm
+  FirewallBlocksCluster: RISKY_CONFIG,
+  FirewallBlocksWorkload: RISKY_CONFIG,
+  FirewallBlocksServer: RISKY_CONFIG,
+  ImmutableSettingChanged: RISKY_CONFIG,
+  NodeIdentityChanged: RISKY_CONFIG,
+  VolumeRemoved: RISKY_CONFIG,
+  ExtensionConfigRemoved: RISKY_CONFIG,
+  EndpointUnreachable: RISKY_CONFIG,
+  TaintEvictsPods: RISKY_CONFIG,
+  WorkloadWithoutRoom: RISKY_CONFIG,
+  ImageLosesExtensions: RISKY_IMAGE,
+  ImageLosesArguments: RISKY_IMAGE,
+  OverlayChanged: RISKY_IMAGE,
+  CustomInstallerReplaced: RISKY_IMAGE,
+  SecureBootSignerChanged: RISKY_IMAGE,
 
   // Changes that wait
   ClusterPaused: [resumeCluster],
