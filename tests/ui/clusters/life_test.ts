@@ -159,7 +159,8 @@ uiTest(
       await runInstead(ui, page);
       strictEqual(maintenance()?.pause?.reason, ODD_TEXT);
       await confirmPreview(page);
-      ok(!(await page.getByText(/paused until 2.*<b>it's<\/b>/).innerText()).includes("\u202e"));
+      const notice = page.getByText(/paused by \S+ until 2.*<b>it's<\/b>/);
+      ok(!(await notice.innerText()).includes("\u202e"));
       await button(page, "Resume").click();
       await confirmPreview(page);
       await tab("Maintenance");
