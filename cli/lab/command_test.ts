@@ -67,7 +67,7 @@ Deno.test("batuta lab --once exits when its cluster is running, also with ALT Or
   );
   assert.equal(code, 0, stdout + stderr);
   assert.match(stdout, /^cluster "lab" is running$/m);
-  assert.match(stdout, /^machine da201591-b193-433d-a24b-5f76d2aa46ca is running$/m);
+  assert.match(stdout, /^machine \w+-\w{3}-\w{3} is running$/m);
 });
 
 Deno.test("batuta lab --once --no-cluster exits when all machines have joined", async () => {

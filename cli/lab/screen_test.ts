@@ -35,7 +35,7 @@ Deno.test("createScreen() prints plain lines when the output is not a terminal",
   screen.show(status("running"));
   assert.equal(
     written.join(""),
-    "hello\nmachine m1 is connected\nmachine m1 is booting\nmachine m1 is running\n",
+    "hello\nmachine h is connected\nmachine h is booting\nmachine h is running\n",
   );
 });
 

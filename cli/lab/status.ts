@@ -53,13 +53,13 @@ const MAX_ROWS = 15;
 /** Renders the current status as a table. */
 export function renderTable({ machines, clusters }: LabStatus): string[] {
   const rows = machines.slice(0, MAX_ROWS).map((machine) => [
-    machine.id,
     machine.hostname || "-",
     machine.isConnected ? "yes" : "no",
     machine.stage || "-",
     machine.cluster || "-",
+    machine.id,
   ]);
-  const lines = alignColumns([["MACHINE", "HOSTNAME", "CONNECTED", "STAGE", "CLUSTER"], ...rows]);
+  const lines = alignColumns([["MACHINE", "CONNECTED", "STAGE", "CLUSTER", "UUID"], ...rows]);
   const rest = machines.length - rows.length;
   if (rest > 0) lines.push(`and ${rest} more`);
   if (clusters.length > 0) lines.push("", ...clusters.map(describeCluster));
@@ -69,9 +69,11 @@ export function renderTable({ machines, clusters }: LabStatus): string[] {
 /** Describes each status change in one line, for output that is not a terminal. */
 export function describeChanges(before: LabStatus, after: LabStatus): string[] {
   const lines: string[] = [];
-  for (const machine of after.machines) {
-    const old = before.machines.find(({ id }) => id === machine.id);
-    const name = `machine ${machine.id}`;
+  // A machine reports its host name a moment after it has connected.
+  const isNamed = ({ hostname }: LabMachine): boolean => hostname !== "";
+  for (const machine of after.machines.filter(isNamed)) {
+    const old = before.machines.find((other) => other.id === machine.id && isNamed(other));
+    const name = `machine ${machine.hostname}`;
     if (machine.isConnected && old?.isConnected !== true) lines.push(`${name} is connected`);
     if (!machine.isConnected && old?.isConnected === true) lines.push(`${name} is disconnected`);
     if (machine.stage !== "" && machine.stage !== old?.stage) {
@@ -94,9 +96,11 @@ export function describeUnready({ machines, clusters }: LabStatus, wanted: numbe
   const joined = machines.filter(({ isConnected }) => isConnected).length;
   const lines = clusters.map(describeCluster);
   if (joined < wanted) lines.push(`${joined} of ${wanted} machines are connected`);
-  for (const { id, stage, cluster, error } of machines) {
+  for (const { id, hostname, stage, cluster, error } of machines) {
     if (cluster === "" && error === "") continue;
-    lines.push(`machine ${id} is ${stage || "unknown"}${error === "" ? "" : `: ${error}`}`);
+    lines.push(
+      `machine ${hostname || id} is ${stage || "unknown"}${error === "" ? "" : `: ${error}`}`,
+    );
   }
   return lines;
 }
@@ -113,18 +117,19 @@ export interface NextSteps {
   /** The value for `--endpoint`; empty if the client uses this server by default. */
   readonly endpoint: string;
   readonly isThrowAway: boolean;
+  /** The address of the quick start in the server's manual. */
+  readonly quickStartUrl: string;
 }
 
 /** Lists commands that the user can try once the lab is running. */
 export function describeNextSteps(steps: NextSteps): string[] {
-  const { done, cluster, machines, ctl, endpoint, isThrowAway } = steps;
+  const { done, cluster, machines, ctl, endpoint, isThrowAway, quickStartUrl } = steps;
   const command = (text: string): string =>
     `  ${ctl} ${text}${endpoint === "" ? "" : ` --endpoint ${shellWord(endpoint)}`}`;
   const more = cluster === undefined ? machines > 0 ? [command("cluster create demo")] : [] : [
     `${command(`kubeconfig ${cluster}`)} && kubectl get nodes`,
     command(`cluster status ${cluster} --watch`),
     ...(machines >= 3 ? [command(`cluster scale ${cluster} --workers 2`)] : []),
-    command(`cluster delete ${cluster}`),
   ];
   return [
     "",
@@ -132,10 +137,10 @@ export function describeNextSteps(steps: NextSteps): string[] {
     "",
     "Look around from another terminal:",
     command("machine list"),
-    command("get machinestatuses -o yaml"),
     ...more,
     "",
     `Ctrl-C ends the lab${isThrowAway ? " and throws its state away" : "; its state stays"}.`,
+    `Next, see how Batuta stops and undoes a bad patch: ${quickStartUrl}`,
   ];
 }
 

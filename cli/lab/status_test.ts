@@ -60,9 +60,9 @@ Deno.test("renderTable() aligns columns and counts the machines beyond the row l
       clusters: [cluster({ isReady: false, healthy: 0 })],
     }),
     [
-      "MACHINE  HOSTNAME  CONNECTED  STAGE    CLUSTER",
-      "m1       talos-a   yes        running  lab",
-      "m2       -         no         -        -",
+      "MACHINE  CONNECTED  STAGE    CLUSTER  UUID",
+      "talos-a  yes        running  lab      m1",
+      "-        no         -        -        m2",
       "",
       'cluster "lab": running, not ready, 0 of 1 machines healthy',
     ],
@@ -75,15 +75,18 @@ Deno.test("describeChanges() reports only changes", () => {
   const before = { machines: [machine({ isConnected: false, stage: "" })], clusters: [] };
   const after = { machines: [machine()], clusters: [cluster()] };
   assert.deepEqual(describeChanges(before, after), [
-    "machine m1 is connected",
-    "machine m1 is running",
+    "machine talos-a is connected",
+    "machine talos-a is running",
     'cluster "lab": running, ready, 1 of 1 machines healthy',
   ]);
   assert.deepEqual(describeChanges(after, after), []);
+  const unnamed = { machines: [machine({ hostname: "" })], clusters: [] };
+  assert.deepEqual(describeChanges(before, unnamed), []);
+  assert.deepEqual(describeChanges(unnamed, after), describeChanges(before, after));
   assert.deepEqual(
     describeChanges(after, { machines: [machine({ isConnected: false })], clusters: [] }),
     [
-      "machine m1 is disconnected",
+      "machine talos-a is disconnected",
       'cluster "lab" is gone',
     ],
   );
@@ -100,7 +103,7 @@ Deno.test("describeUnready() lists unready clusters and machines with their erro
   assert.deepEqual(describeUnready(status, 3), [
     'cluster "lab": scaling up, not ready, 0 of 1 machines healthy',
     "1 of 3 machines are connected",
-    "machine m1 is installing: disk is full",
+    "machine talos-a is installing: disk is full",
   ]);
 });
 
@@ -112,13 +115,15 @@ Deno.test("describeNextSteps() suggests commands that match the lab's options", 
     ctl: "batuta ctl",
     endpoint: "http://127.0.0.1:9",
     isThrowAway: true,
+    quickStartUrl: "http://127.0.0.1:9/quick-start",
   };
   const lines = describeNextSteps(steps);
   assert.ok(lines.includes("  batuta ctl machine list --endpoint http://127.0.0.1:9"));
   assert.ok(lines.some((line) => line.includes("cluster scale lab --workers 2")));
   assert.ok(lines.includes("Ctrl-C ends the lab and throws its state away."));
+  assert.match(lines.at(-1) ?? "", /^Next, .* bad patch: http:\S+quick-start$/);
   const packed = describeNextSteps({ ...steps, endpoint: "" });
-  assert.ok(packed.includes("  batuta ctl cluster delete lab"));
+  assert.ok(packed.includes("  batuta ctl cluster scale lab --workers 2"));
   assert.ok(!packed.some((line) => line.includes("docs/examples")));
   const { cluster: _, ...without } = steps;
   assert.ok(
