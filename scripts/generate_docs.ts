@@ -2,7 +2,8 @@
 
 /**
  * Writes the pages of `docs/reference/` that are generated from the code, the JSON Schemas in
- * `docs/generated/`, and the types of the TypeScript client.
+ * `docs/generated/`, and the types of the TypeScript client. With the page `limits`, it also
+ * updates the values in the sentences of other pages.
  *
  * Usage: `generate_docs.ts [--check] [PAGE…]`. With `--check`, it writes nothing and fails if a
  * page is out of date. `deno task generate:docs` also runs the generators of `docs/generated/`.
@@ -32,6 +33,8 @@ const PAGES: Readonly<Record<string, () => Promise<string>>> = {
   ),
 };
 
+const OUT_OF_DATE = 'is out of date: run "deno task generate:docs"';
+
 function fileOf(name: string): string {
   if (name === "safety") return "docs/clusters/safety.md";
   if (name === "api-types") return "client/gen/api.d.ts";
@@ -48,7 +51,13 @@ export async function generatePages(names: readonly string[], check: boolean): P
       findings.push({ file, message: `is not generated: use ${Object.keys(PAGES).join(", ")}` });
     } else if (!check) await Deno.writeTextFile(join(ROOT, file), text);
     else if (await Deno.readTextFile(join(ROOT, file)).catch(() => "") !== text) {
-      findings.push({ file, message: 'is out of date: run "deno task generate:docs"' });
+      findings.push({ file, message: OUT_OF_DATE });
+    }
+  }
+  if (names.includes("limits")) {
+    for (const [file, text] of (await import("./docs/inline_limits.ts")).renderInlineLimits()) {
+      if (check) findings.push({ file, message: OUT_OF_DATE });
+      else await Deno.writeTextFile(join(ROOT, file), text);
     }
   }
   return findings;

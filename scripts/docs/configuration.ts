@@ -14,7 +14,7 @@ const INTRODUCTION =
 change. \`--check-config\` reports every error in the document and starts nothing. Unknown keys are
 errors.
 
-This is a minimal configuration. [Your first cluster](../start/first-cluster.md) has a complete one.
+This is a minimal configuration. [\`batuta init\`](../install/packages.md) writes a complete one.
 
 \`\`\`yaml
 # batuta.yaml

@@ -17,6 +17,8 @@ import { commentText, page, prose, table } from "./markdown.ts";
 
 /** A row of the table. */
 export interface Limit {
+  /** The constant, or `CONSTANT.property`. */
+  readonly name: string;
   readonly topic: string;
   readonly description: string;
   readonly value: string;
@@ -79,12 +81,14 @@ export function findLimits(source: string): Limit[] {
     if (topic === undefined) return [];
     if (!TOPICS.includes(topic)) throw new Error(`"${topic}" is not one of: ${TOPICS.join(", ")}`);
     if (tag !== null) unused--;
-    const constant = source.slice(0, match.index + match[0].length).match(/const \w+/g)?.at(-1);
-    const name = `${constant} ${match[3] ?? ""}`;
+    const constant = source.slice(0, match.index + match[0].length).match(/(?<=const )\w+/g)?.at(
+      -1,
+    );
+    const name = [constant, match[3]].filter(Boolean).join(".");
     // An object has alternatives, which its comment explains.
     const value = (match[2] ?? match[4] ?? "").replace(/[{}]|\w+:/g, "").split(",")
       .map((expression) => format(name, evaluate(expression, source))).join(" or ");
-    return [{ topic, description: tag?.[1] ?? text, value }];
+    return [{ name, topic, description: tag?.[1] ?? text, value }];
   });
   if (unused > 0) {
     throw new Error("A limit's comment needs a sentence, and its constant on the next line");
@@ -92,12 +96,12 @@ export function findLimits(source: string): Limit[] {
   return limits;
 }
 
-/** Renders `docs/reference/limits.md`. */
-export function renderLimits(): string {
+/** Finds the published limits of all source files. */
+export function readLimits(): Limit[] {
   const files = listFiles()
     .filter((file) => file.endsWith(".ts") && !file.startsWith("scripts/") && !isTest(file))
     .toSorted((a, b) => basename(a).localeCompare(basename(b), "en"));
-  const limits = [...readFiles(files)].filter(([, source]) => source.includes("@limit"))
+  return [...readFiles(files)].filter(([, source]) => source.includes("@limit"))
     .flatMap(([file, source]) => {
       try {
         return findLimits(source);
@@ -105,6 +109,11 @@ export function renderLimits(): string {
         throw new Error(`Cannot publish the limits of ${file}`, { cause });
       }
     });
+}
+
+/** Renders `docs/reference/limits.md`. */
+export function renderLimits(): string {
+  const limits = readLimits();
   return page("Timers and limits", "the constants with a limit tag", [
     "These values are built in. Those that you can set are in the " +
     "[configuration](configuration.md) and the [annotations](annotations.md#user-settings).",

@@ -25,10 +25,10 @@ const GRACE_MS = {
   error: 60_000,
 };`;
   deepStrictEqual(findLimits(source), [
-    { topic: "Access", description: "Lifetime of a login.", value: "8 hours" },
-    { topic: "Server", description: "One file.", value: "4 MiB" },
-    { topic: "Server", description: "Files.", value: "10,000" },
-    { topic: "Server", description: "An error.", value: "1 minute" },
+    { name: "LOGIN_MS", topic: "Access", description: "Lifetime of a login.", value: "8 hours" },
+    { name: "LIMITS.fileBytes", topic: "Server", description: "One file.", value: "4 MiB" },
+    { name: "LIMITS.files", topic: "Server", description: "Files.", value: "10,000" },
+    { name: "GRACE_MS.error", topic: "Server", description: "An error.", value: "1 minute" },
   ]);
 });
 
@@ -41,7 +41,12 @@ const MINUTE = 60_000;
 /** Short, or long. */
 export const WAIT_MS = { short: 90_000, long: MINUTE };`;
   deepStrictEqual(findLimits(source), [
-    { topic: "Rollouts", description: "Short, or long.", value: "90 seconds or 1 minute" },
+    {
+      name: "WAIT_MS",
+      topic: "Rollouts",
+      description: "Short, or long.",
+      value: "90 seconds or 1 minute",
+    },
   ]);
 });
 
