@@ -4,12 +4,12 @@
 /** Follows the manual as a user would: its shell blocks run against one `batuta lab`. @module */
 
 import { ok } from "node:assert/strict";
-import { join } from "node:path";
 import { DEFAULT_SEED } from "../../lab/fleet/fleet.ts";
-import { hardwareOf } from "../../lab/hardware.ts";
+import { hardwareOf, stableHostname } from "../../lab/hardware.ts";
 import { freeTcpPort } from "../support/ports.ts";
-import { type Block, hasResources, type Page, readPages } from "../support/manual_pages.ts";
-import { openShell, type Shell } from "../support/manual_shell.ts";
+import { type Page, readPages } from "../support/manual_pages.ts";
+import { openShell } from "../support/manual_shell.ts";
+import { followPage, type HostNames, usesLab } from "./follow_page.ts";
 
 /**
  * These pages run first, because the other pages use the clusters that they create. Those that name
@@ -19,14 +19,16 @@ const FIRST = [
   "docs/start/first-cluster.md",
   "docs/clusters/scale.md",
   "docs/clusters/create.md",
-  "docs/start/quick-start.md",
 ];
+
+/** This page needs a lab of its own, which quick_start_test.ts starts. */
+const QUICK_START = "docs/start/quick-start.md";
 
 /** This page runs last, because it deletes one of those clusters. */
 const LAST = "docs/clusters/delete.md";
 
-/** Three machines for the cluster `lab`, four for `prod`, five for `edge`, and a spare one. */
-const MACHINES = 13;
+/** One machine for the cluster `lab`, four for `prod`, five for `edge`, and a spare one. */
+const MACHINES = 11;
 
 /** The example host names, and the machines of the tutorial's cluster that they stand for. */
 const HOST_NAMES = {
@@ -44,25 +46,9 @@ function withUuids(script: string): string {
     );
 }
 
-function isRunnable({ language, mark }: Block): boolean {
-  return language === "sh" && mark === "lab";
-}
-
-/** Resource examples that no command on their page applies. */
-function needsDryRun(block: Block, { blocks }: Page): boolean {
-  return hasResources(block) && block.mark !== "offline" &&
-    !blocks.some((other) => isRunnable(other) && other.text.includes(`-f ${block.fileName}`));
-}
-
-async function followPage(shell: Shell, page: Page): Promise<void> {
-  for (const block of page.blocks) {
-    const file = block.fileName ?? "example.yaml";
-    if (block.language === "yaml") await Deno.writeTextFile(join(shell.home, file), block.text);
-    if (isRunnable(block)) await shell.run(block.location, withUuids(block.text));
-    if (needsDryRun(block, page)) {
-      await shell.run(block.location, `batuta ctl apply --dry-run -f ${file}`);
-    }
-  }
+function withExampleNames(output: string): string {
+  return Object.entries(HOST_NAMES)
+    .reduce((text, [name, uuid]) => text.replaceAll(stableHostname(uuid), name), output);
 }
 
 function rank({ file }: Page): number {
@@ -76,12 +62,13 @@ Deno.test("the manual's commands and resources work in the lab", async (test) =>
   const options = `--machines ${MACHINES} --api-bind ${address} --no-download --no-kubernetes`;
   await shell.start(`batuta lab --talos 1.14.0 ${options}`).expect(/cluster "lab" is running/);
 
-  const pages = readPages().filter((page) =>
-    page.blocks.some((block) => isRunnable(block) || needsDryRun(block, page))
-  ).toSorted((a, b) => rank(a) - rank(b));
+  const names: HostNames = { toLab: withUuids, toManual: withExampleNames };
+  const pages = readPages().filter((page) => usesLab(page) && page.file !== QUICK_START).toSorted((
+    a,
+    b,
+  ) => rank(a) - rank(b));
   ok(FIRST.every((file, index) => pages[index]?.file === file));
   for (const page of pages) {
-    const passed = await test.step(page.file, () => followPage(shell, page));
-    if (!passed && FIRST.includes(page.file)) break;
+    await test.step(page.file, () => followPage(shell, page, names));
   }
 });

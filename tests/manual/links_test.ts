@@ -15,10 +15,13 @@ function headings({ prose }: Page): string[] {
 }
 
 function links({ file, prose }: Page): { target: string; fragment: string | undefined }[] {
-  return Array.from(prose.matchAll(/\]\((?![a-z]+:)([^)#\s]*)(?:#([^)]*))?\)/g), (match) => ({
-    target: match[1] ? join(dirname(file), match[1]) : file,
-    fragment: match[2],
-  }));
+  return Array.from(
+    prose.matchAll(/\]\((?![a-z]+:)([^)#\s]*)(?:#([^)]*))?(?: "[^"]*")?\)/g),
+    (match) => ({
+      target: match[1] ? join(dirname(file), match[1]) : file,
+      fragment: match[2],
+    }),
+  );
 }
 
 Deno.test("every link in the manual leads to a file and a heading", () => {
@@ -69,6 +72,14 @@ Deno.test("common search terms appear in a heading of the right page, and in the
     const entries = PAGES.get("docs/README.md")?.prose.split("\n") ?? [];
     ok(entries.some((line) => line.includes(file) && pattern.test(line)), `${term} in the index`);
   }
+});
+
+Deno.test("a link to the table of limits shows a value, or is named after the table", () => {
+  const vague = [...PAGES.values()].flatMap(({ file, prose }) =>
+    Array.from(prose.matchAll(/\[([^[\]]*)\]\([./\w]*limits\.md(?:#[\w-]+)?\)/g))
+      .filter(([, text = ""]) => !/\blimits\b/i.test(text)).map(([link]) => `${file}: ${link}`)
+  );
+  deepStrictEqual(vague, []);
 });
 
 Deno.test("the README has at most 100 lines", () => {

@@ -10,7 +10,7 @@ export interface Block {
   /** `file:line`, for failure messages. */
   readonly location: string;
   readonly language: string;
-  /** The word after the language: `lab` or `offline`. */
+  /** The word after the language: `lab`, `fails`, `output` or `offline`. */
   readonly mark: string | undefined;
   /** The file name in a first-line comment such as `# patch.yaml`. */
   readonly fileName: string | undefined;
@@ -54,6 +54,16 @@ export function readPages(): Page[] {
 /** The inline code spans of a page, each on one line. */
 export function codeSpans({ prose }: Page): string[] {
   return Array.from(prose.matchAll(/`([^`]+)`/g), ([, span = ""]) => span.replace(/\s+/g, " "));
+}
+
+/** Whether a block runs in the lab. With the mark `fails`, its last command must fail. */
+export function isRunnable({ language, mark }: Block): boolean {
+  return language === "sh" && (mark === "lab" || mark === "fails");
+}
+
+/** Whether a block shows the output of the block before it. */
+export function isOutput({ mark }: Block): boolean {
+  return mark === "output";
 }
 
 /** Whether a block contains resources for `batuta ctl apply`. */

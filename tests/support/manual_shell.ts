@@ -20,13 +20,16 @@ export interface Program {
   expect(pattern: RegExp): Promise<RegExpExecArray>;
 }
 
+/** How the last command of a script must end. */
+export type Ending = "success" | "failure";
+
 /** See {@linkcode openShell}. */
 export interface Shell {
   readonly home: string;
   /** Starts a shell command that runs until the cleanup. */
   start(command: string): Program;
-  /** Runs a script, and throws with its output if a command fails. */
-  run(location: string, script: string): Promise<void>;
+  /** Runs a script, and returns its output. Throws with the output if it ends in another way. */
+  run(location: string, script: string, ending?: Ending): Promise<string>;
   /** Runs the arguments of `batuta ctl`, and returns the output and whether the command succeeded. */
   ctl(args: readonly string[]): Promise<{ output: string; isOk: boolean }>;
 }
@@ -61,15 +64,14 @@ function startProgram(
   return { child, expect };
 }
 
-async function runInShell(options: Deno.CommandOptions, location: string, script: string) {
-  const { success, stdout, stderr } = await new Deno.Command("sh", {
+async function runInShell(options: Deno.CommandOptions, script: string) {
+  const { success, stdout } = await new Deno.Command("sh", {
     ...options,
-    args: ["-exc", script],
+    args: ["-ec", `exec 2>&1\n${script}`],
     stdin: "null",
     signal: AbortSignal.timeout(TIMEOUT_MS),
   }).output();
-  const decoder = new TextDecoder();
-  ok(success, `${location} failed:\n${decoder.decode(stderr)}${decoder.decode(stdout)}`);
+  return { output: new TextDecoder().decode(stdout), isOk: success };
 }
 
 async function runInRunner(runner: Program, args: readonly string[]) {
@@ -105,15 +107,26 @@ export async function openShell(endpoint: string, cleanup: AsyncDisposableStack)
   };
   const start = (command: string): Program => startProgram(command, { cwd: home, env }, cleanup);
   const runner = start(`${deno} "$ROOT/tests/support/ctl_runner.ts"`);
-  const run = async (location: string, script: string): Promise<void> => {
+  const run: Shell["run"] = async (location, script, ending = "success") => {
     const commands = splitCommands(script);
     const needsShell = /[$|<>;&(]/.test(script.replace(/#.*/g, "")) ||
       commands.some(([program, subcommand]) => program !== "batuta" || subcommand !== "ctl");
-    if (needsShell) return await runInShell({ cwd: home, env }, location, script);
+    if (needsShell) {
+      const { output, isOk } = await runInShell({ cwd: home, env }, script);
+      ok(isOk === (ending === "success"), `${location} did not end in ${ending}:\n${output}`);
+      return output;
+    }
+    let printed = "";
     for (const words of commands) {
       const { output, isOk } = await runInRunner(runner, words.slice(2));
-      ok(isOk, `${location}: "${words.join(" ")}" failed:\n${output}`);
+      const expected = words === commands.at(-1) ? ending : "success";
+      ok(
+        isOk === (expected === "success"),
+        `${location}: "${words.join(" ")}" did not end in ${expected}:\n${output}`,
+      );
+      printed += output;
     }
+    return printed;
   };
   return { home, start, run, ctl: (args) => runInRunner(runner, args) };
 }

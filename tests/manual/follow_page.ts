@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Runs the commands of a page in a lab, and checks the output that the page shows. @module */
+
+import { ok } from "node:assert/strict";
+import { join } from "node:path";
+import { formatError } from "../../lib/base/errors.ts";
+import { findUnprinted } from "../support/manual_output.ts";
+import {
+  type Block,
+  hasResources,
+  isOutput,
+  isRunnable,
+  type Page,
+} from "../support/manual_pages.ts";
+import type { Shell } from "../support/manual_shell.ts";
+
+/** Translates between the manual's example host names and the lab's machines. */
+export interface HostNames {
+  toLab(script: string): string;
+  toManual(output: string): string;
+}
+
+/** Resource examples that no command on their page applies. */
+function needsDryRun(block: Block, { blocks }: Page): boolean {
+  return hasResources(block) && block.mark !== "offline" &&
+    !blocks.some((other) => isRunnable(other) && other.text.includes(`-f ${block.fileName}`));
+}
+
+/** Whether a page has a command or a resource for the lab. */
+export function usesLab(page: Page): boolean {
+  return page.blocks.some((block) => isRunnable(block) || needsDryRun(block, page));
+}
+
+/** Appends to the file in `BATUTA_TRANSCRIPT`, from which authors copy the output. */
+async function record(text: string): Promise<void> {
+  const file = Deno.env.get("BATUTA_TRANSCRIPT");
+  if (file) await Deno.writeTextFile(file, text, { append: true });
+}
+
+async function runBlock(shell: Shell, block: Block, names?: HostNames): Promise<string> {
+  const { location, text, mark } = block;
+  const ending = mark === "fails" ? "failure" : "success";
+  const output = await shell.run(location, names?.toLab(text) ?? text, ending);
+  return names?.toManual(output) ?? output;
+}
+
+/** Follows the whole page, so that its last commands clean up, and then throws all its errors. */
+export async function followPage(shell: Shell, page: Page, names?: HostNames): Promise<void> {
+  const errors: string[] = [];
+  const noteError = (error: unknown): string => {
+    errors.push(formatError(error));
+    return formatError(error);
+  };
+  let printed = "";
+  for (const block of page.blocks) {
+    const { location, language, text, fileName = "example.yaml" } = block;
+    if (language === "yaml") await Deno.writeTextFile(join(shell.home, fileName), text);
+    if (isRunnable(block)) {
+      printed = await runBlock(shell, block, names).catch(noteError);
+      await record(`=== ${location}\n${text}---\n${printed}\n`);
+    } else if (isOutput(block)) {
+      const passage = findUnprinted(text, printed);
+      if (passage) errors.push(`${location} shows "${passage}", but the output is:\n${printed}`);
+    } else if (needsDryRun(block, page)) {
+      await shell.run(location, `batuta ctl apply --dry-run -f ${fileName}`).catch(noteError);
+    }
+  }
+  ok(errors.length === 0, errors.join("\n\n"));
+}
