@@ -21,7 +21,7 @@ import { findSurplus, type PageSize } from "./retention.ts";
  *
  * @limit Server
  */
-const MAX_CHANGES = 5_000;
+const MAX_ENTRIES = 5_000;
 /** Size of the history of a cluster. @limit Server */
 const MAX_BYTES = 8 << 20;
 
@@ -117,7 +117,7 @@ export class ChangeHistory {
     queue.entries.set(change.number, { change, bytes });
     queue.bytes += bytes;
     for (const oldest of queue.entries.keys()) {
-      if (queue.entries.size <= MAX_CHANGES && queue.bytes <= MAX_BYTES) break;
+      if (queue.entries.size <= MAX_ENTRIES && queue.bytes <= MAX_BYTES) break;
       dequeue(queue, oldest);
     }
     this.onAdd(change);
@@ -161,7 +161,7 @@ export class ChangeHistory {
         endMs: this.#retentionMs > 0 ? (changes[0]?.timeMs ?? 0) + this.#retentionMs : -Infinity,
       }];
     });
-    const limits = { count: MAX_CHANGES, bytes: MAX_BYTES, totalBytes: this.#maxTotalBytes };
+    const limits = { count: MAX_ENTRIES, bytes: MAX_BYTES, totalBytes: this.#maxTotalBytes };
     const { ids, nextMs } = findSurplus(pages, limits, earliestMs(this.#clock));
     for (const id of ids) await removeResource(this.#state, ChangePage, id);
     this.#prunesAtMs = nextMs;
