@@ -4,6 +4,7 @@
 /** Follows the manual as a user would: its shell blocks run against one `batuta lab`. @module */
 
 import { ok } from "node:assert/strict";
+import { join } from "node:path";
 import { DEFAULT_SEED } from "../../lab/fleet/fleet.ts";
 import { hardwareOf, stableHostname } from "../../lab/hardware.ts";
 import { freeTcpPort } from "../support/ports.ts";
@@ -60,7 +61,10 @@ Deno.test("the manual's commands and resources work in the lab", async (test) =>
   const address = `127.0.0.1:${freeTcpPort()}`;
   const shell = await openShell(`http://${address}`, cleanup);
   const options = `--machines ${MACHINES} --api-bind ${address} --no-download --no-kubernetes`;
-  await shell.start(`batuta lab --talos 1.14.0 ${options}`).expect(/cluster "lab" is running/);
+  const lab = shell.start(`batuta lab --talos 1.14.0 --standalone ${options}`);
+  const [, talosconfig = ""] = await lab.expect(/adopt --talosconfig (\S+) /);
+  await Deno.copyFile(talosconfig, join(shell.home, "talosconfig"));
+  await lab.expect(/cluster "lab" is running/);
 
   const names: HostNames = { toLab: withUuids, toManual: withExampleNames };
   const pages = readPages().filter((page) => usesLab(page) && page.file !== QUICK_START).toSorted((
