@@ -39,7 +39,6 @@ import {
   type LabStatus,
 } from "./status.ts";
 import { describeStandalone, startLabStandalone } from "./standalone.ts";
-import { HELP_PATH } from "../../server/ui/files.ts";
 import { watchLab } from "./watch.ts";
 
 /** The name of the example cluster. */
@@ -316,7 +315,7 @@ function nextStepLines(options: LabOptions, endpoint: string): string[] {
     // Omit --endpoint if the client uses this server by default.
     endpoint: options.auth || endpoint === `http://${DEFAULT_API_BIND}` ? "" : endpoint,
     isThrowAway: state === "memory" || state === "sqlite",
-    quickStartUrl: `${endpoint}${HELP_PATH}start/quick-start`,
+    quickStartUrl: `${endpoint}/ui/help/start/quick-start`,
   });
 }
 
