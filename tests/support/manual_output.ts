@@ -9,7 +9,7 @@ const VARIABLE_PARTS: Readonly<Record<string, RegExp>> = {
   id: /\b[0-9a-f]{8,}\b/gi,
   host: /\btalos-\w{3}-\w{3}\b/g,
   duration: /\b(?:\d+[hms])+\b/g,
-  size: /\b[\d.]+ ?(?:B|[KM]iB)\b/g,
+  size: /\b[\d.]+ ?(?:[kM]?B|[KM]iB)\b/g,
   address: /\b127\.0\.0\.1:\d+/g,
 };
 
