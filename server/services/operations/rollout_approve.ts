@@ -14,7 +14,7 @@ import {
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { RiskReason } from "../../../resources/reasons/risk.ts";
+import { lossOfRisk } from "../../../resources/reasons/risk_losses.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
 import {
   clusterOfRisk,
@@ -35,12 +35,7 @@ import {
 } from "./rollout_target.ts";
 
 /** Consent to one of these must name its loss, so approving a whole cluster leaves them out. */
-const LOSES_DATA: readonly string[] = [
-  RiskReason.InstallDiskHasData,
-  RiskReason.ManifestDataLoss,
-  RiskReason.VolumeLockout,
-  RiskReason.VolumeRemoved,
-].map(({ code }) => code);
+const DATA_LOSSES: readonly string[] = ["disk", "data"];
 
 /** The change that acknowledges a risk. */
 export function acknowledgementOf(id: string, comment = ""): Change {
@@ -86,7 +81,7 @@ export function expandApprove(context: VerbContext, target: Target): Expansion {
   // A risk belongs to the whole configuration of its machines, and not to one of several changes.
   const isOnlyRollout = target.kind === "rollouts" && target.rollouts.some(isUnended) &&
     listRollouts(state, cluster).filter(isUnended).length === 1;
-  const losesData = waiting.some(({ code }) => LOSES_DATA.includes(code));
+  const losesData = waiting.some(({ code }) => DATA_LOSSES.includes(lossOfRisk(code).loss));
   if (!losesData && (target.kind === "cluster" || isOnlyRollout)) {
     return mergeExpansions(waiting.map(({ id, message }) => accept(id, message)));
   }

@@ -19,6 +19,9 @@ import { JoinReason } from "../../../resources/reasons/join.ts";
 import { onlyCauses } from "../../../resources/reasons/problem_text.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
+import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
+import { ConfigReason } from "../../../resources/reasons/config.ts";
+import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
 import { renderExplanation } from "./render.ts";
 import { idOf, NOW_MS, StagedCluster } from "./testing_cluster.ts";
 
@@ -163,4 +166,30 @@ Deno.test("a cluster's wait that repeats that of a machine is no second cause", 
     .wait(DisruptionReason.HookFailed("the Job fails"), "worker-1")
     .wait(DisruptionReason.HookFailed(`${WORKER}: the Job fails`));
   deepStrictEqual(await adviceOf(cluster), [["HookFailed", "fixHook"]]);
+});
+
+Deno.test("the remedy that approves a risk names the data or the change that it loses", async () => {
+  const losses = [
+    ["InstallDiskHasData", /^disk: .*install disk/],
+    ["VolumeLockout", /^disk: .*volume/],
+    ["VolumeRemoved", /^disk: .*volume/],
+    ["ManifestDataLoss", /^data: .*objects/],
+    ["ConfigDrift", /^protection: .*outside this server/],
+  ] as const;
+  for (const [code, expected] of losses) {
+    const risks = [{ id: "prod-1", code, verdict: RiskVerdict.UNACKNOWLEDGED }];
+    const [problem] = await new StagedCluster().put(ClusterRiskStatus, "prod", { spec: { risks } })
+      .wait(storedReason(code, "a risk"), "worker-1").explain();
+    const approval = problem?.remedies.at(-1);
+    match(`${approval?.loss}: ${approval?.loses}`, expected);
+  }
+});
+
+Deno.test("a member in maintenance mode is booted from its disk before it is replaced", async () => {
+  const cluster = new StagedCluster().wait(ConfigReason.ConfigLost(), "worker-1");
+  deepStrictEqual(await adviceOf(cluster), [[
+    "ConfigLost",
+    "bootFromDisk",
+    `machine replace ${WORKER}`,
+  ]]);
 });

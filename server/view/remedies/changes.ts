@@ -26,7 +26,7 @@ import { isConnected } from "../fleet/row.ts";
 import { type Advisor, MAX_COMMANDS, type Situation } from "./situation.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
-import { RiskReason } from "../../../resources/reasons/risk.ts";
+import { lossOfRisk } from "../../../resources/reasons/risk_losses.ts";
 
 /** The changes that can be undone, by their names in a sentence and in a command. */
 const UNDOABLE: Partial<Record<Kind, { readonly noun: string; readonly word?: string }>> = {
@@ -152,9 +152,7 @@ export function approveRisks({ reader, cluster, code }: Situation): Remedy[] {
       commandRemedy(
         "Accept the risk, if you want its consequence.",
         ["rollout", "approve", id],
-        code === RiskReason.InstallDiskHasData.code
-          ? { loss: "disk", loses: "the data on the install disk" }
-          : { loss: "protection", loses: "the protection against this risk, for this change" },
+        lossOfRisk(code),
         machines.map((machine) => ({ id: machine })),
       )
     );

@@ -196,7 +196,11 @@ const ADVISORS: { readonly [Name in Code]?: readonly Advisor[] } = {
   MachineCopied: [fix("powerOff", "Switch off the machine that runs the copy of the disk.")],
   NodeTokenMismatch: [readmit],
   HardwareMismatch: [readmit],
-  ConfigLost: [replaceMachines, continueReplacement],
+  ConfigLost: [
+    fix("bootFromDisk", "Remove the boot media, and boot the machine from its disk."),
+    replaceMachines,
+    continueReplacement,
+  ],
   ConfigRollbackOverdue: [powerCycle],
   NoInstallDisk: [emptyDisk],
   InstallDiskHasData: [emptyDisk, approveRisks],

@@ -104,6 +104,8 @@ const MANUAL_STEPS: Readonly<Record<ManualStep, Step>> = {
   powerOff: decline,
   fixWorkload: decline,
   fixHook: decline,
+  bootFromDisk: decline,
+  fixEtcd: decline,
   fixRegistry: decline,
   raiseEtcdQuota: decline,
   restoreAddress: decline,
