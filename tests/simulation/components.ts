@@ -79,6 +79,10 @@ export class Components {
   failsHealthCheck = false;
   /** False keeps new static pods from starting. */
   startsPods = true;
+  /** etcd exits at its start, from the next boot on. */
+  hasCorruptEtcdData = false;
+  /** A kubelet registers its Node only when it starts. */
+  isNodeDeleted = false;
   readonly #node: string;
   readonly #isControlPlane: boolean;
   readonly #chance: Chance;
@@ -108,9 +112,11 @@ export class Components {
     const [nowMs, { etcd }] = [this.#nowMs, this.#flags];
     const startedMs = nowMs + 500 + this.#chance.below(4_000);
     const etcdMs = nowMs + REAL_MS.etcdFirstHealthCheck + this.#chance.below(4_000);
+    const etcdCrashes = this.hasCorruptEtcdData || isFatal("etcd", etcd);
+    this.isNodeDeleted = false;
     this.#boot = {
       startedMs: nowMs,
-      etcdHealthyMs: !this.#isControlPlane ? nowMs : isFatal("etcd", etcd) ? Infinity : etcdMs,
+      etcdHealthyMs: !this.#isControlPlane ? nowMs : etcdCrashes ? Infinity : etcdMs,
       isDefective,
       kubelet: { ...this.#define("kubelet"), specMs: nowMs, startedMs },
       manifests: new Map(),
@@ -166,6 +172,7 @@ export class Components {
       const startedMs = nowMs + REAL_MS.serviceStop;
       boot.kubelet = { ...this.#define("kubelet"), specMs: nowMs, startedMs };
       boot.nextPodPollMs = startedMs;
+      this.isNodeDeleted = false;
     }
     if (!this.#isControlPlane || !this.isEtcdHealthy || !this.startsPods) return;
     for (const name of CONTROL_PLANE_PODS) {
@@ -194,6 +201,7 @@ export class Components {
   }
 
   #post(boot: Boot): void {
+    if (this.isNodeDeleted) return;
     this.#postedKubeletImage = boot.kubelet.image;
     if (this.#nowMs - this.#leaseRenewedMs >= REAL_MS.nodeLeaseRenewal) {
       this.#leaseRenewedMs = this.#nowMs;

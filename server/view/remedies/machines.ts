@@ -5,6 +5,9 @@
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
+import { etcdFaultOf, isEtcdMember } from "../../../controllers/safety/etcd/etcd_health.ts";
+import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { subcommandToEndDrain } from "../../../resources/maintenance/drains.ts";
@@ -28,7 +31,33 @@ function isDown(machine: Row): boolean {
 /** Every way to end the outage of those machines that are down. */
 export async function repairMachines(situation: Situation): Promise<Remedy[]> {
   const down = { ...situation, machines: situation.machines.filter(isDown) };
-  return [...powerOn(down), ...restart(down), ...skipWorkers(down), ...await replaceMachines(down)];
+  const withoutEtcd = down.machines.filter((machine) => hasBootedWithoutEtcd(situation, machine));
+  const others = { ...down, machines: down.machines.filter((one) => !withoutEtcd.includes(one)) };
+  return [
+    ...powerOn(down),
+    ...withoutEtcd.map(fixEtcd),
+    ...restart(others),
+    ...skipWorkers(down),
+    ...await replaceMachines(down),
+  ];
+}
+
+/** Whether a member's etcd has not started in a whole boot, beside a quorum. A reboot would repeat that. */
+function hasBootedWithoutEtcd({ reader }: Situation, machine: Row): boolean {
+  const member = peekResource(reader, ClusterMachineStatus, machine.id);
+  if (member?.spec.stage !== Stage.BOOTING) return false;
+  const isOverdue = machine.cause?.code === MachineReason.MachineUnhealthy.code;
+  const isFailing = isEtcdMember(member) && etcdFaultOf(member) !== "";
+  return isOverdue && isFailing && hasQuorumWithout(reader, machine);
+}
+
+function fixEtcd(machine: Row): Remedy {
+  const description =
+    `Fix the error that has kept etcd from starting since ${
+      namesOf(machine)
+    } booted, and reboot it. ` +
+    "If etcd's log reports corrupt data, replace the machine.";
+  return manualRemedy(description, "fixEtcd", NO_LOSS, [machine]);
 }
 
 /** The same for the control planes, unless they are only rebooting. */

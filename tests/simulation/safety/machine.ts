@@ -233,7 +233,10 @@ export class Machine {
 
   /** Erases the volume of etcd, and reboots. */
   wipeEtcd(): void {
-    this.#goDown("rebooting", 3_000, () => this.member = undefined);
+    this.#goDown("rebooting", 3_000, () => {
+      this.member = undefined;
+      if (this.components !== undefined) this.components.hasCorruptEtcdData = false;
+    });
   }
 
   /** After it has replied, the machine still looks healthy for a moment. */

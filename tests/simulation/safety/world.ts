@@ -175,7 +175,7 @@ export class World {
       const { id, components } = machine;
       if (!hasApi || !machine.isServing || components === undefined) continue;
       const known = nodes.get(id);
-      if (known?.components === components) continue;
+      if (known?.components === components || components.isNodeDeleted) continue;
       // A kubelet takes over the Node with its name.
       const node = new Node(machine, components);
       node.isCordoned = known?.isCordoned ?? false;

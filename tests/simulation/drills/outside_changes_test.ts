@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier full
+// Drills in which a running machine is damaged without the server's knowledge.
+
+import assert from "node:assert/strict";
+import { parseConfig } from "../safety/configs.ts";
+import { drill } from "./drill.ts";
+
+drill("a power cut has corrupted the data of one etcd member", (fixture) => {
+  const machine = fixture.machine("cp-2");
+  assert(machine.components);
+  fixture.world.fault("corrupt etcd data", machine.hostname);
+  machine.components.hasCorruptEtcdData = true;
+  machine.cutPower(10_000);
+});
+
+drill("a control plane was reset with talosctl", (fixture) => fixture.resetByHand("cp-2"));
+
+drill("the Node of a worker was deleted with kubectl", (fixture) => {
+  const { id, components } = fixture.machine("worker-2");
+  assert(components);
+  fixture.world.fault("deleted Node", id);
+  components.isNodeDeleted = true;
+  fixture.world.nodes.delete(id);
+});
+
+drill("a healthy etcd member was removed with talosctl", (fixture) => {
+  const { id, member } = fixture.machine("cp-2");
+  assert(member);
+  fixture.world.fault("removed etcd member", id);
+  fixture.world.etcd.remove(member.id);
+});
+
+drill("a kubelet was broken with talosctl patch", async (fixture) => {
+  await fixture.patch("logging", 'machine: {kubelet: {extraArgs: {v: "2"}}}');
+  await fixture.wait(10);
+  const machine = fixture.machine("worker-2");
+  assert(machine.config);
+  fixture.world.fault("configuration edited by hand", machine.id);
+  const edited = machine.config.text.replace(/\bv: /, "no-such-flag: ");
+  machine.apply(parseConfig(new TextEncoder().encode(edited)));
+});
