@@ -81,6 +81,7 @@ export const DisruptionRequest = defineResource({
       powerCycle: PROCEDURE,
       outOfService: PROCEDURE,
       now: readBy("disruption.ClusterDisruptionsController"),
+      respectedPauses: readBy("disruption.ClusterDisruptionsController"),
       overridesLock: readBy("disruption.ClusterDisruptionsController"),
       dataDisks: readBy("config.ClusterMachineConfigStatusController"),
     },

@@ -42,7 +42,8 @@ export type HoldKind =
   | "stagedStop";
 
 const LOCKS = ["clusterLock", "machineLock"] as const;
-const PAUSES = ["pause", "globalPause"] as const;
+/** The pauses of a whole cluster. */
+export const PAUSES = ["pause", "globalPause"] as const;
 
 /** The holds that apply to each action, in the order in which they are reported. */
 const ACTIONS = {
@@ -95,7 +96,9 @@ const CONFIGURING: readonly string[] = ["config", "kubernetes", "rotation"] sati
 export type HeldAction = keyof typeof ACTIONS;
 
 /** The overrides of a user's request. */
-export type Overrides = { readonly [Name in keyof typeof OVERRIDES]?: boolean };
+export type Overrides = { readonly [Name in keyof typeof OVERRIDES]?: boolean } & {
+  readonly respectedPauses?: readonly string[];
+};
 
 /** The stored sources of one cluster's holds. */
 export interface HoldState {
@@ -230,6 +233,7 @@ const EVALUATORS: Record<HoldKind, (state: HoldState, query: Query) => Evaluatio
 };
 
 function isOverridden(kind: HoldKind, { overrides = {} }: Query): boolean {
+  if (overrides.respectedPauses?.includes(kind)) return false;
   return Object.entries<readonly HoldKind[]>(OVERRIDES)
     .some(([name, kinds]) => overrides[name as keyof Overrides] && kinds.includes(kind));
 }

@@ -6,7 +6,7 @@ import { create } from "@bufbuild/protobuf";
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { listedNames } from "../../../lib/base/words.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
-import { draftOf, newMetadata } from "../../../lib/cosi/typed.ts";
+import { draftOf, newMetadata, peekResource } from "../../../lib/cosi/typed.ts";
 import {
   DisruptionPurpose,
   MachineDisruptionSpec_Step,
@@ -23,7 +23,7 @@ import {
   GlobalPause,
 } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
-import { printTime } from "../../../resources/maintenance/hold.ts";
+import { endMsOf, printTime } from "../../../resources/maintenance/hold.ts";
 import {
   describeRollout,
   kindOfChange,
@@ -40,6 +40,7 @@ import {
   editMaintenance,
   type Note,
   noteOn,
+  readMaintenance,
 } from "./rollout_maintenance.ts";
 import {
   canLeaveOut,
@@ -54,11 +55,20 @@ import {
 
 const MAX_NAMES = 10;
 
+/** A pause asks no question, so it never ends before an existing pause of its target. */
 function pauseOf(
-  { request: { reason, until }, author }: VerbContext,
+  { request: { reason, until }, author, nowMs }: VerbContext,
+  existing: MaintenancePause | undefined,
   except: string[] = [],
 ): MaintenancePause {
-  return create(MaintenancePauseSchema, { reason, until, author, except });
+  const pause = create(MaintenancePauseSchema, { reason, until, author, except });
+  if (existing === undefined || endMsOf(existing) <= nowMs) return pause;
+  const keepsReason = reason === "" && existing.reason !== "" && !existing.isAutomatic;
+  return {
+    ...pause,
+    ...keepsReason && { reason: existing.reason, author: existing.author },
+    ...endMsOf(existing) > endMsOf(pause) && { until: existing.until },
+  };
 }
 
 /** The machines whose change has begun. A pause stops their next call, but undoes none. */
@@ -95,7 +105,7 @@ export function expandGlobalPause(context: VerbContext, isPaused: boolean): Expa
   context.requireOperator();
   const ref = refOf(GlobalPause, GLOBAL_PAUSE_ID);
   const stored = context.state.peek(ref)?.metadata;
-  const pause = pauseOf(context);
+  const pause = pauseOf(context, peekResource(context.state, GlobalPause, ref.id)?.spec.pause);
   const resource = draftOf(GlobalPause, stored ?? newMetadata(GlobalPause, ref.id), {
     spec: { pause },
   });
@@ -115,7 +125,7 @@ export function expandGlobalPause(context: VerbContext, isPaused: boolean): Expa
   const notes = [
     say(
       `Pauses all clusters, repairs, release channels and git sources${
-        describeEnd(pause)
+        describeEnd(context, pause)
       }. Backups and access go on.`,
     ),
     ...inFlight.length > 0 ? inFlight : [say("No machine is being changed.")],
@@ -123,8 +133,12 @@ export function expandGlobalPause(context: VerbContext, isPaused: boolean): Expa
   return { changes, notes, isForced: true };
 }
 
-function describeEnd({ until }: MaintenancePause): string {
-  return until ? ` until ${printTime(timestampMs(until))}` : "";
+function describeEnd({ request }: VerbContext, pause: MaintenancePause): string {
+  const end = pause.until ? ` until ${printTime(timestampMs(pause.until))}` : "";
+  const isLonger = request.until !== undefined && endMsOf(pause) > timestampMs(request.until);
+  return isLonger
+    ? `${end || " without an end"}, as before; to shorten a pause, resume it first`
+    : end;
 }
 
 /** Pauses a cluster, or some of its rollouts. */
@@ -148,12 +162,12 @@ export function expandPause(context: VerbContext, target: Target): Expansion {
       "invalidArgument",
     );
   });
-  const pause = pauseOf(context, [...new Set(except)]);
+  const pause = pauseOf(context, readMaintenance(context, id).pause, [...new Set(except)]);
   // A pause that replaces another one can release machines, which only a full plan lists.
   return {
     changes: editMaintenance(context, id, { pause }),
     notes: [
-      noteOn(id, `Pauses cluster ${id}${describeEnd(pause)}.`),
+      noteOn(id, `Pauses cluster ${id}${describeEnd(context, pause)}.`),
       ...describeInFlight(context, id),
     ],
     isForced: except.length === 0,
@@ -169,10 +183,16 @@ function pauseRollouts(
     throw refuse(context, "only the pause of a cluster has exceptions", "invalidArgument");
   }
   if (rollouts.length === 0) throw refuse(context, "the rollout has ended");
-  const pause = pauseOf(context);
+  const [longest] = readMaintenance(context, cluster).rollouts
+    .filter(({ rollout }) => rollouts.some(({ stored }) => stored.id === rollout))
+    .flatMap(({ pause }) => pause ?? []).sort((a, b) => endMsOf(b) - endMsOf(a));
+  const pause = pauseOf(context, longest);
   const notes = rollouts.map((each) => {
     const others = isInseparable(context, each) ? " Other configuration changes wait too." : "";
-    return noteOn(cluster, `Pauses ${describeRollout(each)}${describeEnd(pause)}.${others}`);
+    return noteOn(
+      cluster,
+      `Pauses ${describeRollout(each)}${describeEnd(context, pause)}.${others}`,
+    );
   });
   return {
     changes: editMaintenance(context, cluster, {

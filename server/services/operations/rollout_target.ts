@@ -64,7 +64,7 @@ export type Target =
     | {
       readonly kind: "rollouts";
       readonly rollouts: readonly NamedRollout[];
-      readonly isById: boolean;
+      readonly namedBy: "id" | "kind" | "patch";
     }
     | {
       readonly kind: "machine";
@@ -227,7 +227,9 @@ function findRollouts(
   };
   const rollouts = all.filter(isWanted);
   if (rollouts.length > 0) {
-    return { kind: "rollouts", cluster, rollouts, isById: rollouts[0]?.stored.id === wanted };
+    const isId = rollouts[0]?.stored.id === wanted;
+    const namedBy = isRollout(wanted) ? "kind" : isId ? "id" : "patch";
+    return { kind: "rollouts", cluster, rollouts, namedBy };
   }
   const choices = listChoices(context, id, all);
   const history = `"${ctl("history", "--cluster", id)}" lists earlier changes`;

@@ -82,14 +82,17 @@ function isUpgrade({ change: { kind } }: NamedRollout): boolean {
 /** A repeated command must neither bring the bad change back, nor go on to undo an older one. */
 function chooseRollouts(context: VerbContext, target: Target): readonly NamedRollout[] {
   const [{ state, request }, { id }] = [context, target.cluster.metadata];
-  if (target.kind === "rollouts" && target.isById) return target.rollouts;
+  if (target.kind === "rollouts" && target.namedBy === "id") return target.rollouts;
   const all = target.kind === "rollouts" ? target.rollouts : listRollouts(state, id);
   const failed = all.filter((each) => hasFailed(each) && !isUndo(state, each));
   if (failed.length > 0) return failed;
   const unended = all.filter(isUnended);
   const latest = all.at(-1);
+  // A patch that the user names, and an unfinished change, are not found by going further back.
+  const mayReachBack = target.kind !== "rollouts" ||
+    target.namedBy === "kind" && unended.length === 0;
   const isRepeated = latest !== undefined && isUndo(state, latest) ||
-    target.kind === "cluster" && wasLastWithdrawn(state, id);
+    mayReachBack && wasLastWithdrawn(state, id);
   if (request.selector !== "" && (isRepeated || unended.length === 0)) return [];
   if (isRepeated) {
     const choices = listChoices(context, id, all);
