@@ -179,12 +179,16 @@ function findNamed(context: VerbContext): Target {
   );
 }
 
-function nodeNameOf({ view }: VerbContext, id: string): string {
-  return view.peek(refOf(ClusterMachineStatus, id))?.metadata.labels[LABEL_NODE_NAME] ||
-    peekResource(view, MachineStatus, id)?.spec.network?.hostname || id;
+function hostnameOf({ view }: VerbContext, id: string): string | undefined {
+  return peekResource(view, MachineStatus, id)?.spec.network?.hostname || undefined;
 }
 
-/** The member with this UUID or node name, in one cluster or in any. */
+function nodeNameOf(context: VerbContext, id: string): string {
+  return context.view.peek(refOf(ClusterMachineStatus, id))?.metadata.labels[LABEL_NODE_NAME] ||
+    hostnameOf(context, id) || id;
+}
+
+/** The member with this UUID, node name or host name, in one cluster or in any. */
 export function findNode(
   context: VerbContext,
   word: string,
@@ -197,7 +201,9 @@ export function findNode(
     cluster ? { [LABEL_CLUSTER]: cluster } : {},
   )
     .filter(({ metadata: { id } }) =>
-      id === wanted || nodeNameOf(context, id).toLowerCase() === wanted
+      [id, nodeNameOf(context, id), hostnameOf(context, id)].some((name) =>
+        name?.toLowerCase() === wanted
+      )
     );
   if (found.length <= 1) return found[0];
   const choices = found.map(({ metadata: { id, labels } }) => `${id} in ${labels[LABEL_CLUSTER]}`);

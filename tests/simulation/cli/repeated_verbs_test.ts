@@ -76,3 +76,13 @@ Deno.test("a repeated undo leaves the earlier patch alone", async () => {
   }
   match((await fixture.run(["rollout", "undo", "one/good"])).output, /Undoes patch good/);
 });
+
+Deno.test("a worker whose Node has another name is skipped by its host name", async () => {
+  await using fixture = await startFixture(SMALL);
+  await fixture.ctl("rollout skip WORKER-1");
+  await fixture.ctl("rollout skip worker-1");
+  await fixture.patch("newer", labelPatch("newer"));
+  await fixture.wait(2);
+  const skipped = fixture.world.machines.filter(({ config }) => !config?.text.includes("newer"));
+  deepStrictEqual(skipped.map(({ hostname }) => hostname), ["worker-1"]);
+});

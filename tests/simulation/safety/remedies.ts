@@ -105,7 +105,7 @@ const MANUAL_STEPS: Readonly<Record<ManualStep, Step>> = {
   fixWorkload: decline,
   fixHook: decline,
   bootFromDisk: decline,
-  fixEtcd: decline,
+  fixEtcd: powerCycle,
   fixRegistry: decline,
   raiseEtcdQuota: decline,
   restoreAddress: decline,
