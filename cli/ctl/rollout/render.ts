@@ -63,7 +63,9 @@ export function listAdvice({ obstacle, phase, actions }: Operation): string[] {
     ...obstacle.reason.includes(error) ? [] : [`Error: ${error}`],
     ...obstacle.incident?.patches.flatMap(({ advice }) => advice || []) ?? [],
     ...obstacle.nextStep ? [`Next step: ${obstacle.nextStep}`] : [],
-    ...actions.map(({ label, command }) => `${label}: ${command}`),
+    ...actions.filter(({ kind }) => kind !== "pause-rollout").map(({ label, command }) =>
+      `${label}: ${command}`
+    ),
   ].map(oneLine);
 }
 

@@ -555,7 +555,7 @@ export type Operation_Action = Message<"batuta.Operation.Action"> & {
    * "uncordon", "return-to-service", "cancel-reboot": call MachineOperationService for each
    * target, a machine's UUID.
    * "unlock-cluster": remove the cluster's lock.
-   * "skip", "start-now", "resume-rollout", "resume-all", "undo": see `operation`.
+   * "skip", "start-now", "pause-rollout", "resume-rollout", "resume-all", "undo": see `operation`.
    * A client shows `command` for a kind that it does not know.
    *
    * @generated from field: string kind = 1;

@@ -22,7 +22,7 @@ import { findHold, isPause } from "../../../resources/maintenance/hold.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
-import { patchOfChange } from "../../../controllers/shared/recorded_rollouts.ts";
+import { describeRollout, patchOfChange } from "../../../controllers/shared/recorded_rollouts.ts";
 import { commandOfVerb, type VerbRequest } from "../../../resources/rollout/verbs.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { listDrained, subcommandToEndDrain } from "../../../resources/maintenance/drains.ts";
@@ -186,6 +186,26 @@ function listSkips({ view }: ProgressFacts, { kind, machines }: Operation): Draf
     }));
 }
 
+/** Also offered for a waiting rollout, which then stays behind when the cluster resumes. */
+function listRolloutPauses(facts: ProgressFacts, operation: Operation): Draft[] {
+  if (operation.phase !== "progressing" && operation.phase !== "paused") return [];
+  const { id } = facts.cluster.metadata;
+  const { paused = [] } = peekHolds(facts.state, id).rollouts ?? {};
+  return facts.rollouts.flatMap((each) => {
+    const name = each.stored?.id ?? "";
+    if (!each.isOpen || !operation.rollouts.includes(name)) return [];
+    const subject = operation.rollouts.length === 1 ? "this rollout" : describeRollout(each);
+    const target = `${id}/${name}`;
+    if (!paused.some(({ rollout }) => rollout === name)) {
+      return verbAction("pause-rollout", `Pause only ${subject}`, { verb: "pause", target });
+    }
+    const isRemedy = operation.obstacle?.code === RolloutReason.RolloutPaused.code;
+    return isRemedy
+      ? []
+      : verbAction("resume-rollout", `Resume ${subject}`, { verb: "resume", target });
+  });
+}
+
 /** The actions of an operation whose phase and blocker are known. */
 export function listActions(facts: ProgressFacts, operation: Operation): Action[] {
   const { kind, phase, obstacle } = operation;
@@ -202,5 +222,6 @@ export function listActions(facts: ProgressFacts, operation: Operation): Action[
       : [],
     ...ofOperation(facts, operation).map((draft) => ({ ...draft, isRemedy: isFailure })),
     ...listSkips(facts, operation).slice(0, MAX_OF_KIND),
+    ...listRolloutPauses(facts, operation).slice(-MAX_OF_KIND),
   ].map((draft) => create(ActionSchema, draft));
 }

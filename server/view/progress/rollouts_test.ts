@@ -129,7 +129,12 @@ Deno.test("a patch shows its author, its canary with each check, and the queued 
   ]);
   strictEqual(operation.machines[0].checks[1]?.statement, "The machine resolves example.com");
   // The canary is not connected, so it can be skipped before any timeout.
-  deepStrictEqual(actions, ["rollout pause prod", "rollout undo prod/r0", "rollout skip w2"]);
+  deepStrictEqual(actions, [
+    "rollout pause prod",
+    "rollout undo prod/r0",
+    "rollout skip w2",
+    "rollout pause prod/r0",
+  ]);
   deepStrictEqual(patches, ["progressing: rolling out, on 0 of 3 machines"]);
 });
 

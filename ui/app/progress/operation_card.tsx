@@ -33,6 +33,7 @@ const MAX_FAULTS = 5;
 
 const ICONS: Readonly<Record<string, IconName>> = {
   "pause": "pause",
+  "pause-rollout": "pause",
   "resume": "play",
   "resume-all": "play",
   "resume-rollout": "play",
@@ -69,19 +70,24 @@ function useOffers(cluster: string): (offer: Offer) => Action[] {
   };
 }
 
+function groupOf({ kind, isRemedy }: Offer): "remedies" | "common" | "rare" {
+  if (isRemedy) return "remedies";
+  return kind === "pause-rollout" ? "rare" : "common";
+}
+
 /** Renders an operation as a card. */
 export function OperationCard({ cluster, operation, secondsLeft, links, controlOf }: CardProps) {
   const { kind, title, phase, detail, changes, machines, obstacle, actions } = operation;
   const buttonsOf = useOffers(cluster);
   const named = useNamesIn([detail]);
-  const remedies = actions.filter(({ isRemedy }) => isRemedy);
+  const { remedies = [], common = [], rare = [] } = Object.groupBy(actions, groupOf);
   const isAtRest = phase === "watching" || phase === "queued";
   const list = <MachineList operation={operation} controlOf={controlOf} />;
   return (
     <Card
       title={title}
       summary={<Badge pill tone={toneOfPhase(phase)}>{describePhase(phase)}</Badge>}
-      actions={[...actions.filter(({ isRemedy }) => !isRemedy).flatMap(buttonsOf), ...links]}
+      actions={[...common.flatMap(buttonsOf), ...links, ...rare.flatMap(buttonsOf)]}
       buttons={3}
     >
       <div className="rollout-facts">
