@@ -152,8 +152,8 @@ function finish(command: CommandUnknownOpts, words: readonly string[] = []): Com
   command.configureHelp({ ...WITHOUT_ALIASES, ...command.configureHelp() });
   hideFormerSpellings(command, words);
   for (const child of command.commands) finish(child, [...words, child.name()]);
-  addNow(command, words.join(" "));
   if (command.commands.length === 0) addWait(command, words.join(" "));
+  addNow(command, words.join(" "));
   if (command.commands.length > 0 || command.options.some(({ long }) => long === "--yes")) {
     return command;
   }

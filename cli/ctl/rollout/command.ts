@@ -198,7 +198,10 @@ export function addWait(command: CommandUnknownOpts, words: string): void {
 /** The commands that write patches, and get `--now` from a hook. */
 const PATCH_WRITES = ["patch create", "patch edit", "patch delete"];
 
-/** Gives `--now` to a command that starts one rollout. Its hook must precede that of `--wait`. */
+/**
+ * Gives `--now` to a command that starts one rollout. Call it after {@linkcode addWait}: the change
+ * must start before the wait, and Commander runs `postAction` hooks in reverse order.
+ */
 export function addNow(command: CommandUnknownOpts, words: string): void {
   if (![...PATCH_WRITES, "cluster upgrade"].includes(words)) return;
   command.option("--now", "start this change, and no other, outside the maintenance windows");

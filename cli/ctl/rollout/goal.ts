@@ -44,15 +44,18 @@ export function settledGoal(
   scope: Scope,
   untilMs: number,
   patches: readonly string[] = [],
-  /** The command had `--now`, so the changes that wait for a window are not its own. */
+  /** The command had `--now`, so it does not wait for other changes that wait for a window. */
   isUrgent = false,
 ): Required<Goal> {
   const isInScope = (kind: string): boolean =>
     isRollout(kind) || (scope === "all" && kind !== "manifests");
+  const isOvertaken = (operation: Operation): boolean =>
+    isUrgent && waitsForWindow(operation) &&
+    !operation.changes.some(({ id }) => patches.includes(id));
   const awaited = ({ operations }: ClusterProgress) =>
     operations.filter((one) =>
       one.phase !== "watching" && isInScope(one.kind) && !isOtherRollback(one, patches)
-    ).filter((one) => !isUrgent || !waitsForWindow(one));
+    ).filter((one) => !isOvertaken(one));
   const manifests = ({ blockers }: ClusterProgress) =>
     blockers.filter(({ kind }) => scope === "all" && kind === Blocker.MANIFESTS);
   return {
@@ -73,7 +76,9 @@ function waitsForWindow({ phase, obstacle }: Operation): boolean {
 
 /** The last line of a wait. Rollouts go on without locked machines, and it names them. */
 export function describeSettled(cluster: string, progress: ClusterProgress): string {
-  const held = progress.operations.find(({ phase }) => phase === "rolled-back");
+  const held = progress.operations.find(({ kind, phase }) =>
+    phase === "rolled-back" || (phase === "paused" && isRollout(kind))
+  );
   if (held) {
     return oneLine(`the change is rolled out in cluster ${cluster}; still held: ${held.headline}`);
   }

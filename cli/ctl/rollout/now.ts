@@ -2,7 +2,7 @@
 
 /** `--now` of the commands that start a rollout: `rollout resume --now` right after their write. @module */
 
-import { CodedError } from "../../../lib/base/errors.ts";
+import { CodedError, codeOf } from "../../../lib/base/errors.ts";
 import { ctl } from "../../../lib/base/shell.ts";
 import type { Operation } from "../../../proto/gen/batuta/progress_pb.ts";
 import type { Server } from "../answers.ts";
@@ -27,19 +27,25 @@ export async function startNow(
   const names = new Set(
     progress.operations.filter(({ phase }) => phase !== "watching").flatMap(namesOf),
   );
-  if (names.size === 0) {
-    const advice = `if it waits, run "${ctl("rollout", "resume", cluster, "--now")}"`;
-    const text = `The change is stored, but has no rollout in cluster "${cluster}"; ${advice}`;
-    if (outcome !== "reached") throw new CodedError("deadlineExceeded", text);
-    console.error(text);
-  }
-  for (const name of names) {
-    printEffects(
-      await applyChanges(
-        server.channel,
-        operationOfVerb("resume", `${cluster}/${name}`, { now: true }),
-      ),
-    );
+  const results = await Array.fromAsync(
+    names,
+    (name) => startRollout(server, `${cluster}/${name}`),
+  );
+  if (results.includes(true)) return;
+  const advice = `if it waits, run "${ctl("rollout", "resume", cluster, "--now")}"`;
+  const text = `The change is stored, but has no rollout in cluster "${cluster}"; ${advice}`;
+  if (outcome !== "reached") throw new CodedError("deadlineExceeded", text);
+  console.error(text);
+}
+
+/** Returns false if there is no such rollout. */
+async function startRollout({ channel }: Server, target: string): Promise<boolean> {
+  try {
+    printEffects(await applyChanges(channel, operationOfVerb("resume", target, { now: true })));
+    return true;
+  } catch (error) {
+    if (codeOf(error) !== "notFound") throw error;
+    return false;
   }
 }
 
@@ -51,7 +57,8 @@ export function startPatchesNow(options: ConnectOptions): Promise<void> {
       await startNow(
         { state, channel },
         cluster,
-        ({ changes }) => changes.flatMap(({ id }) => patches.includes(id) ? id : []),
+        // An operation names a deleted patch only if the history has the deletion.
+        ({ kind }) => kind === "config" ? patches : [],
       );
     }
   });

@@ -74,7 +74,9 @@ export async function runOnServer(
   const operation = operationOfVerb(verb, target, options);
   const { question, result } = WORDS[verb];
   if (verb === "pause" && !options.dryRun && !options.except) {
-    printEffects(await applyChanges(channel, operation));
+    const plan = await applyChanges(channel, operation);
+    // A pause does not wait for a forecast, and has no effect that one would add.
+    printEffects({ ...plan, preview: plan.preview && { ...plan.preview, complete: true } });
     return console.log(result);
   }
   let work: ServerOperation | Change[] = operation;

@@ -24,7 +24,7 @@ import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { nameOf, withNames } from "../../../resources/cluster/upgrade_summary.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
-import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
+import { AppliedPatches, ConfigRollback } from "../../../resources/config/config_rollback.ts";
 import {
   ClusterProbeStatus,
   ConfigVerification,
@@ -44,8 +44,10 @@ import {
   RiskPolicy,
 } from "../../../resources/risk/risk.ts";
 import { hasChanged } from "../../../resources/rules.ts";
+import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 import { ClusterSite } from "../../../resources/site/site.ts";
 import { StagedWrites } from "../../../resources/staged_upgrades/staged_writes.ts";
+import { lacksOnlyOtherPatches } from "./waiting_patches.ts";
 import { progressOfWrite, type StagedWrite } from "./writes.ts";
 import { CONFIG_INPUTS, hashUserInputs } from "../../config/generate/config_inputs.ts";
 import {
@@ -63,7 +65,7 @@ import { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
 export const CHANGE_TYPES = [
   ...[ClusterMachineConfig, ClusterMachineConfigStatus, MachineSet, MachineSetSlots],
   ...[ConfigRollback, HealthGateFailure, RolloutWatch, ClusterRiskStatus, RiskPolicy],
-  ...[ClusterProbeStatus, ConfigVerification],
+  ...[ClusterProbeStatus, ConfigVerification, AppliedPatches, MachineRolloutStatus],
   ...[ClusterSite, ConfigPatch, StagedWrites],
 ];
 
@@ -97,7 +99,7 @@ export function withChange(seen: Observation, cluster: string, facts: ChangeFact
       isRepair: change.repairs.includes(cluster),
       isGenerated: facts.generated?.has(cluster) === true,
       failure: (sinceMs) => findFailure(state, cluster, sinceMs),
-      rollout: (sinceMs) => rolloutOf(state, cluster, sinceMs),
+      rollout: (sinceMs) => rolloutOf(facts, cluster, sinceMs),
       isUntested: () =>
         peekResource(state, RiskPolicy, RISK_POLICY_ID)?.spec.confirmUntestedChanges === true &&
         listResources(state, ConfigVerification, { [LABEL_CLUSTER]: cluster })
@@ -153,7 +155,8 @@ export function findFailure(state: StateView, cluster: string, sinceMs = 0): str
     `${nameOf(viewOf(state, cluster), found.id)} ${found.verb}: ${found.failure?.summary}`;
 }
 
-function rolloutOf(state: StateView, cluster: string, sinceMs: number): Rollout {
+function rolloutOf(facts: ChangeFacts, cluster: string, sinceMs: number): Rollout {
+  const { state, change, writes } = facts;
   const labels = { [LABEL_CLUSTER]: cluster };
   const members = listResources(state, ClusterMachineStatus, labels)
     .filter(staysInCluster);
@@ -163,10 +166,13 @@ function rolloutOf(state: StateView, cluster: string, sinceMs: number): Rollout 
   const sets = listResources(state, MachineSet, labels)
     .flatMap(({ metadata: { id } }) => peekResource(state, MachineSetSlots, id) ?? []);
   const inGate = new Set(awaitingGate(sets, statuses));
+  const own = contentOf(cluster, facts) === "written" ? writes.get(cluster)?.write.id : undefined;
   const pending = members.filter(({ metadata: { id }, spec }) => {
+    if (inGate.has(id)) return true;
+    if (change.now && lacksOnlyOtherPatches(state, id, own)) return false;
     // The summary lags behind a new configuration.
     const data = peekResource(state, ClusterMachineConfig, id)?.spec.data;
-    return !spec.configUpToDate || inGate.has(id) ||
+    return !spec.configUpToDate ||
       data && !isApplied(data, peekResource(state, ClusterMachineConfigStatus, id));
   });
   const view = viewOf(state, cluster);

@@ -88,7 +88,10 @@ export function configOperations(
   const hasHold = open.some(({ records }) =>
     records.values().some((record) => record.isHeld || isRolledBack(record))
   );
-  const { failed, held, proceeding } = Object.groupBy(open, (each) => groupOf(each, hasHold));
+  const { failed, held, proceeding } = Object.groupBy(
+    open,
+    (each) => isOvertaken(facts, each) ? "held" : groupOf(each, hasHold),
+  );
   const describe = (rollouts: readonly RecordedRollout[]): OperationDraft =>
     draftOf(facts, rollouts, listMachines(facts, rollouts).filter(({ id }) => !joining.has(id)));
   if (open.length > 0) {
@@ -108,6 +111,21 @@ export function configOperations(
     records.values().some(({ received }) => received)
   );
   return watched.length > 0 ? [{ ...describe(watched), phase: "watching", watchUntilMs }] : [];
+}
+
+/** While another change passes a hold, a patch also waits on the machines that have that change. */
+function isOvertaken(
+  { state, cluster }: ProgressFacts,
+  { change, records }: RecordedRollout,
+): boolean {
+  const lacking = [...records.values()].filter(isUnfinished);
+  const isWaiting = lacking.some(({ isHeld }) => isHeld) &&
+    lacking.every(({ phase }) => phase === Phase.QUEUED);
+  if (!isWaiting) return false;
+  const hold = findHold(peekHolds(state, cluster.metadata.id), "includeChange", {
+    change: { kind: "patch", id: change.subject },
+  });
+  return hold?.kind === "exemptionOfOtherChange";
 }
 
 function groupOf({ records }: RecordedRollout, hasHold: boolean): "failed" | "held" | "proceeding" {

@@ -46,9 +46,6 @@ const INCIDENT_CONTROLLERS = [
 /** Every other version of the drills is an upgrade from this one. */
 const FIRST_TALOS = "1.13.0";
 
-/** The operator interrupts a command that waits for longer. */
-const COMMAND_TIMEOUT_MS = 5 * MINUTE_MS;
-
 /** Starts a healthy cluster. */
 export async function startFixture({ spares = 2, ...options }: FixtureOptions): Promise<Fixture> {
   const prepared = Promise.withResolvers<Fixture>();
@@ -86,6 +83,8 @@ export class Fixture implements AsyncDisposable {
   readonly goals = new Map<string, (machine: Machine) => boolean>();
   /** The reason codes that `explain` may still lead with in the end, because the operator wants that wait. */
   readonly intended = new Set<string>();
+  /** The operator interrupts a command that waits for longer. */
+  commandTimeoutMinutes = 5;
   hooks: HookJobs | undefined;
   #spares = 0;
 
@@ -114,7 +113,7 @@ export class Fixture implements AsyncDisposable {
     return await runCtl(
       { services, clock: this.world.clock, step: () => this.site.step() },
       args,
-      COMMAND_TIMEOUT_MS,
+      this.commandTimeoutMinutes * MINUTE_MS,
     );
   }
 
@@ -126,8 +125,8 @@ export class Fixture implements AsyncDisposable {
     return result;
   }
 
-  /** Runs the words after `batuta ctl`, which must succeed. The word `FILE` names a file with this text. */
-  async ctl(line: string, file = ""): Promise<void> {
+  /** Runs the words after `batuta ctl`, which must succeed, and returns the output. The word `FILE` names a file with this text. */
+  async ctl(line: string, file = ""): Promise<string> {
     using cleanup = new DisposableStack();
     const path = cleanup.adopt(Deno.makeTempFileSync({ suffix: ".yaml" }), Deno.removeSync);
     Deno.writeTextFileSync(path, file);
@@ -138,19 +137,20 @@ export class Fixture implements AsyncDisposable {
       `the staging runs "${line}": ${output.trim().split("\n").at(-1)}`,
       outcome === "succeeded",
     );
+    return output;
   }
 
   /** Creates a patch for the whole cluster. */
-  patch(name: string, yaml: string, options = ""): Promise<void> {
-    return this.ctl(`patch create ${name} --cluster ${CLUSTER} --file FILE ${options}`, yaml);
+  async patch(name: string, yaml: string, options = ""): Promise<void> {
+    await this.ctl(`patch create ${name} --cluster ${CLUSTER} --file FILE ${options}`, yaml);
   }
 
   /** Starts the removal of a machine, after which the cluster is smaller. */
-  remove(name: string): Promise<void> {
+  async remove(name: string): Promise<void> {
     const { id, isControlPlane } = this.machine(name);
     this.losses.erasable.add(id);
     this.size[isControlPlane ? "controlPlanes" : "workers"]--;
-    return this.ctl(`cluster scale ${CLUSTER} --remove ${name} --no-wait`);
+    await this.ctl(`cluster scale ${CLUSTER} --remove ${name} --no-wait`);
   }
 
   async wait(minutes: number): Promise<void> {
