@@ -19,6 +19,7 @@ import { UNSEEN_MS, type World } from "./world.ts";
 import type { Config } from "./configs.ts";
 import { countRow, rowOf } from "./coverage.ts";
 import { EtcdOracle } from "./etcd_oracle.ts";
+import { UndoOracle } from "./undo_oracle.ts";
 
 /** Until a stored status shows a failure: a Lease expires after 50 s. */
 const UNNOTICED_MS = 55_000 + UNSEEN_MS;
@@ -48,7 +49,7 @@ export class Oracle {
   readonly etcd: EtcdOracle;
   readonly #world: World;
   readonly #user: User;
-  readonly #undoMs = new Map<Machine, number>();
+  readonly #undos: UndoOracle;
   readonly #ledger: Ledger;
   readonly #histories = new WeakMap<object, History>();
 
@@ -56,6 +57,7 @@ export class Oracle {
     this.#ledger = ledger;
     this.#world = world;
     this.#user = user;
+    this.#undos = new UndoOracle(world, user);
     this.etcd = new EtcdOracle(world, user);
   }
 
@@ -90,6 +92,7 @@ export class Oracle {
       if (!member?.isRunning || !etcd.hasQuorum) history.votelessMs = nowMs;
       if (isServing && history.endedBoot !== machine.boots) history.endedBoot = undefined;
       history.wasInService ||= serverAgeMs > UNSEEN_MS && this.#isSound(machine);
+      this.#undos.observe(machine, serverAgeMs > UNSEEN_MS && this.#isSound(machine));
     }
   }
 
@@ -190,16 +193,6 @@ export class Oracle {
     );
   }
 
-  /** An undo passes a pause and a window on a machine that has got the undone change, up to its reboot. */
-  #mayBeUndo(machine: Machine): boolean {
-    const [{ patches, version, undoneVersions }, { nowMs }] = [this.#user, this.#world];
-    const hasUndoneVersion = [machine.version, machine.installed].some((each) =>
-      each !== version && undoneVersions.has(each)
-    );
-    if (hasUndoneVersion || patches.isRevertDue(machine)) this.#undoMs.set(machine, nowMs);
-    return nowMs - (this.#undoMs.get(machine) ?? -Infinity) <= UNSEEN_MS;
-  }
-
   #reporter(call: string, { id }: Machine): Report {
     return (invariant, problem) => {
       if (problem) this.#world.violate(invariant, `${call} ${id} although ${problem}`);
@@ -230,7 +223,7 @@ export class Oracle {
     if (!isReleased) {
       const isChecked = goesDown || isFinal || action === "install";
       const hold = this.#user.findHold(action, machine, sentMs - (isChecked ? 0 : UNSEEN_MS));
-      const isUndo = !isFinal && this.#mayBeUndo(machine);
+      const isUndo = !isFinal && this.#undos.isExempt(machine);
       if (hold === "lock" || hold === "pause" && !isUndo) report(hold, `the ${hold} holds it`);
       report("address list", action === "wipe" && this.#findStrandedWorker(machine));
       report("data", action === "wipe" && this.#findDataLoss(machine));
