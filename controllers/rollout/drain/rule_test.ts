@@ -135,6 +135,16 @@ Deno.test("pods that stay on a canary do not keep the others from moving", async
   deepStrictEqual(rollout.cluster.evicted.map(({ app }) => app.name), ["web", "web"]);
 });
 
+Deno.test("no drain waits for a standby that was ready during a change of the leader", async () => {
+  const app = web("cd", { kind: "leaderOnly" });
+  const rollout = start("reboot", "abcd", app);
+  const endMs = rollout.cluster.nowMs + 32_000;
+  rollout.onStep = () =>
+    void (app.isHandingOver = rollout.status?.rollouts.length === 1 &&
+      rollout.cluster.nowMs < endMs);
+  strictEqual(await outcomeOf(rollout), "abcd - 1");
+});
+
 Deno.test("two nodes that have one replica each do not go at once", async () => {
   for (const operation of ["kubernetes", "reboot"] as const) {
     const app = web("bc", { kind: "localVolume", harm: "allPods" });

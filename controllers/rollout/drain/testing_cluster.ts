@@ -24,6 +24,8 @@ export interface App {
   readonly creationMs?: number;
   /** The `minAvailable` of its PodDisruptionBudget. */
   readonly minAvailable?: number;
+  /** The former leader is still ready beside the new one. */
+  isHandingOver?: boolean;
   /** How the change harms it. */
   harm?: "none" | "allPods" | "newPods" | "label";
   /** A fault that has nothing to do with the change. */
@@ -109,7 +111,7 @@ export class TestCluster {
     for (const app of this.apps) this.#scale(app);
     for (const pod of this.pods) {
       if (pod.node === undefined) this.#schedule(pod);
-      const isStandby = pod.app.kind === "leaderOnly" &&
+      const isStandby = pod.app.kind === "leaderOnly" && !pod.app.isHandingOver &&
         this.#podsOf(pod.app).some((other) => other !== pod && other.isReady);
       const isReady = this.#works(pod, pod.isReady ? DETECTION_MS : 0) && !isStandby;
       if (isReady !== pod.isReady) Object.assign(pod, { isReady, readyChangedMs: nowMs });

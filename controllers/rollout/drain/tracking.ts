@@ -131,10 +131,14 @@ function trackReplicas(
   const { cluster, changed, disrupted, returning, nowMs } = context;
   const ready = pods.filter(({ isReady }) => isReady);
   const steady = ready.filter((pod) => hasStayedReady(pod, context));
+  // A former leader stays ready beside the new one until its probe has failed often enough.
+  const lasting = steady.filter((pod) =>
+    Math.abs(nowMs - pod.readyChangedMs) >= pod.detectionMs + STAYS_READY_MS
+  );
   const mayLackPods = returning.size > 0 || cluster.terminating.has(record.name);
   const isOnOneNode = ready.length > 1 && countNodes(pods) === 1 && !mayLackPods;
   return {
-    isReplicated: record.isReplicated || steady.length > 1,
+    isReplicated: record.isReplicated || lasting.length > 1,
     isSpread: countNodes(ready) > 1 || (record.isSpread && !isOnOneNode),
     isVerified: record.isVerified ||
       steady.some(({ node }) => changed.has(node) && !disrupted.has(node)),
