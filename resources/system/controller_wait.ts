@@ -23,7 +23,7 @@ export const ControllerWait = defineResource({
   type: "ControllerWaits.batuta.altlinux.org",
   namespace: "ephemeral",
   schema: ControllerWaitSpecSchema,
-  writer: "server/start/controllers.ts",
+  writer: "server/start/engine_status.ts",
   permissions: { ...OF_SERVER, cluster: { by: "item", may: "read" } },
   access: "readOnly",
   display: {

@@ -41,7 +41,7 @@ export const Controller = defineResource({
   type: "Controllers.batuta.altlinux.org",
   namespace: "ephemeral",
   schema: ControllerSpecSchema,
-  writer: "server/start/controllers.ts",
+  writer: "server/start/engine_status.ts",
   permissions: { read: "None", write: "Admin" } satisfies TypePermissions,
   access: "readOnly",
   display: {
