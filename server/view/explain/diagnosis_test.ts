@@ -24,6 +24,7 @@ import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
 import { renderExplanation } from "./render.ts";
 import { idOf, NOW_MS, StagedCluster } from "./testing_cluster.ts";
+import { EtcdBackupStoreStatus, STORE_STATUS_ID } from "../../../resources/backup/backup_store.ts";
 
 const [CP2, CP3, WORKER] = [idOf("cp-2"), idOf("cp-3"), idOf("worker-1")];
 const NO_QUORUM = { "cp-1": "unhealthy", "cp-2": "disconnected", "cp-3": "disconnected" } as const;
@@ -75,6 +76,16 @@ Deno.test("a lost quorum is one cause, and no advice touches the survivor", asyn
     problems.find(({ code }) => code === "MachineDisconnected")?.causedBy,
     "EtcdQuorumLost",
   );
+});
+
+Deno.test("the advice to recover names a missing backup location", async () => {
+  for (const [configurationName, isNamed] of [["disabled", true], ["local", false]] as const) {
+    const cluster = new StagedCluster(NO_QUORUM).put(EtcdBackupStoreStatus, STORE_STATUS_ID, {
+      spec: { configurationName },
+    });
+    const text = renderExplanation(await cluster.explain(), NOW_MS, []);
+    strictEqual(text.includes("etcdBackup.folder"), isNamed);
+  }
 });
 
 Deno.test("control planes that only the server cannot reach are no lost quorum, and stay", async () => {

@@ -19,6 +19,11 @@ import { isConnected, type Row } from "../fleet/row.ts";
 import { powerCycle, powerOn } from "./machines.ts";
 import { replaceMachines } from "./membership.ts";
 import { namesOf, type Situation } from "./situation.ts";
+import {
+  EtcdBackupStoreStatus,
+  NO_STORE,
+  STORE_STATUS_ID,
+} from "../../../resources/backup/backup_store.ts";
 
 function isReachable(machine: Row): boolean {
   return isConnected(machine) && !(machine.flags & MachineFlag.MAINTENANCE);
@@ -40,8 +45,12 @@ export function regainQuorum({ reader, cluster }: Situation): Remedy[] {
     ? ""
     : ` First make sure that the power of ${namesOf(...away)} is off.`;
   const disks = "/var with its local volumes on every control plane";
+  const store = peekResource(reader, EtcdBackupStoreStatus, STORE_STATUS_ID)?.spec;
+  const location = store?.configurationName === "disabled"
+    ? ` A recovery saves the data first, but ${NO_STORE}.`
+    : "";
   remedies.push(commandRemedy(
-    `Recover etcd from ${namesOf(...sources)}.${condition}`,
+    `Recover etcd from ${namesOf(...sources)}.${location}${condition}`,
     ["cluster", "recover", cluster, ...without],
     { loss: "data", loses: `the writes that had not reached ${namesOf(...sources)}, and ${disks}` },
     all,
