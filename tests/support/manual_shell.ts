@@ -119,7 +119,7 @@ export async function openShell(endpoint: string, cleanup: AsyncDisposableStack)
     let printed = "";
     for (const words of commands) {
       const { output, isOk } = await runInRunner(runner, words.slice(2));
-      const expected = words === commands.at(-1) ? ending : "success";
+      const expected: Ending = words === commands.at(-1) ? ending : "success";
       ok(
         isOk === (expected === "success"),
         `${location}: "${words.join(" ")}" did not end in ${expected}:\n${output}`,
