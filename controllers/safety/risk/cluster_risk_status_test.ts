@@ -27,7 +27,7 @@ Deno.test("an acknowledgement covers one change of one cluster, and no certain l
   );
   match(
     findRiskHold([RISK], STRICT)?.message ?? "",
-    new RegExp(`^lost; undo, .*acknowledge ${ID}"$`),
+    new RegExp(`^lost; undo, .*rollout approve ${ID}"$`),
   );
   strictEqual(findRiskHold([RISK], acknowledged), undefined);
   notStrictEqual(findRiskHold([RISK, { ...RISK, change: "b" }], acknowledged), undefined);
