@@ -8,7 +8,6 @@ import type { State } from "../../../lib/cosi/state/state.ts";
 import { findResources } from "../../../lib/cosi/typed.ts";
 import type { MaintenancePause } from "../../../proto/gen/batuta/maintenance_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { listActiveHolds } from "../../../resources/maintenance/active_holds.ts";
 import {
   ClusterMaintenance,
   GlobalPause,
@@ -52,6 +51,9 @@ export async function warnOfHolds(
       listIfOffered(state, ClusterMaintenance),
       listIfOffered(state, RolloutHoldStatus),
     ]);
+    if (globalPause === undefined && maintenances.length === 0) return;
+    // The evaluation of holds loads the cron parser, which must not delay the list.
+    const { listActiveHolds } = await import("../../../resources/maintenance/active_holds.ts");
     const named = clusters.find(({ metadata }) => [options.cluster, ...args].includes(metadata.id));
     const lines = listActiveHolds("", { globalPause }, Date.now()).map((hold) =>
       describeHold(hold)
