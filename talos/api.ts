@@ -34,6 +34,7 @@ import { clusterVolumes, readDisks, readVolumes } from "./volumes.ts";
 import type { MachineDisk, ReportedVolume } from "./volumes.ts";
 import { type TalosCallOptions, withTimeout } from "./call_options.ts";
 import type { TunnelDialer } from "./dial.ts";
+import { sendDryRun, wouldReboot } from "./dry_run.ts";
 import { type EtcdCompactionCalls, etcdCompactionCalls } from "./etcd_compaction.ts";
 import { type EtcdMembershipCalls, etcdMembershipCalls } from "./etcd_membership.ts";
 import { type EtcdUpkeepCalls, etcdUpkeepCalls } from "./etcd_upkeep.ts";
@@ -105,14 +106,11 @@ export interface TalosApi
     target: TalosTarget,
     options?: TalosCallOptions,
   ): Promise<ClusterMembership | undefined>;
-  /** Applies a complete configuration as a dry run, to learn whether it needs a reboot. */
+  /** A dry run that tells whether a running machine would reboot. A pending rollback is kept. */
   tryConfiguration(
     target: TalosTarget,
     config: Uint8Array,
-    options?: TalosCallOptions & {
-      /** Leaves a pending try mode rollback alone. Only for Talos 1.14 and later, which never reboots. */
-      readonly keepsTrial?: boolean;
-    },
+    options?: TalosCallOptions,
   ): Promise<ApplyEffect>;
   /** A rejected configuration throws `invalidArgument` with the machine's message. */
   applyConfiguration(
@@ -249,15 +247,8 @@ export function createTalosApi(sessions: TalosSessions, net: TunnelDialer = NO_T
         session.channel.close();
       }
     },
-    tryConfiguration: async (target, data, options) => {
-      const { messages } = await machine(target).applyConfiguration(
-        { data, mode: options?.keepsTrial ? ApplyMode.TRY : ApplyMode.AUTO, dryRun: true },
-        withTimeout(options),
-      );
-      return options?.keepsTrial || messages[0]?.mode === ApplyMode.NO_REBOOT
-        ? "atOnce"
-        : "reboots";
-    },
+    tryConfiguration: async (target, data, options) =>
+      await wouldReboot(machine(target), data, withTimeout(options)) ? "reboots" : "atOnce",
     applyConfiguration: async (target, data, options) => {
       // Up to Talos 1.12, maintenance mode has no NO_REBOOT.
       const isAuto = options?.mayReboot !== undefined || options?.isPartial;
@@ -271,9 +262,7 @@ export function createTalosApi(sessions: TalosSessions, net: TunnelDialer = NO_T
         // Up to Talos 1.12 an unparsable configuration has no error code. If a dry run fails too,
         // the error is permanent.
         if (codeOf(error) !== "unknown") throw error;
-        const again = await failureOf(
-          machine(target).applyConfiguration({ ...request, dryRun: true }, withTimeout(options)),
-        );
+        const again = await failureOf(sendDryRun(machine(target), data, withTimeout(options)));
         if (codeOf(again) !== "unknown") throw error;
         throw new CodedError(
           "invalidArgument",

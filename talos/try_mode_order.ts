@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Orders calls to a machine so that try mode starts only after pending dry runs. A dry run would
- * stop the rollback timer of try mode.
+ * Orders calls to a machine so that try mode starts only after pending dry runs. Talos refuses a
+ * configuration while it handles another one.
  *
  * @module
  */

@@ -3,8 +3,7 @@
 /**
  * `batuta check`: feeds the server's checks with the answers of a cluster that it need not manage.
  *
- * It only reads. It sends no dry run either, because Talos then cancels the pending rollback of
- * another client's try mode.
+ * It only reads. It sends no dry run either.
  *
  * @module
  */

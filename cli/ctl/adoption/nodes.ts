@@ -11,6 +11,7 @@ import type { RunningMachine } from "../../../talos/config/adoption/plan.ts";
 import { encodeConfig, loadConfig } from "../../../talos/config/config_load.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
 import { openNode } from "../../../talos/direct.ts";
+import { sendDryRun } from "../../../talos/dry_run.ts";
 import { type NodeFacts, readEtcdHostnames, readNodeFacts } from "../../../talos/node_facts.ts";
 import type { TalosSession } from "../../../talos/session.ts";
 import type { ClusterAccess } from "./access.ts";
@@ -227,7 +228,7 @@ export async function applyWithoutReboot(
   config: string,
   { dryRun = false } = {},
 ): Promise<void> {
-  const request = { data: new TextEncoder().encode(config), mode: Mode.NO_REBOOT, dryRun };
+  const [data, options] = [new TextEncoder().encode(config), { timeoutMs: 30_000 }];
   try {
     // A node refuses a request while it handles another one. A dry run is safe to repeat.
     await retry(
@@ -236,7 +237,10 @@ export async function applyWithoutReboot(
         attempts: dryRun ? 5 : 1,
         backoff: { initialMs: 200, maximumMs: 2_000 },
       },
-      () => session.machine.applyConfiguration(request, { timeoutMs: 30_000 }),
+      async () => {
+        if (dryRun) await sendDryRun(session.machine, data, options);
+        else await session.machine.applyConfiguration({ data, mode: Mode.NO_REBOOT }, options);
+      },
     );
   } catch (error) {
     // The diff in Talos's message can contain secrets.

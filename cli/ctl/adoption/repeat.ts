@@ -50,7 +50,6 @@ function hasLostJoin(node: ReadNode, join: string, isConnected: boolean): boolea
 async function checkNode(node: ReadNode, found: FoundNodes, join: string): Promise<void> {
   const hasTwin = found.nodes.some((other) => other !== node && other.id === node.id);
   const problem = hasTwin ? `shares the UUID ${node.id} with another node` : problemOf(node);
-  // A dry run would cancel the rollback of a node in try mode.
   const reason = problem
     ? `it ${problem}`
     : await whyRefused(node, withJoinDocuments(node.config, join));

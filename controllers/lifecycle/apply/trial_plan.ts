@@ -5,8 +5,8 @@
  * confirms it, and the server confirms only after it has opened a new connection to the
  * machine with the new settings.
  *
- * No other configuration is sent during try mode: even a dry run stops the rollback timer, and a
- * second try would roll back to the first one.
+ * No other configuration is sent during try mode: an apply stops the rollback timer, and a second
+ * try would roll back to the first one.
  *
  * @module
  */

@@ -4,10 +4,9 @@
  * Sends a configuration to a machine as a dry run, to learn whether applying it would reboot the
  * machine.
  *
- * A dry run cancels the rollback timer of try mode, which could leave a machine unreachable. Try
- * mode is recorded in the state before it starts, so the state is checked in the same tick as the
- * call, and `talos/try_mode_order.ts` orders a later try mode request after the call. From Talos
- * 1.14 on the dry run is itself sent in try mode, which also spares a trial that `talosctl` started.
+ * Talos handles one configuration at a time, so only an idle machine is asked. Try mode is recorded
+ * in the state before it starts, so the state is checked in the same tick as the call, and
+ * `talos/try_mode_order.ts` orders a later try mode request after the call.
  *
  * @module
  */
@@ -32,7 +31,6 @@ import { MachineStatus } from "../../../resources/machine/machine.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import {
   changedSettings,
-  needsExplicitReboot,
   needsRebootByServer,
   type SettingChange,
 } from "../../../talos/config/effects/settings.ts";
@@ -116,7 +114,7 @@ export async function dryRun(
   }
   const name = before.peek(refOf(ClusterMachineStatus, id))?.metadata.labels[LABEL_NODE_NAME] ?? id;
   const version = peekResource(before, MachineStatus, id)?.spec.talosVersion ?? "";
-  const options = { timeoutMs: TIMEOUT_MS, keepsTrial: needsExplicitReboot(version) };
+  const options = { timeoutMs: TIMEOUT_MS };
   try {
     // Not cancelled with the caller: the machine would keep processing it, and a try mode request
     // would stop waiting for it. The machine's summary is dropped, because its diff contains
