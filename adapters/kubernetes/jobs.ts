@@ -15,6 +15,11 @@ export interface JobRun {
   readonly mark: string;
   /** The Job as its user wrote it. */
   readonly object: Readonly<Record<string, unknown>>;
+  /**
+   * Leaves a Job that has succeeded to its TTL or to the next run, so that a server which crashes
+   * before it has stored the result reads the result again.
+   */
+  readonly keepsPassed?: boolean;
 }
 
 /** The status of a Job. */
@@ -62,6 +67,7 @@ export function jobCalls(caller: Pick<KubernetesCaller, "call">): JobCalls {
       let result: JobResult = { kind: "running" };
       if (asTree(labels)[LABEL_RUN] === run.mark) {
         if (end === undefined) return result;
+        if (end.type === "Complete" && run.keepsPassed) return { kind: "passed" };
         const selector = encodeURIComponent(`batch.kubernetes.io/controller-uid=${asText(uid)}`);
         result = end.type === "Complete" ? { kind: "passed" } : {
           kind: "failed",

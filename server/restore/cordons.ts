@@ -6,10 +6,16 @@ import { sh } from "../../lib/base/shell.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { listResources, peekResource, replaceResource } from "../../lib/cosi/typed.ts";
 import { MachineDisruptionSpec_Step as Step } from "../../proto/gen/batuta/disruption_pb.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
+import { settingsOf } from "../../resources/cluster/settings.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import type { Difference } from "./newer_versions.ts";
+
+/** The server cannot tell a lost drain from a user's cordon, so it starts no Job on this evidence. */
+const LOST_HOOKS = '; if the server drained it, the "after" Jobs of the hooks will not run, so ' +
+  'undo the effects of their "before" Jobs yourself';
 
 /** The nodes that were cordoned or uncordoned after the backup, or that a user has cordoned. */
 export function findOtherCordons(
@@ -19,6 +25,8 @@ export function findOtherCordons(
 ): Difference[] {
   const cordons = new Map(nodes.map(({ name, isUnschedulable }) => [name, isUnschedulable]));
   const identities = listResources(state, ClusterMachineIdentity, { [LABEL_CLUSTER]: cluster });
+  const owner = peekResource(state, Cluster, cluster)?.metadata;
+  const hooks = owner && settingsOf(owner).hooks !== undefined ? LOST_HOOKS : "";
   return identities.flatMap(({ metadata: { id }, spec: { nodename } }): Difference[] => {
     const stored = peekResource(state, MachineDisruption, id);
     const { step = Step.QUEUED, cordoned = false, isDrained = false } = stored?.spec ?? {};
@@ -26,7 +34,7 @@ export function findOtherCordons(
     if (cordons.get(nodename) === true && !cordoned && step !== Step.DRAIN && !isDrained) {
       return [{
         text: `machine ${id} is cordoned, and the restored state records no drain of it: ` +
-          `run ${uncordon}, unless it is to stay cordoned`,
+          `run ${uncordon}, unless it is to stay cordoned${hooks}`,
         // The budget does not count this node, and once its removal is repeated, the command is refused.
         isListedFirst: true,
       }];

@@ -5,6 +5,7 @@ import { createState } from "../../lib/cosi/state/core.ts";
 import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
 import { type Content, peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { MachineDisruptionSpec_Step as Step } from "../../proto/gen/batuta/disruption_pb.ts";
+import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
@@ -36,6 +37,19 @@ Deno.test("a cordon that matches the restored state is no difference", async () 
 
 Deno.test("a node that was drained after the backup is reported", async () => {
   match((await compare(true)).text, /machine m is cordoned.*machine uncordon m/);
+});
+
+Deno.test("an unknown cordon warns of lost hooks only in a cluster that has hooks", async () => {
+  const state = createState({ store: openMemoryStore() }, []);
+  const labels = { [LABEL_CLUSTER]: "c" };
+  await putResource(state, ClusterMachineIdentity, { id: "m", spec: { nodename: "n" }, labels });
+  const warnsWith = async (annotations: Record<string, string>): Promise<boolean> => {
+    await putResource(state, Cluster, { id: "c", spec: {}, annotations });
+    return findOtherCordons(state, "c", [{ name: "n", isUnschedulable: true }])
+      .some(({ text }) => text.includes('"after" Jobs'));
+  };
+  strictEqual(await warnsWith({}), false);
+  strictEqual(await warnsWith({ "batuta.altlinux.org/hooks": "[{name: noout}]" }), true);
 });
 
 Deno.test("the report lists an unknown cordon before the removals to repeat", async () => {

@@ -35,6 +35,7 @@ export async function pollHookJob(
       name: `batuta-hook-${run.hook}-${shortHash(run.machine)}`,
       mark: shortHash(`${instantMs(run.started)} ${run.phase} ${text}`),
       object: withVariables(job.object, variables),
+      keepsPassed: true,
     }, { signal });
   } catch (error) {
     if (codeOf(error) === undefined || signal.aborted) throw error;

@@ -31,6 +31,10 @@ interface Job {
   end?: "Complete" | "Failed";
 }
 
+function expiryMsOf({ object, endsMs }: Job): number {
+  return endsMs + 1_000 * Number(valueAt(object, "spec", "ttlSecondsAfterFinished") ?? Infinity);
+}
+
 /** The Jobs of a cluster, and the state that they change. */
 export class HookJobs {
   hasNoout = false;
@@ -41,6 +45,8 @@ export class HookJobs {
   failing: string | undefined;
   durationMs = 10_000;
   onCreate: (command: string) => void = () => {};
+  /** Called whenever the server reads a Job that has succeeded. */
+  onSuccessRead: (command: string) => void = () => {};
   readonly #jobs = new Map<string, Job>();
   readonly #site: RolloutSite;
 
@@ -61,9 +67,10 @@ export class HookJobs {
     };
   }
 
-  /** Whether no effect and no Job is left. */
+  /** Whether no effect is left, and no Job except those that have succeeded and will expire. */
   get isClean(): boolean {
-    return !this.hasNoout && this.silenced.size === 0 && this.#jobs.size === 0;
+    return !this.hasNoout && this.silenced.size === 0 &&
+      this.#jobs.values().every((job) => job.end === "Complete" && expiryMsOf(job) < Infinity);
   }
 
   #answer(method: string | undefined, path: string, body: string): object | undefined {
@@ -75,6 +82,7 @@ export class HookJobs {
       if (!job.end) this.#site.world.violate("intent", `the running Job ${name} is deleted`);
       this.#jobs.delete(name);
     }
+    if (job.end === "Complete") this.onSuccessRead(job.command);
     return {
       ...job.object,
       status: { conditions: job.end && [{ type: job.end, status: "True" }] },
@@ -95,7 +103,8 @@ export class HookJobs {
   }
 
   #finishJobs(): void {
-    for (const job of this.#jobs.values()) {
+    for (const [name, job] of this.#jobs) {
+      if (this.#site.world.nowMs >= expiryMsOf(job)) this.#jobs.delete(name);
       if (job.end !== undefined || this.#site.world.nowMs < job.endsMs) continue;
       const { command, node } = job;
       job.end = command === this.failing ? "Failed" : "Complete";

@@ -158,6 +158,20 @@ testHooks("a crash at each Job loses none of them", async ({ site, jobs, first }
   deepStrictEqual([interrupted.size, countReboots(site)], [4, 1]);
 });
 
+testHooks("a crash before a result is stored repeats no Job", async ({ site, jobs, first }) => {
+  site.downtimeMs = 20_000;
+  const interrupted = new Set<string>();
+  jobs.onSuccessRead = (command) => {
+    if (!interrupted.has(command)) site.server?.crashAfter(0);
+    interrupted.add(command);
+  };
+  await site.user.reboot(first);
+  await untilRebooted(site, first);
+  await site.until("the hooks end", () => site.list(ClusterHookStatus).length === 0, SOON_MS);
+  deepStrictEqual(jobs.created.toSorted(), ["expire", "set", "silence", "unset"]);
+  deepStrictEqual(interrupted.size, 4);
+});
+
 testHooks(
   "a hook that is deleted during a crash still runs its second Job",
   async ({ site, jobs, first, exempt }) => {
