@@ -44,6 +44,8 @@ export interface LiveNode extends ReadNode {
   readonly volumes: ReadonlyMap<string, ReportedVolume>;
   /** Its image has no PCR signing key. */
   readonly isUnsigned: boolean;
+  /** It runs a Secure Boot image. Both are false if Talos does not tell. */
+  readonly isSigned: boolean;
 }
 
 export interface LiveCluster {
@@ -70,6 +72,7 @@ async function readLiveNode(node: ReadNode): Promise<LiveNode> {
     findOnMachine(state, ["runtime", "SecurityStates.talos.dev", "securitystate"], DEADLINE),
   ]);
   const { secureBoot, pcrSigningKeyFingerprint } = specOf(SecurityStateSpecSchema, security);
+  const isSigned = secureBoot || pcrSigningKeyFingerprint !== "";
   return {
     ...node,
     role: specOf(MachineTypeSpecSchema, type).machineType === MachineType.WORKER
@@ -85,7 +88,8 @@ async function readLiveNode(node: ReadNode): Promise<LiveNode> {
       return { name: each.metadata?.id ?? "", otherNames: [alias, ...altNames] };
     }),
     volumes,
-    isUnsigned: security !== undefined && !secureBoot && pcrSigningKeyFingerprint === "",
+    isUnsigned: security !== undefined && !isSigned,
+    isSigned,
   };
 }
 

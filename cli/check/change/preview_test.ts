@@ -16,7 +16,11 @@ cluster: {controlPlane: {endpoint: "https://a.test:6443"}}
 `;
 }
 
-function clusterOf(config: string, talosVersion: string): LiveCluster {
+function clusterOf(
+  config: string,
+  talosVersion: string,
+  more: Partial<LiveNode> = {},
+): LiveCluster {
   const node: Partial<LiveNode> = {
     name: "worker-1",
     nodename: "worker-1",
@@ -29,6 +33,7 @@ function clusterOf(config: string, talosVersion: string): LiveCluster {
     addresses: [],
     links: [],
     volumes: new Map(),
+    ...more,
   };
   return {
     isAdmin: true,
@@ -79,4 +84,38 @@ Deno.test("the effect of an unknown field on the next boot is not checked", () =
     lines.find(({ message }) => message.includes("machine.novelty"))?.status,
     "notChecked",
   );
+});
+
+Deno.test("a Talos upgrade warns of what the new image would lose", async () => {
+  const ip = "ip=192.0.2.5::192.0.2.1:255.255.255.0::eth0:off";
+  const stock = { schematic: "", text: "", extensions: [], bootsUki: true };
+  const built = { ...stock, schematic: "a".repeat(64), text: "customization: {}" };
+  const withIp = { ...built, text: `customization: {extraKernelArgs: ["${ip}"]}` };
+  const grub = { ...withIp, bootsUki: false };
+  const install = (field: string) =>
+    configWith(`install: {${field}}`).replace("install:", "\n  install:");
+  const cases: [Partial<LiveNode>, string[]][] = [
+    [{}, []],
+    [{ image: withIp, cmdline: ip, isSigned: true }, []],
+    [{ image: built, cmdline: ip }, ["ImageLosesArguments"]],
+    [{ image: grub, cmdline: ip, config: install("") }, ["ImageLosesArguments"]],
+    [{ image: grub, cmdline: ip, config: install(`extraKernelArgs: ["${ip}"]`) }, []],
+    [{ image: { ...stock, extensions: ["zfs"] } }, ["ImageLosesExtensions"]],
+    [{ isSigned: true }, ["SecureBootSignerChanged"]],
+    [{ config: install("image: a.test/own:latest") }, ["CustomInstallerReplaced"]],
+    [{ config: install("image: a.test/own:v1.13.1") }, []],
+    // Neither the upgrade's pre-checks nor the image can be checked.
+    [{ config: "" }, ["NotChecked", "NotChecked"]],
+  ];
+  for (const [node, expected] of cases) {
+    const more = { image: stock, systemDisk: "/dev/sda", ...node };
+    const { lines } = await previewProposal(clusterOf(configWith(""), "1.13.1", more), {
+      patches: [],
+      talos: "1.13.2",
+      kubernetes: undefined,
+      secrets: [],
+    });
+    const found = lines.filter(({ status, nodes }) => status !== "info" && nodes.length > 0);
+    assert.deepEqual(found.map(({ code }) => code), expected, JSON.stringify(node));
+  }
 });

@@ -15,6 +15,7 @@ import {
 } from "../../../talos/config/kubernetes_components.ts";
 import { create } from "@bufbuild/protobuf";
 import { readPlacementNode } from "../../../adapters/kubernetes/placement_objects.ts";
+import { reportImageRisks } from "./image.ts";
 import { type PatchedNode } from "./patches.ts";
 import { type LiveCluster, type LiveNode } from "../live_cluster.ts";
 import {
@@ -112,6 +113,7 @@ export function reportTalosUpgrade(
             "Take an etcd snapshot first.",
           )
           : [],
+        ...reportImageRisks(node, target),
         ...linesOf("info", "InstallerImage", describeImage(node)),
       ];
     }),

@@ -88,7 +88,9 @@ function overlayTextOf({ image }: Node): readonly string[] {
 }
 
 /** The installer of a custom image, if its tag shows how to name that of another version. */
-function installerTemplateOf({ image, config }: Node): readonly string[] {
+export function installerTemplateOf(
+  { image, config }: Pick<Node, "image" | "config">,
+): readonly string[] {
   const installer = installerOf(parseDocuments(config));
   if (image.schematic !== "" || isStockInstaller(installer)) return [];
   const template = installer.replace(/@.*/, "")

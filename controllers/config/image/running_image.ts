@@ -2,9 +2,8 @@
 
 /** Describes the image that a machine runs, from its cached resources. @module */
 
-import { derived, first, type Found, many, quiet } from "../../../lib/cosi/inputs.ts";
+import { derived, first, many, quiet } from "../../../lib/cosi/inputs.ts";
 import { talosMinor } from "../../../lib/lang/version.ts";
-import type { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { LABEL_ARCH, LABEL_CACHED_MACHINE } from "../../../resources/labels.ts";
 import {
   TalosExtensionStatus,
@@ -81,7 +80,7 @@ export const RUNNING_IMAGE = derived({
 export function takesImageArguments(
   bootsUki: boolean,
   config: string,
-  contract: Found<typeof ClusterConfigVersion>,
+  contract: { readonly spec: { readonly version: string } } | undefined,
 ): boolean {
   const setting = /^\s+grubUseUKICmdline: (true|false)\b/m.exec(config)?.[1];
   if (bootsUki || setting !== undefined) return bootsUki || setting === "true";

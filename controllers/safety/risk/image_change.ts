@@ -119,7 +119,8 @@ function isExtensionChoice({ schematic }: RunningImage, { stored, imported }: Im
   return schematic === original || uses.length > 0;
 }
 
-function installArgsOf(config: string): string[] {
+/** The `machine.install.extraKernelArgs` of a configuration. */
+export function installArgsOf(config: string): string[] {
   if (!config.includes("extraKernelArgs")) return [];
   const main = documentsOf(config)?.find(({ kind }) => kind === MAIN_KIND)?.value;
   const { extraKernelArgs } = treeOf(treeOf(treeOf(main).machine).install);
