@@ -21,6 +21,9 @@ export const REMOVED_BY_UNLOCK = [
   ANNOTATION_CLUSTER_DETACH,
 ];
 
+/** Why a cluster that is being imported can be neither detached nor moved. */
+export const BEING_ADOPTED = "the cluster is being adopted: finish or abort the adoption";
+
 /** Whether a Cluster was imported and has not been unlocked yet. */
 export function isImporting(cluster: Annotated): boolean {
   return Object.hasOwn(cluster?.annotations ?? {}, ANNOTATION_IMPORT_IN_PROGRESS);

@@ -72,6 +72,11 @@ async function plansWhileLocked(site: Site): Promise<void> {
   );
   await expectOutput(site, `template sync -f ${template} --dry-run`, /reboots into Talos 1.13.9/);
   await expectOutput(site, `cluster scale ${name} --remove ${worker} --dry-run`, /wipe/i);
+  const detach = `cluster export ${name} --to ${site.talosconfigFile}.export --detach`;
+  await expectOutput(site, `${detach} --dry-run`, /until its adoption is finished[^]*Dry run/);
+  const [detachCode, refusal] = await ctl(site.server, ...detach.split(" "), "--yes");
+  assert.notEqual(detachCode, 0);
+  assert.match(refusal, /Cannot detach cluster "standalone": the cluster is being adopted/);
 }
 
 async function reconnects(site: Site, old: string): Promise<void> {

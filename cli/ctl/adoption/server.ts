@@ -6,6 +6,7 @@ import { CodedError, formatError } from "../../../lib/base/errors.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { findResource, findResources } from "../../../lib/cosi/typed.ts";
+import { BEING_ADOPTED, isImporting } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
@@ -22,6 +23,16 @@ export interface AdoptingServer {
   readonly say: (line: string) => void;
   /** When waiting ends, in Unix ms. */
   readonly untilMs: number;
+}
+
+/** The server checks a detach or a move with a dry run first, which passes the lock of an adoption. */
+export async function refuseDuringAdoption(
+  { state }: AdoptingServer,
+  verb: "detach" | "move",
+  name: string,
+): Promise<void> {
+  if (!isImporting((await findResource(state, Cluster, name))?.metadata)) return;
+  throw new CodedError("failedPrecondition", `Cannot ${verb} cluster "${name}": ${BEING_ADOPTED}`);
 }
 
 /** Normal progress has short waits, so a wait is shown only after it has lasted this long. */

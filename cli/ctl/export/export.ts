@@ -15,7 +15,7 @@ import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
 import { createClient } from "../../../lib/rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
-import { type AdoptingServer, waitForRemoval } from "../adoption/server.ts";
+import { type AdoptingServer, refuseDuringAdoption, waitForRemoval } from "../adoption/server.ts";
 import { getCluster } from "../cluster/list.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
@@ -79,6 +79,7 @@ async function detach(server: AdoptingServer, name: string, options: ExportOptio
     );
   }
   checkDirectory(directory, cluster);
+  if (!isLeaving && !options.dryRun) await refuseDuringAdoption(server, "detach", cluster);
   const timeLeftMs = server.untilMs - Date.now();
   if (isLeaving) await waitForRemoval(server, cluster);
   else if (await review(server, cluster, options)) {

@@ -15,7 +15,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SiderolinkAPIConfig } from "../../../resources/link/join_config.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
-import type { AdoptingServer } from "../adoption/server.ts";
+import { type AdoptingServer, refuseDuringAdoption } from "../adoption/server.ts";
 import { getCluster } from "../cluster/list.ts";
 import { confirm, type ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withContextState, withState } from "../connect.ts";
@@ -107,6 +107,7 @@ export async function moveCluster(
     await getCluster(source.state, name);
   }
   if (begun) say("an earlier command has begun this move");
+  else if (!options.dryRun) await refuseDuringAdoption(source, "move", name);
   if (begun?.record.phase !== Phase.SENT) {
     for (const note of (await transfer(servers, name, true)).notes) say(`note: ${note}`);
   }

@@ -17,7 +17,13 @@ import {
   type ServerServices,
 } from "../../../talos/config/detach.ts";
 import { kmsOnlyMachines } from "../../../talos/config/encryption.ts";
-import { blocker, note, type Report, reportHandover } from "./handover_report.ts";
+import {
+  blocker,
+  note,
+  type Report,
+  reportHandover,
+  type ReportOptions,
+} from "./handover_report.ts";
 import { configOfMachine, detachedSchematicOf } from "./machines.ts";
 
 /** The services of this server, as one cluster sees them. */
@@ -118,11 +124,13 @@ export function reportDetach(
   state: StateView,
   cluster: Resource<typeof Cluster>,
   settings: DetachSettings,
+  options: ReportOptions = {},
 ): Promise<Report> {
   return reportHandover(
     state,
     cluster,
     findInCluster(state, cluster),
     (id) => findInMachine(state, cluster, id, settings),
+    options,
   );
 }

@@ -7,7 +7,7 @@ import { Slicer } from "../../../lib/base/slicer.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
-import { isDetaching } from "../../../resources/cluster/adoption.ts";
+import { BEING_ADOPTED, isDetaching, isImporting } from "../../../resources/cluster/adoption.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
@@ -16,11 +16,7 @@ import {
   ClusterMachineConfigStatus,
 } from "../../../resources/config/machine_config.ts";
 import { isSourceManager, managerOf } from "../../../resources/git_sources/managed.ts";
-import {
-  ANNOTATION_IMPORT_IN_PROGRESS,
-  LABEL_CLUSTER,
-  LABEL_INFRA_PROVIDER_ID,
-} from "../../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_INFRA_PROVIDER_ID } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { ClusterHookStatus } from "../../../resources/maintenance/disruption.ts";
 import { configOfMachine, nameOfMachine } from "./machines.ts";
@@ -38,6 +34,11 @@ export interface Finding {
   readonly text: string;
 }
 
+/** A dry run passes the lock of an adoption. */
+export interface ReportOptions {
+  readonly isDryRun?: boolean;
+}
+
 const NAMES_SHOWN = 5;
 
 /** A problem and its remedy. */
@@ -50,10 +51,16 @@ export function note(text: string): Finding {
   return { isBlocker: false, text };
 }
 
-function* findInCluster(state: StateView, { metadata }: Resource<typeof Cluster>) {
-  const { id, annotations } = metadata;
-  if (ANNOTATION_IMPORT_IN_PROGRESS in annotations) {
-    yield blocker("the cluster is being adopted: finish or abort the adoption");
+function* findInCluster(
+  state: StateView,
+  { metadata }: Resource<typeof Cluster>,
+  { isDryRun }: ReportOptions,
+) {
+  const { id } = metadata;
+  if (isImporting(metadata)) {
+    yield isDryRun
+      ? note("the cluster refuses this change until its adoption is finished")
+      : blocker(BEING_ADOPTED);
   }
   const manager = managerOf(metadata);
   if (manager !== undefined && isSourceManager(manager)) {
@@ -116,6 +123,7 @@ export async function reportHandover(
   cluster: Resource<typeof Cluster>,
   ofCluster: Iterable<Finding>,
   ofConfigured: (machine: string) => Iterable<Finding>,
+  options: ReportOptions,
 ): Promise<Report> {
   const ofMachines: (Finding & { readonly name: string })[] = [];
   const machines = listResources(state, ClusterMachine, { [LABEL_CLUSTER]: cluster.metadata.id });
@@ -131,7 +139,7 @@ export async function reportHandover(
     const names = listedNames(group.map(({ name }) => name), NAMES_SHOWN);
     return { isBlocker: group[0]?.isBlocker === true, text: `${names}: ${text}` };
   });
-  const findings = [...ofCluster, ...findInCluster(state, cluster), ...merged];
+  const findings = [...ofCluster, ...findInCluster(state, cluster, options), ...merged];
   const texts = (wanted: boolean) =>
     findings.filter(({ isBlocker }) => isBlocker === wanted).map(({ text }) => text);
   return { blockers: texts(true), notes: texts(false) };

@@ -114,7 +114,7 @@ export function createExportService(options: ExportOptions): Service {
   return implementService(ClusterExportService, {
     checkDetach({ cluster: name }, call) {
       const cluster = admitExport(options, call, name);
-      return reportDetach(state, cluster, settingsOf(options, cluster));
+      return reportDetach(state, cluster, settingsOf(options, cluster), { isDryRun: true });
     },
     async *export({ cluster: name, detach }, call) {
       const cluster = admitExport(options, call, name);

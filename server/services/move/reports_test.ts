@@ -31,6 +31,7 @@ import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import {
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_IMAGE_SOURCES,
+  ANNOTATION_IMPORT_IN_PROGRESS,
   ANNOTATION_MANAGED_BY_GITOPS,
   LABEL_HARDWARE_UUID,
   LABEL_INFRA_PROVIDER_ID,
@@ -181,6 +182,24 @@ Deno.test("the server names each reason why a cluster cannot be detached", () =>
     const settings = { builtIn: ["source"], publicDiscovery: undefined, isOffline: true };
     return (await reportDetach(state, clusterOf(state), settings)).blockers;
   }));
+
+Deno.test("only a dry run of a detach or a move passes the lock of an adoption", async () => {
+  const state = await serverWithCluster();
+  const blockersOf = async (isDryRun: boolean): Promise<string[]> => {
+    const settings = { builtIn: [], publicDiscovery: undefined, isOffline: false };
+    const reports = [
+      await reportDetach(state, clusterOf(state), settings, { isDryRun }),
+      await reportSending(state, clusterOf(state), { isDryRun }),
+    ];
+    return reports.map(({ blockers }) => blockers.join());
+  };
+  await annotated({ [ANNOTATION_CLUSTER_LOCKED]: "", [ANNOTATION_IMPORT_IN_PROGRESS]: "" })(state);
+  assert.deepEqual(await blockersOf(true), ["", ""]);
+  for (const each of await blockersOf(false)) assert.match(each, /being adopted/);
+
+  await put(Link, "m", { spec: {}, labels: { [LABEL_INFRA_PROVIDER_ID]: "pve" } })(state);
+  for (const each of await blockersOf(true)) assert.match(each, /provider "pve"/);
+});
 
 Deno.test("a machine with new hardware is exported and moved with its present UUID", async () => {
   const source = await serverWithCluster();

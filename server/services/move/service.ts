@@ -99,7 +99,9 @@ async function send(options: MoveOptions, request: SendClusterRequest, call: Cal
     throw new CodedError("failedPrecondition", `${what}: it is being removed`);
   }
   const hasBegun = stored !== undefined && isDetaching(cluster.metadata);
-  const report = hasBegun ? { blockers: [] } : await reportSending(state, cluster);
+  const report = hasBegun
+    ? { blockers: [] }
+    : await reportSending(state, cluster, { isDryRun: dryRun });
   if (report.blockers.length > 0) return { report };
   const move = stored ?? newMove(state, request);
   if (dryRun) return { report, cluster: describeCluster(state, name, { ...move, peer }) };

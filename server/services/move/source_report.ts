@@ -8,6 +8,7 @@ import type { Resource } from "../../../lib/cosi/resource.ts";
 import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { EtcdBackupEncryption } from "../../../resources/backup/etcd_backups.ts";
 import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
+import { isImporting } from "../../../resources/cluster/adoption.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
@@ -31,6 +32,7 @@ import {
   note,
   type Report,
   reportHandover,
+  type ReportOptions,
 } from "../export/handover_report.ts";
 import { configOfMachine } from "../export/machines.ts";
 import { endpointOf, resourcesOf, siteOf } from "./contents.ts";
@@ -40,7 +42,7 @@ function* findInCluster(
   { metadata: { id, annotations }, spec }: Resource<typeof Cluster>,
 ): Generator<Finding> {
   const labels = { [LABEL_CLUSTER]: id };
-  if (ANNOTATION_CLUSTER_LOCKED in annotations) {
+  if (ANNOTATION_CLUSTER_LOCKED in annotations && !isImporting({ annotations })) {
     yield blocker(`the cluster is locked: run "${sh`batuta ctl cluster unlock ${id}`}"`);
   }
   if (
@@ -141,11 +143,13 @@ function* findInMachine(state: StateView, id: string): Generator<Finding> {
 export function reportSending(
   state: StateView,
   cluster: Resource<typeof Cluster>,
+  options: ReportOptions = {},
 ): Promise<Report> {
   return reportHandover(
     state,
     cluster,
     [...findInCluster(state, cluster), ...findStagedUpgrades(state, cluster.metadata.id)],
     (id) => findInMachine(state, id),
+    options,
   );
 }
