@@ -88,7 +88,7 @@ export function patchOfChange(change: RolloutChange | undefined): string {
 
 /** Names a rollout within a sentence, such as "the Talos upgrade to 1.14.1". */
 export function describeRollout(
-  { change: { kind, subject, revision }, stored }: RecordedRollout,
+  { change: { kind, subject, revision }, stored }: Pick<RecordedRollout, "change" | "stored">,
 ): string {
   switch (kind) {
     case Kind.PATCH:

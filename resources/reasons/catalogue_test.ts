@@ -66,6 +66,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     NodePressure TalosDiagnostic VolumeFailed BootWaitsForService VarFillingUp
     EtcdPeerAddressChanged TalosVersionDiffers ControlPlaneOnDHCP InstallImagePinned
     PatchRolledBack RollbackProposed RollbackDidNotHeal PatchSuspected MachineSetOversized
+    UpgradeSuspected
     AddressPoolExhausted HelmHookFailed MachineVariableMissing OverlayChanged
     CustomInstallerReplaced ImageArgumentsIgnored ImageLosesArguments ImageLosesExtensions
     ImageLosesOverlay JoinUrlNotServed SecureBootSignerChanged UnrequestedDowngrade

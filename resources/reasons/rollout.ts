@@ -164,6 +164,16 @@ export const RolloutReason = defineReasons({
       "nothing, and ends by itself.",
     command: "batuta ctl rollout undo <cluster>/<configpatch>",
   },
+  UpgradeSuspected: {
+    severity: "actionRequired",
+    message: (machine: string, upgrade: string, summary: string) =>
+      `a check fails on ${machine} after ${upgrade}: ${summary}; nothing is rolled back`,
+    description: "An application or a check has begun to fail soon after an upgrade has " +
+      "finished. A deployment or an outage looks the same, so Batuta undoes nothing.",
+    nextStep: "Look for the cause. If the upgrade is to blame, adapt the application or go " +
+      "back. Kubernetes cannot return to an earlier minor version. This report blocks " +
+      "nothing, and ends by itself.",
+  },
   RollbackDidNotHeal: {
     severity: "actionRequired",
     message: (machine: string, patches: readonly string[], summary: string) =>

@@ -64,6 +64,9 @@ import { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
 import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
+import { RolloutChange_Kind as Kind } from "../../../proto/gen/batuta/rollout_record_pb.ts";
+import { lastRollouts } from "../../../resources/rollout/machine_rollouts.ts";
+import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 import type { LogCalls } from "../../../talos/logs.ts";
 import { MachineProblems } from "../../../resources/machine/machine_problems.ts";
 
@@ -80,6 +83,7 @@ const DETAILS = {
     own: spec?.machines.map(({ slot }) => [slot?.machine ?? "", true] as const) ?? [],
   })),
   problems: one(MachineProblems),
+  records: quiet(one(MachineRolloutStatus)),
   isObserved: OBSERVED,
   session: SESSION,
   gateFailure: quiet(one(HealthGateFailure)),
@@ -106,6 +110,8 @@ const CONCURRENCY = 64;
 interface Memory {
   /** The stabilization period of the change that the phase is about, and those of the other gates. */
   readonly series: ReadonlyMap<string, Series>;
+  /** It was in the sample of its set when the rollout ended, or is the last machine of it. */
+  readonly wasSampled: boolean;
   readonly history: (History & { readonly key: string; readonly exitsReadMs: number }) | undefined;
 }
 
@@ -198,7 +204,23 @@ function isPolled(
   history: History | undefined,
   facts: Facts,
 ): boolean {
-  return !isHealthy(spec) || hasRecentFault(history) || isSampled(facts) || isWatched(facts);
+  return !isHealthy(spec) || hasRecentFault(history) || isSampled(facts) || isWatched(facts) ||
+    facts.change.stage === "afterRollout" && staysSampled(facts);
+}
+
+/** A set forgets its sample with the rollout, and the RolloutWatch has one only for patches. */
+function staysSampled(facts: Facts): boolean {
+  const { id, change, memory, set } = facts;
+  if (change.stage === "afterRollout") {
+    return memory?.wasSampled === true && !isOtherConfigChange(facts);
+  }
+  if (change.slotNumber === 0n || change.operation === Operation.REBOOT) return false;
+  return isSampled(facts) || set?.spec.slots.some(({ machine }) => machine === id) === true;
+}
+
+function isOtherConfigChange({ change, records }: Facts): boolean {
+  return change.operation === Operation.CONFIG &&
+    !lastRollouts(records?.spec).some((key) => key.startsWith(`${Kind[Kind.KUBERNETES]}/`));
 }
 
 function isDue(facts: Facts): boolean {
@@ -239,7 +261,7 @@ async function observeChanges(
   const probe = findFailedProbe(facts);
   const history = await extendHistory(assessment, probe, facts);
   return {
-    memory: { series, history },
+    memory: { series, history, wasSampled: staysSampled(facts) },
     observed: {
       stored,
       change,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Relates the failures that the observer finds after the health gate to the patches that a cluster
- * has got lately. It calls no machine and holds no slot, so it delays nothing.
+ * Relates the failures that the observer finds after the health gate to the patches and upgrades
+ * that a cluster has got lately. It calls no machine and holds no slot, so it delays nothing.
  *
  * @module
  */
@@ -44,6 +44,8 @@ import { MachineDisruption } from "../../../resources/maintenance/disruption.ts"
 import type { HistoryPort } from "../../shared/change_port.ts";
 import { BOOT } from "../../shared/talos_target.ts";
 import { findSuspects } from "./suspects.ts";
+import { findUpgradeReport, hasWorkloadFailure } from "./upgrade_suspects.ts";
+import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
 import { planWatch, type WatchFacts } from "./watch_plan.ts";
 import { machineOf, type Member, updateSample } from "./watch_sample.ts";
 import { staysInCluster } from "../../../resources/cluster/member_state.ts";
@@ -76,7 +78,9 @@ const INPUTS = {
     ClusterMachineConfigStatus,
     ClusterMachineStatus,
     MachineDisruption,
+    MachineRolloutStatus,
     MachineSetSlots,
+    Rollout,
   ),
   boot: unread(quiet(BOOT)),
 };
@@ -92,7 +96,7 @@ export function rolloutWatchController(ports: WatchPorts): Controller {
     output: RolloutWatch,
     keepsPrimary: false,
     isEager: true,
-    gather: async (_cluster, reader, { inputs }): Promise<WatchFacts> => {
+    gather: async (cluster, reader, { inputs }): Promise<WatchFacts> => {
       const { machines: stored = [], failures = [] } = inputs.current?.spec ?? {};
       const members = await readMembers(inputs, reader);
       const boots = new Map<string, string>();
@@ -107,6 +111,7 @@ export function rolloutWatchController(ports: WatchPorts): Controller {
         members,
         policy: inputs.maintenance?.spec,
         suspectsOf: (machine, entry) => suspectsOf(ports, machine, entry, inputs),
+        afterUpgrade: await readUpgradeReport(cluster.metadata.id, reader),
         nowMs,
       };
     },
@@ -148,11 +153,28 @@ async function readMembers(
       isDisrupted: disruptions.has(id) ||
         summary !== undefined && !staysInCluster({ spec: summary }),
       isRolledBack: restored.has(id),
+      hasDrift: status?.drift !== undefined,
       changes: isPending ? versionsOfChange(lastPatchChange({ ...spec, earlier: undefined })) : [],
       slot: slots?.find(({ machine, purpose }) => machine === id && purpose === CONFIG_PURPOSE),
     });
   }
   return members;
+}
+
+async function readUpgradeReport(
+  cluster: string,
+  reader: Reader,
+): Promise<WatchFacts["afterUpgrade"]> {
+  const options = { labels: { [LABEL_CLUSTER]: cluster } };
+  const failed = (await reader.list(MachineObservation, options)).filter(hasWorkloadFailure);
+  if (failed.length === 0) return undefined;
+  return findUpgradeReport({
+    failed,
+    records: await reader.list(MachineRolloutStatus, options),
+    rollouts: await reader.list(Rollout, options),
+    members: await reader.list(ClusterMachineStatus, options),
+    isDisrupted: (await reader.list(MachineDisruption, options)).length > 0,
+  }) ?? {};
 }
 
 /** The latest change of each patch that the machine has got. */

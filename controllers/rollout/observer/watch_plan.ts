@@ -24,6 +24,7 @@ import {
 import { isDisturbed, type Member } from "./watch_sample.ts";
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import type { UpgradeReport } from "./upgrade_suspects.ts";
 import { isOwnFault } from "./own_faults.ts";
 import { type Plan, type Write } from "../../../lib/cosi/plan.ts";
 import { instantMs, refOf } from "../../../lib/cosi/resource.ts";
@@ -48,6 +49,8 @@ export interface WatchFacts {
   readonly policy: ClusterMaintenanceSpec | undefined;
   /** Finds a machine's changes in the history. Expensive. */
   readonly suspectsOf: (machine: string, entry: WatchedMachine) => SuspectPatch[];
+  /** Absent while no application or health check has failed after a change. */
+  readonly afterUpgrade?: Partial<UpgradeReport> | undefined;
   readonly nowMs: number;
 }
 
@@ -59,9 +62,9 @@ const MAX_FAILURES = 32;
 
 /** Plans the RolloutWatch of a cluster. */
 export function planWatch(facts: WatchFacts): Plan<typeof RolloutWatch> {
-  const { sample, policy } = facts;
+  const { sample, policy, afterUpgrade } = facts;
   const failures = listFailures(facts);
-  if (failures.length === 0 && sample.length === 0) {
+  if (failures.length === 0 && sample.length === 0 && afterUpgrade === undefined) {
     return { kind: "destroy", reason: "no patch has been rolled out lately" };
   }
   const open = failures.filter((each) => !isRetried(each, policy));
@@ -70,7 +73,7 @@ export function planWatch(facts: WatchFacts): Plan<typeof RolloutWatch> {
   return {
     kind: "write",
     spec: { machines: [...sample], failure, failures },
-    ...suspected && reportOf(suspected),
+    ...suspected ? reportOf(suspected) : afterUpgrade,
     retryAfterMs: SAMPLE_POLL_MS,
   };
 }
@@ -105,8 +108,9 @@ function listFailures(facts: WatchFacts): LateFailure[] {
     }
     const changes = versionsOfChange(lastPatchChange(applied));
     const entry = facts.sample.findLast((each) => sharesVersion(each.changes, changes));
-    // A reboot or a drain since the gate explains the fault as well as the patch does.
-    const isInterrupted = observation.boot !== observation.gatedBoot || member.isDisrupted;
+    // A reboot, a drain or drift since the gate explains the fault as well as the patch does.
+    const isInterrupted = observation.boot !== observation.gatedBoot || member.isDisrupted ||
+      member.hasDrift;
     if (entry === undefined || isInterrupted) continue;
     const verdict = judge(observation, entry, facts);
     if (verdict === undefined || !hasRoom(verdict)) continue;

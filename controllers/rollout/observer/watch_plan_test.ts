@@ -88,6 +88,8 @@ Deno.test("a machine is rolled back only if its own components fail, and no othe
     "an application during a drain": [{ B: failing("pods/shop"), x: { isDisrupted: true } }, ""],
     "a timeout": [{ B: failing("") }, ""],
     "after a reboot": [{ B: failing("kubelet/", "2") }, ""],
+    "after an edit with talosctl": [{ B: { ...kubelet, hasDrift: true } }, ""],
+    "drift on another machine": [{ A: { hasDrift: true }, B: kubelet }, "CONFIRMED B"],
     "without the patch": [{ B: {}, x: kubelet }, ""],
   };
   for (const [name, [machines, expected]] of Object.entries(cases)) {

@@ -44,6 +44,8 @@ export interface Member {
   /** It is being drained, rebooted, upgraded or removed. */
   readonly isDisrupted: boolean;
   readonly isRolledBack: boolean;
+  /** Another tool has changed its configuration. */
+  readonly hasDrift?: boolean;
   /** In the health gate: the versions of the patches that it has got, and its slot. */
   readonly changes: readonly string[];
   readonly slot?: MachineSlot | undefined;

@@ -36,6 +36,7 @@ const UNRELATED = codesOf(
   ...Object.values(GitSourceReason),
   DisruptionReason.MachineDrained,
   RolloutReason.PatchSuspected,
+  RolloutReason.UpgradeSuspected,
   IndependenceReason.ClockUnconfirmed,
   BackupReason.EtcdBackupFailed,
   BackupReason.EtcdBackupScheduleDisabled,
