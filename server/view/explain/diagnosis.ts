@@ -15,6 +15,9 @@ import { codesOf } from "../../../lib/base/reason.ts";
 /** The recovery of a full etcd waits for these, so they come before it. */
 const BLOCKS_DEFRAGMENTATION = codesOf(EtcdReason.EtcdMemberUnhealthy, EtcdReason.EtcdDiskTooFull);
 
+/** Limits the cost of a scan for notifications. */
+const MAX_TIED = 8;
+
 /** The problems behind some findings, at most `limit`. The first one is the leading cause. */
 export async function diagnose(
   reader: FindingReader,
@@ -26,6 +29,23 @@ export async function diagnose(
   );
   const obstacles = (await withRemedies(reader, all.slice(0, limit))).sort(byCauseFirst);
   return { obstacles, omitted: all.length - obstacles.length };
+}
+
+/** The findings of the problem that {@linkcode diagnose} puts first. Only a tie needs remedies. */
+export async function listLeadingCauses(
+  reader: FindingReader,
+  causes: readonly Cause[],
+): Promise<readonly Cause[]> {
+  const [first, ...others] = groupProblems(causes, reader.nowMs).sort((a, b) =>
+    byCauseFirst(a.obstacle, b.obstacle)
+  );
+  if (first === undefined) return [];
+  const tied = others.filter(({ obstacle }) => byCauseFirst(first.obstacle, obstacle) === 0);
+  for (const problem of tied.length > 0 ? [first, ...tied.slice(0, MAX_TIED)] : []) {
+    const [obstacle] = await withRemedies(reader, [problem]);
+    if (obstacle?.remedies.length) return problem.causes;
+  }
+  return first.causes;
 }
 
 /** Adds the remedies of each cause. Those of a problem of several clusters are for the first one. */

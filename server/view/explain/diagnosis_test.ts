@@ -22,6 +22,11 @@ import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollou
 import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
 import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
+import { LastingReason } from "../../../resources/reasons/lasting.ts";
+import { RiskReason } from "../../../resources/reasons/risk.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import type { Cause } from "./explanation.ts";
+import { linkSymptoms } from "./symptoms.ts";
 import { renderExplanation } from "./render.ts";
 import { idOf, NOW_MS, StagedCluster } from "./testing_cluster.ts";
 import { EtcdBackupStoreStatus, STORE_STATUS_ID } from "../../../resources/backup/backup_store.ts";
@@ -203,4 +208,33 @@ Deno.test("a member in maintenance mode is booted from its disk before it is rep
     "bootFromDisk",
     `machine replace ${WORKER}`,
   ]]);
+});
+
+Deno.test("drift is the cause of a failure only on its machine, and only if it came just before", () => {
+  const causeOf = (id: string, sinceMs: number): string | undefined => {
+    const common = { general: "", cluster: "prod", path: [] };
+    const drift = { reason: RiskReason.ConfigDrift(""), ref: refOf(Link, WORKER), sinceMs: 1e6 };
+    const failure = { reason: RolloutReason.HealthGateFailed("", ""), ref: refOf(Link, id) };
+    const [linked] = linkSymptoms<Cause>([{ ...common, ...failure, sinceMs }, {
+      ...common,
+      ...drift,
+    }]);
+    return linked?.causedBy?.reason.code;
+  };
+  deepStrictEqual(
+    [causeOf(WORKER, 1.1e6), causeOf(CP2, 1.1e6), causeOf(WORKER, 0.5e6), causeOf(WORKER, 9e6)],
+    ["ConfigDrift", undefined, undefined, undefined],
+  );
+});
+
+Deno.test("a restart says when it may stop etcd", async () => {
+  const lossOf = async (cluster: StagedCluster, name: "cp-1" | "worker-1"): Promise<string> => {
+    const reason = LastingReason.EtcdPeerAddressChanged("10.0.0.1", "10.9.0.1");
+    const problems = await cluster.wait(reason, name).explain();
+    return problems.find(({ code }) => code === reason.code)?.remedies[0]?.loses ?? "";
+  };
+  const degraded = () => new StagedCluster({ "cp-2": "disconnected" });
+  match(await lossOf(degraded(), "cp-1"), /pods on cp-1.*the Kubernetes API may be down/);
+  match(await lossOf(degraded(), "worker-1"), /without a drain$/);
+  match(await lossOf(new StagedCluster(), "cp-1"), /without a drain$/);
 });

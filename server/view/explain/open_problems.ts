@@ -13,7 +13,7 @@
 import type { Clock } from "../../../lib/base/clock.ts";
 import { parseSeverity } from "../../../lib/base/reason.ts";
 import { type Metadata, refOf, type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
-import { inSlices } from "../../../lib/cosi/state/slices.ts";
+import { inSlices, longLoops } from "../../../lib/cosi/state/slices.ts";
 import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
@@ -26,6 +26,7 @@ import type { ControllerWait } from "../../../resources/system/controller_wait.t
 import type { Row } from "../fleet/row.ts";
 import type { Fleet, Lease } from "../fleet/table.ts";
 import { findingOf, findingOfQuorum, findingOfWait, type FindingReader } from "./findings.ts";
+import { listLeadingCauses } from "./diagnosis.ts";
 import type { Cause } from "./explanation.ts";
 import { isFault, isSummary, rank } from "./problems.ts";
 import { describeResource } from "./render.ts";
@@ -39,6 +40,8 @@ export interface OpenProblem extends Cause {
   readonly source: Metadata;
   /** Empty if it belongs to no cluster. */
   readonly cluster: string;
+  /** `explain` leads with it in its cluster. Only {@linkcode readOpenProblems} sets this. */
+  readonly isLeading?: boolean;
 }
 
 interface Facts {
@@ -53,8 +56,20 @@ const TYPES = new Map(CATALOGUE.map((type) => [type.type, type]));
 export async function readOpenProblems(
   { state, fleet, clock }: { state: StateView; fleet: Fleet; clock: Pick<Clock, "nowMs"> },
 ): Promise<OpenProblem[]> {
-  const lease = fleet({});
-  return await listOpenProblems(state, lease, clock.nowMs()).finally(lease[Symbol.dispose]);
+  using lease = fleet({});
+  const nowMs = clock.nowMs();
+  const all = await listOpenProblems(state, lease, nowMs);
+  const facts = { state, rows: await lease.refresh(), nowMs };
+  const keyOf = ({ ref, reason }: Cause): string => `${ref.id} ${reason.code}`;
+  const leading = new Set<string>();
+  for (const [cluster, own] of Map.groupBy(all, ({ cluster }) => cluster)) {
+    if (cluster === "") continue;
+    await longLoops.pause();
+    for (const cause of await listLeadingCauses(readerIn(facts, cluster), own)) {
+      leading.add(keyOf(cause));
+    }
+  }
+  return all.map((each) => leading.has(keyOf(each)) ? { ...each, isLeading: true } : each);
 }
 
 /** Lists the problems, for a viewer that keeps the machine table. */

@@ -16,6 +16,7 @@ import { LastingReason } from "../../../resources/reasons/lasting.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
+import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import { isConnected, type Row } from "../fleet/row.ts";
@@ -100,12 +101,25 @@ const FOLLOWS_QUORUM_LOSS: ReadonlySet<string> = new Set([
   ),
 ]);
 
+/** Drift explains these if it has begun shortly before them. */
+const FOLLOWS_DRIFT = codesOf(
+  MachineReason.MachineNotReady,
+  MachineReason.MachineUnhealthy,
+  RolloutReason.HealthGateFailed,
+);
+/** Drift that a machine has survived for this long is not the cause of its failure. */
+const DRIFT_EFFECT_MS = 15 * 60_000;
+/** The server may notice a failure a little earlier than the drift that caused it. */
+const DRIFT_DELAY_MS = 60_000;
+
 /** The findings of one cluster that can have symptoms. */
 interface Candidates {
   readonly byCode: ReadonlyMap<string, Cause>;
   readonly byMachine: ReadonlyMap<string, Cause>;
   /** By code. */
   readonly ofMachines: ReadonlyMap<string, readonly Cause[]>;
+  /** By machine. */
+  readonly drifts: ReadonlyMap<string, Cause>;
   readonly ofControlPlane: Cause | undefined;
 }
 
@@ -140,6 +154,10 @@ function candidatesOf(causes: readonly Cause[]): Candidates {
     byCode: new Map(causes.map((cause) => [cause.reason.code, cause])),
     byMachine: new Map(faults.toReversed().map((fault) => [fault.ref.id, fault])),
     ofMachines: Map.groupBy(causes.filter(({ machine }) => machine), ({ reason }) => reason.code),
+    drifts: new Map(
+      causes.filter(({ reason }) => reason.code === RiskReason.ConfigDrift.code)
+        .map((drift) => [drift.ref.id, drift]),
+    ),
     ofControlPlane: faults.find(({ machine }) => machine && isControlPlane(machine)),
   };
 }
@@ -149,6 +167,8 @@ function findCause(finding: Cause, candidates: Candidates): Cause | undefined {
   const { byCode, byMachine, ofControlPlane } = candidates;
   const quorumLoss = byCode.get(EtcdReason.EtcdQuorumLost.code);
   if (quorumLoss !== undefined && followsFromQuorumLoss(finding)) return quorumLoss;
+  const drift = candidates.drifts.get(ref.id);
+  if (drift !== undefined && followsFromDrift(finding, drift)) return drift;
   if (NEEDS_ETCD.has(code)) return byCode.get(EtcdReason.EtcdNoSpace.code);
   if (WAITS_FOR_CONTROL_PLANE.has(code)) return ofControlPlane;
   const [own, ofNamed] = [
@@ -169,6 +189,11 @@ function followsFromQuorumLoss({ reason, machine, named = [] }: Cause): boolean 
     !isControlPlane(machine) && !isConnected(machine);
   if (isAboutLostWorker) return false;
   return reason.severity === "progress" || FOLLOWS_QUORUM_LOSS.has(reason.code);
+}
+
+function followsFromDrift({ reason, sinceMs }: Cause, drift: Cause): boolean {
+  if (!FOLLOWS_DRIFT.has(reason.code) || !sinceMs || !drift.sinceMs) return false;
+  return sinceMs >= drift.sinceMs - DRIFT_DELAY_MS && sinceMs <= drift.sinceMs + DRIFT_EFFECT_MS;
 }
 
 function isRollback({ reason: { code } }: Cause): boolean {

@@ -10,6 +10,7 @@ import {
   RolloutSpec_Outcome as Outcome,
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import {
   commandRemedy,
@@ -20,7 +21,9 @@ import {
 import { ClusterRiskStatus } from "../../../resources/risk/risk.ts";
 import { keyOfChange } from "../../../resources/rollout/machine_rollouts.ts";
 import { latestRollouts } from "../../../resources/rollout/participants.ts";
-import { Rollout } from "../../../resources/rollout/rollout.ts";
+import { talosMinor } from "../../../lib/lang/version.ts";
+import { RiskReason } from "../../../resources/reasons/risk.ts";
+import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollout.ts";
 import { listSuspectRollouts, listWaitingRollouts } from "./suspect_changes.ts";
 import { isConnected } from "../fleet/row.ts";
 import { type Advisor, MAX_COMMANDS, type Situation } from "./situation.ts";
@@ -36,6 +39,7 @@ const UNDOABLE: Partial<Record<Kind, { readonly noun: string; readonly word?: st
   [Kind.TALOS]: { noun: "the Talos upgrade", word: "talos" },
   [Kind.KUBERNETES]: { noun: "the Kubernetes upgrade", word: "kubernetes" },
 };
+const REBOOTS = "; each one that has it reboots";
 const MAY_FAIL_AGAIN: Loss = {
   loss: "availability",
   loses: "a machine, if the change fails again",
@@ -57,7 +61,9 @@ function undo({ cluster }: Situation, rollouts: readonly RolloutSpec[]): Remedy[
     const names = change && UNDOABLE[change.kind];
     if (change === undefined || names === undefined) return [];
     const noun = change.kind === Kind.PATCH ? `${names.noun} "${change.subject}"` : names.noun;
-    const loss: Loss = { loss: "change", loses: "that change, on every machine" };
+    const reboots = change.kind === Kind.TALOS || change.kind === Kind.IMAGE;
+    const loses = `that change, on every machine${reboots ? REBOOTS : ""}`;
+    const loss: Loss = { loss: "change", loses };
     return cause?.manager
       ? manualRemedy(`Revert ${noun} in ${cause.manager}.`, "revertCommit", loss)
       : commandRemedy(`Undo ${noun}.`, ["rollout", "undo", `${cluster}/${names.word ?? id}`], loss);
@@ -97,6 +103,37 @@ export function undoBlockingPatches(situation: Situation): Remedy[] {
     situation,
     patches.flatMap(({ id }) => rollouts.find(({ change }) => change?.subject === id) ?? []),
   );
+}
+
+/** Goes back from the finished upgrade that the wait names as a blocker, if that is possible. */
+export function undoFinishedUpgrade(situation: Situation): Remedy[] {
+  const { reader, cluster, blockers, named } = situation;
+  const id = blockers.find(({ type }) => type === Rollout.type)?.id;
+  const rollout = peekResource(reader, Rollout, id ?? "")?.spec;
+  if (rollout?.change === undefined) return [];
+  const { kind, revision } = rollout.change;
+  const machine = named[0]?.id ?? "";
+  const isHeld = kind !== Kind.KUBERNETES &&
+    peekResource(reader, MachineObservation, machine)?.spec.failure?.isOfCluster;
+  const check = isHeld ? " First remove the failing health check, which holds every reboot." : "";
+  if (kind === Kind.IMAGE) {
+    return undo(situation, [rollout]).map((each) => ({
+      ...each,
+      description: each.description + check,
+    }));
+  }
+  const key = keyOfChange(rollout.change);
+  const earlier = peekResource(reader, MachineRolloutStatus, machine)?.spec.rollouts
+    .findLast(({ change }) => keyOfChange(change) === key)?.previousRevision ?? "";
+  const [product, maxMinors] = kind === Kind.TALOS ? ["Talos", 1] : ["Kubernetes", 0];
+  const minors = talosMinor(revision) - talosMinor(earlier);
+  if (talosMinor(earlier) < 0 || minors > maxMinors) return [];
+  const backup = minors > 0 ? " Back up etcd first, because it may be downgraded too." : "";
+  return [commandRemedy(
+    `Return to ${product} ${earlier}, if the upgrade is the cause.${check}${backup}`,
+    ["cluster", "upgrade", cluster, `--${product.toLowerCase()}`, earlier],
+    { loss: "change", loses: `the upgrade, on every machine${kind === Kind.TALOS ? REBOOTS : ""}` },
+  )];
 }
 
 /** Undoes the rollouts with these keys. */
@@ -150,7 +187,9 @@ export function approveRisks({ reader, cluster, code }: Situation): Remedy[] {
   return risks.filter((risk) => risk.code === code && risk.verdict === RiskVerdict.UNACKNOWLEDGED)
     .slice(0, MAX_COMMANDS).map(({ id, machines }) =>
       commandRemedy(
-        "Accept the risk, if you want its consequence.",
+        code === RiskReason.ConfigDrift.code
+          ? "Undo the outside change, by applying the server's configuration again."
+          : "Accept the risk, if you want its consequence.",
         ["rollout", "approve", id],
         lossOfRisk(code),
         machines.map((machine) => ({ id: machine })),

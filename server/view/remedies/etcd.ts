@@ -34,7 +34,7 @@ export function regainQuorum({ reader, cluster }: Situation): Remedy[] {
   const { down = [], survivors = [] } = findQuorumLoss(reader, cluster) ?? {};
   const remedies = [
     ...powerOn({ machines: down }),
-    ...powerCycle({ machines: down.filter(isReachable) }),
+    ...powerCycle({ reader, cluster, machines: down.filter(isReachable) }),
   ];
   const stale = peekResource(reader, EtcdRecoveryStatus, cluster)?.spec.stale ?? [];
   const all = [...survivors, ...down, ...stale.flatMap((id) => reader.findMachine(id) ?? [])];

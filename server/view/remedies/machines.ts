@@ -13,13 +13,15 @@ import { Link } from "../../../resources/link/link.ts";
 import { subcommandToEndDrain } from "../../../resources/maintenance/drains.ts";
 import {
   commandRemedy,
+  type Loss,
   manualRemedy,
   NO_LOSS,
   type Remedy,
 } from "../../../resources/reasons/remedy.ts";
 import { queuedRollouts } from "../../../resources/rollout/machine_rollouts.ts";
 import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
-import { hasQuorumWithout, listVoters } from "../fleet/quorum.ts";
+import { isQuorum } from "../../../controllers/safety/etcd/quorum.ts";
+import { findQuorumLoss, hasQuorumWithout, listVoters } from "../fleet/quorum.ts";
 import { isConnected, type Row } from "../fleet/row.ts";
 import { replaceMachines } from "./membership.ts";
 import { MAX_COMMANDS, namesOf, type Situation } from "./situation.ts";
@@ -75,14 +77,33 @@ export function powerOn({ machines }: Pick<Situation, "machines">): Remedy[] {
   return [manualRemedy(description, "powerOn", NO_LOSS, away)];
 }
 
+type Restarted = Pick<Situation, "reader" | "cluster" | "machines">;
+
+/** A member that the server cannot reach may still vote, so the others must be known to suffice. */
+function lossOfRestart({ reader, cluster, machines }: Restarted): Loss {
+  const voters = listVoters(reader, cluster);
+  const others = voters.filter(({ machine }) => machines.every(({ id }) => id !== machine.id));
+  const healthy = others.filter(({ health }) => health === "healthy");
+  const mayStopEtcd = others.length < voters.length && !isQuorum(healthy.length, voters.length) &&
+    findQuorumLoss(reader, cluster) === undefined;
+  const api = mayStopEtcd ? "; etcd and the Kubernetes API may be down until the boot ends" : "";
+  const loses = `the pods on ${namesOf(...machines)}, which stop without a drain${api}`;
+  return { loss: "availability", loses };
+}
+
 /** Restarts machines without a call to them. */
-export function powerCycle({ machines }: Pick<Situation, "machines">): Remedy[] {
+export function powerCycle(situation: Restarted): Remedy[] {
+  const { machines } = situation;
   if (machines.length === 0) return [];
-  const names = namesOf(...machines);
-  const loses = `the pods on ${names}, which stop without a drain`;
-  return [
-    manualRemedy(`Power-cycle ${names}.`, "powerCycle", { loss: "availability", loses }, machines),
-  ];
+  const description = `Power-cycle ${namesOf(...machines)}.`;
+  return [manualRemedy(description, "powerCycle", lossOfRestart(situation), machines)];
+}
+
+/** For control planes whose addresses differ from those of their etcd members. */
+export function restoreAddress(situation: Situation): Remedy[] {
+  const description = "Give the machine its former address, and reboot it.";
+  const { machines } = situation;
+  return [manualRemedy(description, "restoreAddress", lossOfRestart(situation), machines)];
 }
 
 /** Restarts one connected machine, unless etcd's quorum depends on it. */
@@ -96,15 +117,15 @@ export function restart({ reader, machines, cluster }: Situation): Remedy[] {
   };
   const machine = machines.find((each) => isConnected(each) && !isNeeded(each));
   if (machine === undefined) return [];
-  const name = namesOf(machine);
+  const restarted = { reader, cluster, machines: [machine] };
   const reboot = commandRemedy(
-    `Reboot ${name}.`,
+    `Reboot ${namesOf(machine)}.`,
     ["machine", "reboot", machine.id, "--force"],
-    { loss: "availability", loses: `the pods on ${name}, which stop without a drain` },
+    lossOfRestart(restarted),
     [machine],
   );
   const isSilent = peekResource(reader, ClusterMachineStatus, machine.id)?.spec.silentSince;
-  return [...isSilent ? [] : [reboot], ...powerCycle({ machines: [machine] })];
+  return [...isSilent ? [] : [reboot], ...powerCycle(restarted)];
 }
 
 /** Lets a rollout that has other machines to change continue without a worker. */

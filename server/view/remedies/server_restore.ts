@@ -44,7 +44,8 @@ export function confirmInstallations({ cluster, machines, named }: Situation): R
 /** For a restored server that waits for machines which will not come. */
 export function forgetMissing({ cluster }: Situation): Remedy[] {
   return [commandRemedy(
-    "Continue without the machines that the server does not know.",
+    "Continue without the machines that the server does not know. " +
+      "First make sure that they are gone for good, and not only disconnected.",
     ["cluster", "readopt", cluster, "--forget-missing"],
     { loss: "protection", loses: "the etcd members and Nodes that have no machine" },
   )];

@@ -32,6 +32,7 @@ import type { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
 import type { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import {
+  type Loss,
   manualRemedy,
   type ManualStep,
   NO_LOSS,
@@ -43,6 +44,7 @@ import {
   cancelReboots,
   retry,
   undoBlockingPatches,
+  undoFinishedUpgrade,
   undoHeld,
   undoSuspects,
   undoUnfinished,
@@ -80,6 +82,7 @@ import {
   repairControlPlanes,
   repairMachines,
   restart,
+  restoreAddress,
   skipWorkers,
 } from "./machines.ts";
 import {
@@ -167,6 +170,12 @@ async function adviseFailedGate(situation: Situation): Promise<Remedy[]> {
   return remedies.length === 0 && failsHealthCheck ? await fixHealthCheck(situation) : remedies;
 }
 
+function switchOffCopy({ machines }: Situation): Remedy[] {
+  const description = "Switch off the machine that runs the copy of the disk, not the original.";
+  const loss: Loss = { loss: "availability", loses: "the pods that run on the copy" };
+  return [manualRemedy(description, "powerOff", loss, machines)];
+}
+
 const undoUpgrade = undoUnfinished(Kind.TALOS, Kind.IMAGE);
 const AWAITED_MACHINE = [forNamed(endDrains), forNamed(undoSuspects), forNamed(repairMachines)];
 const FAILED_CHECK = [
@@ -184,7 +193,10 @@ const BLOCKED_DRAIN = [
 const HELD_PATCH = [forNamed(undoHeld), retry("config")];
 const RISKY_CONFIG = [undoWaiting(Kind.PATCH, Kind.SETTINGS), approveRisks];
 const RISKY_IMAGE = [undoWaiting(Kind.TALOS, Kind.IMAGE), approveRisks];
-const freeDisk = fix("freeDiskSpace", "Free disk space on the machine.");
+const freeDisk = fix(
+  "freeDiskSpace",
+  "Free disk space on the machine: remove unused images or old logs, but no data of etcd or of a volume.",
+);
 
 const ADVISORS: { readonly [Name in Code]?: readonly Advisor[] } = {
   // Machines
@@ -193,7 +205,7 @@ const ADVISORS: { readonly [Name in Code]?: readonly Advisor[] } = {
   MachineUnhealthy: [undoSuspects, repairMachines, continueReplacement],
   MachineRebooting: [adviseLostReboot],
   MachineReturned: [confirmHardware],
-  MachineCopied: [fix("powerOff", "Switch off the machine that runs the copy of the disk.")],
+  MachineCopied: [switchOffCopy],
   NodeTokenMismatch: [readmit],
   HardwareMismatch: [readmit],
   ConfigLost: [
@@ -212,9 +224,7 @@ const ADVISORS: { readonly [Name in Code]?: readonly Advisor[] } = {
   EtcdQuorumLost: [regainQuorum],
   EtcdRestoredWithoutMachines: [completeControlPlane],
   EtcdRestoreWaitingForMachines: [forNamed(powerOn)],
-  EtcdPeerAddressChanged: [
-    fix("restoreAddress", "Give the machine its former address, and reboot it."),
-  ],
+  EtcdPeerAddressChanged: [restoreAddress],
   EtcdNoSpace: [freeEtcdSpace],
   EtcdNearQuota: [freeEtcdSpace],
   EtcdDiskTooFull: [freeDisk],
@@ -238,6 +248,10 @@ const ADVISORS: { readonly [Name in Code]?: readonly Advisor[] } = {
   RollbackProposed: HELD_PATCH,
   PatchHeld: HELD_PATCH,
   PatchSuspected: [undoBlockingPatches],
+  UpgradeSuspected: [
+    fix("fixWorkload", "Repair the application, or adapt it to the upgrade."),
+    undoFinishedUpgrade,
+  ],
   InvalidConfigPatch: [undoBlockingPatches],
   InvalidConfig: [undoSuspects],
   TalosUpgradeFailed: [forNamed(undoSuspects), retry("talos"), forNamed(repairMachines)],

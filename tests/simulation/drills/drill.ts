@@ -22,6 +22,8 @@ interface Explanation {
 export interface DrillOptions extends FixtureOptions {
   /** A text in the block of the manual that shows the output of this drill. */
   readonly inManual?: string;
+  /** The incident must end within this many steps; 3 by default. */
+  readonly maxSteps?: number;
 }
 
 /** Causes an incident. */
@@ -38,12 +40,12 @@ const ENDLESS_MS = 90 * MINUTE_MS;
 export function drill(
   name: string,
   stage: Staging,
-  { inManual, ...options }: DrillOptions = {},
+  { inManual, maxSteps, ...options }: DrillOptions = {},
 ): void {
   Deno.test(name, async () => {
     await using fixture = await startFixture(options);
     await stage(fixture);
-    const steps = await followAdvice(fixture);
+    const steps = await followAdvice(fixture, maxSteps);
     if (inManual !== undefined) expectInManual(fixture, inManual);
     if (Deno.env.has("BATUTA_TIMELINE")) console.log(fixture.site.timeline);
     console.log(steps.map((step, at) => `${at + 1}. ${step}`).join("\n"));
@@ -51,7 +53,7 @@ export function drill(
 }
 
 /** Ends the incident, and returns the steps. Throws with the timeline if the advice fails. */
-export async function followAdvice(fixture: Fixture): Promise<string[]> {
+export async function followAdvice(fixture: Fixture, maxSteps = MAX_STEPS): Promise<string[]> {
   const { site, world } = fixture;
   const steps: string[] = [];
   const startMs = world.changedMs = world.nowMs;
@@ -63,7 +65,7 @@ export async function followAdvice(fixture: Fixture): Promise<string[]> {
     if (isExplainQuiet && faults.length === 0) break;
     const step = await followFirstPossible(fixture, first?.remedies ?? []);
     if (step !== undefined) steps.push(step);
-    site.expect(`${MAX_STEPS} steps are enough: ${steps.join("; ")}`, steps.length <= MAX_STEPS);
+    site.expect(`${maxSteps} steps are enough: ${steps.join("; ")}`, steps.length <= maxSteps);
     const isStuck = world.nowMs - world.changedMs > STUCK_MS || world.nowMs - startMs > ENDLESS_MS;
     site.expect(
       `the advice ends the incident: ${faults.join(", ") || "explain still lists a problem"}`,

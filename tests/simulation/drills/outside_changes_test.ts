@@ -3,7 +3,6 @@
 // Drills in which a running machine is damaged without the server's knowledge.
 
 import assert from "node:assert/strict";
-import { parseConfig } from "../safety/configs.ts";
 import { drill } from "./drill.ts";
 
 drill("a power cut has corrupted the data of one etcd member", (fixture) => {
@@ -34,9 +33,10 @@ drill("a healthy etcd member was removed with talosctl", (fixture) => {
 drill("a kubelet was broken with talosctl patch", async (fixture) => {
   await fixture.patch("logging", 'machine: {kubelet: {extraArgs: {v: "2"}}}');
   await fixture.wait(10);
-  const machine = fixture.machine("worker-2");
-  assert(machine.config);
-  fixture.world.fault("configuration edited by hand", machine.id);
-  const edited = machine.config.text.replace(/\bv: /, "no-such-flag: ");
-  machine.apply(parseConfig(new TextEncoder().encode(edited)));
-});
+  await fixture.editByHand("worker-2", (text) => text.replace(/\bv: /, "no-such-flag: "));
+  await fixture.wait(6);
+  const output = await fixture.ctl("explain one");
+  assert.match(output, /^Action required: the configuration was changed outside this server/);
+  assert.doesNotMatch(output, /logging/);
+  fixture.requireInTheEnd("keeps the patch", ({ config }) => /\bv: /.test(config?.text ?? ""));
+}, { controlPlanes: 1, workers: 2, maxSteps: 1 });
