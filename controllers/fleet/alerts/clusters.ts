@@ -15,8 +15,7 @@ import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { AutoRevertStatus } from "../../../resources/config/health_gate_failure.ts";
 import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
 import type { Finding } from "../notifications/findings.ts";
-import { type Outage, type Row, type ScanFacts, withNames } from "./machines.ts";
-import { EtcdReason } from "../../../resources/reasons/etcd.ts";
+import { type Outage, type Problem, type Row, type ScanFacts, withNames } from "./machines.ts";
 
 type ClusterResource = Resource<typeof Cluster>;
 
@@ -46,17 +45,22 @@ export function healthFindings(
   const isFaulty = isDown || faulty.length > 0 && !isRestoring;
   const healthy = `${machines?.healthy ?? 0} of ${machines?.total ?? 0} machines are healthy`;
   // A target may get only the critical events, so these name the cause too.
-  const cause = problems.find((problem) =>
-    problem.cluster === id && problem.reason.code === EtcdReason.EtcdQuorumLost.code
-  );
-  const message = cause?.reason.message ?? healthy;
-  const about = { ...aboutCluster(id), message };
+  const cause = problems.find((problem) => problem.cluster === id && problem.isLeading);
+  const about = { ...aboutCluster(id), message: describeCause(cause) ?? healthy };
   return [
     { ...about, event: "ClusterNotReady", isExpected: !isFaulty },
     ...kubernetesAPIReady
       ? []
       : [{ ...about, event: "ClusterUnavailable", isExpected: !isDown } as const],
   ];
+}
+
+/** Absent for the problem of another resource, which a Reader of the cluster may not see. */
+function describeCause(problem: Problem | undefined): string | undefined {
+  if (problem === undefined) return undefined;
+  const { ref, cluster, machine, reason: { message } } = problem;
+  if (machine !== undefined) return `${machine.name || ref.id}: ${message}`;
+  return ref.id === cluster ? message : undefined;
 }
 
 /** Failed and overdue etcd backups. */

@@ -49,6 +49,8 @@ export interface Problem {
   readonly machine?: Pick<Row, "name"> | undefined;
   /** Set if the problem is only a symptom of this one. */
   readonly causedBy?: { readonly reason: Reason } | undefined;
+  /** `explain` leads with it in its cluster. */
+  readonly isLeading?: boolean;
   readonly wait?: { readonly state: string } | undefined;
 }
 

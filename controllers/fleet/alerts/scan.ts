@@ -7,6 +7,7 @@ import { refOf } from "../../../lib/cosi/resource.ts";
 import { longLoops } from "../../../lib/cosi/state/slices.ts";
 import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { BackupReason } from "../../../resources/reasons/backup.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
@@ -66,7 +67,7 @@ export function createScan({ state, fleet, problems, expiries, clock }: ScanOpti
       ...serverBackupFindings(facts),
       ...expiryFindings(known.expiries, nowMs),
     ];
-    return { facts, all };
+    return { facts, all: withCauses(all, facts) };
   };
   return async (joinedAfterMs) => {
     const atMs = clock.nowMs();
@@ -84,6 +85,22 @@ export function createScan({ state, fleet, problems, expiries, clock }: ScanOpti
       outcomeOf: (started) => upgradeOutcome(facts, started),
     };
   };
+}
+
+/** Marks the findings that report the leading problem of their cluster. */
+function withCauses(all: readonly Finding[], { problems }: ScanFacts): Finding[] {
+  const leading = problems.filter(({ isLeading }) => isLeading);
+  const ids = new Set(leading.map(({ ref }) => ref.id));
+  const codes = new Map(leading.map(({ cluster, reason }) => [cluster, reason.code]));
+  const isCause = ({ event, cluster, id, group }: Finding): boolean => {
+    const code = codes.get(cluster);
+    if (code === undefined) return false;
+    if (event === "MachineLost" || event === "MachineRefused") return ids.has(id);
+    if (event === "UpgradeFailed") return FAILED_UPGRADE_CODES.has(code);
+    if (event === "BackupFailed") return code === BackupReason.EtcdBackupFailed.code;
+    return event === "ActionRequired" && group === code;
+  };
+  return all.map((finding) => isCause(finding) ? { ...finding, isCause: true } : finding);
 }
 
 /** The findings of clusters, machines and waits, without those that repeat another. */

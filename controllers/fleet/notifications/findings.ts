@@ -37,6 +37,8 @@ export interface Finding {
   readonly isStaged?: boolean;
   /** The open problem behind it. Its message has nothing that a Reader of the resource may not see. */
   readonly problem?: { readonly ref: Ref; readonly reason: Reason };
+  /** It reports the problem that `explain` leads with in its cluster. */
+  readonly isCause?: boolean;
   /** The clusters whose labels route a finding that has no `cluster`. */
   readonly clusters?: readonly string[];
 }
@@ -102,6 +104,7 @@ export function alertOf(
     })),
     startsMs,
     fingerprint: fingerprintOf(findings),
+    isCause: findings.some(({ isCause }) => isCause),
   });
 }
 

@@ -82,7 +82,7 @@ for (const [name, plan] of Object.entries(PLANNED)) {
     await site.cluster("a", { ready: false, hasApi: false });
     deepEqual(await site.titlesAfter(14 * MINUTE), []);
     deepEqual(await site.titlesAfter(5 * MINUTE), [
-      "[critical] cluster a: the Kubernetes API is unavailable (and 2 more events)",
+      "[critical] cluster a: a machine is lost (and 2 more events)",
     ]);
   });
 }
@@ -152,7 +152,9 @@ Deno.test("waits, unhealthy machines and git sources require action", async () =
   await wait("a", Cluster.type, "ManifestsFailed");
   await wait("a", Cluster.type, "ClusterPaused", "blocked");
   await site.put(GitSourceStatus, "fleet", { code: "GitAccessDenied", message: "HTTP 401" });
-  deepEqual(await site.titlesAfter(3 * MINUTE), ["[warning] 3 resources require action"]);
+  deepEqual(await site.titlesAfter(3 * MINUTE), [
+    "[warning] action is required: NoInstallDisk (and 2 more events)",
+  ]);
   equal(lastDetails(site), "host-m: NoInstallDisk\na: ManifestsFailed\ngit source fleet: HTTP 401");
   await site.machine("w", { ready: false });
   deepEqual(await site.titlesAfter(5 * MINUTE), ["[warning] cluster a: action is required"]);
@@ -359,4 +361,20 @@ Deno.test("a lost quorum leads its notification, and the survivor gets no alert 
     "[critical] cluster a: etcd has lost its quorum (and 3 more events)",
   ]);
   match(lastDetails(site), /^a: etcd has lost its quorum: 2 of 3 control planes are down/);
+});
+
+Deno.test("the cause that explain leads with also leads a notification, and its critical alert", async () => {
+  await using site = await start();
+  await site.add("pager", { severity: "Critical" });
+  await site.machine("m", { isControlPlane: true, ready: false });
+  const [code, severity, reason] = ["ConfigDrift", "actionRequired", "it was changed outside"];
+  const wait = { itemId: "m", itemType: Machine.type, code, severity, reason, state: "waiting" };
+  await site.put(ControllerWait, "drift/m", wait, { labels: { [LABEL_ITEM_ID]: "m" } });
+  await site.cluster("a", { ready: false, hasApi: false });
+  const titles = (await site.titlesAfter(5 * MINUTE)).join("\n");
+  match(titles, /\[critical\] cluster a: action is required: ConfigDrift \(and 2 more events\)/);
+  const paged = site.received.find(({ target }) => target === "pager")?.message.alerts;
+  deepEqual(paged?.map(({ event, subjects }) => [event, subjects[0]?.message]), [
+    ["ClusterUnavailable", `host-m: ${reason}`],
+  ]);
 });

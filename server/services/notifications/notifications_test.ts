@@ -64,10 +64,13 @@ Deno.test("a site with 200 lost machines is one message, and so is its return", 
   };
   await setSite(true);
   await setSite(false);
-  const counts = "3 Kubernetes APIs are unavailable (and 7 more events)";
-  deepEqual(await site.titlesAfter(30 * MINUTE), [`[critical] ${counts}`]);
+  deepEqual(await site.titlesAfter(30 * MINUTE), [
+    "[critical] 200 machines are lost (and 6 more events)",
+  ]);
   await setSite(true);
-  deepEqual(await site.titlesAfter(10 * MINUTE), [`[resolved] ${counts}`]);
+  deepEqual(await site.titlesAfter(10 * MINUTE), [
+    "[resolved] 3 Kubernetes APIs are unavailable (and 7 more events)",
+  ]);
 });
 
 Deno.test("a flapping machine starts no problem, and does not resolve one", async () => {

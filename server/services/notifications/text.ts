@@ -19,24 +19,37 @@ export function severityOf(alerts: readonly Alert[]): string {
     "";
 }
 
-/** The other alerts of its cluster, even the critical ones, are its symptoms. */
-function isQuorumLoss({ group, status }: Alert): boolean {
-  return group === EtcdReason.EtcdQuorumLost.code && status !== "resolved";
+/** It leads the other alerts of its cluster, even the critical ones. */
+function isOpenCause({ isCause, status }: Alert): boolean {
+  return isCause && status !== "resolved";
 }
 
-/** One line that names the most urgent event and counts the others. No machine chose its text. */
+/** Beside its symptoms, a required action is named by its reason code. */
+function summaryOfCause({ event, group }: Alert, count: number, hasSymptoms: boolean): string {
+  if (group === EtcdReason.EtcdQuorumLost.code) return "etcd has lost its quorum";
+  const summary = summaryOf({ event, count });
+  return event === "ActionRequired" && hasSymptoms ? `${summary}: ${group}` : summary;
+}
+
+/**
+ * One line that names the cause in the cluster with the most urgent event, or else that event, and
+ * counts the others. No machine chose its text.
+ */
 export function titleOf(alerts: readonly Alert[]): string {
   const open = alerts.filter(({ status }) => status !== "resolved");
   const [cluster, ...others] = new Set(alerts.map(({ cluster }) => cluster));
   const place = cluster && others.length === 0 ? `cluster ${cluster}: ` : "";
   const shown = open.length > 0 ? open : alerts;
-  const { event = "" } = shown.toSorted((a, b) => urgencyOf(b.event) - urgencyOf(a.event))[0] ?? {};
-  const causes = open.filter(isQuorumLoss);
-  const named = causes.length > 0 ? causes : shown.filter((alert) => alert.event === event);
-  const summary = causes.length > 0
-    ? "etcd has lost its quorum"
-    : summaryOf({ event, count: named.reduce((sum, { count }) => sum + count, 0) });
+  const byUrgency = shown.toSorted((a, b) => urgencyOf(b.event) - urgencyOf(a.event));
+  const [urgent] = byUrgency;
+  const cause = byUrgency.find((each) => isOpenCause(each) && each.cluster === urgent?.cluster);
+  const { event = "" } = cause ?? urgent ?? {};
+  const named = shown.filter((each) =>
+    each.event === event && (cause === undefined || each.group === cause.group)
+  );
+  const count = named.reduce((sum, each) => sum + each.count, 0);
   const more = alerts.length - named.length;
+  const summary = cause ? summaryOfCause(cause, count, more > 0) : summaryOf({ event, count });
   const rest = more === 0 ? "" : ` (and ${more} more ${more === 1 ? "event" : "events"})`;
   const tag = open.length > 0 ? severityOf(open) : "resolved";
   return plainLine(`[${tag}] ${place}${summary}${rest}`, MAX_TITLE_LENGTH);
@@ -62,7 +75,7 @@ export function textOf(alerts: readonly Alert[], maxLength: number): string {
   const lines = [titleOf(alerts)];
   // Leaves room for the line that counts the remaining alerts.
   let room = maxLength - MAX_TITLE_LENGTH - 50;
-  const causesFirst = alerts.toSorted((a, b) => Number(isQuorumLoss(b)) - Number(isQuorumLoss(a)));
+  const causesFirst = alerts.toSorted((a, b) => Number(isOpenCause(b)) - Number(isOpenCause(a)));
   for (const [index, alert] of causesFirst.entries()) {
     const tag = alert.status === "resolved" ? "resolved" : definitionOf(alert.event).severity;
     const heading = alerts.length > 1 ? ["", `[${tag}] ${headingOf(alert)}`] : [];
