@@ -7,6 +7,9 @@ import { inspect } from "../controls/fixture.ts";
 import { uiTest } from "../harness.ts";
 import { button, confirmPreview, preview } from "./page_actions.ts";
 
+/** The part of a phone's screen that its browser leaves to the page. */
+const PHONE = { width: 390, height: 700 };
+
 uiTest("pauses and an undo in the browser", {
   machines: 2,
   cluster: true,
@@ -63,8 +66,12 @@ uiTest("pauses and an undo in the browser", {
       await page.goto("/ui/clusters/one");
       await page.getByText(/^Patch pods has failed on/).waitFor();
       await inspect(page, "paused-failure");
+      const undo = button(page.getByRole("list", { name: "Blocker" }), "Undo").first();
+      await page.setViewportSize(PHONE);
+      const box = await undo.boundingBox();
+      ok(box && box.y + box.height <= PHONE.height, `Undo is at ${box?.y} px on a phone`);
       await createPatch("tier", "machine: {nodeLabels: {tier: gold}}");
-      await button(page.getByRole("list", { name: "Blocker" }), "Undo").first().click();
+      await undo.click();
       await preview(page).getByText("Undoes patch pods in cluster one.").waitFor();
       await preview(page).getByText(/also gets patch tier/).waitFor();
       await inspect(page, "undo");

@@ -169,7 +169,7 @@ export function Problem({ obstacle, context, headline, isInHeadline, remedies }:
         </p>
       )}
       {remedies
-        ? <div className="row">{remedies}</div>
+        ? <div className="row remedy-buttons">{remedies}</div>
         : hasSteps
         ? <Remedies remedies={obstacle.remedies} />
         : command && !isNormal && <Code text={command} label="Suggested command" />}
