@@ -6,6 +6,7 @@
  * @module
  */
 
+import { redactUrlPasswords } from "../../lib/base/redact.ts";
 import { dirname, resolve } from "node:path";
 import { Command, type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { collect, NONE } from "../repeated_option.ts";
@@ -217,7 +218,7 @@ function redactCommand(): CommandUnknownOpts {
     .action(withPlainErrors(async (file: string | undefined, flags: FileFlags) => {
       if (flags.input !== undefined) return await runInput(flags.input, "redact");
       const { redactConfig } = await import("../../talos/config/redact.ts");
-      writeOutput(redactConfig(readText(needFile(file))));
+      writeOutput(redactUrlPasswords(redactConfig(readText(needFile(file)))));
     }));
 }
 
@@ -234,7 +235,7 @@ function diffCommand(): CommandUnknownOpts {
           const { redactConfig } = await import("../../talos/config/redact.ts");
           const show = (file: string | undefined) => {
             const text = readText(needFile(file));
-            return flags.redact === true ? redactConfig(text) : text;
+            return flags.redact === true ? redactUrlPasswords(redactConfig(text)) : text;
           };
           writeOutput(diffWithHeader(show(before), show(after)));
         },

@@ -72,7 +72,11 @@ export function redactUrl(text: string): string {
   return text.replace(/^(\w+:\/\/)?[^?]*@/, `$1${REDACTED}@`).replace(/\?.+/s, `?${REDACTED}`);
 }
 
+/** A proxy variable may have no scheme. The colon of a secret's reference starts no password. */
+const URL_PASSWORD =
+  /((?::\/\/|_proxy(?:=|: ))(?:\$\(secret:[\w.@-]*\)|(?!\$\(secret:)[^\s/:])*:)(?!\$\(secret:)[^\s/]+@/gi;
+
 /** Hides the passwords of all URLs in a text. A reference such as `$(secret:proxy)` stays. */
 export function redactUrlPasswords(text: string): string {
-  return text.replace(/(:\/\/[^\s/:]*:)(?!\$\(secret:)[^\s/]+@/g, `$1${REDACTED}@`);
+  return text.replace(URL_PASSWORD, `$1${REDACTED}@`);
 }

@@ -56,8 +56,13 @@ Deno.test("only the password of a URL is hidden", () => {
     "+ https_proxy: http://me@corp:REDACTED@proxy:3128",
   );
   for (
+    const start of ["https_proxy: me", "- HTTP_PROXY=me", "http_proxy=http://$(secret:user@1)"]
+  ) strictEqual(redactUrlPasswords(`${start}:hush@proxy:3128`), `${start}:REDACTED@proxy:3128`);
+  for (
     const text of [
       "http://me:$(secret:proxy@1)@proxy",
+      "https_proxy: $(secret:proxy@1)",
+      "https://$(secret:host@1)/a",
       "oci://registry:5000/app@sha256:0",
       "ssh://git@host:22/a",
     ]

@@ -3,6 +3,7 @@
 /** `batuta ctl machine config`: the Talos configuration that a machine has, without its secrets. @module */
 
 import { CodedError } from "../../../lib/base/errors.ts";
+import { redactUrlPasswords } from "../../../lib/base/redact.ts";
 import { ctl } from "../../../lib/base/shell.ts";
 import { findResource } from "../../../lib/cosi/typed.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
@@ -23,7 +24,7 @@ export async function runMachineConfig(
       findResource(state, ClusterMachineStatus, id),
       findResource(state, ClusterMachineConfigStatus, id),
     ]);
-    const config = applied?.spec.redactedCurrentMachineConfig;
+    const config = redactUrlPasswords(applied?.spec.redactedCurrentMachineConfig ?? "");
     if (!config) {
       const reason = member === undefined
         ? "it is not in a cluster"

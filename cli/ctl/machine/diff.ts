@@ -3,6 +3,7 @@
 /** `batuta ctl machine diff`: shows the pending and applied configuration changes of a machine. @module */
 
 import { CodedError } from "../../../lib/base/errors.ts";
+import { redactUrlPasswords } from "../../../lib/base/redact.ts";
 import { findResource, findResources, selectionOf } from "../../../lib/cosi/typed.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import {
@@ -39,10 +40,11 @@ export async function runMachineDiff(
     const history = (options.history ? await findResources(state, MachineConfigDiff, own) : [])
       .map(({ metadata, spec }) => ({
         confirmed: metadata.id.slice(id.length + 1),
-        diff: spec.diff,
+        diff: redactUrlPasswords(spec.diff),
       }));
     const { configUpToDate, lastConfigError: error } = status.spec;
-    const diff = (await findResource(state, MachinePendingUpdate, id))?.spec.configDiff ?? "";
+    const update = await findResource(state, MachinePendingUpdate, id);
+    const diff = redactUrlPasswords(update?.spec.configDiff ?? "");
     const heading = error !== ""
       ? `failed: ${error}`
       : diff !== ""

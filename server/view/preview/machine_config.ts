@@ -9,6 +9,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { diffArrays } from "diff";
 import { CodedError, codeOf } from "../../../lib/base/errors.ts";
+import { redactUrlPasswords } from "../../../lib/base/redact.ts";
 import { patchesOf } from "../../../controllers/config/generate/machine_patches.ts";
 import { redactedText } from "../../../controllers/config/config_text.ts";
 import { listResources } from "../../../lib/cosi/typed.ts";
@@ -76,7 +77,7 @@ export async function traceConfig(
   }
   if ("data" in whole) traced = retrace(traced, withoutSecretVersions(redactedText(whole.data)), 0);
   return {
-    text: `${traced.lines.join("\n")}\n`,
+    text: redactUrlPasswords(`${traced.lines.join("\n")}\n`),
     origins: traced.origins,
     patches: patches.map(({ metadata }) =>
       filteredView.has(metadata) ? metadata.id : "(a patch of the machine)"

@@ -7,6 +7,7 @@
  * @module
  */
 
+import { redactUrlPasswords } from "../../../lib/base/redact.ts";
 import { writtenMs } from "../../../lib/cosi/resource.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachinePendingUpdate } from "../../../resources/config/machine_config.ts";
@@ -49,12 +50,12 @@ export function MachineConfiguration({ machine }: MachineProps) {
       )}
       {pending?.configDiff && (
         <Section title="Pending changes">
-          <Diff label="Pending diff" unified={pending.configDiff} />
+          <Diff label="Pending diff" unified={redactUrlPasswords(pending.configDiff)} />
         </Section>
       )}
       {last && (
         <Section title="Last change" summary={<Time ms={writtenMs(last.metadata)} />}>
-          <Diff label="Last diff" unified={last.spec.diff} />
+          <Diff label="Last diff" unified={redactUrlPasswords(last.spec.diff)} />
         </Section>
       )}
       <Section

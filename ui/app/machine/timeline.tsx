@@ -2,6 +2,7 @@
 
 /** The Timeline tab of a machine: the server's events and those of Talos, newest first. @module */
 
+import { redactUrlPasswords } from "../../../lib/base/redact.ts";
 import { HistoryService } from "../../../proto/gen/batuta/history_pb.ts";
 import { useCall } from "../../core/hooks/call.ts";
 import { useParam } from "../../core/hooks/host.ts";
@@ -33,7 +34,7 @@ export function MachineTimeline({ machine }: MachineProps) {
     const timeMs = Date.parse(metadata.id.slice(id.length + 1));
     const event = applied.find((each) => each.timeMs === timeMs) ??
       { id: metadata.id, timeMs, kind: "rollout", text: "The configuration changed" };
-    return { ...event, details: <Diff unified={spec.diff} /> };
+    return { ...event, details: <Diff unified={redactUrlPasswords(spec.diff)} /> };
   });
   const entries: TimelineEntry[] = [
     ...(ofTalos.value?.events ?? []).map((event, at, { length }) => ({
