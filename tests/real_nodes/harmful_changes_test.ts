@@ -2,7 +2,7 @@
 // @tier release
 // @lock real-nodes 2
 
-import { deepStrictEqual, doesNotMatch, match, ok } from "node:assert/strict";
+import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { OUTSIDE_ADDRESS } from "../../lab/node/site.ts";
 import { findResources } from "../../lib/cosi/typed.ts";
 import { ConfigRollback } from "../../resources/config/config_rollback.ts";
@@ -54,11 +54,32 @@ function incompatibleUpgrade(part: "talos" | "kubernetes"): Step {
   };
 }
 
+/** Returns the number of nodes that run the replicas. */
+async function scaleOrphan(
+  { kubectl, eventually, applications }: RealCluster,
+  replicas: number,
+): Promise<number> {
+  await kubectl(["scale", IN_NAMESPACE, "deployment/orphan", `--replicas=${replicas}`]);
+  await applications.untilWhole();
+  return await eventually("the surplus replicas are gone", async () => {
+    const field = "-o=jsonpath={.items[*].spec.nodeName}";
+    const nodes = (await kubectl(["get", IN_NAMESPACE, "pods", "-l=app=orphan", field])).split(" ");
+    strictEqual(nodes.length, replicas);
+    return new Set(nodes).size;
+  });
+}
+
 /** The patch is harmless, so it is held without a rollback, and continues after the repair. */
 const MISSING_CONFIG_MAP: Step = {
   name: "missing-configmap",
   async run(cluster, undo) {
     const { kubectl, eventually, applications } = cluster;
+    // Only a replica that leaves the canary has to start again.
+    undo.defer(async () => void await scaleOrphan(cluster, 2));
+    await eventually("each worker runs a replica", async () => {
+      await scaleOrphan(cluster, 1);
+      strictEqual(await scaleOrphan(cluster, WORKERS.length), WORKERS.length);
+    });
     await kubectl(["delete", IN_NAMESPACE, "configmap/orphan"]);
     const changed = undo.use(await trackConfigs(cluster));
     undo.defer(() => applyObjects(kubectl, ORPHAN_CONFIG));
