@@ -103,6 +103,9 @@ const UNREACHABLE_POLL_MS = 10_000;
 /** The least interval between two reads of the services' exits, in ms. */
 const EXITS_POLL_MS = 2_500;
 
+/** A failure after an upgrade stays reported for this long beyond the watch, in ms. */
+const REPORT_MS = 60 * 60_000;
+
 /** High, so that machines that do not answer delay no others. */
 const CONCURRENCY = 64;
 
@@ -177,7 +180,8 @@ function hasEnded(facts: Facts): boolean {
   if (change.stage !== "afterRollout" || open.length > 0) return false;
   if (observation?.until === undefined || hasOwnFailure(observation)) return false;
   if (observation.gatedBoot !== boot) return true;
-  return nowMs >= instantMs(observation.until) && !isWatched(facts);
+  const isReported = observation.failure !== undefined && staysSampled(facts);
+  return nowMs >= instantMs(observation.until) + (isReported ? REPORT_MS : 0) && !isWatched(facts);
 }
 
 function isWatched({ id, watch }: Facts): boolean {

@@ -44,8 +44,24 @@ async function addCheck({ site }: Fixture, statusOf: () => number): Promise<void
   });
 }
 
+/** The simulated Leases hold a number. The time that a pod has to start is measured by their date. */
+async function dateLeases({ site }: Fixture): Promise<void> {
+  const { wrapPorts } = site;
+  await site.stopServer();
+  site.wrapPorts = (plain) => {
+    const ports = wrapPorts(plain);
+    const readNodeEvidence: typeof ports.kubernetes.readNodeEvidence = async (...args) => {
+      const evidence = await ports.kubernetes.readNodeEvidence(...args);
+      const renewTime = evidence.renewTime && new Date(Number(evidence.renewTime)).toISOString();
+      return { ...evidence, renewTime };
+    };
+    return { ...ports, kubernetes: { ...ports.kubernetes, readNodeEvidence } };
+  };
+}
+
 drill("an application fails after a Talos upgrade, which is taken back", async (fixture) => {
   const { workloads, mustAnswer, listDown } = await fixture.deployApplications();
+  await dateLeases(fixture);
   const output = await failAfter(fixture, "--talos 1.13.10", () => {
     mustAnswer.delete("web");
     workloads.isRefused = (app, { version }) => app === "web" && version === "1.13.10";
