@@ -12,15 +12,21 @@ import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegen
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { StoredAccount } from "./account_pb.ts";
 import { file_batuta_account } from "./account_pb.ts";
+import type { ChangePlan } from "./change_set_pb.ts";
+import { file_batuta_change_set } from "./change_set_pb.ts";
+import type { MaintenancePause } from "./maintenance_pb.ts";
+import { file_batuta_maintenance } from "./maintenance_pb.ts";
 import type { Risk } from "./risk_pb.ts";
 import { file_batuta_risk } from "./risk_pb.ts";
+import type { Timestamp } from "@bufbuild/protobuf/wkt";
+import { file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file batuta/git_source.proto.
  */
 export const file_batuta_git_source: GenFile = /*@__PURE__*/
-  fileDesc("ChdiYXR1dGEvZ2l0X3NvdXJjZS5wcm90bxIGYmF0dXRhIvABChFHaXRTb3VyY2VTZXR0aW5ncxILCgN1cmwYASABKAkSCwoDcmVmGAIgASgJEgwKBHBhdGgYAyABKAkSDwoHYWNjb3VudBgEIAEoCRIYChBpbnRlcnZhbF9zZWNvbmRzGAUgASgNEhkKEWFsbG93X2Rlc3RydWN0aXZlGAYgASgIEgoKAmNhGAcgASgJEhEKCWhvc3Rfa2V5cxgIIAMoCRIPCgdpbmNsdWRlGAkgAygJEg8KB2V4Y2x1ZGUYCiADKAkSLAoIdXBncmFkZXMYCyABKAsyGi5iYXR1dGEuR2l0VXBncmFkZVNldHRpbmdzIqcBChJHaXRVcGdyYWRlU2V0dGluZ3MSEAoIc3RyYXRlZ3kYASABKAkSDgoGY2FuYXJ5GAIgASgJEg0KBXdhdmVzGAMgAygJEgwKBHNvYWsYBCABKAkSEwoLY29uY3VycmVuY3kYBSABKA0SFAoMbWF4X2ZhaWx1cmVzGAYgASgNEhUKDWFsbF9tYW5pZmVzdHMYByABKAgSEAoIYXBwcm92YWwYCCABKAkiXgoOR2l0Q3JlZGVudGlhbHMSEAoIdXNlcm5hbWUYASABKAkSEAoIcGFzc3dvcmQYAiABKAkSFwoPc3NoX3ByaXZhdGVfa2V5GAMgASgJEg8KB2FnZV9rZXkYBCABKAkimQMKD0dpdFNvdXJjZUNvbmZpZxILCgN1cmwYBiABKAkSCwoDcmVmGAcgASgJEgwKBHBhdGgYCCABKAkSDwoHYWNjb3VudBgJIAEoCRIQCghpbnRlcnZhbBgKIAEoCRIZChFhbGxvd19kZXN0cnVjdGl2ZRgLIAEoCBIRCglzdXNwZW5kZWQYDCABKAgSEAoIdXNlcm5hbWUYDSABKAkSFwoPcGFzc3dvcmRfc2VjcmV0GA4gASgJEhYKDnNzaF9rZXlfc2VjcmV0GA8gASgJEhYKDndlYmhvb2tfc2VjcmV0GBAgASgJEgoKAmNhGBEgASgJEhEKCWhvc3Rfa2V5cxgSIAMoCRIlCgZydW5fYXMYEyABKAsyFS5iYXR1dGEuU3RvcmVkQWNjb3VudBIPCgdpbmNsdWRlGBQgAygJEg8KB2V4Y2x1ZGUYFSADKAkSLAoIdXBncmFkZXMYFiABKAsyGi5iYXR1dGEuR2l0VXBncmFkZVNldHRpbmdzEhYKDmFnZV9rZXlfc2VjcmV0GBcgASgJSgQIARAGIqUBCg1HaXRTb3VyY2VTcGVjEisKCHNldHRpbmdzGAEgASgLMhkuYmF0dXRhLkdpdFNvdXJjZVNldHRpbmdzEisKC2NyZWRlbnRpYWxzGAIgASgLMhYuYmF0dXRhLkdpdENyZWRlbnRpYWxzEhYKDndlYmhvb2tfc2VjcmV0GAMgASgJEg8KB3VzZXJfaWQYBCABKAkSEQoJc3VzcGVuZGVkGAUgASgIIr0EChNHaXRTb3VyY2VTdGF0dXNTcGVjEg4KBmNvbW1pdBgBIAEoCRIWCg5hcHBsaWVkX2NvbW1pdBgCIAEoCRISCgphcHBsaWVkX21zGAMgASgBEgwKBGNvZGUYBCABKAkSDwoHbWVzc2FnZRgFIAEoCRImCgZlcnJvcnMYBiADKAsyFi5iYXR1dGEuR2l0U291cmNlRXJyb3ISDwoHcGVuZGluZxgHIAMoCRITCgtkZXN0cnVjdGl2ZRgIIAMoCRIUCgxjb25maXJtYXRpb24YCSABKAkSDQoFZHJpZnQYCiADKAkSEAoIZHJpZnRfbXMYCyABKAESLQoJaW52ZW50b3J5GAwgAygLMhouYmF0dXRhLkdpdE1hbmFnZWRSZXNvdXJjZRIVCg1wZW5kaW5nX2RpZmZzGA0gAygJEhMKC2RyaWZ0X2RpZmZzGA4gAygJEiUKBGhlbGQYDyADKAsyFy5iYXR1dGEuR2l0SGVsZFJlc291cmNlEhAKCGhvc3Rfa2V5GBAgASgJEhcKD2hvc3Rfa2V5X29yaWdpbhgRIAEoCRIWCg5zdGFnZWRfdXBncmFkZRgSIAEoCRIXCg9zdGFnZWRfY2x1c3RlcnMYEyADKAkSJwoHaWdub3JlZBgUIAMoCzIWLmJhdHV0YS5HaXRTb3VyY2VFcnJvchIqCgdwYXRjaGVzGBUgAygLMhkuYmF0dXRhLkdpdENsdXN0ZXJQYXRjaGVzEhMKC2lzX3Jlc3RvcmVkGBYgASgIInAKEUdpdENsdXN0ZXJQYXRjaGVzEg8KB2NsdXN0ZXIYASABKAkSDwoHYXBwbGllZBgCIAEoCRIOCgZ3YW50ZWQYAyABKAkSFgoOc3RhZ2VkX3VwZ3JhZGUYBCABKAkSEQoJaXNfcmVwYWlyGAUgASgIImAKD0dpdEhlbGRSZXNvdXJjZRIMCgRuYW1lGAEgASgJEgwKBGNvZGUYAiABKAkSFAoMY29uZmlybWF0aW9uGAMgASgJEhsKBXJpc2tzGAQgAygLMgwuYmF0dXRhLlJpc2siPQoOR2l0U291cmNlRXJyb3ISDAoEZmlsZRgBIAEoCRIMCgRsaW5lGAIgASgNEg8KB21lc3NhZ2UYAyABKAkiTAoSR2l0TWFuYWdlZFJlc291cmNlEgwKBHR5cGUYASABKAkSCgoCaWQYAiABKAkSDAoEZmlsZRgDIAEoCRIOCgZjb21taXQYBCABKAkiswEKDUdpdFNvdXJjZUluZm8SDAoEbmFtZRgBIAEoCRIrCghzZXR0aW5ncxgCIAEoCzIZLmJhdHV0YS5HaXRTb3VyY2VTZXR0aW5ncxIrCgZzdGF0dXMYAyABKAsyGy5iYXR1dGEuR2l0U291cmNlU3RhdHVzU3BlYxITCgt3ZWJob29rX3VybBgEIAEoCRISCgpjaGVja2VkX21zGAUgASgBEhEKCXN1c3BlbmRlZBgGIAEoCCK5AQoTQWRkR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEisKCHNldHRpbmdzGAIgASgLMhkuYmF0dXRhLkdpdFNvdXJjZVNldHRpbmdzEisKC2NyZWRlbnRpYWxzGAMgASgLMhYuYmF0dXRhLkdpdENyZWRlbnRpYWxzEg8KB3dlYmhvb2sYBCABKAgSDwoHcmVwbGFjZRgFIAEoCBIYChBrZWVwX2NyZWRlbnRpYWxzGAYgASgIIkAKEUFkZEdpdFNvdXJjZVJlcGx5EhYKDndlYmhvb2tfc2VjcmV0GAEgASgJEhMKC3dlYmhvb2tfdXJsGAIgASgJIhcKFUxpc3RHaXRTb3VyY2VzUmVxdWVzdCI9ChNMaXN0R2l0U291cmNlc1JlcGx5EiYKB3NvdXJjZXMYASADKAsyFS5iYXR1dGEuR2l0U291cmNlSW5mbyI6ChRTeW5jR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEhQKDGNvbmZpcm1hdGlvbhgCIAEoCSI6ChdTdXNwZW5kR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEhEKCXN1c3BlbmRlZBgCIAEoCCIXChVTdXNwZW5kR2l0U291cmNlUmVwbHkiJgoWUmVtb3ZlR2l0U291cmNlUmVxdWVzdBIMCgRuYW1lGAEgASgJIhYKFFJlbW92ZUdpdFNvdXJjZVJlcGx5MuUCChBHaXRTb3VyY2VTZXJ2aWNlEj0KA0FkZBIbLmJhdHV0YS5BZGRHaXRTb3VyY2VSZXF1ZXN0GhkuYmF0dXRhLkFkZEdpdFNvdXJjZVJlcGx5EkIKBExpc3QSHS5iYXR1dGEuTGlzdEdpdFNvdXJjZXNSZXF1ZXN0GhsuYmF0dXRhLkxpc3RHaXRTb3VyY2VzUmVwbHkSOwoEU3luYxIcLmJhdHV0YS5TeW5jR2l0U291cmNlUmVxdWVzdBoVLmJhdHV0YS5HaXRTb3VyY2VJbmZvEkkKB1N1c3BlbmQSHy5iYXR1dGEuU3VzcGVuZEdpdFNvdXJjZVJlcXVlc3QaHS5iYXR1dGEuU3VzcGVuZEdpdFNvdXJjZVJlcGx5EkYKBlJlbW92ZRIeLmJhdHV0YS5SZW1vdmVHaXRTb3VyY2VSZXF1ZXN0GhwuYmF0dXRhLlJlbW92ZUdpdFNvdXJjZVJlcGx5YgZwcm90bzM", [file_batuta_account, file_batuta_risk]);
+  fileDesc("ChdiYXR1dGEvZ2l0X3NvdXJjZS5wcm90bxIGYmF0dXRhIvABChFHaXRTb3VyY2VTZXR0aW5ncxILCgN1cmwYASABKAkSCwoDcmVmGAIgASgJEgwKBHBhdGgYAyABKAkSDwoHYWNjb3VudBgEIAEoCRIYChBpbnRlcnZhbF9zZWNvbmRzGAUgASgNEhkKEWFsbG93X2Rlc3RydWN0aXZlGAYgASgIEgoKAmNhGAcgASgJEhEKCWhvc3Rfa2V5cxgIIAMoCRIPCgdpbmNsdWRlGAkgAygJEg8KB2V4Y2x1ZGUYCiADKAkSLAoIdXBncmFkZXMYCyABKAsyGi5iYXR1dGEuR2l0VXBncmFkZVNldHRpbmdzIqcBChJHaXRVcGdyYWRlU2V0dGluZ3MSEAoIc3RyYXRlZ3kYASABKAkSDgoGY2FuYXJ5GAIgASgJEg0KBXdhdmVzGAMgAygJEgwKBHNvYWsYBCABKAkSEwoLY29uY3VycmVuY3kYBSABKA0SFAoMbWF4X2ZhaWx1cmVzGAYgASgNEhUKDWFsbF9tYW5pZmVzdHMYByABKAgSEAoIYXBwcm92YWwYCCABKAkiXgoOR2l0Q3JlZGVudGlhbHMSEAoIdXNlcm5hbWUYASABKAkSEAoIcGFzc3dvcmQYAiABKAkSFwoPc3NoX3ByaXZhdGVfa2V5GAMgASgJEg8KB2FnZV9rZXkYBCABKAkiwgMKD0dpdFNvdXJjZUNvbmZpZxILCgN1cmwYBiABKAkSCwoDcmVmGAcgASgJEgwKBHBhdGgYCCABKAkSDwoHYWNjb3VudBgJIAEoCRIQCghpbnRlcnZhbBgKIAEoCRIZChFhbGxvd19kZXN0cnVjdGl2ZRgLIAEoCBIRCglzdXNwZW5kZWQYDCABKAgSEAoIdXNlcm5hbWUYDSABKAkSFwoPcGFzc3dvcmRfc2VjcmV0GA4gASgJEhYKDnNzaF9rZXlfc2VjcmV0GA8gASgJEhYKDndlYmhvb2tfc2VjcmV0GBAgASgJEgoKAmNhGBEgASgJEhEKCWhvc3Rfa2V5cxgSIAMoCRIlCgZydW5fYXMYEyABKAsyFS5iYXR1dGEuU3RvcmVkQWNjb3VudBIPCgdpbmNsdWRlGBQgAygJEg8KB2V4Y2x1ZGUYFSADKAkSLAoIdXBncmFkZXMYFiABKAsyGi5iYXR1dGEuR2l0VXBncmFkZVNldHRpbmdzEhYKDmFnZV9rZXlfc2VjcmV0GBcgASgJEicKBXBhdXNlGBggASgLMhguYmF0dXRhLk1haW50ZW5hbmNlUGF1c2VKBAgBEAYipQEKDUdpdFNvdXJjZVNwZWMSKwoIc2V0dGluZ3MYASABKAsyGS5iYXR1dGEuR2l0U291cmNlU2V0dGluZ3MSKwoLY3JlZGVudGlhbHMYAiABKAsyFi5iYXR1dGEuR2l0Q3JlZGVudGlhbHMSFgoOd2ViaG9va19zZWNyZXQYAyABKAkSDwoHdXNlcl9pZBgEIAEoCRIRCglzdXNwZW5kZWQYBSABKAgivQQKE0dpdFNvdXJjZVN0YXR1c1NwZWMSDgoGY29tbWl0GAEgASgJEhYKDmFwcGxpZWRfY29tbWl0GAIgASgJEhIKCmFwcGxpZWRfbXMYAyABKAESDAoEY29kZRgEIAEoCRIPCgdtZXNzYWdlGAUgASgJEiYKBmVycm9ycxgGIAMoCzIWLmJhdHV0YS5HaXRTb3VyY2VFcnJvchIPCgdwZW5kaW5nGAcgAygJEhMKC2Rlc3RydWN0aXZlGAggAygJEhQKDGNvbmZpcm1hdGlvbhgJIAEoCRINCgVkcmlmdBgKIAMoCRIQCghkcmlmdF9tcxgLIAEoARItCglpbnZlbnRvcnkYDCADKAsyGi5iYXR1dGEuR2l0TWFuYWdlZFJlc291cmNlEhUKDXBlbmRpbmdfZGlmZnMYDSADKAkSEwoLZHJpZnRfZGlmZnMYDiADKAkSJQoEaGVsZBgPIAMoCzIXLmJhdHV0YS5HaXRIZWxkUmVzb3VyY2USEAoIaG9zdF9rZXkYECABKAkSFwoPaG9zdF9rZXlfb3JpZ2luGBEgASgJEhYKDnN0YWdlZF91cGdyYWRlGBIgASgJEhcKD3N0YWdlZF9jbHVzdGVycxgTIAMoCRInCgdpZ25vcmVkGBQgAygLMhYuYmF0dXRhLkdpdFNvdXJjZUVycm9yEioKB3BhdGNoZXMYFSADKAsyGS5iYXR1dGEuR2l0Q2x1c3RlclBhdGNoZXMSEwoLaXNfcmVzdG9yZWQYFiABKAgicAoRR2l0Q2x1c3RlclBhdGNoZXMSDwoHY2x1c3RlchgBIAEoCRIPCgdhcHBsaWVkGAIgASgJEg4KBndhbnRlZBgDIAEoCRIWCg5zdGFnZWRfdXBncmFkZRgEIAEoCRIRCglpc19yZXBhaXIYBSABKAgiYAoPR2l0SGVsZFJlc291cmNlEgwKBG5hbWUYASABKAkSDAoEY29kZRgCIAEoCRIUCgxjb25maXJtYXRpb24YAyABKAkSGwoFcmlza3MYBCADKAsyDC5iYXR1dGEuUmlzayI9Cg5HaXRTb3VyY2VFcnJvchIMCgRmaWxlGAEgASgJEgwKBGxpbmUYAiABKA0SDwoHbWVzc2FnZRgDIAEoCSJMChJHaXRNYW5hZ2VkUmVzb3VyY2USDAoEdHlwZRgBIAEoCRIKCgJpZBgCIAEoCRIMCgRmaWxlGAMgASgJEg4KBmNvbW1pdBgEIAEoCSLcAQoNR2l0U291cmNlSW5mbxIMCgRuYW1lGAEgASgJEisKCHNldHRpbmdzGAIgASgLMhkuYmF0dXRhLkdpdFNvdXJjZVNldHRpbmdzEisKBnN0YXR1cxgDIAEoCzIbLmJhdHV0YS5HaXRTb3VyY2VTdGF0dXNTcGVjEhMKC3dlYmhvb2tfdXJsGAQgASgJEhIKCmNoZWNrZWRfbXMYBSABKAESEQoJc3VzcGVuZGVkGAYgASgIEicKBXBhdXNlGAcgASgLMhguYmF0dXRhLk1haW50ZW5hbmNlUGF1c2UiuQEKE0FkZEdpdFNvdXJjZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIrCghzZXR0aW5ncxgCIAEoCzIZLmJhdHV0YS5HaXRTb3VyY2VTZXR0aW5ncxIrCgtjcmVkZW50aWFscxgDIAEoCzIWLmJhdHV0YS5HaXRDcmVkZW50aWFscxIPCgd3ZWJob29rGAQgASgIEg8KB3JlcGxhY2UYBSABKAgSGAoQa2VlcF9jcmVkZW50aWFscxgGIAEoCCJAChFBZGRHaXRTb3VyY2VSZXBseRIWCg53ZWJob29rX3NlY3JldBgBIAEoCRITCgt3ZWJob29rX3VybBgCIAEoCSIXChVMaXN0R2l0U291cmNlc1JlcXVlc3QiPQoTTGlzdEdpdFNvdXJjZXNSZXBseRImCgdzb3VyY2VzGAEgAygLMhUuYmF0dXRhLkdpdFNvdXJjZUluZm8iOgoUU3luY0dpdFNvdXJjZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIUCgxjb25maXJtYXRpb24YAiABKAkieAoUUGxhbkdpdFNvdXJjZVJlcXVlc3QSKgoDYWRkGAEgASgLMhsuYmF0dXRhLkFkZEdpdFNvdXJjZVJlcXVlc3RIABIsCgRzeW5jGAIgASgLMhwuYmF0dXRhLlN5bmNHaXRTb3VyY2VSZXF1ZXN0SABCBgoEY2FsbCJdChJQbGFuR2l0U291cmNlUmVwbHkSJQoGc291cmNlGAEgASgLMhUuYmF0dXRhLkdpdFNvdXJjZUluZm8SIAoEcGxhbhgCIAEoCzISLmJhdHV0YS5DaGFuZ2VQbGFuInUKF1N1c3BlbmRHaXRTb3VyY2VSZXF1ZXN0EgwKBG5hbWUYASABKAkSEQoJc3VzcGVuZGVkGAIgASgIEg4KBnJlYXNvbhgDIAEoCRIpCgV1bnRpbBgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiFwoVU3VzcGVuZEdpdFNvdXJjZVJlcGx5IiYKFlJlbW92ZUdpdFNvdXJjZVJlcXVlc3QSDAoEbmFtZRgBIAEoCSIWChRSZW1vdmVHaXRTb3VyY2VSZXBseTKnAwoQR2l0U291cmNlU2VydmljZRI9CgNBZGQSGy5iYXR1dGEuQWRkR2l0U291cmNlUmVxdWVzdBoZLmJhdHV0YS5BZGRHaXRTb3VyY2VSZXBseRJCCgRMaXN0Eh0uYmF0dXRhLkxpc3RHaXRTb3VyY2VzUmVxdWVzdBobLmJhdHV0YS5MaXN0R2l0U291cmNlc1JlcGx5EjsKBFN5bmMSHC5iYXR1dGEuU3luY0dpdFNvdXJjZVJlcXVlc3QaFS5iYXR1dGEuR2l0U291cmNlSW5mbxJACgRQbGFuEhwuYmF0dXRhLlBsYW5HaXRTb3VyY2VSZXF1ZXN0GhouYmF0dXRhLlBsYW5HaXRTb3VyY2VSZXBseRJJCgdTdXNwZW5kEh8uYmF0dXRhLlN1c3BlbmRHaXRTb3VyY2VSZXF1ZXN0Gh0uYmF0dXRhLlN1c3BlbmRHaXRTb3VyY2VSZXBseRJGCgZSZW1vdmUSHi5iYXR1dGEuUmVtb3ZlR2l0U291cmNlUmVxdWVzdBocLmJhdHV0YS5SZW1vdmVHaXRTb3VyY2VSZXBseWIGcHJvdG8z", [file_batuta_account, file_batuta_change_set, file_batuta_maintenance, file_batuta_risk, file_google_protobuf_timestamp]);
 
 /**
  * @generated from message batuta.GitSourceSettings
@@ -308,6 +314,13 @@ export type GitSourceConfig = Message<"batuta.GitSourceConfig"> & {
    * @generated from field: string age_key_secret = 23;
    */
   ageKeySecret: string;
+
+  /**
+   * With `suspended`: the author, the reason and the end. After the end, the source is applied again.
+   *
+   * @generated from field: batuta.MaintenancePause pause = 24;
+   */
+  pause?: MaintenancePause | undefined;
 };
 
 /**
@@ -704,6 +717,13 @@ export type GitSourceInfo = Message<"batuta.GitSourceInfo"> & {
    * @generated from field: bool suspended = 6;
    */
   suspended: boolean;
+
+  /**
+   * With `suspended`: the author, the reason and the end.
+   *
+   * @generated from field: batuta.MaintenancePause pause = 7;
+   */
+  pause?: MaintenancePause | undefined;
 };
 
 /**
@@ -842,6 +862,61 @@ export const SyncGitSourceRequestSchema: GenMessage<SyncGitSourceRequest> = /*@_
   messageDesc(file_batuta_git_source, 15);
 
 /**
+ * @generated from message batuta.PlanGitSourceRequest
+ */
+export type PlanGitSourceRequest = Message<"batuta.PlanGitSourceRequest"> & {
+  /**
+   * @generated from oneof batuta.PlanGitSourceRequest.call
+   */
+  call: {
+    /**
+     * @generated from field: batuta.AddGitSourceRequest add = 1;
+     */
+    value: AddGitSourceRequest;
+    case: "add";
+  } | {
+    /**
+     * @generated from field: batuta.SyncGitSourceRequest sync = 2;
+     */
+    value: SyncGitSourceRequest;
+    case: "sync";
+  } | { case: undefined; value?: undefined };
+};
+
+/**
+ * Describes the message batuta.PlanGitSourceRequest.
+ * Use `create(PlanGitSourceRequestSchema)` to create a new message.
+ */
+export const PlanGitSourceRequestSchema: GenMessage<PlanGitSourceRequest> = /*@__PURE__*/
+  messageDesc(file_batuta_git_source, 16);
+
+/**
+ * @generated from message batuta.PlanGitSourceReply
+ */
+export type PlanGitSourceReply = Message<"batuta.PlanGitSourceReply"> & {
+  /**
+   * The source with the status that the sync would give it.
+   *
+   * @generated from field: batuta.GitSourceInfo source = 1;
+   */
+  source?: GitSourceInfo | undefined;
+
+  /**
+   * The changes that the sync would write; absent without any.
+   *
+   * @generated from field: batuta.ChangePlan plan = 2;
+   */
+  plan?: ChangePlan | undefined;
+};
+
+/**
+ * Describes the message batuta.PlanGitSourceReply.
+ * Use `create(PlanGitSourceReplySchema)` to create a new message.
+ */
+export const PlanGitSourceReplySchema: GenMessage<PlanGitSourceReply> = /*@__PURE__*/
+  messageDesc(file_batuta_git_source, 17);
+
+/**
  * @generated from message batuta.SuspendGitSourceRequest
  */
 export type SuspendGitSourceRequest = Message<"batuta.SuspendGitSourceRequest"> & {
@@ -856,6 +931,18 @@ export type SuspendGitSourceRequest = Message<"batuta.SuspendGitSourceRequest"> 
    * @generated from field: bool suspended = 2;
    */
   suspended: boolean;
+
+  /**
+   * Why the source is suspended, and when it resumes by itself.
+   *
+   * @generated from field: string reason = 3;
+   */
+  reason: string;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp until = 4;
+   */
+  until?: Timestamp | undefined;
 };
 
 /**
@@ -863,7 +950,7 @@ export type SuspendGitSourceRequest = Message<"batuta.SuspendGitSourceRequest"> 
  * Use `create(SuspendGitSourceRequestSchema)` to create a new message.
  */
 export const SuspendGitSourceRequestSchema: GenMessage<SuspendGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 16);
+  messageDesc(file_batuta_git_source, 18);
 
 /**
  * @generated from message batuta.SuspendGitSourceReply
@@ -876,7 +963,7 @@ export type SuspendGitSourceReply = Message<"batuta.SuspendGitSourceReply"> & {
  * Use `create(SuspendGitSourceReplySchema)` to create a new message.
  */
 export const SuspendGitSourceReplySchema: GenMessage<SuspendGitSourceReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 17);
+  messageDesc(file_batuta_git_source, 19);
 
 /**
  * @generated from message batuta.RemoveGitSourceRequest
@@ -893,7 +980,7 @@ export type RemoveGitSourceRequest = Message<"batuta.RemoveGitSourceRequest"> & 
  * Use `create(RemoveGitSourceRequestSchema)` to create a new message.
  */
 export const RemoveGitSourceRequestSchema: GenMessage<RemoveGitSourceRequest> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 18);
+  messageDesc(file_batuta_git_source, 20);
 
 /**
  * @generated from message batuta.RemoveGitSourceReply
@@ -906,7 +993,7 @@ export type RemoveGitSourceReply = Message<"batuta.RemoveGitSourceReply"> & {
  * Use `create(RemoveGitSourceReplySchema)` to create a new message.
  */
 export const RemoveGitSourceReplySchema: GenMessage<RemoveGitSourceReply> = /*@__PURE__*/
-  messageDesc(file_batuta_git_source, 19);
+  messageDesc(file_batuta_git_source, 21);
 
 /**
  * Writes GitSource resources together with their secrets, and starts syncs.
@@ -942,6 +1029,16 @@ export const GitSourceService: GenService<{
     methodKind: "unary";
     input: typeof SyncGitSourceRequestSchema;
     output: typeof GitSourceInfoSchema;
+  },
+  /**
+   * Fetches a stored or a proposed source, and plans its sync. Writes nothing.
+   *
+   * @generated from rpc batuta.GitSourceService.Plan
+   */
+  plan: {
+    methodKind: "unary";
+    input: typeof PlanGitSourceRequestSchema;
+    output: typeof PlanGitSourceReplySchema;
   },
   /**
    * Suspends or resumes a source. A suspended source still reports differences, but writes nothing.
