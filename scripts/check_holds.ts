@@ -22,10 +22,13 @@ const SOURCES: readonly Source[] = [
     pattern:
       /\w\??\.pause\b(?!\()|\bpause\??\.(?:until|except)\b|\bpause\b[^=]*\} = .*(?:[mM]aintenance|spec)/,
     allowed: [
+      "controllers/fleet/staged_upgrades/controls.ts",
+      "controllers/fleet/staged_upgrades/stop.ts",
       "controllers/rollout/records/hold_status.ts",
       "controllers/shared/holds.ts",
       "server/changes/events/",
       "server/restore/",
+      "server/services/git_sources/add_request.ts",
       "server/services/operations/rollout_",
     ],
   },

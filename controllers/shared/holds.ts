@@ -26,7 +26,13 @@ import {
 } from "../../resources/maintenance/cluster_maintenance.ts";
 import { StagedUpgradeReason } from "../../resources/reasons/staged_upgrade.ts";
 import { StagedStop } from "../../resources/staged_upgrades/staged_upgrade.ts";
-import { findHold, type Hold, type HoldState } from "../../resources/maintenance/hold.ts";
+import {
+  detailsOf,
+  ENDLESS_PAUSE,
+  findHold,
+  type Hold,
+  type HoldState,
+} from "../../resources/maintenance/hold.ts";
 
 function sourcesOf(ofCluster: <T extends ResourceType>(type: T) => Input<T, Found<T>>) {
   return {
@@ -94,7 +100,10 @@ function toHoldState(
     isRestoringEtcd: isRecovering(sources.recovery),
     stops: stops.map((stop) => ({
       upgrade: stop.metadata.id,
-      reason: StagedUpgradeReason.StagedChangeStopped(stop.metadata.id, stop.spec.isPaused),
+      reason: StagedUpgradeReason.StagedChangeStopped(
+        stop.metadata.id,
+        stop.spec.isPaused ? detailsOf(stop.spec.pause ?? ENDLESS_PAUSE) : undefined,
+      ),
       change: stop.spec.changes[name],
     })),
   };

@@ -2,6 +2,8 @@
 
 /** Git sources, and the normal form of their settings. @module */
 
+import { create } from "@bufbuild/protobuf";
+import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { defineResource } from "../../lib/cosi/resource.ts";
 import { parseDuration } from "../../lib/lang/duration.ts";
 import {
@@ -11,6 +13,10 @@ import {
 import { writableFor } from "../access.ts";
 import { credentialId } from "../config/credentials.ts";
 import { OF_ACCOUNTS } from "../permissions.ts";
+import {
+  type MaintenancePause,
+  MaintenancePauseSchema,
+} from "../../proto/gen/batuta/maintenance_pb.ts";
 
 /** The name of the controller, which owns the statuses. */
 export const GIT_SOURCE_CONTROLLER = "git.GitSourceStatusController";
@@ -58,4 +64,19 @@ export function patternsOf(items: readonly string[]): string[] {
 /** How a commit reaches the clusters: "staged", "staged-all" or "immediate", in a valid spec. */
 export function upgradeStrategyOf({ upgrades }: GitSourceConfig, stagesByDefault: boolean): string {
   return upgrades?.strategy.trim().toLowerCase() || (stagesByDefault ? "staged" : "immediate");
+}
+
+/** The pause of a suspended source, unless it has reached its end. */
+export function findSourcePause(
+  spec: GitSourceConfig | undefined,
+  nowMs: number,
+): MaintenancePause | undefined {
+  if (!spec?.suspended) return undefined;
+  const pause = spec.pause ?? create(MaintenancePauseSchema);
+  return pause.until && timestampMs(pause.until) <= nowMs ? undefined : pause;
+}
+
+/** Whether a source exists, and has no pause of its own. */
+export function isActiveSource(spec: GitSourceConfig | undefined, nowMs: number): boolean {
+  return spec !== undefined && findSourcePause(spec, nowMs) === undefined;
 }

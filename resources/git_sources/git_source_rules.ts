@@ -21,6 +21,7 @@ import {
   SECRET_FIELDS,
   upgradeStrategyOf,
 } from "./git_source.ts";
+import { checkPauseWithoutExceptions } from "../maintenance/maintenance_rules.ts";
 
 type SourceRule = Rule<typeof GitSource.schema>;
 
@@ -84,6 +85,7 @@ export const gitSourceRules = defineRules({
         if (/^\P{Cc}{0,1024}$/u.test(spec[field].trim())) continue;
         refuse(`spec.${field}`, "must be one line of at most 1024 characters");
       }
+      checkPauseWithoutExceptions("spec.pause", spec.pause, refuse);
       if (/[\s~^:?*[\\]/.test(spec.ref.trim())) {
         refuse("spec.ref", "must be a branch, a tag or a commit ID", spec.ref);
       }

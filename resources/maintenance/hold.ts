@@ -10,14 +10,16 @@
  * @module
  */
 
+import { create } from "@bufbuild/protobuf";
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Reason } from "../../lib/base/reason.ts";
 import type { RestoreCheckSpec } from "../../proto/gen/batuta/durability_pb.ts";
-import type {
-  ClusterMaintenanceSpec,
-  MaintenancePause,
-  RolloutHoldStatusSpec,
-  RolloutHoldStatusSpec_Exemption,
+import {
+  type ClusterMaintenanceSpec,
+  type MaintenancePause,
+  MaintenancePauseSchema,
+  type RolloutHoldStatusSpec,
+  type RolloutHoldStatusSpec_Exemption,
 } from "../../proto/gen/batuta/maintenance_pb.ts";
 import type { RolloutKind } from "../cluster/operation_kinds.ts";
 import { type PauseDetails, RolloutReason } from "../reasons/rollout.ts";
@@ -26,7 +28,7 @@ import type { Metadata } from "../../lib/cosi/resource.ts";
 import type { StagedStopSpec_Change } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { ANNOTATION_CLUSTER_LOCKED, ANNOTATION_MACHINE_LOCKED } from "../labels.ts";
 import { firstOpenMs } from "./schedule.ts";
-import { findSkipNote } from "./skips.ts";
+import { findLockNote } from "./skips.ts";
 
 /** The cause of a hold. */
 export type HoldKind =
@@ -63,6 +65,8 @@ const ACTIONS = {
   request: [...PAUSES, "window"],
   /** A change enters the configuration that a machine gets next. */
   includeChange: ["stagedStop", "rolloutPause", "exemptionOfOtherChange"],
+  /** A machine in maintenance mode gets Talos, or its first configuration. A paused cluster may grow. */
+  install: ["globalPause"],
   /** A git source writes its commit. */
   sync: ["globalPause"],
   /** A write to the Kubernetes API, which disrupts no machine. */
@@ -190,6 +194,12 @@ export function isPause(hold: Pick<Hold, "kind"> | undefined): boolean {
   return PAUSES.some((kind) => kind === hold?.kind);
 }
 
+/** `now` passes only the pauses that the user could see. These are the others, which still stop a request. */
+export function listInactivePauses(state: HoldState, nowMs: number, machine?: string): string[] {
+  const holds = listHolds(state, "request", { nowMs, machine });
+  return PAUSES.filter((pause) => !holds.some(({ kind }) => kind === pause));
+}
+
 /** The failed machines on which an operation is undone in spite of a hold. */
 export function listUndoing(state: HoldState, operation: RolloutKind): string[] {
   return listExemptions(state, undefined, operation).flatMap(({ machine, isUndo }) =>
@@ -202,9 +212,27 @@ export function mayHoldPatches({ stops = [], rollouts }: HoldState): boolean {
   return stops.length > 0 || rollouts !== undefined;
 }
 
+/** Stands for a pause that was stored without an author, a reason or an end. */
+export const ENDLESS_PAUSE: MaintenancePause = create(MaintenancePauseSchema);
+
 /** When a pause ends; never without an end time. */
 export function endMsOf({ until }: MaintenancePause): number {
   return until === undefined ? Infinity : timestampMs(until);
+}
+
+/** A pause asks no question, so it never ends before an existing pause of its target. */
+export function extendPause(
+  existing: MaintenancePause | undefined,
+  pause: MaintenancePause,
+  nowMs: number,
+): MaintenancePause {
+  if (existing === undefined || endMsOf(existing) <= nowMs) return pause;
+  const keepsReason = pause.reason === "" && existing.reason !== "" && !existing.isAutomatic;
+  return {
+    ...pause,
+    ...keepsReason && { reason: existing.reason, author: existing.author },
+    ...endMsOf(existing) > endMsOf(pause) && { until: existing.until },
+  };
 }
 
 type Query = Subject & { readonly action: HeldAction; readonly nowMs: number };
@@ -212,11 +240,14 @@ type Evaluation = Omit<Hold, "kind"> | undefined;
 
 const EVALUATORS: Record<HoldKind, (state: HoldState, query: Query) => Evaluation> = {
   clusterLock: ({ cluster }) =>
-    endless(hasAnnotation(cluster, ANNOTATION_CLUSTER_LOCKED) && RolloutReason.ClusterLocked()),
+    endless(
+      hasAnnotation(cluster, ANNOTATION_CLUSTER_LOCKED) &&
+        RolloutReason.ClusterLocked(findLockNote(cluster?.annotations[ANNOTATION_CLUSTER_LOCKED])),
+    ),
   machineLock: (_state, { node }) =>
     endless(
       hasAnnotation(node, ANNOTATION_MACHINE_LOCKED) &&
-        RolloutReason.MachineLocked(findSkipNote(node)),
+        RolloutReason.MachineLocked(findLockNote(node?.annotations[ANNOTATION_MACHINE_LOCKED])),
     ),
   stateRestore: ({ restore, maintenance }, { machine = "" }) =>
     endless(findRestoreReason(restore, maintenance, machine)),

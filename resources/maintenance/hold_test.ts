@@ -7,6 +7,10 @@ import { findCronProblem } from "../../lib/lang/cron.ts";
 import { ClusterMaintenanceSpecSchema as Schema } from "../../proto/gen/batuta/maintenance_pb.ts";
 import { findHold, type HeldAction, listHolds, printTime } from "./hold.ts";
 import { deepStrictEqual } from "node:assert/strict";
+import { newMetadata } from "../../lib/cosi/typed.ts";
+import { Cluster } from "../cluster/cluster.ts";
+import { ANNOTATION_CLUSTER_LOCKED, ANNOTATION_MACHINE_LOCKED } from "../labels.ts";
+import { lockNoteOf } from "./skips.ts";
 
 const at = (time: string) => timestampFromDate(new Date(time));
 const SATURDAY = { cron: " 0  23 * * SAT ", duration: "4h", timeZone: "europe/berlin" };
@@ -79,4 +83,18 @@ Deno.test("each action waits only for its own holds", () => {
   deepStrictEqual(kindsOf("undo", { machine: "canary" }), "");
   deepStrictEqual(kindsOf("repair", { machine: "canary" }), "pause etcdRestore window");
   deepStrictEqual(kindsOf("disrupt", { overrides: { now: true } }), "etcdRestore");
+});
+
+Deno.test("a lock names its author and reason, but not a value that another tool has written", () => {
+  const messagesOf = (value: string) => {
+    const annotations = { [ANNOTATION_CLUSTER_LOCKED]: value, [ANNOTATION_MACHINE_LOCKED]: value };
+    const metadata = { ...newMetadata(Cluster, "c"), annotations };
+    return listHolds({ cluster: metadata }, "modify", { node: metadata })
+      .map(({ blocker }) => blocker.message);
+  };
+  deepStrictEqual(messagesOf(lockNoteOf("ann", "audit")), [
+    "the cluster is locked by ann: audit",
+    "the machine is locked by ann: audit",
+  ]);
+  deepStrictEqual(messagesOf("true"), ["the cluster is locked", "the machine is locked"]);
 });

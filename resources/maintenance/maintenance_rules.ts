@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Timestamp } from "@bufbuild/protobuf/wkt";
+import { type Timestamp, timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Refuse } from "../../lib/cosi/resource.ts";
 import { findCronProblem, isTimeZone } from "../../lib/lang/cron.ts";
 import { PROBE_KINDS } from "../../lib/lang/probe_kinds.ts";
@@ -21,6 +21,7 @@ import { MachineSetNode } from "../cluster/machine_set.ts";
 import { LABEL_CLUSTER } from "../labels.ts";
 import { defineRules, onWrite, type Rule } from "../rules.ts";
 import { ClusterMaintenance, GLOBAL_PAUSE_ID, GlobalPause } from "./cluster_maintenance.ts";
+import { printTime } from "./hold.ts";
 
 type MaintenanceRule = Rule<typeof ClusterMaintenanceSpecSchema>;
 
@@ -73,6 +74,21 @@ export function findHoldTextProblem(text: string): string | undefined {
   return `must be one line of at most ${MAX_REASON_LENGTH} characters`;
 }
 
+/** Why a user cannot pause with this reason and end. */
+export function findPauseProblem(
+  { reason, until }: Pick<MaintenancePause, "reason" | "until">,
+  nowMs: number,
+): string | undefined {
+  if (until && timestampMs(until) <= nowMs) {
+    return `the pause would end before the server's time, ${printTime(nowMs)}`;
+  }
+  if (until && !(timestampMs(until) < Date.UTC(LAST_YEAR + 1))) {
+    return `the pause must end by the year ${LAST_YEAR}`;
+  }
+  const ofReason = findHoldTextProblem(reason);
+  return ofReason && `the reason ${ofReason}`;
+}
+
 function checkPause(field: string, pause: MaintenancePause | undefined, refuse: Refuse): void {
   if (pause === undefined) return;
   checkTime(`${field}.until`, pause.until, refuse);
@@ -82,7 +98,8 @@ function checkPause(field: string, pause: MaintenancePause | undefined, refuse: 
   }
 }
 
-function checkPauseWithoutExceptions(
+/** Checks the pause of anything but a cluster. */
+export function checkPauseWithoutExceptions(
   field: string,
   pause: MaintenancePause | undefined,
   refuse: Refuse,

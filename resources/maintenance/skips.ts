@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** A skipped machine has a lock whose value says who has skipped it, and why. @module */
+/** The value of a lock says who has set it, and why. A skip is a lock with a prefix of its own. @module */
 
 import { oneLine } from "../../lib/base/words.ts";
 import type { Metadata } from "../../lib/cosi/resource.ts";
 import { ANNOTATION_MACHINE_LOCKED } from "../labels.ts";
 
 const PREFIX = "skipped";
+const MAX_NOTE_LENGTH = 500;
 
 /** The value of the lock annotation. */
 export function skipNoteOf(author: string, reason: string): string {
@@ -17,4 +18,21 @@ export function skipNoteOf(author: string, reason: string): string {
 export function findSkipNote(node: Metadata | undefined): string | undefined {
   const value = node?.annotations[ANNOTATION_MACHINE_LOCKED];
   return value?.startsWith(PREFIX) ? oneLine(value) : undefined;
+}
+
+/** The value of a lock that is no skip; empty without an author and a reason. */
+export function lockNoteOf(author: string, reason: string): string {
+  return (author || reason) && `locked${author && ` by ${author}`}${reason && `: ${reason}`}`;
+}
+
+/** The note of a lock or a skip. Any other value, which another tool may have written, is left out. */
+export function findLockNote(value: string | undefined): string | undefined {
+  return value && /^(?:locked|skipped)(?:$| by |: )/.test(value)
+    ? oneLine(value.slice(0, MAX_NOTE_LENGTH))
+    : undefined;
+}
+
+/** Such as "locked by alice: audit", or "locked (skipped by alice)". */
+export function describeLock(note = ""): string {
+  return note.startsWith("locked") ? note : `locked${note && ` (${note})`}`;
 }

@@ -4,6 +4,7 @@
 
 import { defineReasons } from "../../lib/base/reason.ts";
 import { sh } from "../../lib/base/shell.ts";
+import { describePause, type PauseDetails } from "./rollout.ts";
 
 /** Reasons of git sources. */
 export const GitSourceReason = defineReasons({
@@ -117,7 +118,8 @@ export const GitSourceReason = defineReasons({
   },
   GitSourceSuspended: {
     severity: "actionRequired",
-    message: "the source is suspended, and the server differs from the commit",
+    message: (...details: PauseDetails) =>
+      `the server differs from the commit, and the source is ${describePause(...details)}`,
     description: "A suspended git source lists its changes, but applies none.",
     nextStep: "Review the changes, then run `batuta ctl rollout resume source/NAME`.",
   },

@@ -4,6 +4,7 @@
 
 import { defineReasons } from "../../lib/base/reason.ts";
 import { listedNames } from "../../lib/base/words.ts";
+import { describeLock } from "../maintenance/skips.ts";
 
 /** The end, the reason and the author of a pause. */
 export type PauseDetails = [until: string | undefined, note: string, author?: string];
@@ -28,7 +29,8 @@ export const RolloutReason = defineReasons({
   AllClustersPaused: {
     severity: "blocked",
     message: (...details: PauseDetails) => `all clusters are ${describePause(...details)}`,
-    description: "An operator paused all rollouts, repairs, release channels and git sources.",
+    description:
+      "An operator paused all rollouts, installations, repairs, release channels and git sources.",
     nextStep: "End the global pause when disruptions are acceptable. Other pauses stay.",
     command: "batuta ctl rollout resume --all",
   },
@@ -52,14 +54,14 @@ export const RolloutReason = defineReasons({
   },
   ClusterLocked: {
     severity: "blocked",
-    message: "the cluster is locked",
+    message: (note: string = "") => `the cluster is ${describeLock(note)}`,
     description: "The cluster has the annotation `omni.sidero.dev/cluster-locked`.",
     nextStep: "Unlock the cluster when it may be changed.",
     command: "batuta ctl cluster unlock <cluster>",
   },
   MachineLocked: {
     severity: "blocked",
-    message: (note: string = "") => `the machine is locked${note && ` (${note})`}`,
+    message: (note: string = "") => `the machine is ${describeLock(note)}`,
     description: "An operator locked the machine, so rollouts and upgrades skip it.",
     nextStep: "Unlock the machine when it may be changed.",
     command: "batuta ctl rollout resume <machine>",

@@ -3,6 +3,7 @@
 /** Why a staged upgrade, or one of its clusters, waits or has stopped. @module */
 
 import { defineReasons } from "../../lib/base/reason.ts";
+import { describePause, type PauseDetails } from "./rollout.ts";
 
 /** Reasons of staged upgrades. */
 export const StagedUpgradeReason = defineReasons({
@@ -66,9 +67,9 @@ export const StagedUpgradeReason = defineReasons({
   },
   StagedChangeStopped: {
     severity: "blocked",
-    message: (upgrade: string, isPaused: boolean) =>
+    message: (upgrade: string, pause?: PauseDetails) =>
       `the change is held, because staged upgrade ${upgrade} ` +
-      (isPaused ? "is paused" : "has failed in another cluster"),
+      (pause ? `is ${describePause(...pause)}` : "has failed in another cluster"),
     description: "The machine's cluster was in the middle of a staged upgrade when that was " +
       "paused, or failed elsewhere. No further machine gets its change.",
     nextStep: "Revert the staged upgrade, or resume it. Aborting it also ends the hold.",
@@ -76,7 +77,7 @@ export const StagedUpgradeReason = defineReasons({
   },
   StagedUpgradePaused: {
     severity: "blocked",
-    message: (actor: string) => `paused by ${actor}`,
+    message: (...details: PauseDetails) => describePause(...details),
     description: "The staged upgrade starts no further step, and changes no further machine.",
     nextStep:
       "Remove `spec.paused` if it is set, or run `ctl rollout resume fleet/NAME` or `ctl rollout skip fleet/NAME`.",

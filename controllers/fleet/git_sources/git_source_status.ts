@@ -16,14 +16,14 @@ import {
   unread,
 } from "../../../lib/cosi/inputs.ts";
 import { BlockedError } from "../../../lib/cosi/plan.ts";
-import type { Resource } from "../../../lib/cosi/resource.ts";
-import { peekResource } from "../../../lib/cosi/typed.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import type { fetchCommit } from "../../../adapters/git/fetch.ts";
 import { satisfies } from "../../../resources/auth/roles.ts";
 import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import { credentialId, originOf, valueForCa } from "../../../resources/config/credentials.ts";
 import {
+  findSourcePause,
   GIT_SOURCE_CONTROLLER,
   GitSource,
   normalPath,
@@ -47,9 +47,17 @@ import { findLostDefinitions } from "./ownership.ts";
 import type { Revision } from "./repository.ts";
 import { applyReview, reviewDifferences } from "./review.ts";
 import { stagePatches } from "./staged_patches.ts";
-import { planSourceSync, problemFields, type SyncAction, type SyncFacts } from "./sync_plan.ts";
-import { requestsOf, type SyncRequests } from "./sync_requests.ts";
+import {
+  planSourceSync,
+  predictStatus,
+  problemFields,
+  type SyncAction,
+  type SyncFacts,
+} from "./sync_plan.ts";
+import { type DryRun, type DryRunResult, requestsOf, type SyncRequests } from "./sync_requests.ts";
 import { SourceUpgrades } from "./upgrades.ts";
+import { detailsOf } from "../../../resources/maintenance/hold.ts";
+import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
 
 /** The dependencies of git sources. */
 export interface GitSourcePorts {
@@ -65,7 +73,8 @@ export interface GitSourcePorts {
   readonly requests: SyncRequests;
 }
 
-type Source = Resource<typeof GitSource>;
+type Source = DryRun["source"];
+type Credential = DryRun["secrets"][number];
 type Observation = Omit<SyncFacts, "before" | "nowMs">;
 /** The last fetched commit of each source, and the settings with which it was read. */
 type Revisions = Map<string, Revision & { readonly settings: unknown }>;
@@ -109,7 +118,9 @@ async function observe(
   ports: GitSourcePorts,
   revisions: Revisions,
   source: Source,
-  { before, secrets, restores }: FactsOf<typeof INPUTS>,
+  { before, secrets, restores }: Pick<FactsOf<typeof INPUTS>, "before" | "restores"> & {
+    readonly secrets: readonly Credential[];
+  },
   signal: AbortSignal,
 ): Promise<Observation> {
   const { metadata: { id }, spec } = source;
@@ -191,13 +202,15 @@ async function compare(
   const differences = await findDifferences(ports, name, upgrades.definitions, doubts);
   upgrades.checkCurrent();
   const allowDestructive = spec.allowDestructive && !isRestored;
-  const globalPause = peekGlobalPause(ports.state, ports.clock.nowMs())?.blocker;
+  const own = findSourcePause(spec, ports.clock.nowMs());
+  const pause = own
+    ? GitSourceReason.GitSourceSuspended(...detailsOf(own))
+    : peekGlobalPause(ports.state, ports.clock.nowMs())?.blocker;
   const permission = {
-    ...spec,
     ...requestsOf(ports.requests, name),
     commit,
     allowDestructive,
-    globalPause,
+    pause,
   };
   const actor = actorOf(ports, source, signal, commit);
   const sync = { state: ports.state, name, spec, commit, definitions, patches: records };
@@ -225,6 +238,27 @@ async function compare(
   };
 }
 
+/** Observes as a sync does, but with requests and revisions of its own, so that no sync is affected. */
+async function dryRun(
+  shared: GitSourcePorts,
+  { source, secrets, confirmations, signal }: DryRun,
+): Promise<DryRunResult> {
+  const ports = { ...shared, requests: { sources: new Map() } };
+  const { state, clock, changes } = ports;
+  const { id } = source.metadata;
+  requestsOf(ports.requests, id).confirmations = confirmations;
+  const inputs = {
+    before: create(GitSourceStatus.schema, peekResource(state, GitSourceStatus, id)?.spec),
+    secrets: [...secrets, ...listResources(state, ConfigSecret)],
+    restores: listResources(state, RestoreCheck),
+  };
+  const observed = await observe(ports, new Map(), source, inputs, signal);
+  const status = predictStatus({ ...observed, before: inputs.before, nowMs: clock.nowMs() });
+  const allowed = observed.review?.allowed.map(changeMessageOf) ?? [];
+  const actor = actorOf(ports, source, signal, observed.commit);
+  return { status, plan: allowed.length > 0 ? await changes.plan(allowed, actor) : undefined };
+}
+
 /** A failure goes into the status, which would otherwise keep saying that the source is in sync. */
 function failureOf(error: unknown, signal: AbortSignal): string {
   if (signal.aborted || codeOf(error) === "conflict") throw error;
@@ -246,7 +280,10 @@ export function gitSourceStatusController(ports: GitSourcePorts): Controller {
     // An unreachable git server delays no other source, and a write may wait for a wipe.
     concurrency: 100,
     actTimeoutMs: 3_600_000,
-    listen: (wake) => void (requests.wake = wake),
+    listen(wake) {
+      requests.wake = wake;
+      requests.dryRun = (request) => dryRun(ports, request);
+    },
     gather: async (source, _reader, { inputs, signal }): Promise<Observation> => {
       if (source.metadata.phase !== "running") return {};
       const own = requestsOf(requests, source.metadata.id);

@@ -17,8 +17,8 @@ import { describeManaged } from "./ownership.ts";
 /** The commit of a sync, and the writes that the source and an Admin allow. */
 export interface Permission {
   readonly commit: string;
-  readonly suspended: boolean;
-  readonly globalPause?: Reason | undefined;
+  /** The pause of the source, or else the global one. */
+  readonly pause: Reason | undefined;
   readonly allowDestructive: boolean;
   readonly confirmations: readonly string[];
 }
@@ -51,7 +51,7 @@ export function confirmationOf(holds: readonly Pick<Hold, "confirmation">[]): st
 export function findHolds(
   differences: readonly Difference[],
   { preview, resources, hostnames }: ChangePlan,
-  { commit, suspended, globalPause, allowDestructive, confirmations }: Permission,
+  { commit, pause, allowDestructive, confirmations }: Permission,
 ): (Hold | undefined)[] {
   const changes = differences.flatMap((cause) =>
     cause.changes.map((change) => ({ ...change, cause }))
@@ -85,8 +85,7 @@ export function findHolds(
         `${id}: Deletes ${describeManaged(difference)}, although ${doubt}.`,
       );
     }
-    if (suspended) return { destructive, reason: GitSourceReason.GitSourceSuspended() };
-    if (globalPause) return { destructive, reason: globalPause };
+    if (pause) return { destructive, reason: pause };
     const risks = unacknowledgedOf(preview)
       .filter(({ cluster }) => isOwn(causes.get(keyOf({ type: Cluster.type, id: cluster }))));
     if (risks.length > 0) {

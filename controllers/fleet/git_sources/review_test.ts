@@ -17,7 +17,7 @@ Deno.test("a commit with more than 10,000 changes is held with GitLimitExceeded"
       changes: { roleOf: unused, plan: unused, apply: unused, write: unused, audit: unused },
     },
     [{ type: Cluster.type, id: "a", file: "a.yaml", changes }],
-    { commit: "c", suspended: false, allowDestructive: true, confirmations: [] },
+    { commit: "c", pause: undefined, allowDestructive: true, confirmations: [] },
     { account: undefined, purpose: "", signal: new AbortController().signal },
   );
   deepStrictEqual([allowed, differences[0]?.hold?.reason.code], [[], "GitLimitExceeded"]);

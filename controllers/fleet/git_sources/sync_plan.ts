@@ -10,6 +10,7 @@
  * @module
  */
 
+import { create } from "@bufbuild/protobuf";
 import type { Reason } from "../../../lib/base/reason.ts";
 import type { Write } from "../../../lib/cosi/plan.ts";
 import type {
@@ -18,8 +19,8 @@ import type {
   GitSourceStatusSpec,
 } from "../../../proto/gen/batuta/git_source_pb.ts";
 import { originOf } from "../../../resources/config/credentials.ts";
-import { intervalSecondsOf } from "../../../resources/git_sources/git_source.ts";
-import type { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
+import { findSourcePause, intervalSecondsOf } from "../../../resources/git_sources/git_source.ts";
+import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
 import { hasChanged } from "../../../resources/rules.ts";
 import { keyOf } from "../../../resources/templates/existing.ts";
@@ -29,6 +30,7 @@ import { describeManaged, type FileError } from "./ownership.ts";
 import type { Revision } from "./repository.ts";
 import type { Review } from "./review.ts";
 import type { UpgradePlan } from "./upgrades.ts";
+import { endMsOf } from "../../../resources/maintenance/hold.ts";
 
 /** A commit with its review, or with the reason why it has none. */
 export interface SyncFacts extends Revision {
@@ -149,6 +151,17 @@ function delegationOf(
   return [status.stagedUpgrade, status.stagedClusters, staged];
 }
 
+/** The problems and holds that a sync would report. The fields of earlier syncs stay as they are. */
+export function predictStatus(facts: SyncFacts): GitSourceStatusSpec {
+  const { before, review, reason, errors, ignored = [], commit = before.commit } = facts;
+  const { appliedCommit, appliedMs, inventory } = before;
+  return create(GitSourceStatus.schema, {
+    ...review ? resultOf(review, facts)[1] : problemFields(reason, errors),
+    ...{ commit, appliedCommit, appliedMs, inventory, ignored: shortened(ignored) },
+    ...{ drift: [], driftDiffs: [], driftMs: 0 },
+  });
+}
+
 /** Plans one sync. */
 export function planSourceSync(
   spec: GitSourceConfig,
@@ -167,6 +180,8 @@ export function planSourceSync(
     hostKey: hostKey ?? before.hostKey,
     hostKeyOrigin: hostKey ? originOf(spec.url) : before.hostKeyOrigin,
   };
+  const pause = findSourcePause(spec, facts.nowMs);
+  const pausedMs = pause ? endMsOf(pause) - facts.nowMs : Infinity;
   const write = (waiting: Reason | undefined, fields: Fields, action?: SyncAction) => {
     // A user may resume or abort a stopped staged upgrade at any time.
     const isSettled = !action && !stagedUpgrade &&
@@ -174,7 +189,11 @@ export function planSourceSync(
     return {
       kind: "write" as const,
       spec: { ...kept, ...pin, ...problemFields(waiting, facts.errors), ...fields },
-      retryAfterMs: Math.min(1000 * intervalSecondsOf(spec), isSettled ? Infinity : RETRY_MS),
+      retryAfterMs: Math.min(
+        1000 * intervalSecondsOf(spec),
+        isSettled ? Infinity : RETRY_MS,
+        pausedMs,
+      ),
       ...waiting && { waiting },
       ...action && { action },
     };

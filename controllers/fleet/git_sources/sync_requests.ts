@@ -2,6 +2,29 @@
 
 /** The requests with which webhooks and API calls reach the controller. None is stored. @module */
 
+import type { Resource, SpecOf } from "../../../lib/cosi/resource.ts";
+import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
+import type { GitSourceStatusSpec } from "../../../proto/gen/batuta/git_source_pb.ts";
+import type { ConfigSecret } from "../../../resources/config/config_secret.ts";
+import type { GitSource } from "../../../resources/git_sources/git_source.ts";
+
+/** Asks for the plan of a sync. Neither the source nor these secrets have to be stored. */
+export interface DryRun {
+  readonly source: Pick<Resource<typeof GitSource>, "metadata" | "spec">;
+  readonly secrets: readonly {
+    readonly metadata: { readonly id: string };
+    readonly spec: SpecOf<typeof ConfigSecret>;
+  }[];
+  readonly confirmations: readonly string[];
+  readonly signal: AbortSignal;
+}
+
+/** The status after that sync, and the plan of its writes. */
+export interface DryRunResult {
+  readonly status: GitSourceStatusSpec;
+  readonly plan: ChangePlan | undefined;
+}
+
 /** The requests for one source. */
 export class SourceRequests {
   /** The destructive plans that a waiting call confirms. */
@@ -17,6 +40,8 @@ export interface SyncRequests {
   readonly sources: Map<string, SourceRequests>;
   /** Queues a sync. The controller sets it when it starts. */
   wake?: (name: string) => void;
+  /** Plans a sync, and writes nothing. The controller sets it too. */
+  dryRun?: (request: DryRun) => Promise<DryRunResult>;
 }
 
 /** The requests for a source that exists. */

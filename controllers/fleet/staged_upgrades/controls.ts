@@ -15,8 +15,14 @@ import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.t
 import { hasEnded, isUnchanged } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { clustersIn } from "../../../resources/staged_upgrades/summary.ts";
 import { setReason, setState } from "./cluster_progress.ts";
+import {
+  detailsOf,
+  ENDLESS_PAUSE,
+  endMsOf,
+  extendPause,
+} from "../../../resources/maintenance/hold.ts";
 
-type Command = Pick<StagedUpgradeCommandSpec, "verb" | "actor" | "cluster">;
+type Command = Pick<StagedUpgradeCommandSpec, "verb" | "actor" | "cluster" | "pause">;
 
 /** Carries out a command. One that no longer applies has no effect. */
 export function control(spec: StagedUpgradeSpec, command: Command, nowMs: number): void {
@@ -25,10 +31,22 @@ export function control(spec: StagedUpgradeSpec, command: Command, nowMs: number
   else if (command.verb === Verb.ABORT) abort(spec, command, nowMs);
   else if (command.verb === Verb.SKIP) skip(spec, command, nowMs);
   else if (command.verb === Verb.APPROVE) approve(spec, command, nowMs);
-  else if (spec.phase === Phase.RUNNING) {
-    spec.phase = Phase.PAUSED;
-    setReason(spec, StagedUpgradeReason.StagedUpgradePaused(command.actor));
-  }
+  else pause(spec, command, nowMs);
+}
+
+function pause(spec: StagedUpgradeSpec, command: Command, nowMs: number): void {
+  if (spec.phase === Phase.FAILED) return;
+  const existing = spec.phase === Phase.PAUSED ? spec.pause ?? ENDLESS_PAUSE : undefined;
+  const wanted = { ...command.pause ?? ENDLESS_PAUSE, author: command.actor };
+  spec.phase = Phase.PAUSED;
+  spec.pause = extendPause(existing, wanted, nowMs);
+  setReason(spec, StagedUpgradeReason.StagedUpgradePaused(...detailsOf(spec.pause)));
+}
+
+/** Resumes a staged upgrade whose pause has reached its end. */
+export function endExpiredPause(spec: StagedUpgradeSpec, nowMs: number): void {
+  if (spec.phase !== Phase.PAUSED || nowMs < endMsOf(spec.pause ?? ENDLESS_PAUSE)) return;
+  resume(spec, { verb: Verb.RESUME, actor: "the end of its pause", cluster: "" }, nowMs);
 }
 
 /** Approves only the wave that waits for it, so a repeated command approves no later one. */
@@ -64,6 +82,7 @@ function resume(spec: StagedUpgradeSpec, { actor }: Command, nowMs: number): voi
     if (!isChanged(cluster)) setState(cluster, State.PENDING, nowMs);
   }
   spec.phase = Phase.RUNNING;
+  delete spec.pause;
   setReason(spec, StagedUpgradeReason.StagedUpgradeInProgress(`resumed by ${actor}`));
 }
 
@@ -75,6 +94,7 @@ function abort(spec: StagedUpgradeSpec, { actor }: Command, nowMs: number): void
     setState(cluster, State.SKIPPED, nowMs, reason);
   }
   spec.phase = Phase.ABORTED;
+  delete spec.pause;
   spec.finishedMs = nowMs;
   setReason(spec, reason);
 }

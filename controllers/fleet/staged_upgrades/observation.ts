@@ -23,7 +23,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { nameOf, withNames } from "../../../resources/cluster/upgrade_summary.ts";
-import { GitSource } from "../../../resources/git_sources/git_source.ts";
+import { findSourcePause, GitSource } from "../../../resources/git_sources/git_source.ts";
 import { delegateOf, GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import { managerOf, sourceOfManager } from "../../../resources/git_sources/managed.ts";
 import {
@@ -186,7 +186,7 @@ export function observeCluster(
         kind !== "etcdRestore" && untilMs === undefined;
       return holds().some(needsUser) || describeLockedMachines(state, name) !== undefined;
     },
-    sourceHold: () => describeStoppedSource(state, source),
+    sourceHold: () => describeStoppedSource(state, source, nowMs),
     upgrade: () =>
       withOutOfService(
         state,
@@ -228,8 +228,12 @@ export function observeCluster(
 }
 
 /** An invalid commit may be an attempt to revert the versions. */
-function describeStoppedSource(state: StateView, source: string): string | undefined {
-  if (peekResource(state, GitSource, source)?.spec.suspended) {
+function describeStoppedSource(
+  state: StateView,
+  source: string,
+  nowMs: number,
+): string | undefined {
+  if (findSourcePause(peekResource(state, GitSource, source)?.spec, nowMs)) {
     return `git source ${source} is suspended`;
   }
   const code = peekResource(state, GitSourceStatus, source)?.spec.code;

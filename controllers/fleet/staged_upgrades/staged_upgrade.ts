@@ -60,7 +60,7 @@ import { CHANGE_TYPES, GENERATOR_SOURCES, isGenerated, withChange } from "./chan
 import { awaitSource, writeChange } from "./change_step.ts";
 import { CHECK_RUN_SOURCES, type CheckRun, createCheckRunner } from "./check_runs.ts";
 import { setReason, setState } from "./cluster_progress.ts";
-import { control } from "./controls.ts";
+import { control, endExpiredPause } from "./controls.ts";
 import { observeCluster, OBSERVED_TYPES } from "./observation.ts";
 import { createPathFinder } from "./plan.ts";
 import { advanceUpgrade } from "./progress.ts";
@@ -193,6 +193,7 @@ function followRequests({ spec }: Upgrade, { current, command, nowMs }: Facts) {
     status.observedCommand = command.spec.id;
   }
   if (spec.paused) control(status, { ...bySpec, verb: Verb.PAUSE }, nowMs);
+  endExpiredPause(status, nowMs);
   status.observedPaused = spec.paused;
   return status;
 }

@@ -48,8 +48,9 @@ export function stagedStopController(): Controller {
         if (current?.spec.changes[name] === undefined) delete changes[name];
       }
       const isPaused = status?.spec.phase === Phase.PAUSED;
+      const pause = isPaused ? status.spec.pause : undefined;
       return clusters.length > 0
-        ? { kind: "write", spec: { clusters, changes, isPaused } }
+        ? { kind: "write", spec: { clusters, changes, isPaused, ...pause && { pause } } }
         : { kind: "destroy", reason: "the staged upgrade holds no rollout" };
     },
   });

@@ -125,6 +125,11 @@ import { withDeferral } from "./deferral.ts";
 import { LAST_CALL, OBSERVATION, verdictOf, VERDICTS } from "../../rollout/observer/verdict.ts";
 import { UPGRADE_STATE } from "../../shared/rollout_inputs.ts";
 import { NODE_DRAIN } from "../../rollout/drain/decision.ts";
+import {
+  findInstallPause,
+  INSTALL_PAUSE_POLL_MS,
+  INSTALL_PAUSE_SOURCES,
+} from "../../safety/guards/install_pause.ts";
 
 /** The Talos calls of this controller. */
 export type ConfigPort =
@@ -154,6 +159,7 @@ const INPUTS = {
   contract: quiet(parent(ClusterConfigVersion, LABEL_CLUSTER)),
   restoredInstallHold: RESTORED_INSTALL_HOLD,
   installDisk: INSTALL_DISK_SOURCES,
+  installPauses: INSTALL_PAUSE_SOURCES,
   leaving: unread(group(REMOVAL_INPUTS)),
   live: LIVE_STATUS,
   isAuthenticated: quiet(IS_AUTHENTICATED),
@@ -224,6 +230,9 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
       checkDisk: createDiskCheck(ports.talos, machine, reader),
       installHold: await findDiskHold(machine, options.inputs.live, reader) ??
         await checkImage(machine, options.inputs.live, reader, options.signal),
+      installPause: options.inputs.live?.stage === Stage.MACHINE_STAGE_MAINTENANCE
+        ? await findInstallPause(machine, reader, ports.clock.nowMs())
+        : undefined,
       etcdJoinWait: await findEtcdJoinWait(machine, options.inputs, reader, ports.clock.nowMs()),
       encryptionRisk: await findEncryptionRisk(machine, options.inputs, {
         reader,
@@ -276,6 +285,9 @@ export function planClusterMachineConfigStatus(
   }
   if (facts.restoredInstallHold && !wasInstalled(facts.current, facts.installation)) {
     return wait(facts.restoredInstallHold);
+  }
+  if (facts.installPause && !wasInstalled(facts.current, facts.installation)) {
+    return { ...wait(facts.installPause), retryAfterMs: INSTALL_PAUSE_POLL_MS };
   }
   const plan = planImport(machine, facts) ?? planRunningConfig(machine, facts) ??
     planDrift(machine, facts) ??

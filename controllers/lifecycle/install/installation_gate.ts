@@ -46,6 +46,7 @@ export interface GateFacts extends ConfigStatusFacts {
   /** Set if the install disk or the installer image holds the installation back. */
   readonly installHold?: Reason | undefined;
   readonly restoredInstallHold?: Reason | undefined;
+  readonly installPause?: Reason | undefined;
   /** Set for a new control plane while another one is joining etcd. */
   readonly etcdJoinWait?: Reason | undefined;
 }

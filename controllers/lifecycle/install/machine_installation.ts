@@ -48,6 +48,8 @@ import {
   INSTALL_DISK_SOURCES,
   prepareDisk,
 } from "./install_disk_check.ts";
+import { findInstallPause, INSTALL_PAUSE_SOURCES } from "../../safety/guards/install_pause.ts";
+import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 
 /** The Talos calls of an installation. */
 export type InstallPort = Pick<TalosApi, "readDisks" | "destroyArray" | "install" | "reboot">;
@@ -84,6 +86,7 @@ function inputsOf(installImages: InstallImageSource, clock: Clock) {
     ),
     lock: CLUSTER_LOCK,
     restoredInstallHold: RESTORED_INSTALL_HOLD,
+    pauses: INSTALL_PAUSE_SOURCES,
     imageRisk: INSTALL_RISK_SOURCES,
     nodeToken: WRITTEN_NODE_TOKEN,
     live: LIVE_STATUS,
@@ -110,7 +113,11 @@ export function machineInstallationController(
     actTimeoutMs: ACT_TIMEOUT_MS,
     gather: async (machine, reader, { inputs, signal }) => ({
       checkDisk: createDiskCheck(talos, machine, reader),
-      installHold: inputs.restoredInstallHold ?? await findDiskHold(machine, inputs.live, reader) ??
+      installHold: inputs.restoredInstallHold ??
+        (inputs.live?.stage === Stage.MACHINE_STAGE_MAINTENANCE
+          ? await findInstallPause(machine, reader, inputs.nowMs)
+          : undefined) ??
+        await findDiskHold(machine, inputs.live, reader) ??
         await checkImage(machine, inputs.live, reader, signal),
       readLock: () => readInputs({ lock: CLUSTER_LOCK }, machine, reader),
     }),

@@ -11,6 +11,7 @@ import { MachineStatusEvent_MachineStage as EventStage } from "../../../proto/ge
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import {
   type FactsOf,
+  type Labelled,
   lookup,
   one,
   parent,
@@ -81,8 +82,10 @@ import {
   verdictOf,
 } from "../../rollout/observer/verdict.ts";
 import { RUNNING_CONFIG_STATUS } from "../../shared/rollout_inputs.ts";
+import { findInstallPause, INSTALL_PAUSE_SOURCES } from "../../safety/guards/install_pause.ts";
 
 const INPUTS = {
+  installPauses: INSTALL_PAUSE_SOURCES,
   current: one(MachineUpgrade),
   disruption: one(MachineDisruption),
   probes: REBOOT_ADMISSION,
@@ -136,10 +139,9 @@ export function machineUpgradeController(
     concurrency: CONCURRENCY,
     actTimeoutMs: ACT_TIMEOUT_MS,
     gather: async (machine, reader, { inputs, signal }) => {
-      const { id } = machine.metadata;
       const health = findVerdict(inputs);
       const source = installSourceOf(inputs.contract, ports.installImages, inputs.settings);
-      const facts = await gatherFacts(id, inputs, reader, source, momentOf(ports.clock));
+      const facts = await gatherFacts(machine, inputs, reader, source, momentOf(ports.clock));
       if (facts === undefined) return { upgrade: undefined };
       const sources = { reader, read, installImages: ports.installImages, signal };
       const findRisks = await prepareRiskCheck(machine, { ...inputs, ...facts }, sources);
@@ -168,7 +170,7 @@ function findVerdict({ current, verdicts, probes }: FactsOf<typeof INPUTS>): Ver
 }
 
 async function gatherFacts(
-  machineId: string,
+  machine: Labelled,
   inputs: FactsOf<typeof INPUTS>,
   reader: ReaderOf<typeof INPUTS>,
   source: InstallImageSource,
@@ -196,7 +198,7 @@ async function gatherFacts(
     talos: status.spec.talosVersion.replace(/^v/, ""),
     schematic: namesSchematic(source.template) ? status.spec.schematic.fullId : undefined,
   };
-  const target = inputs.target ?? { machineId, address: "", boot: "" };
+  const target = inputs.target ?? { machineId: machine.metadata.id, address: "", boot: "" };
   const config = (): string => new TextDecoder().decode(inputs.config?.spec.data);
   const { admitted = [], upNext = [] } = inputs.rollout?.spec ?? {};
   return {
@@ -215,6 +217,9 @@ async function gatherFacts(
     isConfigured: (told?.spec.clusterMachineConfigSha256 ?? "") !== "",
     isTooOld: live?.stage === Stage.MACHINE_STAGE_MAINTENANCE && told === undefined &&
       !inputs.installation?.spec.installingInBoot && isTooOld(status, contract),
+    installPause: live?.stage === Stage.MACHINE_STAGE_MAINTENANCE
+      ? await findInstallPause(machine, reader, moment.nowMs)
+      : undefined,
     isRebooting: Boolean(told?.spec.preRebootBootId) ||
       live?.stage === Stage.MACHINE_STAGE_REBOOTING ||
       inputs.snapshot?.spec.machineStatus?.stage === EventStage.REBOOTING,

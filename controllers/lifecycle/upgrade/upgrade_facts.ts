@@ -41,6 +41,7 @@ export interface UpgradeFacts extends Moment {
   readonly isConfigured: boolean;
   /** The machine is in maintenance mode, and its Talos cannot read the cluster's configurations. */
   readonly isTooOld: boolean;
+  readonly installPause?: Reason | undefined;
   readonly hasNodeToken: boolean;
   /** A configuration change or a user has requested a reboot, or the machine has announced one. */
   readonly isRebooting?: boolean;

@@ -58,6 +58,7 @@ import {
   planInProgress,
 } from "./upgrade_steps.ts";
 import { BROKEN_MS, LOST_MS } from "../../safety/timers.ts";
+import { INSTALL_PAUSE_POLL_MS } from "../../safety/guards/install_pause.ts";
 /** Plans the next step of a machine's upgrade. */
 export function planMachineUpgrade(
   { metadata: { labels } }: Resource<typeof ClusterMachine>,
@@ -205,6 +206,10 @@ function planMaintenanceUpgrade(record: MachineUpgradeSpec, facts: UpgradeFacts)
   const recheck = hold === undefined ? {} : { retryAfterMs: READ_AGAIN_MS };
   // The controllers that install Talos run the same check, and report its hold.
   if (!facts.isTooOld) return { ...enterPhase(UpgradeState.NEW, undefined, risks), ...recheck };
+  if (facts.installPause !== undefined) {
+    const paused = enterPhase(UpgradeState.NEW, facts.installPause, risks);
+    return { ...paused, retryAfterMs: INSTALL_PAUSE_POLL_MS };
+  }
   const unfit = facts.whyUnfit();
   const blocker = facts.slotState.clusterLock ??
     (unfit ? UpgradeReason.UpgradeNotPossible(unfit) : hold) ??

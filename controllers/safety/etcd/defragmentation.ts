@@ -35,12 +35,15 @@ import {
 } from "./defragmentation_plan.ts";
 import { markUnavailable, withEtcdMutex } from "./mutex.ts";
 import { memberHex } from "./survey.ts";
+import { CLUSTER_HOLDS } from "../../shared/holds.ts";
+import { listInactivePauses } from "../../../resources/maintenance/hold.ts";
 
 const INPUTS = {
   request: one(EtcdDefragmentation),
   polled: one(EtcdDatabaseStatus),
   current: quiet(one(EtcdDefragmentationStatus)),
   policy: first(every(RiskPolicy)),
+  holds: quiet(CLUSTER_HOLDS),
   found: lookup(LoadBalancerConfig),
   check: CHECK_SOURCES,
 };
@@ -74,7 +77,8 @@ export function etcdDefragmentationController({ talos, clock }: DefragmentationP
     // After a crash, an API server must return to the load balancer without a delay.
     isEager: true,
     actTimeoutMs: DEFRAGMENT_CALL_MS + 5 * 60_000,
-    gather: async (cluster, reader, { inputs: { request, polled, current, policy }, signal }) => {
+    gather: async (cluster, reader, { inputs, signal }) => {
+      const { request, polled, current, policy, holds } = inputs;
       const { id } = cluster.metadata;
       const mode = settingsOf(cluster.metadata).defragment;
       const facts: RunFacts = {
@@ -82,6 +86,7 @@ export function etcdDefragmentationController({ talos, clock }: DefragmentationP
         request: request?.spec,
         polled: polled?.spec,
         isAutomatic: mode ? mode === "auto" : policy?.spec.automaticDefragmentation === true,
+        inactivePauses: listInactivePauses(holds, clock.nowMs()),
         nowMs: clock.nowMs(),
       };
       const status = withRun(facts);

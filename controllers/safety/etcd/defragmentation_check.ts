@@ -140,6 +140,7 @@ async function readAllHolds(
     controlPlanes.map((machine) =>
       readHolds(machine, DisruptionPurpose.REMOVAL, reader, clock.nowMs(), {
         now: run?.now === true,
+        respectedPauses: run?.respectedPauses ?? [],
       })
     ),
   );

@@ -50,6 +50,8 @@ export interface RunFacts {
   readonly current: Status | undefined;
   readonly request: Pick<EtcdDefragmentationSpec, "request" | "now" | "cancel"> | undefined;
   readonly isAutomatic: boolean;
+  /** The pauses that are not in effect, and that `now` therefore does not pass later. */
+  readonly inactivePauses: readonly string[];
   /** The last poll. */
   readonly polled: Databases | undefined;
   readonly nowMs: number;
@@ -95,7 +97,7 @@ const RECHECK_MS = 10_000;
 
 /** The status after a new request, or after an automatic run has become due or was turned off. */
 export function withRun(facts: RunFacts): Status {
-  const { current: status = NEVER, request, isAutomatic, nowMs } = facts;
+  const { current: status = NEVER, request, isAutomatic, inactivePauses, nowMs } = facts;
   const started = (changes: Partial<Run>): Status => ({
     ...status,
     run: { ...status.run ?? create(EtcdDefragmentationRunSchema), ...changes },
@@ -104,11 +106,15 @@ export function withRun(facts: RunFacts): Status {
   });
   if (request?.request && request.request !== status.request) {
     const next = !request.cancel
-      ? started({ isRequested: true, now: request.now })
+      ? started({ isRequested: true, now: request.now, respectedPauses: [...inactivePauses] })
       : status.run
       ? ended(status, nowMs, "it was canceled")
       : status;
     return { ...next, request: request.request };
+  }
+  if (status.run?.now) {
+    const respectedPauses = [...new Set([...status.run.respectedPauses, ...inactivePauses])];
+    return { ...status, run: { ...status.run, respectedPauses } };
   }
   if (status.run) return status.run.isRequested || isAutomatic ? status : ended(status, nowMs);
   return isNeeded(facts) && restMsOf(facts) === 0 ? started({}) : status;

@@ -8,7 +8,10 @@ import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { RolloutWatch } from "../../../resources/config/rollout_watch.ts";
 import { ANNOTATION_CLUSTER_LOCKED, ANNOTATION_ETCD_HEALTH } from "../../../resources/labels.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import {
+  ClusterMaintenance,
+  GlobalPause,
+} from "../../../resources/maintenance/cluster_maintenance.ts";
 import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { listUnavailable, markUnavailable } from "./mutex.ts";
 import { GIB } from "./testing_databases.ts";
@@ -111,6 +114,19 @@ Deno.test("--now ignores a pause and a window, and a cancellation ends a run", a
   strictEqual(await site.pass(100), "b");
   deepStrictEqual([(await site.status())?.run, listUnavailable(site.talos)], [undefined, []]);
 });
+
+for (const [type, id] of [[ClusterMaintenance, "c"], [GlobalPause, "all"]] as const) {
+  Deno.test(`a later pause in a ${type.type} stops --now before the next member`, async () => {
+    const site = createSite();
+    site.request({ now: true });
+    strictEqual(await site.pass(20), "b");
+    site.world.put(type, id, { pause: {} });
+    strictEqual(await site.pass(100), "b");
+    deepStrictEqual(listUnavailable(site.talos), []);
+    site.request({ now: true });
+    strictEqual(await site.pass(100), "b c a");
+  });
+}
 
 Deno.test("a full etcd is recovered, also on a single control plane", async () => {
   const site = createSite("a");
