@@ -163,16 +163,14 @@ const CHANGE_NO_MACHINE = [
   ...["provider create", "provider key", "secret delete", "source delete"],
 ];
 
-/** Their changes come from git, so `apply --dry-run` on a checkout shows the plan. */
-const PLANNED_IN_GIT = ["source create", "source sync"];
-
 Deno.test("every command that changes a machine has --dry-run", () => {
-  const exempt = [...CHANGE_NO_MACHINE, ...PLANNED_IN_GIT];
   const lacking = [...LEAVES]
     .filter(([, command]) => [...ACTIONS, "label", "manifests", "open"].includes(command.name()))
     .flatMap(([words, command]) => flagsOf(command).includes("--dry-run") ? [] : words);
   deepStrictEqual(
-    lacking.filter((words) => !exempt.some((start) => `${words} `.startsWith(`${start} `))),
+    lacking.filter((words) =>
+      !CHANGE_NO_MACHINE.some((start) => `${words} `.startsWith(`${start} `))
+    ),
     [],
   );
 });

@@ -117,7 +117,12 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
     async preview(changes, requester) {
       const trial = await tryChanges(options, changes, requester);
       const reply = replyOf(trial, await predict(trial, PREVIEW_GENERATING_MS));
-      const warnings = findOwnerWarnings(options.state, trial.context.filteredView, trial.steps);
+      const warnings = findOwnerWarnings(
+        options.state,
+        trial.context.filteredView,
+        trial.steps,
+        trial.context.nowMs,
+      );
       reply.actions.push(
         ...warnings.map(({ ref, text }) => create(ActionSchema, { ref, text, isWarning: true })),
       );
@@ -126,7 +131,9 @@ export function createChangeSets(options: ChangeSetOptions): ChangeSets {
     owners(changes, { caller }) {
       const view = createFilteredView(authorizer, options.state, caller);
       const decoded = changes.slice(0, MAX_CHANGES).map(decodeChange);
-      return findOwnerWarnings(options.state, view, decoded).map(({ text }) => text);
+      return findOwnerWarnings(options.state, view, decoded, options.clock.nowMs()).map((
+        { text },
+      ) => text);
     },
     planHidden: (resource, requester) =>
       inTurn(requester, async () => {

@@ -18,9 +18,11 @@ export function createChangeSetService(
   run: (request: RunRequest, requester: Requester) => Promise<ApplyChangesReply>,
 ): Service {
   return implementService(ChangeSetService, {
-    plan: ({ changes }, call) => changeSets.plan(changes, { ...requesterOf(call), isDryRun: true }),
+    plan: ({ changes, now }, call) =>
+      changeSets.plan(changes, { ...requesterOf(call), isDryRun: true, isUrgent: now }),
     owners: ({ changes }, call) => ({ warnings: changeSets.owners(changes, requesterOf(call)) }),
     apply: (request, call) => changeSets.apply(request.changes, requesterOf(call), request),
-    run: (request, call) => run(request, { ...requesterOf(call), isDryRun: request.dryRun }),
+    run: (request, call) =>
+      run(request, { ...requesterOf(call), isDryRun: request.dryRun, isUrgent: request.now }),
   }, { maxItems: { plan: MAX_CHANGES, apply: MAX_CHANGES } });
 }

@@ -366,3 +366,19 @@ Deno.test("only Admins manage sources, invalid settings are refused, and no repl
   await rejects(client.add(request({}, "A/b")), { code: "invalidArgument" });
   await rejects(client.sync({ name: "x" }), { code: "notFound" });
 });
+
+Deno.test("the plan of a new source uses its login, and stores nothing", async () => {
+  await using site = await startSourceSite();
+  const { state } = site.server;
+  const { source, plan } = await site.client.plan({ call: { case: "add", value: site.request() } });
+  equal(source?.status?.code, "");
+  ok(plan?.resources.some(({ ref, outcome }) => ref?.id === "a" && outcome === "created"));
+  for (const type of [GitSource, ConfigSecret, Cluster]) deepEqual(state.snapshot(type), []);
+  await site.add();
+  const again = await site.client.plan({ call: { case: "sync", value: { name: "fleet" } } });
+  deepEqual([again.source?.status?.code, again.plan], ["", undefined]);
+  await site.client.suspend({ name: "fleet", suspended: true, reason: "sale" });
+  await site.add();
+  const [info] = (await site.client.list({})).sources;
+  match(info ? formatStatus(info) : "", /Suspended: +paused by \S+: sale/);
+});

@@ -133,7 +133,7 @@ function lockCommand(name: "lock" | "unlock", description: string): CommandUnkno
       "--accept-changes",
       "finish an import although it changes or reboots running machines",
     );
-  }
+  } else command.option("--reason <text>", "reason for the lock, shown wherever it holds a change");
   return command.addOption(dryRunOption())
     .action(async (cluster, options) =>
       (await import("./lock.ts")).runClusterLock(cluster, name === "lock", options)

@@ -21,6 +21,10 @@ import { type DryRunOptions, planDryRun, printDryRun } from "../plan/dry_run.ts"
 import { applyChange } from "../plan/change_set.ts";
 import { type Channel } from "../../../lib/rpc/channel.ts";
 import { type Resource } from "../../../lib/cosi/resource.ts";
+import { lockNoteOf } from "../../../resources/maintenance/skips.ts";
+import { nameOf } from "../../../resources/auth/names.ts";
+import { oneLine } from "../../../lib/base/words.ts";
+import { CURRENT_USER_ID, CurrentUser } from "../../../resources/auth/current_user.ts";
 
 type Annotations = Readonly<Record<string, string>>;
 
@@ -31,11 +35,12 @@ function without(annotations: Annotations, names: readonly string[]): Annotation
 const IMPORT_EFFECT = "The import changes running machines, and may reboot them.";
 
 /** Locking again takes over a lock that a file set, so that another file cannot remove it. */
-function withLock(annotations: Annotations, isLocked: boolean): Annotations {
+function withLock(annotations: Annotations, isLocked: boolean, note = ""): Annotations {
   return isLocked
     ? {
       [ANNOTATION_CLUSTER_LOCKED]: "",
       ...without(annotations, [ANNOTATION_CLUSTER_LOCKED_BY_APPLY]),
+      ...note !== "" && { [ANNOTATION_CLUSTER_LOCKED]: note },
     }
     : without(annotations, REMOVED_BY_UNLOCK);
 }
@@ -66,8 +71,12 @@ async function previewLock(
 export async function runClusterLock(
   name: string,
   isLocked: boolean,
-  options: ConnectOptions & ConfirmOptions & DryRunOptions & { readonly acceptChanges?: boolean },
+  options: ConnectOptions & ConfirmOptions & DryRunOptions & {
+    readonly acceptChanges?: boolean;
+    readonly reason?: string;
+  },
 ): Promise<void> {
+  const reason = oneLine(options.reason?.trim() ?? "");
   await withState(options, async (state, channel) => {
     const id = await getCluster(state, name);
     if (options.dryRun) {
@@ -94,7 +103,14 @@ export async function runClusterLock(
     if (options.acceptChanges) {
       await annotate((stored) => ({ ...stored, [ANNOTATION_ACCEPT_IMPORT_CHANGES]: "" }));
     }
-    await annotate((stored) => withLock(stored, isLocked)).catch(async (error) => {
+    const user = isLocked
+      ? (await findResource(state, CurrentUser, CURRENT_USER_ID))?.spec
+      : undefined;
+    // Locking again without a reason keeps the first author.
+    const keepsNote = reason === "" &&
+      Boolean(stored?.metadata.annotations[ANNOTATION_CLUSTER_LOCKED]);
+    const note = keepsNote ? "" : lockNoteOf(user?.userId ? nameOf(user.identity) : "", reason);
+    await annotate((stored) => withLock(stored, isLocked, note)).catch(async (error) => {
       // The consent must not apply to a later unlock, whose changes may differ.
       if (options.acceptChanges) {
         await annotate((stored) => without(stored, [ANNOTATION_ACCEPT_IMPORT_CHANGES]));

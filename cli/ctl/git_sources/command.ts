@@ -3,7 +3,13 @@
 /** Declares `batuta ctl source` and its subcommands. @module */
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
-import { commandGroup, listCommand, readingCommand, serverCommand } from "../options.ts";
+import {
+  commandGroup,
+  dryRunOption,
+  listCommand,
+  readingCommand,
+  serverCommand,
+} from "../options.ts";
 import { approvalOption } from "../wave_options.ts";
 import { timeoutOption } from "../wait_options.ts";
 
@@ -68,6 +74,7 @@ function createCommand(): CommandUnknownOpts {
       "replace all settings and the login if the source exists; on the same git server, its age key stays",
     )
     .option("--keep-credentials", "with --replace and the same URL and CA, keep the credentials")
+    .addOption(dryRunOption())
     .addOption(timeoutOption("5m"))
     .action(async (name, url, options) => (await import("./source.ts")).runAdd(name, url, options));
 }
@@ -84,6 +91,7 @@ export function sourceCommand(): CommandUnknownOpts {
     serverCommand("sync", "fetch and apply a git source now; fails unless it is then in sync")
       .argument("<name>", NAME_HELP)
       .option("--confirm <id>", "allow the deletions and wipes that the status shows with this ID")
+      .addOption(dryRunOption())
       .addOption(timeoutOption("5m"))
       .action(async (name, options) => (await import("./source.ts")).runSync(name, options)),
     serverCommand("pause", "suspend a git source; its status still lists the differences").alias(

@@ -2,7 +2,7 @@
 
 /** The subcommands of `batuta ctl source`. @module */
 
-import { toJson } from "@bufbuild/protobuf";
+import { type MessageInitShape, toJson } from "@bufbuild/protobuf";
 import { CodedError, codeOf } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import { oneLine } from "../../../lib/base/words.ts";
@@ -10,6 +10,7 @@ import {
   type GitSourceInfo,
   GitSourceInfoSchema,
   GitSourceService,
+  type PlanGitSourceRequestSchema,
 } from "../../../proto/gen/batuta/git_source_pb.ts";
 import { isAccepted } from "../../../resources/git_sources/git_source_status.ts";
 import { splitWaves } from "../../../resources/staged_upgrades/summary.ts";
@@ -25,10 +26,14 @@ import { formatStatus, rowOf } from "./status.ts";
 import type { Format, OutputOptions } from "../output/formats.ts";
 import { print } from "../output/print.ts";
 import { subjectsOf } from "../rollout/subjects.ts";
+import type { MaintenancePause } from "../../../proto/gen/batuta/maintenance_pb.ts";
+import { DRY_RUN, type DryRunOptions } from "../plan/dry_run.ts";
+import { explainOldServer } from "../plan/change_set.ts";
+import { formatPlan } from "../plan/print.ts";
 
 type SourceClient = Client<typeof GitSourceService>;
 
-interface SyncOptions extends ConnectOptions {
+interface SyncOptions extends ConnectOptions, DryRunOptions {
   readonly confirm?: string;
   readonly timeout: string;
 }
@@ -114,11 +119,10 @@ export async function runAdd(name: string, url: string, options: AddOptions): Pr
     ageKey: readCredentialFile("--age-key", options.ageKey),
   };
   await withSources(options, async (client) => {
-    const request = { name, settings, credentials, webhook, replace };
-    const reply = await client.add({
-      ...request,
-      keepCredentials: options.keepCredentials ?? false,
-    });
+    const { keepCredentials = false } = options;
+    const request = { name, settings, credentials, webhook, replace, keepCredentials };
+    if (options.dryRun) return await showPlan(client, { case: "add", value: request }, timeoutMs);
+    const reply = await client.add(request);
     console.log(`git source "${name}" is registered`);
     if (reply.webhookSecret !== "") {
       console.log(`Webhook URL: ${reply.webhookUrl}`);
@@ -133,10 +137,32 @@ export async function runAdd(name: string, url: string, options: AddOptions): Pr
 export async function runSync(name: string, options: SyncOptions): Promise<void> {
   const timeoutMs = timeoutMsOf(options);
   subjectsOf(options).sources.add(name);
+  const { confirm: confirmation = "" } = options;
   await withSources(
     options,
-    (client) => syncAndShow(client, name, options.confirm ?? "", timeoutMs),
+    (client) =>
+      options.dryRun
+        ? showPlan(client, { case: "sync", value: { name, confirmation } }, timeoutMs)
+        : syncAndShow(client, name, confirmation, timeoutMs),
   );
+}
+
+/** Fails if the sync would. */
+async function showPlan(
+  client: SourceClient,
+  call: NonNullable<MessageInitShape<typeof PlanGitSourceRequestSchema>["call"]>,
+  timeoutMs: number,
+): Promise<void> {
+  const { source, plan } = await client.plan({ call }, { timeoutMs }).catch(explainOldServer);
+  if (source?.status === undefined) {
+    throw new CodedError("internal", "The server's reply has no status");
+  }
+  writeOutput(formatStatus(source, plan ? "Would apply the changes below" : "Nothing to change"));
+  if (plan !== undefined) writeOutput(`\n${formatPlan(plan, "text").trimEnd()}\n`);
+  writeOutput(`${DRY_RUN}\n`);
+  if (isAccepted(source.status)) return;
+  const text = `Git source "${source.name}" would not be in sync: ${source.status.code}`;
+  throw new CodedError("failedPrecondition", text);
 }
 
 async function syncAndShow(
@@ -201,13 +227,14 @@ export async function runSuspend(
   name: string,
   suspended: boolean,
   options: ConnectOptions & { readonly wait?: boolean; readonly timeout?: string },
+  pause?: Pick<MaintenancePause, "reason" | "until">,
 ): Promise<void> {
   await withSources(options, async (client) => {
     const { sources } = suspended ? { sources: [] } : await client.list({});
     const released = sources.find((each) =>
       each.name === name && each.suspended
     )?.status?.pending ?? [];
-    await client.suspend({ name, suspended });
+    await client.suspend({ name, suspended, ...pause });
     for (const change of released) console.error(`Releases: ${oneLine(change)}`);
   });
   console.log(`git source "${name}" is ${suspended ? "suspended" : "resumed"}`);

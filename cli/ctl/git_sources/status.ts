@@ -3,6 +3,7 @@
 /** Formats the status of git sources. @module */
 
 import { create } from "@bufbuild/protobuf";
+import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { ctl } from "../../../lib/base/shell.ts";
 import { oneLine } from "../../../lib/base/words.ts";
 import {
@@ -14,10 +15,18 @@ import {
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { timeOf } from "../output/rows.ts";
+import { describePause } from "../../../resources/reasons/rollout.ts";
 
 const NO_SETTINGS = create(GitSourceSettingsSchema);
 const MAX_IGNORED = 5;
 const NO_STATUS = create(GitSourceStatusSpecSchema);
+
+/** The author, the end and the reason; empty if the pause has none of them. */
+function describeSuspension({ pause }: GitSourceInfo): string {
+  if (!pause?.author && !pause?.reason && !pause?.until) return "";
+  const until = pause.until && timeOf(timestampMs(pause.until));
+  return describePause(until, pause.reason, pause.author);
+}
 
 /** The row of a source in `source list`. */
 export function rowOf(info: GitSourceInfo) {
@@ -32,7 +41,7 @@ export function rowOf(info: GitSourceInfo) {
     applied,
     status: status.code || (suspended ? "Suspended" : "Synced"),
     account,
-    message: status.message,
+    message: status.message || describeSuspension(info),
   };
 }
 
@@ -45,7 +54,7 @@ function section(title: string, lines: readonly string[]): string[] {
 }
 
 /** The text of `source status`. */
-export function formatStatus(info: GitSourceInfo): string {
+export function formatStatus(info: GitSourceInfo, withoutProblem = "Synced"): string {
   const { name, settings = NO_SETTINGS, status = NO_STATUS } = info;
   const clusters = status.inventory.filter(({ type }) => type === Cluster.type);
   const fields = {
@@ -60,19 +69,20 @@ export function formatStatus(info: GitSourceInfo): string {
     "Host key": settings.hostKeys.join(", "),
     Webhook: info.webhookUrl,
     Deletions: settings.allowDestructive ? "allowed without a confirmation" : "",
-    Suspended: info.suspended ? "yes" : "",
+    Suspended: info.suspended ? describeSuspension(info) || "yes" : "",
     Commit: status.commit,
     Applied: status.appliedCommit === status.commit ? "" : status.appliedCommit || "nothing yet",
     "Last check": timeOf(info.checkedMs),
     "Last write": timeOf(status.appliedMs),
     Clusters: clusters.map(({ id }) => id).join(", "),
-    Status: status.code === "" ? "Synced" : `${status.code}: ${status.message}`,
+    Status: status.code === "" ? withoutProblem : `${status.code}: ${status.message}`,
   };
   const ignored = status.ignored.slice(0, MAX_IGNORED).map(formatError)
     .concat(status.ignored.length > MAX_IGNORED ? 'and more; see "-o yaml", or use --exclude' : []);
+  const approve = (id: string): string => ctl("rollout", "approve", `source/${name}/${id}`);
   const nextStep = status.confirmation === ""
     ? findReason(status.code)?.nextStep
-    : ctl("rollout", "approve", `source/${name}/${status.confirmation}`);
+    : approve(status.confirmation);
   return [
     ...Object.entries(fields).filter(([, value]) => value !== "")
       .map(([label, value]) => `${`${label}:`.padEnd(12)}${oneLine(value)}`),
@@ -80,7 +90,7 @@ export function formatStatus(info: GitSourceInfo): string {
     ...section(
       "Held back",
       status.held.map(({ name, code, confirmation }) =>
-        `${name}: ${code}${confirmation && ` (only this: --confirm ${confirmation})`}`
+        `${name}: ${code}${confirmation && ` (only this: ${approve(confirmation)})`}`
       ),
     ),
     ...section("Changes that are not applied", status.pending),

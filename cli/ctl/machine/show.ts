@@ -20,6 +20,7 @@ import type { Server } from "../answers.ts";
 import { describeVersion } from "../../../resources/cluster/running_versions.ts";
 import { readMachineConditions } from "../problems.ts";
 import { describeContent } from "../../../resources/machine/disks.ts";
+import { describeLock, findLockNote } from "../../../resources/maintenance/skips.ts";
 
 /** The fields of `machine list`, and more. */
 async function describe({ state, channel }: Server, word: string) {
@@ -47,6 +48,7 @@ async function describe({ state, channel }: Server, word: string) {
     ),
     machineSet: node?.metadata.labels[LABEL_MACHINE_SET] ?? "",
     locked: ANNOTATION_MACHINE_LOCKED in (node?.metadata.annotations ?? {}),
+    lockNote: findLockNote(node?.metadata.annotations[ANNOTATION_MACHINE_LOCKED]) ?? "",
     configUpToDate: member?.spec.configUpToDate ?? null,
     joined: timeOrNull(instantMs(metadata.created)),
     platform: spec.platformMetadata?.platform ?? "",
@@ -82,7 +84,7 @@ function formatMachine(machine: Awaited<ReturnType<typeof describe>>): string {
   const fields: Readonly<Record<string, readonly string[]>> = {
     "Name": [machine.name],
     "UUID": [machine.uuid],
-    "Status": [listed(machine.status, machine.locked && "locked")],
+    "Status": [listed(machine.status, machine.locked && describeLock(machine.lockNote))],
     "Reason": [machine.reason, ...machine.diagnostics],
     "Cluster": [machine.cluster || "none"],
     "Role": [machine.role],

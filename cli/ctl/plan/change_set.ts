@@ -33,6 +33,11 @@ export const MAX_CHANGES = 10_000;
 /** An operation whose changes the server computes: a scaling, an upgrade or a revert. */
 export type ServerOperation = NonNullable<MessageInitShape<typeof RunRequestSchema>["operation"]>;
 
+/** The option `--now` of a command that starts its rollout after its write. */
+export interface NowOption {
+  readonly now?: boolean | undefined;
+}
+
 /** A change that creates a resource, or replaces its spec, labels and annotations. */
 export function applyChange({ metadata, protoSpec, yamlSpec }: ResourceDraft): Change {
   return create(ChangeSchema, { resource: new RawResource(metadata, protoSpec, yamlSpec).wire });
@@ -72,9 +77,10 @@ export async function warnOfOwners(channel: Channel, changes: readonly Change[])
 export async function planChanges(
   channel: Channel,
   changes: readonly Change[],
+  { now = false }: NowOption = {},
 ): Promise<ChangePlan> {
   await warnOfOwners(channel, changes);
-  return await createClient(ChangeSetService, channel).plan({ changes: [...changes] }).then(
+  return await createClient(ChangeSetService, channel).plan({ changes: [...changes], now }).then(
     (plan) => subjectsOf(channel).addPlan(plan),
     explainOldServer,
   );
@@ -84,10 +90,10 @@ export async function planChanges(
 export async function planOperation(
   channel: Channel,
   operation: ServerOperation,
-  { acceptRisk = [] }: RiskOptions,
+  { acceptRisk = [], now = false }: RiskOptions & NowOption,
 ): Promise<{ plan: ChangePlan; changes: Change[] }> {
   const { plan, changes } = await createClient(ChangeSetService, channel)
-    .run({ operation, dryRun: true, acceptRisks: parseRiskIds(acceptRisk) }).catch(
+    .run({ operation, dryRun: true, now, acceptRisks: parseRiskIds(acceptRisk) }).catch(
       explainOldServer,
     );
   if (plan === undefined) throw new CodedError("internal", "The server's reply has no plan");

@@ -23,6 +23,7 @@ import {
   applyChange,
   applyChanges,
   hasChanges,
+  type NowOption,
   planChanges,
   planOperation,
   refusalOf,
@@ -32,7 +33,7 @@ import { formatEffects } from "./print.ts";
 import { checkDryRun, type RiskOptions } from "./risks.ts";
 
 /** The options `--dry-run`, `--yes` and `--accept-risk`. */
-export interface ReviewOptions extends ConnectOptions, RiskOptions {
+export interface ReviewOptions extends ConnectOptions, RiskOptions, NowOption {
   readonly dryRun?: boolean;
 }
 
@@ -64,7 +65,7 @@ export async function reviewAndApply(
   options: ReviewOptions & { readonly onPlan?: (plan: ChangePlan) => void },
 ): Promise<boolean> {
   const plan = "length" in work
-    ? await planChanges(channel, [...work, ...acknowledgementsOf(options)])
+    ? await planChanges(channel, [...work, ...acknowledgementsOf(options)], options)
     : (await planOperation(channel, work, options)).plan;
   options.onPlan?.(plan);
   const refusal = refusalOf(plan);

@@ -204,12 +204,11 @@ const PATCH_WRITES = ["patch create", "patch edit", "patch delete"];
  */
 export function addNow(command: CommandUnknownOpts, words: string): void {
   if (![...PATCH_WRITES, "cluster upgrade"].includes(words)) return;
-  command.option("--now", "start this change, and no other, outside the maintenance windows");
-  command.hook("preAction", () => {
-    if (command.opts().now) {
-      console.error("With --now, the wait for a maintenance window in this plan does not apply.");
-    }
-  }).hook("postAction", async () => {
+  command.option(
+    "--now",
+    "start this change outside the maintenance windows; the plan names what goes along",
+  );
+  command.hook("postAction", async () => {
     const { now, dryRun } = command.opts();
     if (!now || dryRun || !PATCH_WRITES.includes(words)) return;
     await (await import("./now.ts")).startPatchesNow(command.opts());

@@ -17,6 +17,8 @@ import type { ContextsOptions } from "../across_contexts.ts";
 import { withState } from "../connect.ts";
 import { isData, type OutputOptions } from "../output/formats.ts";
 import { describeHold } from "./render.ts";
+import { findLockNote } from "../../../resources/maintenance/skips.ts";
+import { ANNOTATION_CLUSTER_LOCKED } from "../../../resources/labels.ts";
 
 const MAX_LINES = 10;
 /** A list also works with an older server, and for a role that may not read a type. */
@@ -51,13 +53,21 @@ export async function warnOfHolds(
       listIfOffered(state, ClusterMaintenance),
       listIfOffered(state, RolloutHoldStatus),
     ]);
-    if (globalPause === undefined && maintenances.length === 0) return;
+    // The list itself shows a lock, but not its author and reason.
+    const locked = clusters.filter(({ metadata }) =>
+      findLockNote(metadata.annotations[ANNOTATION_CLUSTER_LOCKED])
+    );
+    if (globalPause === undefined && maintenances.length + locked.length === 0) return;
     // The evaluation of holds loads the cron parser, which must not delay the list.
     const { listActiveHolds } = await import("../../../resources/maintenance/active_holds.ts");
     const named = clusters.find(({ metadata }) => [options.cluster, ...args].includes(metadata.id));
     const lines = listActiveHolds("", { globalPause }, Date.now()).map((hold) =>
       describeHold(hold)
     );
+    for (const { metadata: cluster } of locked.filter((each) => (named ?? each) === each)) {
+      const holds = listActiveHolds(cluster.id, { cluster }, Date.now());
+      lines.push(...holds.map((hold) => describeHold(hold, cluster.id)));
+    }
     for (const { metadata: { id }, spec } of maintenances) {
       if (named !== undefined && named.metadata.id !== id) continue;
       const rollouts = statuses.find(({ metadata }) => metadata.id === id)?.spec;

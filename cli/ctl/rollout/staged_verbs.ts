@@ -29,7 +29,7 @@ import { runRevert } from "../staged_upgrades/staged_change.ts";
 import { find, follow, runControl, runSkip } from "../staged_upgrades/staged_upgrades.ts";
 import { readSelection, readTimeout } from "../usage.ts";
 import { subjectsOf } from "./subjects.ts";
-import { DRY_RUN, type VerbOptions } from "./verb_request.ts";
+import { DRY_RUN, pauseOf, type VerbOptions } from "./verb_request.ts";
 
 /** Runs a verb on `fleet/NAME`. */
 export async function runOnStagedUpgrade(
@@ -55,7 +55,7 @@ export async function runOnStagedUpgrade(
       effects: listControlEffects(control, spec),
     }, options);
   }
-  await runControl(control, name, options);
+  await runControl(control, name, options, pauseOf(options));
   const subjects = subjectsOf(options);
   if (verb === "pause" || verb === "skip") {
     for (const each of clustersIn(spec, ClusterState.UPGRADING)) subjects.clusters.add(each.name);

@@ -18,6 +18,7 @@ import {
 import { formatEffects } from "../plan/print.ts";
 import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";
 import { readSeconds } from "../usage.ts";
+import type { MaintenancePause } from "../../../proto/gen/batuta/maintenance_pb.ts";
 
 /** The options of all verbs. */
 export interface VerbOptions extends ReviewOptions {
@@ -43,17 +44,24 @@ const WORDS: Readonly<Record<RolloutVerb, { question: string; result: string }>>
   approve: { question: "Accept these risks?", result: "Approved" },
 };
 
+/** The options `--reason` and `--for`, as a request has them. */
+export function pauseOf(
+  { reason = "", for: length }: Pick<VerbOptions, "reason" | "for">,
+): Pick<MaintenancePause, "reason" | "until"> {
+  if (length === undefined) return { reason };
+  const lengthMs = Math.round(readSeconds("--for", length, "30m or 48h") * 1000);
+  return { reason, until: timestampFromMs(Date.now() + lengthMs) };
+}
+
 /** The request of a verb. */
 export function operationOfVerb(
   verb: RolloutVerb,
   target: string,
   options: VerbOptions,
 ): ServerOperation {
-  const { selector = "", all = false, reason = "", now = false, for: length } = options;
+  const { selector = "", all = false, now = false } = options;
   const except = (options.except ?? []).flatMap((list) => list.match(/[^\s,]+/g) ?? []);
-  const until = length === undefined
-    ? undefined
-    : timestampFromMs(Date.now() + Math.round(readSeconds("--for", length, "30m or 48h") * 1000));
+  const { reason, until } = pauseOf(options);
   return { case: "rollout", value: { verb, target, selector, all, reason, now, except, until } };
 }
 

@@ -19,7 +19,7 @@ import { getSource, runSuspend, runSync } from "../git_sources/source.ts";
 import { runRevert } from "../history/revert.ts";
 import { firstFrame } from "../live_view.ts";
 import { runOnStagedUpgrade, skipClusters } from "./staged_verbs.ts";
-import { DRY_RUN, runOnServer, type VerbOptions } from "./verb_request.ts";
+import { DRY_RUN, pauseOf, runOnServer, type VerbOptions } from "./verb_request.ts";
 
 function checkGiven(name: string, text: string | undefined): void {
   // An unset shell variable must not select the only cluster.
@@ -42,9 +42,9 @@ export async function runVerb(
     if (kind === "" || await isRolloutOfCluster(state, channel, prefix, name)) {
       return await runOnServer(channel, verb, target, options);
     }
-    const unsupported = (["selector", "all", "for", "except", "now", "reason"] as const).find((
-      flag,
-    ) => options[flag] !== undefined);
+    const ofPause = verb === "pause" && kind !== "change" ? [] : ["for", "reason"] as const;
+    const unsupported = (["selector", "all", "except", "now", ...ofPause] as const)
+      .find((flag) => options[flag] !== undefined);
     if (unsupported) throw usageError(`--${unsupported} cannot be used with ${kind}/NAME`);
     if (kind === "fleet") return await runOnStagedUpgrade(channel, verb, name, options);
     if (kind === "source") return await runOnSource(channel, verb, name, options);
@@ -98,9 +98,8 @@ async function runOnSource(
   }
   if (options.dryRun) return writeOutput(`${formatStatus(info)}${DRY_RUN}\n`);
   if (verb === "approve") {
-    await runSync(name, { timeout: "none", ...options, confirm: confirmation ?? "" });
-  } else {await runSuspend(name, verb === "pause", {
-      ...options,
-      ...verb === "pause" && { wait: false },
-    });}
+    return await runSync(name, { timeout: "none", ...options, confirm: confirmation ?? "" });
+  }
+  const isPause = verb === "pause";
+  await runSuspend(name, isPause, { ...options, ...isPause && { wait: false } }, pauseOf(options));
 }

@@ -37,6 +37,7 @@ import { readCount, readList, readTimeout, readWait } from "../usage.ts";
 import { formatPlan, formatStatus, rowOf } from "./print.ts";
 import type { Format, OutputOptions } from "../output/formats.ts";
 import { print } from "../output/print.ts";
+import type { MaintenancePause } from "../../../proto/gen/batuta/maintenance_pb.ts";
 
 /** The client of staged upgrades. */
 export type FleetClient = Client<typeof StagedUpgradeService>;
@@ -153,6 +154,7 @@ export async function runControl(
   verb: "pause" | "resume" | "approve" | "abort",
   name: string,
   options: ConnectOptions & ConfirmOptions,
+  pause?: Pick<MaintenancePause, "reason" | "until">,
 ): Promise<void> {
   const before = await withFleet(options, (client) => find(client, name));
   const effects = listControlEffects(verb, before.spec ?? NO_SPEC);
@@ -163,11 +165,13 @@ export async function runControl(
       (_state, channel) => confirmDisruption(channel, { question, effects }, options),
     );
   }
-  const info = await withFleet(options, (client) => client[verb]({ name }));
+  const info = await withFleet(options, (client) => client[verb]({ name, ...pause }));
   const { spec = NO_SPEC } = info;
   for (const effect of effects) console.error(effect);
   const cause = spec.phase === Phase.FAILED || verb === "approve" ? `: ${spec.message}` : "";
-  writeOutput(`staged upgrade "${info.name}" is ${phaseWordOf(spec)}${cause}\n`);
+  const hasDetails = spec.phase === Phase.PAUSED && Boolean(pause?.reason || pause?.until);
+  const phase = hasDetails ? spec.message : phaseWordOf(spec);
+  writeOutput(`staged upgrade "${info.name}" is ${phase}${cause}\n`);
 }
 
 /** Leaves a cluster out of a staged upgrade. */

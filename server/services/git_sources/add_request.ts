@@ -38,6 +38,7 @@ export function readAddRequest(state: StateView, request: AddGitSourceRequest) {
   const suspended = previous?.suspended ?? false;
   const { spec, secrets } = splitCredentials(name, { ...request, webhookSecret, suspended });
   spec.webhookSecret ||= keptName;
+  if (previous?.pause) spec.pause = previous.pause;
   if (spec.hostKeys.length === 0 && previous?.url === spec.url) spec.hostKeys = previous.hostKeys;
   // The age key is no login, so it outlasts a new one. Credentials are stored by origin.
   if (isSameOrigin) spec.ageKeySecret ||= previous?.ageKeySecret ?? "";

@@ -2,10 +2,12 @@
 
 /** The gRPC service that writes GitSource resources and starts syncs. Only Admins may call it. @module */
 
-import { systemClock } from "../../../lib/base/clock.ts";
+import { create, fromBinary } from "@bufbuild/protobuf";
+import { type Clock, systemClock } from "../../../lib/base/clock.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { retryOnConflict } from "../../../lib/base/retry.ts";
 import {
+  type DryRun,
   requestsOf,
   type SyncRequests,
 } from "../../../controllers/fleet/git_sources/sync_requests.ts";
@@ -15,46 +17,123 @@ import type { StateCore } from "../../../lib/cosi/state/core.ts";
 import { draftOf, newMetadata, peekResource } from "../../../lib/cosi/typed.ts";
 import { parseHostKeys } from "../../../adapters/git/remote.ts";
 import {
+  type AddGitSourceRequest,
   GitSourceService,
+  type PlanGitSourceRequest,
   type SyncGitSourceRequest,
 } from "../../../proto/gen/batuta/git_source_pb.ts";
-import { originOf } from "../../../resources/config/credentials.ts";
-import { GitSource, intervalSecondsOf } from "../../../resources/git_sources/git_source.ts";
+import { credentialId, originOf } from "../../../resources/config/credentials.ts";
+import {
+  findSourcePause,
+  GitSource,
+  intervalSecondsOf,
+} from "../../../resources/git_sources/git_source.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
 import { type CallContext, implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
-import { putCredential, removeGeneratedCredentials } from "../../changes/credentials.ts";
+import {
+  nextSecretSpec,
+  putCredential,
+  removeGeneratedCredentials,
+} from "../../changes/credentials.ts";
 import { getNamed, removeNamed } from "../../changes/named.ts";
 import { writeAsClient } from "../../changes/writer.ts";
 import { readAddRequest } from "./add_request.ts";
 import { WEBHOOK_PATH } from "./webhook.ts";
+import { extendPause } from "../../../resources/maintenance/hold.ts";
+import { findPauseProblem } from "../../../resources/maintenance/maintenance_rules.ts";
+import { nameOf } from "../../../resources/auth/names.ts";
+import { MaintenancePauseSchema } from "../../../proto/gen/batuta/maintenance_pb.ts";
+import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 
 export interface GitSourceServiceOptions {
   readonly state: StateCore;
   readonly authorizer: Authorizer;
   readonly policy: AccessPolicy;
   readonly requests: SyncRequests;
+  readonly clock: Pick<Clock, "nowMs">;
   readonly runtime: Pick<Runtime, "progressOf">;
   /** The advertised URL of the API. */
   readonly url: string;
 }
 
-function infoOf({ state, requests, url }: GitSourceServiceOptions, name: string) {
-  const { spec } = getNamed(state, GitSource, name);
+function infoOf(
+  { state, requests, url, clock }: GitSourceServiceOptions,
+  name: string,
+  spec = getNamed(state, GitSource, name).spec,
+  status = peekResource(state, GitSourceStatus, name)?.spec,
+) {
   const { $typeName: _, ...same } = spec;
-  const status = peekResource(state, GitSourceStatus, name)?.spec;
+  const pause = findSourcePause(spec, clock.nowMs());
   const pinned = status?.hostKeyOrigin === originOf(spec.url) ? status.hostKey : "";
   const hostKeys = [...new Set(parseHostKeys(spec.hostKeys.join("\n") || pinned))];
   const [account, intervalSeconds] = [spec.runAs?.name ?? "", Math.round(intervalSecondsOf(spec))];
   return {
     name,
-    suspended: spec.suspended,
+    suspended: pause !== undefined,
+    pause,
     settings: { ...same, account, intervalSeconds, hostKeys },
     status: status ?? GitSourceReason.GitSyncInProgress(),
     webhookUrl: spec.webhookSecret && url + WEBHOOK_PATH + name,
-    checkedMs: requestsOf(requests, name).checkedMs,
+    checkedMs: requests.sources.get(name)?.checkedMs ?? 0,
   };
+}
+
+async function checkKeys({ credentials }: AddGitSourceRequest): Promise<void> {
+  const { sshPrivateKey, ageKey } = credentials ?? {};
+  if (sshPrivateKey) {
+    await (await import("../../../adapters/git/ssh.ts")).checkPrivateKey(sshPrivateKey);
+  }
+  if (ageKey) await (await import("../../../lib/lang/sops/decrypt.ts")).parseAgeKeys(ageKey);
+}
+
+/** The ID of the whole status stands for the IDs of all its holds. */
+function confirmationsOf(state: StateCore, name: string, given: string): string[] {
+  const status = peekResource(state, GitSourceStatus, name)?.spec;
+  return given === status?.confirmation ? status.held.map((each) => each.confirmation) : [given];
+}
+
+/** The source and the secrets that `Add` would store. Throws if it would refuse them. */
+async function readProposal(
+  { state, policy }: GitSourceServiceOptions,
+  request: AddGitSourceRequest,
+  call: CallContext,
+): Promise<Omit<DryRun, "signal">> {
+  await checkKeys(request);
+  const { spec, secrets } = readAddRequest(state, request);
+  const stored = peekResource(state, GitSource, request.name)?.metadata;
+  const draft = draftOf(GitSource, stored ?? newMetadata(GitSource, request.name), { spec });
+  policy.check(stored ? "update" : "create", draft.metadata, call, draft);
+  const { metadata, protoSpec } = policy.complete?.(draft, call) ?? draft;
+  return {
+    source: { metadata, spec: fromBinary(GitSource.schema, protoSpec) },
+    secrets: [...secrets].map(([name, value]) => ({
+      metadata: { id: credentialId(spec.url, name) },
+      spec: create(ConfigSecret.schema, nextSecretSpec(undefined, value, [spec.ca])),
+    })),
+    confirmations: [],
+  };
+}
+
+async function plan(
+  options: GitSourceServiceOptions,
+  { call: wanted }: PlanGitSourceRequest,
+  call: CallContext,
+) {
+  const { state, requests: { dryRun } } = options;
+  if (wanted.case === undefined) {
+    throw new CodedError("invalidArgument", 'The request has neither "add" nor "sync"');
+  }
+  if (dryRun === undefined) throw new CodedError("unavailable", "The server is still starting");
+  const { name } = wanted.value;
+  const request = wanted.case === "add" ? await readProposal(options, wanted.value, call) : {
+    source: getNamed(state, GitSource, name),
+    secrets: [],
+    confirmations: confirmationsOf(state, name, wanted.value.confirmation.trim().toLowerCase()),
+  };
+  const { status, plan } = await dryRun({ ...request, signal: call.signal });
+  return { source: infoOf(options, name, request.source.spec, status), plan };
 }
 
 async function sync(
@@ -69,10 +148,7 @@ async function sync(
     const about = { resourceType: GitSource.type, resourceId: name };
     const details = { git_source: { confirmation: given } };
     authorizer.audit(call, authorizer.principalOf(call), { type: "update", ...about, details });
-    const status = peekResource(state, GitSourceStatus, name)?.spec;
-    own.confirmations = given === status?.confirmation
-      ? status.held.map((each) => each.confirmation)
-      : [given];
+    own.confirmations = confirmationsOf(state, name, given);
   }
   requests.wake?.(name);
   while (!call.signal.aborted && runtime.progressOf(GitSourceStatus, name).isReconciling) {
@@ -92,11 +168,8 @@ export function createGitSourceService(options: GitSourceServiceOptions): Servic
   };
   return implementService(GitSourceService, {
     async add(request, call) {
-      const { name, credentials: { sshPrivateKey, ageKey } = {} } = request;
-      if (sshPrivateKey) {
-        await (await import("../../../adapters/git/ssh.ts")).checkPrivateKey(sshPrivateKey);
-      }
-      if (ageKey) await (await import("../../../lib/lang/sops/decrypt.ts")).parseAgeKeys(ageKey);
+      const { name } = request;
+      await checkKeys(request);
       const { spec, secrets, webhookSecret } = readAddRequest(state, request);
       await retryOnConflict(async () => {
         const stored = peekResource(state, GitSource, name)?.metadata;
@@ -116,11 +189,21 @@ export function createGitSourceService(options: GitSourceServiceOptions): Servic
       sources: state.snapshot(GitSource).map(({ metadata }) => infoOf(options, metadata.id)),
     }),
     sync: (request, call) => sync(options, request, call),
-    async suspend({ name, suspended }, call) {
+    plan: (request, call) => plan(options, request, call),
+    async suspend({ name, suspended, reason, until }, call) {
+      const [principal, nowMs] = [options.authorizer.principalOf(call), options.clock.nowMs()];
+      const author = principal.kind === "anonymous" ? "" : nameOf(principal.identity);
+      const wanted = create(MaintenancePauseSchema, { author, reason: reason.trim(), until });
+      const problem = findPauseProblem(wanted, nowMs);
+      if (problem !== undefined) {
+        throw new CodedError("invalidArgument", `Cannot pause the git source: ${problem}`);
+      }
       // The stored account stays, also if it was removed or its name was given to another.
       await retryOnConflict(async () => {
         const { metadata, spec } = getNamed(state, GitSource, name);
-        const draft = draftOf(GitSource, metadata, { spec: { ...spec, suspended } });
+        const existing = findSourcePause(spec, nowMs);
+        const pause = suspended ? extendPause(existing, wanted, nowMs) : undefined;
+        const draft = draftOf(GitSource, metadata, { spec: { ...spec, suspended, pause } });
         const record = policy.record?.("update", metadata, call, draft);
         await state.update(draft);
         record?.();

@@ -73,6 +73,7 @@ export async function startSourceFleet(settings: object = {}) {
   return {
     ...fleet,
     admin,
+    requests,
     status,
     settle,
     configure,

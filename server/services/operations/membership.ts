@@ -28,7 +28,7 @@ import {
 } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
-import { findSkipNote } from "../../../resources/maintenance/skips.ts";
+import { findSkipNote, lockNoteOf } from "../../../resources/maintenance/skips.ts";
 import { type Operation, refusal, writeFor } from "./operation.ts";
 import { findRequest, requestDataWipe, withdrawDataWipe } from "./requests.ts";
 import {
@@ -51,9 +51,10 @@ import { describeSuccessorDisk } from "./erased_storage.ts";
 import { describeOwnPatches } from "./own_patches.ts";
 import { describeClaim, findIdentityDoubt } from "../../../resources/link/identity.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { GitSource } from "../../../resources/git_sources/git_source.ts";
+import { findSourcePause, GitSource } from "../../../resources/git_sources/git_source.ts";
 import { describeEndpointRemoval } from "../../view/preview/endpoint_removal.ts";
 import { peekHolds } from "../../../controllers/shared/holds.ts";
+import { nameOf } from "../../../resources/auth/names.ts";
 
 type Node = Resource<typeof MachineSetNode>;
 
@@ -112,7 +113,9 @@ export async function setLocked(operation: Operation, isLocked: boolean): Promis
       'it is a control plane; "batuta ctl rollout pause" pauses the whole cluster',
     );
   }
-  await annotate(operation, node, ANNOTATION_MACHINE_LOCKED, isLocked ? "" : undefined);
+  const principal = operation.authorizer.principalOf(operation.call);
+  const note = lockNoteOf(principal.kind === "anonymous" ? "" : nameOf(principal.identity), "");
+  await annotate(operation, node, ANNOTATION_MACHINE_LOCKED, isLocked ? note : undefined);
   return [
     isLocked
       ? "it is not changed, upgraded, repaired or removed"
@@ -185,7 +188,8 @@ function checkGitSource(operation: Operation, { metadata }: Node): void {
   const set = getNamed(operation.state, MachineSet, metadata.labels[LABEL_MACHINE_SET] ?? "");
   const name = sourceOfManager(managerOf(set.metadata) ?? "") ?? "";
   const source = peekResource(operation.state, GitSource, name)?.spec;
-  if (allocationOf(set) !== undefined || !source?.allowDestructive || source.suspended) return;
+  if (allocationOf(set) !== undefined || !source?.allowDestructive) return;
+  if (findSourcePause(source, operation.clock.nowMs())) return;
   throw refusal(
     operation,
     `git source ${name} wipes every machine that its template does not list; list it there, or ` +

@@ -30,7 +30,7 @@ import {
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
-import { findHold, listHolds, PAUSES } from "../../../resources/maintenance/hold.ts";
+import { findHold, listInactivePauses } from "../../../resources/maintenance/hold.ts";
 import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import { type Operation, refusal, writeFor } from "./operation.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
@@ -58,15 +58,6 @@ function requireMember(operation: Operation): void {
   if (isBeingRemoved(member, peekResource(state, MachineSetNode, id)?.metadata)) {
     throw refusal(operation, "it is leaving its cluster");
   }
-}
-
-/** `now` passes only the pauses that the user could see, so a later pause still stops the request. */
-function listInactivePauses({ state, clock, id, cluster = "" }: Operation): string[] {
-  const holds = listHolds(peekHolds(state, cluster), "request", {
-    nowMs: clock.nowMs(),
-    machine: id,
-  });
-  return PAUSES.filter((pause) => !holds.some(({ kind }) => kind === pause));
 }
 
 /** Stores a request. A repeated reboot keeps its ID, and a repeated drain drains again. */
@@ -100,7 +91,9 @@ export async function putRequest(
   const overridesLock = findHold(peekHolds(state, cluster), "modify", { node }) !== undefined;
   const isRemovalQueued = node?.phase === "tearingDown";
   const dataDisks = isRemovalQueued && fields.outOfService ? stored?.spec.dataDisks ?? [] : [];
-  const respectedPauses = fields.now ? listInactivePauses(operation) : [];
+  const respectedPauses = fields.now
+    ? listInactivePauses(peekHolds(state, cluster), operation.clock.nowMs(), id)
+    : [];
   const spec = { overridesLock, respectedPauses, dataDisks, ...fields, purpose, ticket, boot };
   const metadata = stored?.metadata ?? newMetadata(DisruptionRequest, id);
   const draft = draftOf(DisruptionRequest, metadata, { spec });

@@ -23,7 +23,7 @@ import {
   GlobalPause,
 } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
-import { endMsOf, printTime } from "../../../resources/maintenance/hold.ts";
+import { endMsOf, extendPause, printTime } from "../../../resources/maintenance/hold.ts";
 import {
   describeRollout,
   kindOfChange,
@@ -43,7 +43,6 @@ import {
   readMaintenance,
 } from "./rollout_maintenance.ts";
 import {
-  canLeaveOut,
   findNode,
   isUnended,
   listClusters,
@@ -52,23 +51,17 @@ import {
   type Target,
   type VerbContext,
 } from "./rollout_target.ts";
+import { canLeaveOut } from "../../../controllers/shared/inseparable.ts";
 
 const MAX_NAMES = 10;
 
-/** A pause asks no question, so it never ends before an existing pause of its target. */
 function pauseOf(
   { request: { reason, until }, author, nowMs }: VerbContext,
   existing: MaintenancePause | undefined,
   except: string[] = [],
 ): MaintenancePause {
   const pause = create(MaintenancePauseSchema, { reason, until, author, except });
-  if (existing === undefined || endMsOf(existing) <= nowMs) return pause;
-  const keepsReason = reason === "" && existing.reason !== "" && !existing.isAutomatic;
-  return {
-    ...pause,
-    ...keepsReason && { reason: existing.reason, author: existing.author },
-    ...endMsOf(existing) > endMsOf(pause) && { until: existing.until },
-  };
+  return extendPause(existing, pause, nowMs);
 }
 
 /** The machines whose change has begun. A pause stops their next call, but undoes none. */

@@ -149,7 +149,8 @@ function retryRollouts(
     };
   }
   if (kindOfChange(failed.change) === "talos") {
-    return expandUpgrade(state, cluster, create(UpgradeOperationSchema, { retry: true }));
+    const retry = create(UpgradeOperationSchema, { retry: true });
+    return expandUpgrade(state, cluster, retry, context.nowMs);
   }
   const undo = ctl("rollout", "undo", `${id}/${failed.stored.id}`);
   throw refuse(

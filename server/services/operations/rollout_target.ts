@@ -20,7 +20,6 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
-import { AppliedPatches } from "../../../resources/config/config_rollback.ts";
 import { LABEL_CLUSTER, LABEL_NODE_NAME } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { clusterOfRisk } from "../../../resources/risk/risk.ts";
@@ -33,10 +32,10 @@ import {
 import {
   describeRollout,
   kindOfChange,
-  patchOfChange,
   readRollouts,
   type RecordedRollout,
 } from "../../../controllers/shared/recorded_rollouts.ts";
+import { goesAlong } from "../../../controllers/shared/inseparable.ts";
 
 /** The request of one caller. */
 export interface VerbContext {
@@ -248,14 +247,6 @@ function findRollouts(
   );
 }
 
-/** Whether a waiting patch can be left out of its machines' configurations, which needs their running patches. */
-export function canLeaveOut(state: StateView, { records }: RecordedRollout): boolean {
-  return [...records].filter(([, record]) => isUnfinished(record)).every(([machine]) => {
-    const { pending, passed } = peekResource(state, AppliedPatches, machine)?.spec ?? {};
-    return (pending ?? passed) !== undefined;
-  });
-}
-
 /** The other waiting changes that a machine gets in the same configuration as the chosen ones. */
 export function listInseparable(
   state: StateView,
@@ -267,14 +258,7 @@ export function listInseparable(
       operationOf(record) === "config" ? id : []
     ),
   );
-  return listRollouts(state, cluster)
-    .filter(({ change, stored }) =>
-      kindOfChange(change) === "config" && !chosen.some((each) => each.stored.id === stored.id)
-    )
-    .filter(({ records }) =>
-      [...records].some(([id, record]) =>
-        machines.has(id) && isUnfinished(record) && !record.received
-      )
-    )
-    .filter((each) => patchOfChange(each.change) === "" || !canLeaveOut(state, each));
+  const others = listRollouts(state, cluster)
+    .filter(({ stored }) => !chosen.some((each) => each.stored.id === stored.id));
+  return others.filter((each) => goesAlong(state, each, machines));
 }

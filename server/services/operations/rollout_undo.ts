@@ -16,7 +16,7 @@ import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { ConfigRollback, listRollbacks } from "../../../resources/config/config_rollback.ts";
 import { secretNameOf } from "../../../resources/config/config_secret.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
-import { GitSource } from "../../../resources/git_sources/git_source.ts";
+import { findSourcePause, GitSource } from "../../../resources/git_sources/git_source.ts";
 import { sourceOfManager } from "../../../resources/git_sources/managed.ts";
 import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
@@ -177,7 +177,7 @@ function undoUpgrades(
     );
   }
   // The machines that have no risk must not wait for the others to roll back.
-  return { ...expandUpgrade(state, cluster, request), isForced: true };
+  return { ...expandUpgrade(state, cluster, request, context.nowMs), isForced: true };
 }
 
 function undoChange(context: VerbContext, cluster: string, rollout: NamedRollout): Expansion {
@@ -204,7 +204,7 @@ function undoChange(context: VerbContext, cluster: string, rollout: NamedRollout
     GitSource,
     sourceOfManager(cause?.manager ?? "") ?? "",
   );
-  if (source?.spec.suspended === false) {
+  if (source && !findSourcePause(source.spec, context.nowMs)) {
     const pause = ctl("rollout", "pause", `source/${source.metadata.id}`);
     throw refuse(
       context,

@@ -2,10 +2,8 @@
 
 /** Turns a rollout verb into changes, for the CLI, the web interface and the JSON API alike. @module */
 
-import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { CodedError } from "../../../lib/base/errors.ts";
-import { printTime } from "../../../resources/maintenance/hold.ts";
-import { findHoldTextProblem } from "../../../resources/maintenance/maintenance_rules.ts";
+import { findPauseProblem } from "../../../resources/maintenance/maintenance_rules.ts";
 import { ROLLOUT_VERBS, type RolloutVerb } from "../../../resources/rollout/verbs.ts";
 import { type Expansion, mergeExpansions } from "./expansion.ts";
 import { expandApprove } from "./rollout_approve.ts";
@@ -24,7 +22,7 @@ const VERBS: Readonly<Record<RolloutVerb, (context: VerbContext, target: Target)
 };
 
 function findProblem({ request, nowMs }: VerbContext): string | undefined {
-  const { verb, target, selector, all, reason, until, except, now } = request;
+  const { verb, target, selector, all, until, except, now } = request;
   if ([target, selector, all].filter(Boolean).length > 1) {
     return "give only one of a target, --selector and --all";
   }
@@ -36,11 +34,7 @@ function findProblem({ request, nowMs }: VerbContext): string | undefined {
   if (except.length > 0 && (all || selector !== "")) {
     return "only the pause of one cluster has exceptions";
   }
-  if (until && timestampMs(until) <= nowMs) {
-    return `the pause would end before the server's time, ${printTime(nowMs)}`;
-  }
-  const ofReason = findHoldTextProblem(reason);
-  return ofReason && `the reason ${ofReason}`;
+  return findPauseProblem(request, nowMs);
 }
 
 /** Expands a verb for all of its targets. If one is refused, nothing changes. */

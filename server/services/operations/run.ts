@@ -101,6 +101,7 @@ async function expand(
       state,
       cluster,
       operation.value,
+      clock.nowMs(),
       (id, version) => preCheck(id, version, requester.signal),
     );
   }

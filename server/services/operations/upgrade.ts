@@ -14,7 +14,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { resourceOwnerOf } from "../../../resources/cluster/field_owner.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { preCheckEnforcement } from "../../../resources/cluster/upgrade_request.ts";
-import { GitSource } from "../../../resources/git_sources/git_source.ts";
+import { findSourcePause, GitSource } from "../../../resources/git_sources/git_source.ts";
 import { howToOffer } from "../../../resources/kubernetes/kubernetes_release.ts";
 import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/upgrade.ts";
 import { hasSameMinors, leavesPatchesToChannel } from "../../../resources/release/channel.ts";
@@ -87,11 +87,15 @@ function formerVersions({ metadata: { id }, spec }: ClusterResource, view: LiveV
 }
 
 /** The source would set the versions back, and machines would reboot twice for nothing. */
-function refuseManaged(state: StateView, { metadata, spec }: ClusterResource, wanted: Versions) {
+function refuseManaged(
+  state: StateView,
+  { metadata, spec }: ClusterResource,
+  wanted: Versions,
+  nowMs: number,
+) {
   const { kind, name = "" } = resourceOwnerOf(metadata) ?? {};
-  if (kind !== "git source" || peekResource(state, GitSource, name)?.spec.suspended !== false) {
-    return;
-  }
+  const source = kind === "git source" ? peekResource(state, GitSource, name) : undefined;
+  if (source === undefined || findSourcePause(source.spec, nowMs)) return;
   if (isSameVersions(spec, wanted)) return;
   if (leavesPatchesToChannel(metadata) && hasSameMinors(spec, wanted)) return;
   throw new CodedError(
@@ -138,6 +142,7 @@ export function expandUpgrade(
   state: StateView,
   cluster: ClusterResource,
   request: UpgradeOperation,
+  nowMs: number,
   /** A retry and a rollback need none. */
   preCheck?: PreCheck,
 ): Expansion {
@@ -149,7 +154,7 @@ export function expandUpgrade(
   const wanted = request.abort
     ? formerVersions(cluster, view)
     : chooseVersions(state, cluster.spec, request);
-  refuseManaged(state, cluster, wanted);
+  refuseManaged(state, cluster, wanted, nowMs);
   const spec = { ...cluster.spec, ...wanted };
   const annotations = annotationsOf(cluster, wanted, request);
   const resource = draftOf(Cluster, metadata, { spec, annotations });

@@ -7,6 +7,7 @@
  * @module
  */
 
+import { create } from "@bufbuild/protobuf";
 import { refuseLimitedBearer } from "../../../access/permissions/bearer_limits.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { CodedError, type ErrorCode } from "../../../lib/base/errors.ts";
@@ -56,6 +57,11 @@ import type { Authorizer } from "../../api/authorizer.ts";
 import { createContentChecks } from "../../api/content_checks.ts";
 import { changesOf, untilFound } from "../../api/following.ts";
 import { findRepeated, normalChange, prepareChange, settingsOfRevert } from "./staged_change.ts";
+import {
+  type MaintenancePause,
+  MaintenancePauseSchema,
+} from "../../../proto/gen/batuta/maintenance_pb.ts";
+import { findPauseProblem } from "../../../resources/maintenance/maintenance_rules.ts";
 
 export interface StagedUpgradeServiceOptions {
   readonly state: StateCore;
@@ -87,7 +93,14 @@ export function createStagedUpgradeService(options: StagedUpgradeServiceOptions)
         yield list(given, call);
       }
     },
-    pause: command(Verb.PAUSE),
+    pause({ name, reason, until }, call) {
+      const pause = create(MaintenancePauseSchema, { reason: reason.trim(), until });
+      const problem = findPauseProblem(pause, options.clock.nowMs());
+      if (problem !== undefined) {
+        throw new CodedError("invalidArgument", `Cannot pause the staged upgrade: ${problem}`);
+      }
+      return lock("", () => sendCommand({ ...options, call }, name, Verb.PAUSE, "", pause));
+    },
     resume: command(Verb.RESUME),
     abort: command(Verb.ABORT),
     skip: command(Verb.SKIP),
@@ -310,7 +323,13 @@ function requireControl(request: Request, { clusters }: StagedUpgradeSpec): void
   for (const each of planned) authorizer.require(principal, "Operator", each.name);
 }
 
-async function sendCommand(request: Request, given: string, verb: Verb, cluster = "") {
+async function sendCommand(
+  request: Request,
+  given: string,
+  verb: Verb,
+  cluster = "",
+  pause?: MaintenancePause,
+) {
   const { state, authorizer, call } = request;
   const [{ name, spec }, { principal, runAs }] = [get(request, given), permissionsOf(request)];
   requireControl(request, spec);
@@ -319,7 +338,7 @@ async function sendCommand(request: Request, given: string, verb: Verb, cluster 
     refuseLimitedBearer(principal);
     await amend(state, name, { runAs });
   }
-  const command = { id: crypto.randomUUID(), verb, actor: principal.identity, cluster };
+  const command = { id: crypto.randomUUID(), verb, actor: principal.identity, cluster, pause };
   await putResource(state, StagedUpgradeCommand, { id: name, spec: command });
   authorizer.audit(call, principal, {
     type: "update",

@@ -56,6 +56,8 @@ export interface PreviewContext {
   readonly made: readonly AcceptedChange[];
   readonly filteredView: Pick<FilteredView, "has" | "look">;
   readonly nowMs: number;
+  /** The rollouts of the changes will pass the maintenance windows. */
+  readonly isUrgent?: boolean;
   /** The time limit for generating configurations. */
   readonly generatingMs?: number;
   /** Reads a cluster's objects, tries a probe pod, and runs new health checks. */

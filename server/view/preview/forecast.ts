@@ -49,6 +49,7 @@ import { predictEndpointRemovals } from "./endpoint_removal.ts";
 import { predictIneffectiveChecks, predictRemovedChecks, runNewChecks } from "./health_checks.ts";
 import { predictHeldChanges } from "./held_changes.ts";
 import { predictUntestedTalos } from "./untested_talos.ts";
+import { predictUrgentEffects } from "./urgent.ts";
 
 type Answered = Difference & DryRunResult;
 
@@ -101,6 +102,7 @@ export async function forecast(
     ...predictVerification(context, answered),
     ...admission.effects,
     ...await predictHeldChanges(context),
+    ...predictUrgentEffects(context, differences),
     ...differences.flatMap((each) => warningsOf(context, each)),
     ...await predictDependencies(context, configs, differences),
     ...predictUntestedTalos(context),

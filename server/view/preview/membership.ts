@@ -65,6 +65,7 @@ import { isRemovalCancelable } from "../../../resources/cluster/node_removal.ts"
 import { membersOf, predictResize } from "./resize.ts";
 import { parallelismOf } from "../../../controllers/rollout/scheduling/parallelism.ts";
 import { peekHolds } from "../../../controllers/shared/holds.ts";
+import { findInstallPause } from "../../../controllers/safety/guards/install_pause.ts";
 
 /** Each address makes its own line in a plan. */
 const MAX_ADDRESSES = 10;
@@ -194,7 +195,7 @@ async function resize({ after, nowMs }: PreviewContext, set: SetResource): Promi
 }
 
 async function arrivals(
-  { before, after, filteredView, pause }: PreviewContext,
+  { before, after, filteredView, pause, nowMs }: PreviewContext,
   configs: Configs,
   { metadata }: SetResource,
   ids: readonly string[],
@@ -217,6 +218,8 @@ async function arrivals(
       spec: {},
       labels: { ...metadata.labels, [LABEL_MACHINE_SET]: metadata.id },
     });
+    const member = peekResource(after, ClusterMachine, id);
+    const held = member && await findInstallPause(member, readerOf(after), nowMs);
     await configs.collectPatches(after, id);
     await configs.chooseDisk(after, id);
     const { disk = "", message = "", choice } =
@@ -239,7 +242,7 @@ async function arrivals(
         ? "not connected"
         : disk === ""
         ? message
-        : peekResource(after, MachineAssignment, id)?.spec.reason ?? "",
+        : peekResource(after, MachineAssignment, id)?.spec.reason || messageOf(held),
     });
   }
   return [

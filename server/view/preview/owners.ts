@@ -16,7 +16,7 @@ import {
 } from "../../../resources/cluster/field_owner.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
-import { GitSource } from "../../../resources/git_sources/git_source.ts";
+import { findSourcePause, GitSource } from "../../../resources/git_sources/git_source.ts";
 import { delegateOf, GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { hasSameMinors } from "../../../resources/release/channel.ts";
@@ -86,6 +86,7 @@ export function findOwnerWarnings(
   state: StateView,
   view: Pick<FilteredView, "look">,
   changes: readonly Pick<Step, "ref" | "draft">[],
+  nowMs: number,
 ): Effect[] {
   const warnings = new Map<string, Effect>();
   for (const change of changes) {
@@ -93,7 +94,7 @@ export function findOwnerWarnings(
     if (owner === undefined) continue;
     const { kind, name = "" } = owner;
     const isSuspended = kind === "git source" &&
-      peekResource(state, GitSource, name)?.spec.suspended;
+      findSourcePause(peekResource(state, GitSource, name)?.spec, nowMs);
     const consequence = isSuspended
       ? "the change stays until the source is resumed"
       : CONSEQUENCES[kind](name);

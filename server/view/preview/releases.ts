@@ -18,7 +18,10 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { isRemovalCancelable } from "../../../resources/cluster/node_removal.ts";
 import type { RolloutKind } from "../../../resources/cluster/operation_kinds.ts";
-import { MachinePendingUpdate } from "../../../resources/config/machine_config.ts";
+import {
+  ClusterMachineConfigStatus,
+  MachinePendingUpdate,
+} from "../../../resources/config/machine_config.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import {
@@ -51,6 +54,7 @@ import {
   stayingIn,
 } from "./context.ts";
 import { predictRollout } from "./rollout.ts";
+import { wasConfigured } from "../../../controllers/config/install/installation_plan.ts";
 
 /** The holds of one cluster in one state. */
 interface Side {
@@ -93,6 +97,7 @@ export async function predictReleases(context: PreviewContext): Promise<Effect[]
     effects.push(
       ...await predictRollouts(context, cluster, sides),
       ...predictOthers(context, cluster, sides),
+      ...predictInstallations(context, cluster, sides),
     );
   }
   return effects;
@@ -187,6 +192,22 @@ function predictOthers(
     ...unready.length > 0 ? [release(`the auto-repair of ${counted(unready)}`, unready)] : [],
     ...staged.map(({ metadata }) => release(`staged upgrade ${metadata.id}`)),
   ];
+}
+
+function predictInstallations(
+  context: PreviewContext,
+  cluster: string,
+  [before, after]: readonly [Side, Side],
+): Effect[] {
+  const { nowMs } = context;
+  if (!findHold(before.holds, "install", { nowMs })) return [];
+  if (findHold(after.holds, "install", { nowMs })) return [];
+  const machines = stayingIn(context, cluster).map(({ metadata }) => metadata.id).filter((id) =>
+    !wasConfigured(peekResource(before.state, ClusterMachineConfigStatus, id))
+  );
+  const text = `Releases the installation of ${counted(machines)} in ${cluster}.`;
+  const ref = refOf(Cluster, cluster);
+  return machines.length === 0 ? [] : [{ ref, text, weight: Weight.REBOOTS, machines }];
 }
 
 function predictSyncs({ before, after, filteredView, nowMs }: PreviewContext): Effect[] {

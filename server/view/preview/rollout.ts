@@ -25,7 +25,7 @@ import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts"
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 import { LABEL_CLUSTER, LABEL_CONNECTED, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import { findHold, passesHold } from "../../../resources/maintenance/hold.ts";
+import { listHolds, passesHold } from "../../../resources/maintenance/hold.ts";
 import {
   counted,
   type Effect,
@@ -66,13 +66,13 @@ export interface RolloutAction {
 
 /** Completes "will wait" with the lock, pause or maintenance window that holds a member. */
 function whyHeld(
-  state: StateView,
+  { after: state, nowMs, isUrgent }: PreviewContext,
   { metadata: { id, labels } }: Member,
-  nowMs: number,
 ): string | undefined {
   const cluster = labels[LABEL_CLUSTER] ?? "";
   const node = state.peek(refOf(MachineSetNode, id))?.metadata;
-  const hold = findHold(peekHolds(state, cluster), "start", { nowMs, machine: id, node });
+  const hold = listHolds(peekHolds(state, cluster), "start", { nowMs, machine: id, node })
+    .find(({ kind }) => !(isUrgent && passesHold(false, kind)));
   if (hold === undefined) return undefined;
   const hasFailed = isFailedPhase(peekResource(state, MachineObservation, id)?.spec.phase);
   const exception = hasFailed && passesHold(true, hold.kind)
@@ -88,7 +88,7 @@ export async function predictRollout(
   action: RolloutAction,
 ): Promise<Effect[]> {
   const { words, weight, limitOf, purpose, work } = action;
-  const { after, nowMs } = context;
+  const { after } = context;
   const ordered = members.toSorted((a, b) =>
     Number(isControlPlane(b.metadata)) - Number(isControlPlane(a.metadata))
   );
@@ -128,7 +128,7 @@ export async function predictRollout(
       const labels = after.peek(refOf(ClusterMachineStatus, member.metadata.id))?.metadata.labels ??
         {};
       reasons.push(
-        (action.isReleased ? undefined : whyHeld(after, member, nowMs)) ??
+        (action.isReleased ? undefined : whyHeld(context, member)) ??
           (LABEL_CONNECTED in labels ? undefined : ": not connected"),
       );
     }

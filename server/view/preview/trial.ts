@@ -26,6 +26,8 @@ export interface Requester {
   readonly precondition?: () => void;
   /** A client only shows the plan, so the lock of an adoption is a warning in it. */
   readonly isDryRun?: boolean;
+  /** The client will let the rollouts of the changes pass the maintenance windows. */
+  readonly isUrgent?: boolean;
 }
 
 /** A decoded change. */
@@ -95,7 +97,7 @@ export function tryChange(dryRun: DryRun, change: DecodedChange): string | Promi
 export async function tryChanges(
   options: DryRunOptions & { readonly passesAdoptionLocks?: boolean },
   changes: readonly Change[],
-  { caller, signal }: Requester,
+  { caller, signal, isUrgent = false }: Requester,
   run = tryChange,
 ): Promise<Trial> {
   if (changes.length > MAX_CHANGES) {
@@ -163,7 +165,15 @@ export async function tryChanges(
   }
   const refusals = [...errors].sort(([a], [b]) => a - b).slice(0, MAX_PROBLEMS)
     .map(([change, error]) => ({ change, error }));
-  const context = { before: state, after: dryRun.overlay, made: steps, filteredView, nowMs, pause };
+  const context = {
+    before: state,
+    after: dryRun.overlay,
+    made: steps,
+    filteredView,
+    nowMs,
+    isUrgent,
+    pause,
+  };
   return {
     context,
     steps,

@@ -22,7 +22,7 @@ import { withNames } from "../../../resources/cluster/upgrade_summary.ts";
 import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";
 import { listActiveHolds } from "../../../resources/maintenance/active_holds.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
-import { GitSource } from "../../../resources/git_sources/git_source.ts";
+import { GitSource, isActiveSource } from "../../../resources/git_sources/git_source.ts";
 import { managerOf, sourceOfManager } from "../../../resources/git_sources/managed.ts";
 import { readRollouts } from "../../../controllers/shared/recorded_rollouts.ts";
 import { ControllerWait } from "../../../resources/system/controller_wait.ts";
@@ -158,7 +158,7 @@ async function describeCluster(
       ...status?.kubernetesAPIReady ? ["the Kubernetes API is ready"] : [],
     ],
     isControlPlaneChanging: isControlPlaneChanging(machines),
-    activeSource: peekResource(sources.state, GitSource, source)?.spec.suspended === false
+    activeSource: isActiveSource(peekResource(sources.state, GitSource, source)?.spec, nowMs)
       ? source
       : "",
     longWaits: obstacles.filter(({ code, since, needsPerson }) =>

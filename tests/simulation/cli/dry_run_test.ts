@@ -77,7 +77,7 @@ const REFUSED: Readonly<Record<string, RegExp>> = {
 
 /** These commands always make a plan first, and their dry run ends after it. */
 const ALWAYS_PLANNED = [
-  /^(?:address|apply|backup|fleet|patch|revert|rollout|secret|site|template)\b/,
+  /^(?:address|apply|backup|fleet|patch|revert|rollout|secret|site|source|template)\b/,
   /^cluster (?:adopt|create|delete|export|move|readopt|recover|release|restore|scale|set|upgrade)$/,
   /^machine (?:move|release|set)$/,
 ];

@@ -63,6 +63,7 @@ scenario(
       URGENT,
     );
     doesNotMatch(output, /Rolling out .*other/);
+    doesNotMatch(output, /will wait/);
     match(output, /the change is rolled out in cluster one; still held: /);
     expectCount(fixture, MACHINES, isPatched);
     await fixture.ctl("patch delete cve --cluster one --now --wait");

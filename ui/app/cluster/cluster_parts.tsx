@@ -17,6 +17,8 @@ import { isLockedCluster } from "./cluster_proposals.ts";
 import { GlobalPauseNotice } from "./global_pause.tsx";
 import type { Health } from "./health.ts";
 import { ClusterRisks } from "./risks.tsx";
+import { findLockNote } from "../../../resources/maintenance/skips.ts";
+import { ANNOTATION_CLUSTER_LOCKED } from "../../../resources/labels.ts";
 
 /** The placeholder for a cluster that does not exist. */
 export function NoCluster({ id }: { readonly id: string }) {
@@ -61,6 +63,7 @@ export function useDisruptionBlock(id: string): Hold | undefined {
 /** Shows a notice if a git source undoes changes, or a lock, pause, window or risk blocks them. */
 export function BlockedNotices({ cluster }: { readonly cluster: Resource<typeof Cluster> }) {
   const hold = useDisruptionBlock(cluster.metadata.id);
+  const lockNote = findLockNote(cluster.metadata.annotations[ANNOTATION_CLUSTER_LOCKED]);
   return (
     <>
       <GlobalPauseNotice />
@@ -75,6 +78,7 @@ export function BlockedNotices({ cluster }: { readonly cluster: Resource<typeof 
         : isLockedCluster(cluster) && (
           <Notice tone="offline" title="Locked">
             No changes are applied to machines until the cluster is unlocked.
+            {lockNote && ` It was ${lockNote}.`}
           </Notice>
         )}
       {hold && (
