@@ -238,3 +238,15 @@ Deno.test("a restart says when it may stop etcd", async () => {
   match(await lossOf(degraded(), "worker-1"), /without a drain$/);
   match(await lossOf(new StagedCluster(), "cp-1"), /without a drain$/);
 });
+
+Deno.test("a held patch is a symptom of its rollback, also on the machine that was rolled back", async () => {
+  for (const waiting of ["worker-1", "worker-2"] as const) {
+    const cluster = new StagedCluster({})
+      .wait(RolloutReason.PatchRolledBack("kubelet keeps exiting", "", true, []), "worker-1")
+      .wait(RolloutReason.PatchHeld(WORKER), waiting);
+    deepStrictEqual((await cluster.explain()).map(({ code, causedBy }) => [code, causedBy]), [
+      ["PatchRolledBack", ""],
+      ["PatchHeld", "PatchRolledBack"],
+    ]);
+  }
+});

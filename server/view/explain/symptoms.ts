@@ -171,12 +171,10 @@ function findCause(finding: Cause, candidates: Candidates): Cause | undefined {
   if (drift !== undefined && followsFromDrift(finding, drift)) return drift;
   if (NEEDS_ETCD.has(code)) return byCode.get(EtcdReason.EtcdNoSpace.code);
   if (WAITS_FOR_CONTROL_PLANE.has(code)) return ofControlPlane;
-  const [own, ofNamed] = [
-    byMachine.get(ref.id),
-    named.flatMap(({ id }) => byMachine.get(id) ?? []),
-  ];
-  if (WAITS_FOR_MACHINE.has(code)) return named.length > 0 ? ofNamed[0] : own;
-  if (code === RolloutReason.PatchHeld.code) return ofNamed.find(isRollback);
+  const own = byMachine.get(ref.id);
+  const awaited = (named.length > 0 ? named : [ref]).flatMap(({ id }) => byMachine.get(id) ?? []);
+  if (WAITS_FOR_MACHINE.has(code)) return awaited[0];
+  if (code === RolloutReason.PatchHeld.code) return awaited.find(isRollback);
   if (!GENERAL_FAULTS.has(code)) return undefined;
   // A rollback is reported for days, and the machine may fail again for another reason.
   if (own !== undefined && own.reason.code !== code && !isRollback(own)) return own;
