@@ -3,12 +3,11 @@
 import assert from "node:assert/strict";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
+import type { Metadata } from "../../lib/cosi/resource.ts";
 import { findCronProblem } from "../../lib/lang/cron.ts";
 import { ClusterMaintenanceSpecSchema as Schema } from "../../proto/gen/batuta/maintenance_pb.ts";
 import { findHold, type HeldAction, listHolds, printTime } from "./hold.ts";
 import { deepStrictEqual } from "node:assert/strict";
-import { newMetadata } from "../../lib/cosi/typed.ts";
-import { Cluster } from "../cluster/cluster.ts";
 import { ANNOTATION_CLUSTER_LOCKED, ANNOTATION_MACHINE_LOCKED } from "../labels.ts";
 import { lockNoteOf } from "./skips.ts";
 
@@ -88,7 +87,7 @@ Deno.test("each action waits only for its own holds", () => {
 Deno.test("a lock names its author and reason, but not a value that another tool has written", () => {
   const messagesOf = (value: string) => {
     const annotations = { [ANNOTATION_CLUSTER_LOCKED]: value, [ANNOTATION_MACHINE_LOCKED]: value };
-    const metadata = { ...newMetadata(Cluster, "c"), annotations };
+    const metadata = { annotations } as unknown as Metadata;
     return listHolds({ cluster: metadata }, "modify", { node: metadata })
       .map(({ blocker }) => blocker.message);
   };

@@ -129,7 +129,7 @@ import {
   findInstallPause,
   INSTALL_PAUSE_POLL_MS,
   INSTALL_PAUSE_SOURCES,
-} from "../../safety/guards/install_pause.ts";
+} from "../install/install_pause.ts";
 
 /** The Talos calls of this controller. */
 export type ConfigPort =

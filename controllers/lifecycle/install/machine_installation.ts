@@ -48,7 +48,7 @@ import {
   INSTALL_DISK_SOURCES,
   prepareDisk,
 } from "./install_disk_check.ts";
-import { findInstallPause, INSTALL_PAUSE_SOURCES } from "../../safety/guards/install_pause.ts";
+import { findInstallPause, INSTALL_PAUSE_SOURCES } from "./install_pause.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 
 /** The Talos calls of an installation. */

@@ -82,7 +82,7 @@ import {
   verdictOf,
 } from "../../rollout/observer/verdict.ts";
 import { RUNNING_CONFIG_STATUS } from "../../shared/rollout_inputs.ts";
-import { findInstallPause, INSTALL_PAUSE_SOURCES } from "../../safety/guards/install_pause.ts";
+import { findInstallPause, INSTALL_PAUSE_SOURCES } from "../install/install_pause.ts";
 
 const INPUTS = {
   installPauses: INSTALL_PAUSE_SOURCES,

@@ -58,7 +58,7 @@ import {
   planInProgress,
 } from "./upgrade_steps.ts";
 import { BROKEN_MS, LOST_MS } from "../../safety/timers.ts";
-import { INSTALL_PAUSE_POLL_MS } from "../../safety/guards/install_pause.ts";
+import { INSTALL_PAUSE_POLL_MS } from "../install/install_pause.ts";
 /** Plans the next step of a machine's upgrade. */
 export function planMachineUpgrade(
   { metadata: { labels } }: Resource<typeof ClusterMachine>,

@@ -3,7 +3,7 @@
 // Tests which new machines the global pause holds, and which changes an urgent one takes along.
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { findInstallPause } from "../../../controllers/safety/guards/install_pause.ts";
+import { findInstallPause } from "../../../controllers/lifecycle/install/install_pause.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import { listResources } from "../../../lib/cosi/typed.ts";
 import {
@@ -74,7 +74,7 @@ Deno.test("the plan of an urgent patch names the waiting changes that go along",
       ...{ before: after, after, isUrgent, nowMs: 0, pause: async () => {} },
       filteredView: { has: () => true, look: (ref) => after.peek(ref) ?? "missing" },
       made: [{ index: 0, ref: refOf(ConfigPatch, "cve") }],
-    }, [{ members: listResources(after, ClusterMachine) }]).map(({ text }) => text).join("\n");
+    }, [{ members: [...listResources(after, ClusterMachine)] }]).map(({ text }) => text).join("\n");
   strictEqual(plan(true), "");
   const windows = [{ cron: "0 2 1 6 *", duration: "1h" }];
   derive(after, ClusterMaintenance, "c", { spec: { windows } });

@@ -65,7 +65,7 @@ import { isRemovalCancelable } from "../../../resources/cluster/node_removal.ts"
 import { membersOf, predictResize } from "./resize.ts";
 import { parallelismOf } from "../../../controllers/rollout/scheduling/parallelism.ts";
 import { peekHolds } from "../../../controllers/shared/holds.ts";
-import { findInstallPause } from "../../../controllers/safety/guards/install_pause.ts";
+import { findInstallPause } from "../../../controllers/lifecycle/install/install_pause.ts";
 
 /** Each address makes its own line in a plan. */
 const MAX_ADDRESSES = 10;

@@ -29,7 +29,7 @@ import {
 } from "../../../resources/labels.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { HOLDS } from "../../shared/holds.ts";
-import { isEtcdMember } from "../etcd/etcd_health.ts";
+import { isEtcdMember } from "../../safety/etcd/etcd_health.ts";
 
 const INPUTS = {
   holds: HOLDS,
