@@ -304,6 +304,7 @@ export interface Calls {
   "batuta.DiskEncryptionService/GetRecoveryKey": { request: Schemas["batuta.GetRecoveryKeyRequest"]; reply: Schemas["batuta.GetRecoveryKeyReply"] };
   "batuta.GitSourceService/Add": { request: Schemas["batuta.AddGitSourceRequest"]; reply: Schemas["batuta.AddGitSourceReply"] };
   "batuta.GitSourceService/List": { request: Schemas["batuta.ListGitSourcesRequest"]; reply: Schemas["batuta.ListGitSourcesReply"] };
+  "batuta.GitSourceService/Plan": { request: Schemas["batuta.PlanGitSourceRequest"]; reply: Schemas["batuta.PlanGitSourceReply"] };
   "batuta.GitSourceService/Remove": { request: Schemas["batuta.RemoveGitSourceRequest"]; reply: Schemas["batuta.RemoveGitSourceReply"] };
   "batuta.GitSourceService/Suspend": { request: Schemas["batuta.SuspendGitSourceRequest"]; reply: Schemas["batuta.SuspendGitSourceReply"] };
   "batuta.GitSourceService/Sync": { request: Schemas["batuta.SyncGitSourceRequest"]; reply: Schemas["batuta.GitSourceInfo"] };
@@ -783,7 +784,7 @@ export interface Schemas {
   "batuta.EtcdDatabase": { machine: string; member: string; sizeBytes: number; inUseBytes: number; quotaBytes: number; boot: string };
   "batuta.EtcdDatabaseStatusSpec": { databases: Schemas["batuta.EtcdDatabase"][]; alarms: Schemas["batuta.EtcdAlarm"][] };
   "batuta.EtcdDefragmentationResult": { machine: string; beforeBytes: number; afterBytes: number; inUseBytes: number; durationMs: number; request: string };
-  "batuta.EtcdDefragmentationRun": { isRequested: boolean; now: boolean; done: string[]; machine: string; since?: string; reason: string; compaction: "ETCD_COMPACTION_NOT_TRIED" | "ETCD_COMPACTION_DONE" | "ETCD_COMPACTION_UNCHANGED" | "ETCD_COMPACTION_FAILED" };
+  "batuta.EtcdDefragmentationRun": { isRequested: boolean; now: boolean; done: string[]; machine: string; since?: string; reason: string; compaction: "ETCD_COMPACTION_NOT_TRIED" | "ETCD_COMPACTION_DONE" | "ETCD_COMPACTION_UNCHANGED" | "ETCD_COMPACTION_FAILED"; respectedPauses: string[] };
   "batuta.EtcdDefragmentationSpec": { request: string; now: boolean; cancel: boolean };
   "batuta.EtcdDefragmentationStatusSpec": { request: string; run?: Schemas["batuta.EtcdDefragmentationRun"]; results: Schemas["batuta.EtcdDefragmentationResult"][]; finished?: string; error: string; hasDisarmed: boolean; compactionError: string };
   "batuta.EtcdRecoveryAnswer": { request: string; problems: string[]; findings: string[]; steps: string[] };
@@ -809,9 +810,9 @@ export interface Schemas {
   "batuta.GitCredentials": { username: string; password: string; sshPrivateKey: string; ageKey: string };
   "batuta.GitHeldResource": { name: string; code: string; confirmation: string; risks: Schemas["batuta.Risk"][] };
   "batuta.GitManagedResource": { type: string; id: string; file: string; commit: string };
-  "batuta.GitSourceConfig": { url: string; ref: string; path: string; account: string; interval: string; allowDestructive: boolean; suspended: boolean; username: string; passwordSecret: string; sshKeySecret: string; webhookSecret: string; ca: string; hostKeys: string[]; runAs?: Schemas["batuta.StoredAccount"]; include: string[]; exclude: string[]; upgrades?: Schemas["batuta.GitUpgradeSettings"]; ageKeySecret: string };
+  "batuta.GitSourceConfig": { url: string; ref: string; path: string; account: string; interval: string; allowDestructive: boolean; suspended: boolean; username: string; passwordSecret: string; sshKeySecret: string; webhookSecret: string; ca: string; hostKeys: string[]; runAs?: Schemas["batuta.StoredAccount"]; include: string[]; exclude: string[]; upgrades?: Schemas["batuta.GitUpgradeSettings"]; ageKeySecret: string; pause?: Schemas["batuta.MaintenancePause"] };
   "batuta.GitSourceError": { file: string; line: number; message: string };
-  "batuta.GitSourceInfo": { name: string; settings?: Schemas["batuta.GitSourceSettings"]; status?: Schemas["batuta.GitSourceStatusSpec"]; webhookUrl: string; checkedMs: number; suspended: boolean };
+  "batuta.GitSourceInfo": { name: string; settings?: Schemas["batuta.GitSourceSettings"]; status?: Schemas["batuta.GitSourceStatusSpec"]; webhookUrl: string; checkedMs: number; suspended: boolean; pause?: Schemas["batuta.MaintenancePause"] };
   "batuta.GitSourceSettings": { url: string; ref: string; path: string; account: string; intervalSeconds: number; allowDestructive: boolean; ca: string; hostKeys: string[]; include: string[]; exclude: string[]; upgrades?: Schemas["batuta.GitUpgradeSettings"] };
   "batuta.GitSourceStatusSpec": { commit: string; appliedCommit: string; appliedMs: number; code: string; message: string; errors: Schemas["batuta.GitSourceError"][]; pending: string[]; destructive: string[]; confirmation: string; drift: string[]; driftMs: number; inventory: Schemas["batuta.GitManagedResource"][]; pendingDiffs: string[]; driftDiffs: string[]; held: Schemas["batuta.GitHeldResource"][]; hostKey: string; hostKeyOrigin: string; stagedUpgrade: string; stagedClusters: string[]; ignored: Schemas["batuta.GitSourceError"][]; patches: Schemas["batuta.GitClusterPatches"][]; isRestored: boolean };
   "batuta.GitUpgradeSettings": { strategy: string; canary: string; waves: string[]; soak: string; concurrency: number; maxFailures: number; allManifests: boolean; approval: string };
@@ -903,7 +904,7 @@ export interface Schemas {
   "batuta.MovedResource": { type: string; id: string; labels: Record<string, string>; annotations: Record<string, string>; spec: string; version: number };
   "batuta.NodeDrain": { machine: string; request: string; session: string; state: "WAITING" | "ALLOWED" | "DEFERRED" | "STOPPED"; reason: string; reasonCode: string; sinceMs: number; pods: string[]; hasListedPods: boolean; refusals: Schemas["batuta.RefusedEviction"][]; avoidedSinceMs: number; mustYield: boolean; stoppedBy: string[]; revokedMs: number };
   "batuta.NodeMetadataStatusSpec": { labels: string[]; taints: string[]; heldTaints: string[]; disruptionTicket: string };
-  "batuta.NotificationAlertSpec": { key: string; event: string; status: string; cluster: string; labels: Record<string, string>; group: string; count: number; subjects: Schemas["batuta.NotificationAlertSpec.Subject"][]; startsMs: number; endsMs: number; fingerprint: string; cursorMs: number };
+  "batuta.NotificationAlertSpec": { key: string; event: string; status: string; cluster: string; labels: Record<string, string>; group: string; count: number; subjects: Schemas["batuta.NotificationAlertSpec.Subject"][]; startsMs: number; endsMs: number; fingerprint: string; cursorMs: number; isCause: boolean };
   "batuta.NotificationAlertSpec.Subject": { id: string; name: string; message: string };
   "batuta.NotificationCredentials": { url: string; secret: string };
   "batuta.NotificationProblem": { alert?: Schemas["batuta.NotificationAlertSpec"]; isSilenced: boolean; targets: string[] };
@@ -937,8 +938,10 @@ export interface Schemas {
   "batuta.PatchStatus": { id: string; phase: string; text: string; done: number; total: number };
   "batuta.PinnedSettings": { contract: string; initialContract: string; allowsEmbeddedDiscovery: boolean; annotations: Record<string, string>; installers: Record<string, string>; bootsWithoutServer: boolean; ownAddresses: Record<string, string> };
   "batuta.PinnedVolume": { name: string; claim: string; node: string };
+  "batuta.PlanGitSourceReply": { source?: Schemas["batuta.GitSourceInfo"]; plan?: Schemas["batuta.ChangePlan"] };
+  "batuta.PlanGitSourceRequest": { add?: Schemas["batuta.AddGitSourceRequest"]; sync?: Schemas["batuta.SyncGitSourceRequest"] };
   "batuta.PlanInstallationRequest": { machine: string; version: string; disk?: string };
-  "batuta.PlanRequest": { changes: Schemas["batuta.view.v1.Change"][] };
+  "batuta.PlanRequest": { changes: Schemas["batuta.view.v1.Change"][]; now: boolean };
   "batuta.PlannedResource": { ref?: Schemas["batuta.view.v1.Ref"]; outcome: string; diff: string; manager: string };
   "batuta.PlatformLabels": { labels: Record<string, string> };
   "batuta.PodDetails": { phase: string; message: string; node: string; ip: string; owner: string; createdMs: number; containers: Schemas["batuta.PodDetails.Container"][]; logContainer: string };
@@ -988,7 +991,7 @@ export interface Schemas {
   "batuta.RolloutSpec.Machine": { id: string; phase: "QUEUED" | "APPLYING" | "VERIFYING" | "PASSED" | "UNCHANGED" | "REJECTED" | "FAILED" | "DEGRADED" | "ROLLING_BACK" | "ROLLED_BACK"; hasReceived: boolean };
   "batuta.RolloutWatchSpec": { machines: Schemas["batuta.WatchedMachine"][]; failure?: Schemas["batuta.LateFailure"]; failures: Schemas["batuta.LateFailure"][] };
   "batuta.RolloutWorkloads": { keys: string[]; workloads: Schemas["batuta.TrackedWorkload"][]; patchAttempt: number; upgradeAttempt: string; drainAttempt: number };
-  "batuta.RunRequest": { scale?: Schemas["batuta.ScaleOperation"]; upgrade?: Schemas["batuta.UpgradeOperation"]; revert?: Schemas["batuta.RevertOperation"]; rollout?: Schemas["batuta.RolloutOperation"]; dryRun: boolean; fingerprint: string; acceptRisks: string[] };
+  "batuta.RunRequest": { scale?: Schemas["batuta.ScaleOperation"]; upgrade?: Schemas["batuta.UpgradeOperation"]; revert?: Schemas["batuta.RevertOperation"]; rollout?: Schemas["batuta.RolloutOperation"]; dryRun: boolean; fingerprint: string; acceptRisks: string[]; now: boolean };
   "batuta.ScaleOperation": { cluster: string; set: string; controlPlanes?: number; workers?: number; selector: string; add: string[]; remove: string[]; move: string[]; createSet: boolean; machineClass: string; takeAll: boolean; autoscaleBy?: number };
   "batuta.SchedulingBaseline": { taints: string[]; selectedLabels: string[]; labels: Record<string, string>; allocatable: Record<string, number>; takenMs: number };
   "batuta.SecretInfo": { cluster: string; name: string; version: number; updatedMs: number; usedBy: string[] };
@@ -1012,16 +1015,16 @@ export interface Schemas {
   "batuta.StagedCluster": { name: string; state: "PENDING" | "UPGRADING" | "UPGRADED" | "FAILED" | "SKIPPED"; wave: number; talosVersion: string; kubernetesVersion: string; steps: Schemas["batuta.StagedUpgradeStep"][]; step: number; stepStartedMs: number; startedMs: number; finishedMs: number; failingSinceMs: number; code: string; message: string; pendingManifests: string[]; fromTemplate: boolean; writtenMs: number; attemptedMs: number; changedMachines: number; effect: string; isUntested: boolean; ignoredChecks: string[]; baselineMs: number };
   "batuta.StagedUpgradeConfigSpec": { selector: string; clusters: string[]; talosVersion: string; kubernetesVersion: string; canary: string; waves: string[]; soak: string; concurrency: number; maxFailures: number; allManifests: boolean; paused: boolean; fingerprint: string; runAs?: Schemas["batuta.StoredAccount"]; approval: string; change?: Schemas["batuta.StagedChange"] };
   "batuta.StagedUpgradeInfo": { name: string; spec?: Schemas["batuta.StagedUpgradeSpec"] };
-  "batuta.StagedUpgradeRequest": { name: string };
+  "batuta.StagedUpgradeRequest": { name: string; reason: string; until?: string };
   "batuta.StagedUpgradeSettings": { selector: string; clusters: string[]; talosVersion: string; kubernetesVersion: string; canary: string; waves: string[]; soakSeconds: number; concurrency: number; maxFailures: number; allManifests: boolean; approval: string; change?: Schemas["batuta.StagedChange"] };
-  "batuta.StagedUpgradeSpec": { settings?: Schemas["batuta.StagedUpgradeSettings"]; phase: "RUNNING" | "PAUSED" | "FAILED" | "COMPLETED" | "ABORTED"; code: string; message: string; waves: Schemas["batuta.StagedWave"][]; clusters: Schemas["batuta.StagedCluster"][]; account: string; userId: string; createdMs: number; finishedMs: number; observedCommand: string; observedPaused: boolean; needsUser: boolean };
+  "batuta.StagedUpgradeSpec": { settings?: Schemas["batuta.StagedUpgradeSettings"]; phase: "RUNNING" | "PAUSED" | "FAILED" | "COMPLETED" | "ABORTED"; code: string; message: string; waves: Schemas["batuta.StagedWave"][]; clusters: Schemas["batuta.StagedCluster"][]; account: string; userId: string; createdMs: number; finishedMs: number; observedCommand: string; observedPaused: boolean; needsUser: boolean; pause?: Schemas["batuta.MaintenancePause"] };
   "batuta.StagedUpgradeStep": { kind: "VERSIONS" | "BACKUP" | "MANIFESTS" | "HEALTH_CHECKS" | "CHANGE"; talosVersion: string; kubernetesVersion: string };
   "batuta.StagedWave": { name: string; startedMs: number; finishedMs: number; approvedBy: string; approvedMs: number };
   "batuta.StatusNode": { text: string; reasons: string[]; parts: Schemas["batuta.StatusNode"][]; id: string; stage: string; isIdle: boolean };
   "batuta.StoredAccount": { name: string; userId: string };
   "batuta.SuspectPatch": { id: string; firstChange: string; lastChange: string; isInDiff: boolean; manager?: string };
   "batuta.SuspendGitSourceReply": Record<string, never>;
-  "batuta.SuspendGitSourceRequest": { name: string; suspended: boolean };
+  "batuta.SuspendGitSourceRequest": { name: string; suspended: boolean; reason: string; until?: string };
   "batuta.SyncGitSourceRequest": { name: string; confirmation: string };
   "batuta.SystemImage": { version: string; talos: string; schematic: string };
   "batuta.TalosReleaseSpec": Record<string, never>;
