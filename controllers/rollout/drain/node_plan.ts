@@ -19,6 +19,7 @@ import { type DrainRequest, isInPlace, type RolloutContext, type Workload } from
 import { diagnose, isRecreating } from "./failures.ts";
 import type { Replica } from "./replicas.ts";
 import { decide, type Decision, type Drain } from "./rule.ts";
+import { countReady } from "./tracking.ts";
 
 /** One node, and its place among the other drains. */
 export interface NodeFacts {
@@ -146,7 +147,9 @@ function planProgress(
     drain,
     needsRoom,
     evictions,
-    records: moves.map(({ workload, pods }) => expectReplacements(workload, pods, request)),
+    records: moves.map(({ workload, pods }) =>
+      expectReplacements(workload, pods, request, context)
+    ),
   };
 }
 
@@ -175,10 +178,11 @@ function expectReplacements(
   { record, pods }: Workload,
   evicted: readonly Replica[],
   { kind }: DrainRequest,
+  context: RolloutContext,
 ): TrackedWorkload {
   return {
     ...record,
-    expectedReady: pods.filter(({ isReady }) => isReady).length,
+    expectedReady: countReady(pods, context),
     awaitedPod: "",
     hasLeftCanary: record.hasLeftCanary || kind === "canary",
     testPod: kind === "inPlace" ? evicted[0]?.uid ?? "" : record.testPod,

@@ -29,6 +29,8 @@ export interface Replica extends PlacementPod {
   /** How long its readiness probe needs to notice a failure. */
   readonly detectionMs: number;
   readonly hasRestarted: boolean;
+  /** For how long a container ran before its last restart; infinite if that is unknown. */
+  readonly lastRunMs: number;
   /** Such as `CrashLoopBackOff`; empty if its containers run. */
   readonly reason: string;
   /** The reason with its message. */
@@ -179,7 +181,9 @@ function failureMsOf(probe: unknown): number {
   return 1_000 * (intervalSeconds * Number(failureThreshold) + Number(timeoutSeconds)) || 0;
 }
 
-function readError({ status }: Tree): Pick<Replica, "reason" | "error" | "hasRestarted"> {
+function readError(
+  { status }: Tree,
+): Pick<Replica, "reason" | "error" | "hasRestarted" | "lastRunMs"> {
   const containers = ["initContainerStatuses", "containerStatuses"].flatMap((key) =>
     asTrees(valueAt(status, key))
   );
@@ -196,7 +200,14 @@ function readError({ status }: Tree): Pick<Replica, "reason" | "error" | "hasRes
       MAX_ERROR_LENGTH,
     ),
     hasRestarted: containers.some(({ restartCount }) => Number(restartCount) > 0),
+    lastRunMs: Math.min(...containers.map(lastRunMsOf)),
   };
+}
+
+function lastRunMsOf({ lastState }: Tree): number {
+  const { startedAt, finishedAt } = asTree(valueAt(lastState, "terminated"));
+  const ms = Date.parse(asText(finishedAt)) - Date.parse(asText(startedAt));
+  return ms >= 0 ? ms : Infinity;
 }
 
 function hasLocalData({ metadata, spec }: Tree): boolean {

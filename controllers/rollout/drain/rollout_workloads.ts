@@ -6,7 +6,7 @@ import type { RolloutWorkloads, TrackedWorkload } from "../../../proto/gen/batut
 import { byNeedForRoom, isExempt, takeBaseline } from "./baseline.ts";
 import type { RolloutContext } from "./facts.ts";
 import { advanceFailure, withoutInterruptedDiagnosis } from "./failures.ts";
-import { trackWorkload } from "./tracking.ts";
+import { countReady, isCrashLooping, trackWorkload } from "./tracking.ts";
 
 /** The inputs, in addition to the cluster. */
 export interface WorkloadSources {
@@ -36,14 +36,18 @@ export function updateWorkloads(
   const unknown = [...cluster.replicas]
     .filter(([name, pods]) =>
       !pods.some(({ revision }) => revision === records.get(name)?.revision)
-    )
-    .map(([name]) => name);
+    );
   const nodes = cluster.nodes.map((node) =>
     rebooting.has(node.name) ? { ...node, isReady: true, isUnschedulable: false } : node
   );
-  for (const fresh of takeBaseline({ ...cluster, nodes }, unknown)) {
+  // A crash loop is recorded too, because the first run of its replacements would look healthy.
+  const replicas = new Map(unknown.map(([name, pods]) => [
+    name,
+    pods.map((pod) => isCrashLooping(pod, context) ? { ...pod, isReady: true } : pod),
+  ]));
+  for (const fresh of takeBaseline({ ...cluster, nodes, replicas }, replicas.keys())) {
     const { pin, isReplicated, isSpread, expectedReady } = records.get(fresh.name) ??
-      withBrokenReplicas(fresh, context);
+      withReplicaCount(fresh, context);
     records.set(fresh.name, { ...fresh, pin, isReplicated, isSpread, expectedReady });
   }
   const tracked = records.values().filter(({ name }) => !isExempt(name, exempt)).map(
@@ -68,16 +72,17 @@ export function updateWorkloads(
 }
 
 /** The patch of another machine may have broken a replica before this rollout's first drain. */
-function withBrokenReplicas(
-  record: TrackedWorkload,
-  { cluster, changed }: RolloutContext,
-): TrackedWorkload {
-  const hasBroken = cluster.replicas.get(record.name)?.some((pod) => {
-    const changedMs = changed.get(pod.node)?.sinceMs ?? Infinity;
+function withReplicaCount(record: TrackedWorkload, context: RolloutContext): TrackedWorkload {
+  const pods = context.cluster.replicas.get(record.name) ?? [];
+  const ready = countReady(pods, context);
+  const hasBroken = ready > 0 && pods.some((pod) => {
+    const changedMs = context.changed.get(pod.node)?.sinceMs ?? Infinity;
     const ranThroughChange = pod.createdMs < changedMs && pod.revision === record.revision;
     return ranThroughChange && !pod.isReady && pod.readyChangedMs >= changedMs;
   });
-  return hasBroken ? { ...record, isReplicated: true, isSpread: true } : record;
+  return hasBroken
+    ? { ...record, isReplicated: true, isSpread: true }
+    : { ...record, isReplicated: ready > 1 };
 }
 
 /** A second patch that joins an unfinished one must not take a replica that the first had to keep. */

@@ -68,6 +68,23 @@ Deno.test("a stop names the pod's error, and leaves the pods that cannot move ru
   match(await outcomeOf(rollout), /^abc -/);
 });
 
+Deno.test("a workload that is only ready between two crashes holds no rollout", async () => {
+  for (const operation of ["patch", "reboot"] as const) {
+    for (const nodes of ["a", "b", "aa", "ab"]) {
+      for (const startMs of [4_000, 12_000, 16_000]) {
+        const rollout = start(operation, "abc", web(nodes, { fault: "crashLoop" }));
+        for (const ms of [4_000, startMs]) rollout.cluster.advance(ms);
+        match(await outcomeOf(rollout), /^abc -/, `${operation} of ${nodes} after ${startMs} ms`);
+      }
+    }
+  }
+});
+
+Deno.test("a workload that has recovered from a crash loop is protected", async () => {
+  const rollout = start("reboot", "abc", web("ab", { fault: "pastCrash", harm: "newPods" }));
+  strictEqual(await outcomeOf(rollout), "a ChangeBreaksWorkload 2");
+});
+
 Deno.test("a workload whose room the change takes does not count as unable to move", async () => {
   for (const nodes of ["a", "ab"]) {
     const rollout = start("reboot", "abc", web(nodes, { harm: "label" }));

@@ -29,7 +29,7 @@ export interface App {
   /** How the change harms it. */
   harm?: "none" | "allPods" | "newPods" | "label";
   /** A fault that has nothing to do with the change. */
-  fault?: "none" | "outage" | "missingConfigMap" | "quota";
+  fault?: "none" | "outage" | "missingConfigMap" | "quota" | "crashLoop" | "pastCrash";
 }
 
 export interface TestNode {
@@ -57,6 +57,8 @@ const START_MS = 1e12;
 const TERMINATION_MS = 6_000;
 /** The default readiness probe notices a failure after this time. */
 const DETECTION_MS = 30_000;
+/** A pod in a crash loop has no readiness probe. It runs for the first part of each cycle. */
+const CRASH_LOOP = { runMs: 4_000, cycleMs: 20_000 };
 const HOST = "kubernetes.io/hostname";
 
 export class TestCluster {
@@ -197,6 +199,9 @@ export class TestCluster {
     if (node === undefined || node.isDown || app.fault === "outage" || lacksConfigMap(pod)) {
       return false;
     }
+    if (app.fault === "crashLoop") {
+      return (this.nowMs - startedMs) % CRASH_LOOP.cycleMs < CRASH_LOOP.runMs;
+    }
     const { changedMs = Infinity } = node;
     if (app.harm === "allPods" && this.nowMs >= changedMs + delayMs) return false;
     if (app.harm === "newPods" && startedMs >= changedMs) return false;
@@ -249,6 +254,18 @@ function waitingStateOf(pod: TestPod, nowMs: number): Tree | undefined {
   return isCreating ? { reason: "ContainerCreating" } : undefined;
 }
 
+function restartsOf({ app, startedMs }: TestPod, nowMs: number): Tree | undefined {
+  const { runMs, cycleMs } = CRASH_LOOP;
+  const hasCrashedOnce = app.fault === "pastCrash" && startedMs < START_MS;
+  const restartCount = app.fault === "crashLoop"
+    ? Math.floor((nowMs - startedMs) / cycleMs)
+    : Number(hasCrashedOnce);
+  if (restartCount === 0) return undefined;
+  const lastMs = startedMs + (restartCount - 1) * cycleMs;
+  const [startedAt, finishedAt] = [lastMs, lastMs + runMs].map((ms) => new Date(ms).toISOString());
+  return { restartCount, lastState: { terminated: { startedAt, finishedAt } } };
+}
+
 function podObject(pod: TestPod, nowMs: number): Tree {
   const { app, uid, node } = pod;
   const term = {
@@ -295,7 +312,7 @@ function podObject(pod: TestPod, nowMs: number): Tree {
         },
         ...node ? [] : [{ type: "PodScheduled", status: "False", reason: "Unschedulable" }],
       ],
-      containerStatuses: waiting ? [{ state: { waiting } }] : [],
+      containerStatuses: [{ state: { waiting }, ...restartsOf(pod, nowMs) }],
     },
   };
 }

@@ -47,6 +47,16 @@ export function hasStayedReady(pod: Replica, { changed, nowMs }: RolloutContext)
   return pod.createdMs > changedMs || Math.abs(nowMs - changedMs) >= pod.detectionMs + periodMs;
 }
 
+/** Whether a replica has crashed soon after its last start, and has not stayed ready since. */
+export function isCrashLooping(pod: Replica, context: RolloutContext): boolean {
+  return pod.lastRunMs < RESTARTED_READY_MS && !works(pod, context);
+}
+
+/** The number of ready replicas, without those that are only between two crashes. */
+export function countReady(pods: readonly Replica[], context: RolloutContext): number {
+  return pods.filter((pod) => pod.isReady && !isCrashLooping(pod, context)).length;
+}
+
 /** The newest replica that does not work. */
 export function findAwaitedPod({ pods }: Workload, context: RolloutContext): Replica | undefined {
   return pods.filter((pod) => !works(pod, context)).sort((left, right) =>
