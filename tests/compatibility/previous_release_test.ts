@@ -28,7 +28,7 @@ function describeBreaks(before: Result, after: Result | undefined): string[] {
   const lines = findBreaks(before, after).map(({ path, before, after }) =>
     `  ${path || "output"}: was ${JSON.stringify(before)}, is ${JSON.stringify(after)}`
   );
-  return lines.length === 0 ? [] : [before.command, ...lines, after.stderr];
+  return lines.length === 0 ? [] : [before.command, ...lines, after.stdout, after.stderr];
 }
 
 await releaseTest(LATEST_RELEASE, async (source, t) => {

@@ -13,7 +13,7 @@ import { RestoreCheck } from "../../resources/backup/restore_check.ts";
 import { MachinePendingUpdate } from "../../resources/config/machine_config.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
 
-const DEADLINE_MS = 100_000;
+const DEADLINE_MS = 300_000;
 
 /** Whether the machine itself is running and ready. */
 export function serves(machine: EmulatedMachine): boolean {

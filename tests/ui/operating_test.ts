@@ -16,20 +16,23 @@ uiTest("machines, joins, changes, access, server and resources", {
   cluster: 1,
   secured: true,
 }, async (ui, t) => {
-  const page = await ui.open("/ui/server");
-  for (
-    const [name, step] of Object.entries({
-      ...OVERVIEW_STEPS,
-      ...MACHINE_STEPS,
-      ...RESOURCE_STEPS,
-      ...NOTIFICATION_STEPS,
-      ...JOIN_STEPS,
-      ...ACCESS_STEPS,
-    })
-  ) {
-    await t.step(name, async () => {
-      await step(ui, page);
-      assertNoControlCharacters(await page.locator("body").innerText());
-    });
-  }
+  const run = async (steps: typeof ACCESS_STEPS): Promise<void> => {
+    const page = await ui.open("/ui/server");
+    for (const [name, step] of Object.entries(steps)) {
+      await t.step(name, async () => {
+        await step(ui, page);
+        assertNoControlCharacters(await page.locator("body").innerText());
+      });
+    }
+    await page.close();
+  };
+  await run({
+    ...OVERVIEW_STEPS,
+    ...MACHINE_STEPS,
+    ...RESOURCE_STEPS,
+    ...NOTIFICATION_STEPS,
+    ...JOIN_STEPS,
+  });
+  // An invitation needs a recent sign-in.
+  await run(ACCESS_STEPS);
 });
