@@ -9,6 +9,7 @@ import { createChannel } from "../lib/rpc/client.ts";
 import { Metadata } from "../lib/rpc/grpc/metadata.ts";
 import { dialTcp } from "../lib/rpc/stream/tcp.ts";
 import { wrapTlsClient } from "../lib/rpc/stream/tls.ts";
+import { TALOS_LIMITS } from "./limits.ts";
 import { MachineClients, type TalosSession } from "./session.ts";
 import { TALOS_API_PORT } from "./target.ts";
 
@@ -49,6 +50,7 @@ export function openNode({ address, via, credentials: { ca, crt, key } }: NodeRo
   const channel = createChannel({
     authority: formatHostPort({ host, port }),
     scheme: "https",
+    limits: TALOS_LIMITS,
     dialTimeoutMs: DIAL_TIMEOUT_MS,
     dial: async (signal) =>
       wrapTlsClient(await dialTcp({ hostname: host, port, signal }), {

@@ -15,6 +15,7 @@ import { ImageService, LifecycleService, MachineService } from "../proto/gen/tal
 import { clientSpans } from "../lib/rpc/grpc/call_tracing.ts";
 import { type Channel, type Client, createChannel, createClient } from "../lib/rpc/client.ts";
 import { dialMachine, type TunnelDialer } from "./dial.ts";
+import { TALOS_LIMITS } from "./limits.ts";
 import { canReuseSession, TALOS_API_PORT, type TalosTarget } from "./target.ts";
 
 /** The clients of one machine's services; all share one connection. */
@@ -153,6 +154,7 @@ function openEntry(
       return connection.stream;
     },
     authority: `[${target.address}]:${TALOS_API_PORT}`,
+    limits: TALOS_LIMITS,
     keepaliveMs: options.keepaliveMs ?? 20_000,
     // Talos closes connections that send HTTP/2 PING keepalives.
     probe: VERSION_CALL,

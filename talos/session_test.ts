@@ -30,6 +30,12 @@ async function startFixture(initial: Mode, options: Partial<TalosSessionsOptions
     log: silentLogger,
     services: [
       implementService(MachineService, {
+        // Up to Talos 1.13, this refusal quotes the diff of the configuration.
+        applyConfiguration: ({ data }) => {
+          const diff = new TextDecoder().decode(data);
+          const text = `this config change can't be applied in immediate mode\ndiff:\n${diff}`;
+          throw new CodedError("invalidArgument", text);
+        },
         hostname: () => ({ messages: [{ hostname: "a" }] }),
         // Like apid in front of a machined that hangs: HTTP/2 works, and calls never end.
         version: (_request, { signal }) => untilAborted(signal),
@@ -187,4 +193,12 @@ Deno.test("a call that times out is followed by a probe, although the connection
     ),
     rejects(machine.version({}, { timeoutMs: 50 }), { code: "deadlineExceeded" }),
   ]);
+});
+
+Deno.test("a dry run tells of the reboot for a large file", async () => {
+  const cluster = await createAuthority();
+  await using fixture = await startFixture(cluster);
+  const config = new TextEncoder().encode(`+ ${"x".repeat(64)}\n`.repeat(5_000));
+  const api = createTalosApi(fixture.sessions);
+  strictEqual(await api.tryConfiguration(await targetWith(cluster), config), "reboots");
 });
