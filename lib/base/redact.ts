@@ -72,11 +72,20 @@ export function redactUrl(text: string): string {
   return text.replace(/^(\w+:\/\/)?[^?]*@/, `$1${REDACTED}@`).replace(/\?.+/s, `?${REDACTED}`);
 }
 
-/** A proxy variable may have no scheme. The colon of a secret's reference starts no password. */
-const URL_PASSWORD =
-  /((?::\/\/|_proxy(?:=|: ))(?:\$\(secret:[\w.@-]*\)|(?!\$\(secret:)[^\s/:])*:)(?!\$\(secret:)[^\s/]+@/gi;
+/**
+ * The start of a URL or a proxy variable, which may have no scheme, and the text that may be its
+ * user and password. That text is consumed, so a search never reads it twice.
+ */
+const AUTHORITY = /(:\/\/|(?:https?|ftp|grpc|all)_proxy(?:=|: ))([^\s/]*)(?<!:(?=\/\/))/gi;
+
+/** The colon of a secret's reference starts no password. */
+const PASSWORD = /^((?:\$\(secret:[\w.@-]*\)|(?!\$\(secret:)[^:])*:)(?!\$\(secret:).+@/is;
 
 /** Hides the passwords of all URLs in a text. A reference such as `$(secret:proxy)` stays. */
 export function redactUrlPasswords(text: string): string {
-  return text.replace(URL_PASSWORD, `$1${REDACTED}@`);
+  return text.replace(
+    AUTHORITY,
+    (_match, start: string, authority: string) =>
+      start + authority.replace(PASSWORD, `$1${REDACTED}@`),
+  );
 }

@@ -56,7 +56,14 @@ Deno.test("only the password of a URL is hidden", () => {
     "+ https_proxy: http://me@corp:REDACTED@proxy:3128",
   );
   for (
-    const start of ["https_proxy: me", "- HTTP_PROXY=me", "http_proxy=http://$(secret:user@1)"]
+    const start of [
+      "https_proxy: me",
+      "- HTTP_PROXY=me",
+      '+all_proxy: "me',
+      "env: {https_proxy: me",
+      'args: ["--env=https_proxy=me',
+      "http_proxy=http://$(secret:user@1)",
+    ]
   ) strictEqual(redactUrlPasswords(`${start}:hush@proxy:3128`), `${start}:REDACTED@proxy:3128`);
   for (
     const text of [
@@ -67,4 +74,15 @@ Deno.test("only the password of a URL is hidden", () => {
       "ssh://git@host:22/a",
     ]
   ) strictEqual(redactUrlPasswords(text), text);
+});
+
+Deno.test("text that only resembles a proxy variable stays, however long it is", () => {
+  // A search that starts again at each name would not end.
+  for (const part of ["https_proxy=", "https_proxy=a:"]) {
+    const text = part.repeat(200_000);
+    strictEqual(redactUrlPasswords(text) === text, true);
+  }
+  for (const text of ["kube_proxy: kube-proxy:v1.34.1@sha256:0", "no_proxy: a:80,b@c"]) {
+    strictEqual(redactUrlPasswords(text), text);
+  }
 });
