@@ -32,6 +32,21 @@ export function findLockNote(value: string | undefined): string | undefined {
     : undefined;
 }
 
+/** The stored value of a lock that names its author or reason, and is no skip. */
+export function findAuthoredLock(key: string, { annotations }: Metadata): string | undefined {
+  return annotations[key]?.startsWith("locked") ? annotations[key] : undefined;
+}
+
+/** A lock without a value keeps the author and reason of the stored lock. It replaces a skip. */
+export function keepingLockNote(
+  key: string,
+  annotations: Metadata["annotations"],
+  stored: Metadata,
+): Metadata["annotations"] {
+  const note = findAuthoredLock(key, stored);
+  return annotations[key] === "" && note ? { ...annotations, [key]: note } : annotations;
+}
+
 /** Such as "locked by alice: audit", or "locked (skipped by alice)". */
 export function describeLock(note = ""): string {
   return note.startsWith("locked") ? note : `locked${note && ` (${note})`}`;

@@ -81,6 +81,19 @@ Deno.test("a sync keeps locks and server annotations, unless the template had se
   ]);
 });
 
+Deno.test("a locked machine of a template keeps the author of its lock, but no skip", async () => {
+  const state = await synced(BASE);
+  const planWith = async (value: string) => {
+    edit(state, MachineSetNode, machine(2), {
+      annotations: { [ANNOTATION_MACHINE_LOCKED]: value },
+    });
+    return lines(await state.sync(BASE + WORKER + "locked: true"))
+      .filter((line) => line.includes("MachineSetNode"));
+  };
+  deepStrictEqual(await planWith("locked by ann"), []);
+  deepStrictEqual(await planWith("skipped by ann"), ["update MachineSetNode m2"]);
+});
+
 Deno.test("a sync keeps the size of an autoscaled set, and only of such a set", async () => {
   const pool = (size: number, annotations = "") =>
     `${CLUSTER}${CONTROL_PLANE}---\nkind: Workers\nmachineClass: {name: a, size: ${size}}\n${annotations}`;

@@ -9,12 +9,14 @@ import { Cluster } from "../cluster/cluster.ts";
 import { sizeOwnerOf, versionOwnerOf } from "../cluster/field_owner.ts";
 import { MachineSet } from "../cluster/machine_set.ts";
 import {
+  ANNOTATION_MACHINE_LOCKED,
   LABEL_CLUSTER,
   LABEL_CLUSTER_MACHINE,
   LABEL_MACHINE,
   LABEL_MACHINE_SET,
   LABEL_SYSTEM_PATCH,
 } from "../labels.ts";
+import { keepingLockNote } from "../maintenance/skips.ts";
 import { isNewerPatch, leavesPatchesToChannel } from "../release/channel.ts";
 import { isSameMetadata, isSameSpec } from "./equivalence.ts";
 import { keyOf, type StoredResource, typeOf } from "./existing.ts";
@@ -57,7 +59,7 @@ export function mergeMetadata(
     },
     annotations: {
       ...pick(stored.annotations, (key) => isServerAnnotation(key) && !dropped.includes(key)),
-      ...metadata.annotations,
+      ...keepingLockNote(ANNOTATION_MACHINE_LOCKED, metadata.annotations, stored),
     },
   };
 }

@@ -9,6 +9,7 @@ import {
   ANNOTATION_CLUSTER_LOCKED as LOCKED,
   ANNOTATION_CLUSTER_LOCKED_BY_APPLY as BY_APPLY,
 } from "../../../resources/labels.ts";
+import { keepingLockNote } from "../../../resources/maintenance/skips.ts";
 import type { DocumentDraft } from "../../../resources/text/document.ts";
 
 /**
@@ -27,7 +28,7 @@ export function annotationsWithLock(
     ...written,
     ...Object.fromEntries(Object.entries(stored.annotations).filter(([key]) => keys.includes(key))),
   });
-  if (LOCKED in written) return withStored(GUARD, BY_APPLY);
+  if (LOCKED in written) return keepingLockNote(LOCKED, withStored(GUARD, BY_APPLY), stored);
   if (BY_APPLY in stored.annotations || exportedVersion === stored.version) {
     console.error(`batuta: the file has no lock annotation, so it unlocks cluster "${id}"`);
     return withStored(GUARD);

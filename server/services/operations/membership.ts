@@ -28,7 +28,11 @@ import {
 } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
-import { findSkipNote, lockNoteOf } from "../../../resources/maintenance/skips.ts";
+import {
+  findAuthoredLock,
+  findSkipNote,
+  lockNoteOf,
+} from "../../../resources/maintenance/skips.ts";
 import { type Operation, refusal, writeFor } from "./operation.ts";
 import { findRequest, requestDataWipe, withdrawDataWipe } from "./requests.ts";
 import {
@@ -114,7 +118,8 @@ export async function setLocked(operation: Operation, isLocked: boolean): Promis
     );
   }
   const principal = operation.authorizer.principalOf(operation.call);
-  const note = lockNoteOf(principal.kind === "anonymous" ? "" : nameOf(principal.identity), "");
+  const note = findAuthoredLock(ANNOTATION_MACHINE_LOCKED, node.metadata) ??
+    lockNoteOf(principal.kind === "anonymous" ? "" : nameOf(principal.identity), "");
   await annotate(operation, node, ANNOTATION_MACHINE_LOCKED, isLocked ? note : undefined);
   return [
     isLocked

@@ -195,6 +195,19 @@ Deno.test("a provider powers on a machine that returns to service, unless it is 
   assert.deepEqual(stored(), { isKeptOff: false, isReturning: true });
 });
 
+Deno.test("a second lock keeps the first author, and replaces a skip", async () => {
+  await using site = await startOperationService();
+  const find = () => peekResource(site.state, MachineSetNode, MEMBER)?.metadata;
+  const lockAfter = async (value: string): Promise<string | undefined> => {
+    const [labels, annotations] = [find()?.labels ?? {}, { [ANNOTATION_MACHINE_LOCKED]: value }];
+    await putResource(site.state, MachineSetNode, { id: MEMBER, spec: {}, labels, annotations });
+    await site.operations.lock({ machine: MEMBER });
+    return find()?.annotations[ANNOTATION_MACHINE_LOCKED];
+  };
+  assert.equal(await lockAfter("locked by alice: audit"), "locked by alice: audit");
+  assert.equal(await lockAfter("skipped by alice"), "locked by operator@example.com");
+});
+
 Deno.test("a replacement ends a skip, but no other lock", async () => {
   await using site = await startOperationService();
   const find = () => peekResource(site.state, MachineSetNode, MEMBER)?.metadata;
