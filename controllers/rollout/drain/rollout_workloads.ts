@@ -78,7 +78,8 @@ function withReplicaCount(record: TrackedWorkload, context: RolloutContext): Tra
   const hasBroken = ready > 0 && pods.some((pod) => {
     const changedMs = context.changed.get(pod.node)?.sinceMs ?? Infinity;
     const ranThroughChange = pod.createdMs < changedMs && pod.revision === record.revision;
-    return ranThroughChange && !pod.isReady && pod.readyChangedMs >= changedMs;
+    const fails = !pod.isReady || isCrashLooping(pod, context);
+    return ranThroughChange && fails && pod.readyChangedMs >= changedMs;
   });
   return hasBroken
     ? { ...record, isReplicated: true, isSpread: true }

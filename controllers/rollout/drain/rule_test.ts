@@ -80,6 +80,18 @@ Deno.test("a workload that is only ready between two crashes holds no rollout", 
   }
 });
 
+Deno.test("a crash loop that began on a changed node before the first drain stops the rollout", async () => {
+  for (const isReady of [false, true]) {
+    const rollout = start("patch", "ab", web("ab", { harm: "crashLoop" }));
+    const { cluster, queue } = rollout;
+    Object.assign(queue.shift() ?? {}, { changedMs: cluster.nowMs });
+    for (let step = 0; step < 15 || cluster.pods[0]?.isReady !== isReady; step++) {
+      cluster.advance(4_000);
+    }
+    match(await outcomeOf(rollout), /^a [A-Z]/, `the pod's readiness is ${isReady}`);
+  }
+});
+
 Deno.test("a workload that has recovered from a crash loop is protected", async () => {
   const rollout = start("reboot", "abc", web("ab", { fault: "pastCrash", harm: "newPods" }));
   strictEqual(await outcomeOf(rollout), "a ChangeBreaksWorkload 2");

@@ -27,7 +27,7 @@ export interface App {
   /** The former leader is still ready beside the new one. */
   isHandingOver?: boolean;
   /** How the change harms it. */
-  harm?: "none" | "allPods" | "newPods" | "label";
+  harm?: "none" | "allPods" | "newPods" | "label" | "crashLoop";
   /** A fault that has nothing to do with the change. */
   fault?: "none" | "outage" | "missingConfigMap" | "quota" | "crashLoop" | "pastCrash";
 }
@@ -199,7 +199,7 @@ export class TestCluster {
     if (node === undefined || node.isDown || app.fault === "outage" || lacksConfigMap(pod)) {
       return false;
     }
-    if (app.fault === "crashLoop") {
+    if (isInCrashLoop(pod)) {
       return (this.nowMs - startedMs) % CRASH_LOOP.cycleMs < CRASH_LOOP.runMs;
     }
     const { changedMs = Infinity } = node;
@@ -254,10 +254,15 @@ function waitingStateOf(pod: TestPod, nowMs: number): Tree | undefined {
   return isCreating ? { reason: "ContainerCreating" } : undefined;
 }
 
-function restartsOf({ app, startedMs }: TestPod, nowMs: number): Tree | undefined {
+function isInCrashLoop({ app, node }: TestPod): boolean {
+  return app.fault === "crashLoop" || app.harm === "crashLoop" && node?.changedMs !== undefined;
+}
+
+function restartsOf(pod: TestPod, nowMs: number): Tree | undefined {
+  const { app, startedMs } = pod;
   const { runMs, cycleMs } = CRASH_LOOP;
   const hasCrashedOnce = app.fault === "pastCrash" && startedMs < START_MS;
-  const restartCount = app.fault === "crashLoop"
+  const restartCount = isInCrashLoop(pod)
     ? Math.floor((nowMs - startedMs) / cycleMs)
     : Number(hasCrashedOnce);
   if (restartCount === 0) return undefined;
