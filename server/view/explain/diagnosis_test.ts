@@ -9,7 +9,10 @@ import {
 import { EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
 import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { ANNOTATION_CLUSTER_LOCKED } from "../../../resources/labels.ts";
+import {
+  ANNOTATION_CLUSTER_LOCKED,
+  ANNOTATION_MANAGED_BY_GITOPS,
+} from "../../../resources/labels.ts";
 import { JoinRefusal } from "../../../resources/link/admission.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
@@ -158,6 +161,31 @@ Deno.test("the first remedy of a failed patch undoes its stored rollout, in git 
     "revertCommit",
     ...later,
   ]]);
+});
+
+Deno.test("a suspected upgrade of a cluster in git is reverted there", async () => {
+  const change = { kind: Kind.TALOS, revision: "1.13.10" };
+  const remediesWith = async (annotations: Record<string, string>): Promise<string[]> => {
+    const cluster = new StagedCluster()
+      .put(Cluster, "prod", { annotations, spec: {} })
+      .put(Rollout, "prod-a1", { spec: { id: "a1", change } })
+      .put(MachineRolloutStatus, WORKER, {
+        spec: { rollouts: [{ change, previousRevision: "1.13.0", phase: Phase.PASSED }] },
+      })
+      .wait(
+        RolloutReason.UpgradeSuspected(WORKER, "the upgrade", "web fails"),
+        undefined,
+        "waiting",
+        [
+          refOf(Rollout, "prod-a1"),
+        ],
+      );
+    return (await adviceOf(cluster)).flat().slice(2);
+  };
+  deepStrictEqual(await remediesWith({}), ["cluster upgrade prod --talos 1.13.0"]);
+  deepStrictEqual(await remediesWith({ [ANNOTATION_MANAGED_BY_GITOPS]: "git source fleet" }), [
+    "revertCommit",
+  ]);
 });
 
 Deno.test("a locked cluster gets no command that its lock refuses", async () => {

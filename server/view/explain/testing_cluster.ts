@@ -5,7 +5,7 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { EtcdHealth } from "../../../controllers/safety/etcd/etcd_health.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
-import type { ResourceType } from "../../../lib/cosi/resource.ts";
+import type { Ref, ResourceType } from "../../../lib/cosi/resource.ts";
 import { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
 import { type Content, draftOf, newMetadata } from "../../../lib/cosi/typed.ts";
 import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
@@ -90,7 +90,12 @@ export class StagedCluster {
   }
 
   /** Lets a controller wait at a machine, or else at the cluster. */
-  wait({ code, severity, message }: Reason, machine?: Name, state = "waiting"): this {
+  wait(
+    { code, severity, message }: Reason,
+    machine?: Name,
+    state = "waiting",
+    blockers: Ref[] = [],
+  ): this {
     const [itemType, itemId] = machine
       ? [ClusterMachine.type, idOf(machine)]
       : [Cluster.type, "prod"];
@@ -103,6 +108,7 @@ export class StagedCluster {
         code,
         severity,
         reason: message,
+        blockers,
         since: timestampFromMs(1_000),
       },
     });

@@ -9,8 +9,10 @@ import {
   type RolloutSpec,
   RolloutSpec_Outcome as Outcome,
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
+import { managerOf } from "../../../resources/git_sources/managed.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import {
   commandRemedy,
@@ -129,11 +131,17 @@ export function undoFinishedUpgrade(situation: Situation): Remedy[] {
   const minors = talosMinor(revision) - talosMinor(earlier);
   if (talosMinor(earlier) < 0 || minors > maxMinors) return [];
   const backup = minors > 0 ? " Back up etcd first, because it may be downgraded too." : "";
-  return [commandRemedy(
-    `Return to ${product} ${earlier}, if the upgrade is the cause.${check}${backup}`,
-    ["cluster", "upgrade", cluster, `--${product.toLowerCase()}`, earlier],
-    { loss: "change", loses: `the upgrade, on every machine${kind === Kind.TALOS ? REBOOTS : ""}` },
-  )];
+  const loses = `the upgrade, on every machine${kind === Kind.TALOS ? REBOOTS : ""}`;
+  const loss: Loss = { loss: "change", loses };
+  // A git source refuses the command, and another tool would undo it.
+  const manager = managerOf(
+    peekResource(reader, Cluster, cluster)?.metadata ?? { annotations: {} },
+  );
+  const place = manager ? ` in ${manager}` : "";
+  const text =
+    `Return to ${product} ${earlier}${place}, if the upgrade is the cause.${check}${backup}`;
+  const args = ["cluster", "upgrade", cluster, `--${product.toLowerCase()}`, earlier];
+  return [manager ? manualRemedy(text, "revertCommit", loss) : commandRemedy(text, args, loss)];
 }
 
 /** Undoes the rollouts with these keys. */
