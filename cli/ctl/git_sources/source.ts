@@ -22,9 +22,10 @@ import { type ConnectOptions, withState } from "../connect.ts";
 import { printRows } from "../output/rows.ts";
 import { warnOfHolds } from "../rollout/holds.ts";
 import { readSeconds, readTimeout } from "../usage.ts";
-import { formatStatus, rowOf } from "./status.ts";
+import { describeSuspension, formatStatus, rowOf } from "./status.ts";
 import type { Format, OutputOptions } from "../output/formats.ts";
 import { print } from "../output/print.ts";
+import { warnOfLastingPause } from "../rollout/lasting_pause.ts";
 import { subjectsOf } from "../rollout/subjects.ts";
 import type { MaintenancePause } from "../../../proto/gen/batuta/maintenance_pb.ts";
 import { DRY_RUN, type DryRunOptions } from "../plan/dry_run.ts";
@@ -229,15 +230,19 @@ export async function runSuspend(
   options: ConnectOptions & { readonly wait?: boolean; readonly timeout?: string },
   pause?: Pick<MaintenancePause, "reason" | "until">,
 ): Promise<void> {
-  await withSources(options, async (client) => {
+  const details = await withSources(options, async (client) => {
     const { sources } = suspended ? { sources: [] } : await client.list({});
     const released = sources.find((each) =>
       each.name === name && each.suspended
     )?.status?.pending ?? [];
     await client.suspend({ name, suspended, ...pause });
     for (const change of released) console.error(`Releases: ${oneLine(change)}`);
+    if (!suspended || !pause?.reason && !pause?.until) return "";
+    const info = await getSource(client, name);
+    if (info.suspended) warnOfLastingPause(pause, info.pause);
+    return oneLine(describeSuspension(info));
   });
-  console.log(`git source "${name}" is ${suspended ? "suspended" : "resumed"}`);
+  console.log(`git source "${name}" is ${details || (suspended ? "suspended" : "resumed")}`);
   const { wait, timeout } = options;
   if (wait && timeout !== undefined) await runSync(name, { ...options, timeout });
 }

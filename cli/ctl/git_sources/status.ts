@@ -22,7 +22,7 @@ const MAX_IGNORED = 5;
 const NO_STATUS = create(GitSourceStatusSpecSchema);
 
 /** The author, the end and the reason; empty if the pause has none of them. */
-function describeSuspension({ pause }: GitSourceInfo): string {
+export function describeSuspension({ pause }: GitSourceInfo): string {
   if (!pause?.author && !pause?.reason && !pause?.until) return "";
   const until = pause.until && timeOf(timestampMs(pause.until));
   return describePause(until, pause.reason, pause.author);

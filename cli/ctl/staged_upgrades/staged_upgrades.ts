@@ -33,6 +33,7 @@ import { type ConnectOptions, withState } from "../connect.ts";
 import { isServerAway, withTimeout } from "../live_view.ts";
 import { printRows } from "../output/rows.ts";
 import { warnOfHolds } from "../rollout/holds.ts";
+import { warnOfLastingPause } from "../rollout/lasting_pause.ts";
 import { readCount, readList, readTimeout, readWait } from "../usage.ts";
 import { formatPlan, formatStatus, rowOf } from "./print.ts";
 import type { Format, OutputOptions } from "../output/formats.ts";
@@ -169,6 +170,7 @@ export async function runControl(
   const { spec = NO_SPEC } = info;
   for (const effect of effects) console.error(effect);
   const cause = spec.phase === Phase.FAILED || verb === "approve" ? `: ${spec.message}` : "";
+  if (spec.phase === Phase.PAUSED) warnOfLastingPause(pause, spec.pause);
   const hasDetails = spec.phase === Phase.PAUSED && Boolean(pause?.reason || pause?.until);
   const phase = hasDetails ? spec.message : phaseWordOf(spec);
   writeOutput(`staged upgrade "${info.name}" is ${phase}${cause}\n`);

@@ -141,7 +141,12 @@ scenario(
 scenario("a staged patch is paused, resumed and undone as fleet/NAME", async (fixture) => {
   await fixture.ctl(`${STAGE_PATCH} --no-wait`, URGENT);
   await fixture.nextCall("configure");
+  match(
+    await fixture.ctl("rollout pause fleet/cve --for 2h --reason sale"),
+    /is paused by .* until \S+: sale/,
+  );
   await fixture.ctl("rollout pause fleet/cve --wait");
+  match(await fixture.ctl("rollout pause fleet/cve --for 1m"), /lasts until you resume it/);
   await fixture.ctl("rollout resume fleet/cve --dry-run");
   await fixture.wait(HELD_MINUTES);
   expectCount(fixture, 1, isPatched);
