@@ -361,7 +361,12 @@ Deno.test("only Admins manage sources, invalid settings are refused, and no repl
     [{ hostKeys: [""] }, /must not be empty/],
   ];
   for (const [settings, message] of invalid) {
-    await rejects(client.add(request(settings, "x")), { code: "invalidArgument", message });
+    const value = request(settings, "x");
+    await rejects(client.add(value), { code: "invalidArgument", message });
+    await rejects(client.plan({ call: { case: "add", value } }), {
+      code: "invalidArgument",
+      message,
+    });
   }
   await rejects(client.add(request({}, "A/b")), { code: "invalidArgument" });
   await rejects(client.sync({ name: "x" }), { code: "notFound" });

@@ -12,7 +12,11 @@ import { readAccess } from "../../cli/ctl/adoption/access.ts";
 import { listResources } from "../../lib/cosi/typed.ts";
 import { createRepository, GIT_PASSWORD, serveHttps } from "../../adapters/git/testing.ts";
 import { ChangeSetService } from "../../proto/gen/batuta/change_set_pb.ts";
-import { GitSourceInfoSchema, GitSourceService } from "../../proto/gen/batuta/git_source_pb.ts";
+import {
+  GitSourceInfoSchema,
+  GitSourceService,
+  PlanGitSourceReplySchema,
+} from "../../proto/gen/batuta/git_source_pb.ts";
 import { CATALOGUE } from "../../resources/catalogue.ts";
 import { ConfigSecret } from "../../resources/config/config_secret.ts";
 import { createClient } from "../../lib/rpc/client.ts";
@@ -149,7 +153,14 @@ Deno.test("decrypted values reach the cluster, and nothing else", {
   match((await sync()).errors[0]?.message ?? "", /SOPS.*--age-key/);
   const again = { name: "fleet", settings, replace: true, keepCredentials: true };
   await rejects(sources.add({ ...again, credentials: { ageKey: "x" } }), /AGE-SECRET-KEY-/);
-  await sources.add({ ...again, credentials: { ageKey: sops.key } });
+  const value = { ...again, credentials: { ageKey: sops.key } };
+  const planned = toJsonString(
+    PlanGitSourceReplySchema,
+    await sources.plan({ call: { case: "add", value } }),
+  );
+  match(planned, /sops\.note\./);
+  doesNotMatch(planned, ANY_VALUE);
+  await sources.add(value);
   await sources.add(again);
   const status = await sync();
   deepEqual([status.message, status.errors], ["", []]);
