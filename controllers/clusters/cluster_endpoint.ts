@@ -20,17 +20,13 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterEndpoint } from "../../resources/cluster/cluster_endpoint.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { EtcdDefragmentationStatus } from "../../resources/cluster/etcd_database.ts";
-import {
-  LABEL_CLUSTER,
-  LABEL_CONNECTED,
-  LABEL_CONTROL_PLANE_ROLE,
-} from "../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.ts";
 import { ClusterConfigVersion } from "../../resources/cluster/cluster_identity.ts";
 import { ClusterMove } from "../../resources/cluster/handover.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { MachineStatus } from "../../resources/machine/machine.ts";
 import { listOwnAddresses, OWN_ADDRESS_SOURCES } from "./own_addresses.ts";
-import { staysInCluster } from "../../resources/cluster/member_state.ts";
+import { listBalancedControlPlanes } from "../shared/api_servers.ts";
 
 const CONTROL_PLANE = { [LABEL_CONTROL_PLANE_ROLE]: "" };
 
@@ -66,22 +62,13 @@ export function clusterEndpointController(): Controller {
   });
 }
 
-/**
- * Collects the addresses in the order of the machines' IDs. An API server whose member has left etcd
- * accepts requests and never answers, so a leaving machine is listed only if no other is ready.
- * One whose member is being defragmented stalls, and is listed only if no other is connected.
- */
+/** Collects the addresses in the order of the machines' IDs. */
 export function planClusterEndpoint(
   _cluster: Resource<typeof Cluster>,
   { controlPlanes, defragmentation, ownAddresses }: FactsOf<typeof INPUTS>,
 ): Plan<typeof ClusterEndpoint> {
-  const staying = controlPlanes.filter(staysInCluster);
-  const serving = staying.some(({ spec }) => spec.ready) ? staying : controlPlanes;
-  const others = serving.filter(({ metadata }) =>
-    metadata.id !== defragmentation?.spec.run?.machine
-  );
-  const hasOther = others.some(({ metadata }) => LABEL_CONNECTED in metadata.labels);
-  const addresses = (hasOther ? others : serving).map(({ spec }) => spec.managementAddress);
+  const addresses = listBalancedControlPlanes(controlPlanes, defragmentation?.spec.run?.machine)
+    .map(({ spec }) => spec.managementAddress);
   return {
     kind: "write",
     spec: {

@@ -30,6 +30,7 @@ import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import type { ClearedTarget, TalosTarget } from "../../../talos/target.ts";
+import { listBalancedControlPlanes } from "../../shared/api_servers.ts";
 import { clear, findRefusal, type GuardOf, type Refusals } from "../guards/guards.ts";
 import { HOLD_INPUTS, type Holds, readHolds } from "../guards/holds.ts";
 import { DATABASE_INPUTS, databaseOf } from "./database_status.ts";
@@ -112,8 +113,10 @@ export async function checkDefragmentation(
     ...await readState(),
   };
   const row = rowOf(members.alarms);
+  const balanced = listBalancedControlPlanes([...controlPlanes, ...departed], next?.machine);
   return {
     members,
+    staysListed: balanced.some(({ metadata }) => metadata.id === next?.machine),
     refusal: findRefusal(row, refusals),
     clear: (machine) => clear(targetOf(machine), row, refusals),
   };

@@ -68,6 +68,8 @@ export interface Evidence {
   /** Absent if a guard has refused before etcd was asked, or a member has not answered. */
   readonly members?: Members | undefined;
   readonly refusal: Reason | undefined;
+  /** The load balancer keeps the API server of the next member, because it has no other. */
+  readonly staysListed?: boolean;
 }
 
 /** The inputs of the plan. */
@@ -227,7 +229,7 @@ function planMember(
   run: Run,
   machine: string,
   { alarms, databases }: Members,
-  { isListed, nowMs }: DefragmentationFacts,
+  { isListed, evidence, nowMs }: DefragmentationFacts,
 ): DefragmentationPlan {
   const elapsedMs = Math.abs(nowMs - instantMs(run.since));
   const leaving = `taking the API server on ${machine} out of the load balancer`;
@@ -237,7 +239,8 @@ function planMember(
       ? step(status, { ...run, machine: "" }, "pausing before the next member", restMs)
       : step(status, { ...run, machine, since: timestampFromMs(nowMs) }, leaving, 0);
   }
-  if (databases.length > 1 && (isListed || elapsedMs < DEFRAGMENT_DRAIN_MS)) {
+  const awaitsBalancer = isListed && !evidence?.staysListed;
+  if (databases.length > 1 && (awaitsBalancer || elapsedMs < DEFRAGMENT_DRAIN_MS)) {
     return step(status, run, leaving, Math.max(1_000, DEFRAGMENT_DRAIN_MS - elapsedMs));
   }
   const reason = `defragmenting the etcd member on ${machine}`;

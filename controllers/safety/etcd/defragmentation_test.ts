@@ -219,3 +219,13 @@ Deno.test("a full etcd advises the release only of a failed member that is being
     strictEqual((await site.status())?.run?.reason.includes("machine release c"), isRemoved);
   }
 });
+
+Deno.test("a full etcd is defragmented on the only API server that the load balancer can list", async () => {
+  const cases = [["ab", "b listed"], ["abc", ""]] as const;
+  for (const [planes, calls] of cases) {
+    const site = createSite(planes);
+    site.world.put(ClusterMachineStatus, "a", { isRemoved: true });
+    site.fill(0.3 * GIB);
+    strictEqual(await site.pass(90, true), calls, planes);
+  }
+});

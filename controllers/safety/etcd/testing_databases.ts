@@ -6,7 +6,7 @@ import { CodedError } from "../../../lib/base/errors.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import { EtcdDatabaseStatus } from "../../../resources/cluster/etcd_database.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
-import { ANNOTATION_ETCD_HEALTH } from "../../../resources/labels.ts";
+import { ANNOTATION_ETCD_HEALTH, LABEL_CONNECTED } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
 import type { EtcdAlarm } from "../../../talos/etcd_member.ts";
@@ -46,6 +46,7 @@ export function createDatabases(planes: string) {
   for (const id of planes) {
     world.put(Machine, id, { managementAddress: id });
     world.put(ClusterMachineStatus, id, { ready: true }, { [ANNOTATION_ETCD_HEALTH]: "healthy" });
+    world.edit(ClusterMachineStatus, id, { labels: { [LABEL_CONNECTED]: "" } });
     reboot(id);
   }
   const talos: SurveyPort = {
