@@ -53,6 +53,8 @@ interface WriteOptions<A> {
 /** The output must exist with this content. */
 export interface Write<T extends ResourceType, A = never> extends Desired<T>, WriteOptions<A> {
   readonly kind: "write";
+  /** For an output with a second writer: the item is planned again if it has another version. */
+  readonly expectedVersion?: number;
 }
 
 /** Exactly these outputs must exist, by ID. Other outputs of the same primary are deleted. */

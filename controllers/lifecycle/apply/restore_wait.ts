@@ -12,14 +12,15 @@ import type { ConfigAction } from "../config_facts.ts";
 
 type ConfigPlan = Plan<typeof ClusterMachineConfigStatus, ConfigAction>;
 
-/** Writing back an unchanged status would undo a correction that was stored after it was read. */
+/** Writing back the status would undo a correction that was stored after it was read. */
 export function withRestoreWait(
   plan: ConfigPlan,
   current: Found<typeof ClusterMachineConfigStatus>,
   restoreHold: Reason | undefined,
 ): ConfigPlan {
   if (restoreHold?.code !== RolloutReason.WaitingForRestoreCheck.code) return plan;
-  if (plan.kind !== "write" || current === undefined || !isIdle(plan, current.spec)) return plan;
+  if (plan.kind !== "write" || current === undefined) return plan;
+  if (!isIdle(plan, current.spec)) return { ...plan, expectedVersion: current.metadata.version };
   const { waiting: reason = restoreHold, retryAfterMs } = plan;
   return { kind: "wait", reason, ...retryAfterMs !== undefined && { retryAfterMs } };
 }

@@ -18,5 +18,8 @@ Deno.test("until a restore check has read a machine, only changes of its status 
     retryAfterMs: 5,
   });
   deepStrictEqual(withRestoreWait(unchanged, current, undefined), unchanged);
-  deepStrictEqual(withRestoreWait(returnsSlot, current, reason), returnsSlot);
+  deepStrictEqual(withRestoreWait(returnsSlot, current, reason), {
+    ...returnsSlot,
+    expectedVersion: current.metadata.version,
+  });
 });

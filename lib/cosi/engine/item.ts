@@ -23,7 +23,7 @@ import type { State } from "../state/state.ts";
 import { decoded, findRaw } from "../typed.ts";
 import { Deadline } from "./deadline.ts";
 import type { DerivingController } from "./declaration.ts";
-import { BrokenInvariant } from "./failures.ts";
+import { BrokenInvariant, StaleRead } from "./failures.ts";
 import type { Outputs, StoredOutputs } from "./outputs.ts";
 import { countReads } from "./state_reader.ts";
 import type { StateWriter } from "./state_writer.ts";
@@ -174,6 +174,7 @@ class Run {
     const { controller, outputs } = this.#options;
     const desired = this.#desired(primary, plan);
     const stored = await outputs.of(this.#id);
+    requireExpectedVersion(plan, stored);
     const remaining = await outputs.clear(stored, desired);
     const blocked = remaining.length === 0
       ? NONE
@@ -318,4 +319,10 @@ export function blockedBy(remaining: readonly RawResource[]): ItemResult {
     waiting: EngineReason.WaitingForFinalizers(type, id, remaining.length - 1),
     blockers: remaining.map(({ metadata: { namespace, type, id } }) => ({ namespace, type, id })),
   };
+}
+
+function requireExpectedVersion(plan: AnyWrite, stored: StoredOutputs): void {
+  if ("outputs" in plan || plan.expectedVersion === undefined) return;
+  if (stored.values().some(({ metadata }) => metadata.version === plan.expectedVersion)) return;
+  throw new StaleRead("Cannot write: the output changed since it was read");
 }

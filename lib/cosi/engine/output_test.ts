@@ -53,6 +53,40 @@ Deno.test("the engine writes only differences of spec, labels and annotations", 
   await harness.eventually(Target, "a", ({ spec }) => strictEqual(spec.linkId, "y"));
 });
 
+Deno.test("a write with an expected version does not undo a change made during the reconcile", async () => {
+  let interfere = (): Promise<unknown> => Promise.resolve();
+  const controller = defineController({
+    name: NAME,
+    primary: Source,
+    inputs: { own: quiet(one(Target)) },
+    output: Target,
+    gather: async () => {
+      await interfere();
+      return {};
+    },
+    plan: ({ spec }, { own }): Plan<typeof Target> => ({
+      kind: "write",
+      spec: { linkId: own?.spec.linkId ?? "first", nodeSubnet: spec.managementAddress },
+      ...own && { expectedVersion: own.metadata.version },
+    }),
+  });
+  await using harness = startHarness(controller);
+  await harness.create(Source, "a", { managementAddress: "x" });
+  await harness.eventually(Target, "a");
+  await harness.settled();
+  interfere = () => {
+    interfere = () => Promise.resolve();
+    return harness.update(Target, "a", { linkId: "corrected" });
+  };
+  await harness.update(Source, "a", { managementAddress: "y" });
+  const { spec } = await harness.eventually(
+    Target,
+    "a",
+    ({ spec }) => strictEqual(spec.nodeSubnet, "y"),
+  );
+  strictEqual(spec.linkId, "corrected");
+});
+
 Deno.test("an update of an output keeps the finalizers that others put on it", async () => {
   await using harness = startHarness(copy);
   await harness.create(Source, "a", { managementAddress: "x" });
