@@ -61,3 +61,6 @@ export const MachineUpgradeStatus = defineResource({
     ],
   },
 });
+
+/** The owner of each MachineUpgrade. The name is stored. */
+export const MACHINE_UPGRADE_CONTROLLER = "upgrade.MachineUpgradeController";

@@ -61,6 +61,7 @@ import {
   MachineRequestStatus,
 } from "../../resources/provider/machine_request.ts";
 import { RiskAcknowledgement } from "../../resources/risk/risk.ts";
+import { recordMissedUpgrade } from "./missed_upgrade.ts";
 import type { Difference } from "./newer_versions.ts";
 import { hasFixedSize, listSetNodes, removalCommandOf, sizeToKeep, writeSize } from "./set_size.ts";
 
@@ -138,6 +139,7 @@ async function keepMember(state: StateCore, node: Resource<typeof MachineSetNode
     const spec = { ...status.spec, removal: undefined };
     await replaceResource(state, ClusterMachineConfigStatus, status, { spec });
   }
+  await recordMissedUpgrade(state, id);
   const repair = peekResource(state, ClusterRepairStatus, labels[LABEL_CLUSTER] ?? "");
   if (repair?.spec.cases.some(({ machine }) => machine === id)) {
     // An open case would request the replacement again.

@@ -31,12 +31,15 @@ import {
   LABEL_READY_TO_USE,
 } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
+import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { MaintenanceTask } from "../../resources/machine/maintenance_task.ts";
 import { ClusterRepairStatus } from "../../resources/maintenance/cluster_repair_status.ts";
 import { DisruptionRequest } from "../../resources/maintenance/disruption.ts";
 import { InfraMachine, InfraMachineConfig } from "../../resources/provider/infra_machine.ts";
 import { MachineRequest } from "../../resources/provider/machine_request.ts";
 import { RiskAcknowledgement } from "../../resources/risk/risk.ts";
+import { Rollout } from "../../resources/rollout/rollout.ts";
+import { RolloutChange_Kind as Kind } from "../../proto/gen/batuta/rollout_record_pb.ts";
 import { beginRestoreChecks, hasOlderRestoreCheck } from "./restore_checks.ts";
 
 const LABELS = { [LABEL_CLUSTER]: "one", [LABEL_MACHINE_SET]: "w" };
@@ -86,6 +89,24 @@ Deno.test("a released machine past its point of no return is a member again", as
   strictEqual(peekResource(state, ClusterMachineConfigStatus, "a")?.spec.removal, undefined);
   strictEqual(state.snapshot(NodeForceDestroyRequest).length, 0);
   deepStrictEqual(peekResource(state, DisruptionRequest, "a")?.spec.dataDisks, []);
+});
+
+Deno.test("a machine that is a member again gets the Talos upgrade that it has missed", async () => {
+  const cases = [
+    { running: "v1.12.11", upgradedTo: "1.13.9", installed: "1.12.11" },
+    // An adopted machine keeps its image until the next upgrade, and none is downgraded.
+    { running: "v1.12.11", upgradedTo: "1.12.12", installed: undefined },
+    { running: "v1.13.10", upgradedTo: "1.13.9", installed: undefined },
+  ];
+  for (const { running, upgradedTo, installed } of cases) {
+    const { state, put, restore } = await createBackup();
+    await put(Cluster, "one", { talosVersion: "1.13.9" });
+    await put(Rollout, "one-1", { change: { kind: Kind.TALOS, revision: upgradedTo } });
+    await put(ClusterMachineConfigStatus, "a", { talosVersion: running });
+    for (const type of [MachineSetNode, ClusterMachine]) await state.teardown(refOf(type, "a"));
+    await restore();
+    strictEqual(peekResource(state, MachineUpgrade, "a")?.spec.installed?.version, installed);
+  }
 });
 
 Deno.test("a deleted cluster stays, and its sets take no machines for those that have left", async () => {

@@ -32,7 +32,10 @@ import {
 import { ANNOTATION_SCHEMATIC_ERROR, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineInstallation } from "../../../resources/machine/installation.ts";
 import { MachineStatusSnapshot } from "../../../resources/machine/machine.ts";
-import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
+import {
+  MACHINE_UPGRADE_CONTROLLER,
+  MachineUpgrade,
+} from "../../../resources/machine/machine_upgrade.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
@@ -132,7 +135,7 @@ export function machineUpgradeController(
 ): Controller {
   const read = createSchematicReader(ports);
   return defineController({
-    name: "upgrade.MachineUpgradeController",
+    name: MACHINE_UPGRADE_CONTROLLER,
     primary: ClusterMachine,
     inputs: INPUTS,
     output: MachineUpgrade,
