@@ -2,6 +2,7 @@
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { createCluster } from "./safety/cluster.ts";
+import { waitUntil } from "./safety/commands.ts";
 import { carryOut } from "./safety/remedies.ts";
 import { simulateSafety } from "./safety/safety.ts";
 import { Site } from "./safety/site.ts";
@@ -28,4 +29,18 @@ Deno.test("the user repairs a failing Job before a retry only if the rollback na
   strictEqual(site.world.isJobFailing, true);
   await follow('a change was rolled back: the job probe fails: health check "one" fails');
   strictEqual(site.world.isJobFailing, false);
+});
+
+Deno.test("a revert is due on a machine that has the mistake, once the user has taken it back", async () => {
+  await using site = new Site(1, { hasWindows: false, hasRollback: false });
+  const { world, user: { patches } } = site;
+  await createCluster(world, site.user);
+  await site.step();
+  await patches.breakComponent("kubelet", false);
+  const findBroken = () => world.machines.find((each) => patches.areAppliedTo(each));
+  strictEqual(await waitUntil(site, 600_000, () => findBroken() !== undefined), true);
+  const broken = { config: findBroken()?.config };
+  strictEqual(patches.isRevertDue(broken), false);
+  await patches.revert();
+  strictEqual(patches.isRevertDue(broken), true);
 });

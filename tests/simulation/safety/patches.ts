@@ -66,10 +66,11 @@ export class Patches {
   }
 
   /** Whether the machine still has a mistake that the user has taken back. */
-  isRevertDue({ config }: Machine): boolean {
+  isRevertDue({ config }: Pick<Machine, "config">): boolean {
     const outdated = config?.patches.filter((text) => !this.#texts.includes(text)) ?? [];
+    // A patch quotes the value of a flag.
     return this.#revertedFlags.values().some((flag) =>
-      outdated.some((text) => text.includes(flag))
+      outdated.some((text) => text.replaceAll('"', "").includes(flag))
     );
   }
 
