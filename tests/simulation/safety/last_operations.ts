@@ -12,6 +12,9 @@ import { CLUSTER } from "./world.ts";
 
 const LIMIT_MS = 20 * 60_000;
 
+/** A deletion waits this long for a machine that is switched off. */
+const SWITCH_ON_MS = 120_000;
+
 /** A copy of a control plane runs for this long, and the operation starts in the middle. */
 const COPY_MS = 60_000;
 
@@ -60,6 +63,12 @@ export async function deleteCluster(site: Site): Promise<void> {
     "removal",
     async () => await client.apply(() => [remove(Cluster, CLUSTER)]) ? "done" : "refused",
   );
+  // A shutdown can be the last call of a run. The deletion then asks the user to start the machine.
+  for (const machine of members.filter(({ isSwitchedOff }) => isSwitchedOff)) {
+    await waitUntil(site, SWITCH_ON_MS);
+    world.command("switch on", machine.id);
+    machine.switchOn();
+  }
   const areWiped = (): boolean => members.every(({ config }) => config === undefined);
   if (!await waitUntil(site, LIMIT_MS, areWiped)) {
     world.violate("progress", "a machine of the deleted cluster is not wiped");
