@@ -70,13 +70,18 @@ export function abandonCordon({ cluster, request }: ProcedureFacts): Changes {
 }
 
 /** Whether a requested drain must be repeated. After a plain drain, a user may lift the cordon. */
-export function hasLostCordon(
-  { record, request, requestedCordon, etcdRestoredMs = -Infinity }: Situation,
-): boolean {
-  if (record.purpose !== Purpose.DRAIN || !record.hasSeenCordon) return false;
-  if (requestedCordon !== "lifted") return false;
+export function hasLostCordon(situation: Situation): boolean {
+  const { record, request, requestedCordon, etcdRestoredMs = -Infinity } = situation;
+  if (record.purpose !== Purpose.DRAIN || requestedCordon !== "lifted") return false;
   const mark = outOfServiceOf(request);
+  if (!record.hasSeenCordon) return hasEndedUncordoned(situation) && !mark?.isReturning;
   return mark === undefined ? etcdRestoredMs > instantMs(record.since) : !mark.isReturning;
+}
+
+/** Whether the cordon was lifted during the drain. An earlier release has not recorded seeing one. */
+function hasEndedUncordoned({ record, listening }: Situation): boolean {
+  const hasEndedInThisProcess = instantMs(record.since) >= (listening?.startMs ?? Infinity);
+  return hasEndedInThisProcess && !record.hadNoNode && !record.isUncordonedEarly;
 }
 
 /** Whether a drained machine is off. Pods that an etcd restore has brought back cannot terminate. */

@@ -260,3 +260,16 @@ Deno.test("the drain timeout neither ends nor counts a wait for replicas", () =>
     match(decide(resumed, { ...facts, nowMs: 2 * LATE.nowMs }), /^READY|DrainTimedOut/);
   }
 });
+
+Deno.test("a requested drain is repeated if its cordon was lifted before it ended", () => {
+  const drained = { ...READY, purpose: Purpose.DRAIN, isDrained: true, cordoned: true };
+  const decideAfter = (fields: Fields, startMs: number): string =>
+    decide({ ...drained, ...fields }, {
+      ...DRAIN,
+      requestedCordon: "lifted",
+      listening: { startMs, stalls: [], offsetMs: 0 },
+    });
+  match(decideAfter({}, 0), /^INSPECT/);
+  match(decideAfter({ hasSeenCordon: true }, 0), /^READY/, "a user may lift it afterwards");
+  match(decideAfter({}, 1), /^READY/, "an earlier release may have drained the node");
+});
