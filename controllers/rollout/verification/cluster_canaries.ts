@@ -37,7 +37,7 @@ import { isWaived } from "../../safety/probes/results.ts";
 import { CNI_FAILURE, CONFIRMS_UNTESTED, SKIPPED_PROBES } from "../../safety/risk/untested.ts";
 import { CLUSTER_ACCEPTANCE } from "../../safety/risk_decision.ts";
 import { type Inconclusive, judgeEvidence, listUntestedChanges } from "./untested_changes.ts";
-import { Rank, withoutFreeSlot } from "./verification_facts.ts";
+import { Merit, Rank, withoutFreeSlot } from "./verification_facts.ts";
 
 type Verification = Resource<typeof ConfigVerification>;
 type Entry = Inconclusive & { readonly regression?: string };
@@ -167,10 +167,14 @@ function createEarlyRule(
 /**
  * The rank of a machine that is no canary. The machines of a set share its slots, so a slot is no
  * reason to replace a canary of the same set: the two would take and return slots in a busy loop.
+ * Neither does its slot rank a control plane above a worker, which would win again without that slot.
  */
 function challengerRankOf(one: Verification, canaries: readonly Verification[]): number {
   const { canaryRank } = one.spec;
   const rank = Math.min(canaryRank, Rank.BestWithoutSlot);
+  const challengesWorker = isControlPlane(one) &&
+    canaries.some((canary) => !isControlPlane(canary) && isSameChange(one, canary));
+  if (challengesWorker && canaryRank === Rank.HoldsSlot) return rank - Merit.Worker;
   const rival = canaries.find((canary) =>
     setOf(canary) === setOf(one) && isSameChange(one, canary)
   );

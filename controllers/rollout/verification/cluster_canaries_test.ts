@@ -217,6 +217,20 @@ Deno.test("skipping the probe that could not run ends the wait", () => {
   ]);
 });
 
+Deno.test("a control plane's slot is no reason to replace a worker that may change now", () => {
+  const unready = Rank.BestWithoutSlot - Merit.Ready;
+  const cases: [canary: number, rank: number, expected: string][] = [
+    [unready, Rank.HoldsSlot, "w1"],
+    [unready, Rank.FailsWithSlot, "c1"],
+    [unready - Merit.MayChangeNow, Rank.HoldsSlot, "c1"],
+  ];
+  for (const [canaryRank, rank, expected] of cases) {
+    const plan = startCluster();
+    plan({ w1: { canaryRank } });
+    deepStrictEqual(plan({ c1: { canaryRank: rank }, w1: { canaryRank } }), expected);
+  }
+});
+
 Deno.test("a slot is no reason to replace a canary of the same set", () => {
   const waiting = Rank.BestWithoutSlot - Merit.FreeSlot;
   const cases: [canary: number, challenger: string, rank: number, expected: string][] = [
