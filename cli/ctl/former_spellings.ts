@@ -10,7 +10,6 @@ export const FORMER_SPELLINGS: readonly string[] = [
   "cluster reboot --cancel",
   "cluster resume",
   "cluster upgrade --abort",
-  "cluster upgrade --retry",
   "fleet abort",
   "fleet approve",
   "fleet pause",

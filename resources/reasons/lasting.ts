@@ -61,7 +61,7 @@ export const LastingReason = defineReasons({
     description: "The machine was adopted with another version, or a config patch has set " +
       "machine.install.image. The server does not upgrade such a machine by itself.",
     nextStep: "Remove machine.install.image from the config patches, if one has it, and upgrade " +
-      "the machine with `batuta ctl rollout resume CLUSTER/talos`.",
+      "the machine with `batuta ctl cluster upgrade CLUSTER --retry`.",
     command: "batuta ctl patch list --cluster <cluster>",
   },
 });

@@ -84,7 +84,10 @@ function upgradeCommand(): CommandUnknownOpts {
       new Option("--abort", "roll back an unfinished upgrade to the previous versions")
         .conflicts(["talos", "kubernetes"]),
     )
-    .option("--retry", "retry the machines whose Talos upgrade failed")
+    .option(
+      "--retry",
+      "install the desired image also on adopted machines that keep theirs, and where it has failed",
+    )
     .option(
       "--reboot-anyway",
       "reboot a node even if its drain times out, stopping its remaining pods",

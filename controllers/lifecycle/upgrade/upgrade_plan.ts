@@ -223,7 +223,7 @@ function planMaintenanceUpgrade(record: MachineUpgradeSpec, facts: UpgradeFacts)
 
 const KEEPS_ADOPTED_IMAGE =
   "the machine runs a different image than its cluster specifies, and keeps it until " +
-  'the next upgrade or "batuta ctl rollout resume CLUSTER/talos"';
+  'the next upgrade or "batuta ctl cluster upgrade CLUSTER --retry"';
 
 function statusOf(reason: Reason | undefined): Changes {
   const { code = "", message = "" } = reason ?? {};
