@@ -4,7 +4,7 @@
 
 /** The parts of an output that differ between two runs. */
 const VARIABLE_PARTS: Readonly<Record<string, RegExp>> = {
-  time: /(?:\d{4}-\d\d-\d\d[T ])?\b\d\d:\d\d:\d\d(?:\.\d+)?Z?/g,
+  time: /(?:\d{4}-\d\d-\d\d[T ]|\b)\d\d:\d\d:\d\d(?:\.\d+)?Z?/g,
   uuid: /\b[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}\b/g,
   id: /\b[0-9a-f]{8,}\b/gi,
   host: /\btalos-\w{3}-\w{3}\b/g,
