@@ -148,6 +148,7 @@ uiTest(
       await choose(page, "Lock");
       await confirmPreview(page, "Lock");
       await page.getByText("until the cluster is unlocked").waitFor();
+      await page.getByText(/It was locked by \w+@example\.org/).waitFor();
       await choose(page, "Unlock");
       await confirmPreview(page, "Unlock");
       const { annotations = {} } = peekResource(ui.state, Cluster, "one")?.metadata ?? {};

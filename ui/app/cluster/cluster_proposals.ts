@@ -9,6 +9,7 @@ import { isImporting } from "../../../resources/cluster/adoption.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ANNOTATION_CLUSTER_LOCKED } from "../../../resources/labels.ts";
+import { lockNoteOf } from "../../../resources/maintenance/skips.ts";
 import { PATCH_CHANNEL } from "../../../resources/release/channel.ts";
 import { RotateKubernetesCA, RotateTalosCA } from "../../../resources/rotation/rotation.ts";
 import type { Api } from "../../core/connection/api.ts";
@@ -144,7 +145,8 @@ export function clusterProtection(id: string, isProtected: boolean): Proposal {
 }
 
 /** Locks or unlocks a cluster. */
-export function clusterLock(id: string, isLocked: boolean): Proposal {
+export function clusterLock(id: string, isLocked: boolean, identity = "anonymous"): Proposal {
+  const author = identity === "anonymous" ? "" : identity;
   const verb = isLocked ? "Lock" : "Unlock";
   return {
     title: `${verb} ${id}`,
@@ -155,7 +157,9 @@ export function clusterLock(id: string, isLocked: boolean): Proposal {
         return await (await import("../adoption/import_proposals.tsx")).importUnlock(id).plan(api);
       }
       const { [ANNOTATION_CLUSTER_LOCKED]: _, ...others } = stored.metadata.annotations;
-      const annotations = isLocked ? { ...others, [ANNOTATION_CLUSTER_LOCKED]: "" } : others;
+      const annotations = isLocked
+        ? { ...others, [ANNOTATION_CLUSTER_LOCKED]: lockNoteOf(author, "") }
+        : others;
       const note = isLocked
         ? "No changes are applied to the cluster's machines. The cluster and its machines cannot be removed."
         : "Changes made while the cluster was locked are now applied to its machines.";

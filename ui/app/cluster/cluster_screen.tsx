@@ -58,6 +58,7 @@ import { RestoreFollowUp } from "./restore_result.tsx";
 import { ScaleDialog } from "./scale_dialog.tsx";
 import { SetsTab } from "./sets_tab.tsx";
 import { WorkloadsTab } from "./workloads_tab.tsx";
+import { usePermissions } from "../../core/hooks/permissions.ts";
 import { useProblems } from "../../core/hooks/problems.ts";
 import { capitalize } from "../../core/text/format.ts";
 import { useRollingReboot } from "./rolling_reboot.tsx";
@@ -94,6 +95,7 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
   const policy = useExisting(RiskPolicy, RISK_POLICY_ID).value;
   const hasProtection = isProtected(cluster?.metadata, policy);
   const needs = clusterOperatorRole(id);
+  const { identity } = usePermissions();
   const downloads = useClusterDownloads(id);
   const showBackups = () => navigate(path`/clusters/${id}?tab=backups`);
   const actions: Action[] = [
@@ -110,7 +112,11 @@ export function ClusterScreen({ params: [id = ""] }: { readonly params: readonly
     reboot.action,
     template.action,
     { label: "Show changes", run: () => navigate(path`/changes?cluster=${id}`) },
-    { label: isLocked ? "Unlock" : "Lock", needs, run: () => propose(clusterLock(id, !isLocked)) },
+    {
+      label: isLocked ? "Unlock" : "Lock",
+      needs,
+      run: () => propose(clusterLock(id, !isLocked, identity)),
+    },
     {
       label: `Turn ${hasProtection ? "off" : "on"} deletion protection`,
       needs,
