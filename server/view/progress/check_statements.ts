@@ -25,7 +25,7 @@ const OF_TEST: Statements = {
   "outside-address": ({ target }) => `Pods reach ${target}, outside the cluster`,
   "node-port": ({ peer }) => `Pods on ${peer} reach a NodePort of this node`,
   "listeners": () => "Pods reach the listening ports of this node",
-  [WORKLOAD_PORT]: ({ target, peer }) => `Pods on ${peer || "this node"} reach the port ${target}`,
+  [WORKLOAD_PORT]: ({ target, peer }) => `Pods on ${peer || "this node"} reach ${portOf(target)}`,
   "new-pod": () => "New pods start",
   "new-service": ({ peer }) => `New pods reach a new Service on ${peer || "this node"}`,
   "api-name": ({ target }) => `Pods resolve ${target}`,
@@ -49,6 +49,13 @@ const OF_KIND: Statements = {
     }`,
   [JOB]: ({ target }) => `The health check ${target} passes`,
 };
+
+/** Words the ID of a `WorkloadPort`, which is `NAMESPACE/NAME/REVISION PLACE PORT`. */
+function portOf(id: string): string {
+  const [revision = "", place, port] = id.split(" ");
+  const owner = revision.split("/").slice(0, 2).join("/");
+  return `${place === "host" ? "host port" : "port"} ${port} of ${owner}`;
+}
 
 /** Such as "Pods reach pods on worker-2". */
 export function statementOf(probe: Probe): string {
