@@ -136,6 +136,11 @@ const DEADLINE_SECONDS = 3_600;
 const EXEC_MARGIN_MS = 10_000;
 /** The statuses with which webhooks, built-in admission and admission policies deny a request. */
 const REFUSALS = [400, 403, 422];
+/**
+ * A kubelet's answers about a pod whose status is stale, as for some seconds after a reboot. The API
+ * server passes them on as internal errors, without a reason of their own.
+ */
+const NOT_RUNNING = /unable to upgrade connection: (?:container not found|pod does not exist)/;
 
 /** Creates the client. */
 export function networkProbeCalls(
@@ -153,6 +158,7 @@ export function networkProbeCalls(
         pod: name,
         command: clientCommand(attempts, seconds),
       }, { timeoutMs: seconds * 1_000 + EXEC_MARGIN_MS, ...options });
+      if (NOT_RUNNING.test(error)) throw new CodedError("unavailable", error);
       if (error !== "") throw new CodedError("failedPrecondition", error);
       return await Promise.all(
         readErrors(attempts, output).map(async (failure, at) => {

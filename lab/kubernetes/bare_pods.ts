@@ -38,6 +38,8 @@ export class BarePodTable {
   readonly hosts = this.network.hosts;
   /** A fault for tests: an admission policy refuses every new pod with this message. */
   refusal: string | undefined;
+  /** For tests: pods that a reboot has ended still show as running, as a real kubelet's do for some seconds. */
+  hasStaleStatuses = false;
   readonly #pods = new Map<string, BarePod>();
   readonly #services = new Map<string, Tree>();
   #serviceCount = 0;
@@ -91,6 +93,10 @@ export class BarePodTable {
       const cause = "remote error: tls: internal error";
       return { ...reply, execError: `error sending request: Post "${url}": ${cause}` };
     }
+    if (this.#isLost(pod)) {
+      const cause = 'unable to upgrade connection: container not found ("probe-0")';
+      return { ...reply, execError: `Internal error occurred: ${cause}` };
+    }
     const services = [...this.#services.values()];
     const body = host && this.network.exec(pod.uid, query.getAll("command"), services, objects);
     return body === undefined
@@ -131,6 +137,12 @@ export class BarePodTable {
     return this.network.hostOf(object);
   }
 
+  /** After a reboot, the kubelet finds the containers gone. */
+  #isLost(pod: BarePod): boolean {
+    const [host, sandbox] = [this.#hostOf(pod), this.network.sandboxes.get(pod.uid)];
+    return host !== undefined && sandbox !== undefined && sandbox.host !== host;
+  }
+
   #events(selector: string): KubernetesReply {
     const pod = this.#pods.values().find(({ uid }) =>
       selector.includes(`involvedObject.uid=${uid}`)
@@ -163,9 +175,7 @@ export class BarePodTable {
     const host = this.#hostOf(pod);
     const containers = asTrees(valueAt(object, "spec", "containers"));
     const sandbox = this.network.sandboxes.get(uid);
-    // After a reboot, the kubelet finds the containers gone.
-    const isLost = host !== undefined && sandbox !== undefined && sandbox.host !== host;
-    if (isLost) {
+    if (this.#isLost(pod) && !this.hasStaleStatuses) {
       pod.states?.fill({ terminated: { reason: "Unknown", exitCode: 255, containerID: uid } });
     }
     const containerStatuses = containers.map((container, at) => {

@@ -3,7 +3,7 @@
 
 // The probes of one node on the emulated pod network, in virtual time.
 
-import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { CodedError } from "../../lib/base/errors.ts";
 import { listNetworkProbes } from "../../controllers/safety/probes/network_tests.ts";
 import {
@@ -134,6 +134,22 @@ Deno.test("a kubelet without a serving certificate fails before Talos's diagnost
   const { pods, run } = await startCluster();
   for (const host of pods.hosts) host.lacksCertificate = () => host.nodeName() === "a";
   match(describeFailure(await run("result", 5)), /exec in a pod on a fails/);
+});
+
+Deno.test("pods that a reboot has ended fail no probe, unless their status stays stale", async () => {
+  const { pods, run } = await startCluster();
+  const host = pods.network.hostOf({ spec: { nodeName: "a" } });
+  ok(host);
+  pods.hosts.delete(host);
+  pods.hosts.add({ ...host });
+  pods.hasStaleStatuses = true;
+  strictEqual(describeOpen(await run("result", 15)), "the probes are running");
+  match(
+    describeFailure(await run("result", 15)),
+    /exec in a pod on a fails: .*container not found/,
+  );
+  pods.hasStaleStatuses = false;
+  deepStrictEqual((await run("result")).filter((each) => isOpen(each) || isUntested(each)), []);
 });
 
 Deno.test("a refused pod is untested before the change, and a failure after it", async () => {

@@ -148,12 +148,7 @@ async function runTests(tests: readonly Test[], round: Round): Promise<Outcomes>
     ),
   ]);
   const outcomes = new Map(
-    tests.map((
-      test,
-    ) => [
-      test.probe,
-      blocked.get(test) ?? outcomeOf(test, answers.get(test.from.name) ?? {}, round),
-    ]),
+    tests.map((test) => [test.probe, blocked.get(test) ?? outcomeOf(test, answers, round)]),
   );
   for (const [probe, outcome] of ports.flat()) outcomes.set(probe, outcome);
   const failures = ready.filter(({ probe }) => outcomes.get(probe)?.result === Result.FAILED);
@@ -244,13 +239,18 @@ async function askPods(
   );
 }
 
-function outcomeOf(test: Test, { errors, failure, isTransient }: Answer, round: Round): Outcome {
-  if (isTransient && round.elapsedMs < NO_ANSWER_MS) return PENDING;
+function outcomeOf(test: Test, answers: ReadonlyMap<string, Answer>, round: Round): Outcome {
+  const mayWaitFor = (pod: NetworkPod | undefined): boolean =>
+    round.elapsedMs < NO_ANSWER_MS && answers.get(pod?.name ?? "")?.isTransient === true;
+  if (mayWaitFor(test.from)) return PENDING;
+  const { errors, failure } = answers.get(test.from.name) ?? {};
   if (failure !== undefined) {
     return failed(`exec in a pod on ${test.from.node} fails: ${innermost(failure)}`);
   }
   const error = errors?.get(test) ?? "";
-  return error === "" ? PASSED : failed(`${test.problem}: ${innermost(error)}`);
+  if (error === "") return PASSED;
+  // A pod that runs no command may have ended with a reboot, and then serves nothing either.
+  return mayWaitFor(test.to) ? PENDING : failed(`${test.problem}: ${innermost(error)}`);
 }
 
 /** Whether an outage elsewhere explains a failure. `controls` are the other nodes' answers. */
