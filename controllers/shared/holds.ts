@@ -26,13 +26,8 @@ import {
 } from "../../resources/maintenance/cluster_maintenance.ts";
 import { StagedUpgradeReason } from "../../resources/reasons/staged_upgrade.ts";
 import { StagedStop } from "../../resources/staged_upgrades/staged_upgrade.ts";
-import {
-  detailsOf,
-  ENDLESS_PAUSE,
-  findHold,
-  type Hold,
-  type HoldState,
-} from "../../resources/maintenance/hold.ts";
+import { findHold, type Hold, type HoldState } from "../../resources/maintenance/hold.ts";
+import { detailsOf, ENDLESS_PAUSE } from "../../resources/maintenance/pause.ts";
 
 function sourcesOf(ofCluster: <T extends ResourceType>(type: T) => Input<T, Found<T>>) {
   return {

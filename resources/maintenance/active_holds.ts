@@ -5,7 +5,8 @@
 import type { Reason } from "../../lib/base/reason.ts";
 import { ctl } from "../../lib/base/shell.ts";
 import { RolloutReason } from "../reasons/rollout.ts";
-import { detailsOf, type HoldKind, type HoldState, listHolds } from "./hold.ts";
+import { type HoldKind, type HoldState, listHolds } from "./hold.ts";
+import { detailsOf } from "./pause.ts";
 
 /** A hold that is in effect. Its message has its author, reason and end. */
 export interface ShownHold {

@@ -10,16 +10,13 @@
  * @module
  */
 
-import { create } from "@bufbuild/protobuf";
-import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Reason } from "../../lib/base/reason.ts";
 import type { RestoreCheckSpec } from "../../proto/gen/batuta/durability_pb.ts";
-import {
-  type ClusterMaintenanceSpec,
-  type MaintenancePause,
-  MaintenancePauseSchema,
-  type RolloutHoldStatusSpec,
-  type RolloutHoldStatusSpec_Exemption,
+import type {
+  ClusterMaintenanceSpec,
+  MaintenancePause,
+  RolloutHoldStatusSpec,
+  RolloutHoldStatusSpec_Exemption,
 } from "../../proto/gen/batuta/maintenance_pb.ts";
 import type { RolloutKind } from "../cluster/operation_kinds.ts";
 import { type PauseDetails, RolloutReason } from "../reasons/rollout.ts";
@@ -27,6 +24,7 @@ import { BackupReason } from "../reasons/backup.ts";
 import type { Metadata } from "../../lib/cosi/resource.ts";
 import type { StagedStopSpec_Change } from "../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { ANNOTATION_CLUSTER_LOCKED, ANNOTATION_MACHINE_LOCKED } from "../labels.ts";
+import { detailsOf, endMsOf, printTime } from "./pause.ts";
 import { firstOpenMs } from "./schedule.ts";
 import { findLockNote } from "./skips.ts";
 
@@ -212,29 +210,6 @@ export function mayHoldPatches({ stops = [], rollouts }: HoldState): boolean {
   return stops.length > 0 || rollouts !== undefined;
 }
 
-/** Stands for a pause that was stored without an author, a reason or an end. */
-export const ENDLESS_PAUSE: MaintenancePause = create(MaintenancePauseSchema);
-
-/** When a pause ends; never without an end time. */
-export function endMsOf({ until }: MaintenancePause): number {
-  return until === undefined ? Infinity : timestampMs(until);
-}
-
-/** A pause asks no question, so it never ends before an existing pause of its target. */
-export function extendPause(
-  existing: MaintenancePause | undefined,
-  pause: MaintenancePause,
-  nowMs: number,
-): MaintenancePause {
-  if (existing === undefined || endMsOf(existing) <= nowMs) return pause;
-  const keepsReason = pause.reason === "" && existing.reason !== "" && !existing.isAutomatic;
-  return {
-    ...pause,
-    ...keepsReason && { reason: existing.reason, author: existing.author },
-    ...endMsOf(existing) > endMsOf(pause) && { until: existing.until },
-  };
-}
-
 type Query = Subject & { readonly action: HeldAction; readonly nowMs: number };
 type Evaluation = Omit<Hold, "kind"> | undefined;
 
@@ -339,11 +314,6 @@ function evaluateClusterPause(
   return evaluatePause(maintenance?.pause, RolloutReason.ClusterPaused, maintenance, nowMs);
 }
 
-/** The arguments of the reason of a pause. */
-export function detailsOf({ until, reason, author }: MaintenancePause): PauseDetails {
-  return [until && printTime(timestampMs(until)), reason, author];
-}
-
 function evaluatePause(
   pause: MaintenancePause | undefined,
   reasonOf: (...details: PauseDetails) => Reason,
@@ -415,9 +385,4 @@ function findRestoreReason(
     return undefined;
   }
   return RolloutReason.ClusterPaused(...detailsOf(pause));
-}
-
-/** Formats a time in UTC, to the second. */
-export function printTime(ms: number): string {
-  return new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
 }

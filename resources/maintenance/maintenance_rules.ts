@@ -21,7 +21,7 @@ import { MachineSetNode } from "../cluster/machine_set.ts";
 import { LABEL_CLUSTER } from "../labels.ts";
 import { defineRules, onWrite, type Rule } from "../rules.ts";
 import { ClusterMaintenance, GLOBAL_PAUSE_ID, GlobalPause } from "./cluster_maintenance.ts";
-import { printTime } from "./hold.ts";
+import { printTime } from "./pause.ts";
 
 type MaintenanceRule = Rule<typeof ClusterMaintenanceSpecSchema>;
 

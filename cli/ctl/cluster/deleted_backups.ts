@@ -7,7 +7,7 @@ import { instantMs } from "../../../lib/cosi/resource.ts";
 import { findResources } from "../../../lib/cosi/typed.ts";
 import { DeletedCluster } from "../../../resources/backup/etcd_backups.ts";
 import { ANNOTATION_RESTORE_FROM } from "../../../resources/labels.ts";
-import { printTime } from "../../../resources/maintenance/hold.ts";
+import { printTime } from "../../../resources/maintenance/pause.ts";
 import { writeOutput } from "../../output_write.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { createTable } from "../output/table.ts";

@@ -11,7 +11,7 @@ import type {
   StagedCluster,
   StagedUpgradeSpec,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
-import { printTime } from "../../../resources/maintenance/hold.ts";
+import { printTime } from "../../../resources/maintenance/pause.ts";
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import {
   describeCounts,

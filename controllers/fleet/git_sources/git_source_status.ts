@@ -56,7 +56,7 @@ import {
 } from "./sync_plan.ts";
 import { type DryRun, type DryRunResult, requestsOf, type SyncRequests } from "./sync_requests.ts";
 import { SourceUpgrades } from "./upgrades.ts";
-import { detailsOf } from "../../../resources/maintenance/hold.ts";
+import { detailsOf } from "../../../resources/maintenance/pause.ts";
 import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
 
 /** The dependencies of git sources. */

@@ -30,7 +30,7 @@ import { describeManaged, type FileError } from "./ownership.ts";
 import type { Revision } from "./repository.ts";
 import type { Review } from "./review.ts";
 import type { UpgradePlan } from "./upgrades.ts";
-import { endMsOf } from "../../../resources/maintenance/hold.ts";
+import { endMsOf } from "../../../resources/maintenance/pause.ts";
 
 /** A commit with its review, or with the reason why it has none. */
 export interface SyncFacts extends Revision {

@@ -6,7 +6,7 @@ import type { Clock } from "../../../lib/base/clock.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import { outside } from "../../../lib/cosi/inputs.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
-import { printTime } from "../../../resources/maintenance/hold.ts";
+import { printTime } from "../../../resources/maintenance/pause.ts";
 import {
   NotificationSilence,
   NotificationSilenceStatus,

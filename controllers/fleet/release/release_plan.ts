@@ -15,7 +15,8 @@ import {
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { describeOwner, versionOwnerOf } from "../../../resources/cluster/field_owner.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { type Hold, printTime } from "../../../resources/maintenance/hold.ts";
+import type { Hold } from "../../../resources/maintenance/hold.ts";
+import { printTime } from "../../../resources/maintenance/pause.ts";
 import { isNewerPatch, PATCH_CHANNEL, releaseDelayOf } from "../../../resources/release/channel.ts";
 import type { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
 import {

@@ -20,7 +20,7 @@ import {
   ENDLESS_PAUSE,
   endMsOf,
   extendPause,
-} from "../../../resources/maintenance/hold.ts";
+} from "../../../resources/maintenance/pause.ts";
 
 type Command = Pick<StagedUpgradeCommandSpec, "verb" | "actor" | "cluster" | "pause">;
 

@@ -14,7 +14,7 @@ import {
   type StagedUpgradeSpec,
   StagedUpgradeSpec_Phase as Phase,
 } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
-import { printTime } from "../../../resources/maintenance/hold.ts";
+import { printTime } from "../../../resources/maintenance/pause.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
 import { checkRoundOf, isUnchanged } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { clustersIn, describeCounts } from "../../../resources/staged_upgrades/summary.ts";

@@ -27,12 +27,8 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { RolloutHoldStatus } from "../../../resources/maintenance/cluster_maintenance.ts";
-import {
-  endMsOf,
-  findHold,
-  type HoldState,
-  passesHold,
-} from "../../../resources/maintenance/hold.ts";
+import { findHold, type HoldState, passesHold } from "../../../resources/maintenance/hold.ts";
+import { endMsOf } from "../../../resources/maintenance/pause.ts";
 import { keyOfChange } from "../../../resources/rollout/machine_rollouts.ts";
 import { hasWorkLeft, isAwaited } from "../../../resources/rollout/participants.ts";
 import {

@@ -41,7 +41,7 @@ import { getNamed, removeNamed } from "../../changes/named.ts";
 import { writeAsClient } from "../../changes/writer.ts";
 import { readAddRequest } from "./add_request.ts";
 import { WEBHOOK_PATH } from "./webhook.ts";
-import { extendPause } from "../../../resources/maintenance/hold.ts";
+import { extendPause } from "../../../resources/maintenance/pause.ts";
 import { findPauseProblem } from "../../../resources/maintenance/maintenance_rules.ts";
 import { nameOf } from "../../../resources/auth/names.ts";
 import { MaintenancePauseSchema } from "../../../proto/gen/batuta/maintenance_pb.ts";

@@ -23,7 +23,7 @@ import {
   GlobalPause,
 } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
-import { endMsOf, extendPause, printTime } from "../../../resources/maintenance/hold.ts";
+import { endMsOf, extendPause, printTime } from "../../../resources/maintenance/pause.ts";
 import {
   describeRollout,
   kindOfChange,

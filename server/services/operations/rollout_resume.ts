@@ -15,7 +15,7 @@ import {
   listRollbacks,
 } from "../../../resources/config/config_rollback.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { endMsOf } from "../../../resources/maintenance/hold.ts";
+import { endMsOf } from "../../../resources/maintenance/pause.ts";
 import {
   describeRollout,
   kindOfChange,

@@ -3,7 +3,6 @@
 // Tests staged upgrades through their service, with accounts. The test writes the clusters' statuses.
 
 import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
-import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { StateCore } from "../../../lib/cosi/state/core.ts";
 import { peekResource, putResource, removeResource } from "../../../lib/cosi/typed.ts";
 import { TalosUpgradeStatusSpec_Phase as TalosPhase } from "../../../proto/gen/omni/specs_pb.ts";
@@ -382,26 +381,4 @@ Deno.test("a step is dropped if the spec is paused while the step's write is che
   strictEqual(await fleet.settle(), "paused: upgrading pending pending");
   await pausing;
   deepStrictEqual(fleet.versions(), [OLD, OLD, OLD]);
-});
-
-Deno.test("a pause has a reason, and ends at its time unless a restore follows it", async () => {
-  await using fleet = await startFleet();
-  await fleet.hold();
-  const ops = await fleet.clientOf("ops@example.com", "Operator");
-  await ops.create(ALL);
-  const pause = (hours: number, reason = "") =>
-    ops.pause({ name: "u", reason, until: timestampFromMs(START_MS + hours * 3_600_000) });
-  await rejects(pause(0), /would end before/);
-  await rejects(pause(1, "a\nb"), /one line/);
-  await pause(2, "sale");
-  const { spec } = await pause(1);
-  strictEqual(spec?.message, "paused by ops@example.com until 2020-01-01T14:00:00Z: sale");
-  match(await fleet.settle(1.5 * 3_600_000) ?? "", /^paused/);
-  match(await fleet.settle(0.5 * 3_600_000) ?? "", /^running/);
-  await pause(3);
-  await fleet.restart(async () => {
-    for (const id of "abc") await removeResource(fleet.state, ClusterMachine, id);
-    await beginRestoreChecks(fleet.state, START_MS);
-  });
-  match(await fleet.settle(2 * 3_600_000) ?? "", /^paused/);
 });

@@ -12,7 +12,7 @@ import {
   EtcdDatabaseStatus,
   EtcdDefragmentationStatus,
 } from "../../../resources/cluster/etcd_database.ts";
-import { printTime } from "../../../resources/maintenance/hold.ts";
+import { printTime } from "../../../resources/maintenance/pause.ts";
 import { commandRemedy, manualRemedy, type Remedy } from "../../../resources/reasons/remedy.ts";
 import { findQuorumLoss } from "../fleet/quorum.ts";
 import { isConnected, type Row } from "../fleet/row.ts";

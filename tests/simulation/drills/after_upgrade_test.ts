@@ -73,7 +73,7 @@ drill("an application fails after a Talos upgrade, which is taken back", async (
 }, { ...SMALL, workers: 3 });
 
 drill(
-  "a health check fails after a Talos upgrade, and would hold its way back",
+  "a health check fails after a Talos upgrade, and would hold the downgrade",
   async (fixture) => {
     let status = 200;
     await addCheck(fixture, () => status);

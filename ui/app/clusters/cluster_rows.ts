@@ -10,7 +10,8 @@ import { ClusterStatus, OngoingTask } from "../../../resources/cluster/cluster_s
 import { describeVersions } from "../../../resources/cluster/running_versions.ts";
 import { LABEL_TAINTED } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { detailsOf, findHold } from "../../../resources/maintenance/hold.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
+import { detailsOf } from "../../../resources/maintenance/pause.ts";
 import { describePause } from "../../../resources/reasons/rollout.ts";
 import { ClusterReleaseStatus } from "../../../resources/release/cluster_release_status.ts";
 import { both, type Remote } from "../../core/connection/remote.ts";
