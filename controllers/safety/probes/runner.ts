@@ -93,6 +93,11 @@ export function createProbeRunner(
       timersOf.set(id, timers);
       if (kind === "watch" && since(timers.endedMs) < WATCH_MS) return [...probes];
       if (kind === "overlap" && timers.hasFailed) return [...probes];
+      // A baseline is not repeated, so it must not fail for lack of an API server that will return.
+      if (kind === "baseline" && subject.isApiRebooting) {
+        timers.startedMs = undefined;
+        return [...probes];
+      }
       const startedMs = timers.startedMs ??= nowMs;
       const context = {
         ...subject,

@@ -8,6 +8,11 @@ import type { JobCalls } from "../../../adapters/kubernetes/jobs.ts";
 import type { NetworkProbeCalls } from "../../../adapters/kubernetes/network_probe.ts";
 import type { ProbePodCalls } from "../../../adapters/kubernetes/probe_pod.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
+import {
+  DisruptionPurpose as Purpose,
+  type MachineDisruptionSpec,
+  MachineDisruptionSpec_Step as Step,
+} from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   type ClusterMachine,
@@ -33,7 +38,7 @@ import {
   ownApiServer,
 } from "../../shared/kubernetes_target.ts";
 import { findTarget, OTHER_TARGETS } from "../../shared/talos_target.ts";
-import { runningDocuments } from "./deferred.ts";
+import { isDispensable, runningDocuments } from "./deferred.ts";
 
 /** The calls of the probes. */
 export interface ProbePorts {
@@ -68,6 +73,8 @@ export interface ProbeSubject {
   readonly jobs?: ReadonlyMap<string, string>;
   /** The node is drained, and has not been uncordoned early. */
   readonly isCordoned?: boolean;
+  /** The server is rebooting another machine, without which the cluster has no Kubernetes API. */
+  readonly isApiRebooting?: boolean;
 }
 
 /** One run of a machine's probes, which takes several calls. */
@@ -101,6 +108,8 @@ type Reader = ReaderOf<typeof INPUTS>;
 type Status = Resource<typeof ClusterMachineStatus>;
 
 const PEERS_PER_ROLE = 4;
+/** The disruptions from which a machine returns without a user. */
+const REBOOTS = [Purpose.CONFIG, Purpose.UPGRADE, Purpose.REBOOT];
 
 /** Absent for a machine that has left its cluster. */
 export async function findSubject(
@@ -135,7 +144,28 @@ export async function findSubject(
     jobs: new Map(checks.map(({ metadata, spec }) => [metadata.id, spec.job])),
     isDrained: disruption?.isDrained === true,
     isCordoned: disruption?.isDrained === true && !disruption.isUncordonedEarly,
+    isApiRebooting: await isApiRebooting(id, statuses, reader),
   };
+}
+
+async function isApiRebooting(
+  ownId: string,
+  statuses: readonly Status[],
+  reader: Reader,
+): Promise<boolean> {
+  const controlPlanes = statuses.filter(({ metadata }) =>
+    LABEL_CONTROL_PLANE_ROLE in metadata.labels
+  );
+  if (isDispensable(true, controlPlanes)) return false;
+  for (const { metadata: { id } } of controlPlanes) {
+    const disruption = (await reader.find(MachineDisruption, id))?.spec;
+    if (id !== ownId && disruption !== undefined && isRebooting(disruption)) return true;
+  }
+  return false;
+}
+
+function isRebooting({ step, purpose, isUncordonedEarly }: MachineDisruptionSpec): boolean {
+  return step === Step.READY && REBOOTS.includes(purpose) && !isUncordonedEarly;
 }
 
 function nameOf({ metadata }: Status): string {
