@@ -35,12 +35,16 @@ export function estimateReplicaWaitMs(
       isReady && drains.nodes.has(node)
     ),
   }));
-  const moving = workloads.flatMap((each) =>
-    each.pods.filter((pod) => isMovable(pod, each, drains))
-  );
+  const moving = workloads.flatMap((each) => {
+    const ms = replacementMsOf(each, cluster);
+    return each.pods.filter((pod) => isMovable(pod, each, drains)).map(({ node }) => ({
+      node,
+      ms,
+    }));
+  });
   // Each node waits for its slowest replacement.
   const allNodesMs = Map.groupBy(moving, ({ node }) => node).values()
-    .reduce((sum, pods) => sum + Math.max(...pods.map(replacementMsOf)), 0);
+    .reduce((sum, pods) => sum + Math.max(...pods.map(({ ms }) => ms)), 0);
   if (drains.kind === "reboot") return allNodesMs / Math.min(atOnce, drains.nodes.size);
   // The replicas leave the canary, and one of each workload goes back.
   const moves = drains.kind === "canary" ? Math.min(2, drains.nodes.size) : 0;
@@ -50,9 +54,15 @@ export function estimateReplicaWaitMs(
   return Math.max(moves * allNodesMs / drains.nodes.size, detectionMs);
 }
 
+/** The fastest replica counts, because a pod that has recovered from an outage looks like a slow one. */
+function replacementMsOf({ record }: Workload, { replicas }: ClusterPods): number {
+  const ready = replicas.get(record.name)?.filter(({ isReady }) => isReady) ?? [];
+  return EVICTION_MS + Math.min(...ready.map(startMsOf)) + STAYS_READY_MS;
+}
+
 /** A startup probe gives only an upper limit, so the pod's last start counts if it is known. */
-function replacementMsOf({ readyChangedMs, createdMs, startMs }: Replica): number {
+function startMsOf({ readyChangedMs, createdMs, startMs }: Replica): number {
   const observedMs = readyChangedMs - createdMs;
   const isKnown = observedMs >= 0 && observedMs < MAX_START_MS;
-  return EVICTION_MS + (isKnown ? Math.min(observedMs, startMs) : startMs / 2) + STAYS_READY_MS;
+  return isKnown ? Math.min(observedMs, startMs) : startMs / 2;
 }

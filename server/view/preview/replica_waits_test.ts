@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { ok } from "node:assert/strict";
+import { ok, strictEqual } from "node:assert/strict";
 import { readClusterPods } from "../../../controllers/rollout/drain/replicas.ts";
 import { type App, TestCluster } from "../../../controllers/rollout/drain/testing_cluster.ts";
 import { TestRollout } from "../../../controllers/rollout/drain/testing_rollout.ts";
@@ -30,3 +30,14 @@ for (const [operation, kind] of [["patch", "canary"], ["reboot", "reboot"]] as c
     }
   });
 }
+
+Deno.test("a replica that has recovered from an outage does not count as a slow starter", async () => {
+  const estimate = async (lastStartsMs: readonly number[]): Promise<number> => {
+    const cluster = new TestCluster(NODES, 8, [{ name: "web", nodes: NODES }], () => 0);
+    cluster.advance(600_000);
+    cluster.pods.forEach((pod, at) => pod.readyChangedMs = pod.createdMs + (lastStartsMs[at] ?? 0));
+    const pods = await readClusterPods((path) => Promise.resolve(cluster.list(path)));
+    return estimateReplicaWaitMs(pods, { kind: "reboot", nodes: new Set(NODES), exempt: [] }, 1);
+  };
+  strictEqual(await estimate([2_000, 400_000, 400_000]), await estimate([2_000, 2_000, 2_000]));
+});
