@@ -27,6 +27,7 @@ import {
   parseJson,
 } from "./messages.ts";
 import { readTaints } from "./node_apply.ts";
+import { withoutRoleTaint } from "./node_specs.ts";
 import { answerServiceProxy } from "./services.ts";
 import type { PodTable } from "./pod_table.ts";
 import { renderPod } from "./pod_object.ts";
@@ -295,7 +296,7 @@ function patchNode(
     metadata: {
       ...node.metadata,
       labels: Object.fromEntries(merged),
-      ...taints !== undefined && { taints: readTaints(asTree(patch)) },
+      ...taints !== undefined && { taints: withoutRoleTaint(readTaints(asTree(patch))) },
     },
   });
   return json(200, renderNode(patched ?? node, nowMs));

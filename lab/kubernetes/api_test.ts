@@ -132,6 +132,18 @@ Deno.test("answerKubernetes() cordons a node", () => {
   });
 });
 
+Deno.test("a patch of a control plane's taints keeps its own taint once, and CoreDNS tolerates it", () => {
+  const nodes = tableOf("one");
+  const own = { key: "node-role.kubernetes.io/control-plane", effect: "NoSchedule" };
+  const added = { key: "example.org/soon", value: "", effect: "PreferNoSchedule" };
+  const body = JSON.stringify({ spec: { taints: [own, added] } });
+  const reply = ask("PATCH", "/api/v1/nodes/one", { nodes, body });
+  assert.deepEqual(bodyOf(reply).spec, { taints: [own, added] });
+  const pods = new PodTable(nodes, () => 2_000);
+  nodes.edit("one", { isReady: true });
+  assert.equal(pods.list("one").filter(({ workload }) => workload === "coredns").length, 2);
+});
+
 Deno.test("answerKubernetes() watches changes after a version", async () => {
   const nodes = tableOf("one");
   const { body } = ask("GET", `/api/v1/nodes?watch=1&resourceVersion=${nodes.resourceVersion}`, {

@@ -12,13 +12,15 @@ import type { Boot } from "../boot/boot.ts";
 
 const [LABELS, TAINTS] = ["NodeLabelSpecs.k8s.talos.dev", "NodeTaintSpecs.k8s.talos.dev"];
 
-/** Without the control plane's taint, which depends on the lab's Kubernetes back end. */
+/** The control plane's taint depends on the lab's Kubernetes back end, which adds it. */
+export function withoutRoleTaint(taints: NodeMetadata["taints"]): NodeMetadata["taints"] {
+  return taints.filter(({ key }) => key !== "node-role.kubernetes.io/control-plane");
+}
+
+/** The labels and taints of the active configuration, without the control plane's taint. */
 export function wantedMetadataOf({ config }: Boot): NodeMetadata {
   const { labels, taints } = nodeMetadataOf(config?.documents ?? []);
-  return {
-    labels,
-    taints: taints.filter(({ key }) => key !== "node-role.kubernetes.io/control-plane"),
-  };
+  return { labels, taints: withoutRoleTaint(taints) };
 }
 
 /** Publishes the NodeLabelSpecs and NodeTaintSpecs of the active configuration. */
