@@ -101,7 +101,7 @@ function checksOf(facts: ProgressFacts, kind: string, machine: MachineProgress):
     },
     ...listIneffectiveChecks(facts, id).map((each) => ({
       ...each,
-      statement: `The ${each.name} passes`,
+      statement: `The ${each.name}`,
     })),
     ...probes.map((probe) => ({ ...checkOfProbe(probe, machine), statement: statementOf(probe) })),
   ].map(({ name, statement, result, message }) =>
