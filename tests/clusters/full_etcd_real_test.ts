@@ -150,6 +150,9 @@ Deno.test("at 80% of the quota, no request fails (needs Kubernetes and etcd)", R
     ok(await put(member, 2, () => "history"));
   }
   await compact(member);
+  // A compaction rewrites pages, which can fill the file. That is the next test's case.
+  const sizes = (await statuses()).map(({ dbSize }) => Number(dbSize));
+  ok(sizes.every((size) => size < QUOTA_BYTES - MIB), `the set-up has filled etcd: ${sizes}`);
   await using requests = startRequests();
   await untilRun("routine", false);
   await requests.end();

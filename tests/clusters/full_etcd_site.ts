@@ -9,7 +9,7 @@ import type { World } from "../../lab/world.ts";
 import { EtcdDefragmentationStatus } from "../../resources/cluster/etcd_database.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
-import { ControllerWait } from "../../resources/system/controller_wait.ts";
+import { listWaits, untilControllers } from "../support/controller_waits.ts";
 import {
   CLUSTER,
   createCluster,
@@ -18,7 +18,7 @@ import {
   untilInventoried,
 } from "../support/emulated_cluster.ts";
 import { readExample, splitCommands } from "../support/manual_pages.ts";
-import { ctl, listResources, within } from "../support/server_process.ts";
+import { ctl } from "../support/server_process.ts";
 import { startSite } from "../support/site.ts";
 
 export const MIB = 1 << 20;
@@ -42,17 +42,9 @@ export async function startFullEtcdSite(cleanup: AsyncDisposableStack, world: Wo
   const machines = [1, 2, 3].map((number) =>
     startMachine({ hardware: hardwareOf("etcd", number) })
   );
-  const listWaits = async () =>
-    (await listResources(state, ControllerWait)).map(({ spec }) => spec)
-      .filter(({ state }) => state !== "declined");
   // While etcd is full, each control plane spends a minute in the health gate.
   const until = (what: string, holds: () => boolean | Promise<boolean>): Promise<void> =>
-    within(2 * DEADLINE_MS, what, holds).catch(async (cause) => {
-      const waits = (await listWaits()).map(({ itemId, code, reason }) =>
-        `${itemId} ${code}: ${reason}`
-      );
-      throw new Error([what, ...waits].join("\n"), { cause });
-    });
+    untilControllers(state, 2 * DEADLINE_MS, what, holds);
   /** Runs `batuta ctl`, checks its exit code, and returns its output on one line. */
   const run = async (code: number, ...args: string[]): Promise<string> => {
     let result: [number, string] | undefined;
@@ -81,7 +73,7 @@ export async function startFullEtcdSite(cleanup: AsyncDisposableStack, world: Wo
       until(
         `${code} is reported`,
         async () =>
-          (await listWaits()).some((each) => each.code === code && text.test(each.reason)),
+          (await listWaits(state)).some((each) => each.code === code && text.test(each.reason)),
       ),
     /** Runs the commands with which the troubleshooting guide raises the quota. */
     raiseQuota: async (): Promise<void> => {

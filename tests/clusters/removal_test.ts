@@ -30,6 +30,7 @@ import {
   startServerProcess,
   within,
 } from "../support/server_process.ts";
+import { untilControllers } from "../support/controller_waits.ts";
 import { fullTest } from "../support/full_tier.ts";
 import { findResource, replaceResource } from "../../lib/cosi/typed.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
@@ -71,7 +72,7 @@ function removeNode(state: State, { uuid }: EmulatedMachine): Promise<unknown> {
 }
 
 async function untilGone(state: State, machine: EmulatedMachine): Promise<void> {
-  await within(DEADLINE_MS, "the machine has left its cluster", async () => {
+  await untilControllers(state, DEADLINE_MS, "the machine has left its cluster", async () => {
     const left = await listResources(state, ClusterMachine);
     return left.every(({ metadata }) => metadata.id !== machine.uuid);
   });
