@@ -50,7 +50,8 @@ Deno.test(
       printed += `${line}\n`;
     }
     await Promise.all([child.status, child.stderr.cancel()]);
-    match(printed, /^ +stopped: script\n.*"changes" is pending/m);
+    // At a user's first run, Ansible also warns that it has created its temporary folder.
+    match(printed, /^ +stopped: script\n(?:.*remote_tmp.*\n)?.*"changes" is pending/m);
     await until("the script has ended", () => hasEnded(site.read("pid")));
     match(await site.apply(3, {}, "--check"), /changed: Notify the pending handlers/);
     Deno.writeTextFileSync(site.at("broken"), "");
