@@ -21,6 +21,14 @@ export interface HostNames {
   toManual(output: string): string;
 }
 
+/** A block that has run, with its output. */
+interface Run {
+  readonly block: Block;
+  readonly printed: string;
+}
+
+const CATCH_UP_MS = 60_000;
+
 /** Resource examples that no command on their page applies. */
 function needsDryRun(block: Block, { blocks }: Page): boolean {
   return hasResources(block) && block.mark !== "offline" &&
@@ -45,6 +53,27 @@ async function runBlock(shell: Shell, block: Block, names?: HostNames): Promise<
   return names?.toManual(output) ?? output;
 }
 
+/**
+ * A script is faster than a reader, so a dry run that follows a change in its block may come before
+ * the controllers. Repeats that dry run until the output is complete, and returns all the output.
+ */
+async function completeOutput(
+  shell: Shell,
+  { block, printed }: Run,
+  expected: string,
+  names?: HostNames,
+): Promise<string> {
+  const lines = block.text.trim().split("\n");
+  const last = lines.at(-1) ?? "";
+  if (lines.length < 2 || !/^batuta .* --dry-run$/.test(last)) return printed;
+  let output = printed;
+  const deadlineMs = Date.now() + CATCH_UP_MS;
+  while (findUnprinted(expected, output) && Date.now() < deadlineMs) {
+    output = printed + await runBlock(shell, { ...block, text: last }, names);
+  }
+  return output;
+}
+
 /** Follows the whole page, so that its last commands clean up, and then throws all its errors. */
 export async function followPage(shell: Shell, page: Page, names?: HostNames): Promise<void> {
   const errors: string[] = [];
@@ -52,14 +81,15 @@ export async function followPage(shell: Shell, page: Page, names?: HostNames): P
     errors.push(formatError(error));
     return formatError(error);
   };
-  let printed = "";
+  let run: Run | undefined;
   for (const block of page.blocks) {
     const { location, language, text, fileName = "example.yaml" } = block;
     if (language === "yaml") await Deno.writeTextFile(join(shell.home, fileName), text);
     if (isRunnable(block)) {
-      printed = await runBlock(shell, block, names).catch(noteError);
-      await record(`=== ${location}\n${text}---\n${printed}\n`);
+      run = { block, printed: await runBlock(shell, block, names).catch(noteError) };
+      await record(`=== ${location}\n${text}---\n${run.printed}\n`);
     } else if (isOutput(block)) {
+      const printed = run ? await completeOutput(shell, run, text, names).catch(noteError) : "";
       const passage = findUnprinted(text, printed);
       if (passage) errors.push(`${location} shows "${passage}", but the output is:\n${printed}`);
     } else if (needsDryRun(block, page)) {
