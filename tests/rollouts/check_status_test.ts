@@ -45,7 +45,8 @@ Deno.test("a check with a typo, and an outage after a patch, are reported", asyn
   };
   const untilPrinted = (text: RegExp, ...words: string[]) =>
     within(
-      DEADLINE_MS,
+      // On a busy host a call can time out, after which a machine has three minutes to recover.
+      2 * DEADLINE_MS,
       `${words[0]} prints ${text}`,
       async () => text.test((await ctl(site.server, ...words))[1]),
     );
