@@ -45,8 +45,7 @@ Deno.test("a check with a typo, and an outage after a patch, are reported", asyn
   };
   const untilPrinted = (text: RegExp, ...words: string[]) =>
     within(
-      // On a busy host a call can time out, after which a machine has three minutes to recover.
-      2 * DEADLINE_MS,
+      DEADLINE_MS,
       `${words[0]} prints ${text}`,
       async () => text.test((await ctl(site.server, ...words))[1]),
     );
