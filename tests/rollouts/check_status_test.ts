@@ -74,8 +74,7 @@ Deno.test("a check with a typo, and an outage after a patch, are reported", asyn
   match(rollout, /health check typo: ineffective: it did not pass before the change/);
 
   status = 503;
-  const report =
-    /change of \S*suspect: .*"shop" fails.*batuta ctl (?:revert|rollout undo) .*suspect/s;
+  const report = /change of (\S*suspect\S*): .*"shop" fails.*batuta ctl rollout undo one\/\1\n/s;
   await untilPrinted(report, "explain", "cluster", CLUSTER);
   ok(workers.every(has("suspect")));
   deepStrictEqual(await listResources(site.server.state, ConfigRollback), []);
