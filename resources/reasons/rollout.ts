@@ -6,6 +6,9 @@ import { defineReasons } from "../../lib/base/reason.ts";
 import { listedNames } from "../../lib/base/words.ts";
 import { describeLock } from "../maintenance/skips.ts";
 
+const AFTER_BASELINE = "within three minutes, whatever the probes find. If the Kubernetes API is " +
+  "down because a control plane is being rebooted, the probes first wait for that machine.";
+
 /** The end, the reason and the author of a pause. */
 export type PauseDetails = [until: string | undefined, note: string, author?: string];
 
@@ -105,13 +108,13 @@ export const RolloutReason = defineReasons({
     message: "running the probes before the reboot",
     description:
       "Pods test a node before an upgrade or a reboot, and must pass the same tests afterwards.",
-    nextStep: "Batuta continues within three minutes, whatever the probes find.",
+    nextStep: `Batuta continues ${AFTER_BASELINE}`,
   },
   WaitingForProbeBaseline: {
     severity: "progress",
     message: (settings: string) => `running the probes before the change of ${settings}`,
     description: "Probes run before a change too, because only those that passed must pass again.",
-    nextStep: "Batuta applies the change within three minutes, whatever the probes find.",
+    nextStep: `Batuta applies the change ${AFTER_BASELINE}`,
   },
   HealthGatePending: {
     severity: "progress",
