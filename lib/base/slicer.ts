@@ -47,8 +47,8 @@ const BUSY_TICK_MS = 3;
 
 /** The slices of one kind of work; times are those of `performance.now()`. */
 export class Slicer {
-  readonly #sliceMs: number;
-  readonly #shortSliceMs: number;
+  #sliceMs: number;
+  #shortSliceMs: number;
   readonly #longSliceMs: number;
   readonly #gapMs: number;
   readonly #between: () => Promise<void>;
@@ -86,6 +86,11 @@ export class Slicer {
   /** Uses short slices until the given time, because more urgent work is pending. */
   shorten(untilMs: number): void {
     this.#shortUntilMs = untilMs;
+  }
+
+  /** Makes the slices endless. */
+  disable(): void {
+    this.#sliceMs = this.#shortSliceMs = Infinity;
   }
 
   /**

@@ -13,8 +13,20 @@ Deno.test("clusters converge, start etcd once, keep its quorum and leave nothing
 Deno.test("importing and detaching a cluster changes no machine, whenever the server is killed", () =>
   simulateSeeds("adoption", 10));
 
+/** Lets 10 ms of real time pass at each reading of the clock, as on a busy host. */
+async function onBusyHost<T>(run: () => Promise<T>): Promise<T> {
+  const now = performance.now.bind(performance);
+  let lostMs = 0;
+  performance.now = () => now() + (lostMs += 10);
+  return await run().finally(() => Reflect.deleteProperty(performance, "now"));
+}
+
+Deno.test("the cluster simulation repeats for a seed, also on a busy host", async () => {
+  deepStrictEqual(await simulateClusters(1), await onBusyHost(() => simulateClusters(1)));
+});
+
 fullTest("the cluster simulation is deterministic for a seed", async () => {
-  for (const seed of [1, 2, 3]) {
+  for (const seed of [2, 3]) {
     deepStrictEqual(await simulateClusters(seed), await simulateClusters(seed));
   }
 });

@@ -9,6 +9,7 @@
 // deno-lint-ignore batuta/no-sleep -- One turn of the loop, in which all that is ready runs.
 import { setImmediate } from "node:timers/promises";
 import type { Clock } from "../../lib/base/clock.ts";
+import { disableTimeSlicing } from "../../lib/cosi/state/slices.ts";
 
 /** The microtask turns that run after each wake-up. Longer chains continue after the next one. */
 const TURNS = 60;
@@ -24,6 +25,10 @@ export class VirtualClock implements Clock {
   #nowMs = Date.UTC(2026, 0, 1);
   #order = 0;
   readonly #sleepers = new Set<Sleeper>();
+
+  constructor() {
+    disableTimeSlicing();
+  }
 
   nowMs(): number {
     return this.#nowMs;

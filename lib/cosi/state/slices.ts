@@ -10,6 +10,12 @@ export const longLoops = new Slicer({ sliceMs: 4, renewal: "turn" });
 /** A separate slicer, so that write acknowledgements do not wait behind long lists. */
 const answers = new Slicer({ sliceMs: 4 });
 
+/** For a process that runs in virtual time, whose order of events must not depend on real time. */
+export function disableTimeSlicing(): void {
+  longLoops.disable();
+  answers.disable();
+}
+
 /** Up to this many items are processed without time slicing. */
 const FEW = 64;
 
