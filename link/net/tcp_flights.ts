@@ -99,8 +99,12 @@ export class SentSegments {
     flight.sentMs = nowMs;
   }
 
-  /** Removes the segments that a cumulative ACK covers. */
-  acknowledge(ack: number, nowMs: number): void {
+  /**
+   * Removes the segments that a cumulative ACK covers.
+   *
+   * @param echoMs The send time that the ACK echoes in its timestamp option, if any.
+   */
+  acknowledge(ack: number, nowMs: number, echoMs: number | undefined): void {
     let count = 0;
     let sampleMs = -1;
     for (const flight of this.#list) {
@@ -115,6 +119,7 @@ export class SentSegments {
     if (count > 0) this.#list.splice(0, count);
     this.#lostFrom = Math.max(0, this.#lostFrom - count);
     if (sampleMs >= 0) this.#rtt.add(sampleMs);
+    else if (count > 0 && echoMs !== undefined) this.#rtt.addEcho(nowMs - echoMs);
     this.#trimFirst(ack);
     if (seqDiff(this.#highestArrived, ack) < 0) this.#highestArrived = ack;
   }

@@ -29,6 +29,7 @@ export class TcpRetries {
   /** The number of timeouts since new data was last acknowledged. */
   #attempts = 0;
   #isProbeSent = false;
+  #sentSyns = 0;
   #lastReceivedMs: number;
   #keepaliveProbes = 0;
 
@@ -40,6 +41,7 @@ export class TcpRetries {
 
   /** Starts the retransmission timer after a SYN was sent. */
   noteSyn(nowMs: number): void {
+    this.#sentSyns++;
     this.#parts.deadlines.retransmit = nowMs + SYN_RETRY_MS * 2 ** this.#attempts;
   }
 
@@ -50,6 +52,7 @@ export class TcpRetries {
 
   /** The handshake is complete. */
   noteEstablished(nowMs: number): void {
+    if (this.#sentSyns > 1) this.#parts.sender.rtt.noteSlowHandshake();
     this.#attempts = 0;
     this.#parts.deadlines.retransmit = NEVER;
     this.#parts.deadlines.keepalive = nowMs + this.#parts.host.keepalive.idleMs;

@@ -7,6 +7,8 @@
  */
 
 const INITIAL_RTO_MS = 1000;
+/** The initial time-out if the handshake needed a retransmission (RFC 6298, 5.7). */
+const SLOW_INITIAL_RTO_MS = 3000;
 /**
  * The minimum margin that is added to the RTT, as in the Linux kernel: a peer may delay an ACK for
  * that long, however stable the path is.
@@ -22,6 +24,7 @@ export class RoundTrip {
   #latestMs: number | undefined;
   #varianceMs = 0;
   #backoff = 0;
+  #initialMs = INITIAL_RTO_MS;
 
   /** Whether anything was measured yet. */
   get isKnown(): boolean {
@@ -32,7 +35,7 @@ export class RoundTrip {
   get timeoutMs(): number {
     const base = this.isKnown
       ? this.smoothedMs + Math.max(MIN_VARIANCE_MS, 4 * this.#varianceMs)
-      : INITIAL_RTO_MS;
+      : this.#initialMs;
     return Math.min(MAX_RTO_MS, base * 2 ** this.#backoff);
   }
 
@@ -51,6 +54,19 @@ export class RoundTrip {
     this.#backoff = 0;
   }
 
+  /**
+   * Adds the age of a timestamp that the ACK of a retransmitted segment echoes. A longer age may
+   * include an outage, so the backoff then stays until a segment passes at once (Karn's algorithm).
+   */
+  addEcho(ageMs: number): void {
+    if (ageMs <= SLOW_INITIAL_RTO_MS) this.add(ageMs);
+  }
+
+  /** Records that a SYN was repeated, as on every line that is slower than the initial time-out. */
+  noteSlowHandshake(): void {
+    this.#initialMs = SLOW_INITIAL_RTO_MS;
+  }
+
   /** Returns the latest sample if there is a new one since the previous call. */
   takeLatest(): number | undefined {
     const latestMs = this.#latestMs;
@@ -61,10 +77,5 @@ export class RoundTrip {
   /** Doubles the timeout, after the retransmission timer has expired. */
   backOff(): void {
     this.#backoff = Math.min(this.#backoff + 1, 16);
-  }
-
-  /** Resets the backoff, after new data was acknowledged. */
-  resetBackoff(): void {
-    this.#backoff = 0;
   }
 }

@@ -187,7 +187,7 @@ export class TcpSender {
     const sackedBefore = this.#flights.sackedBytes;
     const wasRecovering = this.#recoveryEnd !== undefined;
     const bytes = seqDiff(ack, this.unacked);
-    this.#flights.acknowledge(ack, nowMs);
+    this.#flights.acknowledge(ack, nowMs, echoMs);
     if (bytes > 0) this.#consume(bytes);
     const [first] = sacks;
     // A first SACK block below the ACK number reports duplicate data (D-SACK, RFC 2883).
@@ -316,7 +316,6 @@ export class TcpSender {
     this.#buffered -= length;
     this.unacked = seqAdd(this.unacked, bytes);
     if (this.#buffered === 0) this.#ring.release();
-    this.rtt.resetBackoff();
   }
 
   /**

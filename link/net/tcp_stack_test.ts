@@ -33,6 +33,8 @@ interface Wire {
   readonly client: TcpStack;
   /** Segments in the order in which they were sent. */
   readonly seen: TcpSegment[];
+  /** The delay in each direction. */
+  delayMs: number;
   /** Returns false to drop a packet. */
   filter: (packet: Uint8Array) => boolean;
 }
@@ -57,7 +59,10 @@ async function withWire(
         const segment = parseTcp(packet);
         if (segment !== undefined) wire.seen.push(segment);
         if (wire.filter(packet)) {
-          clock.at(clock.nowMs() + 1, () => stacks.get(packet[39] ?? 0)?.receive(packet));
+          clock.at(
+            clock.nowMs() + wire.delayMs,
+            () => stacks.get(packet[39] ?? 0)?.receive(packet),
+          );
         }
         return true;
       },
@@ -70,6 +75,7 @@ async function withWire(
     server: make(SERVER),
     client: make(CLIENT),
     seen: [],
+    delayMs: 1,
     filter: () => true,
   };
   try {
@@ -131,6 +137,40 @@ Deno.test("TcpStack probes a closed window for as long as the peer answers", () 
     await sending;
     near.close();
     far.close();
+  }));
+
+/** Sends ten messages of one segment. Returns the retransmissions of each. */
+async function countRetransmissions(
+  wire: Wire,
+  { near, far }: { readonly near: ByteStream; readonly far: ByteStream },
+): Promise<number[]> {
+  const [message, counts] = [pattern(500), [] as number[]];
+  while (counts.length < 10) {
+    wire.seen.length = 0;
+    await wire.clock.until(writeAll(near, message));
+    await wire.clock.pass(20_000);
+    assert.equal(await wire.clock.until(far.read(new Uint8Array(1_000))), message.length);
+    const starts = wire.seen.filter(({ payload }) => payload.length > 0).map(({ seq }) => seq);
+    counts.push(starts.length - new Set(starts).size);
+  }
+  return counts;
+}
+
+Deno.test("TcpStack retransmits nothing on a line with a round trip above a second", () =>
+  withWire(async (wire) => {
+    wire.delayMs = 600;
+    const { near, far } = await connect(wire);
+    for (const ends of [{ near, far }, { near: far, far: near }]) {
+      assert.deepEqual(await countRetransmissions(wire, ends), Array(10).fill(0));
+    }
+  }));
+
+Deno.test("TcpStack learns the round-trip time of a line that has become slow", () =>
+  withWire(async (wire) => {
+    const ends = await connect(wire);
+    await countRetransmissions(wire, ends);
+    wire.delayMs = 600;
+    assert.deepEqual((await countRetransmissions(wire, ends)).slice(6), Array(4).fill(0));
   }));
 
 Deno.test("TcpStack times out a silent peer, with and without data to send", () =>
