@@ -285,9 +285,6 @@ function parseSize(size: string): Size {
   if (Number(clusters) > steps.reduce((sum, added) => sum + added)) {
     throw new Error(`"${size}" has more clusters than machines: write the machines first`);
   }
-  if (only === "overload" && BASELINE) {
-    throw new Error(`"${size}" is compared with a plain restart: unset BATUTA_BENCH_BASELINE`);
-  }
   return { steps, clusters: Number(clusters), times: Number(times), only };
 }
 

@@ -27,6 +27,9 @@ import { measureSampling } from "./fleet_usage.ts";
 /** The machines of smaller fleets are sampled too rarely to measure the cost of a sample. */
 const SAMPLED_MACHINES = sized(1_000, 0);
 
+/** A baseline is restarted at most this often. Further rounds look for rare faults. */
+const BASELINE_ROUNDS = 3;
+
 const FIGURES = [
   ["apiSeconds", "API ready after SIGKILL", "s"],
   ["trueSeconds", "true statuses after SIGKILL", "s"],
@@ -89,9 +92,9 @@ export async function restart(
   return result;
 }
 
-async function restartRounds(site: Site, clusters: Clusters): Promise<Restart[]> {
+async function restartRounds(site: Site, clusters: Clusters, count = ROUNDS): Promise<Restart[]> {
   const rounds = [];
-  while (rounds.length < ROUNDS) rounds.push(await restart(site, clusters));
+  while (rounds.length < count) rounds.push(await restart(site, clusters));
   return rounds;
 }
 
@@ -182,11 +185,19 @@ async function measureOverload(
   });
 }
 
-/** Measures the baseline's fleet, upgrades the server, and measures the same fleet again. */
-async function compareReleases(site: Site, launcher: Launcher, clusters: Clusters): Promise<void> {
+/**
+ * Measures the baseline's fleet, upgrades the server, and measures the same fleet again. Returns the
+ * restarts of the current release.
+ */
+async function compareReleases(
+  site: Site,
+  launcher: Launcher,
+  clusters: Clusters,
+): Promise<Restart[]> {
   const measure = async (release: Release): Promise<[Restart[], Idle | undefined]> => {
     console.error(`Restarts of the ${release} release:`);
-    const restarts = await restartRounds(site, clusters);
+    const count = release === "baseline" ? Math.min(ROUNDS, BASELINE_ROUNDS) : ROUNDS;
+    const restarts = await restartRounds(site, clusters, count);
     if (!HAS_IDLE_PHASES) return [restarts, undefined];
     await settle(site);
     return [restarts, await measureIdle(site, release)];
@@ -198,6 +209,7 @@ async function compareReleases(site: Site, launcher: Launcher, clusters: Cluster
   const [restarts, idle] = await measure("current");
   showRestarts(nameOf(site, clusters), restarts, baselineRestarts);
   if (idle !== undefined) showIdle(nameOf(site, clusters), idle, baselineIdle);
+  return restarts;
 }
 
 /**
@@ -221,7 +233,8 @@ export async function measureMembers(
       createMembers(site, added, Math.max(1, Math.round(count * added / total)), clusters);
     if (BASELINE !== undefined && clusters.size === 0) {
       clusters = await create();
-      await compareReleases(site, launcher, clusters);
+      const restarts = await compareReleases(site, launcher, clusters);
+      if (only === "overload") await measureOverload(site, clusters, restarts);
       continue;
     }
     clusters = await watchGrowth(site, launcher, clusters, () => measureCreation(site, create));

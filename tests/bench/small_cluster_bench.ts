@@ -3,7 +3,8 @@
 /**
  * Measures how long a label and a kubelet flag take to reach three control planes and three workers,
  * with the default timers and machines at their real pace. The cluster skips the probes, so the flag
- * has no canary.
+ * has no canary. The size is the number of workers. With a baseline, give one: the run then exceeds
+ * the default time limit.
  *
  * @module
  */
@@ -16,9 +17,9 @@ import { createResource } from "../support/server_process.ts";
 import { sized } from "./figures.ts";
 import { untilAll } from "./fleet_client.ts";
 import { secondsSince } from "./fleet_site.ts";
-import { CLUSTER, compare, type Figure, goal, startCluster } from "./rollout_site.ts";
+import { CLUSTER, compare, type Figure, goal, readSizes, startCluster } from "./rollout_site.ts";
 
-const SET_SIZE = sized(3, 1);
+const CONTROL_PLANES = sized(3, 1);
 const ROLLOUT_MS = 5 * 60_000;
 
 /** Each patch with a word that shows it in a configuration. */
@@ -31,11 +32,11 @@ const PATCHES = [
   },
 ];
 
-async function measure(program: string): Promise<Figure[]> {
+async function measure(program: string, workers: number): Promise<Figure[]> {
   await using cleanup = new AsyncDisposableStack();
   const { state } = await startCluster(cleanup, program, {
-    controlPlanes: SET_SIZE,
-    workers: SET_SIZE,
+    controlPlanes: CONTROL_PLANES,
+    workers,
     speed: sized(1, 50),
   });
   await createResource(state, ClusterMaintenance, CLUSTER, { skippedProbes: ["container"] });
@@ -47,10 +48,14 @@ async function measure(program: string): Promise<Figure[]> {
       ClusterMachineConfigStatus,
       (spec) => spec.redactedCurrentMachineConfig.includes(word) && !spec.gate,
     );
-    await untilAll(state, hasPassed, 2 * SET_SIZE, AbortSignal.timeout(ROLLOUT_MS));
-    figures.push([`${name} on ${SET_SIZE} + ${SET_SIZE} machines`, secondsSince(startMs), "s"]);
+    await untilAll(state, hasPassed, CONTROL_PLANES + workers, AbortSignal.timeout(ROLLOUT_MS));
+    figures.push([
+      `${name} on ${CONTROL_PLANES} + ${workers} machines`,
+      secondsSince(startMs),
+      "s",
+    ]);
   }
   return figures;
 }
 
-await compare([measure]);
+await compare(readSizes(sized(3, 1)).map((workers) => (program) => measure(program, workers)));
