@@ -148,6 +148,14 @@ stackTest("S57: runs succeed, with each task executed once, while", async (stack
   };
   const logged = (text: string) =>
     until(`the log says "${text}"`, () => logs.some((line) => line.includes(text)));
+  // On a busy host, the Keeper whose log is not captured may have taken over all runs.
+  const aRunRetries = () =>
+    until(
+      "a run retries",
+      async () =>
+        (await sql`select from runs where status = 'applying' and waiting like 'trying again:%'`)
+          .count,
+    );
 
   for (let turn = 0; turn < Number(Deno.env.get("ROUNDS") ?? 1); turn++) {
     if (turn > 0) {
@@ -168,13 +176,12 @@ stackTest("S57: runs succeed, with each task executed once, while", async (stack
           () =>
             underLoad(`${name}-${harm}-${turn}`, 6, async () => {
               await services[name][harm]();
-              await logged(
-                name === "vault"
-                  ? "run interrupted"
-                  : name === "redis" || harm === "kill"
+              const noticed = name === "vault" ? aRunRetries() : logged(
+                name === "redis" || harm === "kill"
                   ? "has lost its connection to PostgreSQL or Redis"
                   : "failed to renew",
-              ).finally(() => services[name][heal]());
+              );
+              await noticed.finally(() => services[name][heal]());
               await until("PostgreSQL answers", () => sql`select 1`.catch(() => false));
             }),
         );
