@@ -53,7 +53,7 @@ import {
 } from "./replicas.ts";
 import { listRequests, readRolloutNodes, REQUEST_SOURCES } from "./requests.ts";
 import { hasSameKeys } from "./rollout_workloads.ts";
-import { lacksPods } from "./tracking.ts";
+import { needsDesiredReplicas } from "./tracking.ts";
 import { isBlocked } from "./decision.ts";
 
 /** The external dependencies of this controller. */
@@ -139,10 +139,12 @@ export async function readPodsFor(
   list: ListObjects,
 ): Promise<ClusterPods> {
   const cluster = await readClusterPods(list);
-  const isReplicaMissing = stored?.rollouts.some(({ workloads }) =>
-    workloads.some((record) => lacksPods({ record, pods: cluster.replicas.get(record.name) ?? [] }))
+  const needsDesired = stored?.rollouts.some(({ workloads }) =>
+    workloads.some((record) =>
+      needsDesiredReplicas({ record, pods: cluster.replicas.get(record.name) ?? [] })
+    )
   );
-  return isReplicaMissing ? { ...cluster, desired: await readDesiredReplicas(list) } : cluster;
+  return needsDesired ? { ...cluster, desired: await readDesiredReplicas(list) } : cluster;
 }
 
 function isWaiting({ stage }: DrainRequest): boolean {

@@ -282,11 +282,16 @@ function placeAmong(
 ): Pick<NodeFacts, "otherReboots" | "mustDefer"> {
   const earlier = entries.slice(0, entries.indexOf(entry));
   const reboots = (other: Entry): boolean => other !== entry && rebooting.has(other.request.node);
-  const isDraining = (other: Entry): boolean =>
-    !isDisrupted(other) && other.drain.state !== State.STOPPED;
-  const staysDeferred = entry.drain.state === State.DEFERRED && earlier.some(isDraining);
+  // Also behind a stopped drain: that one would take a new cordon for a promise of room, and go on.
+  const staysDeferred = entry.drain.state === State.DEFERRED && !earlier.every(isDisrupted);
   const mustDefer = staysDeferred || earlier.some(({ needsRoom }) => needsRoom);
-  if (earlier.some(reboots)) return { otherReboots: "earlier", mustDefer };
+  // Such a node has reserved room for its pods already.
+  const isCordonedFirst = ({ request, drain }: Entry): boolean =>
+    request.kind === "reboot" && drain.state === State.WAITING &&
+    (request.stage !== "suspended" || entry.request.stage === "suspended");
+  if (earlier.some(reboots) || earlier.some(isCordonedFirst)) {
+    return { otherReboots: "earlier", mustDefer };
+  }
   return { otherReboots: entries.some(reboots) ? "later" : "none", mustDefer };
 }
 

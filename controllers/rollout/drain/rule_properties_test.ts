@@ -8,6 +8,15 @@ import { seeds } from "../../../lib/base/testing_seed.ts";
 import { type App, TestCluster } from "./testing_cluster.ts";
 import { type TestOperation, TestRollout } from "./testing_rollout.ts";
 
+const FIXED_SEEDS = [
+  // A paused reboot lacks the room that an earlier, still uncordoned node has reserved.
+  119159772,
+  // A node is deferred behind a drain that then stops.
+  900001,
+  // The only pod on one node is not created again, and the other two share a node.
+  900308,
+];
+
 const KINDS = [
   "stateless",
   "stateless",
@@ -81,7 +90,7 @@ function property(
   check: (scenario: Scenario) => Promise<void>,
 ): void {
   Deno.test(name, async () => {
-    for (const seed of seeds(15, 400)) {
+    for (const seed of [...FIXED_SEEDS, ...seeds(15, 400)]) {
       const scenario = draw(seed, operations);
       await check(scenario).catch((error) => {
         const { operation, parallelism, status, cluster: { apps, cpus, nodes, pods } } =

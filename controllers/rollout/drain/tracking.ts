@@ -103,9 +103,27 @@ export function needsReadyReplica(
     : desired > 1;
 }
 
+/** Whether the desired number of replicas must tell a lost pod from a scale-down. */
+export function needsDesiredReplicas(workload: Workload): boolean {
+  return hasTooFewPods(workload) || hasShrunkToOneNode(workload);
+}
+
 /** Whether a workload has fewer pods than the rule relies on. */
-export function lacksPods({ record, pods }: Workload): boolean {
+function lacksPods(workload: Workload, context: RolloutContext): boolean {
+  return hasTooFewPods(workload) || lacksPodOfOtherNode(workload, context);
+}
+
+function hasTooFewPods({ record, pods }: Workload): boolean {
   return pods.length < Math.max(record.expectedReady, record.isReplicated ? 2 : 0);
+}
+
+function hasShrunkToOneNode({ record, pods }: Workload): boolean {
+  return record.isSpread && countNodes(pods) === 1;
+}
+
+function lacksPodOfOtherNode(workload: Workload, { cluster }: RolloutContext): boolean {
+  const desired = cluster.desired?.get(workload.record.name) ?? 0;
+  return hasShrunkToOneNode(workload) && workload.pods.length < desired;
 }
 
 /** Names the awaited replica and its error. */
@@ -116,7 +134,7 @@ export function describeAwaited(workload: Workload, context: RolloutContext): st
     if (workload.record.awaitedPod === TERMINATING) {
       return `an evicted pod of ${name} has not terminated`;
     }
-    return lacksPods(workload)
+    return lacksPods(workload, context)
       ? `${name} has not replaced a pod`
       : `no replica of ${name} has stayed ready on a changed node yet`;
   }
@@ -145,7 +163,8 @@ function trackReplicas(
   const lasting = steady.filter((pod) =>
     Math.abs(nowMs - pod.readyChangedMs) >= pod.detectionMs + STAYS_READY_MS
   );
-  const mayLackPods = returning.size > 0 || cluster.terminating.has(record.name);
+  const mayLackPods = returning.size > 0 || cluster.terminating.has(record.name) ||
+    lacksPodOfOtherNode({ record, pods }, context);
   const isOnOneNode = ready.length > 1 && countNodes(pods) === 1 && !mayLackPods;
   return {
     isReplicated: record.isReplicated || lasting.length > 1,
@@ -187,7 +206,7 @@ function identifyAwaited(workload: Workload, context: RolloutContext): string {
   const { cluster, returning } = context;
   const pod = findAwaitedPod(workload, context);
   if (pod === undefined) {
-    if (!lacksPods(workload)) return "";
+    if (!lacksPods(workload, context)) return "";
     return cluster.terminating.has(workload.record.name) ? TERMINATING : MISSING;
   }
   const awaitsNode = pod.node === "" ? returning.size > 0 : returning.has(pod.node);
