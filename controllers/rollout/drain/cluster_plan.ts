@@ -244,7 +244,7 @@ function decideNodes(
     };
     const records = pass.records.getOrInsertComputed(
       rollout,
-      () => updateWorkloads(sources, context),
+      () => updateWorkloads({ ...sources, takesNodesDown: !isInPlace(request) }, context),
     );
     const workloads = [...records.values()].map((record) => ({
       record,
