@@ -34,7 +34,8 @@ const PATCH = "machine: {network: {extraHostEntries: [{ip: 192.0.2.7, aliases: [
 
 const IS_AVAILABLE: Goal = {
   type: MachineStatus,
-  holds: ({ metadata }) => LABEL_READY_TO_USE in metadata.labels,
+  holds: (raw) =>
+    LABEL_READY_TO_USE in raw.metadata.labels && raw.decode(MachineStatus.schema).maintenance,
 };
 
 const random = seededRandom(SEED);
