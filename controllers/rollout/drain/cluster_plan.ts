@@ -286,9 +286,12 @@ function placeAmong(
   const staysDeferred = entry.drain.state === State.DEFERRED && !earlier.every(isDisrupted);
   const mustDefer = staysDeferred || earlier.some(({ needsRoom }) => needsRoom);
   // Such a node has reserved room for its pods already.
-  const isCordonedFirst = ({ request, drain }: Entry): boolean =>
-    request.kind === "reboot" && drain.state === State.WAITING &&
-    (request.stage !== "suspended" || entry.request.stage === "suspended");
+  const isCordonedFirst = (other: Entry): boolean => {
+    const isWaitingReboot = other.request.kind === "reboot" && isOpen(other) &&
+      other.drain.state === State.WAITING;
+    const isHeldAlone = other.request.stage === "suspended" && entry.request.stage !== "suspended";
+    return isWaitingReboot && !isHeldAlone;
+  };
   if (earlier.some(reboots) || earlier.some(isCordonedFirst)) {
     return { otherReboots: "earlier", mustDefer };
   }
