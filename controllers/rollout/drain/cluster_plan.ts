@@ -282,10 +282,10 @@ function placeAmong(
 ): Pick<NodeFacts, "otherReboots" | "mustDefer"> {
   const earlier = entries.slice(0, entries.indexOf(entry));
   const reboots = (other: Entry): boolean => other !== entry && rebooting.has(other.request.node);
-  // Also behind a stopped drain: that one would take a new cordon for a promise of room, and go on.
+  // Also behind a stopped drain: this node's cordon would restart that drain, and both would loop.
   const staysDeferred = entry.drain.state === State.DEFERRED && !earlier.every(isDisrupted);
   const mustDefer = staysDeferred || earlier.some(({ needsRoom }) => needsRoom);
-  // Such a node has reserved room for its pods already.
+  // An earlier reboot reserves room for its pods even before its node is cordoned.
   const isCordonedFirst = (other: Entry): boolean => {
     const isWaitingReboot = other.request.kind === "reboot" && isOpen(other) &&
       other.drain.state === State.WAITING;

@@ -18,6 +18,8 @@ const FIXED_SEEDS = [
   // A removal begins on the node on which an earlier removal's replacement is starting.
   9633,
   10181,
+  // Moved pods fill the only other node, so the rollout must stop.
+  21746,
 ];
 
 const KINDS = [
@@ -122,7 +124,7 @@ function property(
   });
 }
 
-property("a harmless change keeps a replica, never stops, and leaves no taint", [
+property("a harmless change keeps a replica, stops only for lack of room, and leaves no taint", [
   "patch",
   "kubernetes",
   "reboot",
@@ -131,10 +133,9 @@ property("a harmless change keeps a replica, never stops, and leaves no taint", 
 ], async (scenario) => {
   const { rollout } = scenario;
   await rollout.run(40);
-  if (isOutOfRoom(scenario)) return;
   const { nodes, evicted } = rollout.cluster;
-  ok(rollout.isDone, "the rollout hangs");
-  deepStrictEqual([...rollout.stops], []);
+  ok(rollout.isDone || isOutOfRoom(scenario), "the rollout hangs");
+  deepStrictEqual([...rollout.stops], rollout.isDone ? [] : ["ReplicaNotReady"]);
   ok(!nodes.some(({ isTainted }) => isTainted));
   const losesState = evicted.some(({ app }) =>
     app.kind !== "stateless" && app.kind !== "onePerNode"
