@@ -26,6 +26,8 @@ export interface Replica extends PlacementPod {
   readonly readyChangedMs: number;
   /** How long it took to become ready, or may take according to its probes. */
   readonly startMs: number;
+  /** How long it may take according to its probes. */
+  readonly declaredStartMs: number;
   /** How long its readiness probe needs to notice a failure. */
   readonly detectionMs: number;
   readonly hasRestarted: boolean;
@@ -151,18 +153,22 @@ function conditionOf(status: unknown, type: string): Tree {
 
 function readTimes(
   { metadata, spec, status }: Tree,
-): Pick<Replica, "readyChangedMs" | "startMs" | "detectionMs"> {
+): Pick<Replica, "readyChangedMs" | "startMs" | "declaredStartMs" | "detectionMs"> {
   const timeOf = (value: unknown): number => Date.parse(asText(value)) || 0;
   const readyChangedMs = timeOf(conditionOf(status, "Ready").lastTransitionTime);
   const observedMs = readyChangedMs -
     timeOf(valueAt(status, "startTime") ?? valueAt(metadata, "creationTimestamp"));
   const containers = asTrees(valueAt(spec, "containers"));
-  const declaredMs = containers.map(({ startupProbe, readinessProbe }) =>
-    delayMsOf(startupProbe) + failureMsOf(startupProbe) + delayMsOf(readinessProbe)
+  const declaredStartMs = Math.max(
+    0,
+    ...containers.map(({ startupProbe, readinessProbe }) =>
+      delayMsOf(startupProbe) + failureMsOf(startupProbe) + delayMsOf(readinessProbe)
+    ),
   );
   return {
     readyChangedMs,
-    startMs: Math.max(0, observedMs < MAX_START_MS ? observedMs : 0, ...declaredMs),
+    startMs: Math.max(observedMs < MAX_START_MS ? observedMs : 0, declaredStartMs),
+    declaredStartMs,
     detectionMs: Math.max(
       0,
       ...containers.map(({ readinessProbe }) => failureMsOf(readinessProbe)),

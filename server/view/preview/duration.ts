@@ -19,7 +19,7 @@ const WORK_MS = {
   apply: { controlPlane: 30_000, worker: 10_000 },
   kubernetes: { controlPlane: 35_000, worker: 15_000 },
   reboot: { controlPlane: 120_000, worker: 120_000 },
-  upgrade: { controlPlane: 180_000, worker: 180_000 },
+  upgrade: { controlPlane: 140_000, worker: 140_000 },
 } as const;
 
 /** What a machine does in its turn. */

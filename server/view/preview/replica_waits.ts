@@ -15,6 +15,9 @@ import { STAYS_READY_MS } from "../../../controllers/safety/timers.ts";
 /** The assumed time for a taint or a cordon, an eviction and the scheduler, in ms. */
 const EVICTION_MS = 5_000;
 
+/** Pods that are created closer together may become ready at the same probe, in ms. */
+const DIFFERENT_AGE_MS = 10_000;
+
 /** The drains whose waits are estimated. */
 interface Drains extends Pick<DrainRequest, "kind"> {
   readonly nodes: ReadonlySet<string>;
@@ -57,12 +60,25 @@ export function estimateReplicaWaitMs(
 /** The fastest replica counts, because a pod that has recovered from an outage looks like a slow one. */
 function replacementMsOf({ record }: Workload, { replicas }: ClusterPods): number {
   const ready = replicas.get(record.name)?.filter(({ isReady }) => isReady) ?? [];
-  return EVICTION_MS + Math.min(...ready.map(startMsOf)) + STAYS_READY_MS;
+  const estimate = haveRecoveredTogether(ready) ? assumeStartMs : startMsOf;
+  return EVICTION_MS + Math.min(...ready.map(estimate)) + STAYS_READY_MS;
 }
 
-/** A startup probe gives only an upper limit, so the pod's last start counts if it is known. */
-function startMsOf({ readyChangedMs, createdMs, startMs }: Replica): number {
-  const observedMs = readyChangedMs - createdMs;
+/** Replicas of different ages that became ready at one time have waited for a dependency. */
+function haveRecoveredTogether(replicas: readonly Replica[]): boolean {
+  const spanOf = (times: readonly number[]): number => Math.max(...times) - Math.min(...times);
+  const createdMs = spanOf(replicas.map((pod) => pod.createdMs));
+  const readyMs = spanOf(replicas.map((pod) => pod.readyChangedMs));
+  return createdMs >= DIFFERENT_AGE_MS && readyMs < createdMs / 4;
+}
+
+function startMsOf(pod: Replica): number {
+  const observedMs = pod.readyChangedMs - pod.createdMs;
   const isKnown = observedMs >= 0 && observedMs < MAX_START_MS;
-  return isKnown ? Math.min(observedMs, startMs) : startMs / 2;
+  return isKnown ? Math.min(observedMs, pod.startMs) : assumeStartMs(pod);
+}
+
+/** A startup probe gives only an upper limit. */
+function assumeStartMs({ declaredStartMs }: Replica): number {
+  return declaredStartMs / 2;
 }

@@ -41,3 +41,22 @@ Deno.test("a replica that has recovered from an outage does not count as a slow 
   };
   strictEqual(await estimate([2_000, 400_000, 400_000]), await estimate([2_000, 2_000, 2_000]));
 });
+
+Deno.test("replicas of different ages that recovered together do not count as slow starters", async () => {
+  const estimate = async (readyAtMs: (createdMs: number) => number): Promise<number> => {
+    const cluster = new TestCluster(NODES, 8, [{ name: "web", nodes: NODES }], () => 0);
+    const firstMs = cluster.nowMs;
+    cluster.advance(600_000);
+    cluster.pods.forEach((pod, at) =>
+      Object.assign(pod, {
+        createdMs: firstMs + at * 20_000,
+        readyChangedMs: firstMs + readyAtMs(at * 20_000),
+      })
+    );
+    const pods = await readClusterPods((path) => Promise.resolve(cluster.list(path)));
+    return estimateReplicaWaitMs(pods, { kind: "reboot", nodes: new Set(NODES), exempt: [] }, 1);
+  };
+  const quickMs = await estimate((createdMs) => createdMs);
+  strictEqual(await estimate(() => 300_000), quickMs);
+  strictEqual(await estimate((createdMs) => createdMs + 300_000), quickMs + 3 * 300_000);
+});
