@@ -2,6 +2,7 @@
 
 /** Parses and redacts machine configurations. @module */
 
+import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { codeOf } from "../../lib/base/errors.ts";
 import { type ConfigDocument, parseDocuments } from "../../talos/config/documents.ts";
@@ -13,11 +14,17 @@ import { secretsHeaderOf } from "../../talos/config/secret_values.ts";
 /** Every reconcile of a machine with a pending change needs the same redacted text again. */
 const REDACTED = new WeakMap<Uint8Array, string>();
 
+/** The workers of a set mostly have equal configurations, and each copy is decoded again after a GC. */
+const REDACTED_BY_HASH = new Map<string, string>();
+const MAX_HASHES = 64;
+
 /** Redacts the secrets of a configuration. Returns an empty string if it cannot be parsed. */
 export function redactedText(config: Uint8Array): string {
-  const text = REDACTED.get(config) ?? redact(config);
-  REDACTED.set(config, text);
-  return text;
+  return REDACTED.getOrInsertComputed(config, () => {
+    if (REDACTED_BY_HASH.size >= MAX_HASHES) REDACTED_BY_HASH.clear();
+    const hash = createHash("sha256").update(config).digest("hex");
+    return REDACTED_BY_HASH.getOrInsertComputed(hash, () => redact(config));
+  });
 }
 
 /** Redacts a machine's text, which has the values of secrets where the generated one has them. */

@@ -33,6 +33,7 @@ import { hasOwnFailure, nextObservation, type ObservationFacts } from "./observa
 import { HEALTH_POLL_MS, HEALTH_SOURCES, type HealthPorts, type Observing } from "../gate/gate.ts";
 import { isTalosReady } from "../gate/return_plan.ts";
 import { createAlarms } from "./alarms.ts";
+import { areOthersReady } from "./other_nodes.ts";
 import { isFailedPhase } from "./phases.ts";
 import { SESSION } from "./verdict.ts";
 import { regressions } from "../../safety/evidence/checks.ts";
@@ -342,7 +343,7 @@ async function extendHistory(
     pods,
     isKubeletUnhealthy: kubelet?.isHealthy === false,
     // After the gate, the other Nodes may have the same change.
-    areOthersReady: isAfterGate(stage) || areOthersReady(nodename, facts),
+    areOthersReady: isAfterGate(stage) || areOthersReady(nodename, facts.kubernetes?.spec.nodes),
   };
   const hadFailed = isFailedPhase(facts.observation?.phase) || facts.gateFailure !== undefined;
   const history = advanceHistory(before, sample, {
@@ -355,11 +356,6 @@ async function extendHistory(
     nowMs,
   });
   return { ...history, key, exitsReadMs: readsExits ? nowMs : exitsReadMs };
-}
-
-function areOthersReady(own: string | undefined, { kubernetes }: Facts): boolean {
-  const others = kubernetes?.spec.nodes.filter(({ nodename }) => nodename !== own);
-  return others !== undefined && 2 * others.filter(({ ready }) => ready).length >= others.length;
 }
 
 /** The time until the next observation; infinite if only an event makes one due. */

@@ -29,6 +29,7 @@ import { ANNOTATION_WAS_READY, LABEL_CONNECTED } from "../../../resources/labels
 import { needsSlot, REPAIR_PURPOSE } from "../../../resources/maintenance/cluster_repair_status.ts";
 import { findHold, type HeldChange, type Hold } from "../../../resources/maintenance/hold.ts";
 import type { KubernetesRolloutSpec_Step } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
+import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { machinesOfStep } from "../../../resources/kubernetes/upgrade.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 
@@ -121,7 +122,7 @@ function listMembers(
     byId(inputs.upgrades),
     byId(inputs.nodes),
   ];
-  const held = new Map(inputs.stored?.spec.slots.map(({ machine, purpose }) => [machine, purpose]));
+  const held = new Map(inputs.stored?.spec.slots.map((slot) => [slot.machine, slot]));
   const waiting = new Set(inputs.budget?.spec.waits.map(({ machine }) => machine));
   const hasYielded = inputs.statuses.some(({ spec }) => !spec.gate && needsRebootStill(spec));
   const rebootFree = new Set(
@@ -135,7 +136,7 @@ function listMembers(
     const { id } = metadata;
     const [config, upgrade] = [statuses.get(id)?.spec, upgrades.get(id)?.spec];
     const [summary, node] = [summaries.get(id), nodes.get(id)?.metadata];
-    const { gate, returnedSlot: returned } = (held.get(id) === "upgrade" ? upgrade : config) ?? {};
+    const { gate, returnedSlot: returned } = (held.get(id)?.purpose === "upgrade" ? upgrade : config) ?? {};
     const isLeaving = isBeingRemoved(metadata, node);
     const maySkipLostWorker = gate === GateState.LOST && !hasEtcd && maySkip(id);
     const configVersion = String(configs.get(id)?.metadata.version ?? "");
@@ -168,7 +169,7 @@ function listMembers(
   const isChangeDue = members.some(({ slotRequest, hold }) => slotRequest && hold === undefined);
   return members.map((each) => {
     const { id } = each;
-    const member = withRepair(each, inputs, { nowMs, isChangeDue });
+    const member = withRepair(each, held.get(id), inputs, { nowMs, isChangeDue });
     const findChange = () => findWaveChange(configs.get(id), statuses.get(id));
     return hasWaves(set, inputs.policy) && !member.purpose ? { ...member, findChange } : member;
   });
@@ -217,10 +218,11 @@ function requestOf(
  */
 function withRepair(
   member: SlotMember,
+  slot: MachineSlot | undefined,
   inputs: SlotInputs,
   { nowMs, isChangeDue }: { readonly nowMs: number; readonly isChangeDue: boolean },
 ): SlotMember {
-  const { holds, repairs, stored, summaries, disruptions } = inputs;
+  const { holds, repairs, summaries, disruptions } = inputs;
   const yields = () =>
     findById(summaries, member.id)?.spec.degradedSince &&
     findById(disruptions, member.id)?.spec.step !== Step.READY &&
@@ -228,7 +230,6 @@ function withRepair(
   const open = repairs?.spec.cases.find((each) =>
     each.machine === member.id && needsSlot(each) && !yields()
   );
-  const slot = stored?.spec.slots.find(({ machine }) => machine === member.id);
   if (slot?.purpose === REPAIR_PURPOSE) {
     return { ...member, returned: open === undefined ? slot.number : undefined };
   }

@@ -55,7 +55,7 @@ export interface SlotState {
   readonly slot: MachineSlot | undefined;
   /** The slot under which the machine was last changed, while the set's rollout is stopped. */
   readonly stoppedSlot?: MachineSlot | undefined;
-  /** The other machines of the set that hold a slot. A change of them causes no reconcile. */
+  /** The first few other machines of the set that hold a slot. A change of them causes no reconcile. */
   readonly others: readonly string[];
   /** No other slot of the set is older than its own. */
   readonly isOldest?: boolean;
@@ -76,6 +76,9 @@ export interface SlotState {
   /** For the holds that depend on the time. */
   readonly holds?: HoldState;
 }
+
+/** A wave may have hundreds of slots, and each of their holders reads this input at every step. */
+const MAX_OTHERS = 8;
 
 const LEAVING = EngineReason.NotApplicable("the machine is leaving its cluster");
 
@@ -141,7 +144,7 @@ export function slotStateOf<T extends SlotUser>(statusType: T, purpose: SlotPurp
       joinsEtcd: isControlPlane && holds.cluster !== undefined &&
         bootstrap?.spec.bootstrapped === true,
       slot: slot && { ...slot, tolerated: toleratedOf(slot) },
-      others: slots.map(({ machine }) => machine).filter((machine) => machine !== id),
+      others: slots.slice(0, MAX_OTHERS).map(({ machine }) => machine).filter((machine) => machine !== id),
       ...slot?.wave && { isOldest: slot === slots[0] },
       blocker: blockerOf(ofSet?.spec),
       clusterLock: findHold(holds, "modify")?.blocker,

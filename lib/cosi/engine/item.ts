@@ -48,7 +48,7 @@ export interface ItemResult {
  * would otherwise run at each step of each of them, which makes a rollout quadratic.
  */
 export function throttleMsOf({ reads = 0 }: ItemResult): number {
-  return reads < 500 ? 0 : Math.min(Math.round(reads / 4), 2_000);
+  return reads < 500 ? 0 : Math.min(Math.round(reads / 4), 5_000);
 }
 
 /** The dependencies of an {@linkcode Item}. */
