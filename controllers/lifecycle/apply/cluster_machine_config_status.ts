@@ -23,11 +23,7 @@ import {
 import { type Plan, wait } from "../../../lib/cosi/plan.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
-import {
-  GateState,
-  SlotRequest,
-  TrialStep,
-} from "../../../proto/gen/batuta/controller_state_pb.ts";
+import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import {
@@ -63,7 +59,6 @@ import { findApplyBlocker, isSlotOutdated, outgrowsWave, planApply } from "./app
 import { findInPlaceYield, IN_PLACE_DRAIN, withdrawInPlaceDrain } from "./in_place_drain.ts";
 import type { ApplyFacts } from "./apply_steps.ts";
 import { type ConfigAction, kept } from "../config_facts.ts";
-import { isSameConfig } from "../../config/config_text.ts";
 import {
   createInstallCheck,
   type ImagePorts,
@@ -75,10 +70,8 @@ import {
   planInstalled,
   RESTORED_INSTALL_HOLD,
 } from "../install/installation_gate.ts";
-import { isTrialInEffect, type TrialAnswer } from "./trial_plan.ts";
 import { type HealthPorts } from "../../rollout/gate/gate.ts";
 import { storedCondition } from "../../safety/evidence/condition.ts";
-import { changesNetwork } from "../../../talos/config/effects/settings.ts";
 import type { ProbeCalls } from "../../../talos/probes.ts";
 import { ADMISSION, withProbes } from "../../rollout/verification/admission.ts";
 import { type ImportFacts, planImport, readRunningConfig } from "./adoption_plan.ts";
@@ -104,7 +97,7 @@ import {
   runFinalCheck,
   UNCHECKED,
 } from "../../rollout/disruption/final_check.ts";
-import { applyInTryMode, isSilence, TRIAL_CALL_MS } from "./try_mode_calls.ts";
+import { applyInTryMode, readTryModeConfig } from "./try_mode_calls.ts";
 import { apply, type ApplyPort, tryConfig } from "./apply_calls.ts";
 import {
   createDiskCheck,
@@ -195,6 +188,9 @@ const INPUTS = {
   ),
 };
 
+/** Above the observer's, which otherwise takes a busy server's time to poll workers that have passed. */
+const CONCURRENCY = 256;
+
 /** Creates the controller. Its finalizer keeps a ClusterMachine until the machine is reset. */
 export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): Controller {
   const checkImage = createInstallCheck(ports);
@@ -204,6 +200,7 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
     inputs: INPUTS,
     output: ClusterMachineConfigStatus,
     plansTeardown: true,
+    concurrency: CONCURRENCY,
     gather: async (machine, reader, options) => ({
       stage: options.inputs.live?.stage,
       running: isLeaving(machine, options.inputs) ? undefined : await readRunningConfig(
@@ -221,7 +218,12 @@ export function clusterMachineConfigStatusController(ports: ConfigStatusPorts): 
       unexpectedConfig: isLeaving(machine, options.inputs)
         ? undefined
         : await readUnexpectedConfig(ports.talos, options.inputs, options.signal),
-      trialAnswer: await readTryModeConfig(ports.talos, ports.clock.nowMs(), options),
+      trialAnswer: await readTryModeConfig(
+        ports.talos,
+        ports.clock.nowMs(),
+        options.inputs,
+        options.signal,
+      ),
       ...await checkHealth(ports, machine, reader, options),
       nodeChange: await findNodeChange(machine, options.inputs, reader),
       isBroken: options.inputs.summary !== undefined &&
@@ -351,50 +353,4 @@ function isLeaving(
 function silentSince({ summary }: FactsOf<typeof INPUTS>): number | undefined {
   const since = summary?.spec.silentSince;
   return since && instantMs(since);
-}
-
-/**
- * Reads the active configuration of a machine in try mode, after it has resolved the names that it
- * resolved before. Other machines are not called.
- */
-async function readTryModeConfig(
-  talos: ConfigPort,
-  nowMs: number,
-  options: GatherOptions<typeof INPUTS>,
-): Promise<TrialAnswer> {
-  const { inputs: { current, config, target, live, admission: { lookups = [] } }, signal } =
-    options;
-  const trial = current?.spec.trial;
-  if (
-    trial === undefined || trial.step === TrialStep.UNDONE || target === undefined ||
-    live === undefined
-  ) {
-    return "none";
-  }
-  const isEarly = !isTrialInEffect(trial, nowMs);
-  try {
-    // The lookups come first: after a rollback they would succeed with the old configuration.
-    const failures = isEarly
-      ? []
-      : await Promise.all(lookups.map((host) => talos.probeDns(target, host, { signal })));
-    const present = await talos.readConfiguration(target, { signal, timeoutMs: TRIAL_CALL_MS });
-    if (present === undefined) return "none";
-    const wanted = new TextDecoder().decode(config?.spec.data);
-    const isWanted = current?.spec.preRebootBootId
-      ? !changesNetwork(present, wanted)
-      : isSameConfig(present, wanted);
-    if (!isWanted) return "other";
-    if (isEarly) return "early";
-    if (failures.some(Boolean)) return "unresolved";
-    // A firewall or a sysctl can refuse new connections while the open one continues to work.
-    const again = await talos.readConfiguration(target, {
-      signal,
-      timeoutMs: TRIAL_CALL_MS,
-      onNewConnection: true,
-    });
-    return again === present ? "wanted" : "other";
-  } catch (error) {
-    if (!isSilence(error)) throw error;
-    return "none";
-  }
 }
