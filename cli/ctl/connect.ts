@@ -65,6 +65,9 @@ export async function loginOf(server: string, options: ConnectOptions): Promise<
   return { ...login, ca };
 }
 
+/** A command may open several connections, and prints the server's warning once. */
+let lastWarning: string | undefined;
+
 /**
  * Connects and trusts the CA certificates in `ca` (PEM); the caller closes the channel.
  *
@@ -79,7 +82,6 @@ export async function connectTo(
 ): Promise<Channel> {
   const target = parseEndpoint(server);
   const { hostname, port, secure } = target;
-  let lastWarning: string | undefined;
   const channel = createChannel({
     dial: (signal) => dial(target, ca, signal),
     authority: formatHostPort({ host: hostname, port }),

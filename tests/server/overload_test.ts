@@ -21,12 +21,14 @@ Deno.test("a server that hardly runs reports an overload and stale statuses, unt
     Deno.kill(server.pid, "SIGCONT");
   };
   await within(DEADLINE_MS, "the overload is reported", () => stall().then(isOverloaded));
-  const [[code, list], [, doctor]] = await Promise.all([
+  const [[code, list], [, doctor], [, explained]] = await Promise.all([
     ctl(server, "get", "clusters"),
     ctl(server, "doctor", "-o", "json"),
+    ctl(server, "explain"),
   ]);
   strictEqual(code, 0);
   match(list, /Warning: the server is overloaded, so its statuses may be stale/);
+  strictEqual(explained.match(/Warning: the server is overloaded/g)?.length, 1);
   match(doctor, /"ServerOverloaded"/);
   await within(DEADLINE_MS, "the overload has ended", async () => !await isOverloaded());
   doesNotMatch((await ctl(server, "doctor"))[1], /overloaded/);

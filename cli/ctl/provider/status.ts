@@ -107,7 +107,7 @@ export async function runProviderStatus(id: string, options: Options): Promise<v
   await withState(options, async (state) => {
     await requireProvider(state, id);
     const trouble = (await reasonsOf(state, InfraProvider)).get(id);
-    if (trouble !== undefined) console.error(`batuta: provider "${id}": ${trouble}`);
+    if (trouble !== undefined) console.error(`batuta: ${trouble}`);
     const labels = (await findResource(state, InfraProviderStatus, id))?.metadata.labels ?? {};
     const print = LABEL_STATIC_PROVIDER in labels ? printMachines : printRequests;
     await print(state, selectionOf({ [LABEL_INFRA_PROVIDER_ID]: id }), options.output);
