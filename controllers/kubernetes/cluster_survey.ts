@@ -3,22 +3,35 @@
 /** Stores the survey of each cluster, for automatic presets and for `doctor`. @module */
 
 import type { KubernetesApi } from "../../adapters/kubernetes/api.ts";
+import type { Clock } from "../../lib/base/clock.ts";
 import { type Controller, defineController } from "../../lib/cosi/controller.ts";
 import { narrowed, one, quiet } from "../../lib/cosi/inputs.ts";
 import type { Plan } from "../../lib/cosi/plan.ts";
+import { ClusterSurveySpec_Tool_Kind as ToolKind } from "../../proto/gen/batuta/survey_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { LoadBalancerStatus } from "../../resources/cluster/cluster_endpoint.ts";
 import { ClusterSurvey } from "../../resources/risk/cluster_survey.ts";
-import { surveyCluster } from "../safety/survey/survey.ts";
+import { type Survey, surveyCluster } from "../safety/survey/survey.ts";
 import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../shared/kubernetes_target.ts";
 
-/** A cluster's CNI settings, operators and tools are read at this interval. @limit Clusters */
+/** A cluster's CNI settings and operators are read at this interval. @limit Clusters */
 const SURVEY_MS = 5 * 60_000;
+/** A cluster's Deployments are searched for new tools at this interval. @limit Clusters */
+const TOOLS_MS = 60 * 60_000;
 const AFTER_FAILURE_MS = 30_000;
 
-export function clusterSurveyController(
-  { kubernetes }: { readonly kubernetes: Pick<KubernetesApi, "list"> },
-): Controller {
+/** Whether no correction by a user and no failed request awaits the next list of Deployments. */
+function isSettled(survey: Survey | undefined): boolean {
+  return survey !== undefined && Object.keys(survey.unchecked).length === 0 &&
+    survey.tools.every(({ kind }) => kind === ToolKind.GITOPS);
+}
+
+export function clusterSurveyController({ kubernetes, clock }: {
+  readonly kubernetes: Pick<KubernetesApi, "list">;
+  readonly clock: Pick<Clock, "nowMs">;
+}): Controller {
+  // The list of all Deployments can take megabytes, and may cross a metered link.
+  const toolsReadMs = new Map<string, number>();
   return defineController({
     name: "kubernetes.ClusterSurveyController",
     primary: Cluster,
@@ -32,11 +45,15 @@ export function clusterSurveyController(
     gather: async ({ metadata }, reader, { inputs: { current, balancer }, signal }) => {
       const target = await findKubernetesTarget(metadata.id, reader);
       if (target === undefined || !balancer?.spec.healthy) return { survey: current?.spec };
+      const ageMs = Math.abs(clock.nowMs() - (toolsReadMs.get(metadata.id) ?? -Infinity));
+      const keepsTools = ageMs < TOOLS_MS && isSettled(current?.spec);
       const survey = await surveyCluster(
         (path) => kubernetes.list(target, path, { signal }),
         current?.spec,
+        keepsTools,
       );
       signal.throwIfAborted();
+      if (!keepsTools) toolsReadMs.set(metadata.id, clock.nowMs());
       return { survey };
     },
     plan: (_cluster, { survey }): Plan<typeof ClusterSurvey> => {

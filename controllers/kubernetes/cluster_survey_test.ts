@@ -64,3 +64,20 @@ Deno.test("a detected preset outlasts a failing API, but not its operator", asyn
   deepStrictEqual(await refusalsAfter("unavailable"), HELD);
   deepStrictEqual(await refusalsAfter("notFound"), FREE);
 });
+
+Deno.test("Deployments are listed once an hour, and in every survey while a tool conflicts", async () => {
+  const world = createCluster(true);
+  const controller = clusterSurveyController(world.ports);
+  const toolsAfter = async (minutes: number, image: string): Promise<string | undefined> => {
+    world.nowMs += minutes * 60_000;
+    const deployment = { spec: { template: { spec: { containers: [{ image }] } } } };
+    world.ports.kubernetes.list = (_target, path) =>
+      Promise.resolve(path.endsWith("/deployments") ? [deployment] : []);
+    const survey = await reconcile(world, controller, ClusterSurvey, "c");
+    return survey?.spec.tools.map(({ name }) => name).join();
+  };
+  strictEqual(await toolsAfter(0, "example.org/argocd"), "Argo CD");
+  strictEqual(await toolsAfter(55, "example.org/tuppr"), "Argo CD");
+  strictEqual(await toolsAfter(5, "example.org/tuppr"), "tuppr");
+  strictEqual(await toolsAfter(5, "example.org/shop"), "");
+});

@@ -24,19 +24,21 @@ export type Survey = ClusterSurveySpec;
  * Surveys a cluster. A subject that cannot be read is `unchecked`, and keeps its `last` value.
  *
  * @param list Returns all objects at an API path. It throws a `CodedError`, with `notFound` for 404.
+ * @param keepsTools Keeps the `last` tools, which spares the list of all Deployments.
  */
 export async function surveyCluster(
   list: (path: string) => Promise<readonly Tree[]>,
   last?: Survey,
+  keepsTools = false,
 ): Promise<Survey> {
   const [configMaps, deployments, { presets, unchecked }] = await Promise.all([
     tryList(list, `/api/v1/configmaps?fieldSelector=metadata.name%3D${CILIUM_CONFIG}`),
-    tryList(list, "/apis/apps/v1/deployments"),
+    keepsTools ? undefined : tryList(list, "/apis/apps/v1/deployments"),
     detectPresets(list, last?.presets),
   ]);
   return create(ClusterSurveySpecSchema, {
     cilium: typeof configMaps === "string" ? last?.cilium : readCilium(configMaps),
-    tools: typeof deployments === "string" ? last?.tools ?? [] : readTools(deployments),
+    tools: typeof deployments === "object" ? readTools(deployments) : last?.tools ?? [],
     presets,
     unchecked: {
       ...typeof configMaps === "string" && { "Cilium's settings": configMaps },
