@@ -40,7 +40,8 @@ Deno.test("the page on git sources shows a sync, an invalid commit and a held de
 
   const names: HostNames = {
     // The lab has no accounts.
-    toLab: (script) => script.replace(EXAMPLE_URL, `${remote.url} --git-ca ca.pem`).replace("--account gitops", ""),
+    toLab: (script) =>
+      script.replace(EXAMPLE_URL, `${remote.url} --git-ca ca.pem`).replace("--account gitops", ""),
     toManual: (output) => output.replaceAll(remote.url, EXAMPLE_URL),
   };
   const page = readPages().find(({ file }) => file === FILE);

@@ -136,7 +136,8 @@ function listMembers(
     const { id } = metadata;
     const [config, upgrade] = [statuses.get(id)?.spec, upgrades.get(id)?.spec];
     const [summary, node] = [summaries.get(id), nodes.get(id)?.metadata];
-    const { gate, returnedSlot: returned } = (held.get(id)?.purpose === "upgrade" ? upgrade : config) ?? {};
+    const { gate, returnedSlot: returned } =
+      (held.get(id)?.purpose === "upgrade" ? upgrade : config) ?? {};
     const isLeaving = isBeingRemoved(metadata, node);
     const maySkipLostWorker = gate === GateState.LOST && !hasEtcd && maySkip(id);
     const configVersion = String(configs.get(id)?.metadata.version ?? "");

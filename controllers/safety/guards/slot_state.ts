@@ -144,7 +144,9 @@ export function slotStateOf<T extends SlotUser>(statusType: T, purpose: SlotPurp
       joinsEtcd: isControlPlane && holds.cluster !== undefined &&
         bootstrap?.spec.bootstrapped === true,
       slot: slot && { ...slot, tolerated: toleratedOf(slot) },
-      others: slots.slice(0, MAX_OTHERS).map(({ machine }) => machine).filter((machine) => machine !== id),
+      others: slots.slice(0, MAX_OTHERS).map(({ machine }) => machine).filter((machine) =>
+        machine !== id
+      ),
       ...slot?.wave && { isOldest: slot === slots[0] },
       blocker: blockerOf(ofSet?.spec),
       clusterLock: findHold(holds, "modify")?.blocker,
