@@ -4,11 +4,7 @@
 
 import { isExempt, takeBaseline } from "../../../controllers/rollout/drain/baseline.ts";
 import type { DrainRequest, Workload } from "../../../controllers/rollout/drain/facts.ts";
-import {
-  type ClusterPods,
-  MAX_START_MS,
-  type Replica,
-} from "../../../controllers/rollout/drain/replicas.ts";
+import type { ClusterPods, Replica } from "../../../controllers/rollout/drain/replicas.ts";
 import { isMovable } from "../../../controllers/rollout/drain/rule.ts";
 import { STAYS_READY_MS } from "../../../controllers/safety/timers.ts";
 
@@ -17,6 +13,9 @@ const EVICTION_MS = 5_000;
 
 /** Pods that are created closer together may become ready at the same probe, in ms. */
 const DIFFERENT_AGE_MS = 10_000;
+
+/** A later readiness more likely follows an outage or a kubelet restart than the pod's start, in ms. */
+const USUAL_START_MS = 150_000;
 
 /** The drains whose waits are estimated. */
 interface Drains extends Pick<DrainRequest, "kind"> {
@@ -74,7 +73,7 @@ function haveRecoveredTogether(replicas: readonly Replica[]): boolean {
 
 function startMsOf(pod: Replica): number {
   const observedMs = pod.readyChangedMs - pod.createdMs;
-  const isKnown = observedMs >= 0 && observedMs < MAX_START_MS;
+  const isKnown = observedMs >= 0 && observedMs <= Math.max(pod.declaredStartMs, USUAL_START_MS);
   return isKnown ? Math.min(observedMs, pod.startMs) : assumeStartMs(pod);
 }
 

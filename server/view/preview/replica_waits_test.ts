@@ -40,6 +40,8 @@ Deno.test("a replica that has recovered from an outage does not count as a slow 
     return estimateReplicaWaitMs(pods, { kind: "reboot", nodes: new Set(NODES), exempt: [] }, 1);
   };
   strictEqual(await estimate([2_000, 400_000, 400_000]), await estimate([2_000, 2_000, 2_000]));
+  // A restart of each kubelet in turn has made them unready for a moment.
+  strictEqual(await estimate([420_000, 460_000, 500_000]), await estimate([0, 0, 0]));
 });
 
 Deno.test("replicas of different ages that recovered together do not count as slow starters", async () => {
@@ -57,6 +59,6 @@ Deno.test("replicas of different ages that recovered together do not count as sl
     return estimateReplicaWaitMs(pods, { kind: "reboot", nodes: new Set(NODES), exempt: [] }, 1);
   };
   const quickMs = await estimate((createdMs) => createdMs);
-  strictEqual(await estimate(() => 300_000), quickMs);
-  strictEqual(await estimate((createdMs) => createdMs + 300_000), quickMs + 3 * 300_000);
+  strictEqual(await estimate(() => 120_000), quickMs);
+  strictEqual(await estimate((createdMs) => createdMs + 120_000), quickMs + 3 * 120_000);
 });
