@@ -59,8 +59,9 @@ export function estimateReplicaWaitMs(
 /** The fastest replica counts, because a pod that has recovered from an outage looks like a slow one. */
 function replacementMsOf({ record }: Workload, { replicas }: ClusterPods): number {
   const ready = replicas.get(record.name)?.filter(({ isReady }) => isReady) ?? [];
-  const estimate = haveRecoveredTogether(ready) ? assumeStartMs : startMsOf;
-  return EVICTION_MS + Math.min(...ready.map(estimate)) + STAYS_READY_MS;
+  const knownMs = haveRecoveredTogether(ready) ? [] : ready.flatMap(knownStartMsOf);
+  const startsMs = knownMs.length > 0 ? knownMs : ready.map(assumeStartMs);
+  return EVICTION_MS + Math.min(...startsMs) + STAYS_READY_MS;
 }
 
 /** Replicas of different ages that became ready at one time have waited for a dependency. */
@@ -71,10 +72,10 @@ function haveRecoveredTogether(replicas: readonly Replica[]): boolean {
   return createdMs >= DIFFERENT_AGE_MS && readyMs < createdMs / 4;
 }
 
-function startMsOf(pod: Replica): number {
+function knownStartMsOf(pod: Replica): number[] {
   const observedMs = pod.readyChangedMs - pod.createdMs;
   const isKnown = observedMs >= 0 && observedMs <= Math.max(pod.declaredStartMs, USUAL_START_MS);
-  return isKnown ? Math.min(observedMs, pod.startMs) : assumeStartMs(pod);
+  return isKnown ? [Math.min(observedMs, pod.startMs)] : [];
 }
 
 /** A startup probe gives only an upper limit. */
