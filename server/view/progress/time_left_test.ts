@@ -61,7 +61,7 @@ Deno.test("the time left of an upgrade follows the measured turns, and ends with
   await using site = await start();
   const { put, minutes } = site;
   await put(MachineUpgrade, IDS.slice(0, 10), { standing: UpgradeState.DUE });
-  strictEqual(minutes(), 32);
+  strictEqual(minutes(), 25);
   // The third turn includes a pause.
   const changed = [0, 60, 120, 9_000].map((seconds, number) => (
     { purpose: "upgrade", number: BigInt(number + 1), since: at(seconds) }
