@@ -20,7 +20,7 @@ const SURVEY_MS = 5 * 60_000;
 const TOOLS_MS = 60 * 60_000;
 const AFTER_FAILURE_MS = 30_000;
 
-/** Whether no correction by a user and no failed request awaits the next list of Deployments. */
+/** Whether the last survey was complete, and found no tool that the user is asked to remove. */
 function isSettled(survey: Survey | undefined): boolean {
   return survey !== undefined && Object.keys(survey.unchecked).length === 0 &&
     survey.tools.every(({ kind }) => kind === ToolKind.GITOPS);
