@@ -152,7 +152,7 @@ function planEtcdBackupStatus(
   const intervalMs = backupIntervalMs(cluster.spec, spec);
   if (warning !== undefined) return { ...write, spec, waiting: warning };
   if (intervalMs < 1000) return { ...write, spec };
-  const waiting = ClusterReason.WaitingForDependency("etcd to run before the next backup");
+  const waiting = ClusterReason.WaitingForDependency("etcd to answer before the next backup");
   if (!bootstrap?.spec.bootstrapped || isRecovering(recovery)) return { ...write, spec, waiting };
   const isPostponed = spec.status === Status.Unknown && spec.lastBackupAttempt !== undefined;
   const earliestMs = isPostponed || spec.status === Status.Error ? retryMs(spec, intervalMs) : 0;

@@ -297,6 +297,17 @@ Deno.test("explain() does not report optional inputs as missing", async () => {
   doesNotMatch(await textOf(state, MachineSet, "s", true), /does not exist/);
 });
 
+Deno.test("explain() keeps the reason of a wait if a controller has declined to create an input", async () => {
+  const state = openWorld();
+  put(state, Controller, "backups", { inputs: [{ kind: kindOf(Machine), rule: "sameId" }] });
+  put(state, MachineSet, "s", {});
+  decline(state, "s", "no recovery was asked for");
+  putWait(state, MachineSet, "s", ClusterReason.WaitingForDependency("etcd"), {
+    controller: "backups",
+  });
+  deepStrictEqual(await codesOf(state, MachineSet, "s"), ["WaitingForDependency"]);
+});
+
 Deno.test("explain() does not say that a hidden resource is missing", async () => {
   const state = openWorld();
   const hiding = { ...state, hiddenType: Machine.type };

@@ -182,7 +182,8 @@ export class Walk {
 
   /**
    * The missing inputs that another controller should create. Inputs that only users write, such as
-   * a request to force a removal, are normally absent and are no cause.
+   * a request to force a removal, are normally absent and are no cause. Neither are those that their
+   * controller has found unnecessary, such as the status of a recovery that nobody has requested.
    */
   #missingInputs(controller: string, primary: RawResource): Ref[] {
     const { id, labels } = primary.metadata;
@@ -199,9 +200,15 @@ export class Walk {
       // it.
       if (output?.type === kind.type || !this.#isMade(kind)) continue;
       const ref = { namespace: kind.namespace, type: kind.type, id: inputId };
-      if (this.#reader.look(ref) === "missing") missing.push(ref);
+      if (this.#reader.look(ref) === "missing" && !this.#isDeclined(ref)) missing.push(ref);
     }
     return missing;
+  }
+
+  #isDeclined(ref: Ref): boolean {
+    return [...this.#reader.controllers].some(([name, { output }]) =>
+      isKind(output, ref) && this.#reader.findDeclined(name, ref.id) !== undefined
+    );
   }
 
   #isMade(kind: Kind): boolean {
