@@ -96,6 +96,8 @@ async function reconnects(site: Site, old: string): Promise<void> {
     return status?.spec.drift?.sha256 === hashText(site.configs()[1] ?? "");
   });
   assert.ok(isReported, "the server reads the node again");
+  const diff = `machine diff ${site.machines[1]?.uuid}`;
+  await expectOutput(site, diff, /^# nothing is pending\n# drift[^]*^\+ +old: files$/m);
 }
 
 async function addsNode(site: Site, old: string): Promise<void> {

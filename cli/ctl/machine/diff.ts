@@ -4,16 +4,18 @@
 
 import { CodedError } from "../../../lib/base/errors.ts";
 import { redactUrlPasswords } from "../../../lib/base/redact.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
 import { findResource, findResources, selectionOf } from "../../../lib/cosi/typed.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import {
+  ClusterMachineConfigStatus,
   MachineConfigDiff,
   MachinePendingUpdate,
 } from "../../../resources/config/machine_config.ts";
 import { LABEL_MACHINE } from "../../../resources/labels.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { resolveMachine } from "./name.ts";
-import { oneLine } from "../../../lib/base/words.ts";
+import { listedNames, oneLine } from "../../../lib/base/words.ts";
 import { print } from "../output/print.ts";
 import type { OutputOptions } from "../output/formats.ts";
 
@@ -22,7 +24,7 @@ function section(heading: string, diff: string): string {
   return `# ${oneLine(heading)}\n${hunks}`;
 }
 
-/** Prints the pending change; with `history`, the applied changes come first. */
+/** Prints the pending change and any drift; with `history`, the applied changes come first. */
 export async function runMachineDiff(
   word: string,
   options: ConnectOptions & OutputOptions & { readonly history?: boolean },
@@ -52,12 +54,28 @@ export async function runMachineDiff(
       : configUpToDate
       ? "nothing is pending"
       : "pending: a first configuration, a reboot, or a change of secrets only";
+    const drift = await findDrift(state, id);
     print(
       options.output,
-      { machine: id, pending: diff !== "" || !configUpToDate, error, diff, history },
+      { machine: id, pending: diff !== "" || !configUpToDate, error, diff, history, drift },
       () =>
         history.map((each) => section(`confirmed ${each.confirmed}`, each.diff)).join("") +
-        section(heading, diff),
+        section(heading, diff) +
+        (drift
+          ? section(`drift: another tool has changed ${listedNames(drift.settings)}`, drift.diff)
+          : ""),
     );
   });
+}
+
+/** The diff omits the settings that the server cannot show, such as secrets. */
+async function findDrift(
+  state: State,
+  id: string,
+): Promise<{ settings: string[]; diff: string } | undefined> {
+  const status = await findResource(state, ClusterMachineConfigStatus, id);
+  if (status?.spec.drift === undefined) return undefined;
+  const { drift: { settings, applied }, redactedCurrentMachineConfig: running } = status.spec;
+  const { diffWithHeader } = await import("../../../talos/config/diff.ts");
+  return { settings, diff: redactUrlPasswords(diffWithHeader(applied, running)) };
 }
