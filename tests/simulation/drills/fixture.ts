@@ -21,10 +21,6 @@ import { HookJobs, HOOKS } from "../rollouts/hook_jobs.ts";
 import { NEXT } from "../rollouts/operations.ts";
 import { MINUTE_MS, type RolloutSite } from "../rollouts/site.ts";
 import { IN_CLUSTER } from "../rollouts/user.ts";
-import { hashText } from "../../../controllers/config/config_hash.ts";
-import { putResource } from "../../../lib/cosi/typed.ts";
-import { LABEL_CACHED_MACHINE } from "../../../resources/labels.ts";
-import { TalosConfigHash } from "../../../resources/talos_cache/config.ts";
 import { parseConfig } from "../safety/configs.ts";
 import { JOB } from "../safety/cluster.ts";
 import type { Machine } from "../safety/machine.ts";
@@ -233,17 +229,12 @@ export class Fixture implements AsyncDisposable {
     this.#strike("reset by hand", [name], (machine) => machine.reset());
   }
 
-  /** Somebody runs `talosctl edit machineconfig`. The simulated sessions cache no such hash. */
-  async editByHand(name: string, edit: (text: string) => string): Promise<void> {
-    const { id, config } = this.machine(name);
+  /** Somebody runs `talosctl edit machineconfig`. */
+  editByHand(name: string, edit: (text: string) => string): void {
+    const { config } = this.machine(name);
     const text = edit(config?.text ?? "");
     const edited = parseConfig(new TextEncoder().encode(text));
     this.#strike("configuration edited by hand", [name], (machine) => machine.apply(edited));
-    await putResource(this.world.state, TalosConfigHash, {
-      id: `${id}/v1alpha1`,
-      labels: { [LABEL_CACHED_MACHINE]: id },
-      spec: { sha256: hashText(text) },
-    });
   }
 
   /** A PodDisruptionBudget refuses to evict the application from these machines. */

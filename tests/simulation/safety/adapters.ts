@@ -2,6 +2,9 @@
 
 /** Writes the resources that the server's adapters would write, as late as they would. @module */
 
+import { hashText } from "../../../controllers/config/config_hash.ts";
+import { TalosConfigHash } from "../../../resources/talos_cache/config.ts";
+import type { Config } from "./configs.ts";
 import { blockDevice } from "../../../controllers/machines/inventory/inventory.ts";
 import type { ResourceType } from "../../../lib/cosi/resource.ts";
 import {
@@ -96,7 +99,7 @@ export class Adapters {
     const summary = isReachable
       ? `${boot} ${stage} ${machine.address} ${unmet} ${contents} ${member?.id} ${machine.isMember} ${
         labels === undefined
-      }`
+      } ${hashOf(machine.config)}`
       : `${connected} ${labels === undefined}`;
     if (this.#written.get(machine) === summary) return;
     this.#written.set(machine, summary);
@@ -160,6 +163,7 @@ export class Adapters {
       stage: STAGES[machine.stage],
       status: { ready: machine.isReady, unmetConditions: components?.unmetConditions() ?? [] },
     });
+    copy(TalosConfigHash, "v1alpha1", { sha256: hashOf(machine.config) });
     copy(TalosIdentity, "local", { nodeId: components === undefined ? "" : id });
     copy(TalosNodename, "nodename", { nodename: id });
     copy(TalosNodeAddress, "default", {
@@ -180,4 +184,11 @@ export class Adapters {
     this.#contents.set(key, text);
     this.#writes.push(putResource(this.#world.state, type, { id, ...content }));
   }
+}
+
+const HASHES = new WeakMap<Config, string>();
+
+/** The hash of the active configuration, as a session reports it. Empty without one. */
+function hashOf(config: Config | undefined): string {
+  return config ? HASHES.getOrInsertComputed(config, ({ text }) => hashText(text)) : "";
 }
