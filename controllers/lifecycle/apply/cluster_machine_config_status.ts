@@ -114,7 +114,7 @@ import {
 import { withRestoreWait } from "./restore_wait.ts";
 import { CONTROL_PLANE_ADDRESSES } from "../../config/generate/worker_route.ts";
 import { wasInstalled } from "../../config/install/installation_plan.ts";
-import { withDeferral } from "./deferral.ts";
+import { isStillUnchanged, withDeferral } from "./deferral.ts";
 import { LAST_CALL, OBSERVATION, verdictOf, VERDICTS } from "../../rollout/observer/verdict.ts";
 import { UPGRADE_STATE } from "../../shared/rollout_inputs.ts";
 import { NODE_DRAIN } from "../../rollout/drain/decision.ts";
@@ -340,7 +340,8 @@ async function checkHealth(
       outgrowsWave({ ...inputs, nodeChange: await findNodeChange(machine, inputs, reader) });
   if (isApplying && !returnsSlot) return { check };
   const verdict = verdictOf(inputs.verdicts, LAST_CALL.ofConfig(current));
-  return { check, refusal, riskHold, verdict: withProbes(verdict, inputs.admission) };
+  const probes = isStillUnchanged(inputs) ? {} : inputs.admission;
+  return { check, refusal, riskHold, verdict: withProbes(verdict, probes) };
 }
 
 function isLeaving(

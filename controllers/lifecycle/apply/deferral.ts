@@ -8,6 +8,8 @@
  */
 
 import type { ApplyFacts } from "./apply_steps.ts";
+import type { DriftFacts } from "./drift_plan.ts";
+import { appliedTextSha256 } from "../../config/config_hash.ts";
 import { type ConfigAction, kept } from "../config_facts.ts";
 import { type Plan } from "../../../lib/cosi/plan.ts";
 import { type Resource } from "../../../lib/cosi/resource.ts";
@@ -32,4 +34,19 @@ export function withDeferral(
   const isApplyDeferred = isAnnounced && mayReturnSlot && action === undefined;
   if (isApplyDeferred === Boolean(spec.isApplyDeferred)) return plan;
   return { ...plan, spec: { ...spec, isApplyDeferred } };
+}
+
+/**
+ * Whether a machine reports that it has not received the announced configuration, and has no earlier
+ * change to verify. Its probes run only after the call, so they must not keep its slot: the rollback
+ * or the undo of another machine may need that slot.
+ */
+export function isStillUnchanged(
+  { current, activeSha256 }: Pick<ApplyFacts, "current"> & Pick<DriftFacts, "activeSha256">,
+): boolean {
+  if (current === undefined || !activeSha256) return false;
+  const { applyingSha256, lastChange, isRebootUnsent, trial } = current.spec;
+  const isOnlyAnnounced = applyingSha256 !== "" && isRebootUnsent && trial === undefined;
+  return isOnlyAnnounced && lastChange === undefined &&
+    (activeSha256 !== applyingSha256 || activeSha256 === appliedTextSha256(current.spec));
 }

@@ -17,6 +17,7 @@ import {
   isDone,
   isFailing,
   isUnfinished,
+  keyOfChange,
   operationOf,
 } from "../../../resources/rollout/machine_rollouts.ts";
 import {
@@ -27,6 +28,7 @@ import {
   RolloutChange_Kind as Kind,
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { advanceConfig, findOtherConfigChange } from "./config_progress.ts";
+import { listBreakingKeys } from "./broken_workloads.ts";
 import { attributeFailure } from "./health.ts";
 import { advanceReboot, findRebootRequest } from "./reboot_progress.ts";
 import { advanceUpgrade, findImageChange } from "./upgrade_progress.ts";
@@ -115,8 +117,10 @@ function advanceAll(records: readonly MachineRollout[], facts: RecordFacts): Mac
   const progressed = records.map((before) => ({ before, after: advance(before) }));
   // Locking a failed machine is how an operator continues without it.
   const isSkipped = availabilityOf(facts) === Availability.LOCKED;
-  return attributeFailure(progressed, facts.health).map((record) => {
-    if (record.isSuperseded) return record;
+  const breaking = listBreakingKeys(facts.machine.metadata.id, facts.drains);
+  return attributeFailure(progressed, facts.health).map((stored) => {
+    if (stored.isSuperseded) return stored;
+    const record = { ...stored, breaksWorkload: breaking.includes(keyOfChange(stored.change)) };
     if (isDone(record)) return { ...record, isSkipped: false };
     return isFailing(record) ? { ...record, isSkipped } : record;
   });

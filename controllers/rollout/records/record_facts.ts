@@ -18,6 +18,7 @@ import { MachineRolloutStatusSpec_Availability as Availability } from "../../../
 import { MachineDisruptionSpec_Step as DisruptionStep } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { MACHINE_HEALTH } from "./health.ts";
 import { machineLockOf } from "../../safety/guards/slot_state.ts";
+import { BROKEN_WORKLOADS } from "./broken_workloads.ts";
 import { BOOT } from "../../shared/talos_target.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -82,6 +83,7 @@ export const RECORD_INPUTS = {
   ),
   boot: quiet(BOOT),
   health: MACHINE_HEALTH,
+  drains: BROKEN_WORKLOADS,
   /** Only a machine's first record reads these, to join the rollouts that are under way. */
   earlier: quiet(group({
     patches: one(AppliedPatches),

@@ -15,6 +15,8 @@ import { isDone, isFailing } from "../../../resources/rollout/machine_rollouts.t
 import { isFailedPhase } from "../observer/phases.ts";
 import { partOf } from "./desired_changes.ts";
 
+const UNPROVEN: readonly Phase[] = [Phase.VERIFYING, Phase.FAILED, Phase.ROLLING_BACK];
+
 /** The record of the change that `record` takes back on a machine that has received it. */
 export function findUndone(
   record: MachineRollout,
@@ -36,7 +38,8 @@ export function findUndone(
 
 /**
  * Whether a record undoes the change with which its machine is unhealthy. A patch that is withdrawn in
- * the health gate counts too, because its probes stop and would never report the failure.
+ * the health gate counts too, because its probes stop and would never report the failure. So does a
+ * patch whose rollback is due, and any change that has broken only a workload.
  */
 export function undoesFailure(
   record: MachineRollout,
@@ -45,7 +48,8 @@ export function undoesFailure(
 ): boolean {
   const undone = findUndone(record, status.rollouts);
   if (undone === undefined) return false;
-  if (undone.change?.kind === Kind.PATCH && undone.phase === Phase.VERIFYING) return true;
+  if (undone.breaksWorkload) return true;
+  if (undone.change?.kind === Kind.PATCH && UNPROVEN.includes(undone.phase)) return true;
   const receivedSince = status.rollouts.filter((each) =>
     partOf(each.change) !== partOf(record.change) &&
     instantMs(each.received) > instantMs(undone.received)

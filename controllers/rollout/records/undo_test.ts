@@ -20,6 +20,7 @@ function isExempt(
     isReceived = true,
     revision = "good",
     hasLaterPatch = false,
+    breaksWorkload = false,
   },
 ): boolean {
   const change = { kind: Kind.PATCH, subject: "pods" };
@@ -28,6 +29,7 @@ function isExempt(
     change: { ...change, revision: "bad" },
     previousRevision: "good",
     isSuperseded: true,
+    breaksWorkload,
     phase,
     received: isReceived ? timestampFromMs(1_000) : undefined,
   };
@@ -43,6 +45,13 @@ function isExempt(
 const CASES: readonly [string, Parameters<typeof isExempt>[0], boolean][] = [
   ["the machine has failed", {}, true],
   ["the machine is in its health gate", { phase: Phase.VERIFYING, isFailed: false }, true],
+  [
+    "the change breaks a workload",
+    { phase: Phase.PASSED, isFailed: false, breaksWorkload: true },
+    true,
+  ],
+  ["a rollback for a workload is proposed", { isFailed: false }, true],
+  ["a rollback for a workload has begun", { phase: Phase.ROLLING_BACK, isFailed: false }, true],
   ["the machine fails after its health gate", { phase: Phase.PASSED }, true],
   ["the machine is healthy", { phase: Phase.PASSED, isFailed: false }, false],
   ["the machine never got the patch", { phase: Phase.QUEUED, isReceived: false }, false],

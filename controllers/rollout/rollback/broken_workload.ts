@@ -4,13 +4,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { type Found, partitioned } from "../../../lib/cosi/inputs.ts";
-import {
-  type ClusterDrainStatusSpec,
-  type ReplicaFailure,
-  ReplicaFailure_State as State,
-  type RolloutWorkloads,
-} from "../../../proto/gen/batuta/drain_pb.ts";
+import type { Found } from "../../../lib/cosi/inputs.ts";
 import {
   HealthGateFailureSpec_Evidence as Evidence,
   HealthGateFailureSpecSchema,
@@ -18,16 +12,11 @@ import {
 import { RolloutChange_Kind as Kind } from "../../../proto/gen/batuta/rollout_record_pb.ts";
 import { changedPatches, toPatchSet } from "../../../resources/config/config_rollback.ts";
 import { lastPatchChange } from "../../../resources/config/patch_versions.ts";
-import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { ClusterDrainStatus } from "../../../resources/maintenance/disruption.ts";
+import type { ClusterDrainStatus } from "../../../resources/maintenance/disruption.ts";
 import { keyOfChange } from "../../../resources/rollout/machine_rollouts.ts";
 import { revisionOfPatch, rolloutChange } from "../records/desired_changes.ts";
+import { listCausedByChange } from "../records/broken_workloads.ts";
 import type { FailedChange, LateFacts } from "./late_rollback.ts";
-
-/** The input for the drains of a machine's cluster. Only its own failures trigger a reconcile. */
-export const BROKEN_WORKLOADS = partitioned(ClusterDrainStatus, LABEL_CLUSTER, (spec) => ({
-  own: listCausedByChange(spec).map(({ failure }) => [failure.machine, failure.sinceMs] as const),
-}));
 
 /** The state of one machine. */
 export interface BrokenWorkloadFacts extends LateFacts {
@@ -65,14 +54,4 @@ export function findBreakingChange(
     detected: timestampFromMs(Math.floor(found.failure.sinceMs)),
   });
   return { ...change, failure };
-}
-
-function listCausedByChange(
-  spec: ClusterDrainStatusSpec | undefined,
-): { rollout: RolloutWorkloads; failure: ReplicaFailure }[] {
-  return (spec?.rollouts ?? []).flatMap((rollout) =>
-    rollout.workloads.flatMap(({ failure }) =>
-      failure?.state === State.CAUSED_BY_CHANGE ? { rollout, failure } : []
-    )
-  );
 }

@@ -58,7 +58,7 @@ import {
 } from "./rollback_plan.ts";
 import { HOLDS } from "../../shared/holds.ts";
 import { CONFIG_INPUTS } from "../../config/generate/config_inputs.ts";
-import { BROKEN_WORKLOADS } from "./broken_workload.ts";
+import { BROKEN_WORKLOADS } from "../records/broken_workloads.ts";
 
 /** The external dependencies of this controller. */
 export interface RollbackPorts {

@@ -23,6 +23,7 @@ import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
+import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 import { LABEL_CLUSTER, LABEL_CONNECTED, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { listHolds, passesHold } from "../../../resources/maintenance/hold.ts";
@@ -74,7 +75,9 @@ function whyHeld(
   const hold = listHolds(peekHolds(state, cluster), "start", { nowMs, machine: id, node })
     .find(({ kind }) => !(isUrgent && passesHold(false, kind)));
   if (hold === undefined) return undefined;
-  const hasFailed = isFailedPhase(peekResource(state, MachineObservation, id)?.spec.phase);
+  const records = peekResource(state, MachineRolloutStatus, id)?.spec.rollouts ?? [];
+  const hasFailed = isFailedPhase(peekResource(state, MachineObservation, id)?.spec.phase) ||
+    records.some(({ breaksWorkload, isSuperseded }) => breaksWorkload && !isSuperseded);
   const exception = hasFailed && passesHold(true, hold.kind)
     ? ", unless this undoes its failed change"
     : "";
