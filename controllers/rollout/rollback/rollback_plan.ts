@@ -14,7 +14,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Found } from "../../../lib/cosi/inputs.ts";
 import type { Plan, Write } from "../../../lib/cosi/plan.ts";
 import { instantMs, refOf, type Resource } from "../../../lib/cosi/resource.ts";
-import type { KubernetesPod } from "../../../adapters/kubernetes/objects.ts";
+import { isProbePod, type KubernetesPod } from "../../../adapters/kubernetes/objects.ts";
 import { GateState, TrialStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import {
   type CompleteRollback,
@@ -218,8 +218,9 @@ function follow(
   const fromMs = Number(since?.seconds ?? 0n) * 1000;
   const restoredAt = stored.restoredAt ?? lastChange?.time;
   const toMs = running === configSha256 ? Infinity : instantMs(restoredAt);
-  const created = pods?.filter(({ createdMs, phase, isStatic, isTerminating }) =>
-    createdMs >= fromMs && createdMs <= toMs && phase === "Running" && !isStatic && !isTerminating
+  const created = pods?.filter((pod) =>
+    pod.createdMs >= fromMs && pod.createdMs <= toMs && pod.phase === "Running" && !pod.isStatic &&
+    !pod.isTerminating && !isProbePod(pod)
   ).map(({ namespace, name }) => `${namespace}/${name}`);
   const isComplete = stored.isComplete || gate === GateState.NONE && running !== configSha256;
   const spec = {

@@ -4,7 +4,7 @@ import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
 import { listeningFrom } from "../../../lib/base/testing_clock.ts";
 import { fakeResource } from "../../../lib/cosi/testing.ts";
-import type { KubernetesPod } from "../../../adapters/kubernetes/objects.ts";
+import { type KubernetesPod, PROBE_LABELS } from "../../../adapters/kubernetes/objects.ts";
 import { GateState, TrialStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { HealthGateFailureSpec_Evidence as Evidence } from "../../../proto/gen/batuta/incident_pb.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
@@ -138,6 +138,7 @@ Deno.test("the pods that were created under the failed configuration are named",
       phase: "Running",
     }) as KubernetesPod
   );
+  pods.push({ ...pods[1], namespace: "kube-system", labels: PROBE_LABELS } as KubernetesPod);
   const status = statusWith({
     clusterMachineConfigSha256: "good",
     gate: GateState.NONE,

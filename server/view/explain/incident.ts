@@ -59,7 +59,7 @@ export function incidentOf(
         ? `Revert the commit that changed "${patch}": ${manager || "a GitOps tool"} manages it, ` +
           "and would undo a revert here."
         : suspect === undefined
-        ? `Edit or delete "${patch}": the history does not have its change.`
+        ? `Edit or delete "${patch}".`
         : "";
       const change = advice === "" ? suspect?.firstChange ?? 0n : 0n;
       return { id: patch, change, advice, isDeleted: stored === undefined };

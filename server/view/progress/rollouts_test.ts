@@ -294,6 +294,19 @@ Deno.test("a rolling reboot lists the machines that are back, and not those that
   strictEqual(operation.changes[0]?.author, "bob");
 });
 
+Deno.test("a machine that only holds its slot is not said to have the change", () => {
+  const { headlines } = derive([
+    ...["w1", "w2", "w3"].flatMap((id) => machineOf(id, "ready")),
+    ...recordsOf({
+      spec: { change: { kind: Kind.REBOOT } },
+      machines: { w1: Phase.DEGRADED, w2: Phase.PASSED, w3: Phase.APPLYING },
+    }),
+  ]);
+  deepStrictEqual(headlines, [
+    "The reboot has failed on host-w1; 1 other machine has the change, 1 may have it",
+  ]);
+});
+
 Deno.test("a rebooted machine that fails keeps its rollout open, but does not open an ended one", () => {
   const headlinesOf = (end: object) =>
     derive([

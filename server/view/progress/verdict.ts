@@ -156,9 +156,11 @@ const SUBJECTS: Readonly<Record<string, string>> = {
 /** What has happened to the machines that have not failed. */
 function describeOthers(machines: readonly MachineProgress[]): string {
   const untouched = machines.filter(({ phase }) => phase === "queued" || phase === "skipped");
-  const changed = machines.filter((one) => one.phase === "done" || isActive(one));
+  const changed = machines.filter(({ phase }) => phase === "done" || phase === "verifying");
+  // Such a machine may be waiting for its drain.
+  const started = machines.filter(({ phase }) => phase === "applying");
   const are = ({ length }: readonly unknown[]) => length === 1 ? "is" : "are";
-  if (changed.length === 0) {
+  if (changed.length + started.length === 0) {
     const others = untouched.length === 1 ? "machine" : counted(untouched);
     return untouched.length === 0 ? "" : `; the other ${others} ${are(untouched)} untouched`;
   }
@@ -166,7 +168,13 @@ function describeOthers(machines: readonly MachineProgress[]): string {
     ? ""
     : `, and ${untouched.length} ${are(untouched)} untouched`;
   const have = changed.length === 1 ? "has" : "have";
-  return `; ${counted(changed, "other machine")} ${have} the change${rest}`;
+  if (started.length === 0) {
+    return `; ${counted(changed, "other machine")} ${have} the change${rest}`;
+  }
+  const mayHave = changed.length === 0
+    ? `${counted(started, "other machine")} may have the change`
+    : `${counted(changed, "other machine")} ${have} the change, ${started.length} may have it`;
+  return `; ${mayHave}${rest}`;
 }
 
 function headlineOf(operation: Operation): string {
