@@ -17,6 +17,7 @@ import { startSite } from "../support/site.ts";
 Deno.test("the control plane at the endpoint is replaced once the advised command has run", async () => {
   await using cleanup = new AsyncDisposableStack();
   const { server, state, startMachine } = await startSite(cleanup, 0, {
+    versions: { "1.12.11": ["1.34.1"], "1.12.12": ["1.34.1"] },
     settings: { risks: { bootWithoutServer: true, requireAcknowledgement: true } },
   });
   const machines = [1, 2, 3, 4, 5].map((at) =>
@@ -48,6 +49,12 @@ Deno.test("the control plane at the endpoint is replaced once the advised comman
   const shown = await run("cluster show one");
   match(shown, /Boots without the server: +no\n.*EndpointIsOneControlPlane/);
 
+  const outage = /endpoint of 1 machine leads only to [^]* Services lose all pods there/;
+  match(await run("cluster reboot one --dry-run"), outage);
+  match(await run("cluster upgrade one --talos 1.12.12 --dry-run"), outage);
+  match(await run(`machine reboot ${first.uuid} --dry-run`), outage);
+  doesNotMatch(await run(`machine reboot ${second.uuid} --dry-run`), outage);
+
   const risk = /endpoint \S+ is the address of the control plane/;
   match(await output(`cluster scale one --remove=${first.uuid} --yes`), /--accept-risk/);
   match(await output(`machine wipe ${first.uuid}`), risk);
@@ -72,6 +79,7 @@ Deno.test("the control plane at the endpoint is replaced once the advised comman
   await run(`${/\$ batuta ctl (cluster set .*)/.exec(shown)?.[1]} --yes`);
   await within(6 * DEADLINE_MS, "the machine is wiped", () => first.config === undefined);
   await untilVerdict("yes");
+  doesNotMatch(await run("cluster reboot one --dry-run"), outage);
   match(
     await output(
       `cluster set one --control-plane-endpoint=https://${second.hardware.address}:6443 --dry-run`,

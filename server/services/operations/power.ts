@@ -30,6 +30,7 @@ import { MachineDisruption } from "../../../resources/maintenance/disruption.ts"
 import { readCordon } from "../../../controllers/rollout/disruption/machine_node.ts";
 import type { ClearedMachine } from "./destructive_calls.ts";
 import { peekHolds } from "../../../controllers/shared/holds.ts";
+import { describeSoleEndpoint } from "../../view/preview/sole_endpoint.ts";
 import { predictPinned } from "./pinned_workloads.ts";
 
 type Urgency = Pick<PowerRequest, "now" | "force">;
@@ -46,6 +47,7 @@ export async function reboot(
   const powerCycle = request.powerCycle || policy?.settings.rebootMode === "powercycle";
   const send: Send = (machine) => operation.machines.reboot(machine, powerCycle);
   const verb = powerCycle ? "is power-cycled" : "reboots";
+  const ofEndpoint = cluster === undefined ? [] : await describeSoleEndpoint(state, cluster, id);
   if (policy !== undefined && !force && (rolling || await mustQueue(operation, policy))) {
     if (rolling) requireConnected(operation);
     const ofEtcd = rolling
@@ -59,11 +61,11 @@ export async function reboot(
     const effect = `it ${policy.drainMode === "none" ? "" : "is drained and "}${verb}, once the ` +
       "disruption budget and the health checks allow it";
     const pinned = operation.dryRun ? await predictPinned(operation) : [];
-    return { effects: [effect, ...ofEtcd, ...pinned], isQueued: true };
+    return { effects: [effect, ...ofEtcd, ...ofEndpoint, ...pinned], isQueued: true };
   }
   const ofEtcd = await takeDown(operation, "reboot", request, send);
   const effect = cluster === undefined ? `it ${verb}` : `it ${verb}; it is not drained first`;
-  return { effects: [effect, ...ofEtcd], isQueued: false };
+  return { effects: [effect, ...ofEtcd, ...ofEndpoint], isQueued: false };
 }
 
 /** A machine that a user has drained is down already. The queue decides what a broken one skips. */

@@ -146,7 +146,8 @@ export function describePinned(cluster: ClusterPods, node: string): string {
   return listedNames(pinned, MAX_NAMES);
 }
 
-function upgradesKubernetes(
+/** Whether the changes set another Kubernetes version for a cluster. */
+export function upgradesKubernetes(
   { before, after }: Pick<PreviewContext, "before" | "after">,
   id: string,
 ): boolean {

@@ -41,6 +41,7 @@ import { predictEndpointRisks } from "./endpoint.ts";
 import { predictSettingRisks } from "./settings.ts";
 import { predictUnknownExtensions } from "./extensions.ts";
 import { predictUpgradeChecks } from "./upgrade_checks.ts";
+import { predictSoleEndpoints } from "./sole_endpoint.ts";
 import { predictDependencies } from "./independence.ts";
 import { predictInstallDisks } from "./install_disks.ts";
 import { predictWipedStorage } from "./wiped_storage.ts";
@@ -193,6 +194,7 @@ async function predictConsequences(
     ...drains,
     ...await predictRollbackRisks(context, answered),
     ...await predictDisruptions(context, all),
+    ...await predictSoleEndpoints(context, all),
     ...predictRemovedChecks(context),
     ...await runNewChecks(context),
     ...predictIneffectiveChecks(context, all),
