@@ -151,14 +151,22 @@ export async function untilVolumeReady(
     id,
     apiVersion: 1,
   };
-  for await (const { event } of state.watch(request, options)) {
-    const specs = event.map(({ resource }) => resource?.spec?.protoSpec ?? new Uint8Array());
-    const phases = specs.map((spec) => fromBinary(VolumeStatusSpecSchema, spec).phase);
-    if (phases.includes(BlockVolumePhase.VOLUME_PHASE_READY)) return;
+  let reported = "";
+  try {
+    for await (const { event } of state.watch(request, options)) {
+      for (const { resource } of event) {
+        const bytes = resource?.spec?.protoSpec ?? new Uint8Array();
+        const { phase, errorMessage } = fromBinary(VolumeStatusSpecSchema, bytes);
+        if (phase === BlockVolumePhase.VOLUME_PHASE_READY) return;
+        reported = errorMessage && `: ${errorMessage}`;
+      }
+    }
+  } catch (error) {
+    if (codeOf(error) !== "deadlineExceeded") throw error;
   }
   throw new CodedError(
     "unavailable",
-    `Talos has not discovered the volume ${id} on the machine's disks, or it is not ready`,
+    `Talos has not discovered the volume ${id} on the machine's disks, or it is not ready${reported}`,
   );
 }
 
