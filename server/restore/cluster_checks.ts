@@ -32,6 +32,8 @@ import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintena
 import { findHold } from "../../resources/maintenance/hold.ts";
 import { editCheck, ownPause, recordDifferences, setPause } from "./check_store.ts";
 import { findOtherCordons } from "./cordons.ts";
+import { MachineStatusSnapshot } from "../../resources/machine/machine.ts";
+import { correctStage } from "./stale_stage.ts";
 import { findDifferences } from "./differences.ts";
 import { getMemberTarget, readBack, type RestoreCheckOptions } from "./read_back.ts";
 import { describeLeftEtcd, describeUnresolved, listUnlisted } from "./unresolved.ts";
@@ -123,7 +125,9 @@ async function compareMembers(
   const compare = async (id: string): Promise<void> => {
     signal.throwIfAborted();
     requireAnswer(state, cluster, id);
+    const snapshot = peekResource(state, MachineStatusSnapshot, id);
     const read = await readBack(state, options, id, signal);
+    await correctStage(state, snapshot, read.config === undefined);
     await alone(
       cluster,
       () => recordDifferences(state, cluster, findDifferences(state, cluster, read)),

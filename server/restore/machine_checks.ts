@@ -40,8 +40,9 @@ import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER, LABEL_STATIC_MACHINE } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
-import { Machine } from "../../resources/machine/machine.ts";
+import { Machine, MachineStatusSnapshot } from "../../resources/machine/machine.ts";
 import { TalosConfig } from "../../resources/talos/talos_session.ts";
+import { correctStage } from "./stale_stage.ts";
 import { editCheck } from "./check_store.ts";
 import type { RestoreCheckOptions } from "./read_back.ts";
 import { continueReadoption } from "./readoption.ts";
@@ -90,12 +91,16 @@ export function createMachineCheck(
     }
     const machine = peekResource(state, Machine, id);
     if (machine?.spec.connected) {
+      const snapshot = peekResource(state, MachineStatusSnapshot, id);
       const found = await inTurn("", () => askMachine(machine, options, signal)).catch(formatError);
       signal.throwIfAborted();
       const isCurrent =
         peekResource(state, MachineRestoreCheck, id)?.metadata.version === check?.metadata.version;
       if (!isCurrent || !needsCheck(state, id)) return RETRY_MS;
-      if (typeof found !== "string") return await recordAnswer(state, id, found);
+      if (typeof found !== "string") {
+        await correctStage(state, snapshot, found.answer === Answer.MAINTENANCE);
+        return await recordAnswer(state, id, found);
+      }
       if (check && check.spec.error === "") {
         await replaceResource(state, MachineRestoreCheck, check, {
           spec: { ...check.spec, error: found },

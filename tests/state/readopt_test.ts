@@ -5,8 +5,38 @@ import { deepStrictEqual, doesNotMatch, match } from "node:assert/strict";
 import type { EmulatedMachine } from "../../lab/machine.ts";
 import { createCluster, isReady } from "../support/emulated_cluster.ts";
 import { findResource } from "../../lib/cosi/typed.ts";
+import { MachineStatus } from "../../resources/machine/machine.ts";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { serves, startReadoptSite } from "./readopt_site.ts";
+
+Deno.test("a restored server learns the stages whose events it had received before", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const { state, run, until, check, ...site } = await startReadoptSite(cleanup);
+  const [plane, old, spare] = [await site.plugIn(), await site.plugIn(), await site.plugIn()];
+  const isInMaintenance = async ({ uuid }: EmulatedMachine) =>
+    (await findResource(state, MachineStatus, uuid))?.spec.maintenance;
+  await createCluster(state, [plane.uuid], [old.uuid]);
+  await until("the cluster is ready", () => isReady(state));
+  await site.backUp();
+  await run(`scale one --set workers --add ${spare.uuid} --remove ${old.uuid} --yes --no-wait`);
+  await until(
+    "the worker is replaced",
+    async () => serves(spare) && await isInMaintenance(old) === true,
+  );
+  await site.untilSettled();
+
+  // The fixture reboots the machines to save time. Without a reboot, they would repeat no event.
+  for (const { quirks } of [old, spare]) quirks.losesStatusEvents = true;
+  await site.restore();
+  await until("the new worker is reported", async () => (await check())?.unlisted.length === 1);
+  await run("readopt one --yes");
+  await until("both are compared", async () => (await check())?.pending.length === 0);
+  await until(
+    "the reset machine is in maintenance",
+    async () => await isInMaintenance(old) === true,
+  );
+  deepStrictEqual(await isInMaintenance(spare), false);
+});
 
 Deno.test("machines that joined or changed their role after the backup are taken back", async () => {
   await using cleanup = new AsyncDisposableStack();
