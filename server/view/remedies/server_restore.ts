@@ -4,7 +4,12 @@
 
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
-import { commandRemedy, NO_LOSS, type Remedy } from "../../../resources/reasons/remedy.ts";
+import {
+  commandRemedy,
+  manualRemedy,
+  NO_LOSS,
+  type Remedy,
+} from "../../../resources/reasons/remedy.ts";
 import type { Situation } from "./situation.ts";
 
 /** Resolves the differences in the membership, and only then resumes the cluster. */
@@ -41,12 +46,17 @@ export function confirmInstallations({ cluster, machines, named }: Situation): R
   )];
 }
 
-/** For a restored server that waits for machines which will not come. */
+/** For a restored server that waits for machines. Talos renews a dead tunnel only after 275 s. */
 export function forgetMissing({ cluster }: Situation): Remedy[] {
-  return [commandRemedy(
-    "Continue without the machines that the server does not know. " +
-      "First make sure that they are gone for good, and not only disconnected.",
-    ["cluster", "readopt", cluster, "--forget-missing"],
-    { loss: "protection", loses: "the etcd members and Nodes that have no machine" },
-  )];
+  const waiting = "Wait until the server has run for six minutes, because a machine that has " +
+    "rebooted since the backup needs that long to reconnect. Power on any that is off.";
+  return [
+    manualRemedy(waiting, "powerOn", NO_LOSS),
+    commandRemedy(
+      "Continue without the machines that the server does not know. " +
+        "First make sure that they are gone for good, and not only disconnected.",
+      ["cluster", "readopt", cluster, "--forget-missing"],
+      { loss: "protection", loses: "the etcd members and Nodes that have no machine" },
+    ),
+  ];
 }

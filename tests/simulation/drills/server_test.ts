@@ -2,6 +2,7 @@
 // @tier full
 // Drills in which the server was restored from a backup.
 
+import assert from "node:assert/strict";
 import { drill } from "./drill.ts";
 
 drill("restored server: a worker has joined since the backup", async (fixture) => {
@@ -10,6 +11,23 @@ drill("restored server: a worker has joined since the backup", async (fixture) =
   fixture.size.workers++;
   await restore();
 }, { inManual: "was restored from a backup" });
+
+drill(
+  "restored server: a worker that has joined since the backup is not back yet",
+  async (fixture) => {
+    const restore = fixture.backUpServer();
+    await fixture.ctl("cluster scale one --add spare-1");
+    fixture.size.workers++;
+    fixture.powerOff("spare-1");
+    await restore();
+    await fixture.wait(1);
+    assert.match(
+      await fixture.ctl("explain one"),
+      /Remedy 1: +Wait[^]*Remedy 2: +Continue without/,
+    );
+    fixture.machine("spare-1").switchOn();
+  },
+);
 
 drill("restored server: a patch was applied since the backup", async (fixture) => {
   const restore = fixture.backUpServer();
