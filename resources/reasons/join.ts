@@ -133,9 +133,9 @@ function ownUuid(id: string): string {
 }
 
 function otherHardware(id: string, ifReplaced: string): string {
-  return "this UUID belongs to a machine with other MAC addresses: " +
+  return "the machine has not shown the MAC addresses that are registered for its UUID: " +
     `if there are two machines, give this one ${ownUuid(id)}; ` +
-    `if its network interfaces were replaced, ${ifReplaced}`;
+    `if its network interfaces were replaced, or it is configured and answers only its cluster, ${ifReplaced}`;
 }
 
 function tokenProblem(hasToken: boolean): string {
