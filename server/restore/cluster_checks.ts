@@ -127,7 +127,7 @@ async function compareMembers(
     requireAnswer(state, cluster, id);
     const snapshot = peekResource(state, MachineStatusSnapshot, id);
     const read = await readBack(state, options, id, signal);
-    await correctStage(state, snapshot, read.config === undefined);
+    await correctStage(state, id, snapshot, read.config === undefined);
     await alone(
       cluster,
       () => recordDifferences(state, cluster, findDifferences(state, cluster, read)),

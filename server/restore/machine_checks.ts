@@ -94,13 +94,13 @@ export function createMachineCheck(
       const snapshot = peekResource(state, MachineStatusSnapshot, id);
       const found = await inTurn("", () => askMachine(machine, options, signal)).catch(formatError);
       signal.throwIfAborted();
+      if (typeof found !== "string") {
+        await correctStage(state, id, snapshot, found.answer === Answer.MAINTENANCE);
+      }
       const isCurrent =
         peekResource(state, MachineRestoreCheck, id)?.metadata.version === check?.metadata.version;
       if (!isCurrent || !needsCheck(state, id)) return RETRY_MS;
-      if (typeof found !== "string") {
-        await correctStage(state, snapshot, found.answer === Answer.MAINTENANCE);
-        return await recordAnswer(state, id, found);
-      }
+      if (typeof found !== "string") return await recordAnswer(state, id, found);
       if (check && check.spec.error === "") {
         await replaceResource(state, MachineRestoreCheck, check, {
           spec: { ...check.spec, error: found },

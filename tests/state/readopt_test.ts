@@ -24,16 +24,17 @@ Deno.test("a restored server learns the stages whose events it had received befo
     async () => serves(spare) && await isInMaintenance(old) === true,
   );
   await site.untilSettled();
+  const late = await site.plugIn();
 
   // The fixture reboots the machines to save time. Without a reboot, they would repeat no event.
-  for (const { quirks } of [old, spare]) quirks.losesStatusEvents = true;
+  for (const { quirks } of [old, spare, late]) quirks.losesStatusEvents = true;
   await site.restore();
   await until("the new worker is reported", async () => (await check())?.unlisted.length === 1);
   await run("readopt one --yes");
   await until("both are compared", async () => (await check())?.pending.length === 0);
   await until(
-    "the reset machine is in maintenance",
-    async () => await isInMaintenance(old) === true,
+    "the reset machine and the new one are in maintenance",
+    async () => await isInMaintenance(old) === true && await isInMaintenance(late) === true,
   );
   deepStrictEqual(await isInMaintenance(spare), false);
 });
