@@ -30,7 +30,9 @@ export function findUndone(
   const undone = earlier.findLast(({ received }) => received !== undefined);
   if (undone?.change === undefined || undone.change.kind !== kind) return undefined;
   // These revisions do not tell a return to the earlier content from a correction.
-  if (kind === Kind.IMAGE || kind === Kind.SECRET) return isDone(undone) ? undefined : undone;
+  if (kind === Kind.IMAGE || kind === Kind.SECRET) {
+    return isDone(undone) && !undone.breaksWorkload ? undefined : undone;
+  }
   if (kind === Kind.TALOS && isLowerVersion(revision, undone.change.revision)) return undone;
   const hasRunBefore = earlier.some(({ previousRevision }) => previousRevision === revision);
   return hasRunBefore && revision !== undone.change.revision ? undone : undefined;

@@ -15,6 +15,7 @@ import { undoesFailure } from "./undo.ts";
 /** A patch has gone from "good" to "bad", and now goes to `revision`. */
 function isExempt(
   {
+    kind = Kind.PATCH,
     phase = Phase.FAILED,
     isFailed = true,
     isReceived = true,
@@ -23,7 +24,7 @@ function isExempt(
     breaksWorkload = false,
   },
 ): boolean {
-  const change = { kind: Kind.PATCH, subject: "pods" };
+  const change = { kind, subject: "pods" };
   const record = create(MachineRolloutSchema, { change: { ...change, revision } });
   const undone = {
     change: { ...change, revision: "bad" },
@@ -50,6 +51,12 @@ const CASES: readonly [string, Parameters<typeof isExempt>[0], boolean][] = [
     { phase: Phase.PASSED, isFailed: false, breaksWorkload: true },
     true,
   ],
+  [
+    "an image breaks a workload",
+    { kind: Kind.IMAGE, phase: Phase.PASSED, isFailed: false, breaksWorkload: true },
+    true,
+  ],
+  ["an image works", { kind: Kind.IMAGE, phase: Phase.PASSED, isFailed: false }, false],
   ["a rollback for a workload is proposed", { isFailed: false }, true],
   ["a rollback for a workload has begun", { phase: Phase.ROLLING_BACK, isFailed: false }, true],
   ["the machine fails after its health gate", { phase: Phase.PASSED }, true],
