@@ -53,6 +53,11 @@ Deno.test("the control plane at the endpoint is replaced once the advised comman
   match(await run("cluster reboot one --dry-run"), outage);
   match(await run("cluster upgrade one --talos 1.12.12 --dry-run"), outage);
   match(await run(`machine reboot ${first.uuid} --dry-run`), outage);
+  match(await run(`machine shutdown ${first.uuid} --dry-run`), outage);
+  match(
+    await run(`machine out-of-service ${first.uuid} --reason disk --power-off --dry-run`),
+    outage,
+  );
   doesNotMatch(await run(`machine reboot ${second.uuid} --dry-run`), outage);
 
   const risk = /endpoint \S+ is the address of the control plane/;

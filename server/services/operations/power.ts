@@ -47,7 +47,7 @@ export async function reboot(
   const powerCycle = request.powerCycle || policy?.settings.rebootMode === "powercycle";
   const send: Send = (machine) => operation.machines.reboot(machine, powerCycle);
   const verb = powerCycle ? "is power-cycled" : "reboots";
-  const ofEndpoint = cluster === undefined ? [] : await describeSoleEndpoint(state, cluster, id);
+  const ofEndpoint = await describeEndpoint(operation);
   if (policy !== undefined && !force && (rolling || await mustQueue(operation, policy))) {
     if (rolling) requireConnected(operation);
     const ofEtcd = rolling
@@ -81,6 +81,10 @@ async function mustQueue(
     await readCordon(kubernetes, await findNode(operation), record, call.signal) !== "kept";
 }
 
+async function describeEndpoint({ state, id, cluster }: Operation): Promise<string[]> {
+  return cluster === undefined ? [] : await describeSoleEndpoint(state, cluster, id);
+}
+
 function requireConnected(operation: Operation): void {
   const machine = peekResource(operation.state, Machine, operation.id);
   if (machine?.spec.connected) return;
@@ -95,17 +99,19 @@ export async function shutDown(operation: Operation, urgency: Urgency): Promise<
   const { state, id, cluster } = operation;
   const { force } = urgency;
   const send: Send = (machine) => operation.machines.shutDown(machine, force);
+  const ofEndpoint = await describeEndpoint(operation);
   const ofEtcd = await takeDown(operation, "shutdown", urgency, send);
   return [
     ...(cluster === undefined ? [] : [force ? "it is not drained first" : "it is drained first"]),
     ...ofEtcd,
+    ...ofEndpoint,
     peekResource(state, InfraMachineConfig, id) === undefined
       ? "the server cannot switch it on again"
       : `"${sh`batuta ctl machine power-on ${id}`}" switches it on again`,
   ];
 }
 
-/** Refuses a later shutdown that etcd could not bear now, and returns its effects on etcd. */
+/** Refuses a later shutdown that etcd could not bear now, and returns its effects. */
 export async function checkLaterShutdown(operation: Operation): Promise<string[]> {
   const without = "take it out of service without powering it off";
   if (!peekResource(operation.state, Machine, operation.id)?.spec.connected) {
@@ -113,7 +119,7 @@ export async function checkLaterShutdown(operation: Operation): Promise<string[]
   }
   if (!hasMember(operation)) return [];
   const { effects, risk, isOnly } = await judgeEtcd(operation);
-  if (risk === undefined && !isOnly) return effects;
+  if (risk === undefined && !isOnly) return [...effects, ...await describeEndpoint(operation)];
   const command = sh`batuta ctl machine shutdown ${operation.id}` + (isOnly ? "" : " --force");
   throw refusal(
     operation,
