@@ -66,16 +66,7 @@ export async function runMachineList(options: ListOptions): Promise<void> {
           conditions.get(machine.metadata.id),
         )
       )
-      .map((row) =>
-        isTable && row.talos !== ""
-          ? {
-            ...row,
-            talos: row.targetTalosVersion === row.talosVersion
-              ? row.talos
-              : versionCell(row.talos, `v${row.targetTalosVersion}`),
-          }
-          : row
-      )
+      .map((row) => isTable ? cellsOf(row) : row)
       .sort((a, b) =>
         compareNames(a.cluster, b.cluster) || compareNames(a.role, b.role) ||
         compareNames(a.name, b.name)
@@ -104,6 +95,17 @@ export async function runMachineList(options: ListOptions): Promise<void> {
     throw new CodedError("notFound", `Cannot find cluster "${cluster}" in any of the contexts`);
   }
   await warnOfHolds(options);
+}
+
+/** A table also shows the target version, and no number for hardware that is unknown. */
+export function cellsOf<Row extends ReturnType<typeof rowOf>>(row: Row) {
+  const isUpgrading = row.talos !== "" && row.targetTalosVersion !== row.talosVersion;
+  return {
+    ...row,
+    talos: isUpgrading ? versionCell(row.talos, `v${row.targetTalosVersion}`) : row.talos,
+    cores: row.cores || "",
+    memory: row.memoryBytes === 0 ? "" : row.memory,
+  };
 }
 
 /** The disks that can hold Talos or data. */
