@@ -33,6 +33,20 @@ export interface Clients {
   eventually<T>(goal: string, check: () => Promise<T>): Promise<T>;
 }
 
+/** Shows a login link at once, because the client waits for it, and a host may have no browser. */
+async function readErrors(name: string, stderr: ReadableStream<BufferSource>): Promise<string> {
+  let errors = "";
+  let isShown = false;
+  for await (const text of stderr.pipeThrough(new TextDecoderStream())) {
+    errors += text;
+    const link = isShown ? undefined : /https:\S+[?&]confirm=\S+(?=\s)/.exec(errors)?.[0];
+    if (link === undefined) continue;
+    console.log(`${name} waits for a login. Open ${link}`);
+    isShown = true;
+  }
+  return errors;
+}
+
 /** Creates a client from a program and its first arguments. */
 export function createClient(
   name: string,
@@ -51,8 +65,12 @@ export function createClient(
     }).spawn();
     // A client that exits early closes the pipe; its exit code tells why.
     const writing = new Blob([input]).stream().pipeTo(child.stdin).catch(() => {});
-    const [{ code, stdout, stderr }] = await Promise.all([child.output(), writing]);
-    const [output = "", errors] = [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes));
+    const [{ code }, output, errors] = await Promise.all([
+      child.status,
+      new Response(child.stdout).text(),
+      readErrors(name, child.stderr),
+      writing,
+    ]);
     if (code === 0) return output;
     const tail = `${output}${errors}`.trim().split("\n").slice(-40).join("\n");
     const error = new Error(`"${name} ${args.join(" ")}" exited with ${code}:\n${tail}`);
