@@ -16,7 +16,7 @@ import {
   moveLeadingOptions,
   renameTalosContext,
 } from "./leading_options.ts";
-import { sanitizeConsole } from "./output_write.ts";
+import { sanitizeConsole, writeOutput } from "./output_write.ts";
 import { keepPermissions, permissionsOf, revokeSystemInfo } from "./permissions.ts";
 import { findPlatformRefusal, HOST } from "./platform.ts";
 import { refuseRepeatedTargets } from "./repeated_option.ts";
@@ -87,7 +87,10 @@ function suggestCtl(ctl: Command | undefined, words: readonly string[]): void {
 }
 
 function inheritExit(command: Command): void {
-  command.exitOverride().configureOutput({ outputError: (text) => console.error(text.trimEnd()) });
+  command.exitOverride().configureOutput({
+    writeOut: (text) => writeOutput(text),
+    outputError: (text) => console.error(text.trimEnd()),
+  });
   command.commands.forEach((child) => inheritExit(child as Command));
 }
 
