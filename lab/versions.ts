@@ -17,6 +17,11 @@ export function isRecentTalos(version: string): boolean {
   return talosMinor(version) >= 14;
 }
 
+/** Up to 1.14.0-rc.1, the version of the static pods' files includes that of the scheduler's. */
+export function versionsSchedulerFile(version: string): boolean {
+  return talosMinor(version) < 14 || /^v?1\.14\.0-/.test(version);
+}
+
 /** From Talos 1.13 on a machine in maintenance has the whole machine API. */
 export function hasFullMaintenanceApi(version: string): boolean {
   return talosMinor(version) >= 13;

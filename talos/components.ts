@@ -139,6 +139,8 @@ const FILE_INPUTS = [
   ["AuthenticationConfigs.kubernetes.talos.dev", "authentication-config"],
 ] as const;
 
+const SCHEDULER_INPUT = FILE_INPUTS.findIndex(([type]) => type.startsWith("SchedulerConfigs"));
+
 const PODS = Object.keys(POD_CONFIGS) as PodName[];
 
 /** Reads a service; `undefined` while it is not running. */
@@ -166,7 +168,7 @@ export async function readComponents(
   isControlPlane: boolean,
   deadline: Deadline,
 ): Promise<MachineComponents> {
-  const [name, kubeletSpec, wanted, ...configs] = await Promise.all([
+  const [name, kubeletSpec, inputs, ...configs] = await Promise.all([
     findOnMachine(state, ["k8s", "Nodenames.kubernetes.talos.dev", "nodename"], deadline),
     readKubeletSpec(state, deadline),
     isControlPlane ? readFileInputs(state, deadline) : undefined,
@@ -177,15 +179,13 @@ export async function readComponents(
     readService(state, "kubelet", deadline),
     isControlPlane ? readService(state, "etcd", deadline) : undefined,
     isControlPlane ? readStaticPods(state, configs, nodename, deadline) : [],
-    wanted === undefined ? undefined : findOnMachine(
+    inputs === undefined ? undefined : findOnMachine(
       state,
       ["controlplane", "ConfigStatuses.kubernetes.talos.dev", "static-pods"],
       deadline,
     ),
   ]);
-  const podFiles = wanted === undefined
-    ? undefined
-    : { wanted, rendered: specOf(ConfigStatusSpecSchema, files).version };
+  const podFiles = inputs && comparePodFiles(inputs, specOf(ConfigStatusSpecSchema, files).version);
   const registersNode = !skipNodeRegistration;
   const isEtcdHealthy = isControlPlane ? etcd?.isHealthy === true : undefined;
   return { nodename, registersNode, kubelet, kubeletSpec, isEtcdHealthy, staticPods, podFiles };
@@ -195,12 +195,21 @@ export async function readComponents(
 async function readFileInputs(
   state: ResourceSource,
   deadline: Deadline,
-): Promise<string | undefined> {
+): Promise<string[] | undefined> {
   const versions = await Promise.all(FILE_INPUTS.map(async ([type, ...ids]) => {
     const found = await listOnMachine(state, ["controlplane", type], ids, deadline);
     return found.find(Boolean)?.metadata?.version ?? "";
   }));
-  return versions[0] === "" ? undefined : versions.join("");
+  return versions[0] === "" ? undefined : versions;
+}
+
+/** Talos 1.14.0 and later leaves out the scheduler's version, unlike its release candidates. */
+function comparePodFiles(
+  inputs: readonly string[],
+  rendered: string,
+): MachineComponents["podFiles"] {
+  const withoutScheduler = inputs.toSpliced(SCHEDULER_INPUT, 1).join("");
+  return { wanted: rendered === withoutScheduler ? rendered : inputs.join(""), rendered };
 }
 
 async function readKubeletSpec(

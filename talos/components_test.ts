@@ -35,6 +35,11 @@ function readyStatus(id: string) {
   return resource("StaticPodStatuses", id, "1", spec);
 }
 
+function filesStatus(version: string) {
+  const spec = toBinary(ConfigStatusSpecSchema, create(ConfigStatusSpecSchema, { version }));
+  return resource("ConfigStatuses", "static-pods", "1", spec);
+}
+
 const NODENAME = toBinary(NodenameSpecSchema, create(NodenameSpecSchema, { nodename: "n1" }));
 
 const RESOURCES = [
@@ -46,12 +51,7 @@ const RESOURCES = [
   resource("AuditPolicyConfigs", "audit-policy", "2"),
   resource("AuthorizationConfigs", "authorization", "3"),
   resource("AuthenticationConfigs", "authentication-config", "7"),
-  resource(
-    "ConfigStatuses",
-    "static-pods",
-    "1",
-    toBinary(ConfigStatusSpecSchema, create(ConfigStatusSpecSchema, { version: "11357" })),
-  ),
+
   staticPod("kube-apiserver", "3"),
   staticPod("kube-scheduler", "4"),
   staticPod("of-a-user", "1"),
@@ -60,7 +60,7 @@ const RESOURCES = [
 ];
 
 /** A machine with these resources, which fails the calls for some types, and logs all calls. */
-function machineWith(failures: Readonly<Record<string, Error>> = {}) {
+function machineWith(failures: Readonly<Record<string, Error>> = {}, rendered = "11357") {
   const log: string[] = [];
   const read = async (fullType: string) => {
     const [type = ""] = fullType.split(".");
@@ -68,7 +68,7 @@ function machineWith(failures: Readonly<Record<string, Error>> = {}) {
     await nextTick();
     log.push(`answer ${type}`);
     if (failures[type] !== undefined) throw failures[type];
-    return RESOURCES.filter(({ metadata }) => metadata?.type === type);
+    return [...RESOURCES, filesStatus(rendered)].filter(({ metadata }) => metadata?.type === type);
   };
   const state = {
     get: async ({ type, id }: { type: string; id: string }) => {
@@ -95,6 +95,21 @@ Deno.test("readComponents() matches each static pod with its configuration and i
   ok(log.indexOf("answer SchedulerConfigs") < log.indexOf("ask StaticPods"));
   ok(log.indexOf("answer KubeletSpecs") < log.indexOf("ask Services"));
 });
+
+for (
+  const [name, rendered, isCurrent] of [
+    ["current files of Talos 1.13", "12357", true],
+    ["an outdated scheduler file of Talos 1.13", "12347", false],
+    ["current files of Talos 1.14, whose version omits the scheduler", "1237", true],
+    ["an outdated audit policy of Talos 1.14", "1137", false],
+    ["files that were never rendered", "", false],
+  ] as const
+) {
+  Deno.test(`readComponents() recognizes ${name}`, async () => {
+    const { podFiles } = await readComponents(machineWith({}, rendered).state, true, DEADLINE);
+    deepStrictEqual([podFiles?.rendered, podFiles?.wanted === rendered], [rendered, isCurrent]);
+  });
+}
 
 Deno.test("readComponents() accepts a type that Talos lacks, but no failed call", async () => {
   const unknown = new CodedError("permissionDenied", 'resource type "x" is not supported');

@@ -12,7 +12,7 @@ import { asTree, asTrees, type Tree, valueAt } from "../../adapters/kubernetes/o
 import { ConfigStatusSpecSchema } from "../../proto/gen/talos/resource/k8s_pb.ts";
 import type { ConfigDocument } from "../../talos/config/documents.ts";
 import type { Boot } from "../boot/boot.ts";
-import { isRecentTalos } from "../versions.ts";
+import { isRecentTalos, versionsSchedulerFile } from "../versions.ts";
 import { setControllerError } from "./controllers.ts";
 
 /** Each input's resource type and ID, its document kind, and its field under `cluster.apiServer`. */
@@ -82,7 +82,7 @@ export function renderPodFiles(boot: Boot): void {
       `error unmarshaling audit policy configuration: strict decoding error: unknown field "${unknown}"`,
   );
   if (unknown !== undefined) return;
-  const scheduler = resources.versionOf(
+  const scheduler = !versionsSchedulerFile(boot.version) ? "" : resources.versionOf(
     "SchedulerConfigs.kubernetes.talos.dev",
     isRecentTalos(boot.version) ? "final-kube-scheduler" : "kube-scheduler",
   );
