@@ -4,6 +4,11 @@
 
 import type { LiveView, Resource } from "../../lib/cosi/resource.ts";
 import { isLowerVersion } from "../../lib/lang/version.ts";
+import {
+  type MachineUpgradeSpec,
+  MachineUpgradeSpec_Step as Step,
+  type SystemImage,
+} from "../../proto/gen/batuta/upgrade_pb.ts";
 import type { ClusterSpec } from "../../proto/gen/omni/specs_pb.ts";
 import { ClusterMachineStatus } from "./cluster_machine.ts";
 import { MachineSet, MachineSetNode } from "./machine_set.ts";
@@ -18,6 +23,9 @@ import {
 import { isPending, MachineUpgrade } from "../machine/machine_upgrade.ts";
 import { etcdDowngradeFor } from "../talos/compatibility.ts";
 
+/** In these steps a machine gets or runs its target, but its record still names the former image. */
+const STEPS_WITH_TARGET: readonly Step[] = [Step.INSTALL, Step.REBOOT, Step.RETURN, Step.RECOVER];
+
 /** The node name of a cluster machine, or its UUID if the name is unknown. */
 export function nameOf(view: LiveView, id: string): string {
   return view(ClusterMachineStatus).get(id)?.metadata.labels[LABEL_NODE_NAME] ?? id;
@@ -31,6 +39,15 @@ export function withNames(view: LiveView, text: string): string {
 function change(from: string | undefined, to: string): string {
   if (!from || from === to) return to;
   return `${from} → ${to}${isLowerVersion(to, from) ? " (downgrade)" : ""}`;
+}
+
+/** The image from which a machine goes to a version. */
+function startImageOf(
+  { step, installed, target }: MachineUpgradeSpec,
+  version: string,
+): SystemImage | undefined {
+  const hasOtherTarget = STEPS_WITH_TARGET.includes(step) && target?.version !== version;
+  return installed && hasOtherTarget ? target ?? installed : installed;
 }
 
 /** The upgrade plan for one machine. */
@@ -62,7 +79,7 @@ export function planUpgrade(
     machine,
     name: nameOf(view, machine.metadata.id),
     set: machine.metadata.labels[LABEL_MACHINE_SET] ?? "",
-    talos: change(machine.spec.installed?.version, wanted.talosVersion),
+    talos: change(startImageOf(machine.spec, wanted.talosVersion)?.version, wanted.talosVersion),
     kubernetes,
     treatment: treatmentOf(view, machine, wanted, kubernetes !== wanted.kubernetesVersion),
   }));
@@ -74,8 +91,9 @@ function treatmentOf(
   { talosVersion }: ClusterSpec,
   hasNewKubernetes: boolean,
 ): string {
-  if (spec.installed === undefined) return "is being installed";
-  const reboots = spec.installed.version !== talosVersion || spec.needsReinstall ||
+  const image = startImageOf(spec, talosVersion);
+  if (image === undefined) return "is being installed";
+  const reboots = image.version !== talosVersion || spec.needsReinstall ||
     spec.target?.version === talosVersion && isPending(spec);
   if (!reboots && !hasNewKubernetes) return "nothing to do";
   if (ANNOTATION_MACHINE_LOCKED in (view(MachineSetNode).get(id)?.metadata.annotations ?? {})) {
@@ -91,7 +109,7 @@ function treatmentOf(
       ?.maxParallelism || 1;
   const order = isControlPlane ? "one by one, etcd's leader last" : `${limit} at a time`;
   const talos = spec.target?.version === talosVersion ? spec.target.talos : talosVersion;
-  const etcd = etcdDowngradeFor(spec.installed.talos, talos);
+  const etcd = etcdDowngradeFor(image.talos, talos);
   return [
     ...isControlPlane && etcd !== undefined ? [`downgrade etcd to ${etcd}`] : [],
     ...reboots
