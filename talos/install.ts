@@ -147,11 +147,18 @@ export async function followInstaller(
 ): Promise<{ readonly exitCode: number | undefined; readonly words: string }> {
   let output = "";
   let exitCode: number | undefined;
-  for await (const { progress } of stream) {
-    const response = progress?.response;
-    if (response?.case === "exitCode") exitCode = response.value;
-    // Talos 1.13 cuts the output into pieces of 512 bytes, not into lines.
-    if (response?.case === "message") output = (output + response.value).slice(-KEPT_OUTPUT_LENGTH);
+  try {
+    for await (const { progress } of stream) {
+      const response = progress?.response;
+      if (response?.case === "exitCode") exitCode = response.value;
+      // Talos 1.13 cuts the output into pieces of 512 bytes, not into lines.
+      if (response?.case === "message") {
+        output = (output + response.value).slice(-KEPT_OUTPUT_LENGTH);
+      }
+    }
+  } catch (error) {
+    // Talos 1.14.1 waits for META even after a failed installation, and then reports that timeout.
+    if (!exitCode) throw error;
   }
   const lines = output.replace(USAGE, "").split("\n").map((line) => line.trim()).filter(Boolean)
     .slice(-LAST_LINES);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual } from "node:assert/strict";
+import { deepStrictEqual, rejects } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
 import { LifecycleServiceInstallProgressSchema } from "../proto/gen/talos/machine_pb.ts";
 import { followInstaller, isDataPartition } from "./install.ts";
@@ -29,4 +29,19 @@ Deno.test("an installer's error is whole and without the usage text, however the
       });
     }
   }
+});
+
+Deno.test("Talos's wait for META hides no failure of the installer, and no success hides it", async () => {
+  async function* run(exitCode: number) {
+    const message = { case: "message", value: "the disk is read-only\n" } as const;
+    for (const response of [message, { case: "exitCode", value: exitCode } as const]) {
+      yield { progress: create(LifecycleServiceInstallProgressSchema, { response }) };
+    }
+    throw new Error("failed to reload META");
+  }
+  deepStrictEqual(await followInstaller(run(1)), {
+    exitCode: 1,
+    words: "The installer ended with code 1: the disk is read-only",
+  });
+  await rejects(followInstaller(run(0)), /failed to reload META/);
 });
