@@ -113,6 +113,7 @@ export const CEL_ENVIRONMENTS = {
     UNITS,
     ["volume", VOLUME],
     ["disk", DISK],
+    ["volume_id", scalar("string")],
     ["system_disk", scalar("bool")],
   ),
   link: place("bool", {}, ["link", LINK]),

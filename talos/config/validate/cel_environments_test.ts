@@ -11,6 +11,7 @@ const TAKEN: readonly (readonly [place: Place, expression: string])[] = [
   ["disk", "disk.symlinks.exists(s, s.startsWith('/dev/disk/by-id/')) || 'a' in disk.symlinks"],
   ["disk", "type(disk.size) == uint && double(disk.size) > 1e9"],
   ["volume", "volume.partition_label == 'DATA' && disk.serial != ''"],
+  ["member", "volume_id == 'r-lvmdata' && !system_disk"],
   ["link", "glob('00:1a:*', mac(link.permanent_addr)) && link.mtu >= 1500u"],
   ["oomTrigger", "multiply_qos_vectors(d_qos_memory_full_total, {System: 8.0}) > 0.0"],
   ["oomRanking", "{Besteffort: 1.0}[class] * double(memory_current.orValue(0u))"],
@@ -36,6 +37,7 @@ const REFUSED: readonly (readonly [place: Place, expression: string, problem: Re
   ["disk", "glob(disk.model)", /found no matching overload for 'glob'/],
   ["disk", "volume.name == 'a'", /undeclared reference to 'volume'/],
   ["disk", "disk.size >", /<input>:1/],
+  ["volume", "volume_id == 'a'", /undeclared reference to 'volume_id'/],
   ["link", "link.type", /output type is int/],
   ["oomRanking", "1", /output type is int, expected double/],
 ];

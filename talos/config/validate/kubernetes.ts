@@ -174,9 +174,9 @@ export function pemPairProblem(authority: unknown): string | undefined {
 const DENIED_ARGUMENTS: readonly (readonly [prefix: string, instead: string])[] = [
   ["anonymous-auth", "use KubeAuthenticationConfig"],
   ["authentication-config", "use KubeAuthenticationConfig"],
-  ["authorization-config", "use KubeAuthorizationConfig"],
-  ["authorization-mode", "use KubeAuthorizationConfig"],
-  ["authorization-webhook-", "use KubeAuthorizationConfig"],
+  ["authorization-config", "use KubeAuthorizerConfig"],
+  ["authorization-mode", "use KubeAuthorizerConfig"],
+  ["authorization-webhook-", "use KubeAuthorizerConfig"],
   ["oidc-", "use KubeAuthenticationConfig"],
 ];
 

@@ -172,9 +172,9 @@ export const SYSTEM_CHECKS: Readonly<Record<string, DocumentCheck>> = {
     const match = pickText(value, "provisioning.diskSelector.match");
     const path = "provisioning.diskSelector.match";
     const problem = match === "" ? undefined : celProblem(match, CEL_ENVIRONMENTS.disk);
-    if (match === "") addError(checks, "provisioning.volumeSelector.match is required", path);
+    if (match === "") addError(checks, "provisioning.diskSelector.match is required", path);
     if (problem !== undefined) {
-      addError(checks, `provisioning.volumeSelector.match: ${problem}`, path);
+      addError(checks, `provisioning.diskSelector.match: ${problem}`, path);
     }
   },
   WatchdogTimerConfig: (checks, value) => {
