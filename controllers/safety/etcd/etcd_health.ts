@@ -28,6 +28,7 @@ export type EtcdHealth =
   | "etcd is not healthy";
 
 const HEALTHY: EtcdHealth = "healthy";
+const UNKNOWN: EtcdHealth = "the health of etcd is not known yet";
 const NO_MEMBER: EtcdHealth = "not a member of etcd";
 
 /** The inputs of the health of an etcd member. */
@@ -45,10 +46,10 @@ export function etcdHealthOf(
   isObserved: boolean,
 ): EtcdHealth {
   if ((identity?.spec.etcdMemberId ?? 0n) === 0n) return NO_MEMBER;
-  if (!isObserved) return "the health of etcd is not known yet";
+  if (!isObserved) return UNKNOWN;
   if (live === undefined) return "the machine is unreachable";
   if (etcd?.spec.running !== true) return "etcd is not running";
-  if (etcd.spec.unknown) return "the health of etcd is not known yet";
+  if (etcd.spec.unknown) return UNKNOWN;
   return etcd.spec.healthy ? HEALTHY : "etcd is not healthy";
 }
 
@@ -56,6 +57,11 @@ export function etcdHealthOf(
 export function etcdFaultOf({ metadata }: Resource<typeof ClusterMachineStatus>): string {
   const health = metadata.annotations[ANNOTATION_ETCD_HEALTH] ?? "not known yet";
   return health === HEALTHY ? "" : health;
+}
+
+/** Whether the server has not read the health of a machine's etcd member, as after its own start. */
+export function isEtcdHealthUnknown({ metadata }: Resource<typeof ClusterMachineStatus>): boolean {
+  return metadata.annotations[ANNOTATION_ETCD_HEALTH] === UNKNOWN;
 }
 
 /** Whether a machine has ever reported an etcd member, healthy or not. */

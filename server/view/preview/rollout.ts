@@ -8,15 +8,8 @@
  */
 
 import { isFailedPhase } from "../../../controllers/rollout/observer/phases.ts";
-import { etcdFaultOf, isEtcdMember } from "../../../controllers/safety/etcd/etcd_health.ts";
-import { canSpareOne } from "../../../controllers/safety/etcd/quorum.ts";
 import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
-import {
-  listResources,
-  peekResource,
-  selectionOf,
-  type StateView,
-} from "../../../lib/cosi/typed.ts";
+import { peekResource, selectionOf, type StateView } from "../../../lib/cosi/typed.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
@@ -46,6 +39,7 @@ import {
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import type { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { peekHolds } from "../../../controllers/shared/holds.ts";
+import { quorumWarning } from "./quorum_warning.ts";
 
 /** The action that a rollout performs on members. */
 export interface RolloutAction {
@@ -211,18 +205,4 @@ function predictWaves(
   if (turns === own.length) return { pace: paceOf(1, own), turns };
   const most = largest === Infinity ? "" : ` of up to ${largest}`;
   return { pace: `, one first and then in growing waves${most}`, turns };
-}
-
-function quorumWarning(state: StateView, set: string): string | undefined {
-  const members = listResources(state, ClusterMachineStatus, { [LABEL_MACHINE_SET]: set }).filter(
-    isEtcdMember,
-  );
-  const healthy = members.filter((member) => etcdFaultOf(member) === "").length;
-  if (!canSpareOne(members.length, healthy - 1)) {
-    return `etcd has ${healthy} of ${members.length} members healthy: no healthy control plane reboots until etcd can keep its quorum without it.`;
-  }
-  if (members.length === 0 || members.length > 2) return undefined;
-  return `etcd has only ${
-    counted(members, "member")
-  }: the Kubernetes API is unavailable while a control plane reboots.`;
 }
