@@ -3,9 +3,6 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
 import type { LiveView } from "../../lib/cosi/resource.ts";
-import { createState } from "../../lib/cosi/state/core.ts";
-import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
-import { listResources, putResource } from "../../lib/cosi/typed.ts";
 import { MachineUpgradeSpec_Step as Step } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { ClusterSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import { LABEL_CONNECTED, LABEL_CONTROL_PLANE_ROLE } from "../labels.ts";
@@ -16,30 +13,33 @@ import { planUpgrade } from "./upgrade_summary.ts";
 const ORDER = "drain and reboot (one by one, etcd's leader last)";
 
 /** The plan for a control plane that is in a step of its upgrade from 1.13.9 to 1.14.0. */
-async function planIn(step: Step, talosVersion: string): Promise<string[]> {
-  const state = createState({ store: openMemoryStore() }, []);
+function planIn(step: Step, talosVersion: string): string[] {
   const [installed, target] = ["1.13.9", "1.14.0"].map((version) => ({ version, talos: version }));
   const labels = { [LABEL_CONTROL_PLANE_ROLE]: "", [LABEL_CONNECTED]: "" };
-  await putResource(state, MachineUpgrade, { id: "m", spec: { step, installed, target }, labels });
-  await putResource(state, ClusterMachineStatus, { id: "m", spec: { ready: true }, labels });
-  const view: LiveView = (type) =>
-    new Map(listResources(state, type).map((each) => [each.metadata.id, each]));
+  const specs: Record<string, object> = {
+    [MachineUpgrade.type]: create(MachineUpgrade.schema, { step, installed, target }),
+    [ClusterMachineStatus.type]: create(ClusterMachineStatus.schema, { ready: true }),
+  };
+  const metadata = { id: "m", labels };
+  const view =
+    (({ type }) =>
+      new Map(type in specs ? [["m", { metadata, spec: specs[type] }]] : [])) as LiveView;
   return planUpgrade(view, "one", create(ClusterSpecSchema, { talosVersion }))
     .flatMap(({ talos, treatment }) => [talos, treatment]);
 }
 
 for (const step of [Step.INSTALL, Step.REBOOT, Step.RETURN, Step.RECOVER]) {
-  Deno.test(`an undo in the step ${Step[step]} plans the machine's rollback`, async () => {
-    deepStrictEqual(await planIn(step, "1.13.9"), [
+  Deno.test(`an undo in the step ${Step[step]} plans the machine's rollback`, () => {
+    deepStrictEqual(planIn(step, "1.13.9"), [
       "1.14.0 → 1.13.9 (downgrade)",
       `downgrade etcd to 3.6, then ${ORDER}`,
     ]);
-    deepStrictEqual(await planIn(step, "1.14.0"), ["1.13.9 → 1.14.0", ORDER]);
+    deepStrictEqual(planIn(step, "1.14.0"), ["1.13.9 → 1.14.0", ORDER]);
   });
 }
 
-Deno.test("an undo before the installation plans nothing", async () => {
+Deno.test("an undo before the installation plans nothing", () => {
   for (const step of [Step.NONE, Step.DRAIN, Step.PREPARE_ETCD]) {
-    deepStrictEqual(await planIn(step, "1.13.9"), ["1.13.9", "nothing to do"]);
+    deepStrictEqual(planIn(step, "1.13.9"), ["1.13.9", "nothing to do"]);
   }
 });
