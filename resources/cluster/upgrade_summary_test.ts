@@ -21,9 +21,10 @@ function planIn(step: Step, talosVersion: string): string[] {
     [ClusterMachineStatus.type]: create(ClusterMachineStatus.schema, { ready: true }),
   };
   const metadata = { id: "m", labels };
-  const view =
-    (({ type }) =>
-      new Map(type in specs ? [["m", { metadata, spec: specs[type] }]] : [])) as LiveView;
+  const view = (({ type }) =>
+    new Map(
+      type in specs ? [["m", { metadata, spec: specs[type] }]] : [],
+    )) as unknown as LiveView;
   return planUpgrade(view, "one", create(ClusterSpecSchema, { talosVersion }))
     .flatMap(({ talos, treatment }) => [talos, treatment]);
 }
