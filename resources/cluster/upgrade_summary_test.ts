@@ -21,7 +21,7 @@ function planIn(step: Step, talosVersion: string): string[] {
     [ClusterMachineStatus.type]: create(ClusterMachineStatus.schema, { ready: true }),
   };
   const metadata = { id: "m", labels };
-  const view = (({ type }) =>
+  const view = (({ type }: { type: string }) =>
     new Map(
       type in specs ? [["m", { metadata, spec: specs[type] }]] : [],
     )) as unknown as LiveView;
