@@ -21,6 +21,7 @@ function planIn(step: Step, talosVersion: string): string[] {
     [ClusterMachineStatus.type]: create(ClusterMachineStatus.schema, { ready: true }),
   };
   const metadata = { id: "m", labels };
+  // The cast is safe: the plan reads no other metadata of these resources.
   const view = (({ type }: { type: string }) =>
     new Map(
       type in specs ? [["m", { metadata, spec: specs[type] }]] : [],

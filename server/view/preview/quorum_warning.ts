@@ -20,7 +20,7 @@ export function quorumWarning(state: StateView, set: string): string | undefined
   const healthy = members.filter((member) => etcdFaultOf(member) === "").length;
   if (!canSpareOne(members.length, healthy - 1)) {
     const unknown = members.filter(isEtcdHealthUnknown).length;
-    const finding = unknown > 0
+    const finding = unknown > 0 && healthy + unknown === members.length
       ? `The health of ${unknown} of ${members.length} etcd members is not known yet`
       : `etcd has ${healthy} of ${members.length} members healthy`;
     return `${finding}: no healthy control plane reboots until etcd can keep its quorum without it.`;

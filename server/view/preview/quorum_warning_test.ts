@@ -28,5 +28,6 @@ Deno.test("a plan tells etcd members of unknown health from unhealthy ones", asy
   match(await warningFor(UNKNOWN), /^The health of 1 of 1 etcd members is not known yet: /);
   match(await warningFor("healthy", "healthy", UNKNOWN), /^The health of 1 of 3 etcd members/);
   match(await warningFor("healthy", "healthy", "etcd is not healthy"), /^etcd has 2 of 3 members/);
+  match(await warningFor("healthy", UNKNOWN, "etcd is not healthy"), /^etcd has 1 of 3 members/);
   strictEqual(await warningFor("healthy", "healthy", "healthy"), "");
 });
