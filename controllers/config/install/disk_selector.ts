@@ -27,10 +27,10 @@ const compile = createCelCompiler(
 export function compileDiskSelector(expression: string): (device: BlockDevice) => Selection {
   const evaluate = compile(expression);
   return (device) => {
-    // The selectors of RAID and LVM members also see the disk as a volume.
-    const { devPath, size } = device;
+    // The selectors of RAID and LVM members also see the disk as a volume, which has no ID yet.
+    const { devPath, size, systemDisk: system_disk } = device;
     const volume = create(DiscoveredVolumeSpecSchema, { type: "disk", devPath, size });
-    const outcome = evaluate({ disk: diskOf(device), volume, system_disk: device.systemDisk });
+    const outcome = evaluate({ disk: diskOf(device), volume, volume_id: "", system_disk });
     if ("error" in outcome) return outcome;
     return typeof outcome.value === "boolean"
       ? { isSelected: outcome.value }

@@ -302,6 +302,8 @@ Deno.test("planMachineInstallDiskStatus() leaves the disks that the configuratio
   const volume = (match: string, more = "") =>
     document("UserVolumeConfig", `provisioning: {diskSelector: {match: '${match}'}}${more}`);
   const small = volume("disk.size < 200u * GB");
+  const group = (match: string) =>
+    document("LVMVolumeGroupConfig", `provisioning: {volumeSelector: {match: '${match}'}}`);
   const mounted = (path: string) => `machine: {disks: [{device: ${path}}]}`;
   const cases: [string[], string][] = [
     [[mounted("/dev/sda")], NVME.devPath],
@@ -314,13 +316,9 @@ Deno.test("planMachineInstallDiskStatus() leaves the disks that the configuratio
     [[volume("!system_disk", ", volumeType: disk")], HDD.devPath],
     [[volume("true")], HDD.devPath],
     [[volume("true", ", volumeType: disk")], ""],
-    [
-      [document(
-        "LVMVolumeGroupConfig",
-        "provisioning: {volumeSelector: {match: volume.size < 200u * GB}}",
-      )],
-      NVME.devPath,
-    ],
+    [[group("volume.size < 200u * GB")], NVME.devPath],
+    [[group('volume_id == "" && volume.size < 200u * GB')], NVME.devPath],
+    [[group('volume_id == "r-data"')], HDD.devPath],
   ];
   for (const [patches, disk] of cases) {
     strictEqual(choose([HDD, NVME], undefined, patches).disk, disk, patches.join());
