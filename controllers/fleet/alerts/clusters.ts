@@ -43,16 +43,25 @@ export function healthFindings(
     (faulty.some(isControlPlane) || !planned.some(isControlPlane));
   // A cluster whose machines are all ready is still not ready while a change is pending.
   const isFaulty = isDown || faulty.length > 0 && !isRestoring;
-  const healthy = `${machines?.healthy ?? 0} of ${machines?.total ?? 0} machines are healthy`;
   // A target may get only the critical events, so these name the cause too.
   const cause = problems.find((problem) => problem.cluster === id && problem.isLeading);
-  const about = { ...aboutCluster(id), message: describeCause(cause) ?? healthy };
+  const about = {
+    ...aboutCluster(id),
+    message: describeCause(cause) ?? describeMachines(machines),
+  };
   return [
     { ...about, event: "ClusterNotReady", isExpected: !isFaulty },
     ...kubernetesAPIReady
       ? []
       : [{ ...about, event: "ClusterUnavailable", isExpected: !isDown } as const],
   ];
+}
+
+/** The API fails before the loss of a machine is detected, so a complete count proves nothing. */
+function describeMachines({ healthy, total } = { healthy: 0, total: 0 }): string {
+  return healthy < total
+    ? `${healthy} of ${total} machines are healthy`
+    : "the cause is not known yet";
 }
 
 /** Absent for the problem of another resource, which a Reader of the cluster may not see. */

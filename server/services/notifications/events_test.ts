@@ -378,3 +378,14 @@ Deno.test("the cause that explain leads with also leads a notification, and its 
     ["ClusterUnavailable", `host-m: ${reason}`],
   ]);
 });
+
+Deno.test("an outage without a known cause does not call all machines healthy", async () => {
+  for (
+    const [healthy, expected] of [[5, /cause is not known yet/], [4, /4 of 5 machines/]] as const
+  ) {
+    await using site = await start();
+    await site.cluster("a", { ready: false, hasApi: false, machines: { healthy, total: 5 } });
+    await site.pass(5 * MINUTE);
+    match(lastDetails(site), expected);
+  }
+});

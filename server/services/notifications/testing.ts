@@ -152,11 +152,14 @@ export class TestSite implements AsyncDisposable {
   }
 
   /** Writes a cluster with its status. */
-  async cluster(id: string, { ready = true, hasApi = true, labels = {} } = {}): Promise<void> {
+  async cluster(
+    id: string,
+    { ready = true, hasApi = true, labels = {}, machines = {} } = {},
+  ): Promise<void> {
     await this.put(Cluster, id, { talosVersion: "1.12.0", kubernetesVersion: "1.34.0" }, {
       labels,
     });
-    const spec = { ready, kubernetesAPIReady: hasApi, phase: Phase.RUNNING };
+    const spec = { ready, kubernetesAPIReady: hasApi, phase: Phase.RUNNING, machines };
     await this.put(ClusterStatus, id, spec, { annotations: WAS_READY });
   }
 
