@@ -25,11 +25,11 @@ function checkQuorum({ etcd, controlPlanes }: LiveCluster): readonly CheckLine[]
   if (typeof etcd === "string") return [notChecked("etcd's quorum", etcd)];
   const voters = etcd.members.filter(({ isLearner }) => !isLearner).length;
   if (faultTolerance(voters) === 0) {
-    const members = voters === 1 ? "its only member" : "either of its two members";
+    const members = voters === 1 ? "the only etcd member" : "either of the two etcd members";
     return linesOf(
       "warning",
       "EtcdNotRedundant",
-      `etcd and the Kubernetes API stop without ${members}`,
+      `the Kubernetes API stops without ${members}`,
       "Run three control planes, or keep recent etcd snapshots outside the cluster.",
     );
   }
