@@ -15,6 +15,7 @@ import { ClusterRiskStatus } from "../../resources/risk/risk.ts";
 import { TalosRelease } from "../../resources/talos/talos_release.ts";
 import { unzip } from "../../server/services/support/testing.ts";
 import { CLUSTER, createCluster } from "../support/emulated_cluster.ts";
+import { assertShown } from "../support/manual_output.ts";
 import { startPipeline } from "./site.ts";
 
 const TALOS = "1.14.99";
@@ -60,7 +61,8 @@ Deno.test("a newer Talos needs no newer server", async (t) => {
       const operator = await site.server.as("operator", "Operator");
       await rejects(putResource(operator.state, TalosRelease, { id: "1.15", spec: {} }), /Admin/);
       match(await ctl("talos-release offer 1.16"), /must be the next minor version/);
-      match(await ctl("talos-release offer v1.15"), /Talos 1\.15 is offered: 1\.15\.0/);
+      const offer = await ctl("talos-release offer v1.15");
+      assertShown("docs/clusters/newer-talos.md", "is offered", offer);
       match(await ctl(upgrade), /Talos 1\.15\.0 is untested/);
       match(await ctl("talos-release withdraw 1.15"), /is withdrawn\n/);
     },

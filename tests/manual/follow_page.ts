@@ -4,6 +4,7 @@
 
 import { ok } from "node:assert/strict";
 import { join } from "node:path";
+import { systemClock } from "../../lib/base/clock.ts";
 import { formatError } from "../../lib/base/errors.ts";
 import { findUnprinted } from "../support/manual_output.ts";
 import {
@@ -12,8 +13,9 @@ import {
   isOutput,
   isRunnable,
   type Page,
+  readPage,
 } from "../support/manual_pages.ts";
-import type { Shell } from "../support/manual_shell.ts";
+import type { Ending, Shell } from "../support/manual_shell.ts";
 
 /** Translates between the manual's example host names and the lab's machines. */
 export interface HostNames {
@@ -25,6 +27,14 @@ export interface HostNames {
 interface Run {
   readonly block: Block;
   readonly printed: string;
+}
+
+/** How to run one example of a page. */
+interface ExampleOptions {
+  readonly names?: HostNames;
+  readonly ending?: Ending;
+  /** Repeats the commands, which must change nothing, until the server has reached the shown state. */
+  readonly isRepeated?: boolean;
 }
 
 const CATCH_UP_MS = 60_000;
@@ -97,4 +107,41 @@ export async function followPage(shell: Shell, page: Page, names?: HostNames): P
     }
   }
   ok(errors.length === 0, errors.join("\n\n"));
+}
+
+/** Runs the first shell block of a page that contains `part`, and checks the block after it. */
+export async function followExample(
+  shell: Shell,
+  file: string,
+  part: string,
+  { names, ending, isRepeated = false }: ExampleOptions = {},
+): Promise<void> {
+  const page = readPage(file);
+  const index = page.blocks.findIndex(({ language, text }) =>
+    language === "sh" && text.includes(part)
+  );
+  const [commands, output] = [page.blocks[index], page.blocks[index + 1]];
+  ok(commands && output?.language === "text", `${file} shows no output for "${part}"`);
+  const blocks = [
+    { ...commands, mark: ending === "failure" ? "fails" : "lab" },
+    { ...output, mark: "output" },
+  ];
+  const deadlineMs = Date.now() + CATCH_UP_MS;
+  while (true) {
+    try {
+      return await followPage(shell, { ...page, blocks }, names);
+    } catch (error) {
+      if (!isRepeated || Date.now() > deadlineMs) throw error;
+      await systemClock.sleep(1000);
+    }
+  }
+}
+
+/** Replaces each text of the manual with that of the test, and back. */
+export function translate(texts: Readonly<Record<string, string>>): HostNames {
+  const pairs = Object.entries(texts);
+  return {
+    toLab: (script) => pairs.reduce((text, [shown, own]) => text.replaceAll(shown, own), script),
+    toManual: (output) => pairs.reduce((text, [shown, own]) => text.replaceAll(own, shown), output),
+  };
 }

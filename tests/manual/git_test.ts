@@ -3,13 +3,11 @@
 
 /** Follows the manual's page on git sources, against a lab and the real `git http-backend`. @module */
 
-import { strictEqual } from "node:assert/strict";
 import { join } from "node:path";
 import { createRepository, GIT_PASSWORD, serveHttps } from "../../adapters/git/testing.ts";
-import { type Block, readPages } from "../support/manual_pages.ts";
 import { openShell } from "../support/manual_shell.ts";
 import { freeTcpPort } from "../support/ports.ts";
-import { followPage, type HostNames } from "./follow_page.ts";
+import { followExample, type HostNames } from "./follow_page.ts";
 
 const FILE = "docs/clusters/git.md";
 const EXAMPLE_URL = "https://git.example.com/infra/fleet.git";
@@ -44,24 +42,13 @@ Deno.test("the page on git sources shows a sync, an invalid commit and a held de
       script.replace(EXAMPLE_URL, `${remote.url} --git-ca ca.pem`).replace("--account gitops", ""),
     toManual: (output) => output.replaceAll(remote.url, EXAMPLE_URL),
   };
-  const page = readPages().find(({ file }) => file === FILE);
-  const examples = page?.blocks.filter(({ mark }) => mark === "git") ?? [];
-  const followNext = async (mark: "lab" | "fails"): Promise<void> => {
-    const blocks = examples.splice(0, 2).map((block): Block => ({
-      ...block,
-      mark: block.language === "sh" ? mark : "output",
-    }));
-    strictEqual(blocks.length, 2);
-    await followPage(shell, { file: FILE, isGenerated: false, prose: "", blocks }, names);
-  };
 
   await repository.commit({ "clusters/class.yaml": CLASS, "clusters/shop.yaml": TEMPLATE });
-  await followNext("lab");
+  await followExample(shell, FILE, "source create", { names });
   await shell.run(FILE, "batuta ctl cluster status shop --wait");
   await repository.commit({ "clusters/shop.yaml": TEMPLATE.replace("talos", "tallos") });
-  await followNext("fails");
+  await followExample(shell, FILE, "source sync", { names, ending: "failure" });
   await repository.commit({ "clusters/shop.yaml": null });
   await shell.run(FILE, "batuta ctl source sync fleet", "failure");
-  await followNext("lab");
-  strictEqual(examples.length, 0);
+  await followExample(shell, FILE, "source status", { names });
 });

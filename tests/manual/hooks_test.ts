@@ -22,7 +22,7 @@ async function readExamples(): Promise<Hook[]> {
 }
 
 Deno.test("both examples are valid in one list", async () => {
-  deepStrictEqual((await readExamples()).map(({ name }) => name), ["noout", "silence"]);
+  deepStrictEqual((await readExamples()).map(({ name }) => name), ["silence", "noout"]);
 });
 
 Deno.test(
@@ -30,7 +30,7 @@ Deno.test(
   { ignore: !HAS_ALERTMANAGER },
   async () => {
     await using alertmanager = await startAlertmanager();
-    const [, hook] = await readExamples();
+    const [hook] = await readExamples();
     ok(hook);
     const run = async (job: string, node: string): Promise<void> => {
       const [program, ...args] = JSON.parse(job).spec.template.spec.containers[0].command;

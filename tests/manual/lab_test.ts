@@ -14,9 +14,11 @@ import { followPage, type HostNames, usesLab } from "./follow_page.ts";
 
 /**
  * These pages run first, because the other pages use the clusters that they create. Those that name
- * their machines come before those that pick free machines.
+ * their machines come before those that pick free machines. The check needs the cluster that a later
+ * page adopts.
  */
 const FIRST = [
+  "docs/start/check.md",
   "docs/start/first-cluster.md",
   "docs/clusters/scale.md",
   "docs/clusters/create.md",
@@ -66,7 +68,10 @@ Deno.test("the manual's commands and resources work in the lab", async (test) =>
   await Deno.copyFile(talosconfig, join(shell.home, "talosconfig"));
   await lab.expect(/cluster "lab" is running/);
 
-  const names: HostNames = { toLab: withUuids, toManual: withExampleNames };
+  const names: HostNames = {
+    toLab: withUuids,
+    toManual: (output) => withExampleNames(output).replaceAll(shell.home, "/opt"),
+  };
   const pages = readPages().filter((page) => usesLab(page) && page.file !== QUICK_START).toSorted((
     a,
     b,

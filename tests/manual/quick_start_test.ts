@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // @tier full
 
-import { ok, strictEqual } from "node:assert/strict";
-import { findUnprinted } from "../support/manual_output.ts";
-import { readExample, readPages } from "../support/manual_pages.ts";
+import { ok } from "node:assert/strict";
+import { assertShown } from "../support/manual_output.ts";
+import { readExample, readPage } from "../support/manual_pages.ts";
 import { openShell } from "../support/manual_shell.ts";
 import { freeTcpPort } from "../support/ports.ts";
 import { followPage } from "./follow_page.ts";
@@ -17,9 +17,7 @@ Deno.test("the quick start stops, explains and undoes a bad patch, with the outp
   const command = readExample(PAGE, "batuta lab").trim().split("\n").at(-1);
   const lab = shell.start(`${command} --api-bind ${address} --no-download --no-kubernetes`);
   const { input: screen, 1: link = "" } = await lab.expect(/(http\S+quick-start)\n/);
-  strictEqual(findUnprinted(readExample(PAGE, "Ctrl-C"), screen), undefined, screen);
-  const page = readPages().find(({ file }) => file === PAGE);
-  ok(page);
-  await followPage(shell, page);
+  assertShown(PAGE, "Ctrl-C", screen);
+  await followPage(shell, readPage(PAGE));
   ok((await (await fetch(link)).text()).includes("<title>Quick start"), link);
 });

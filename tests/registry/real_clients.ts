@@ -9,6 +9,7 @@ import { temporaryDirectory } from "../../adapters/registry/testing.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { DICTIONARY_PATH } from "../../lib/lang/zstd/testing.ts";
 import { isDictionary } from "../../server/config/dictionary_file.ts";
+import { assertShown } from "../support/manual_output.ts";
 import { hasProgram, runProgram } from "../support/run_program.ts";
 import { within } from "../support/server_process.ts";
 import { BATUTA } from "../support/program.ts";
@@ -107,7 +108,8 @@ export const REAL_CLIENTS_TEST: Deno.TestDefinition = {
     const config = ["--config", setup.site.configPath];
     await create(setup);
     strictEqual(offered(), "");
-    match(await bundle("import", "site.tar", ...config), /^Imported bundle "site"/);
+    const imported = await bundle("import", "site.tar", ...config);
+    assertShown("docs/install/air-gapped.md", "Imported bundle", imported);
     const expected = "1.12.11 runs 1.34.1; 1.13.9 runs 1.34.1,1.36.0";
     await within(DEADLINE_MS, "the versions are offered", () => offered() === expected);
     ok(DICTIONARY_PATH === "" || isDictionary(await Deno.readFile(`${directory}/config.1.zdict`)));

@@ -3,8 +3,9 @@
 
 // A firewall that restricts the node port of a Service, from the plan to the last worker.
 
-import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { ConfigRollback } from "../../resources/config/config_rollback.ts";
+import { assertShown } from "../support/manual_output.ts";
 import { ctl, listResources, within } from "../support/server_process.ts";
 import { CLUSTER, DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";
 
@@ -39,7 +40,8 @@ Deno.test("a firewall waits until each restricted port is accepted", async (t) =
     const create = ["patch", "create", "tcp", "-c", CLUSTER, "--set=workers", "-f", file, "--yes"];
     const [code, plan] = await ctl(server, ...create);
     strictEqual(code, 1, plan);
-    match(plan, /restricts port 31053\/tcp of Service default\/dns to 192\.0\.2\.7\/32/);
+    const named = plan.replaceAll(`${CLUSTER}-`, "prod-");
+    assertShown("docs/clusters/firewall.md", "Risks:", named);
     const [, id = ""] = /--accept-risk ([\w-]+)/.exec(plan) ?? [];
     const [accepted, output] = await ctl(server, ...create, "--accept-risk", id, "--wait");
     strictEqual(accepted, 0, output);

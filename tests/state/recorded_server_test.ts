@@ -12,6 +12,7 @@ import { findRecording, type Recording, recordingTest } from "../../lib/base/tes
 import { openState } from "../../lib/cosi/state/core.ts";
 import { openSqliteStore } from "../../lib/cosi/store/sqlite/store.ts";
 import { resourcesOf } from "../../server/migrations/testing.ts";
+import { assertShown } from "../support/manual_output.ts";
 import { freeUdpPort } from "../support/ports.ts";
 import { type Secured, startSecured } from "../support/secured_server.ts";
 import { batutaIn, makeHome } from "../support/sign_in_server.ts";
@@ -144,6 +145,30 @@ for (const release of listReleases()) {
   );
 }
 
+async function listChanges(cleanup: AsyncDisposableStack, home: string): Promise<string> {
+  const config = `${home}/old.yaml`;
+  await Deno.writeTextFile(config, JSON.stringify(settingsOf(home)));
+  const { code, out, errors } = await batutaIn(cleanup, home)(
+    "state",
+    "changes",
+    "--config",
+    config,
+  )
+    .ended;
+  strictEqual(code, 0, errors);
+  return out;
+}
+
+recordingTest(
+  "the manual shows the changes of a state of 0.5.0",
+  "data/released/33d53ab5/sqlite",
+  async (recording) => {
+    await using cleanup = new AsyncDisposableStack();
+    const changes = await listChanges(cleanup, await copyServer(cleanup, recording));
+    assertShown("docs/install/upgrade-batuta.md", "The state has format", changes);
+  },
+);
+
 recordingTest(
   "a removal that waited under 0.4.0 still waits, and can be canceled",
   "data/released/e11197b1/sqlite",
@@ -153,15 +178,8 @@ recordingTest(
       await copyServer(cleanup, recording),
       "f6c54098-d9b0-4161-a3af-ab6aa763269d",
     ];
-    await Deno.writeTextFile(`${home}/old.yaml`, JSON.stringify(settingsOf(home)));
-    const changes = await batutaIn(cleanup, home)(
-      "state",
-      "changes",
-      "--config",
-      `${home}/old.yaml`,
-    ).ended;
-    strictEqual(changes.code, 0, changes.errors);
-    ok(!changes.out.includes(worker), changes.out);
+    const changes = await listChanges(cleanup, home);
+    ok(!changes.includes(worker), changes);
     const server = cleanup.use(await startSecured(settingsOf(home)));
     const admin = { OMNI_SERVICE_ACCOUNT_KEY: (await server.as("auditor", "Admin")).serviceKey };
     const ctl = ctlOf(cleanup, home, server);

@@ -51,6 +51,11 @@ export function readPages(): Page[] {
   return Array.from(readFiles(files), ([file, source]) => parsePage(file, source));
 }
 
+/** One page, by its path from the repository's root. */
+export function readPage(file: string): Page {
+  return parsePage(file, readFiles([file]).get(file) ?? "");
+}
+
 /** The inline code spans of a page, each on one line. */
 export function codeSpans({ prose }: Page): string[] {
   return Array.from(prose.matchAll(/`([^`]+)`/g), ([, span = ""]) => span.replace(/\s+/g, " "));
@@ -84,8 +89,7 @@ export function splitCommands(script: string): string[][] {
 
 /** The text of the first code block of a page that contains `part`. */
 export function readExample(file: string, part: string): string {
-  const { blocks } = parsePage(file, readFiles([file]).get(file) ?? "");
-  const block = blocks.find(({ text }) => text.includes(part));
+  const block = readPage(file).blocks.find(({ text }) => text.includes(part));
   if (block === undefined) throw new Error(`${file} has no example with "${part}"`);
   return block.text;
 }

@@ -82,20 +82,30 @@ async function runInRunner(runner: Program, args: readonly string[]) {
   return { output, isOk: code === "0" };
 }
 
+/** The commands that the shell has in place of installed ones. `sudo` keeps the user. */
+const PROGRAMS = { batuta: BATUTA_IN_SHELL, soulctl: `${BATUTA_IN_SHELL} soulctl`, sudo: "env" };
+
 /** Opens a shell in which `batuta` is this checkout, `docs` exists, and `ctl` calls the endpoint. */
-export async function openShell(endpoint: string, cleanup: AsyncDisposableStack): Promise<Shell> {
+export async function openShell(
+  endpoint: string,
+  cleanup: AsyncDisposableStack,
+  variables: Readonly<Record<string, string>> = {},
+): Promise<Shell> {
   const home = await Deno.makeTempDir();
   cleanup.defer(() => Deno.remove(home, { recursive: true }));
   const deno = `"$DENO" run -A --no-check --config "$ROOT/deno.json"`;
-  const batuta = `#!/bin/sh\nexec ${BATUTA_IN_SHELL} "$@"\n`;
-  await Deno.writeTextFile(join(home, "batuta"), batuta, { mode: 0o755 });
+  const bin = join(home, "bin");
+  await Deno.mkdir(bin);
+  for (const [name, command] of Object.entries(PROGRAMS)) {
+    await Deno.writeTextFile(join(bin, name), `#!/bin/sh\nexec ${command} "$@"\n`, { mode: 0o755 });
+  }
   await Deno.symlink(join(ROOT, "docs"), join(home, "docs"));
   const info = await new Deno.Command(Deno.execPath(), { args: ["info", "--json"] }).output();
   const env = {
     DENO: Deno.execPath(),
     DENO_DIR: JSON.parse(new TextDecoder().decode(info.stdout)).denoDir,
     ROOT,
-    PATH: `${home}:${Deno.env.get("PATH")}`,
+    PATH: `${bin}:${Deno.env.get("PATH")}`,
     HOME: home,
     TMPDIR: home,
     XDG_CONFIG_HOME: home,
@@ -104,6 +114,7 @@ export async function openShell(endpoint: string, cleanup: AsyncDisposableStack)
     BATUTA_ENDPOINT: endpoint,
     OMNI_SERVICE_ACCOUNT_KEY: "",
     SIDERO_SERVICE_ACCOUNT_KEY: "",
+    ...variables,
   };
   const start = (command: string): Program => startProgram(command, { cwd: home, env }, cleanup);
   const runner = start(`${deno} "$ROOT/tests/support/ctl_runner.ts"`);
