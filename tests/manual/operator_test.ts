@@ -54,7 +54,7 @@ function pathsOf({ server, shell }: Site): HostNames {
     "/backup/2026-12-24": `${shell.home}/backup`,
   });
   return {
-    // The test stops and starts the server in place of systemd.
+    // There is no systemd, so the test stops the server itself.
     toLab: (script) => toLab(script.replace(/^sudo systemctl .*\n/gm, "")),
     toManual: (output) => toManual(output.replaceAll(`${server.host}/data`, "/var/lib/batuta")),
   };
