@@ -9,9 +9,11 @@ import {
 import { EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
 import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
 import {
   ANNOTATION_CLUSTER_LOCKED,
   ANNOTATION_MANAGED_BY_GITOPS,
+  LABEL_CONTROL_PLANE_ROLE,
 } from "../../../resources/labels.ts";
 import { JoinRefusal } from "../../../resources/link/admission.ts";
 import { Link } from "../../../resources/link/link.ts";
@@ -108,6 +110,22 @@ Deno.test("machines that are off prove a lost quorum, and a reboot does not", as
   match(off?.reason ?? "", /2 of 3 control planes are off/);
   const advice = await adviceOf(new StagedCluster({ ...NO_QUORUM, "cp-3": "rebooting" }));
   doesNotMatch(advice.join(), /EtcdQuorumLost|replace|recover/);
+});
+
+Deno.test("one of two etcd members may reboot, unless a third control plane is to join", async () => {
+  const withoutThird = (condition: "ready" | "disconnected", isRemoved: boolean): StagedCluster =>
+    new StagedCluster({ "cp-1": condition, "cp-2": "withoutKubelet" })
+      .put(ClusterMachineStatus, CP3, {
+        labels: { [LABEL_CONTROL_PLANE_ROLE]: "" },
+        spec: { isRemoved },
+      });
+  const [problem] = await withoutThird("ready", true).explain();
+  const [reboot] = problem?.remedies ?? [];
+  deepStrictEqual(reboot?.args, ["machine", "reboot", CP2, "--force"]);
+  match(reboot.loses, /etcd and the Kubernetes API may be down/);
+  for (const cluster of [withoutThird("ready", false), withoutThird("disconnected", true)]) {
+    doesNotMatch((await adviceOf(cluster)).join(), /reboot|powerCycle/);
+  }
 });
 
 Deno.test("a worker that is off is no symptom of a lost quorum", async () => {

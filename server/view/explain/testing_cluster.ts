@@ -34,6 +34,7 @@ const UNREACHABLE: EtcdHealth = "the machine is unreachable";
 const CONDITIONS = {
   ready: { stage: Stage.RUNNING, etcd: "healthy" },
   unhealthy: { stage: Stage.RUNNING, etcd: "etcd is not healthy" },
+  withoutKubelet: { stage: Stage.RUNNING, etcd: "healthy" },
   disconnected: { stage: Stage.RUNNING, etcd: UNREACHABLE },
   off: { stage: Stage.SHUTTING_DOWN, etcd: UNREACHABLE },
   rebooting: { stage: Stage.REBOOTING, etcd: UNREACHABLE },

@@ -5,10 +5,11 @@
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../../proto/gen/omni/specs_pb.ts";
 import { etcdFaultOf, isEtcdMember } from "../../../controllers/safety/etcd/etcd_health.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
-import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
 import { subcommandToEndDrain } from "../../../resources/maintenance/drains.ts";
 import {
@@ -106,14 +107,21 @@ export function restoreAddress(situation: Situation): Remedy[] {
   return [manualRemedy(description, "restoreAddress", lossOfRestart(situation), machines)];
 }
 
-/** Restarts one connected machine, unless etcd's quorum depends on it. */
+/**
+ * Restarts one connected machine, unless etcd's quorum depends on it. Two control planes never keep
+ * their quorum in a reboot, so waiting gains nothing once both etcd members are healthy.
+ */
 export function restart({ reader, machines, cluster }: Situation): Remedy[] {
   const voters = listVoters(reader, cluster);
+  const labels = { [LABEL_CLUSTER]: cluster, [LABEL_CONTROL_PLANE_ROLE]: "" };
+  const planes = listResources(reader, ClusterMachineStatus, labels).filter(staysInCluster);
+  const isHealthyPair = planes.length <= 2 && voters.length === 2 &&
+    voters.every(({ health }) => health === "healthy");
   const isNeeded = (machine: Row): boolean => {
     const isVoting = voters.some((one) =>
       one.machine.id === machine.id && one.health === "healthy"
     );
-    return isVoting && voters.length > 1 && !hasQuorumWithout(reader, machine);
+    return isVoting && voters.length > 1 && !isHealthyPair && !hasQuorumWithout(reader, machine);
   };
   const machine = machines.find((each) => isConnected(each) && !isNeeded(each));
   if (machine === undefined) return [];
