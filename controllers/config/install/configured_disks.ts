@@ -85,3 +85,15 @@ export function findReservedDisks(
     return reserved.map(({ devPath }) => [devPath, name] as const);
   }));
 }
+
+/** The first use whose expression fails for the disk, which may therefore need that disk. */
+export function findFailingUse(
+  uses: readonly DiskUse[],
+  device: BlockDevice,
+): { readonly name: string; readonly error: string } | undefined {
+  for (const { name, expression } of uses) {
+    const selection = compileDiskSelector(expression)({ ...device, systemDisk: false });
+    if ("error" in selection) return { name, error: selection.error };
+  }
+  return undefined;
+}

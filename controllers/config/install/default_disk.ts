@@ -18,7 +18,7 @@ import {
   InstallDiskChoice_Proposal as Proposal,
 } from "../../../proto/gen/batuta/disk_pb.ts";
 import { hasNoKnownFormat, hasOperatingSystem } from "../../../resources/machine/disks.ts";
-import { type DiskUse, findReservedDisks } from "./configured_disks.ts";
+import { type DiskUse, findFailingUse, findReservedDisks } from "./configured_disks.ts";
 import {
   type CheckedDisk,
   hasLocalDisk,
@@ -57,7 +57,10 @@ export function listCandidates(disks: readonly CheckedDisk[], known: DiskKnowled
     .sort((a, b) => rankOf(a) - rankOf(b) || Number(a.disk.size - b.disk.size))
     .map((checked) => {
       const use = reserved.get(checked.devPath);
-      const objection = use ? `is used by ${use}` : findObjection(checked, disks);
+      const failing = findFailingUse(known.uses, { ...checked.device, devPath: checked.devPath });
+      const doubt = failing &&
+        `may be used by ${failing.name}, whose selector fails: ${failing.error}`;
+      const objection = use ? `is used by ${use}` : findObjection(checked, disks) ?? doubt;
       return { disk: checked.disk, objection };
     });
 }

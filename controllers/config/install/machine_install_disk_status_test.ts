@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import type { Message, MessageInitShape } from "@bufbuild/protobuf";
 import { fakeResource } from "../../../lib/cosi/testing.ts";
 import type { MachineStatusSpec_HardwareStatus_BlockDeviceSchema } from "../../../proto/gen/omni/specs_pb.ts";
@@ -323,4 +323,13 @@ Deno.test("planMachineInstallDiskStatus() leaves the disks that the configuratio
   for (const [patches, disk] of cases) {
     strictEqual(choose([HDD, NVME], undefined, patches).disk, disk, patches.join());
   }
+  // The small disk has no symlink, so nobody knows whether the volume needs it.
+  const failing = [volume('disk.symlinks[0] == "/dev/disk/by-id/data"')];
+  strictEqual(choose([HDD, NVME], undefined, failing).disk, NVME.devPath);
+  const { disk, message = "" } = choose([HDD], undefined, failing);
+  strictEqual(disk, "");
+  match(
+    message,
+    /may be used by UserVolumeConfig data, whose selector fails: .*select the install/,
+  );
 });
