@@ -181,7 +181,8 @@ function listMachines(
     const member = facts.view(ClusterMachineStatus).get(id);
     if (member === undefined || !staysInCluster(member)) return [];
     const step = record.received ? VERIFYING : APPLYING;
-    const position = positionOfRecord(facts, id, record, { step, text: textOf(facts, id, record) });
+    const text = textOf(facts, id, record);
+    const position = positionOfRecord(facts, id, record, { step, text, failure: text });
     return { ...machineAt(facts, member, position), isCanary: showsCanary && record.isCanary };
   });
 }

@@ -90,7 +90,8 @@ export function rotationOperation(facts: ProgressFacts): OperationDraft | undefi
       return machineAt(facts, member, { state: "waiting", step, text: turn });
     }
     const text = ROTATION_TEXTS[record.phase] ?? reasonOf(facts, id);
-    return machineAt(facts, member, positionOfRecord(facts, id, record, { step, text }));
+    const position = positionOfRecord(facts, id, record, { step, text, failure: text });
+    return machineAt(facts, member, position);
   });
   const isTalos = status.component === Component.TALOS_CA;
   return {

@@ -25,6 +25,7 @@ import {
   OngoingTask,
 } from "../../../resources/cluster/cluster_statuses.ts";
 import { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
   KubernetesRollout,
@@ -234,6 +235,24 @@ Deno.test("a machine that fails the health gate in a Kubernetes upgrade is faile
     factsOf([...RUNNING, ...kubernetesOf({ step }, { w1: Phase.FAILED })]),
   );
   strictEqual(upgrade?.machines.find(({ id }) => id === "w1")?.phase, "failed");
+});
+
+Deno.test("a failed upgrade names the failure of the health gate, and not its last activity", () => {
+  const summary = "pod shop/web-1 is not ready";
+  const observation = resourceOf(MachineObservation, "w1", { failure: { summary } });
+  const talos = [
+    resourceOf(TalosUpgradeStatus, "prod", { phase: Talos.Upgrading }),
+    resourceOf(MachineUpgrade, "w1", {
+      standing: UpgradeState.DUE,
+      status: "waiting for the health gate",
+    }),
+    ...recordsOf({ spec: { change: { kind: Kind.TALOS } }, machines: { w1: Phase.FAILED } }),
+  ];
+  const step = { machine: "w1", component: "kubelet" };
+  for (const resources of [talos, kubernetesOf({ step }, { w1: Phase.FAILED })]) {
+    const [upgrade] = listOperations(factsOf([...RUNNING, ...resources, observation]));
+    strictEqual(upgrade?.machines.find(({ id }) => id === "w1")?.text, summary);
+  }
 });
 
 Deno.test("a Kubernetes upgrade stays at its last step until the manifests are applied", () => {

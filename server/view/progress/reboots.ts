@@ -13,6 +13,7 @@ import {
   MachineRollout_Phase as Phase,
   RolloutChange_Kind as Kind,
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
+import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import {
   machineAt,
   type OperationDraft,
@@ -21,15 +22,17 @@ import {
   stepsOf,
   summarize,
 } from "./operation.ts";
-import { describeRollouts, positionOfRecord, rolloutsOfKind } from "./records.ts";
+import { describeRollouts, type Detail, positionOfRecord, rolloutsOfKind } from "./records.ts";
 
 const [DRAINING, REBOOTING, VERIFYING] = [0, 1, 2];
 const STEPS = stepsOf("Draining", "Rebooting", "Health check", "Ready");
 
 function positionOf(facts: ProgressFacts, id: string, record: MachineRollout): Position {
-  const { step, reason = "", since } = facts.view(MachineDisruption).get(id)?.spec ?? {};
-  const at = (detail: Pick<Position, "step" | "text" | "sinceMs">): Position =>
-    positionOfRecord(facts, id, record, detail);
+  const { step, reason = "", reasonCode, since } = facts.view(MachineDisruption).get(id)?.spec ??
+    {};
+  const failure = reasonCode === DisruptionReason.RebootStalled.code ? reason : "";
+  const at = (detail: Detail): Position =>
+    positionOfRecord(facts, id, record, { ...detail, failure });
   if (record.phase === Phase.QUEUED) {
     const lock = machineLockOf(facts.view(MachineSetNode).get(id)?.metadata);
     return at({ step: DRAINING, text: lock ? "locked" : reason });

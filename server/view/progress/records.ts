@@ -70,12 +70,18 @@ const POSITIONS: Readonly<Record<Phase, Pick<Position, "state" | "phase">>> = {
   [Phase.ROLLED_BACK]: { state: "failed", phase: "rolled-back" },
 };
 
+/** What an operation knows about one of its machines. */
+export interface Detail extends Pick<Position, "step" | "text" | "sinceMs"> {
+  /** Why the machine has failed. Without it, the health gate's cause replaces `text`. */
+  readonly failure?: string;
+}
+
 /** The position of a machine. Its record has the phase, and its operation the step and the text. */
 export function positionOfRecord(
   { view }: ProgressFacts,
   id: string,
   record: MachineRollout,
-  detail: Pick<Position, "step" | "text" | "sinceMs">,
+  { failure, ...detail }: Detail,
 ): Position {
   const sinceMs = instantMs(record.received);
   if (isDone(record)) return { ...DONE, sinceMs };
@@ -87,7 +93,9 @@ export function positionOfRecord(
   const observed = isFailing(record) ? view(MachineObservation).get(id)?.spec : undefined;
   if (observed === undefined) return position;
   const cause = observed.failure?.summary || observed.failedChecks[0]?.message || observed.reason;
-  if (record.phase !== Phase.DEGRADED) return { ...position, text: detail.text || cause };
+  if (record.phase !== Phase.DEGRADED) {
+    return { ...position, text: failure || cause || (detail.text ?? "") };
+  }
   // A check that has only just failed needs no person yet.
   const phase = observed.phase === ObservedPhase.PASSED ? Phase.VERIFYING : Phase.DEGRADED;
   return { ...position, ...POSITIONS[phase], text: cause };

@@ -97,6 +97,7 @@ function talosPosition(
   return positionOfRecord(facts, id, record, {
     step: TALOS_POSITIONS[step],
     text,
+    failure: spec.failure || spec.error,
     sinceMs: instantMs(spec.since),
   });
 }
