@@ -69,11 +69,14 @@ function planTest(machine: Member, facts: VerificationFacts): VerificationPlan {
   // A baseline is valid only under the slot in which it was taken.
   const isStarted = stored !== undefined && stored.phase !== Phase.PASSED &&
     (isSettling || facts.slotState.slot !== undefined);
-  const earlier = isStarted ? stored : create(ConfigVerificationSpecSchema);
+  const keepsReboot = stored?.phase !== Phase.PASSED && mayRebootWithFix(progress, facts);
+  const kept = keepsReboot && stored ? { bootToEnd: stored.bootToEnd } : {};
+  const earlier = isStarted ? stored : create(ConfigVerificationSpecSchema, kept);
   const isSame = earlier.configSha256 === sha256;
   // The configuration for which the machine was to reboot may never have been sent.
   const isRebootDropped = earlier.bootToEnd === facts.boot &&
-    facts.applied?.spec.preRebootBootId !== facts.boot;
+    facts.applied?.spec.preRebootBootId !== facts.boot && !(isSame && earlier.reboots) &&
+    !keepsReboot;
   const spec = {
     ...earlier,
     configSha256: sha256,
@@ -84,11 +87,11 @@ function planTest(machine: Member, facts: VerificationFacts): VerificationPlan {
     hasObjects: stored?.hasObjects === true,
     hasFailed: hasFailedWith(progress, facts),
     regression: "",
+    bootToEnd: isRebootDropped ? "" : earlier.bootToEnd,
     ...!isSame && {
       changes: mergeChanges(earlier.changes, progress, facts),
       probes: earlier.probes.map(reopen),
       reboots: false,
-      bootToEnd: isRebootDropped ? "" : earlier.bootToEnd,
     },
   };
   if (isApplied) return verify(machine, spec, facts);
@@ -98,6 +101,16 @@ function planTest(machine: Member, facts: VerificationFacts): VerificationPlan {
     deferred,
     isListed: isSame && spec.phase >= Phase.BASELINE,
   });
+}
+
+/**
+ * Whether a broken machine waits for a change that takes effect only in a reboot. If it was rebooted
+ * for a test, it still needs that second reboot after another edit, and in a later slot.
+ */
+function mayRebootWithFix({ deferred }: Progress, facts: VerificationFacts): boolean {
+  const { needsFix, isDispensable, slotState: { slot } } = facts;
+  return needsFix === true && (slot === undefined || isDispensable === true) &&
+    deferred.some((change) => isTestedByReboot(change, facts));
 }
 
 /** A user may lock a broken machine before the health gate has declared its failure. */

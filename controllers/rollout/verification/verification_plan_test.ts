@@ -38,7 +38,7 @@ const MIRROR = withDocument(
 const MODULE = withDocument("KernelModuleConfig, name: a, parameters: [b=1]");
 
 /** One machine that holds a slot, is the canary of all its changes, and has these probe results. */
-function startMachine(more: Partial<VerificationFacts> = {}) {
+function startMachine(more: Partial<VerificationFacts> & { isQueued?: boolean } = {}) {
   let current: VerificationFacts["current"];
   const actions: string[] = [];
   /** Plans until nothing changes, and returns the stored spec. */
@@ -50,21 +50,19 @@ function startMachine(more: Partial<VerificationFacts> = {}) {
     const bytes = (text: string) => new TextEncoder().encode(text);
     for (let round = 0; round < 8; round++) {
       const changes = current?.spec.changes.map(keyOf) ?? [];
+      const isInGate = running !== BASE || (current?.spec.phase ?? 0) >= Phase.VERIFYING;
       const plan = planVerification(fakeResource(ClusterMachine, "m", {}), {
         config: fakeResource(ClusterMachineConfig, "m", { data: bytes(desired) }),
         applied: fakeResource(ClusterMachineConfigStatus, "m", {
           clusterMachineConfigSha256: createHash("sha256").update(running).digest("hex"),
           redactedCurrentMachineConfig: redactedText(bytes(running)),
-          gate: current?.spec.phase === Phase.VERIFYING || current?.spec.phase === Phase.PASSED ||
-              running !== BASE
-            ? GateState.PENDING
-            : GateState.NONE,
+          gate: isInGate && !more.isQueued ? GateState.PENDING : GateState.NONE,
         }),
         current,
         canaries: fakeResource(ClusterCanaries, "c", { canaries: [{ machine: "m", changes }] }),
         maintenance: undefined,
         slotState: {
-          slot: create(MachineSlotSchema),
+          slot: more.isQueued ? undefined : create(MachineSlotSchema),
           others: [],
           joinsEtcd: false,
           clusterLock: undefined,
@@ -231,6 +229,21 @@ Deno.test("a canary passes only in a later boot, and is rebooted only if that is
   for (const facts of [{ hasCanaryReboots: false }, { isDispensable: false }]) {
     const spec = startMachine(facts).settle(BASE, MODULE);
     deepStrictEqual([spec?.phase, spec?.reboots], [Phase.VERIFYING, false]);
+  }
+});
+
+Deno.test("a broken canary reboots with its undo, also after an edit and in a later slot", () => {
+  for (const isDispensable of [true, false]) {
+    const more = { isQueued: false };
+    const { settle } = startMachine(more);
+    settle(BASE, MODULE);
+    Object.assign(more, { boot: "boot-2", needsFix: true, canaries: undefined });
+    for (const desired of [BASE, MIRROR]) settle(MODULE, desired);
+    more.isQueued = true;
+    settle(MODULE, MIRROR);
+    Object.assign(more, { isQueued: false, isDispensable });
+    const { reboots, bootToEnd } = settle(MODULE, MIRROR) ?? {};
+    deepStrictEqual([reboots, bootToEnd], isDispensable ? [true, "boot-2"] : [false, ""]);
   }
 });
 
