@@ -174,6 +174,20 @@ Deno.test("no drain waits for a standby that was ready during a change of the le
   strictEqual(await outcomeOf(rollout), "abcd - 1");
 });
 
+Deno.test("a standby that was ready at the eviction of its leader stops no rollout", async () => {
+  const outcomes = [["none", "abcd - 1"], ["missingConfigMap", "ab ReplicaNotReady 1"]] as const;
+  for (const [fault, outcome] of outcomes) {
+    const app = web("cd", { kind: "leaderOnly" });
+    const rollout = start("reboot", "abcd", app);
+    const { nodes, evicted } = rollout.cluster;
+    rollout.onStep = () => {
+      app.isHandingOver = nodes[2]?.isCordoned === true && evicted.length === 0;
+      if (app.isHandingOver) app.fault = fault;
+    };
+    strictEqual(await outcomeOf(rollout), outcome);
+  }
+});
+
 Deno.test("two nodes that have one replica each do not go at once", async () => {
   for (const operation of ["kubernetes", "reboot"] as const) {
     const app = web("bc", { kind: "localVolume", harm: "allPods" });

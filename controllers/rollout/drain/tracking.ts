@@ -230,9 +230,23 @@ function trackReplacements(workload: Workload, context: RolloutContext): Partial
     !awaitsVerification;
   const isNotReplaced = desired === undefined && record.awaitedPod === MISSING &&
     nowMs - record.awaitedSinceMs >= MISSING_REPLICA_MS;
-  if (isRestored || isNotReplaced) return { expectedReady: 0, wasRecreated: false };
+  if (isRestored || isNotReplaced || awaitsStandby(workload, context)) {
+    return { expectedReady: 0, wasRecreated: false };
+  }
   // The prediction leaves some constraints out. No node has changed, so the change is not the cause.
   const fitsNowhere = changed.size === 0 && findAwaitedPod(workload, context)?.isUnschedulable &&
     isOverdue(workload, context);
   return fitsNowhere ? { pin: Pin.NO_ROOM } : {};
+}
+
+/**
+ * Two replicas that were both ready only for a moment were a leader and its successor. The one that
+ * now runs without an error, and does not become ready, is the standby.
+ */
+function awaitsStandby(workload: Workload, context: RolloutContext): boolean {
+  const { record, pods } = workload;
+  const pod = findAwaitedPod(workload, context);
+  const runs = pod !== undefined && pod.node !== "" && pod.reason === "" && !pod.hasRestarted;
+  return runs && !record.isReplicated && pods.some((each) => works(each, context)) &&
+    isOverdue(workload, context);
 }
