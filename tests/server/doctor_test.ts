@@ -153,7 +153,10 @@ Deno.test(
       return verdictOf(independence?.spec) === "yes";
     });
     const [last, text] = await ctl(server, "doctor");
-    match(text, /^No findings\nBoots without the server: yes \(one\)/);
+    // The upgrade's last drain leaves both CoreDNS replicas on one node, which the server sees at
+    // its next poll. tests/kubernetes/coredns_test.ts follows that advice.
+    match(text, /^No findings\n|\(CoreDNSOnOneNode\)\n[^]*\nFindings: 1,/);
+    match(text, /^Boots without the server: yes \(one\)/m);
     strictEqual(last, 0);
   },
 );
