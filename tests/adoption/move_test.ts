@@ -37,6 +37,7 @@ import {
   startTestMachine,
   untilInventoried,
 } from "../support/emulated_cluster.ts";
+import { assertShown } from "../support/manual_output.ts";
 import { freeUdpPort } from "../support/ports.ts";
 import {
   kernelArgs,
@@ -241,7 +242,12 @@ Deno.test("a running cluster moves between two servers", async (t) => {
   const { a, b, assertOn } = site;
   const steps = {
     "it keeps its definition, and its machines keep running": async () => {
-      await move(a, b);
+      const lines: string[] = [];
+      for (const dryRun of [true, false]) {
+        await move(a, b, { to: "west", dryRun }, (line) => void lines.push(line));
+      }
+      const printed = lines.join("\n").replace(new RegExp(`\\b${CLUSTER}\\b`, "g"), "prod");
+      assertShown("docs/install/high-availability.md", "Dry run:", printed);
       await move(a, b);
       await assertOn(b, a);
     },

@@ -15,6 +15,7 @@ import { expect, openFolder, task } from "../../soulstack/soul/testing.ts";
 import { ended, FAST_TIMINGS, readFolder, succeeds } from "../keeper/agents.ts";
 import { startStack } from "../keeper/harness.ts";
 import { byRest } from "../keeper/operator.ts";
+import { assertShown } from "../support/manual_output.ts";
 import { BATUTA } from "../support/program.ts";
 import type { Cases, Container } from "./container.ts";
 import { failEachTask } from "./failing_tasks.ts";
@@ -64,6 +65,8 @@ async function checkSoulctl(host: Container, config: string, inventory: string):
   strictEqual(code, 1, stdout + stderr);
   match(stdout, /^changed +a +Reboot\n +reboot the host\n[^]*^failed +a +Check the host's health/m);
   match(stdout, /^skipped +b +Upgrade all packages/m);
+  const named = stdout.replace(/^(\w+ +)a /gm, "$1web-1 ").replace(/^(\w+ +)b /gm, "$1web-2 ");
+  assertShown("docs/soul-stack/patching.md", "reboot the host", named);
   await host.sh("rm /opt/broken; test ! -e /run/reboot-required");
 }
 

@@ -3,6 +3,7 @@
 
 import assert from "node:assert/strict";
 import { rootCertificates } from "node:tls";
+import { assertShown } from "../support/manual_output.ts";
 import { freeTcpPort } from "../support/ports.ts";
 import { findProgram, runProgram } from "../../lab/services/daemon.ts";
 import { ROOT } from "../../scripts/tree.ts";
@@ -18,6 +19,7 @@ import { startProcess } from "./processes.ts";
 import { startEmptyVault } from "./real_vault.ts";
 import { BATUTA } from "../support/program.ts";
 
+const PAGE = "docs/soul-stack/keeper.md";
 const PACKAGED = Deno.readTextFileSync(`${ROOT}/scripts/deb/keeper/keeper.yml`);
 
 Deno.test("the manual's Vault policy equals the policy that the set-up writes", () => {
@@ -65,6 +67,12 @@ stackTest("keeper init --setup", async (stack, t) => {
         /password is wrong/,
       );
       const printed = await batuta(stack, first, 0, env);
+      assertShown(PAGE, "Start the Keeper:", printed);
+      assertShown(
+        PAGE,
+        "login to Vault",
+        await batuta(stack, "keeper check --config etc/keeper.yml"),
+      );
       assert.ok(!printed.includes(root.token) && !printed.includes("marked"));
       assert.equal((Deno.statSync(`${folder}/etc/key.pem`).mode ?? 0) & 0o007, 0);
       assert.doesNotMatch(await batuta(stack, init, 0, env), /^(?:created|wrote|stored|allowed)/m);

@@ -112,6 +112,17 @@ async function previewDefaults(site: Site): Promise<void> {
   });
 }
 
+/** `init` only writes files, so no CA is called. */
+function initializeWithAcme({ shell }: Site): Promise<void> {
+  const directory = `${shell.home}/acme`;
+  return followExample(shell, "docs/install/tls.md", "--acme", {
+    names: {
+      toLab: (script) => script.replace("--acme", `--acme --dir ${directory}`),
+      toManual: (output) => output.replaceAll(directory, "/etc/batuta"),
+    },
+  });
+}
+
 Deno.test("the pages for a server's operator show its real output", async (t) => {
   await using cleanup = new AsyncDisposableStack();
   const site = await startSite(cleanup);
@@ -119,6 +130,7 @@ Deno.test("the pages for a server's operator show its real output", async (t) =>
     "an encrypted cluster",
     () => followExample(site.shell, "docs/clusters/disk-encryption.md", "--disk-encryption"),
   );
+  await t.step("a public certificate", () => initializeWithAcme(site));
   await t.step("a member", () => followExample(site.shell, "docs/access/roles.md", "user create"));
   await t.step("site settings", () => changeSiteSettings(site));
   await t.step("a new address", () => changeAddress(site));
