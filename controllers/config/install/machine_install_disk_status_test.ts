@@ -323,7 +323,7 @@ Deno.test("planMachineInstallDiskStatus() leaves the disks that the configuratio
   for (const [patches, disk] of cases) {
     strictEqual(choose([HDD, NVME], undefined, patches).disk, disk, patches.join());
   }
-  // The small disk has no symlink, so nobody knows whether the volume needs it.
+  // The selector fails for the small disk, which has no symlink.
   const failing = [volume('disk.symlinks[0] == "/dev/disk/by-id/data"')];
   strictEqual(choose([HDD, NVME], undefined, failing).disk, NVME.devPath);
   const { disk, message = "" } = choose([HDD], undefined, failing);
