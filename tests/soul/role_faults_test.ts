@@ -26,16 +26,22 @@ async function hasEnded(pid: string): Promise<boolean> {
   return /^(?:Z|$)/.test((await runProgram(["ps", "-o", "stat=", "-p", pid.trim()])).stdout.trim());
 }
 
-Deno.test("a failed role runs its handlers once (needs ansible-core)", NEEDS_ANSIBLE, async () => {
-  using site = openRoleSite(SCRIPTED);
-  match(
-    await site.apply(1, { script: "echo broken >&2; exit 3" }),
-    /Role "web" failed at "script" \(roles\/web\/tasks\/main.yml:3\): .*non-zero.*\n +broken/,
-  );
-  strictEqual(site.read("restarts"), "x\n");
-  match(await site.apply(0, {}), /^0 changed/m);
-  strictEqual(site.read("restarts"), "x\n");
-});
+Deno.test(
+  "a failed role leaves its handlers to the next run (needs ansible-core)",
+  NEEDS_ANSIBLE,
+  async () => {
+    using site = openRoleSite(SCRIPTED);
+    match(
+      await site.apply(1, { script: "echo broken >&2; exit 3" }),
+      /Role "web" failed at "script" \(roles\/web\/tasks\/main.yml:3\): .*non-zero.*\n +broken/,
+    );
+    strictEqual(site.read("restarts"), "");
+    await site.apply(1, { script: "exit 3" });
+    strictEqual(site.read("restarts"), "");
+    await site.apply(0, { script: "exit 0" });
+    strictEqual(site.read("restarts"), "x\n");
+  },
+);
 
 Deno.test(
   "a cancellation ends a role, whose handler is pending until it succeeds (needs ansible-core)",

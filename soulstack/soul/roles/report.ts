@@ -67,9 +67,8 @@ export class RoleReport {
 
   #withFailure(plan: Plan, exit: RoleExit): Plan {
     const host = this.#host;
-    // Earlier failures were rescued, and handlers also run after the task that ends the role.
-    const last = this.#failures.findLast(({ isHandler }) => !isHandler) ?? this.#failures[0];
-    const failed = this.#hasEnded ? last : undefined;
+    // Earlier failures were rescued.
+    const failed = this.#hasEnded ? this.#failures.at(-1) : undefined;
     const { message = exit.stderr.trim(), stdout = "", stderr = "" } = failed?.error ?? {};
     const where = failed ? ` at "${failed.name}" (${failed.place})` : "";
     const fault = withoutCredentials(
@@ -78,11 +77,6 @@ export class RoleReport {
         ...lastLines({ stdout, stderr }, SHOWN_LINES),
       ].join("\n"),
     );
-    for (
-      const { name, error } of this.#failures.filter((each) => each.isHandler && each !== failed)
-    ) {
-      host.warnings.add(withoutCredentials(`The ${name} failed too: ${error?.message}`));
-    }
     if (!this.#hasEnded && !host.signal.aborted) host.warnings.add(MISSING_COLLECTION);
     const result = { ...plan.result, stdout, stderr };
     if (host.isDryRun && failed) {

@@ -262,12 +262,11 @@ def build_play():
     role = {"name": request["role"]}
     if "tasksFrom" in request:
         role["tasks_from"] = request["tasksFrom"]
-    task = {"import_role": role, "vars": variables}
+    tasks = [{"import_role": role, "vars": variables}]
     if request["hasPendingHandlers"]:
         # The role comes first, because it may repair the cause of a handler's failure.
-        notify = {"name": NOTIFY_PENDING, "assert": {"that": True}, "changed_when": True}
-        task = {"block": [task], "always": [notify]}
-    return {"hosts": "all", "force_handlers": True, "vars": variables, "tasks": [task]}
+        tasks.append({"name": NOTIFY_PENDING, "assert": {"that": True}, "changed_when": True})
+    return {"hosts": "all", "vars": variables, "tasks": tasks}
 
 
 def build_configuration(folder):
