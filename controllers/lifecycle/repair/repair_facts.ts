@@ -57,7 +57,7 @@ import {
   type Intent,
   runFinalCheck,
 } from "../../rollout/disruption/final_check.ts";
-import { decideCondition, readConditionEvidence } from "../../safety/evidence/condition.ts";
+import { readRepairCondition, type RepairCondition } from "./repair_condition.ts";
 import { isRemovalCancelable } from "../../../resources/cluster/node_removal.ts";
 import { memberStateOf, staysInCluster } from "../../../resources/cluster/member_state.ts";
 import { findHold, type HoldState } from "../../../resources/maintenance/hold.ts";
@@ -104,8 +104,8 @@ export interface RepairMember {
   readonly hasSlot: boolean;
   /** Set while the machine has the slot for its reboot. */
   readonly check?: FinalCheck;
-  /** It is due for replacement, but may only have lost its connection to this server. */
-  readonly isUnknown?: boolean;
+  /** What the machine and its cluster report now. Read only before a reboot or a replacement. */
+  readonly condition?: RepairCondition | undefined;
   readonly isPowerCycle?: boolean;
   /** Its removal waits for the budget, a health check or a drain, which may need a repair first. */
   readonly isRemovalStalled?: boolean;
@@ -147,7 +147,6 @@ export async function gatherRepairFacts(
     inputs.nodes.map(({ metadata }) => metadata.annotations[ANNOTATION_REPLACES]),
   );
   const { slots, changed } = await readSlots(inputs.statuses, reader);
-  const withCase = new Set(current.cases.map(({ machine }) => machine));
   // A user may have taken such a machine out of service after the server's backup.
   const unread = new Set(inputs.holds.restore?.pending);
   const members: RepairMember[] = [];
@@ -158,8 +157,11 @@ export async function gatherRepairFacts(
     const isAsked = ANNOTATION_REPLACE in (node?.metadata.annotations ?? {});
     const repair = current.cases.find(({ machine }) => machine === id);
     const step = repair?.step;
-    const evidence = step === "failed" &&
-      await readConditionEvidence(ports, status, reader, signal);
+    const target = repair && await findRebootable(status, reader);
+    const replacement = !isAsked ? "none" : replaced.has(id) ? "begun" : "asked";
+    const mayAct = step === "queued" || step === "rebooting" || step === "failed" ||
+      step === "unreachable" && target !== undefined ||
+      step === "replacing" && replacement === "asked";
     const verdict = repair?.step === "rebooted" && status.spec.ready
       ? await readVerdict(id, LAST_CALL.ofRepair(repair), reader)
       : undefined;
@@ -170,8 +172,7 @@ export async function gatherRepairFacts(
       ...!staysInCluster(status) && { isRemovalStalled: await isStalled(id, reader) },
       ...slot?.purpose === REPAIR_PURPOSE && step !== "rebooted" &&
         await checkReboot(status, slot, { ports, reader, signal }),
-      isUnknown: evidence && !evidence.live &&
-        decideCondition(evidence, {}, ports.clock.nowMs()).kind === "unknown",
+      condition: mayAct ? await readRepairCondition(status, { ports, reader, signal }) : undefined,
       ...(verdict?.isPassed === false ? { healthGateReason: verdict.reason } : {}),
       isControlPlane: LABEL_CONTROL_PLANE_ROLE in labels,
       notReadyReason: status.spec.ready ? undefined : reason.slice(0, MAX_REASON_LENGTH),
@@ -183,10 +184,10 @@ export async function gatherRepairFacts(
       node: node?.metadata.phase === "running" ? node : undefined,
       isRemovalCancelable: isRemovalCancelable(node?.metadata),
       isConnected: LABEL_CONNECTED in labels,
-      target: withCase.has(id) ? await findRebootable(status, reader) : undefined,
+      target,
       hasSlot: slot?.purpose === REPAIR_PURPOSE && !unread.has(id),
       isFromClass: LABEL_FROM_CLASS in (node?.metadata.labels ?? {}),
-      replacement: !isAsked ? "none" : replaced.has(id) ? "begun" : "asked",
+      replacement,
     });
   }
   return {

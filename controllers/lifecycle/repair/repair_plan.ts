@@ -29,6 +29,7 @@ import type {
 import { findMs } from "../../../resources/maintenance/timings.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
+import type { RepairCondition } from "./repair_condition.ts";
 import type { RepairFacts, RepairMember } from "./repair_facts.ts";
 import { findBlockingOperation, findOutage } from "./repair_limits.ts";
 import { HEALTH_POLL_MS } from "../../rollout/gate/gate.ts";
@@ -67,12 +68,25 @@ interface Situation {
 }
 
 const CANCELLED = "a user has cancelled its replacement";
-const UNKNOWN = "it is unreachable, but Kubernetes does not show that it is down: " +
-  "restore its connection, or replace it yourself";
 const MAX_EVENTS = 100;
 /** The polling interval for rollout slots, whose changes do not trigger this controller. */
 const SLOT_MS = 2_000;
 const REQUEUE_MS = 30_000;
+
+/** Why a machine that is not broken is not replaced. */
+const NOT_BROKEN: Readonly<Record<Exclude<RepairCondition, "broken">, Stay>> = {
+  silent: {
+    waiting: "it is unreachable, but Kubernetes does not show that it is down: " +
+      "restore its connection, or replace it yourself",
+    reasonOf: OperationReason.RepairBlocked,
+  },
+  degraded: {
+    waiting: "it needs a person, because it is not ready, but still serves Kubernetes",
+    reasonOf: OperationReason.RepairAbandoned,
+  },
+  failing: { waiting: "it has just reported a failure, which may pass" },
+  ready: { waiting: "Talos reports that it is ready" },
+};
 
 function spanOf(ms: number): string {
   return printDuration(ms / 1000);
@@ -95,6 +109,7 @@ const STEPS: Readonly<Record<RepairStep, (situation: Situation) => Move | Stay>>
   },
   "queued": ({ member, notReadyReason, afterMs, blocker }) => {
     if (blocker !== undefined || member.target === undefined) return { to: "watched" };
+    if (!needsReboot(member)) return { to: "watched" };
     if (!member.hasSlot) {
       return { waiting: "its reboot waits for a rollout slot", forMs: SLOT_MS };
     }
@@ -109,28 +124,27 @@ const STEPS: Readonly<Record<RepairStep, (situation: Situation) => Move | Stay>>
       event: ["reboot", `not ready for ${spanOf(afterMs)}: ${notReadyReason}`],
     };
   },
-  "rebooting": ({ open, member: { target, hasSlot, isPowerCycle, check }, elapsedMs }) => {
+  "rebooting": ({ open, member, elapsedMs }) => {
+    const { target, hasSlot, isPowerCycle, check } = member;
     if (target !== undefined && target.boot !== open.boot) return { to: "rebooted" };
     if (!hasSlot) return { to: "watched" };
     if (elapsedMs > REPAIR_REBOOT_MS) {
       return { to: "unreachable", event: ["unreachable", "it does not accept the reboot request"] };
     }
     if (target === undefined) return { waiting: "it is unreachable and may be rebooting" };
-    if (check?.refusal !== undefined) return { to: "queued" };
+    if (check?.refusal !== undefined || !needsReboot(member)) return { to: "queued" };
     return {
       to: "rebooted",
       action: { kind: "reboot", target, ...isPowerCycle && { isPowerCycle } },
     };
   },
   "rebooted": waitBeforeReplacing,
-  // A machine that is reachable again gets its reboot, if it has not had one.
   "unreachable": (situation) =>
-    situation.member.target !== undefined && situation.open.boot === ""
-      ? { to: "queued" }
-      : waitBeforeReplacing(situation),
+    isRebootDue(situation) ? { to: "queued" } : waitBeforeReplacing(situation),
   "failed": (situation) => {
-    const { member, node, notReadyReason, replaceAfterMs } = situation;
-    const blocker = situation.blocker ?? (member.isUnknown ? UNKNOWN : undefined);
+    const { member: { condition = "silent" }, node, notReadyReason, replaceAfterMs, blocker } =
+      situation;
+    if (isRebootDue(situation)) return { to: "queued" };
     const why = whyNoReplacement(situation);
     if (why !== undefined) {
       return { to: "given up", event: ["given up", `${why}: ${notReadyReason}`] };
@@ -138,16 +152,21 @@ const STEPS: Readonly<Record<RepairStep, (situation: Situation) => Move | Stay>>
     if (blocker !== undefined) {
       return { waiting: blocker, reasonOf: OperationReason.RepairBlocked };
     }
+    if (condition !== "broken") return NOT_BROKEN[condition];
     const reason = `not ready after another ${spanOf(replaceAfterMs)}: ${notReadyReason}`;
     return { to: "replacing", event: ["replace", reason], action: { kind: "replace", node } };
   },
-  "replacing": ({ open, member: { replacement, isControlPlane } }) => {
+  "replacing": ({ open, node, member: { replacement, isControlPlane, condition } }) => {
     if (replacement === "none") {
       // If the case has waited in this step, the replace annotation was set and a user removed it.
       // Otherwise the write of the annotation was lost.
       return open.waiting === ""
         ? { to: "failed" }
         : { to: "kept", event: ["given up", CANCELLED] };
+    }
+    // A free machine can appear much later, when the evidence no longer holds.
+    if (replacement === "asked" && condition !== "broken") {
+      return { to: "failed", action: { kind: "keep", node } };
     }
     return replacement === "asked"
       ? {
@@ -168,6 +187,15 @@ const STEPS: Readonly<Record<RepairStep, (situation: Situation) => Move | Stay>>
       : { waiting: `it needs a person, because ${why}`, reasonOf: OperationReason.RepairAbandoned };
   },
 };
+
+function needsReboot({ condition }: RepairMember): boolean {
+  return condition === "broken" || condition === "degraded";
+}
+
+/** A machine that is reachable again gets its reboot, if it has not had one. */
+function isRebootDue({ open, member }: Situation): boolean {
+  return member.target !== undefined && open.boot === "" && needsReboot(member);
+}
 
 function waitBeforeReplacing({ elapsedMs, replaceAfterMs }: Situation): Move | Stay {
   if (elapsedMs >= replaceAfterMs) return { to: "failed" };

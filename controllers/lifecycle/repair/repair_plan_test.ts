@@ -16,8 +16,13 @@ import { fakeFinalCheck } from "../../rollout/disruption/testing.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 
-const UNHEALTHY = { notReadyReason: "kubelet not healthy" };
-const DEAD = { notReadyReason: "not connected", target: undefined, isConnected: false };
+const UNHEALTHY = { notReadyReason: "kubelet not healthy", condition: "broken" } as const;
+const DEAD = {
+  ...UNHEALTHY,
+  notReadyReason: "not connected",
+  target: undefined,
+  isConnected: false,
+};
 const repair = { after: "10m" };
 const targetOf = (machineId: string, boot: string) => ({ machineId, address: "fdae::2", boot });
 
@@ -200,8 +205,36 @@ Deno.test("planRepair() looks at a skipped machine again without an event", () =
 });
 
 Deno.test("planRepair() does not replace a machine that may only have lost its tunnel", () => {
-  const scenario = new RepairScenario().set("w1", { ...DEAD, isUnknown: true }).runTo(60);
-  assert.deepEqual(scenario.set("w1", { isUnknown: false }).runTo(61).actions, ["61 replace w1"]);
+  const scenario = new RepairScenario().set("w1", { ...DEAD, condition: "silent" }).runTo(60);
+  assert.deepEqual(scenario.set("w1", DEAD).runTo(61).actions, ["61 replace w1"]);
+});
+
+Deno.test("planRepair() does nothing to a machine that has returned, whatever its status says", () => {
+  for (const condition of ["ready", "failing"] as const) {
+    for (const minute of [9, 15, 60]) {
+      const scenario = new RepairScenario().set("w1", { ...DEAD, condition: "silent" })
+        .runTo(minute).set("w1", { condition, target: targetOf("w1", "first") });
+      assert.deepEqual(scenario.runTo(90).actions, [], `${condition} after ${minute} minutes`);
+    }
+  }
+});
+
+Deno.test("planRepair() reboots a machine that returns broken before it replaces it", () => {
+  const scenario = new RepairScenario().set("w1", { ...DEAD, condition: "silent" }).runTo(60)
+    .set("w1", { ...UNHEALTHY, target: targetOf("w1", "first") });
+  assert.deepEqual(scenario.runTo(90).actions, ["61 reboot w1", "71 replace w1"]);
+});
+
+Deno.test("planRepair() reboots a machine that still serves, and then calls for a person", () => {
+  const scenario = new RepairScenario().set("w1", { ...UNHEALTHY, condition: "degraded" });
+  assert.deepEqual(scenario.runTo(60).actions, ["10 reboot w1"]);
+  assert.match(scenario.current.cases[0]?.waiting ?? "", /needs a person/);
+});
+
+Deno.test("planRepair() withdraws a waiting replacement when its evidence ends", () => {
+  const scenario = new RepairScenario().set("w1", DEAD).runTo(30)
+    .set("w1", { condition: "silent" }).runTo(40).set("w1", DEAD).runTo(50);
+  assert.deepEqual(scenario.actions, ["20 replace w1", "31 keep w1", "41 replace w1"]);
 });
 
 Deno.test("planRepair() neither reboots nor replaces a machine while its reboot is refused", () => {

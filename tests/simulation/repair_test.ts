@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
+import { peekResource } from "../../lib/cosi/typed.ts";
+import { ClusterRepairStatus } from "../../resources/maintenance/cluster_repair_status.ts";
+import { createCluster } from "./safety/cluster.ts";
+import { waitUntil } from "./safety/commands.ts";
+import type { Machine } from "./safety/machine.ts";
+import { Site } from "./safety/site.ts";
+import { CLUSTER } from "./safety/world.ts";
+
+const MINUTE_MS = 60_000;
+
+/** A cluster from a class, whose rule reboots after 90 seconds and replaces after another 90. */
+async function startWithRepair(seed: number): Promise<{ site: Site; worker: Machine }> {
+  const site = new Site(seed, {
+    controlPlanes: 3,
+    hasRepair: true,
+    hasClass: true,
+    hasProvider: false,
+    hasAutoscaler: false,
+    hasGit: false,
+    hasWindows: false,
+  });
+  await createCluster(site.world, site.user);
+  await waitUntil(site, 2 * MINUTE_MS);
+  const [worker] = site.user.staying(false);
+  ok(worker);
+  return { site, worker };
+}
+
+function listRepairs({ world }: Site): string[] {
+  const { events = [] } = peekResource(world.state, ClusterRepairStatus, CLUSTER)?.spec ?? {};
+  return events.map(({ what }) => what);
+}
+
+for (const [seed, minutes] of [[1, 5], [2, 5], [3, 2.5]] as const) {
+  Deno.test(`auto-repair leaves a machine alone whose tunnel returns (seed ${seed})`, async () => {
+    const { site, worker } = await startWithRepair(seed);
+    await using _ = site;
+    const { boots } = worker;
+    worker.tunnelCutUntilMs = site.world.nowMs + minutes * MINUTE_MS;
+    await waitUntil(site, (minutes + 2) * MINUTE_MS);
+    deepStrictEqual(listRepairs(site), ["unreachable", "recovered"]);
+    strictEqual(worker.boots, boots);
+  });
+}
+
+Deno.test("auto-repair replaces a machine that has no power", async () => {
+  const { site, worker } = await startWithRepair(1);
+  await using _ = site;
+  worker.cutPower(Infinity);
+  await waitUntil(site, 10 * MINUTE_MS, () => listRepairs(site).includes("replace"));
+  deepStrictEqual(listRepairs(site), ["unreachable", "replace"]);
+});
