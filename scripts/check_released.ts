@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Fails if a command, option, configuration key, route, resource type, protobuf field or module
- * parameter of the last release is gone. `--update` records this checkout as the last release,
- * and `--exact` fails unless that has been done.
+ * Fails if a documented name or a stored field of the last release is gone. `--update` records this
+ * checkout as the last release, and `--exact` fails unless that has been done.
  *
  * @module
  */
@@ -43,7 +42,8 @@ if (import.meta.main) {
   if (removed.length === 0 && Deno.args.includes("--update")) {
     await Deno.writeTextFile(join(ROOT, FILE), formatFacts(current));
   }
-  const advice = "is released, and was removed or changed: keep it, as a hidden alias if necessary";
+  const advice =
+    "is released, and was removed or changed: keep it, or write an upgrade step and delete it here";
   Deno.exit(
     reportFindings(
       "released",

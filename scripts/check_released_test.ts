@@ -11,10 +11,10 @@ function factsOf(child: Command, parent = new Command("ctl")): string[] {
 
 const RELEASED = formatFacts(factsOf(new Command("add").option("-f, --file <f>").option("--wait")));
 
-Deno.test("a renamed command with an alias, a moved option and an optional value are compatible", () => {
-  const renamed = new Command("create").alias("add").option("--wait [duration]").option("--new");
+Deno.test("a new option, a moved option and an optional value are compatible", () => {
+  const changed = new Command("add").option("--wait [duration]").option("--new");
   const parent = new Command("ctl").option("-f, --file <f>");
-  deepStrictEqual(findRemoved(RELEASED, factsOf(renamed, parent)), []);
+  deepStrictEqual(findRemoved(RELEASED, factsOf(changed, parent)), []);
 });
 
 Deno.test("a removed command, a removed letter and a newly required value are reported", () => {
@@ -24,4 +24,10 @@ Deno.test("a removed command, a removed letter and a newly required value are re
     "command ctl add -f=",
   ]);
   deepStrictEqual(findRemoved(RELEASED, factsOf(new Command("create")))[0], "command ctl add");
+});
+
+Deno.test("an alias and a command that no help lists are not part of a release", () => {
+  const ctl = new Command("ctl").addCommand(new Command("list").alias("ls"))
+    .addCommand(new Command("complete"), { hidden: true });
+  deepStrictEqual(listCommands(ctl), ["command ctl", "command ctl list"]);
 });

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Lists the public interface, one fact a line: commands, options, configuration keys, routes,
- * resource types, protobuf fields and Soul Stack modules. `check_released.ts` compares the list
- * with that of the last release.
+ * Lists the documented interface and the form of stored data, one fact a line: commands, options,
+ * configuration keys, routes, resource types, protobuf fields and Soul Stack modules.
+ * `check_released.ts` compares the list with that of the last release.
  *
  * @module
  */
@@ -25,11 +25,9 @@ import { SOUL_DOCUMENT } from "../soulstack/soul/daemon/config.ts";
 import { loadProgram } from "./docs/cli.ts";
 import { isTest, listFiles, readFiles, ROOT } from "./tree.ts";
 
-/** An alias may become the name, and an option may move to a parent, so each spelling is listed. */
-export function listCommands(command: Command, parents: readonly string[] = [""]): string[] {
-  const names = parents.flatMap((parent) =>
-    [command.name(), ...command.aliases()].map((name) => `${parent} ${name}`)
-  );
+/** The commands that the help lists. An option may move to a parent, so each lists those too. */
+export function listCommands(command: Command, parent = ""): string[] {
+  const name = `${parent} ${command.name()}`;
   const options = [];
   for (let each: Command | null = command; each !== null; each = each.parent) {
     options.push(...each.options);
@@ -41,11 +39,12 @@ export function listCommands(command: Command, parents: readonly string[] = [""]
         : [...required ? [] : [flag], ...required || optional ? [`${flag}=`] : []]
     )
   );
+  const listed = command.createHelp().visibleCommands(command);
   return [
-    ...names.flatMap((
-      name,
-    ) => [`command${name}`, ...flags.map((flag) => `command${name} ${flag}`)]),
-    ...command.commands.flatMap((child) => listCommands(child, names)),
+    `command${name}`,
+    ...flags.map((flag) => `command${name} ${flag}`),
+    ...command.commands.filter((child) => listed.includes(child))
+      .flatMap((child) => listCommands(child, name)),
   ];
 }
 
@@ -62,9 +61,10 @@ function listTypes(types: readonly (DescMessage | DescEnum)[]): string[] {
   );
 }
 
+/** Talos and etcd define their own messages, which follow their releases. */
 async function listProtobuf(files: readonly string[]): Promise<string[]> {
   const modules = await Promise.all(
-    files.filter((file) => /^proto\/gen\/.*_pb\.ts$/.test(file))
+    files.filter((file) => /^proto\/gen\/(?!talos|etcd).*_pb\.ts$/.test(file))
       .map((file): Promise<object> => import(join(ROOT, file))),
   );
   return modules.flatMap(Object.values).filter((value): value is DescFile => value?.kind === "file")
