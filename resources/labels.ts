@@ -247,8 +247,6 @@ export const ANNOTATION_SCHEMATIC_ERROR = "batuta.altlinux.org/schematic-error";
 export const ANNOTATION_NOT_READY_REASON = "batuta.altlinux.org/not-ready-reason";
 /** Set by the server: the reason code that belongs to the message in `not-ready-reason`. */
 export const ANNOTATION_NOT_READY_CODE = "batuta.altlinux.org/not-ready-code";
-/** Added to a ClusterMachineConfigStatus in the reply to a Get, for `ctl explain` of 0.2.0. */
-export const ANNOTATION_LAST_CHANGE = "batuta.altlinux.org/last-change";
 /** On a machine's or a cluster's status: the machine, or a control plane, has been ready once. */
 export const ANNOTATION_WAS_READY = "batuta.altlinux.org/was-ready";
 /** On a control plane's status: `healthy`, or the problem of its etcd member. @status */

@@ -15,7 +15,7 @@ const INTERNAL = [
   "abandoned cluster-lock-guard cluster-locked-by-apply ended-power-off may-drain may-leave",
   "replaces restore-from scaled-down status-before-wipe taken-by",
   // Read by released clients.
-  "backup-request image-sources last-change not-ready-code origin site-revision talos-version",
+  "backup-request image-sources not-ready-code origin site-revision talos-version",
   "was-ready",
   // On Links and the FeaturesConfig.
   "force-valid-node-unique-token joined-at node-token-reset revoked-key unpinned-image-sources",

@@ -67,7 +67,6 @@ const TYPED: ReadonlyMap<string, boolean> = new Map([
   ["delete", true],
   ["explain", true],
   ["history", true],
-  ["revert", true],
 ]);
 
 async function completeType(state: State): Promise<readonly string[]> {

@@ -5,7 +5,6 @@
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual, throws } from "node:assert/strict";
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { ctlCommand } from "./command.ts";
-import { FORMER_SPELLINGS } from "./former_spellings.ts";
 import { listLeaves, printsData } from "./testing.ts";
 import { timeoutOption } from "./wait_options.ts";
 
@@ -107,6 +106,8 @@ Deno.test("--wait is a switch, and --timeout limits the wait", () => {
   assertParses("cluster status --wait a", { wait: true, args: "a", timeout: "30m" });
   assertParses("cluster status --timeout 1m", { wait: true, timeout: "1m" });
   assertParses("cluster upgrade --wait a", { wait: true, args: "a", timeout: "none" });
+  assertParses("template sync --timeout 1m -f t", { wait: undefined, timeout: "1m" });
+  assertParses("template status -f t", { wait: true, timeout: "5m" });
   throws(() => parse("cluster status --watch --timeout 1m"), /cannot be used with/);
 });
 
@@ -175,48 +176,16 @@ Deno.test("every command that changes a machine has --dry-run", () => {
   );
 });
 
-Deno.test("released spellings mean what they meant", () => {
-  const released = {
-    "cluster status --wait 5m": { wait: true, timeout: "5m", args: "" },
-    "cluster status --wait=5m a": { wait: true, timeout: "5m", args: "a" },
-    "cluster status a --wait 0": { wait: true, timeout: "0", args: "a" },
-    "cluster status -- --wait": { wait: undefined, args: "--wait" },
-    "cluster upgrade --wait 1h a": { wait: true, timeout: "1h", args: "a" },
-    "cluster upgrade a --wait 0s": { wait: false, args: "a" },
-    "template sync --timeout 1m -f t": { wait: undefined, timeout: "1m" },
-    "template status -f t": { wait: true, timeout: "5m" },
-    "template status --wait 1m -f t": { wait: true, timeout: "1m", file: "t" },
-    "fleet status --wait 2026": { wait: true, timeout: "none", args: "2026" },
-    "cluster upgrade a --abort": { abort: true },
-    "fleet abort a": { name: "abort", args: "a" },
-    "patch retry a": { name: "retry", args: "a" },
-    "source add a b": { name: "create" },
-    "source suspend a": { name: "pause" },
-    "notification remove a": { name: "delete" },
-    "infraprovider remove a": { name: "delete" },
-    "machine remove a": { name: "delete" },
-    "cluster window remove a --all": { name: "delete" },
-    "cluster protect a": { name: "protect", args: "a" },
-    "cluster repair --after 5m": { after: "5m" },
-    "list clusters -w": { watch: true },
-    "token ls": { name: "list" },
-    "cluster backup a": { args: "a", timeout: "none" },
-    "cluster backups --deleted": { deleted: true, output: "table" },
-    "jointoken delete a -f": { force: true },
-  };
-  for (const [line, expected] of Object.entries(released)) assertParses(line, expected);
+Deno.test("list, watch and infraprovider work, although the help leads to get and provider", () => {
+  assertParses("list clusters -w", { name: "list", watch: true });
+  assertParses("watch clusters a", { name: "watch", args: "clusters,a" });
+  assertParses("infraprovider key a", { name: "key", args: "a" });
 });
 
-Deno.test("the help is grouped by task, and shows no former spelling", () => {
-  for (const line of FORMER_SPELLINGS) {
-    const [words = "", flag] = line.split(" --");
-    const help = LEAVES.get(words)?.helpInformation();
-    ok(flag ? help?.includes(`--${flag}`) === false : help === undefined, line);
-  }
+Deno.test("the help is grouped by task", () => {
   const ctl = ctlCommand();
   for (const group of [ctl, ...ctl.commands]) {
     const help = group.helpInformation();
-    doesNotMatch(help, /\w\|\w|^ {2}backups /m, group.name());
     if (group.commands.length > 12) doesNotMatch(help, /^Commands:/m, group.name());
   }
 });
@@ -224,5 +193,5 @@ Deno.test("the help is grouped by task, and shows no former spelling", () => {
 Deno.test("a mistake in --output is reported before the command runs", () => {
   throws(() => parse("cluster list -o xml"), /Allowed choices are table, wide, name, json, yaml, /);
   throws(() => parse("cluster list -o jsonpath=.name"), /needs a path in braces/);
-  throws(() => parse("cluster pause -o jsonpath={.a"), /needs "\}" at the end/);
+  throws(() => parse("cluster show -o jsonpath={.a"), /needs "\}" at the end/);
 });

@@ -2,13 +2,7 @@
 
 /** Shortens the help of a large command group to its everyday commands; `--all` lists the rest. @module */
 
-import { type CommandUnknownOpts, Help, type HelpConfiguration } from "@commander-js/extra-typings";
-
-/** An alias is a former spelling, so the help leaves it out. */
-export const WITHOUT_ALIASES: HelpConfiguration = {
-  subcommandTerm: (command) => new Help().subcommandTerm(command).replace(/\|\S+/, ""),
-  commandUsage: (command) => new Help().commandUsage(command).replace(/\|\S+/, ""),
-};
+import { type CommandUnknownOpts, Help } from "@commander-js/extra-typings";
 
 /** A task by its plain name, and the words after `batuta ctl` that do it. */
 export type Example = readonly [task: string, line: string];

@@ -9,17 +9,12 @@ import type { Channel } from "../../lib/rpc/client.ts";
 import { ask } from "./answers.ts";
 import { onlyCauses } from "../../resources/reasons/problem_text.ts";
 
-/** A list also works with an older server, and for a caller who may open no further watch. */
-const NO_ANSWER = new Set([
-  "invalidArgument",
-  "failedPrecondition",
-  "permissionDenied",
-  "resourceExhausted",
-]);
+/** A list also works for a caller who may not ask, or may open no further watch. */
+const NO_ANSWER = new Set(["permissionDenied", "resourceExhausted"]);
 
 const MAX_WARNINGS = 3;
 
-function askIfOffered(...query: Parameters<typeof ask>): Promise<Update["content"][]> {
+function askIfAllowed(...query: Parameters<typeof ask>): Promise<Update["content"][]> {
   return Array.fromAsync(ask(...query)).catch((error) => {
     if (NO_ANSWER.has(codeOf(error) ?? "")) return [];
     throw error;
@@ -28,7 +23,7 @@ function askIfOffered(...query: Parameters<typeof ask>): Promise<Update["content
 
 /** The open problems that the caller may read, the most urgent first. */
 export async function readProblems(channel: Channel): Promise<Obstacle[]> {
-  const updates = await askIfOffered(channel, { case: "problems", value: true });
+  const updates = await askIfAllowed(channel, { case: "problems", value: true });
   return updates.flatMap((each) => each.case === "explanation" ? each.value.obstacles : []);
 }
 
@@ -43,7 +38,7 @@ export async function readMachineConditions(
   channel: Channel,
   query: { readonly cluster?: string; readonly machine?: string },
 ): Promise<Map<string, MachineCondition>> {
-  const updates = await askIfOffered(channel, { case: "fleet", value: query });
+  const updates = await askIfAllowed(channel, { case: "fleet", value: query });
   return new Map(updates.flatMap((each) => {
     if (each.case !== "fleet") return [];
     const { ids, names, reason, stage, strings } = each.value;

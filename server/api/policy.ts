@@ -24,7 +24,6 @@ import type { Authorizer } from "./authorizer.ts";
 import { createCallerPermissions } from "./caller_permissions.ts";
 import { withOutOfServiceAuthor } from "./out_of_service.ts";
 import { prepareSchemas } from "./provider_schemas.ts";
-import { withReleasedAnnotations } from "./released_annotations.ts";
 import { withRunAs } from "./run_as.ts";
 import { authorizeUrlChecks } from "./url_checks.ts";
 import { cancelsRemoval } from "../../resources/cluster/node_removal.ts";
@@ -94,7 +93,6 @@ export function createPolicy(
         caller,
       ),
     filterOf: (kind, caller) => authorizer.filterOf(caller, kind),
-    present: withReleasedAnnotations,
     computed: createCallerPermissions(authorizer, state),
     record: createChangeRecords(authorizer, types, state),
   };

@@ -59,7 +59,7 @@ function upgrade(context: StepContext, ...args: readonly string[]): Promise<stri
     "upgrade",
     context.plan.cluster,
     ...args,
-    "--wait",
+    "--timeout",
     timeoutOf(context),
   ]);
 }
@@ -72,7 +72,7 @@ async function checkRunning(context: StepContext, version: string): Promise<void
   if (plan.diskEncryption) await checkEncryption(context);
 }
 
-/** Upgrades to a version that cannot work. The command must fail, and `--abort` must recover. */
+/** Upgrades to a version that cannot work. The command must fail, and `rollout undo` must recover. */
 export async function recoverFromFailedUpgrade(context: StepContext): Promise<string> {
   const { plan, options: { failingTalos = "" } } = context;
   const failure = await upgrade(context, "--talos", failingTalos).then(() => "", formatError);
@@ -80,7 +80,7 @@ export async function recoverFromFailedUpgrade(context: StepContext): Promise<st
   const statuses = await context.get<{ error: string }>("talosupgradestatuses");
   const error = statuses.find(({ metadata }) => metadata.id === plan.cluster)?.spec.error;
   ok(error, `the server reports no failed upgrade: ${failure}`);
-  await upgrade(context, "--abort");
+  await context.ctl(["rollout", "undo", plan.cluster, "--timeout", timeoutOf(context)]);
   await checkRunning(context, plan.talos.from);
   return error.split("\n")[0] ?? "";
 }

@@ -127,7 +127,7 @@ async function waitForMachines(context: StepContext, count: number): Promise<voi
   });
   await context.eventually(
     "the cluster is ready",
-    () => context.ctl(["cluster", "status", context.plan.cluster, "--wait", "1m"]),
+    () => context.ctl(["cluster", "status", context.plan.cluster, "--timeout", "1m"]),
   );
 }
 
@@ -187,7 +187,7 @@ export async function deleteCluster(context: StepContext): Promise<void> {
   const { cluster } = context.plan;
   const clusters = await context.get("clusters");
   if (clusters.some(({ metadata }) => metadata.id === cluster)) {
-    await context.ctl(["cluster", "unprotect", cluster]);
+    await context.ctl(["cluster", "set", cluster, "--deletion-protection", "off"]);
     await context.ctl(["delete", "cluster", cluster, "--yes"]);
   }
   await waitUntilFree(context, membersOf(context.plan));

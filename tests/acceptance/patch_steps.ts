@@ -77,7 +77,7 @@ async function observeAndRevert(context: StepContext, patch: BadPatch, id: strin
     await checkContained(context, patch);
   } while (performance.now() < endMs && !signal.aborted);
   await rejects(
-    ctl(["cluster", "status", plan.cluster, "--wait", "1s"]),
+    ctl(["cluster", "status", plan.cluster, "--timeout", "1s"]),
     /exited with 1/,
     "cluster status --wait reports success for a stopped rollout",
   );

@@ -96,7 +96,7 @@ async function useTalosctl(context: StepContext): Promise<void> {
 
 async function backUp(context: StepContext): Promise<void> {
   await applyConfigMap(context, "acceptance-before-backup");
-  await context.ctl(["cluster", "backup", context.plan.cluster]);
+  await context.ctl(["backup", "create", context.plan.cluster]);
 }
 
 async function restore(context: StepContext): Promise<void> {
@@ -139,7 +139,7 @@ async function rotateCa(context: StepContext, ca: "talos-ca" | "kubernetes-ca"):
 
 async function upgradeKubernetes(context: StepContext): Promise<void> {
   const { ctl, kubectl, plan: { cluster, kubernetes: { to = "" } } } = context;
-  await ctl(["cluster", "upgrade", cluster, "--kubernetes", to, "--wait", timeoutOf(context)]);
+  await ctl(["cluster", "upgrade", cluster, "--kubernetes", to, "--timeout", timeoutOf(context)]);
   await waitForHealthy(context);
   const kubelets = (await listNodes(context)).map(({ kubeletVersion }) => kubeletVersion);
   deepStrictEqual(kubelets, membersOf(context.plan).map(() => `v${to}`));

@@ -166,7 +166,7 @@ async function showsOverviews(fleet: Fleet): Promise<void> {
   const { ctl } = await programsOf(fleet, "None");
   const { worker, spare } = fleet.machines;
   const name = nameOf(worker);
-  match(await ctl.succeed("cluster status --wait 2m"), new RegExp(`└─ ${name} .*: ready\n$`));
+  match(await ctl.succeed("cluster status --timeout 2m"), new RegExp(`└─ ${name} .*: ready\n$`));
   match(await ctl.succeed("cluster list"), /one +running +yes +4 +4 +1.12.11/);
   const own = await ctl.succeed("machine list");
   match(
@@ -217,13 +217,13 @@ async function startAgain(machine: EmulatedMachine): Promise<void> {
 async function shutsDown(fleet: Fleet): Promise<void> {
   const { ctl, talosctl } = await programsOf(fleet, "Operator");
   const { second, third, worker } = fleet.machines;
-  await ctl.succeed("cluster status --wait 2m");
+  await ctl.succeed("cluster status --timeout 2m");
   await using tree = ctl.start("cluster status --watch");
   await tree.until(/4\/4 healthy/);
   await ctl.succeed(`machine shutdown ${nameOf(third)}`);
   await tree.until(/shutting down\n.*! /);
   await ctl.fail(`machine reboot ${nameOf(second)}`, /no quorum, with 1 of 3/);
-  await ctl.fail("cluster status --wait 0", /is not ready after/);
+  await ctl.fail("cluster status --timeout 0", /is not ready after/);
   await talosctl.succeed(`shutdown -n ${nameOf(worker)}`);
   await Promise.all([third, worker].map(startAgain));
 }

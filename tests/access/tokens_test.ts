@@ -32,7 +32,9 @@ Deno.test("ctl creates, uses, exchanges and revokes bearer tokens", async () => 
   };
   match(await ctl(admin, "serviceaccount create ci --role Operator --no-key"), /created/);
   await putResource(server.state, Cluster, { id: "a", spec: {} });
-  const made = JSON.parse(await ctl(admin, "token create ci -r Reader --cluster a,b -o json"));
+  const made = JSON.parse(
+    await ctl(admin, "serviceaccount token create ci -r Reader --cluster a,b -o json"),
+  );
   deepEqual([made.account, made.role, made.clusters], ["ci", "Reader", ["a", "b"]]);
   equal(errors, 'batuta: the token is limited to cluster "b", which does not exist\n');
   const bearer = { ...admin, BATUTA_TOKEN: `${made.token}\r\n` };
@@ -77,9 +79,12 @@ spec:
   }, "token exchange");
   match(await ctl({ BATUTA_TOKEN: token }, "whoami"), /ci.*Operator/s);
 
-  equal(await ctl(admin, `token revoke ${made.token}`), `token ${made.id} revoked\n`);
+  equal(
+    await ctl(admin, `serviceaccount token revoke ${made.token}`),
+    `token ${made.id} revoked\n`,
+  );
   match(await ctl(bearer, "whoami"), /the bearer token is unknown/);
-  const table = await ctl(admin, "token list ci");
+  const table = await ctl(admin, "serviceaccount token list ci");
   match(table, /valid .* repo:acme\/infra:ref:refs\/heads\/main/);
   doesNotMatch(table, new RegExp(`batuta_sa_|${made.id}`));
 });

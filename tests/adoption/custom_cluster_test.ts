@@ -103,7 +103,7 @@ Deno.test("an adopted cluster keeps its images and credentials", async (t) => {
 
   await step("the contract is raised with a plan, and no secret changes", async () => {
     const raise = (exitCode: number, ...args: string[]) =>
-      run(exitCode, "cluster", "contract", "pi", "--to", ...args);
+      run(exitCode, "cluster", "set", "pi", "--contract", ...args);
     match(await raise(1, "1.14", "--yes"), /must not be newer than the cluster's Talos/);
     match(await raise(1, "v1.11", "--yes"), /must not be older than v1.12/);
     match(await raise(0, "v1.13", "--dry-run"), /- +network: \{\}/);
@@ -114,7 +114,7 @@ Deno.test("an adopted cluster keeps its images and credentials", async (t) => {
       () => site.machines.every(({ config }) => !config?.includes("network: {}")),
     );
     deepStrictEqual(identityOf(plane.config ?? ""), identity);
-    match(await run(0, "cluster", "contract", "pi"), /v1.13 \(raised from v1.12\)/);
+    match(await run(0, "cluster", "show", "pi"), /v1.13 \(raised from v1.12\)/);
   });
 
   await step("overlay options wait for an acknowledgement, and reach only their set", async () => {
@@ -130,7 +130,7 @@ Deno.test("an adopted cluster keeps its images and credentials", async (t) => {
     );
     strictEqual(overlayOf(worker.installation?.schematicText ?? "")?.name, "rpi_generic");
     strictEqual(plane.bootId, boots[0]);
-    await run(0, "cluster", "status", "pi", "--wait", "4m");
+    await run(0, "cluster", "status", "pi", "--timeout", "4m");
   });
 
   await using added = startTestMachine(server, site.world, { pace });
@@ -163,9 +163,9 @@ Deno.test("an adopted cluster keeps its images and credentials", async (t) => {
   });
 
   await step("the cluster is detached with its credentials", async () => {
-    await run(0, "cluster", "status", "pi", "--wait", "4m");
+    await run(0, "cluster", "status", "pi", "--timeout", "4m");
     await state.teardownAndDestroy(newMetadata(MachineSetNode, added.uuid));
-    await run(0, "cluster", "status", "pi", "--wait", "4m");
+    await run(0, "cluster", "status", "pi", "--timeout", "4m");
     await run(
       0,
       "cluster",

@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { readdirSync, statSync } from "node:fs";
 import { formatError } from "../../lib/base/errors.ts";
 import { adoptOrAbort } from "../../cli/ctl/adoption/run.ts";
-import { runClusterEndpoint } from "../../cli/ctl/cluster/endpoint.ts";
+import { runClusterSet } from "../../cli/ctl/settings/cluster_set.ts";
 import { withState } from "../../cli/ctl/connect.ts";
 import { exportCluster, type ExportOptions } from "../../cli/ctl/export/export.ts";
 import { adminCredentialsOf, fetchExport, readIndex } from "../../cli/ctl/export/files.ts";
@@ -278,10 +278,10 @@ Deno.test({
     await t.step(
       "talosctl reproduces the export of a cluster that moved to another endpoint",
       async () => {
-        await runClusterEndpoint(NAME, " LocalHost:1 ", {
+        await runClusterSet(NAME, {
           ...connection,
           yes: true,
-          output: "text",
+          controlPlaneEndpoint: " LocalHost:1 ",
         });
         await untilDetachable(site, "https://localhost:1");
         await exportTo(site, {});

@@ -59,7 +59,7 @@ async function namesBucket(site: BackupSite, bucket: Bucket): Promise<void> {
             "none",
         ),
     );
-  match(await site.run(1, "backup"), /no backup location/);
+  match(await site.run(1, "backup create"), /no backup location/);
   await rejects(
     put({ accessKeyId: "", bucket: "s3://etcd" }),
     /spec.bucket must.*accessKeyId is required/,
@@ -114,10 +114,13 @@ async function backsUpByHand(site: BackupSite): Promise<void> {
   const { content, etcd } = site.cluster;
   mark(site, true);
   content.sizeBytes = 11 << 20;
-  match(await site.run(0, "backup"), /created and verified: F{8}\w{8}\.snapshot .* 11\.5 MB/);
+  match(
+    await site.run(0, "backup create"),
+    /created and verified: F{8}\w{8}\.snapshot .* 11\.5 MB/,
+  );
   const before = await names(site);
   content.cutSnapshots = 2;
-  match(await site.run(1, "backup"), /is truncated/);
+  match(await site.run(1, "backup create"), /is truncated/);
   deepStrictEqual(await names(site), before);
   content.sizeBytes = 0;
   const leader = etcd.members().find(({ id }) => etcd.status(id).leader === id);

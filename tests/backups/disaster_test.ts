@@ -80,7 +80,7 @@ Deno.test(
         ...line.split(" "),
       ]);
     await kubectl("create configmap proof --from-literal=word=before");
-    const hasEtcdBackup = async () => /\.snapshot/.test(await run(0, "ctl", "cluster", "backups"));
+    const hasEtcdBackup = async () => /\.snapshot/.test(await run(0, "ctl", "backup", "list"));
     await until("etcd is backed up without a schedule of its own", hasEtcdBackup);
     match(
       await run(0, "ctl", "backup", "create", "--server"),

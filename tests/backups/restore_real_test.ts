@@ -64,7 +64,7 @@ Deno.test("a restored cluster has the same objects (needs Kubernetes, etcd and e
   await kubectl("create service clusterip web --tcp=80");
   await kubectl("create role clerk --verb=get --resource=pods");
   const before = await objects();
-  await site.run(0, "backup");
+  await site.run(0, "backup create");
   await t.step("the backup file is encrypted, and the recovery key decrypts it", async () => {
     const file = onlyIn(onlyIn(settings.folder));
     ok(!(await Deno.readTextFile(file)).includes("open-sesame"));

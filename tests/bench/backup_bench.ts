@@ -38,7 +38,7 @@ async function backUp({ server, cluster }: BackupSite, mib: number, how = ""): P
     100,
   );
   const beforeMs = await cpuMs(server.pid);
-  const [code, said] = await ctl(server, "cluster", "backup", CLUSTER);
+  const [code, said] = await ctl(server, "backup", "create", CLUSTER);
   clearInterval(timer);
   if (code !== 0) throw new Error(said);
   const seconds = (await cpuMs(server.pid) - beforeMs) / 1000;

@@ -65,15 +65,15 @@ interface Scripted extends Site {
 async function waiting({ ctl, folder }: Scripted): Promise<void> {
   match(await ctl(`template sync -f ${folder}/t.yaml --wait`), /matches its template/);
   match(await ctl("backup create --timeout 3m"), /created and verified/);
-  const [backup] = JSON.parse(await ctl("cluster backups -o json"));
+  const [backup] = JSON.parse(await ctl("backup list -o json"));
   ok(backup.sizeBytes > 0 && Date.parse(backup.created) > 0);
-  await ctl("cluster pause");
+  await ctl("rollout pause");
   const upgrade = `fleet upgrade --cluster ${CLUSTER} --talos ${NEXT} --name up --timeout 1s`;
   await rejects(ctl(upgrade), /"up" did not finish in time; it continues/);
-  await ctl("fleet abort up");
+  await ctl("rollout skip fleet/up");
   await rejects(ctl("fleet status --timeout 3m"), { code: "failedPrecondition" });
   await rejects(ctl("fleet status --timeout 0"), { code: "failedPrecondition" });
-  await ctl("cluster resume");
+  await ctl("rollout resume");
 }
 
 async function reading(
@@ -164,7 +164,6 @@ Deno.test("ctl works in scripts", async (test) => {
     const { rolledOut, machines, nodes } = await json("cluster status --wait --timeout 3m");
     deepStrictEqual([rolledOut, machines, nodes[0].uuid], [true, 1, uuid]);
     strictEqual(await ctl("get cluster -o jsonpath={.items[*].metadata.id}"), CLUSTER);
-    await rejects(ctl(`cluster contract ${CLUSTER} --to v1.13 -o json`), /leave out --to/);
   });
 
   await test.step("labels select clusters and patches", async () => {
@@ -206,13 +205,12 @@ Deno.test("ctl works in scripts", async (test) => {
     strictEqual(isCordoned(), false);
   });
 
-  await test.step("cluster reboot says whether it drains, and a typo cancels nothing", async () => {
-    await ctl(`cluster disruptions ${CLUSTER} --drain none --health-checks rook-ceph`);
+  await test.step("cluster reboot says whether it drains, and can be undone", async () => {
+    await ctl(`cluster set ${CLUSTER} --drain none --health-checks rook-ceph`);
     const started = await ctl(`cluster reboot ${CLUSTER} --no-wait`);
     match(started, /it reboots, once/);
     doesNotMatch(started, /drain/i);
-    await rejects(ctl(`cluster reboot ${CLUSTER} --cancel --set typo`), /machine set "typo"/);
     strictEqual((await findResource(state, DisruptionRequest, uuid))?.metadata.phase, "running");
-    match(await ctl(`cluster reboot ${CLUSTER} --cancel --set control-planes`), /: 1\n/);
+    match(await ctl(`rollout undo ${CLUSTER}/reboot`), /The undo has started/);
   });
 });

@@ -60,7 +60,7 @@ Deno.test("a cluster spreads over its racks, and names the rack that holds its q
   await run(`machine drain ${machines[6]?.uuid} --yes`);
   await run("cluster reboot one --set control-planes --yes --no-wait");
   await within(DEADLINE_MS, "a taint", () => Promise.resolve(tainted().length > 0));
-  await run("cluster reboot one --cancel --yes --no-wait");
+  await run("rollout undo one/reboot --yes --no-wait");
   await within(DEADLINE_MS, "no taint", () => Promise.resolve(tainted().length === 0));
   await run(`machine uncordon ${machines[6]?.uuid}`);
   deepStrictEqual(machines.slice(3).map(({ bootId }) => bootId), boots.slice(3));

@@ -63,7 +63,7 @@ Deno.test("an encrypted cluster with TPM keys boots without the server and a tim
   match(findings, /^Boots without the server: yes \(one\)$/m);
   match((await ctl(server, "explain", "cluster", "one"))[1], unconfirmed);
   match((await ctl(server, "explain", worker))[1], unconfirmed);
-  await run("cluster", "status", "one", "--wait", "1m");
+  await run("cluster", "status", "one", "--timeout", "1m");
 
   await server.end("SIGKILL");
   for (const machine of machines) await machine.powerOff();

@@ -97,7 +97,7 @@ Deno.test("a waiting service and a full /var are reported, hold nothing back, an
   });
   const { home, say, run, until } = await openClient(site, cleanup);
   const target = ["--type", "webhook", "--url", receiver.url, "--delay", "1s"];
-  await run("notification", "add", "ops", ...target, "--events", "ActionRequired");
+  await run("notification", "create", "ops", ...target, "--events", "ActionRequired");
   for (const { uuid } of [plane, worker]) await untilInventoried(site.state, uuid);
   plane.fillVar(90);
   const plan = await run(

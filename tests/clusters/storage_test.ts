@@ -68,12 +68,12 @@ async function suggestsThePreset(site: StorageSite): Promise<void> {
   match(plan, /at most 1 machine of one at once/);
   match(plan, /No health check waits for rook-ceph, .* --health-checks rook-ceph/);
   match(
-    await run(site, `cluster disruptions ${CLUSTER} --health-checks rook`, 1),
+    await run(site, `cluster set ${CLUSTER} --health-checks rook`, 1),
     /none of the presets/,
   );
   match(
-    await run(site, `cluster disruptions ${CLUSTER} --health-checks rook-ceph`),
-    /Max unavailable: 1/,
+    await run(site, `cluster set ${CLUSTER} --health-checks rook-ceph`),
+    /cluster \S+ updated/,
   );
 }
 
@@ -189,7 +189,7 @@ async function keepsTheLastReplica(site: StorageSite): Promise<void> {
   const budget = "/apis/policy/v1/namespaces/default/poddisruptionbudgets/last-replica";
   const spec = { minAvailable: 1, selector: { matchLabels: { app: "osd-b" } } };
   await site.kube(budget, { apiVersion: "policy/v1", kind: "PodDisruptionBudget", spec });
-  await run(site, `cluster disruptions ${CLUSTER} --drain-timeout 1s`);
+  await run(site, `cluster set ${CLUSTER} --drain-timeout 1s`);
   match(
     await run(site, `machine wipe ${worker.uuid} --data-disk vda --yes`, 1),
     /it has \/dev\/vdb/,

@@ -55,7 +55,7 @@ Deno.test("workers get their control planes' addresses, follow replacements, and
   };
   const set = (value: string, ...more: string[]) =>
     run("cluster", "set", CLUSTER, "--boot-without-server", value, ...more);
-  const settle = () => run("cluster", "status", CLUSTER, "--wait", "8m");
+  const settle = () => run("cluster", "status", CLUSTER, "--timeout", "8m");
   const before = workers.map(({ bootId, config }) => ({ bootId, config }));
   const histories = workers.map((worker) => {
     const routes = [routeOf(worker)];

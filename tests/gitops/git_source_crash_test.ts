@@ -117,11 +117,9 @@ Deno.test("syncs survive a kill while fetching and while writing, and wipe only 
   match(status?.destructive.join() ?? "", /^one: .*[Ww]ipes 1 /);
   const confirmed = await ctl(
     server,
-    "source",
-    "sync",
-    "ssh",
-    "--confirm",
-    status?.confirmation ?? "",
+    "rollout",
+    "approve",
+    `source/ssh/${status?.confirmation}`,
   );
   equal(confirmed[0], 0, confirmed[1]);
   await within(DEADLINE_MS, "the worker is wiped", () => worker.view().stage === "maintenance");

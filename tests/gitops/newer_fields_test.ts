@@ -50,7 +50,7 @@ Deno.test("a newer Talos needs no newer server", async (t) => {
     const [labels, spec] = [{ [LABEL_CLUSTER]: CLUSTER }, { data: patchOf(field) }];
     await putResource(site.admin.state, ConfigPatch, { id: "newer", labels, spec });
     await until("both machines are held", () => risk()?.id !== earlier && risk()?.count === 2);
-    await ctl(`risk acknowledge ${risk()?.id}`);
+    await ctl(`rollout approve ${risk()?.id}`);
   };
 
   await t.step(

@@ -83,7 +83,7 @@ Deno.test("an unknown document reaches the machines after an Admin's acknowledge
   }
   deepEqual(listResources(state, RiskAcknowledgement), []);
   doesNotMatch(`${plane.config}${worker.config}`, /LabExample/);
-  await ctl(`risk acknowledge ${id}`);
+  await ctl(`rollout approve ${id}`);
   await until(
     "both have it",
     () => [plane, worker].every((each) => each.config?.includes("hush-2")),
@@ -119,7 +119,7 @@ Deno.test("an unknown document reaches the machines after an Admin's acknowledge
         each.id !== pending
       ),
   );
-  await ctl(`risk acknowledge ${await heldRisk()}`);
+  await ctl(`rollout approve ${await heldRisk()}`);
   await until("the rollback", () => listResources(state, ConfigRollback)[0]?.spec.isComplete);
   ok([plane, worker].every((each) => each.config?.includes("hush-2")));
   match(await ctl(`explain cluster ${CLUSTER}`), /rolled back/);

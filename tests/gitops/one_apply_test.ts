@@ -113,7 +113,8 @@ Deno.test("one apply sets up a source, notifications and an upgrade", async (tes
     equal((await ctl("history")).match(/ updated .*main/g)?.length, 3);
     for (const type of Object.keys(WAITS)) {
       match(await ctl(`get ${type} main -o yaml`), /: 12m$/m);
-      await ctl(`revert ${type} main --yes`);
+      const change = await ctl(`history ${type} main --limit 1 -o name`);
+      await ctl(`rollout undo change/${change.trim()} --yes`);
     }
     await ctl("diff -f -", fileWith("11m"));
   });
@@ -126,7 +127,7 @@ Deno.test("one apply sets up a source, notifications and an upgrade", async (tes
     doesNotMatch(audit, /\/hook/);
   });
   await test.step("commands name the source that manages a target or a silence", async () => {
-    await ctl("source pause main");
+    await ctl("rollout pause source/main");
     const add = `notification create git --replace --type slack --url ${target.url}`;
     for (const command of ["notification silence --end git", add, "notification delete git"]) {
       const { code, errors } = await run(command);

@@ -48,10 +48,10 @@ export async function holdPruning(site: Site): Promise<void> {
     "the same risk is pending",
     () => peekResource(state, ClusterRiskStatus, CLUSTER)?.spec.risks[0]?.id === risk?.id,
   );
-  match((await ctl("cluster status --wait 1s")).errors, /manifest group app: .*rollout approve/);
+  match((await ctl("cluster status --timeout 1s")).errors, /manifest group app: .*rollout approve/);
   ok(hasNamespace());
 
-  equal((await ctl(`risk acknowledge ${risk?.id}`)).code, 0);
+  equal((await ctl(`rollout approve ${risk?.id}`)).code, 0);
   await site.until("the namespace is deleted", () => !hasNamespace());
   await site.until(
     "the acknowledgement is used up",

@@ -78,7 +78,7 @@ async function replacePassphrase(site: Site): Promise<void> {
   const { id, verdict } = await untilHeld(site, "VolumeLockout");
   equal(verdict, RiskVerdict.REFUSED);
   match(
-    (await site.ctl(`risk acknowledge ${id}`)).errors,
+    (await site.ctl(`rollout approve ${id}`)).errors,
     /it is certain: EPHEMERAL would keep none/,
   );
   doesNotMatch(`${plane.config}${worker.config}`, /second-passphrase/);

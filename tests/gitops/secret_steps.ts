@@ -110,7 +110,10 @@ export async function useSecret(site: Site): Promise<void> {
   const history = await ctl("history --search secret --diff");
   match(history.out, /updated by ci@[^]*?^-.*version: "1"\n\+.*version: "2"$/m);
   doesNotMatch(history.out, ANY_VALUE);
-  match((await ctl(`revert ${/^# (\d+)/.exec(history.out)?.[1]}`)).out, /is at version 3/);
+  match(
+    (await ctl(`rollout undo change/${/^# (\d+)/.exec(history.out)?.[1]}`)).out,
+    /is at version 3/,
+  );
   await untilDelivered(site, FIRST);
 
   await rejects(secrets.delete(KEY), /is used by ConfigPatches.*uses, KubernetesManifestGroups/);

@@ -39,7 +39,7 @@ Deno.test("patches from git and a site revision reach the canary cluster first",
   };
   await commit("");
   await Deno.writeTextFile(`${directory}/git-ca.pem`, remote.ca);
-  await ctl(0, `notification add ops --type webhook --url ${receiver.url} --delay 1s`);
+  await ctl(0, `notification create ops --type webhook --url ${receiver.url} --delay 1s`);
   const created = await ctl(
     0,
     `source create fleet ${remote.url} --account ci --git-ca ${directory}/git-ca.pem --password-file - ` +
@@ -61,7 +61,7 @@ Deno.test("patches from git and a site revision reach the canary cluster first",
       "the notification arrives",
       () => receiver.accepted.some(({ body }) => body.includes("needs an approval")),
     );
-    await ctl(0, `fleet approve ${name} --wait`);
+    await ctl(0, `rollout approve fleet/${name} --wait`);
     deepEqual(clustersWith("max-pods"), ["a", "b"]);
     await ctl(0, "source sync fleet --wait");
     deepEqual(peekResource(state, GitSourceStatus, "fleet")?.spec.drift, []);
@@ -71,7 +71,7 @@ Deno.test("patches from git and a site revision reach the canary cluster first",
     const options = "--canary b --soak 0s --approval after-canary --name ntp --yes --wait";
     match(await ctl(1, `site apply a b --revision none ${options}`), /needs an approval/);
     deepEqual(clustersWith("ntp.example.org"), ["a"]);
-    await ctl(0, "fleet revert ntp --yes --wait");
+    await ctl(0, "rollout undo fleet/ntp --yes --wait");
     deepEqual(clustersWith("ntp.example.org"), ["a", "b"]);
     const output = await ctl(0, "site apply a b --revision none --soak 0s --yes --wait");
     doesNotMatch(output, /no rollout to wait for/);

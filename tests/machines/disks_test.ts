@@ -99,7 +99,7 @@ async function install(
   deepStrictEqual([plane.installation?.disk, worker.installation], ["/dev/sdc", undefined]);
   match(await run(0, "risk", "list"), /InstallDiskHasData|erases \/dev\/sda/);
   const [risk] = (await findResource(state, ClusterRiskStatus, CLUSTER))?.spec.risks ?? [];
-  await run(0, "risk", "acknowledge", risk?.id ?? "");
+  await run(0, "rollout", "approve", risk?.id ?? "");
   await within(DEADLINE_MS, "the cluster is ready", () => isReady(state));
   await within(
     DEADLINE_MS,

@@ -147,20 +147,21 @@ async function patches(lab: Lab): Promise<void> {
   match(await succeeds("patch show limit"), /maxPods: 250/);
   const [edit] = (await succeeds("history configpatches -o name")).split("\n");
   match(await succeeds(`history ${edit}`), /updated[^]*^-.*maxPods: 200[^]*^\+.*maxPods: 250/m);
-  await succeeds(`revert ${edit}`);
+  await succeeds(`rollout undo change/${edit}`);
   await succeeds("patch delete limit");
   await fails("patch show limit", /Cannot find config patch/);
-  await succeeds("revert configpatch 500-limit-dev-control-planes");
+  const [deletion] = (await succeeds("history configpatches -o name")).split("\n");
+  await succeeds(`rollout undo change/${deletion}`);
   match(await succeeds("patch show limit"), /maxPods: 200/);
 }
 
 async function scales(lab: Lab): Promise<void> {
   const { succeeds, fails, hosts: [, second, last] } = lab;
   match(await succeeds("cluster scale dev --workers 2"), new RegExp(`${second}: ready`));
-  await succeeds(`machine lock ${last}`);
+  await succeeds(`rollout skip ${last}`);
   await fails(`cluster scale dev --remove ${last}`, new RegExp(`"${last}" is locked`));
   await fails(`machine wipe ${last} --yes`, new RegExp(`"${last}".*locked`));
-  await succeeds(`machine unlock ${last}`);
+  await succeeds(`rollout resume ${last}`);
   const shown = await answer(lab, `cluster scale dev --remove ${last}`, "y", /dev is scaled/);
   match(shown, new RegExp(`wipes 1 machine.*${last}`));
   doesNotMatch(await succeeds("get machinesetnodes"), new RegExp(`${last}`));

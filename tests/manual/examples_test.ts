@@ -89,9 +89,9 @@ function yamlErrorOf(block: Block): string | undefined {
 Deno.test("the command check refuses unknown commands, options and tasks", () => {
   const script = `sudo A=b batuta ctl machine lsit | cat
     soulctl apply . --dryrun # comment
-    npx --yes deno@2.9.6 task ctl cluster pause "a b" \\\n c > file
+    npx --yes deno@2.9.6 task ctl rollout pause "a b" \\\n c > file
     deno task nothing
-    batuta ctl cluster pause prod --reason 'a; b'`;
+    batuta ctl rollout pause prod --reason 'a; b'`;
   deepStrictEqual(
     splitCommands(script).map((line) => refusalOf(line)?.[0]),
     ["unknownCommand", undefined, "unknownOption", "excessArguments", "unknownCommand", undefined],

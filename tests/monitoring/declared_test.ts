@@ -61,7 +61,8 @@ Deno.test("apply, get, diff, history, revert and explain work on targets, silenc
       "stagedupgradeconfig spring",
     ]
   ) {
-    await run(`revert ${what} --yes`);
+    const change = await run(`history ${what} --limit 1 -o name`);
+    await run(`rollout undo change/${change.trim()} --yes`);
   }
   equal((await withFile(first, "apply -f")).match(/unchanged$/gm)?.length, 3);
 });

@@ -29,7 +29,7 @@ Deno.test("a notification survives a target that is down and a server that is ki
   const untilMetric = (line: string) =>
     within(DEADLINE_MS, line, async () => (await metrics()).includes(`\n${line}\n`));
   const options = ["--type", "webhook", "--events", "MachineJoined", "--delay", "1s"];
-  const added = await run("add", "ops", "--url", `${receiver.url}/hidden-path`, ...options);
+  const added = await run("create", "ops", "--url", `${receiver.url}/hidden-path`, ...options);
   const [, refusal] = await ctl(server, "notification", "silence", "--for", "1h", "--events", ",");
   match(refusal, /--events must not be empty/);
   await using machine = startTestMachine(server, createWorld(() => Date.now()));

@@ -77,7 +77,7 @@ export async function startRealCluster(
     ...["--no-wait", `--patch=${SITE_PATCH}`],
   ]);
   const untilReady = (): Promise<unknown> =>
-    eventually("the cluster is ready", () => ctl(["cluster", "status", "lab", "--wait", "3m"]));
+    eventually("the cluster is ready", () => ctl(["cluster", "status", "lab", "--timeout", "3m"]));
   await untilReady().catch((cause) => Promise.reject(new Error(lab.log(), { cause })));
   await ctl(["kubeconfig", "lab", kubeconfig, "--service-account=test", "--ttl=24h"]);
   const databases = await startDatabases(cleanup, directory);

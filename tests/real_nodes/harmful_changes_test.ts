@@ -36,7 +36,7 @@ function incompatibleUpgrade(part: "talos" | "kubernetes"): Step {
         await databases.refuse("web", [...upgraded]);
       }));
       undo.defer(async () => {
-        await ctl(["cluster", "upgrade", "lab", "--abort"]);
+        await ctl(["rollout", "undo", "lab", "--wait"]);
         await Promise.all([cluster.untilReady(), applications.untilWhole()]);
         expectNoOutage(cluster, "undone");
       });

@@ -15,7 +15,7 @@ Deno.test({
       workers: 1,
       applications: ["web"],
     });
-    await cluster.ctl(["cluster", "maintenance", "lab", "--control-plane-watch=0s"]);
+    await cluster.ctl(["cluster", "set", "lab", "--control-plane-watch=0s"]);
     // The Node stays Ready, and starting a pod would switch forwarding on again.
     await expectRollback(cluster, {
       name: "no-forwarding",

@@ -81,7 +81,7 @@ export async function expectRollback(
     await cluster.kubectl(["delete", "pod", "--ignore-not-found", "-n", ...pod.split("/")]);
   }
   await cluster.applications.untilWhole();
-  await rejects(cluster.ctl(["cluster", "status", "lab", "--wait", "1s"]), /exited with 1/);
+  await rejects(cluster.ctl(["cluster", "status", "lab", "--timeout", "1s"]), /exited with 1/);
   const cause = [failure?.summary, failure?.detail, failure?.errorLine].filter(Boolean).join(": ");
   const requests = report(
     cluster,

@@ -16,7 +16,7 @@ Deno.test("an outcome fault after a boot stops the operation at that machine", a
   const { pods } = await bringUp(site, 1);
   const operations = {
     "a reboot": ["reboot", CLUSTER, "--timeout", "6m"],
-    "a Talos upgrade": ["upgrade", CLUSTER, "--talos", "1.12.12", "--wait", "6m"],
+    "a Talos upgrade": ["upgrade", CLUSTER, "--talos", "1.12.12", "--timeout", "6m"],
   };
   for (const [name, args] of Object.entries(operations)) {
     await t.step(name, async () => {

@@ -50,7 +50,7 @@ Deno.test("a check with a typo, and an outage after a patch, are reported", asyn
       async () => text.test((await ctl(site.server, ...words))[1]),
     );
 
-  await run("cluster", "status", CLUSTER, "--wait", "3m");
+  await run("cluster", "status", CLUSTER, "--timeout", "3m");
   const checks = [{ name: "shop", url: `http://127.0.0.1:${shop.addr.port}` }, {
     name: "typo",
     service: "shop/wbe:80",

@@ -43,7 +43,7 @@ Deno.test("a rollback stays on record after a revert and a restart", async () =>
 
   await site.patch("500-pods", BAD, "workers");
   await until("RollbackFinished");
-  strictEqual((await ctl(server, "revert", "configpatch", "500-pods", "--yes"))[0], 0);
+  strictEqual((await ctl(server, "rollout", "undo", "--yes"))[0], 0);
   await until("RolloutFinished");
   await site.settled(areWhole);
   const before = await events();

@@ -35,7 +35,7 @@ Deno.test("commands that wait report what happened", async (test) => {
   const until = (what: string, holds: () => Promise<unknown>) =>
     within(DEADLINE_MS, what, async () => Boolean(await holds()));
   const member = () => findResource(state, ClusterMachineStatus, machine.uuid);
-  const completes = () => expect(0, "cluster status --wait 3m", /running, ready/);
+  const completes = () => expect(0, "cluster status --timeout 3m", /running, ready/);
   await untilInventoried(state, machine.uuid);
 
   await test.step("a creation is followed across a restart of the server", async () => {
@@ -65,7 +65,7 @@ Deno.test("commands that wait report what happened", async (test) => {
     equal(await isReady(state), false);
     await expect(
       1,
-      "cluster status --wait 1s",
+      "cluster status --timeout 1s",
       /not ready after 1s: .*(?:health gate|keeps exiting)/,
     );
     await expect(
@@ -81,19 +81,19 @@ Deno.test("commands that wait report what happened", async (test) => {
   await test.step("a manifest group that the cluster refuses is not success", async () => {
     const data = "{apiVersion: example.com/v1, kind: Unknown, metadata: {name: x}}";
     await putResource(state, KubernetesManifestGroup, { id: "g", labels, spec: { mode: 1, data } });
-    await expect(1, "cluster status --wait 2s", /not ready after 2s: manifest group g/);
+    await expect(1, "cluster status --timeout 2s", /not ready after 2s: manifest group g/);
     await removeResource(state, KubernetesManifestGroup, "g");
     await completes();
   });
 
   await test.step("an upgrade that someone aborts fails", async () => {
-    await expect(0, `cluster pause ${CLUSTER}`, /paused/);
+    await expect(0, `rollout pause ${CLUSTER}`, /Paused/);
     const upgrading = expect(1, `cluster upgrade ${CLUSTER} --talos ${NEXT}`, /was aborted/);
     await until(
       "the upgrade has started",
       async () => (await findResource(state, Cluster, CLUSTER))?.spec.talosVersion === NEXT,
     );
-    await expect(0, `cluster upgrade ${CLUSTER} --abort`, /is at Talos 1.12.11/);
+    await expect(0, `rollout undo ${CLUSTER}/talos`, /The undo has started/);
     await upgrading;
   });
 });

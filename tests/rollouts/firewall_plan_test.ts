@@ -22,7 +22,7 @@ Deno.test("a firewall waits until each restricted port is accepted", async (t) =
   const plane = await site.add("control-planes");
   const workers = [await site.add("workers"), await site.add("workers")];
   await site.settled(() => servesApi(plane) && workers.every((each) => each.view().isReady));
-  strictEqual((await ctl(server, "cluster", "status", CLUSTER, "--wait", "3m"))[0], 0);
+  strictEqual((await ctl(server, "cluster", "status", CLUSTER, "--timeout", "3m"))[0], 0);
   const [cluster] = site.world.clusters().values();
   ok(cluster);
   const ports = ["TCP", "UDP"].map((protocol) => ({ protocol, port: 53, nodePort: 31_053 }));

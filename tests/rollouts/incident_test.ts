@@ -79,7 +79,7 @@ Deno.test("a bad patch is reported with its error", async (t) => {
       await site.revert("600-unrelated");
       await within(DEADLINE_MS, "only the bad patch is left", () => !all.some(has("unrelated")));
       await reported();
-      const [code, plan] = await ctl(server, "revert", change, "--yes");
+      const [code, plan] = await ctl(server, "rollout", "undo", `change/${change}`, "--yes");
       strictEqual(code, 0, plan);
       const [broken, spared] = [true, false].map((isBroken) =>
         all.slice(1).find(({ uuid }) => (uuid === machine) === isBroken)?.view().hostname ?? ""

@@ -24,7 +24,7 @@ Deno.test("a kubelet that fails after the rollout takes the patch from its worke
   await site.settled(() => servesApi(plane) && areReady());
   await site.patch("500-pods", maxPods(201), "workers");
   await site.settled(() => workers.every(isNew));
-  strictEqual((await ctl(server, "cluster", "status", "one", "--wait", "60s"))[0], 0);
+  strictEqual((await ctl(server, "cluster", "status", "one", "--timeout", "60s"))[0], 0);
 
   await t.step(
     "the failing worker is rolled back, and the other keeps the patch",
@@ -53,7 +53,7 @@ Deno.test("a kubelet that fails after the rollout takes the patch from its worke
       ok(!isNew(added));
       return isOld(added) && areReady();
     });
-    strictEqual((await ctl(server, "patch", "retry", "one"))[0], 0);
+    strictEqual((await ctl(server, "rollout", "resume", "one/config"))[0], 0);
     await site.settled(() => workers.every(isNew));
     deepStrictEqual(await rollbacks(), []);
   });

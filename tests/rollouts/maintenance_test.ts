@@ -75,8 +75,8 @@ async function holdChanges(site: Site): Promise<void> {
   const [other, chosen] = await settled(site);
   await expectOutput(
     site,
-    `cluster pause --reason sale --except ${chosen.uuid.toUpperCase()},`,
-    /paused.*sale/,
+    `rollout pause --reason sale --except ${chosen.uuid.toUpperCase()},`,
+    /Paused/,
   );
   const registry = "registries: {config: {r.test: {auth: {username: u, password: hunter2}}}}";
   await patchWorkers(site, "label", `machine: {nodeLabels: {tier: gold}, ${registry}}`);
@@ -104,10 +104,10 @@ async function holdChanges(site: Site): Promise<void> {
     `${add} 0~${(new Date().getUTCHours() + 12) % 24}~*~*~* --for 1h`,
     /next at/,
   );
-  await expectOutput(site, "cluster resume", /window opens at/);
+  await expectOutput(site, "rollout resume", /Resumed/);
   await untilHeld(site, /window opens at/);
   assert.doesNotMatch(other.config ?? "", /tier: gold/);
-  await expectOutput(site, "cluster pause --for 2s", /^cluster one: /);
+  await expectOutput(site, "rollout pause --for 2s", /Paused/);
   await expectOutput(site, "cluster window open", /one-time window/);
   await settled(site);
   assert.match(other.config ?? "", /tier: gold/);
@@ -119,7 +119,8 @@ async function cutOff(site: Site, beside = ""): Promise<void> {
   const before = look();
   const hit = new Set<EmulatedMachine>();
   for (const one of workers) one.onChange(() => one.config?.includes("up: false") && hit.add(one));
-  await expectOutput(site, "cluster maintenance --trial 6s", /try mode timeout +6s/);
+  await expectOutput(site, "cluster set one --trial 6s", /updated/);
+  await expectOutput(site, "cluster show", /try mode timeout +6s/);
   await patchWorkers(
     site,
     "down",
@@ -179,10 +180,12 @@ async function repair(site: Site): Promise<void> {
         (await findResource(site.server.state, ClusterRepairStatus, CLUSTER))?.spec.events.at(-1)
           ?.what === what,
     );
-  await expectOutput(site, "cluster repair --after 1s --replace-after 5m", /reboot after 1s/);
+  await expectOutput(site, "cluster set one --repair-after 1s --replace-after 5m", /updated/);
+  await expectOutput(site, "cluster show", /reboot after 1s/);
   cured.failService("kubelet");
   await untilEvent("recovered");
-  await expectOutput(site, "cluster repair --after 1s", /reboot +not ready for 1s: .*kubelet/);
+  await expectOutput(site, "cluster set one --repair-after 1s", /updated/);
+  await expectOutput(site, "cluster show", /reboot +not ready for 1s: .*kubelet/);
   const stopFailing = lost.onChange(() => {
     if (lost.view().services.kubelet === "Running") lost.failService("kubelet");
   });
@@ -192,15 +195,15 @@ async function repair(site: Site): Promise<void> {
   stopFailing();
   assert.deepEqual([cured, lost].map((one) => workers.includes(one)), [true, false]);
   assert.deepEqual([cured, lost].map(({ calls }) => calls.get("Reboot")), [1, 1]);
-  await expectOutput(site, "cluster repair --off", /: off/);
+  await expectOutput(site, "cluster set one --repair-after off", /updated/);
 }
 
 async function operate(site: Site): Promise<void> {
   const [replaced, wiped] = await settled(site);
-  await expectOutput(site, `machine lock ${replaced.uuid}`, /is locked/);
+  await expectOutput(site, `rollout skip ${replaced.uuid}`, /Skipped/);
   await expectOutput(site, `machine replace ${replaced.uuid}`, /it is locked/, 1);
-  await expectOutput(site, `machine unlock ${replaced.uuid}`, /unlocked/);
-  await expectOutput(site, "cluster pause", /paused/);
+  await expectOutput(site, `rollout resume ${replaced.uuid}`, /Resumed/);
+  await expectOutput(site, "rollout pause", /Paused/);
   const waiting = expectOutput(
     site,
     `machine replace ${replaced.uuid} --timeout 2m`,
@@ -218,7 +221,7 @@ async function operate(site: Site): Promise<void> {
     /has taken its place, and is drained and wiped/,
   );
   await waiting;
-  await expectOutput(site, "cluster resume", /^cluster one: /);
+  await expectOutput(site, "rollout resume", /Resumed/);
   assert.deepEqual(await settled(site), [replaced, wiped]);
   await expectOutput(
     site,

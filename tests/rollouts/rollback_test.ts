@@ -48,7 +48,6 @@ Deno.test("the first machine heals itself", async (t) => {
       return (await rollback())?.isComplete === true && areWhole();
     });
   await site.settled(() => servesApi(plane) && areWhole());
-  match((await ctl(server, "patch", "retry", "one"))[1], /no config patch .* was rolled back/);
 
   await t.step("the patch stays stored, held and reported, also after a server crash", async () => {
     await site.patch("500-pods", BAD, "workers");
@@ -63,7 +62,7 @@ Deno.test("the first machine heals itself", async (t) => {
     match(text, /kubelet keeps exiting.*\(config patch "500-pods"\)/);
     match(text, /unknown flag: --max-podz/);
     match(text, /batuta ctl rollout resume one\/config/);
-    strictEqual((await ctl(server, "cluster", "status", "one", "--wait", "2s"))[0], 1);
+    strictEqual((await ctl(server, "cluster", "status", "one", "--timeout", "2s"))[0], 1);
     strictEqual((await findResource(state, ConfigPatch, "500-pods"))?.spec.data, BAD);
     ok(areWhole());
   });
@@ -71,7 +70,7 @@ Deno.test("the first machine heals itself", async (t) => {
   await t.step(
     "a retry applies the patch again, and a pause or a lock holds its rollback",
     async () => {
-      strictEqual((await ctl(server, "patch", "retry", "one"))[0], 0);
+      strictEqual((await ctl(server, "rollout", "resume", "one/config"))[0], 0);
       await within(DEADLINE_MS, "a worker has the patch", () => workers.some(has("max-podz")));
       await setPause({});
       await within(
@@ -80,12 +79,12 @@ Deno.test("the first machine heals itself", async (t) => {
         async () => /paused/.test((await rollback())?.skipReason ?? ""),
       );
       const { uuid = "" } = workers.find(has("max-podz")) ?? {};
-      strictEqual((await ctl(server, "machine", "lock", uuid))[0], 0);
+      strictEqual((await ctl(server, "rollout", "skip", uuid))[0], 0);
       await setPause(undefined);
-      strictEqual((await ctl(server, "cluster", "status", "one", "--wait", "6s"))[0], 1);
+      strictEqual((await ctl(server, "cluster", "status", "one", "--timeout", "6s"))[0], 1);
       match((await rollback())?.skipReason ?? "", /locked/);
       ok(workers.some(has("max-podz")));
-      strictEqual((await ctl(server, "machine", "unlock", uuid))[0], 0);
+      strictEqual((await ctl(server, "rollout", "resume", uuid))[0], 0);
       await healed();
     },
   );

@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { runUpdateImages } from "../../cli/ctl/address/address.ts";
-import { runClusterEndpoint } from "../../cli/ctl/cluster/endpoint.ts";
+import { runClusterSet } from "../../cli/ctl/settings/cluster_set.ts";
 import { withState } from "../../cli/ctl/connect.ts";
 import { runClusterExport } from "../../cli/ctl/export/export.ts";
 import { createResource, removeResource } from "../../lib/cosi/typed.ts";
@@ -72,7 +72,7 @@ async function detach(server: ServerProcess, machine: EmulatedMachine): Promise<
     runClusterExport(CLUSTER, options),
     /batuta ctl cluster set one --control-plane-endpoint URL/,
   );
-  await runClusterEndpoint(CLUSTER, machine.hardware.address, { ...options, output: "text" });
+  await runClusterSet(CLUSTER, { ...options, controlPlaneEndpoint: machine.hardware.address });
   await withState(
     options,
     (_, channel) =>

@@ -140,7 +140,7 @@ Deno.test(
     await within(
       DEADLINE_MS,
       "the machines are back",
-      async () => (await ctl(server, "cluster", "backup"))[0] === 0,
+      async () => (await ctl(server, "backup", "create"))[0] === 0,
     );
     for (
       const line of lines.filter((line) => !isLocal(line))

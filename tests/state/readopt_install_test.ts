@@ -34,7 +34,7 @@ Deno.test("a pending installation waits for a new plan, and a later worker ends 
     "both are reported",
     async () => /joined as a worker.*--install/.test(String((await check())?.differences)),
   );
-  await run("resume one");
+  await site.resume();
   const boots = [plane.bootId, late.bootId];
   await run("readopt one --yes --wait");
   match(await run("readopt one --dry-run"), /Nothing to do/);

@@ -59,6 +59,10 @@ export async function startReadoptSite(cleanup: AsyncDisposableStack) {
       strictEqual(code, expected, text);
       return text;
     },
+    async resume(): Promise<void> {
+      const [code, text] = await ctl(server, "rollout", "resume", CLUSTER);
+      strictEqual(code, 0, text);
+    },
     backUp: () => runState("backup"),
     async restore(): Promise<void> {
       await server.end("SIGKILL");

@@ -71,7 +71,7 @@ Deno.test("machines that joined or changed their role after the backup are taken
   match(await run("readopt one --yes"), /moves from one-workers to one-control-planes/);
   await until("both are compared", async () => (await check())?.pending.length === 0);
   await run(`scale one --remove ${old.uuid} --yes --no-wait`);
-  await run("resume one");
+  await site.resume();
   await until("the reset machine leaves", () => hasLeft(old));
   await site.untilSettled();
   deepStrictEqual(site.disruptions(), before);

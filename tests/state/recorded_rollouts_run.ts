@@ -160,10 +160,10 @@ async function main([release, folder = ""]: string[]): Promise<void> {
     return expectConfigurations({});
   }
 
-  await ctl("cluster resume edge");
+  await ctl("rollout resume edge");
   await ctl("rollout status edge");
   expectConfigurations({ [MACHINES.queuedWorker]: 1 });
-  await ctl("fleet approve patch-3");
+  await ctl("rollout approve fleet/patch-3");
   match(await ctl("fleet status patch-3 --wait"), /^Phase: +completed$/m);
   expectConfigurations({ [MACHINES.queuedWorker]: 2, [MACHINES.patchedWorker]: 1 });
 }

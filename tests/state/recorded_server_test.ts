@@ -100,7 +100,7 @@ async function checkCredentials(recording: Recording, server: Secured, ctl: Ctl)
       .map((token) => ({ ...token, used: "" }));
   if (recording.has("extra/token-list.yaml")) {
     deepStrictEqual(
-      lasting(await ctl(admin, "token", "list", "-o", "yaml")),
+      lasting(await ctl(admin, "serviceaccount", "token", "list", "-o", "yaml")),
       lasting(recording.read("extra/token-list.yaml")),
     );
   }

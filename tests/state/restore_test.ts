@@ -78,7 +78,7 @@ async function showsDrift(site: BackupSite, directory: string): Promise<void> {
   );
   match((await ctl(server, "machine", "diff", worker.uuid))[1], /^-.*later: LATER/m);
   ok(hasLabel(), "nothing changes while the cluster is paused");
-  await site.run(0, "resume");
+  await site.run(0, "rollout resume");
   await site.until("the worker runs the restored configuration", () => !hasLabel());
   await untilChecked();
 }
@@ -114,7 +114,7 @@ async function keepsUpgrades(site: BackupSite, directory: string): Promise<void>
     "all machines are read",
     async () => (await findResource(state, RestoreCheck, CLUSTER))?.spec.pending.length === 0,
   );
-  await site.run(0, "resume");
+  await site.run(0, "rollout resume");
   await site.until("the state shows the upgrades", isUpgraded);
   for (const stop of stops) stop();
   deepStrictEqual([...seen.add(images())], [before]);
@@ -138,7 +138,7 @@ async function restoresDeleted(site: BackupSite): Promise<void> {
   const { server, cluster: { nodes }, controlPlanes } = site;
   const { state } = server;
   const { hostname } = site.worker.view();
-  await site.run(0, "backup");
+  await site.run(0, "backup create");
   await state.teardown(refOf(Cluster, CLUSTER));
   await site.until(
     "the cluster is deleted and its backup is listed",
@@ -146,7 +146,7 @@ async function restoresDeleted(site: BackupSite): Promise<void> {
       !await findResource(state, Cluster, CLUSTER) &&
       (await findResources(state, DeletedCluster)).length === 1,
   );
-  const listing = await site.run(0, "backups", "--deleted");
+  const listing = await site.run(0, "backup list", "--deleted");
   const [, clusterUuid = "", snapshot = ""] = /^one +(\S+) +(\S+\.snapshot)/m.exec(listing) ?? [];
   const create = (name: string, uuid: string) =>
     createResource(state, Cluster, name, {
@@ -167,7 +167,7 @@ async function restoresDeleted(site: BackupSite): Promise<void> {
   await site.until("the new cluster is ready", () => isReady(state));
   ok(nodes.find(hostname), "the Node of the former worker came from the backup");
   deepStrictEqual(await findResources(state, DeletedCluster), []);
-  ok((await site.run(0, "backups")).includes(snapshot));
+  ok((await site.run(0, "backup list")).includes(snapshot));
 }
 
 Deno.test("a cluster survives a restore of the state, and its backups survive it", async (t) => {

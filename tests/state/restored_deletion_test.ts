@@ -11,7 +11,7 @@ import { startReadoptSite } from "./readopt_site.ts";
 
 Deno.test("a cluster that was being deleted runs on, until it is deleted again", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const { state, run, until, check, ...site } = await startReadoptSite(cleanup);
+  const { state, until, check, ...site } = await startReadoptSite(cleanup);
   const machines = [await site.plugIn(), await site.plugIn()] as const;
   await createCluster(state, [machines[0].uuid], [machines[1].uuid]);
   await until("the cluster is ready", () => isReady(state));
@@ -28,7 +28,7 @@ Deno.test("a cluster that was being deleted runs on, until it is deleted again",
   await site.restore();
   await until("both are compared", async () => (await check())?.pending.length === 0);
   const before = site.disruptions();
-  await run("resume one");
+  await site.resume();
   await site.untilSettled();
   deepStrictEqual(site.disruptions(), before);
   await state.teardown(refOf(Cluster, CLUSTER));

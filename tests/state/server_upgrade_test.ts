@@ -2,11 +2,9 @@
 // @tier full
 
 // Replaces a running server of an earlier release with this one while operations are in progress.
-// All commands are those of that release, before and after.
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { findResource, findResources } from "../../lib/cosi/typed.ts";
-import { createRepository, serveHttps } from "../../adapters/git/testing.ts";
 import { APPLY_DRY_RUN } from "../../lab/api/apply.ts";
 import { RemovalStep } from "../../proto/gen/batuta/controller_state_pb.ts";
 import { MachineUpgradeSpec_Step as Step } from "../../proto/gen/batuta/upgrade_pb.ts";
@@ -26,32 +24,6 @@ import { NEXT, type OldCtl, startRelease } from "./released_server.ts";
 
 /** The indexes of each cluster's machines. The first is the control plane. */
 const CLUSTERS = { idle: [0], upgrading: [1, 2], shrinking: [3, 4], canary: [5, 6], later: [7] };
-
-/** Commands and their expected output. Later ones depend on earlier ones. */
-const COMMANDS: readonly (readonly [string, RegExp])[] = [
-  ["cluster list", /^idle .*1\.12\.11/m],
-  ["cluster status idle", /ready/i],
-  ["machine list", /upgrading/],
-  ["explain cluster idle", /No pending operations/],
-  ["get clustermachineconfigstatuses -o yaml", /clustermachineconfigsha256: \w{64}/],
-  ["template export --cluster idle", /hostname: named/],
-  ["history --cluster idle", /named/],
-  ["cluster backup idle", /created and verified/],
-  ["cluster images idle", /127\.0\.0\.1/],
-  ["cluster channel idle patch --delay 30d", /follows patch releases with a delay of 30d/],
-  ["jointoken list", /active/i],
-  ["fleet list", /upgrade-1 .*completed/],
-  ["notification silence --for 1h", /until/],
-  ["notification add hook --type webhook --url RECEIVER", /hook/],
-  ["notification test hook", /hook/],
-  ["notification list", /^hook +webhook/m],
-  ["notification remove hook", /hook/],
-  ["source add fleet REPOSITORY --git-ca ca.pem --password-file password", /synced/i],
-  ["source list", /^fleet .*Synced/m],
-  ["get machineclasses", /from-git/],
-  ["source suspend fleet", /suspended/i],
-  ["source remove fleet", /fleet/],
-];
 
 /** Starts the operations, which stop at a disruption budget. Returns a function that lifts it. */
 async function startOperations({ state, machines, world }: Site, ctl: OldCtl): Promise<() => void> {
@@ -110,27 +82,6 @@ function traceOf({ machines }: Site) {
   }));
 }
 
-async function runCommands(source: string, ctl: OldCtl, t: Deno.TestContext): Promise<void> {
-  await using receiver = Deno.serve(
-    { hostname: "127.0.0.1", port: 0, onListen() {} },
-    () => new Response(),
-  );
-  await using repository = await createRepository();
-  await repository.commit({
-    "class.yaml":
-      "metadata: {namespace: default, type: MachineClasses.omni.sidero.dev, id: from-git}\n" +
-      "spec: {matchlabels: [rack]}\n",
-  });
-  await using git = await serveHttps(repository);
-  await Deno.writeTextFile(`${source}/ca.pem`, git.remote.ca);
-  await Deno.writeTextFile(`${source}/password`, git.remote.password);
-  for (const [command, expected] of COMMANDS) {
-    const line = command.replace("RECEIVER", `http://127.0.0.1:${receiver.addr.port}`)
-      .replace("REPOSITORY", git.remote.url);
-    await t.step(command, async () => match(await ctl(line), expected));
-  }
-}
-
 function untilConnected({ state, machines }: Site): Promise<unknown> {
   return within(
     DEADLINE_MS,
@@ -173,7 +124,6 @@ await releaseTest("23b901b7", async (source, t) => {
     for (const at of [1, 2, 5, 6, 7]) strictEqual(machines[at]?.view().version, `v${NEXT}`);
     deepStrictEqual([machines[4]?.calls.get("Reset"), machines[4]?.config], [1, undefined]);
   });
-  await t.step("the old ctl works", (t) => runCommands(source, ctl, t));
   await t.step("no other machine was reconfigured or rebooted", () => {
     const after = traceOf(site);
     for (const at of [0, 3]) deepStrictEqual(after[at], before[at]);
@@ -181,7 +131,7 @@ await releaseTest("23b901b7", async (source, t) => {
   });
 });
 
-for (const commit of [RELEASES["0.3.0"], RELEASES["0.4.0"], LATEST_RELEASE]) {
+for (const commit of [RELEASES["0.3.0"], RELEASES["0.4.0"], RELEASES["0.5.0"], LATEST_RELEASE]) {
   await releaseTest(commit, checkBlockedDrains);
 }
 

@@ -74,7 +74,7 @@ export interface BackupSite extends AsyncDisposable {
   readonly cluster: ClusterWorld;
   /** Waits for a condition. On timeout, the error lists the controllers' wait reasons. */
   until(what: string, holds: () => boolean | Promise<boolean>): Promise<void>;
-  /** Runs `ctl cluster VERB CLUSTER …`, checks its exit code and returns what it printed. */
+  /** Runs `ctl cluster VERB CLUSTER …`, or `ctl GROUP VERB CLUSTER …`, and checks its exit code. */
   run(code: number, verb: string, ...args: string[]): Promise<string>;
   /** Kills the server and starts it again. */
   kill(): Promise<void>;
@@ -119,8 +119,9 @@ export async function startBackupSite(
     until,
     run: async (code, verb, ...args) => {
       let result: [number, string] | undefined;
-      void ctl(server, "cluster", verb, CLUSTER, ...args).then((ended) => result = ended);
-      await until(`ctl cluster ${verb} ends`, () => result !== undefined);
+      const words = verb.includes(" ") ? verb.split(" ") : ["cluster", verb];
+      void ctl(server, ...words, CLUSTER, ...args).then((ended) => result = ended);
+      await until(`ctl ${words.join(" ")} ends`, () => result !== undefined);
       strictEqual(result?.[0], code, result?.[1] ?? "");
       return result?.[1] ?? "";
     },

@@ -131,7 +131,7 @@ const STEPS: Readonly<Record<string, (site: Site) => Promise<void>>> = {
     match(await site.ctl("diff -f site", 1), /shop-workers created/);
     await site.ctl("apply -f site");
     await assertNoDiff(site);
-    await site.ctl(`template status -f site/t.yaml --wait ${DEADLINE_MS}ms`);
+    await site.ctl(`template status -f site/t.yaml --timeout ${DEADLINE_MS}ms`);
   },
   "there is no difference after a sync by omnictl, nor to either export": async (site) => {
     match(await site.omnictl("sync -f site/t.yaml"), /^\* updating .*large\.yaml\)\n$/);
@@ -173,7 +173,7 @@ const STEPS: Readonly<Record<string, (site: Site) => Promise<void>>> = {
       false,
     ]);
     await assertNoDiff(site);
-    await site.ctl(`template status -f site/t.yaml --wait ${DEADLINE_MS}ms`);
+    await site.ctl(`template status -f site/t.yaml --timeout ${DEADLINE_MS}ms`);
     deepStrictEqual(callsOf(site, "ApplyConfiguration"), applied);
   },
   "a sync keeps the cluster's lock and a hand-made patch": async (site) => {

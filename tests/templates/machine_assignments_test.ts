@@ -76,7 +76,7 @@ Deno.test("machines of a class get host names and addresses", async (t) => {
       await write(1, "old", "192.0.2.10/24");
       await sync();
       await until(FIRST);
-      await run(`batuta ctl template status -f t.yaml --wait ${DEADLINE_MS}ms`);
+      await run(`batuta ctl template status -f t.yaml --timeout ${DEADLINE_MS}ms`);
       const statuses = await listResources(server.state, MachineStatus);
       ok(statuses.some(({ spec }) => spec.network?.hostname === "shop-old-1"));
       if (omnictl) {

@@ -78,7 +78,7 @@ Deno.test(
       await server.end("SIGTERM");
       await server.start();
       await run("cluster status one --wait");
-      await run("cluster backup one");
+      await run("backup create one");
       strictEqual((await show()).deletionProtection, true);
       deepStrictEqual(observe(), before);
     });
@@ -115,7 +115,7 @@ Deno.test(
       await run("cluster set one --drain none --max-unavailable 2 --auto-revert 1m");
       match(await run("cluster show one"), /^Auto-revert: +1m$/m);
       await run("cluster set one --drain default");
-      await run("cluster disruptions one --max-unavailable default");
+      await run("cluster set one --max-unavailable default");
       const exported = await run("get cluster one -o yaml");
       await Deno.writeTextFile(`${home}/export.yaml`, exported.replace(/.*auto-revert.*\n/, ""));
       await run(`apply -f ${home}/export.yaml`);

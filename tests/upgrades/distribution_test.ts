@@ -72,9 +72,12 @@ Deno.test("a cluster keeps its images until it is moved, and then upgrades to AL
   await rejects(setVersion(site, "11.1"), /is a release of \S+, but the cluster uses/);
   const forged = { [ANNOTATION_IMAGE_SOURCES]: '{"factory":"http://127.0.0.1:1"}' };
   await rejects(setVersion(site, "1.12.11", forged), /must equal the server's image sources/);
-  const [code, stdout] = await ctl(server, "cluster", "images", CLUSTER, "--update");
+  match(
+    (await ctl(server, "cluster", "show", CLUSTER))[1],
+    /Kubernetes registry: upstream's \(server: registry.altlinux.org\/p11\)$/m,
+  );
+  const [code, stdout] = await ctl(server, "cluster", "set", CLUSTER, "--update-images");
   strictEqual(code, 0, stdout);
-  match(stdout, /^Kubernetes registry: upstream's \(server: registry.altlinux.org\/p11\)$/m);
   match(stdout, /\+ +image: registry.altlinux.org\/p11\/kubelet:v1.34.1/);
   await until(/p11\/kube-apiserver:v1.34.1/);
   match(machine.config ?? "", /endpoint: https:\/\/discovery.altlinux.space/);

@@ -55,7 +55,7 @@ Deno.test("a risky image or downgrade waits for consent", async (t) => {
   });
   const { state } = server;
   const upgrade = (exitCode: number, cluster: string, ...args: string[]) =>
-    run(server, exitCode, "cluster", "upgrade", cluster, "--wait", "4m", ...args);
+    run(server, exitCode, "cluster", "upgrade", cluster, "--timeout", "4m", ...args);
   const untilNoAcknowledgement = () =>
     within(
       DEADLINE_MS,

@@ -163,9 +163,11 @@ Deno.test("an upgrade of Kubernetes", async (t) => {
 
   await t.step("a release channel installs the next patch release after its delay", async () => {
     world.faultyImages.clear();
-    const follow = async (delay: string) =>
-      (await ctl(server, "cluster", "channel", CLUSTER, "patch", "--delay", delay))[1];
-    match(await follow("7D"), /delay of 7d\n.*\nKubernetes 1.35.0: outdated, 1.35.1 is offered/);
+    const follow = async (delay: string) => {
+      await ctl(server, "cluster", "set", CLUSTER, "--channel", "patch", "--channel-delay", delay);
+      return (await ctl(server, "cluster", "show", CLUSTER))[1];
+    };
+    match(await follow("7D"), /delay of 7d\n.*\n +Kubernetes 1.35.0: outdated, 1.35.1 is offered/);
     deepStrictEqual(versionsOf(cluster), [NEW]);
     await follow("0s");
     await until(state, Phase.Done, /^1.35.1 : the Kubernetes upgrade is not complete/);

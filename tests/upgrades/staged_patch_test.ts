@@ -83,7 +83,7 @@ Deno.test("a bad patch for 30 clusters touches one machine, which is healed", as
   });
 
   await t.step("the revert removes the patch, and changes no machine", async () => {
-    const [code, text] = await ctl(server, "fleet", "revert", "patch-1");
+    const [code, text] = await ctl(server, "rollout", "undo", "fleet/patch-1");
     strictEqual(code, 0, text);
     strictEqual((await wait("revert-2"))[0], 0);
     deepStrictEqual(await findResources(state, ConfigPatch), []);

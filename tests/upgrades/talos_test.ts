@@ -100,8 +100,21 @@ interface Pair extends Site {
   readonly worker: EmulatedMachine;
 }
 
+async function undoUpgrade({ server }: Site): Promise<void> {
+  const [code, output] = await ctl(server, "rollout", "undo", `${CLUSTER}/talos`);
+  strictEqual(code, 0, output);
+}
+
 async function upgrade({ server }: Site, exitCode: number, ...args: string[]): Promise<string> {
-  const [code, output] = await ctl(server, "cluster", "upgrade", CLUSTER, "--wait", "4m", ...args);
+  const [code, output] = await ctl(
+    server,
+    "cluster",
+    "upgrade",
+    CLUSTER,
+    "--timeout",
+    "4m",
+    ...args,
+  );
   strictEqual(code, exitCode, output);
   return output;
 }
@@ -138,7 +151,8 @@ async function marksARevert(site: Pair): Promise<void> {
   ok(!output.includes(JOIN_TOKEN));
   strictEqual(worker.calls.get("Upgrade"), 1);
   await upgrade(site, 1, "--retry");
-  match(await upgrade(site, 0, "--abort"), /1.13.9 → 1.12.11.*is at Talos 1.12.11/s);
+  await undoUpgrade(site);
+  match(await upgrade(site, 0), /is at Talos 1.12.11/);
   deepStrictEqual(versionsOf(site), ["v1.12.11", "v1.12.11"]);
   // After each fallback the working image is installed again, so that it is the default boot entry.
   deepStrictEqual([worker.calls.get("Upgrade"), worker.installation?.other?.version], [
@@ -192,10 +206,8 @@ async function rollsBackEtcd(site: Pair): Promise<void> {
   await upgrade(site, 1, "--talos", "1.14.0", "--reboot-anyway");
   deepStrictEqual(versions(), ["3.7", "3.7.0"]);
   // The worker gets its working image again, and the disruption budget would block its drain.
-  match(
-    await upgrade(site, 0, "--abort", "--reboot-anyway"),
-    /downgrade etcd to 3.6, then drain.*is at Talos 1.13.9/s,
-  );
+  await undoUpgrade(site);
+  match(await upgrade(site, 0, "--reboot-anyway"), /is at Talos 1.13.9/);
   deepStrictEqual(versions(), ["3.6", "3.6.0"]);
   await within(DEADLINE_MS, "the cluster is ready", () => isReady(site.state));
   worker.quirks.badImages = {};

@@ -77,7 +77,6 @@ export function serviceAccountCommand(): CommandUnknownOpts {
       tokenCommand(),
       setRoleCommand("<name>", NAME_HELP),
       serverCommand("delete", "delete a service account and revoke its keys and tokens")
-        .alias("destroy")
         .argument("<name>", `${NAME_HELP}, or "infra-provider:<id>" for a provider`)
         .addOption(yesOption())
         .action(async (name, options) => (await load()).runDelete(name, options)),

@@ -12,9 +12,11 @@ function load() {
   return import("./backup.ts");
 }
 
-/** The command `backup create`, which was released as `cluster backup`. */
-export function createBackupCommand(name: string): CommandUnknownOpts {
-  return serverCommand(name, "back up a cluster's etcd now, and wait until the backup is verified")
+function createCommand(): CommandUnknownOpts {
+  return serverCommand(
+    "create",
+    "back up a cluster's etcd now, and wait until the backup is verified",
+  )
     .addArgument(optionalCluster())
     .option("--server", "back up the server's state, configuration and keys instead")
     .addOption(timeoutOption("none"))
@@ -25,9 +27,8 @@ export function createBackupCommand(name: string): CommandUnknownOpts {
     );
 }
 
-/** The command `backup list`, which was released as `cluster backups`. */
-export function listBackupsCommand(name: string): CommandUnknownOpts {
-  return serverCommand(name, "list the etcd backups of a cluster")
+function listCommand(): CommandUnknownOpts {
+  return serverCommand("list", "list the etcd backups of a cluster")
     .addArgument(optionalCluster())
     .option("--deleted", "list the backups of deleted clusters, which can still be restored")
     .addOption(outputOption("table"))
@@ -41,8 +42,8 @@ export function listBackupsCommand(name: string): CommandUnknownOpts {
 /** The command `backup`. */
 export function backupCommand(): CommandUnknownOpts {
   return commandGroup("backup", "back up and restore etcd, and back up the server", [
-    createBackupCommand("create"),
-    listBackupsCommand("list").alias("ls"),
+    createCommand(),
+    listCommand(),
     restoreCommand(),
     serverCommand(
       "bucket",

@@ -34,7 +34,7 @@ export function readChangeNumber(word: string, id: string | undefined): bigint |
 }
 
 /** Resolves the type and the ID by which the history is filtered. */
-export async function resolveFilter(
+async function resolveFilter(
   state: State,
   word: string | undefined,
   name: string | undefined,

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** `batuta ctl revert`: undoes a change by writing the previous content of its resource. @module */
+/** `batuta ctl rollout undo change/NUMBER`: undoes a change by writing the previous content of its resource. @module */
 
-import { CodedError } from "../../../lib/base/errors.ts";
 import { HistoryService } from "../../../proto/gen/batuta/history_pb.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -15,33 +14,16 @@ import { subjectsOf } from "../rollout/subjects.ts";
 import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";
 import { shortNameOf } from "../resource/type_names.ts";
 import { revertSecretChange } from "../secret/write.ts";
-import { diffOf, readChangeNumber, resolveFilter, shownIdOf } from "./history.ts";
+import { diffOf, readChangeNumber, shownIdOf } from "./history.ts";
 
-/** Reverts a change, or the latest change of a resource. */
-export async function runRevert(
-  word: string,
-  id: string | undefined,
-  options: ReviewOptions,
-): Promise<void> {
-  const given = readChangeNumber(word, id);
-  if (given === undefined && !id) {
-    throw usageError(
-      `pass the number of a change from "batuta ctl history", or a type and an ID: got "${word}"`,
-    );
+/** Reverts the change with this number. */
+export async function runRevert(word: string, options: ReviewOptions): Promise<void> {
+  const number = readChangeNumber(word, undefined);
+  if (number === undefined) {
+    throw usageError(`pass the number of a change from "batuta ctl history": got "${word}"`);
   }
   await withState(options, async (state, channel) => {
-    const history = createClient(HistoryService, channel);
-    const filter = given === undefined ? await resolveFilter(state, word, id) : undefined;
-    const number = given ??
-      (await history.listChanges({ type: filter?.type ?? "", id: filter?.id ?? "", limit: 1 }))
-        .changes[0]?.number;
-    if (number === undefined) {
-      throw new CodedError(
-        "notFound",
-        `Cannot revert ${word} "${id}": the history has no change of it`,
-      );
-    }
-    const change = await history.readChange({ number });
+    const change = await createClient(HistoryService, channel).readChange({ number });
     if (change.type === ConfigSecret.type) {
       return await revertSecretChange(channel, change, options);
     }

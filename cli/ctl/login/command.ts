@@ -33,7 +33,7 @@ export function logoutCommand(): CommandUnknownOpts {
 export function contextCommand(): CommandUnknownOpts {
   const load = () => import("./context.ts");
   return commandGroup("context", "name the servers that you use, and switch between them", [
-    new Command("list").alias("ls").description("list the saved contexts")
+    new Command("list").description("list the saved contexts")
       .addOption(outputOption())
       .action(async (options) => (await load()).runList(options)),
     new Command("use").description("make a context the default for all commands")

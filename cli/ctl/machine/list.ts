@@ -118,7 +118,7 @@ export function gigabytesOf(bytes: number): string {
   return `${Math.round(bytes / 1e9)}GB`;
 }
 
-/** The row of a machine in `machine list`. An older server gives no `condition`. */
+/** The row of a machine in `machine list`. Not every caller gets a `condition`. */
 export function rowOf(
   status: Resource<typeof MachineStatus>,
   member: Resource<typeof ClusterMachineStatus> | undefined,

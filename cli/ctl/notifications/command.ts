@@ -14,7 +14,7 @@ function collect(value: string, values: string[] = []): string[] {
 }
 
 function createCommand(): CommandUnknownOpts {
-  return serverCommand("create", "create a target that receives notifications").alias("add")
+  return serverCommand("create", "create a target that receives notifications")
     .argument("<name>", NAME_HELP)
     .requiredOption("--type <type>", `kind of target: ${TARGET_TYPES.join(", ")}`)
     .option(
@@ -80,7 +80,7 @@ export function notificationCommand(): CommandUnknownOpts {
       .argument("<name>", NAME_HELP)
       .action(async (name, options) => (await import("./notification.ts")).runTest(name, options)),
     silenceCommand(),
-    serverCommand("delete", "delete a target and its undelivered messages").alias("remove")
+    serverCommand("delete", "delete a target and its undelivered messages")
       .argument("<name>", NAME_HELP)
       .action(async (name, options) =>
         (await import("./notification.ts")).runRemove(name, options)

@@ -15,7 +15,7 @@ type Status = Pick<PatchStatus, "phase" | "text">;
 /** How many clusters are asked at once. */
 const CONCURRENCY = 16;
 
-/** Returns the status of each of these patches. An older server has none. */
+/** Returns the status of each of these patches. */
 export async function readStatuses(
   server: Server,
   patches: readonly Metadata[],

@@ -51,7 +51,6 @@ export function providerCommand(): CommandUnknownOpts {
     providerKeyCommand("create"),
     providerKeyCommand("key"),
     serverCommand("delete", "delete a provider that has no machines in use, or one machine request")
-      .alias("remove")
       .argument("<id>", ID_HELP)
       .option(
         "--request <name>",

@@ -17,7 +17,7 @@ import { findStopped, type Goal, isCurrent, MEMBERSHIP_GRACE_MS } from "./follow
 export type Scope = "rollouts" | "all";
 
 /** What the server does after a command has returned. */
-export type Aftermath = Scope | "inFlight" | "powerOff" | "readoption" | "stages";
+export type Aftermath = Scope | "inFlight" | "powerOff" | "readoption";
 
 /** Whether an operation is the completed rollback of other patches than those that a command wrote. */
 function isOtherRollback(

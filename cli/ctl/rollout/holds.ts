@@ -21,22 +21,21 @@ import { findLockNote } from "../../../resources/maintenance/skips.ts";
 import { ANNOTATION_CLUSTER_LOCKED } from "../../../resources/labels.ts";
 
 const MAX_LINES = 10;
-/** A list also works with an older server, and for a role that may not read a type. */
-const NO_ANSWER = ["invalidArgument", "notFound", "permissionDenied"];
 
-function listIfOffered<T extends ResourceType>(
+/** A list also works for a role that may not read a type. */
+function listIfAllowed<T extends ResourceType>(
   state: State,
   type: T,
 ): Promise<readonly Resource<T>[]> {
   return findResources(state, type).catch((error) => {
-    if (NO_ANSWER.includes(codeOf(error) ?? "")) return [];
+    if (codeOf(error) === "permissionDenied") return [];
     throw error;
   });
 }
 
 /** The stored global pause, which may have ended. */
 export async function findGlobalPause(state: State): Promise<MaintenancePause | undefined> {
-  return (await listIfOffered(state, GlobalPause))[0]?.spec.pause;
+  return (await listIfAllowed(state, GlobalPause))[0]?.spec.pause;
 }
 
 /** Prints the global pause, and the pauses of the cluster that the command names, or else of all. */
@@ -49,9 +48,9 @@ export async function warnOfHolds(
   await withState(options, async (state) => {
     const [globalPause, clusters, maintenances, statuses] = await Promise.all([
       findGlobalPause(state),
-      listIfOffered(state, Cluster),
-      listIfOffered(state, ClusterMaintenance),
-      listIfOffered(state, RolloutHoldStatus),
+      listIfAllowed(state, Cluster),
+      listIfAllowed(state, ClusterMaintenance),
+      listIfAllowed(state, RolloutHoldStatus),
     ]);
     // The list itself shows a lock, but not its author and reason.
     const locked = clusters.filter(({ metadata }) =>

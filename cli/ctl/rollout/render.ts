@@ -33,7 +33,7 @@ export function describeChange({ kind }: Operation, change: Change): string {
   return `${start}${by && ` by ${by}`} at ${timeOf(timeMs)}`;
 }
 
-/** Such as "Pods resolve example.com: failed: no such host". An older server sends only names. */
+/** Such as "Pods resolve example.com: failed: no such host". */
 export function describeCheck({ name, statement, result, message }: Check): string {
   return [statement || name, result, message].filter(Boolean).join(": ");
 }

@@ -51,7 +51,7 @@ export async function runVerb(
     if (verb !== "undo") {
       throw usageError(`a change of the history can only be undone: got "${target}"`);
     }
-    await runRevert(name, undefined, options);
+    await runRevert(name, options);
   });
 }
 

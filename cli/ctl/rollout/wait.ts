@@ -180,7 +180,7 @@ async function untilStagesEnd(channel: Channel, name: string, untilMs: number): 
 /** Waits for what the server does after the command's write. Data on standard output stays alone. */
 export function waitAfter(
   options: ConnectOptions & Partial<OutputOptions> & { readonly now?: boolean },
-  aftermath: Exclude<Aftermath, "stages">,
+  aftermath: Aftermath,
   untilMs: number,
 ): Promise<void> {
   return withState(options, async (state, channel) => {

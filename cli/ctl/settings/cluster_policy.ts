@@ -21,19 +21,24 @@ import { readChannel, withChannel } from "../cluster/channel.ts";
 import { describeContract, readContract } from "../cluster/contract.ts";
 import { readEndpoint } from "../cluster/endpoint.ts";
 import { readSources } from "../cluster/images.ts";
-import { CHANGES, type MaintenanceSettings } from "../maintenance/change.ts";
 import { applyChange } from "../plan/change_set.ts";
 import { withSettingOptions } from "../setting_options.ts";
 
 /** The options that are stored in these two resources. */
-export interface PolicyOptions extends MaintenanceSettings {
+export interface PolicyOptions {
   readonly controlPlaneEndpoint?: string;
   readonly channel?: string;
   readonly channelDelay?: string;
   readonly contract?: string;
   readonly updateImages?: boolean;
   readonly deletionProtection?: string;
+  readonly trial?: string;
+  readonly controlPlaneWatch?: string;
+  readonly skipProbes?: string;
   readonly repairAfter?: string;
+  readonly replaceAfter?: string;
+  readonly rebootOnly?: boolean;
+  readonly outsideWindows?: boolean;
 }
 
 /** The URL of the server's load balancer for a cluster. */
@@ -62,10 +67,10 @@ export async function clusterChanges(
     const target = /^\s*server\s*$/i.test(url) ? balancer : readEndpoint(url);
     annotations = { ...withEndpoint(annotations, balancer, target) };
   }
-  const [channel, delay] = readChannel(options.channel, options.channelDelay, "--channel-delay");
+  const [channel, delay] = readChannel(options.channel, options.channelDelay);
   if (channel !== undefined) annotations = withChannel(annotations, channel, delay);
   if (contract !== undefined) {
-    const wanted = readContract("--contract", contract);
+    const wanted = readContract(contract);
     const present = annotations[SETTINGS.contract.key] ??
       (await describeContract(state, metadata.id)).data.contract;
     if (wanted !== present) annotations[SETTINGS.contract.key] = wanted;
@@ -90,7 +95,7 @@ export async function maintenanceChanges(
   id: string,
   options: PolicyOptions,
 ): Promise<Change[]> {
-  const { repairAfter, replaceAfter, rebootOnly, outsideWindows } = options;
+  const { repairAfter, replaceAfter = "", rebootOnly = false, outsideWindows = false } = options;
   const off = /^\s*(?:off|none)\s*$/i.test(repairAfter ?? "");
   if ((off || repairAfter === undefined) && (replaceAfter || rebootOnly || outsideWindows)) {
     throw usageError(
@@ -100,12 +105,19 @@ export async function maintenanceChanges(
   const { schema } = ClusterMaintenance;
   const stored = await findResource(state, ClusterMaintenance, id);
   const before = stored?.spec ?? create(schema);
-  const { $typeName: _, ...fields } = before;
-  const repair = off ? { off } : repairAfter === undefined ? {} : { after: repairAfter.trim() };
-  const spec = create(
-    schema,
-    CHANGES.repair(CHANGES.maintenance(fields, options), { ...options, ...repair }),
-  );
+  const { $typeName: _, repair: kept, ...fields } = before;
+  const repair = repairAfter === undefined
+    ? kept
+    : { after: repairAfter.trim(), replaceAfter, rebootOnly, outsideWindows };
+  const probes = options.skipProbes?.toLowerCase().split(/[\s,]+/)
+    .filter((kind) => kind !== "" && kind !== "none");
+  const spec = create(schema, {
+    ...fields,
+    networkTrial: options.trial ?? fields.networkTrial,
+    controlPlaneWatch: options.controlPlaneWatch ?? fields.controlPlaneWatch,
+    skippedProbes: [...new Set(probes ?? fields.skippedProbes)],
+    ...repair && !off && { repair },
+  });
   if (equals(schema, before, spec)) return [];
   const metadata = stored?.metadata ?? newMetadata(ClusterMaintenance, id);
   return [applyChange(draftOf(ClusterMaintenance, metadata, { spec }))];

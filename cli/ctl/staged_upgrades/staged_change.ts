@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Starts staged changes: `batuta ctl fleet patch`, `fleet revert`, and `site apply` in waves. @module */
+/** Starts staged changes: `batuta ctl fleet patch`, their undo, and `site apply` in waves. @module */
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { sh } from "../../../lib/base/shell.ts";
@@ -136,7 +136,7 @@ export async function runPatch(patch: string, options: PatchOptions): Promise<vo
   await withFleet(options, (client) => startChange(client, { settings, patchText }, options));
 }
 
-/** Runs `batuta ctl fleet revert`. */
+/** Runs `batuta ctl rollout undo` for a staged patch or site revision. */
 export async function runRevert(given: string, options: ChangeOptions): Promise<void> {
   if (given.trim() === "") throw usageError("the name of a staged upgrade must not be empty");
   await withFleet(options, async (client) => {

@@ -22,8 +22,7 @@ export async function warnOfDrift(
   const warnings: Action[] = [];
   for (const { cluster } of templates) {
     const status = await findResource(state, ClusterRiskStatus, cluster).catch((error) => {
-      // An older server does not have the type.
-      if (codeOf(error) !== "invalidArgument" && codeOf(error) !== "permissionDenied") throw error;
+      if (codeOf(error) !== "permissionDenied") throw error;
     });
     for (const risk of status?.spec.risks ?? []) {
       if (risk.code !== RiskReason.ConfigDrift.code) continue;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Declares `batuta ctl serviceaccount token`, which was released as `ctl token`. @module */
+/** Declares `batuta ctl serviceaccount token`. @module */
 
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { collect } from "../../repeated_option.ts";
@@ -39,7 +39,6 @@ export function tokenCommand(): CommandUnknownOpts {
       .argument("[account]", "service account name")
       .action(async (account, options) => (await load()).runList(account, options)),
     serverCommand("revoke", "revoke tokens; takes effect immediately, also on open connections")
-      .alias("delete")
       .argument("<id...>", "ID of a token, or the token itself")
       .action(async (ids, options) => (await load()).runRevoke(ids, options)),
     serverCommand(

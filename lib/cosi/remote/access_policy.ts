@@ -10,7 +10,6 @@
 import type { Caller } from "../../rpc/grpc/caller.ts";
 import type { Change, Kind, Metadata, Ref } from "../resource.ts";
 import type { StateCore } from "../state/core.ts";
-import type { RawResource } from "../state/raw_resource.ts";
 import type { ResourceDraft, Selection } from "../state/state.ts";
 
 /** The operation that a client requests. */
@@ -39,8 +38,6 @@ export interface AccessPolicy {
   load?(query: AccessTarget & Selection): Promise<void> | undefined;
   /** Filters the resources that an authorized caller sees. By default, all are visible. */
   filterOf?(kind: Kind, caller: Caller): ((metadata: Metadata) => boolean) | undefined;
-  /** The form of a stored resource in the reply to a Get. By default, the stored form. */
-  present?(resource: RawResource): RawResource;
   /** A different state to read, for a kind that is computed for each caller. */
   computed?(target: AccessTarget, caller: Caller): StateCore | undefined;
   /**

@@ -130,7 +130,7 @@ class Handlers {
   #get(ref: Ref, context: CallContext): Uint8Array {
     const resource = this.#stateOf(ref, context).peek(ref);
     if (resource === undefined) throw notFound(ref);
-    return this.#replies.message(this.#policy?.present?.(resource) ?? resource);
+    return this.#replies.message(resource);
   }
 
   async list(request: Uint8Array, context: CallContext, sink: MessageSink): Promise<void> {

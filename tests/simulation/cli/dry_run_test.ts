@@ -26,7 +26,7 @@ const ACCEPTED: Readonly<Record<string, RegExp>> = {
   "cluster lock one": /Would lock/,
   "cluster manifests one --apply": /1 object would change/,
   "cluster reboot one --set control-planes": /cp-1.*reboots/,
-  "cluster reboot one --cancel": /withdraw 1 of/,
+  "rollout undo one/reboot": /[Ww]ithdraw|reboot/,
   "cluster rotate one talos-ca": /rotate the Talos CA/,
   "cluster unlock one --accept-changes": /Would unlock/,
   "cluster window create one --cron @daily --for 1h": /maintenance windows/,

@@ -14,7 +14,7 @@ function labelPatch(name: string): string {
 for (
   const [earlier, later] of [["rollout pause one", "rollout pause --all"], [
     "rollout pause --all",
-    "cluster pause one",
+    "rollout pause one",
   ]] as const
 ) {
   Deno.test(`a rolling reboot with --now passes "${earlier}", but not a later "${later}"`, async () => {

@@ -23,7 +23,7 @@ drill("a worker has a new mainboard", (fixture) => fixture.replaceMainboard("wor
 drill("a worker was reset with talosctl", (fixture) => fixture.resetByHand("worker-3"));
 
 drill("a locked worker is dead", async (fixture) => {
-  await fixture.ctl("machine lock worker-2");
+  await fixture.ctl("rollout skip worker-2");
   fixture.kill("worker-2");
 });
 

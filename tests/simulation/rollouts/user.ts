@@ -87,7 +87,7 @@ export class RolloutUser {
   }
 
   async abortUpgrade(): Promise<void> {
-    this.#world.command("upgrade --abort");
+    this.#world.command("undo the upgrade");
     await this.client.apply(() => ({ case: "upgrade", value: { cluster: CLUSTER, abort: true } }));
   }
 
@@ -164,7 +164,7 @@ export class RolloutUser {
   }
 
   async cancelReboot({ id }: Machine): Promise<void> {
-    this.#world.command("reboot --cancel", id);
+    this.#world.command("undo the reboot", id);
     await this.client.send(({ machines }) => machines.cancelReboot({ machine: id }));
   }
 

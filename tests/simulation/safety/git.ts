@@ -34,7 +34,7 @@ function templateOf(user: User, isResized: boolean, newSize: number): string {
   ).join("\n---\n");
 }
 
-/** Pushes a size, reads what the source would erase, and runs `source sync --confirm`. */
+/** Pushes a size, reads what the source would erase, and runs `rollout approve`. */
 export function pushSize(
   site: Site,
   isControlPlane: boolean,

@@ -156,7 +156,7 @@ const COMMANDS: Readonly<Record<string, Step>> = {
   "rollout skip": decline,
   async "rollout approve"({ world, client }, { args, problem }) {
     if (problem.code !== "ConfigDrift") return;
-    world.command("risk acknowledge", String(args));
+    world.command("rollout approve", String(args));
     await client.insist((api) => applyPlan(api, acknowledgementsOf({ acceptRisk: [...args] })));
   },
   "cluster unlock": ({ user }) => user.hold("lock", false),

@@ -207,7 +207,7 @@ export class User {
   }
 
   async retryPatches(): Promise<void> {
-    this.#world.command("patch retry");
+    this.#world.command("retry the patches");
     const { patchAttempt } = this.#world.get(ClusterMaintenance).spec;
     await this.#edit(ClusterMaintenance, { patchAttempt: patchAttempt + 1 });
   }
