@@ -11,7 +11,6 @@ import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { dirname, resolve } from "node:path";
-import { parseDocument } from "yaml";
 import { formatError } from "../../lib/base/errors.ts";
 import { silentLogger } from "../../lib/base/log.ts";
 import { Secret } from "../../lib/base/redact.ts";
@@ -131,11 +130,8 @@ async function writeCredentials(
 
 /** Adds the keys whose values depend on the rest of the configuration. */
 function completeConfig(text: string, hasRedisPassword: boolean): string {
-  const { redis, vault, listen } = parseKeeperConfig(text);
-  const isNew = !existsSync(listen.grpc.event_stream.tls.cert);
+  const { redis, vault } = parseKeeperConfig(text);
   return setConfigKeys(text, {
-    ...isNew && !parseDocument(text).hasIn(["timings", "seed_ttl"]) &&
-      { "timings.seed_ttl": "30d" },
     ...hasRedisPassword && !redis.password_ref &&
       { "redis.password_ref": `vault:${vault.kv_mount}/keeper/redis` },
   });

@@ -24,6 +24,7 @@ import { findEntry, findRoot, readFolders, tidyPath } from "./folders.ts";
 interface LintOptions {
   readonly output: keyof typeof OUTPUTS;
   readonly strict?: true;
+  readonly upgrade?: true;
   readonly destiny?: readonly string[];
 }
 
@@ -47,6 +48,7 @@ export function soulLintCommand(): Command {
         .default("text"),
     )
     .option("--strict", "fail on warnings too")
+    .option("--upgrade", "also list the tasks whose meaning has changed since 0.6.0")
     .option(
       "--destiny <folder>",
       "folder of a destiny (task list) that is not in or next to the service folder; repeatable",
@@ -108,9 +110,10 @@ function check(
       throw nothingIn(folder);
     }
   }
-  const findings = lint(files, destinies).findings.filter(concerns).map((finding): Finding =>
-    finding.code === NEEDS_ACTION ? { ...finding, severity: "error" } : finding
-  );
+  const { findings: usual, listChanges } = lint(files, destinies);
+  const findings = [...usual, ...options.upgrade ? listChanges() : []].filter(concerns).map((
+    finding,
+  ): Finding => finding.code === NEEDS_ACTION ? { ...finding, severity: "error" } : finding);
   const errors = findings.filter(({ severity }) => severity === "error").length;
   Deno.exitCode = errors > 0 || options.strict && findings.length > 0 ? 1 : 0;
   writeOutput(OUTPUTS[options.output](findings), () => Deno.exit());

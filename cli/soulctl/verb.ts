@@ -78,7 +78,7 @@ export const BATCH_OPTIONS = [
   option("--batch-size <count>", 'targets per batch, such as 5 or "25%"; default: all'),
   option(
     "--max-failures <count>",
-    'start no more targets once this many have failed, such as 1 or "10%"',
+    'start no more targets once this many have failed, such as 3 or "10%"; default with batches: 1',
   ),
 ];
 export const TAG_OPTIONS = [

@@ -227,7 +227,16 @@ export async function attempt(task: RenderedTask, run: Run): Promise<Outcome> {
   try {
     const cleanup = new DisposableStack();
     const [{ signal }, mustFinish] = [interruption, interruption.delayFor.bind(interruption)];
-    const host = { ...run, files: run.memory.files, signal, mustFinish, cleanup, warnings };
+    const hasSecret = task.noDiff || task.noLog;
+    const host = {
+      ...run,
+      files: run.memory.files,
+      hasSecret,
+      signal,
+      mustFinish,
+      cleanup,
+      warnings,
+    };
     await executeTask(task, host, outcome).finally(() => cleanup.dispose());
   } catch (error) {
     const code = codeOf(error);

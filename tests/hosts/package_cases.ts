@@ -14,7 +14,8 @@ import { type Cases, offerPackages } from "./container.ts";
 
 const name = "demo";
 
-const removeOnly = (...name: string[]) => task("pkg.absent", { name, allow_remove: false });
+const removeOnly = (...name: string[]) => task("pkg.absent", { name });
+const REMOVE_ALL = task("pkg.absent", { name, allow_remove: true });
 
 /** A script that builds a signed apt repository and prints its public key. */
 const MAKE_APT_REPOSITORY = String.raw`mkdir -p /opt/repo /tmp/p/DEBIAN /tmp/p/etc; cd /opt/repo
@@ -77,8 +78,8 @@ export const PACKAGE_CASES: Cases = {
     await expect(host, "changed changed", [removeOnly("addon"), removeOnly(name)], true);
     await converge(host, removeOnly(name, "addon"));
     await converge(host, addon);
-    await expect(host, "changed unknown", [task("pkg.absent", { name }), addon], true);
-    match(String((await converge(host, task("pkg.absent", { name }))).warnings), /addon, demo/);
+    await expect(host, "changed unknown", [REMOVE_ALL, addon], true);
+    match(String((await converge(host, REMOVE_ALL)).warnings), /addon, demo/);
     await host.sh("rm -r /opt/repo");
     await refuse(host, task("pkg.latest", { name: "bash" }), /lists_stale/, "unknown");
     await converge(host, task("repo.absent", { name }));
@@ -173,7 +174,7 @@ export const PACKAGE_CASES: Cases = {
     await host.sh("dnf -y mark remove demo");
     await converge(host, removeOnly("addon"));
     await converge(host, task("pkg.installed", { name: [name, "addon"] }));
-    match(String((await converge(host, task("pkg.absent", { name }))).warnings), /demo, addon/);
+    match(String((await converge(host, REMOVE_ALL)).warnings), /demo, addon/);
     await offerPackages(host);
     await host.sh(`dpkg -x /opt/packages/dnf-plugins-core_* /opt/plugins; cd /opt/plugins
       find . -name 'versionlock.*' -o -name dnfpluginscore | xargs -I@ cp -r --parents @ /`);

@@ -108,10 +108,11 @@ export const SERVICE_CASES: Cases = {
       unitFile(`ExecStart=/bin/sh -c '${text}'\nRestart=always\nStartLimitInterval=0`);
     await host.sh("systemctl start systemd-journald");
     await converge(host, script("echo no database; sleep 1; exit 1"));
-    const [restart, check] = await expect(host, "changed failed", [restarted, running]);
-    match(String(restart?.warnings), /does not stay up/);
+    const [restart] = await expect(host, "failed", [restarted]);
+    match(String(restart?.error?.message), /does not stay up/);
+    const [check] = await expect(host, "failed", [running]);
     match(String(check?.error?.message), /automatic restarts: \d+[^]*^no database$/m);
-    await expect(host, "failed", [task("service.restarted", { name, min_uptime: "5s" })]);
+    await expect(host, "changed", [task("service.restarted", { name, min_uptime: "0s" })]);
     const repair = await expect(host, "changed changed ok", [
       script("sleep 1000"),
       restarted,

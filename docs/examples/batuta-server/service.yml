@@ -1,7 +1,5 @@
 name: batuta-server
 description: A Batuta server behind nginx, on a hardened Debian host with a firewall
-fail_on_exit_code: true
-protect_dependents: true
 state_schema_version: 1
 state_schema:
   type: object

@@ -1,7 +1,5 @@
 name: hardening
 description: Hardens a Debian or Ubuntu host, whose administrators then log in with SSH keys
-fail_on_exit_code: true
-protect_dependents: true
 input:
   admins:
     type: array

@@ -1,7 +1,5 @@
 name: hello
 description: A small static site, with everything below one folder
-fail_on_exit_code: true
-protect_dependents: true
 state_schema_version: 1
 state_schema:
   type: object

@@ -1,6 +1,4 @@
 name: patch
 description: Upgrades the packages of Debian or Ubuntu hosts, one host at a time
-fail_on_exit_code: true
-protect_dependents: true
 state_schema_version: 1
 state_schema: { type: object }

@@ -41,6 +41,8 @@ export interface Shape {
   readonly hasExtensions?: boolean;
   /** For a key that is accepted but has no effect: the warning that says so. */
   readonly inert?: string;
+  /** The same for a flag that can no longer be turned off. */
+  readonly inertIfFalse?: string;
   /** The schema of the values of a map that allows any key. */
   readonly values?: Shape;
   /** The name of a recursive schema. The code that reads the value validates it. */
@@ -139,8 +141,9 @@ function checkKeys(
   for (const [key, each] of node.entries) {
     if (hasExtensions && key.startsWith("x-")) continue;
     const shape = Object.hasOwn(keys, key) ? keys[key] : undefined;
-    if (shape?.inert !== undefined) {
-      findings.warn(each.keyPlace, "key_without_effect", `"${key}" has no effect: ${shape.inert}`);
+    const inert = shape?.inert ?? (each.value === false ? shape?.inertIfFalse : undefined);
+    if (inert !== undefined) {
+      findings.warn(each.keyPlace, "key_without_effect", `"${key}" has no effect: ${inert}`);
     }
     if (shape === undefined) {
       const hint = Object.hasOwn(refused, key) ? refused[key] : suggest(key, Object.keys(keys));

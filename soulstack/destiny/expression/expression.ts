@@ -39,7 +39,7 @@ import {
 } from "./parse.ts";
 import { findPattern } from "./pattern.ts";
 import { type Scope, valuesFor } from "./scope.ts";
-import { findPathFault, hasFixedPrefix } from "./secret_path.ts";
+import { findPathFault, isConfining, prefixOf } from "./secret_path.ts";
 
 /** A parsed expression and its location in a source file. */
 export interface Expression {
@@ -157,13 +157,14 @@ function readSecretPath(
   const fromInput = parts.map(({ reads }) =>
     reads.some(({ path }) => resolveStaticPath(path, names).way.some((each) => each.isFromInput))
   );
-  if (
-    fromInput.includes(true) && !hasFixedPrefix(parts.map(({ text }) => text ?? "x"), fromInput)
-  ) {
+  const prefix = prefixOf(parts.map(({ text }) => text ?? "x"), fromInput);
+  // The name of the service is not known here, so any folder at that depth may be its own.
+  const folders = /^secret\/(?:services\/)?[^/#]+\//.exec(prefix) ?? [];
+  if (fromInput.includes(true) && !isConfining(prefix, folders)) {
     findings.warn(
       place,
       "vault_ref_from_input",
-      'The input chooses this path, so it is limited to secret/NAME/* and secret/services/NAME/*, where NAME is the name in the manifest: declare "vault_scope" there to set the limit',
+      'The input chooses this path, so it can no longer name the secrets of another incarnation: if it must, declare "vault_scope" in the manifest',
     );
   }
   return fromInput;
@@ -245,7 +246,7 @@ export function evaluate(expression: Expression, scope: Scope): Value {
     }
   };
   const checkPath = (index: number, parts: readonly string[]) => {
-    const fault = findPathFault(parts, partsFromInput[index] ?? [], scope.vaultScope ?? []);
+    const fault = findPathFault(parts, partsFromInput[index] ?? [], scope);
     if (fault === undefined) return;
     throw missing = sourceError(placeOf(expression), "vault_ref_not_allowed", fault);
   };

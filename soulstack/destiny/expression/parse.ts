@@ -22,6 +22,8 @@ export interface Read {
   readonly isTested?: boolean;
   /** The string literals that the variable is compared with, if this use is only a comparison. */
   readonly comparedWith: readonly string[];
+  /** The keys that the expression takes from computed values, as `b` in `list[0].b`. */
+  readonly computedKeys?: ReadonlySet<string>;
 }
 
 /** A function call in an expression. */
@@ -118,6 +120,7 @@ interface Walk {
   readonly secretPaths: SecretPath[];
   /** Like `reads`, but each use of a loop variable adds the variables that its list comes from. */
   readonly origins: Read[];
+  readonly computedKeys: Set<string>;
   readonly offsetOf: (tree: Tree) => number;
   /** The loop variables of macros, each with the variables that its list is computed from. */
   readonly bound: ReadonlyMap<string, readonly Read[]>;
@@ -141,6 +144,9 @@ function visit(
       : walk;
     return visit(split[0], inner, [split[1], ...keys], comparedWith);
   }
+  if (kind.case !== "identExpr" || walk.bound.has(kind.value.name)) {
+    for (const key of keys) walk.computedKeys.add(key);
+  }
   if (kind.case === "identExpr") {
     const { name } = kind.value;
     const origins = walk.bound.get(name);
@@ -148,8 +154,8 @@ function visit(
     else if (walk.isInWhere && HOST_FIELDS.has(name)) {
       tree.exprKind = select(named("@host"), name).exprKind;
     } else if (!TYPE_NAMES.has(name) && !name.startsWith("@")) {
-      const { isTested, offsetOf } = walk;
-      const read: Read = { path: [name, ...keys], offset: offsetOf(tree), isTested, comparedWith };
+      const [{ isTested, computedKeys }, offset] = [walk, walk.offsetOf(tree)];
+      const read: Read = { path: [name, ...keys], offset, isTested, comparedWith, computedKeys };
       walk.reads.push(read);
       walk.origins.push(read);
     }
@@ -300,6 +306,7 @@ export function parseExpression(text: string): Parsed | { reason: string; offset
       ...found,
       offsetOf,
       origins: [],
+      computedKeys: new Set(),
       bound: new Map(),
       isTested: false,
       isInWhere: false,

@@ -30,6 +30,8 @@ export interface Scope {
   readonly tolerate?: ((finding: Finding) => void) | undefined;
   /** The paths that `vault()` may read if the input chooses the whole path. */
   readonly vaultScope?: readonly string[];
+  /** The folders of secrets whose next segment names an incarnation, each with its `/`. */
+  readonly incarnationFolders?: readonly string[];
 }
 
 /** Returns a scope with additional variables, which shadow existing variables of the same name. */

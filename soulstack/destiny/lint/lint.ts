@@ -14,10 +14,13 @@ import { readDestiny } from "../source/destiny.ts";
 import { type Files, Sources } from "../source/sources.ts";
 import { MANIFESTS, StaticFile } from "../source/static_files.ts";
 import type { Destiny } from "../source/task.ts";
+import { listChangedDefaults } from "./changed_defaults.ts";
 
 /** The findings, and the parsed services and destinies by folder. */
 export interface Linted {
   readonly findings: readonly Finding[];
+  /** Returns warnings about what has changed its meaning since 0.6.0. */
+  readonly listChanges: () => Finding[];
   readonly services: ReadonlyMap<string, ServiceDefinition | undefined>;
   readonly destinies: ReadonlyMap<string, Destiny | undefined>;
 }
@@ -62,8 +65,18 @@ export function lint(files: Files, preferred: readonly string[] = []): Linted {
   const units = [...services, ...destinies].sort(([a], [b]) => b.length - a.length);
   const declaresScope = (file: string) =>
     units.find(([folder]) => folder === "." || file.startsWith(`${folder}/`))?.[1]?.vaultScope;
-  const findings = sources.findings.list()
-    .filter(({ code, file }) => code !== "vault_ref_from_input" || !declaresScope(file))
-    .map((finding) => ({ ...finding, message: showInvisible(finding.message) }));
-  return { findings, services, destinies };
+  const shown = (finding: Finding) => ({ ...finding, message: showInvisible(finding.message) });
+  const { paths = [], findings = [] } = Object.groupBy(
+    sources.findings.list().map(shown),
+    ({ code }) => code === "vault_ref_from_input" ? "paths" : "findings",
+  );
+  const listChanges = () => {
+    const scenarios = [...services.values()].flatMap((each) => [...each?.scenarios.values() ?? []]);
+    const tasks = [...scenarios, ...destinies.values()].flatMap((unit) => unit?.tasks ?? []);
+    return [
+      ...listChangedDefaults(tasks).map(shown),
+      ...paths.filter(({ file }) => !declaresScope(file)),
+    ];
+  };
+  return { findings, listChanges, services, destinies };
 }

@@ -6,7 +6,8 @@ import { exec, MAIN, MANIFEST, noop, part, scenario, type Texts } from "../testi
 import { lint } from "./lint.ts";
 
 function findingsIn(files: Texts) {
-  return lint(new Map(Object.entries(files))).findings;
+  const { findings, listChanges } = lint(new Map(Object.entries(files)));
+  return [...findings, ...listChanges().filter(({ code }) => code === "vault_ref_from_input")];
 }
 
 function field(keys: string, types = ""): Texts {

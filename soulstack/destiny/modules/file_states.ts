@@ -18,7 +18,11 @@ const regexp = optional("string", "RE2 pattern, searched for in each line.", {
 
 /** File attributes. An existing file keeps the attributes that the task omits. */
 export const ATTRIBUTES = {
-  mode: optional("string", 'Octal, in quotes: `"0644"`.', { form: MODE }),
+  mode: optional(
+    "string",
+    'Octal, in quotes: `"0644"`. Without it, a new file with a secret is private.',
+    { form: MODE },
+  ),
   owner: optional("scalar", "Name or number of a user.", { form: OPERAND }),
   group: optional("scalar", "Name or number of a group.", { form: OPERAND }),
 };

@@ -125,9 +125,10 @@ export const SOFTWARE_STATES = {
     description: "Removes packages. Keeps their configuration.",
     params: {
       ...PACKAGES,
-      allow_remove: optional(
+      allow_remove: preset(
         "boolean",
-        "Except with apk, also remove the packages that depend on them. True by default, but false with `protect_dependents` in the manifest.",
+        false,
+        "Except with apk, also remove the packages that depend on them.",
       ),
     },
     result: ["name"],
@@ -194,7 +195,7 @@ export const SOFTWARE_STATES = {
       ...RELOADED_UNIT,
       min_uptime: optional(
         "string",
-        "With systemd, fail unless the service then runs for this long. By default, a crash within `3s` is a warning; `0s` turns the check off.",
+        "With systemd, fail unless the service then runs for this long. By default `3s`, or `15s` after a crash, and a one-shot service may exit; `0s` turns the check off.",
         { form: UPTIME },
       ),
     },
@@ -228,7 +229,7 @@ export const SOFTWARE_STATES = {
   },
   "core.exec.run": {
     description:
-      "Runs a program without a shell. Reports a change unless it is `read_only`, or `creates`, `unless` or `onlyif` skips it. A non-zero exit code fails the task only with `fail_on_exit_code` in the manifest, or through `failed_when`.",
+      "Runs a program without a shell. Reports a change unless it is `read_only`, or `creates`, `unless` or `onlyif` skips it. A non-zero exit code fails the task, unless it has `failed_when`, or a later expression reads that code.",
     params: {
       cmd: required("scalar", "Name or path of the program.", COMMAND),
       args: optional("strings", "Its arguments.", { form: TEXT }),

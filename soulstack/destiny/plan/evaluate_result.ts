@@ -176,31 +176,11 @@ function getOutputTail({ fields = {} }: Result, { task }: SentTask): string[] {
     : lines;
 }
 
-/** Whether a command exited with a non-zero code and the task has no condition that checks it. */
-function hasUnseenExitCode({ fields }: Result, { action }: SentTask): boolean {
-  const { failedWhen, changedWhen, until } = action;
-  return (fields?.["exit_code"] ?? 0n) !== 0n && typeof failedWhen !== "boolean" &&
-    ![failedWhen, changedWhen, until].some((each) =>
-      typeof each === "object" && each.parsed.reads.some(({ path }) => path.includes("exit_code"))
-    );
-}
-
 function judgeExitCode(result: Result, sent: SentTask): Result {
   const code = result.fields?.["exit_code"] ?? 0n;
-  if (code === 0n || hasFailed(result)) return result;
-  const tail = getOutputTail(result, sent);
-  if (sent.action.failsOnExitCode) {
-    const { findings } = sourceError(
-      sent.place,
-      "exit_code",
-      `The command exited with code ${code}`,
-    );
-    return { ...result, status: "failed", notes: tail, faults: findings };
-  }
-  if (!hasUnseenExitCode(result, sent)) return result;
-  const warning =
-    `warning: the exit code ${code} does not fail the task: set "fail_on_exit_code: true" in the manifest, or test it in "failed_when"`;
-  return { ...result, notes: [...result.notes ?? [], ...tail, warning] };
+  if (code === 0n || hasFailed(result) || !sent.action.failsOnExitCode()) return result;
+  const { findings } = sourceError(sent.place, "exit_code", `The command exited with code ${code}`);
+  return { ...result, status: "failed", notes: getOutputTail(result, sent), faults: findings };
 }
 
 function applyResultConditions(reported: Result, sent: SentTask, { changes }: TaskEvent): Result {

@@ -3,7 +3,7 @@
 import { deepStrictEqual, match } from "node:assert/strict";
 import type { JsonObject } from "@bufbuild/protobuf";
 import { TaskStatus } from "../../../proto/gen/soul/keeper_pb.ts";
-import { exec, member, noop, play, scenario } from "../testing.ts";
+import { exec, member, noop, part, type Play, play, scenario } from "../testing.ts";
 
 const FAILS = "failed_when: register.self.exit_code != 0";
 const OUTPUT = { stdout: "step failed\n", stderr: "old option\n" };
@@ -65,21 +65,72 @@ Deno.test("a loop runs over the host's own result or traits", () => {
   deepStrictEqual(params.flatMap((each) => each?.v ?? []), ["a1", "a2", "a3", "b1", "b2", "b3"]);
 });
 
-Deno.test("a non-zero exit code warns or fails, unless the task tests it", () => {
-  const run = (keys: string, isStrict: boolean) => {
-    const files = scenario([exec("x", keys), noop("y")]);
-    const manifest = `${files["service.yml"]}\nfail_on_exit_code: ${isStrict}`;
-    const { reports, trace } = play({ ...files, "service.yml": manifest }, {
-      answer: ({ name }) => name === "x" ? { registerData: { stderr: "bad", exit_code: 3 } } : {},
-    });
-    return `${trace} ${reports[0]?.status} ${reports[0]?.notes}`;
+const EXITS_WITH_3: Play = {
+  answer: ({ name }) =>
+    name === "x" ? { registerData: { stdout: "", stderr: "bad", exit_code: 3 } } : {},
+};
+
+function statusOfCommand(tasks: string[], manifest = "", sections = ""): string | undefined {
+  const files = scenario(tasks, sections);
+  return play({ ...files, "service.yml": `${files["service.yml"]}\n${manifest}` }, EXITS_WITH_3)
+    .reports.findLast(({ name }) => name.startsWith("x"))?.status;
+}
+
+Deno.test("a non-zero exit code fails the task before the next one is sent", () => {
+  const { trace, reports, end } = play(scenario([exec("x"), noop("y")]), EXITS_WITH_3);
+  deepStrictEqual([trace, reports[0]?.notes, end.kind], ["a:x", ["bad"], "lock"]);
+  match(play(scenario([exec("x", "retry: {count: 2}")]), EXITS_WITH_3).trace, /^a:x \| a:x$/);
+  deepStrictEqual(statusOfCommand([exec("x")], "fail_on_exit_code: false"), "failed");
+});
+
+Deno.test("a command decides about its exit code only in failed_when and until", () => {
+  for (
+    const [keys, status] of [
+      ["changed_when: false", "failed"],
+      ["changed_when: register.self.exit_code == 0", "failed"],
+      ["retry: {until: register.self.stdout == ''}", "failed"],
+      ["retry: {until: register.self.exit_code == 3}", "ok"],
+      ["failed_when: register.self.exit_code > 3", "ok"],
+      ["failed_when: false", "ok"],
+    ]
+  ) deepStrictEqual(statusOfCommand([exec("x", keys)]), status, keys);
+});
+
+Deno.test("a command whose exit code a later expression reads is a probe", () => {
+  const [probe, loop] = [exec("x", "register: r"), exec("x", "register: r, loop: {items: [1]}")];
+  const when = (condition: string) => noop("y", `when: "${condition}"`);
+  const tested = when("register.r.exit_code != 0");
+  const told = (keys: string) => noop("y", keys, "code: '${ register.r.exit_code }'");
+  for (
+    const tasks of [
+      [probe, tested],
+      [probe, when("registers.r[soulprint.self.sid].exit_code != 0")],
+      [probe, noop("y", "vars: {v: '${ register.r }'}, when: vars.v.exit_code != 0")],
+      [loop, when("register.r.exists(each, each.exit_code != 0)")],
+    ]
+  ) deepStrictEqual(statusOfCommand(tasks), "ok", tasks[1]);
+  for (
+    const tasks of [
+      [probe, when("register.r.stdout == ''")],
+      [loop, when("register.r.exists(each, each.changed)")],
+      [exec("o", "register: o"), probe, when("register.r.changed && has(register.o.exit_code)")],
+      [probe, told("onfail: [r]")],
+      [`{block: [${probe}], always: [${told("")}]}`],
+    ]
+  ) deepStrictEqual(statusOfCommand(tasks), "failed", tasks.at(-1));
+  const stored = "state_changes: [{set: code, value: '${ register.r.exit_code }'}]";
+  deepStrictEqual(statusOfCommand([probe], "", stored), "ok");
+  deepStrictEqual(statusOfCommand([probe, tested], "fail_on_exit_code: true"), "failed");
+});
+
+Deno.test("a run that an earlier release began keeps its requests and its rules", () => {
+  const removal = "{name: z, module: core.pkg.absent, params: {name: a}}";
+  const files = {
+    ...scenario(["apply: {destiny: part}"]),
+    ...part([`{block: [${exec("x")}]}`, removal]),
   };
-  match(run("changed_when: false", false), /^a:x,y ok bad,warning: the exit code 3/);
-  match(run("failed_when: register.self.stderr == ''", false), /ok bad,warning/);
-  match(run("changed_when: register.self.exit_code == 0", false), /ok $/);
-  match(run("changed_when: false", true), /^a:x failed bad$/);
-  match(run("retry: {count: 2}", true), /^a:x \| a:x failed/);
-  match(run("failed_when: register.self.exit_code > 3", true), /a:y ok $/);
+  const { trace, end, params } = play(files, { ...EXITS_WITH_3, hasEarlierRules: true });
+  deepStrictEqual([trace, end.kind, params[1]?.allow_remove], ["a:x,z", "commit", true]);
 });
 
 Deno.test("core.debug.print shows values, and neither shows nor sends a secret", () => {

@@ -19,6 +19,7 @@ import type { ServiceDefinition } from "../source/definition.ts";
 import type { Scenario } from "../source/scenario.ts";
 import type { Destiny, Unit } from "../source/task.ts";
 import { fieldOf, mapOf, mergeDeeply, textsOf } from "../value.ts";
+import { withEarlierRules } from "./earlier_rules.ts";
 import { mergeEssence } from "./essence.ts";
 import { type Entry, mayChangeHosts, type Outline, outlineOf } from "./outline.ts";
 import { KEEPER } from "./results.ts";
@@ -81,6 +82,8 @@ export interface RunSpec {
   readonly closes?: readonly string[] | undefined;
   /** Replays a run that 0.3.0 or earlier began, whose steps do not end where the hosts change. */
   readonly isUnordered?: boolean;
+  /** Replays a run that 0.6.0 or earlier began, with the defaults of that release. */
+  readonly hasEarlierRules?: boolean;
 }
 
 /** A run whose input passed validation. */
@@ -133,7 +136,7 @@ export function makePlan(order: RunSpec): Plan {
       secrets,
       nowMs,
       tolerate: order.tolerate,
-      vaultScope: vaultScopeOf(what),
+      ...confinementOf(order),
       emptyValues: new EmptyValues(),
     },
     acceptInput(order),
@@ -156,7 +159,7 @@ export function makePlan(order: RunSpec): Plan {
       index,
     ) => [member.sid, scopeFor(member, { self: hosts[index] ?? {}, hosts })]),
   );
-  const outline = outlineOf(unit.tasks);
+  const outline = outlineOf(order.hasEarlierRules ? withEarlierRules(unit.tasks) : unit.tasks);
   const selection = selectTasks(outline.leaves, order.tags, unit.place);
   if (!("scenario" in what)) checkStandalone(outline);
   const first = outline.leaves.find((entry) => !entry.isOnKeeper || mayChangeHosts(entry));
@@ -185,13 +188,27 @@ export function makePlan(order: RunSpec): Plan {
   };
 }
 
-/** Returns the paths that `vault()` may read if the input chooses them. */
-export function vaultScopeOf(what: RunSpec["what"], incarnation?: string): string[] {
+/** Returns the paths of a manifest's `vault_scope` for one incarnation. */
+export function resolveVaultScope(paths: readonly string[], incarnation: string): string[] {
+  return paths.map((path) => path.replaceAll("{incarnation}", () => incarnation));
+}
+
+/** Returns what `vault()` may read if the input chooses the path. A push has no incarnation. */
+function confinementOf(
+  { what, hasEarlierRules }: RunSpec,
+): Pick<Scope, "vaultScope" | "incarnationFolders"> {
   const { name, vaultScope } = "scenario" in what ? what.service : what;
-  const instance = "scenario" in what ? what.incarnation.name : incarnation;
-  return (vaultScope ?? [`secret/${name}/*`, `secret/services/${name}/*`]).map((path) =>
-    path.replaceAll("{incarnation}", (text) => instance ?? text)
-  );
+  const folders = [`secret/${name}/`, `secret/services/${name}/`];
+  const whole = folders.map((folder) => `${folder}*`);
+  if (!("scenario" in what)) return { vaultScope: vaultScope ?? whole };
+  const own = folders.flatMap((folder) => [`${folder}{incarnation}`, `${folder}{incarnation}/*`]);
+  return {
+    vaultScope: resolveVaultScope(
+      vaultScope ?? (hasEarlierRules ? whole : own),
+      what.incarnation.name,
+    ),
+    incarnationFolders: hasEarlierRules ? [] : folders,
+  };
 }
 
 function checkStandalone({ leaves }: Outline): void {

@@ -3,7 +3,17 @@
 import { deepStrictEqual, match, strictEqual } from "node:assert";
 import { TaskStatus } from "../../../proto/gen/soul/keeper_pb.ts";
 import { lint } from "../lint/lint.ts";
-import { MANIFEST, member, noop, part, play, refused, scenario, type Texts } from "../testing.ts";
+import {
+  exec,
+  MANIFEST,
+  member,
+  noop,
+  part,
+  play,
+  refused,
+  scenario,
+  type Texts,
+} from "../testing.ts";
 
 const INPUT = "input: {x: {type: string}}";
 
@@ -13,7 +23,14 @@ function codesIn(files: Texts): string[] {
 
 /** Returns the secret that the first task receives, or the code of the refusal. */
 function secretFor(files: Texts, x: string): unknown {
-  const paths = ["app/users/ann", "app/users/ann/old", "app/one/db", "other/db", "keeper/key"];
+  const paths = [
+    "app/users/ann",
+    "app/users/ann/old",
+    "app/one/db",
+    "app/two/db",
+    "other/db",
+    "keeper/key",
+  ];
   const vault = Object.fromEntries(paths.map((path) => [`secret/${path}`, { p: path }]));
   let secret: unknown;
   const refusal = refused(() => secret = play(files, { vault, input: { x } }).params[0]?.["a"]);
@@ -45,7 +62,14 @@ Deno.test("a whole vault() path from the input stays within the vault_scope", ()
     ...part([noop("t", "", "a: '${ vault(input.x) }'")], `${INPUT}\n${sections}`),
   });
   const cases = [
-    [reading("vault(input.x)"), "app/one/db", ["other/db", "app/../other/db"]],
+    [reading("vault(input.x)"), "app/one/db", [
+      "other/db",
+      "app/../other/db",
+      "app/two/db",
+      "services/app/two/db",
+      "app/one2/db",
+    ]],
+    [scoped("secret/app/*"), "app/two/db", ["other/db"]],
     [scoped("secret/app/{incarnation}/*"), "app/one/db", ["app/users/ann"]],
     [scoped("secret/*"), "other/db", ["keeper/key"]],
     [applied(""), "app/one/db", ["part/db"]],
@@ -62,6 +86,33 @@ Deno.test("a whole vault() path from the input stays within the vault_scope", ()
     "vault_ref_not_allowed",
   );
   deepStrictEqual(codesIn(scoped("secret/*")), []);
+});
+
+Deno.test("the input cannot choose another incarnation after a fixed prefix", () => {
+  const files = reading("vault('secret/app/' + input.x + '/db#p')");
+  strictEqual(secretFor(files, "one"), "app/one/db");
+  strictEqual(secretFor(files, "two"), "vault_ref_not_allowed");
+  strictEqual(
+    secretFor(reading("vault('secret/app/t' + input.x + '/db#p')"), "wo"),
+    "vault_ref_not_allowed",
+  );
+  strictEqual(secretFor(reading("vault('secret/app/two/db#' + input.x)"), "p"), "app/two/db");
+  const widened = { ...files, "service.yml": `${MANIFEST}vault_scope: [secret/app/*]` };
+  strictEqual(secretFor(widened, "two"), "app/two/db");
+});
+
+Deno.test("the linter lists what has changed its meaning only on request", () => {
+  const files = scenario([
+    exec("backup"),
+    exec("judged", "failed_when: false"),
+    "{module: core.pkg.absent, params: {name: a}}",
+    "{block: [{module: core.service.restarted, params: {name: a}}]}",
+    noop("t", "", "a: '${ vault(input.x) }'"),
+  ], INPUT);
+  const { findings, listChanges } = lint(new Map(Object.entries(files)));
+  deepStrictEqual([findings, listChanges().map(({ line }) => line)], [[], [3, 5, 6, 7]]);
+  const lenient = `${MANIFEST}fail_on_exit_code: false\nprotect_dependents: true`;
+  deepStrictEqual(codesIn({ ...files, "service.yml": lenient }), ["key_without_effect"]);
 });
 
 Deno.test("require makes a task wait for all hosts", () => {

@@ -118,9 +118,9 @@ function verdictOf(condition: ModuleAction["changedWhen"]): Verdict {
   return condition ? Verdict.ALWAYS : Verdict.NEVER;
 }
 
-/** An agent removes dependent packages unless told otherwise, and 0.4.0 refuses the parameter. */
-function withConsent({ allow_remove, ...rest }: ValueMap, action: ModuleAction): ValueMap {
-  return allow_remove ?? !action.protectsDependents ? rest : { ...rest, allow_remove: false };
+/** Always explicit, because agents up to 0.6.0 remove dependent packages by default. */
+function withConsent(params: ValueMap, action: ModuleAction): ValueMap {
+  return { ...params, allow_remove: params["allow_remove"] ?? !action.protectsDependents };
 }
 
 function withSource({ source, ...rest }: ValueMap, action: ModuleAction): ValueMap {

@@ -137,7 +137,7 @@ Deno.test("a mode that has lost its leading zero does not reach an Ansible modul
   strictEqual(refusalOf(chmod("soulprint.self.traits.bits"), { hosts }), "");
 });
 
-Deno.test("only a protected removal has the parameter that older agents refuse", () => {
+Deno.test("a removal tells agents of any version to keep dependent packages, unless the task allows it", () => {
   const files = scenario(
     ["", "allow_remove: true", "allow_remove: false"].map((consent) =>
       `{module: core.pkg.absent, params: {name: a, ${consent}}}`
@@ -147,6 +147,6 @@ Deno.test("only a protected removal has the parameter that older agents refuse",
     play({ ...files, "service.yml": `${files["service.yml"]}\n${line}` }).params.map((each) =>
       each?.allow_remove
     );
-  deepStrictEqual(sent(""), [undefined, undefined, false]);
-  deepStrictEqual(sent("protect_dependents: true"), [false, undefined, false]);
+  deepStrictEqual(sent(""), [false, true, false]);
+  deepStrictEqual(sent("protect_dependents: false"), [false, true, false]);
 });

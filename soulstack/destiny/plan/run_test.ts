@@ -41,11 +41,17 @@ Deno.test("S47: Run selects hosts and sends tasks in batches and steps", () => {
       [[noop("x"), noop("y", "on: [none]"), noop("z", "where: 'true'")], "a:x,z b:x,z c:x,z"],
       [[noop("x", "on: [db], run_once: true")], "b:x"],
       [
-        [exec("x", "register: r"), noop("y", "where: register.r.stdout != 'b'")],
+        [
+          exec("x", "failed_when: false, register: r"),
+          noop("y", "where: register.r.stdout != 'b'"),
+        ],
         "a:x b:x c:x | a:y c:y",
       ],
       [
-        [exec("x", "register: r, on: [db]"), noop("y", "on: [db], when: register.r.stdout == 'c'")],
+        [
+          exec("x", "failed_when: false, register: r, on: [db]"),
+          noop("y", "on: [db], when: register.r.stdout == 'c'"),
+        ],
         "b:x c:x | c:y",
       ],
       [[noop("x", "serial: 34%"), noop("y")], "a:x b:x | c:x | a:y b:y c:y"],
@@ -60,11 +66,15 @@ Deno.test("S47: Run selects hosts and sends tasks in batches and steps", () => {
         "(keeper):change | a:y",
       ],
       [[
-        exec("x", "register: r, on: [db]"),
+        exec("x", "failed_when: false, register: r, on: [db]"),
         noop("y", "run_once: true, loop: {items: '${ register.r }'}"),
       ], "b:x c:x | a:y,y"],
       [
-        [exec("x", "register: r"), "assert: {that: [size(register.r) == 2]}", noop("y")],
+        [
+          exec("x", "failed_when: false, register: r"),
+          "assert: {that: [size(register.r) == 2]}",
+          noop("y"),
+        ],
         "a:x b:x c:x",
       ],
     ] as const
@@ -78,7 +88,11 @@ Deno.test("Run evaluates results, and ends a step only where a result is needed"
       [[noop("change", "register: r"), after], "a:change,y; changed ok; commit"],
       [[noop("x", "register: r"), after], "a:x,y; ok skipped; commit"],
       [
-        [exec("x", "register: r, changed_when: register.self.exit_code == 1"), noop("z"), after],
+        [
+          exec("x", "register: r, failed_when: false, changed_when: register.self.exit_code == 1"),
+          noop("z"),
+          after,
+        ],
         "a:x,z | a:y; changed ok ok; commit",
       ],
       [
@@ -117,7 +131,11 @@ Deno.test("Run evaluates results, and ends a step only where a result is needed"
         `{onchanges: [s], block: [${after}]}`,
       ], "a:x,change; ok changed skipped; commit"],
       [
-        [exec("x", "register: r"), noop("y", "", "a: '${ register.r.stderr }'"), noop("z")],
+        [
+          exec("x", "register: r, failed_when: false"),
+          noop("y", "", "a: '${ register.r.stderr }'"),
+          noop("z"),
+        ],
         "a:x; ok failed skipped; lock",
       ],
     ] as const
@@ -177,7 +195,10 @@ Deno.test("S44 S51: Run gives tasks their loops, vars, includes and covenant", (
 
 Deno.test("Run isolates each application of a destiny, and passes its output to later tasks", () => {
   const destiny = part([
-    exec("change", "register: r, when: input.n > 1, output: {said: '${ register.self.stdout }'}"),
+    exec(
+      "change",
+      "failed_when: false, when: input.n > 1, output: {said: '${ register.self.stdout }'}",
+    ),
   ], "input: {n: {type: integer, max: 2}}\noutput: {said: {type: string, default: none}}");
   const apply = (name: string, n: number) =>
     `{register: ${name}, apply: {destiny: part, input: {n: '\${ ${n} }'}}}`;
@@ -348,14 +369,6 @@ Deno.test("Run sends a host only its own secret, and masks secrets in every enco
     ),
     /fails on the value of a secret$/,
   );
-});
-
-Deno.test("Run shows the error output of a command whose exit code is not checked", () => {
-  const { reports } = play(scenario([exec("x"), exec("y", "failed_when: false")]), {
-    answer: () => ({ registerData: { exit_code: 1, stderr: "disk full\n" } }),
-  });
-  match(reports[0]?.notes.join() ?? "", /^disk full,warning: .*failed_when/);
-  deepStrictEqual(reports[1]?.notes, []);
 });
 
 Deno.test("Run refuses a secret that has no value", () => {

@@ -18,7 +18,7 @@ import { MAX_TASKS } from "../source/tasks.ts";
 import { fieldOf, mapOf, textsOf } from "../value.ts";
 import { identifyValues, type Identity } from "./fingerprint.ts";
 import { chainBelow, chainOf, type Entry } from "./outline.ts";
-import { lazyCells, type Plan, vaultScopeOf, withFileVars } from "./plan.ts";
+import { lazyCells, type Plan, resolveVaultScope, withFileVars } from "./plan.ts";
 import { Results } from "./results.ts";
 
 /** One execution of a task: the only one, or the iteration for one loop item. */
@@ -292,7 +292,7 @@ export class View {
       };
       // The default scope of a destiny must not widen the scope of the service.
       const name = String(fieldOf(valueIn(scope, "incarnation"), "name"));
-      const own = action.destiny.vaultScope ? vaultScopeOf(action.destiny, name) : [];
+      const own = resolveVaultScope(action.destiny.vaultScope ?? [], name);
       const vaultScope = [...scope.vaultScope ?? [], ...own];
       scope = withFileVars(action.destiny, { ...scope, values, vaultScope });
     }

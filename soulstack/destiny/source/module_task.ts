@@ -10,6 +10,7 @@ import { join } from "node:path/posix";
 import type { Node } from "../document/node.ts";
 import { type Cell, type Cells, readCell, readCells } from "../expression/cell.ts";
 import { type ExpressionContext, IMPURE, readExpression } from "../expression/expression.ts";
+import type { Read } from "../expression/parse.ts";
 import { findPattern } from "../expression/pattern.ts";
 import { type Findings, sourceError, suggest } from "../finding.ts";
 import { memoize } from "../memoize.ts";
@@ -20,7 +21,7 @@ import type { ModuleState } from "../modules/module_state.ts";
 import { checkParams } from "../modules/params.ts";
 import { checkModuleCall, readRoleCall } from "./ansible_calls.ts";
 import { findCopiedSource } from "./copied_files.ts";
-import { resultWith } from "./registers.ts";
+import { listExitCodeReads, resultWith } from "./registers.ts";
 import type { ModuleAction, TaskListContext } from "./task.ts";
 
 /** The module state that renders a template. */
@@ -114,6 +115,10 @@ export function readModuleAction(
   };
   const retry = node.get("retry");
   const count = retry?.get("count")?.value;
+  const reads: Read[] = [];
+  const until = readExpression(retry?.get("until"), { ...after, reads, without: IMPURE });
+  const output = readOutput(node.get("output"), { ...after, reads }, unit);
+  for (const read of reads) setting.reads?.push(read);
   return {
     kind: "module",
     module,
@@ -125,17 +130,36 @@ export function readModuleAction(
     findRole: module === ROLE ? readRoleCall(params, node, unit) : undefined,
     changedWhen: verdict("changed_when"),
     failedWhen: verdict("failed_when"),
-    failsOnExitCode: unit.manifest?.get("fail_on_exit_code")?.value === true &&
-      state?.result.includes("exit_code") === true &&
-      !node.get("failed_when") && !retry?.get("until"),
-    protectsDependents: unit.manifest?.get("protect_dependents")?.value === true,
+    ...readRules(node, state, reads, unit),
     octalLiterals: unit.sources.octalLiterals,
-    until: readExpression(retry?.get("until"), { ...after, without: IMPURE }),
+    until,
     attempts: typeof count === "bigint" ? Number(count) : 1,
     delayMs: readDuration(retry?.get("delay"), 0, findings) ?? DEFAULT_RETRY_DELAY_MS,
     timeoutMs: readDuration(node.get("timeout"), 1, findings),
     isUnlogged: node.get("no_log")?.value === true,
-    output: readOutput(node.get("output"), after, unit),
+    output,
+  };
+}
+
+/** `reads` are those of the task's own `until` and `output`. */
+function readRules(
+  node: Node,
+  state: ModuleState | undefined,
+  reads: readonly Read[],
+  { manifest, registers }: TaskListContext,
+): Pick<ModuleAction, "failsOnExitCode" | "protectsDependents" | "declared"> {
+  const isUnjudged = state?.result.includes("exit_code") === true && !node.get("failed_when");
+  const isUnread = isUnjudged && !listExitCodeReads(reads).includes("self");
+  const declared = {
+    failsOnExitCode: manifest?.get("fail_on_exit_code")?.value === true && isUnjudged &&
+      !node.get("retry")?.get("until"),
+    protectsDependents: manifest?.get("protect_dependents")?.value === true,
+  };
+  return {
+    failsOnExitCode: () =>
+      declared.failsOnExitCode || isUnread && !registers.isProbe(node.get("register")?.text),
+    protectsDependents: true,
+    declared,
   };
 }
 

@@ -26,11 +26,24 @@ export function resultWith(fields: readonly string[] | undefined): KnownNames {
   };
 }
 
+/** Returns the registers, also `self`, whose exit code the expressions of one task read. */
+export function listExitCodeReads(reads: readonly Read[]): string[] {
+  const isRegister = ({ path }: Read) => path[0] === "register" || path[0] === "registers";
+  // A whole result can reach the reader through a macro, an index, a variable or a loop item.
+  const isReadIndirectly = reads.some((read) =>
+    read.computedKeys?.has("exit_code") || !isRegister(read) && read.path.includes("exit_code")
+  );
+  return reads.filter(isRegister).flatMap(({ path: [, name, ...keys] }) =>
+    name && (keys.includes("exit_code") || keys.length === 0 && isReadIndirectly) ? name : []
+  );
+}
+
 /** The registers of one scenario or destiny. */
 export class Registers {
   readonly #own = new Map<string, KnownNames>();
   readonly #bySid = new Map<string, KnownNames>();
   readonly #addresses = new Map<string, Node>();
+  readonly #probes = new Set<string>();
   readonly #findings: Findings;
 
   /** `register`: the results of one host. */
@@ -109,6 +122,16 @@ export class Registers {
       );
       return [];
     });
+  }
+
+  /** Records whose exit codes these expressions read. */
+  recordProbes(reads: readonly Read[]): void {
+    for (const name of listExitCodeReads(reads)) this.#probes.add(name);
+  }
+
+  /** Whether an expression reads this register's exit code. Known when all tasks are parsed. */
+  isProbe(name: string | undefined): boolean {
+    return name !== undefined && name !== "self" && this.#probes.has(name);
   }
 
   /** Returns the registers that expressions read. A computed name counts as all registers. */

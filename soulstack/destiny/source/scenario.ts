@@ -73,7 +73,7 @@ export function readScenario(name: string, service: ServiceContext): Scenario | 
     input: inputNames,
     vars: known,
     essence: { isOfMembers: variesByHost(service.essence) },
-    state: {},
+    state: { isFromInput: true },
     incarnation: INCARNATION,
     compute: { keys: computed },
     soulprint: soulprintWith("hosts"),
@@ -101,20 +101,14 @@ export function readScenario(name: string, service: ServiceContext): Scenario | 
     templateFolders: [folder, service.folder],
   });
   checkHostSelection(tasks, findings);
+  const ofState = { findings, names, reads: [] };
   const stateChanges = parts.flatMap((part) =>
-    readStateChanges(
-      part.get("state_changes"),
-      { findings, names, reads: seen.reads },
-      registers,
-      service.schema,
-    )
+    readStateChanges(part.get("state_changes"), ofState, registers, service.schema)
   );
+  registers.recordProbes(ofState.reads);
   // An input field from `covenant.yml` may be used only by another scenario.
-  checkChoices(
-    new Map([...input].filter(([key]) => node.get("input")?.get(key))),
-    seen.reads,
-    findings,
-  );
+  const ownInput = new Map([...input].filter(([key]) => node.get("input")?.get(key)));
+  checkChoices(ownInput, [...seen.reads, ...ofState.reads], findings);
   const place = node.get("input")?.keyPlace ?? node.place;
   return {
     name,

@@ -92,8 +92,14 @@ const items: Shape = {
 const as = text("the name of each item", IDENTIFIER);
 const value: Shape = { about: "the value" };
 const tag = text("a tag", form(/^\w[\w.:-]*$/, 'a tag such as "config"; write several as [a, b]'));
-const failOnExitCode = flag("a non-zero exit code fails a command without failed_when");
-const protectDependents = flag("removing a package that others depend on needs allow_remove");
+const failOnExitCode: Shape = {
+  ...flag("a non-zero exit code also fails a command whose code a later expression reads"),
+  inertIfFalse: 'to accept the exit code of a command, give it "failed_when"',
+};
+const protectDependents: Shape = {
+  ...flag("always in effect: removing a package that others depend on needs allow_remove"),
+  inertIfFalse: 'to remove dependent packages, give the task "allow_remove"',
+};
 const ansibleCollections = list(
   "the Ansible collections whose modules tasks use, besides ansible.builtin",
   text(

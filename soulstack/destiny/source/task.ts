@@ -35,10 +35,12 @@ export interface ModuleAction {
   readonly findRole: ((name: string) => PackedRole) | undefined;
   readonly changedWhen: Expression | boolean | undefined;
   readonly failedWhen: Expression | boolean | undefined;
-  /** Whether a non-zero exit code fails the task, as the manifest asks. */
-  readonly failsOnExitCode: boolean;
-  /** Whether the manifest makes `allow_remove` of `core.pkg.absent` false by default. */
+  /** Whether a non-zero exit code fails the task. It depends on the tasks that follow. */
+  readonly failsOnExitCode: () => boolean;
+  /** Whether `allow_remove` of `core.pkg.absent` is false by default. */
   readonly protectsDependents: boolean;
+  /** What the manifest asks for, which is all that 0.6.0 and earlier enforced. */
+  readonly declared: { readonly failsOnExitCode: boolean; readonly protectsDependents: boolean };
   /** Those of all sources, from any of which a mode can come. */
   readonly octalLiterals: readonly OctalLiteral[];
   readonly until: Expression | undefined;
@@ -52,7 +54,11 @@ export interface ModuleAction {
 /** The action of a task. An include is represented as a block. */
 export type Action =
   | ModuleAction
-  | { readonly kind: "block"; readonly tasks: readonly Task[]; readonly always?: readonly Task[] }
+  | {
+    readonly kind: "block";
+    readonly tasks: readonly Task[];
+    readonly always?: readonly Task[] | undefined;
+  }
   | {
     readonly kind: "apply";
     readonly name: string;

@@ -33,6 +33,8 @@ interface Level extends InheritedSettings {
   readonly names: Names;
   /** The file of each enclosing task list, the outermost first. */
   readonly way: readonly string[];
+  /** Whether the tasks are under `always` or `onfail`, and so run after a failure. */
+  readonly followsFailure: boolean;
 }
 
 /** Reads the tasks of a scenario or a destiny. */
@@ -41,6 +43,7 @@ export function readTasks(list: Node | undefined, names: Names, unit: TaskListCo
     unit,
     names,
     way: [],
+    followsFailure: false,
     isSerial: false,
     runsOnce: false,
     isOnKeeper: false,
@@ -98,7 +101,10 @@ function readTask(node: Node, kind: TaskKind, level: Level): Task {
       'The "when" of an include cannot read "register" or "soulprint": put it on a block around the include',
     );
   }
-  const action = readAction(node, kind, inside, { ...level, names: inside.names });
+  const followsFailure = level.followsFailure || head.onfail.length > 0;
+  const action = readAction(node, kind, inside, { ...level, names: inside.names, followsFailure });
+  // A task that reports the exit code of a failed command does not accept that failure.
+  if (!followsFailure) registers.recordProbes(reads);
   const state = action.kind === "module" ? action.state : undefined;
   if (
     (state !== undefined || action.kind === "apply") && (state?.onKeeper ?? false) !== isOnKeeper &&
@@ -263,7 +269,11 @@ function readAction(node: Node, kind: TaskKind, setting: ExpressionContext, leve
     case "module":
       return readModuleAction(node, setting, level.unit);
     case "block":
-      return { kind, tasks: readList(body, level), always: readList(node.get("always"), level) };
+      return {
+        kind,
+        tasks: readList(body, level),
+        always: readList(node.get("always"), { ...level, followsFailure: true }),
+      };
     case "include":
       return { kind: "block", tasks: readList(findIncluded(body, level), level) };
     case "apply":

@@ -30,8 +30,8 @@ export const TIMINGS = section({
   drain: duration("5m", "How long a stopping Keeper waits for the tasks that it runs over SSH."),
   token_ttl: duration("24h", "Lifetime of a bootstrap token."),
   seed_ttl: duration(
-    "7d",
-    "Lifetime of an agent's certificate, which is renewed halfway. The set-up writes 30d.",
+    "30d",
+    "Lifetime of an agent's certificate, which is renewed halfway.",
   ),
 });
 

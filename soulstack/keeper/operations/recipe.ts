@@ -34,7 +34,9 @@ export const RECIPE = z.object({
   skip_tags: TAGS,
   require_alive: z.boolean().optional().describe("Skips offline hosts instead of failing."),
   batch: AMOUNT.optional().describe("A batch starts when the previous batch has ended."),
-  max_failures: AMOUNT.optional().describe("Starts no more targets once this many have failed."),
+  max_failures: AMOUNT.optional().describe(
+    "Starts no more targets once this many have failed. With batches, the default is 1.",
+  ),
   concurrency: z.int().min(1).max(500).optional().describe(`Default ${DEFAULT_CONCURRENCY}.`),
   inter_batch_interval_ms: z.int().min(0).max(86_400_000).optional(),
 });
@@ -45,7 +47,7 @@ export const ALIASES = z.object({
   batch_percent: z.int().min(1).max(100),
   batch_mode: z.enum(["barrier", "window"]).describe('"window" means no batches.'),
   fail_threshold: z.int().min(1).max(999_999),
-  on_failure: z.enum(["abort", "continue"]).describe('"abort" means a max_failures of 1.'),
+  on_failure: z.enum(["abort", "continue"]).describe("Means a max_failures of 1, or of 100%."),
 }).partial();
 
 type Amounts = Partial<Record<"batch" | "max_failures", string | null | undefined>>;
@@ -70,7 +72,7 @@ export function resolveAliases<T extends Amounts & z.output<typeof ALIASES>>(giv
     batch_mode === "window" ? null : undefined,
   );
   const limit = oneOf("max_failures", rest.max_failures, fail_threshold?.toString());
-  const implied = on_failure && (on_failure === "abort" ? "1" : null);
+  const implied = on_failure && (on_failure === "abort" ? "1" : "100%");
   return { ...rest, batch, max_failures: limit === undefined ? implied : limit };
 }
 

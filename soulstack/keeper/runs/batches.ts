@@ -11,13 +11,13 @@ export function countOf(amount: string, total: number): number {
   return amount.endsWith("%") ? Math.ceil(total * number / 100) : number;
 }
 
-/** By default, a scenario stops at its first failure and a push never stops. */
+/** By default, a run in batches stops at its first failure. */
 export function batchesOf(
   { batch, max_failures }: Selection,
   hosts: number,
-  isPush: boolean,
+  defaultLimit = 1,
 ): RunSpec["batches"] {
   if (batch === undefined || hosts === 0) return undefined;
-  const limit = max_failures ? countOf(max_failures, hosts) : isPush ? Infinity : 1;
+  const limit = max_failures ? countOf(max_failures, hosts) : defaultLimit;
   return { size: countOf(batch, hosts), maxFailures: limit - 1 };
 }

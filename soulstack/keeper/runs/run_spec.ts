@@ -39,6 +39,8 @@ export interface StoredRunSpec {
   readonly offline?: readonly string[];
   /** The journal at the start. Absent in a run that 0.3.0 or earlier has stored. */
   readonly pending?: readonly JournalRow[];
+  /** Absent in a run that 0.6.0 or earlier has stored, which keeps the defaults of that release. */
+  readonly stopsAtFailures?: true;
   /** The journal entries that the operator closes. */
   readonly closes?: readonly string[] | undefined;
   readonly input: JsonObject;
@@ -71,7 +73,9 @@ export async function loadRunSpec(
   const { pin, operation, errand, selection, omitted = [], input, hosts, isDry, nowMs } = order;
   const valueOf = (json: JsonObject) => mapOf(fromJson(json));
   const tags = parseTags(selection?.tags, selection?.skip_tags);
-  const batches = batchesOf(selection ?? {}, hosts.length - omitted.length, !operation);
+  const hasEarlierRules = !order.stopsAtFailures;
+  const limit = !operation && (hasEarlierRules || isDry) ? Infinity : 1;
+  const batches = batchesOf(selection ?? {}, hosts.length - omitted.length, limit);
   const what = errand
     ? destinyOf(errand)
     : operation === undefined
@@ -97,6 +101,7 @@ export async function loadRunSpec(
         journal: entriesOf(order.pending ?? []),
         closes: order.closes,
         isUnordered: order.pending === undefined,
+        hasEarlierRules,
         input: valueOf(errand ? { params: errand.params } : input),
         hosts: membersOf(fromJson(hosts)),
         areHostsApart: isDry || operation === undefined || (batches?.maxFailures ?? 0) > 0,

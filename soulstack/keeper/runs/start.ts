@@ -99,7 +99,7 @@ export async function startRun(
   const { secrets, pinned } = await validateStoredRunSpec(
     fleet,
     actor,
-    { ...order, pending: [] },
+    { ...order, pending: [], stopsAtFailures: true },
     hosts.some(({ facts }) => facts === null),
   );
   const [run, { seal }] = [newUlid(), fleet];
@@ -114,7 +114,7 @@ export async function startRun(
       operation?.scenario ?? errand?.module ?? ""
     },
         ${pin.ref}, ${pin.commit}, ${isDry}, ${jsonb(sql, maskedCopy(input, secrets))},
-        ${seal.closeJson(`${run} order`, { ...order, pending })}, ${
+        ${seal.closeJson(`${run} order`, { ...order, pending, stopsAtFailures: true })}, ${
       seal.closeJson(`${run} secrets`, pinned.values)
     },
         ${actor.aid}, 'starting', ${jsonb(sql, { ...options, selection, inheritsFrom })})`;

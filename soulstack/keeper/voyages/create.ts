@@ -22,6 +22,15 @@ export function batchSizeOf({ batch }: Recipe, total: number): number {
   return Math.min(total, countOf(batch ?? "100%", total));
 }
 
+/** A job in batches stops at its first failure, unless it changes nothing. */
+export function failureLimitOf(
+  { batch, max_failures, kind, dry_run }: Recipe,
+  total: number,
+): number | null {
+  if (max_failures) return countOf(max_failures, total);
+  return batch === undefined || kind === "drift" || dry_run ? null : 1;
+}
+
 /** Returns the ID of the voyage. Call it in a transaction. */
 export async function insertVoyage(
   sql: Queries,
@@ -37,7 +46,7 @@ export async function insertVoyage(
     seal.closeJson(`${id} input`, input)
   },
       ${pin && jsonb(sql, pin)}, ${total}, ${batchSizeOf(recipe, total)},
-      ${recipe.max_failures ? countOf(recipe.max_failures, total) : null},
+      ${failureLimitOf(recipe, total)},
       ${scheduleAt ? "scheduled" : "pending"}, ${
     scheduleAt ?? null
   }::text::timestamptz, ${actor.aid})`;

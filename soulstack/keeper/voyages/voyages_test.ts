@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
+import { failureLimitOf } from "./create.ts";
 import { nextStep, type Progress } from "./next_step.ts";
 import { nextDue } from "./timing.ts";
 
@@ -51,4 +52,18 @@ Deno.test("nextDue() counts intervals from the last due time and passes over mis
   assert.deepEqual(nextDue(hourly, at("01:10"), at("07:30")), at("08:10"));
   const cron = { ...hourly, schedule_kind: "cron", cron_expr: "0 * * * *" } as const;
   assert.deepEqual(nextDue(cron, at("01:00"), at("01:00")), at("02:00"));
+});
+
+Deno.test("a job in batches stops at its first failure, unless it only checks or sets a limit", () => {
+  const job = { kind: "command", target: { all: true }, batch: "2" } as const;
+  const changes = [{}, { max_failures: "100%" }, { batch: undefined }, { dry_run: true }, {
+    kind: "drift",
+  }] as const;
+  assert.deepEqual(changes.map((change) => failureLimitOf({ ...job, ...change }, 8)), [
+    1,
+    8,
+    null,
+    null,
+    null,
+  ]);
 });

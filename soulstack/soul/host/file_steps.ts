@@ -132,8 +132,9 @@ export function findLinkTarget(host: Host, path: string): string | undefined {
   return Deno.readLinkSync(resolveParentPath(path));
 }
 
-/** Narrows the default mode of a file that replaces a link to a private file. */
+/** Narrows the default mode of a file with a secret, or that replaces a link to a private file. */
 export function modeForNewFile(host: Host, path: string, mode = FILE_MODE): number {
+  if (host.hasSecret) return mode & 0o700;
   if (findLinkTarget(host, path) === undefined) return mode;
   const target = findOnDisk(realPathOf(path));
   return target?.kind === "file" ? mode & (target.mode | 0o700) : mode;
@@ -186,6 +187,11 @@ export async function fileSteps(
 ): Promise<Step[]> {
   const content = typeof given === "string" ? new TextEncoder().encode(given) : given;
   const now = findFile(host, path);
+  if (host.hasSecret && wanted.mode === undefined && now && now.mode & 0o004) {
+    host.warnings.add(
+      `The task has a secret, and every user can read "${path}": set a mode to change or confirm that`,
+    );
+  }
   if (now && await hasContent(now, content)) return attributeSteps(host, path, now, wanted);
   const { uid = now?.uid, gid = now?.gid } = wanted;
   // Like chown, clear setuid and setgid when the owner or group changes, unless a mode is given.

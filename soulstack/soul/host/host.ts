@@ -34,6 +34,8 @@ export class RunMemory {
 export interface Host {
   readonly os: OsFacts;
   readonly isDryRun: boolean;
+  /** Whether the task has a secret or `no_log`, so that the files that it creates are private. */
+  readonly hasSecret?: boolean;
   /** Whether the agent is a permanent one, which outlives the run. */
   readonly isDaemon?: boolean | undefined;
   /** The configured folder for downloaded plug-ins. */

@@ -10,6 +10,7 @@ import {
   attributeSteps,
   FILE_MODE,
   fileSteps,
+  findFile,
   linkSteps,
   newDirectoryStep,
   parseMode,
@@ -70,7 +71,11 @@ export async function treeSteps(host: Host, tree: Tree, wanted: Attributes): Pro
   const base = file_mode === undefined ? FILE_MODE : parseMode(file_mode);
   for (const name of Object.keys(files).sort()) {
     host.signal.throwIfAborted();
-    const attributes = { ...wanted, mode: modeOf(base, executables.has(name)) };
+    const usual = modeOf(base, executables.has(name));
+    const mode = host.hasSecret && file_mode === undefined
+      ? findFile(host, join(path, name))?.mode ?? usual & 0o700
+      : usual;
+    const attributes = { ...wanted, mode };
     const text = files[name] ?? "";
     const content = Object.hasOwn(streams, name) ? parseStream(text) : Uint8Array.fromBase64(text);
     steps.push(

@@ -4,7 +4,7 @@
 
 import { getAccountId } from "../host/accounts.ts";
 import { failure } from "../host/failure.ts";
-import { directorySteps, fileRemovalSteps, fileSteps } from "../host/file_steps.ts";
+import { directorySteps, fileRemovalSteps, fileSteps, modeForNewFile } from "../host/file_steps.ts";
 import type { Module } from "../host/plan.ts";
 import { findProgram } from "../host/programs.ts";
 
@@ -29,7 +29,7 @@ export const cronModule: Module<"cron"> = {
       host.warnings.add(`Nothing reads ${DIRECTORY} on this host yet: install cron or cronie`);
     }
     // cron also ignores a file that is writable by anyone except root.
-    const mode = (host.files.find(path)?.mode ?? 0o644) & 0o644;
+    const mode = (host.files.find(path)?.mode ?? modeForNewFile(host, path)) & 0o644;
     const file = await fileSteps(host, path, `${schedule.trim()} ${user} ${escaped}\n`, {
       mode,
       uid: 0,

@@ -247,3 +247,28 @@ Deno.test("core.file.read returns text and bytes, up to its limit", async () => 
   await refuse(host, read("large"), /limit is 1 MiB/);
   await refuse(host, read("none"), /file_missing/);
 });
+
+Deno.test("a new file with a secret is private unless its task names a mode, and an old one keeps its mode", async () => {
+  using host = openFolder();
+  const secret = { noDiff: true };
+  const writers = (name: string, more = {}) => [
+    task("file.present", { path: host.at(`${name}1`), content: "key", ...more }, secret),
+    task("line.present", { path: host.at(`${name}2`), line: "key", create: true, ...more }, secret),
+    task(
+      "block.present",
+      { path: host.at(`${name}3`), block: "key", create: true, ...more },
+      secret,
+    ),
+  ];
+  const tree = task("directory.present", { path: host.at("d"), files: { a: btoa("key") } }, secret);
+  for (const each of [...writers("new"), ...writers("named", { mode: "0644" }), tree]) {
+    strictEqual((await converge(host, each)).warnings.join(), "");
+  }
+  await host.sh("touch old1 old2 old3");
+  for (const each of writers("old")) {
+    match((await converge(host, each)).warnings.join(), /every user can read/);
+  }
+  const modesOf = (...names: string[]) => names.map((name) => findOnDisk(host.at(name))?.mode);
+  deepStrictEqual(modesOf("new1", "new2", "new3", "d/a"), Array(4).fill(0o600));
+  deepStrictEqual(modesOf("named1", "named2", "named3", "old1", "old2"), Array(5).fill(0o644));
+});

@@ -321,7 +321,7 @@ export const pkgModule: Module<"pkg"> = {
     return await planUpgrade(host, tool);
   },
 
-  async "core.pkg.absent"({ name: asked, allow_remove = true }, host) {
+  async "core.pkg.absent"({ name: asked, allow_remove }, host) {
     const tool = getPackageTool(host);
     const found: Package[] = [];
     for (const name of new Set(asked)) {

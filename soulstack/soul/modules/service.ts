@@ -108,8 +108,8 @@ async function planUnit(
     checkUptime(host, {
       name,
       minUptime,
-      // Released scripts may restart a service that only a later task makes work.
-      isRequired: run === "start" || minUptime !== undefined,
+      // A restart is also the way to run a one-shot service.
+      mayExit: run === "restart" && minUptime === undefined,
       known: steps.length === 0 ? unit.process : undefined,
     });
   // A restart or reload has no `subject`, because it is not a state that planning again could verify.

@@ -17,8 +17,8 @@ import { checkFailureIsReal, type Host } from "../host/host.ts";
 export interface UptimeCheck {
   readonly name: string;
   readonly minUptime: string | undefined;
-  /** Whether a service that does not stay up fails the task. Otherwise the task warns. */
-  readonly isRequired: boolean;
+  /** Whether the service may end without an error. */
+  readonly mayExit: boolean;
   /** The state of the process, unless the task has changed it since. */
   readonly known: UnitProcess | undefined;
 }
@@ -32,7 +32,7 @@ function describe(name: string, { verdict, restarts }: Stability): string {
 
 export async function checkUptime(
   host: Host,
-  { name, minUptime, isRequired, known }: UptimeCheck,
+  { name, minUptime, mayExit, known }: UptimeCheck,
 ): Promise<void> {
   const minUptimeMs = minUptime === undefined ? undefined : parseDurationMs(minUptime);
   if (minUptimeMs === 0) return;
@@ -41,14 +41,12 @@ export async function checkUptime(
     clock: systemClock,
     signal: host.signal,
     minUptimeMs,
-    recoveryMs: isRequired ? RECOVERY_MS : 0,
+    recoveryMs: RECOVERY_MS,
   });
   const { verdict } = stability;
-  // A restart is also the way to run a one-shot service.
-  const isFinishedJob = verdict === "exited" && !isRequired;
-  if (verdict === "stable" || isFinishedJob) return;
+  if (verdict === "stable" || verdict === "exited" && mayExit) return;
   const fault = describe(name, stability);
-  if (verdict === "recovered" || !isRequired) {
+  if (verdict === "recovered") {
     return void host.warnings.add(`${fault}: see "journalctl -u ${name}"`);
   }
   checkFailureIsReal(host, fault);

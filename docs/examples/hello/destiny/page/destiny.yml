@@ -1,7 +1,5 @@
 name: page
 description: One page, and its line in the map of the site
-fail_on_exit_code: true
-protect_dependents: true
 input:
   folder: { type: string, required: true }
   name: { type: string, required: true, pattern: "[a-z0-9-]+" }
