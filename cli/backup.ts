@@ -4,6 +4,7 @@
 
 import { Command } from "commander";
 import { CodedError } from "../lib/base/errors.ts";
+import { readKeyFile } from "../lib/base/text_file.ts";
 
 interface OpenOptions {
   readonly identity: string;
@@ -44,7 +45,7 @@ async function generateKey(): Promise<void> {
 }
 
 async function open(path: string, { identity, output }: OpenOptions): Promise<void> {
-  const identities = (await Deno.readTextFile(identity)).match(/AGE-SECRET-KEY-[\w-]+/g);
+  const identities = readKeyFile(identity).match(/AGE-SECRET-KEY-[\w-]+/g);
   if (identities === null) {
     throw new CodedError(
       "invalidArgument",

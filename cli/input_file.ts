@@ -8,7 +8,7 @@
 
 import { Buffer } from "node:buffer";
 import { CodedError } from "../lib/base/errors.ts";
-import { decodeText } from "../lib/lang/text_encoding.ts";
+import { decodeText } from "../lib/base/text_encoding.ts";
 import { MAX_YAML_BYTES } from "../lib/lang/yaml/expansion.ts";
 import { usageError } from "./usage.ts";
 

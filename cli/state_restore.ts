@@ -6,6 +6,7 @@ import { existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import type { DecryptionKey } from "../adapters/backups/format.ts";
 import { CodedError } from "../lib/base/errors.ts";
+import { readKeyFile } from "../lib/base/text_file.ts";
 import type { StateFiles } from "../lib/cosi/store/backup/back_up.ts";
 import type { KeyAccess } from "../lib/cosi/store/backup/check_state.ts";
 import type { Config } from "../server/config/parse_config.ts";
@@ -78,7 +79,7 @@ async function localKeys({ state }: Config, configPath: string): Promise<StateKe
   const { current, previous } = readStateKeys(state.key, {
     env: (name) =>
       Deno.env.get(name) ?? (name === "CREDENTIALS_DIRECTORY" ? dirname(configPath) : undefined),
-    readFile: (path) => Deno.readTextFileSync(path),
+    readFile: readKeyFile,
   });
   if (current === undefined) {
     throw new CodedError("invalidArgument", `Cannot restore: "${configPath}" has no state.key`);

@@ -10,7 +10,7 @@
  * @module
  */
 
-import { decodeLeniently } from "../lib/lang/text_encoding.ts";
+import { decodeLeniently } from "../lib/base/text_encoding.ts";
 import { HOST } from "./platform.ts";
 import type { Terminal, TerminalAccess } from "./terminal_access.ts";
 import { bindUnixTerminal } from "./terminal_unix.ts";

@@ -5,6 +5,7 @@
 import { join } from "node:path";
 import { CodedError } from "../../lib/base/errors.ts";
 import { Secret } from "../../lib/base/redact.ts";
+import { readTextFile } from "../../lib/base/text_file.ts";
 
 /** The values of `auth` by host. Credential helpers are not run. */
 export function readDockerCredentials(): Map<string, Secret> {
@@ -12,7 +13,7 @@ export function readDockerCredentials(): Map<string, Secret> {
   const path = join(directory, "config.json");
   let auths: Record<string, { readonly auth?: unknown } | null>;
   try {
-    auths = JSON.parse(Deno.readTextFileSync(path)).auths ?? {};
+    auths = JSON.parse(readTextFile(path)).auths ?? {};
   } catch (error) {
     if (error instanceof Deno.errors.NotFound) return new Map();
     // The parser's message would quote the file, which contains passwords.

@@ -12,13 +12,13 @@ import type { Subjects } from "./rollout/subjects.ts";
 import type { Signer } from "../../access/signature/signer.ts";
 import { CodedError, codeOf, detailOf } from "../../lib/base/errors.ts";
 import { sh } from "../../lib/base/shell.ts";
+import { readKeyFile } from "../../lib/base/text_file.ts";
 import { createRemoteState } from "../../lib/cosi/remote/client.ts";
 import type { State } from "../../lib/cosi/state/state.ts";
 import { formatHostPort } from "../../lib/lang/host_port.ts";
 import { type Channel, createChannel } from "../../lib/rpc/client.ts";
 import type { ByteStream } from "../../lib/rpc/stream/stream.ts";
 import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
-import { decodeLeniently } from "../../lib/lang/text_encoding.ts";
 import {
   type Endpoint,
   parseEndpoint,
@@ -59,7 +59,7 @@ export async function loginOf(server: string, options: ConnectOptions): Promise<
   const login = findContextOf(server) ?? {};
   const path = options.ca ?? Deno.env.get("BATUTA_CA");
   if (!path || !server.startsWith("https:")) return login;
-  const ca = await Deno.readFile(path).then(decodeLeniently).catch((cause) => {
+  const ca = await Promise.try(readKeyFile, path).catch((cause) => {
     throw new CodedError("notFound", `Cannot read the CA file "${path}"`, { cause });
   });
   return { ...login, ca };

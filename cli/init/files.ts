@@ -5,6 +5,7 @@
 import { lchownSync } from "node:fs";
 import { join } from "node:path";
 import { CodedError } from "../../lib/base/errors.ts";
+import { decodeLeniently } from "../../lib/base/text_encoding.ts";
 import { createRecoveryKey } from "../backup.ts";
 import { renderSchema } from "../schema.ts";
 import { type RecoveryKeys, renderConfig } from "./config_text.ts";
@@ -16,7 +17,7 @@ const PACKAGED_CONFIG = "/usr/share/batuta/batuta.yaml";
 
 function readIfPresent(path: string): string | undefined {
   try {
-    return Deno.readTextFileSync(path);
+    return decodeLeniently(Deno.readFileSync(path));
   } catch (error) {
     if (error instanceof Deno.errors.NotFound) return undefined;
     throw error;
@@ -70,7 +71,7 @@ function createFile(path: string, text: string, mode: number): void {
 /** Searches the text, because `--force` must also replace a configuration that is invalid. */
 function recoveryKeysIn(config: string): RecoveryKeys {
   const text = config.replace(/#.*/g, "");
-  const section = /(?:^|\n|\uFEFF)serverBackup:.*(?:\r?\n(?!\S).*)*/.exec(text)?.[0] ?? "";
+  const section = /(?:^|\n)serverBackup:.*(?:\r?\n(?!\S).*)*/.exec(text)?.[0] ?? "";
   const keysOf = (part: string) => [...new Set(part.match(/\bage1[a-z0-9]{58,}/g))];
   return { etcd: keysOf(text), server: keysOf(section) };
 }

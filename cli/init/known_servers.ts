@@ -2,6 +2,7 @@
 
 /** Remembers the configurations that `init --dir` wrote, so that `serve` finds them. @module */
 
+import { readTextFile } from "../../lib/base/text_file.ts";
 import { inConfigFolder, type Platform } from "../platform.ts";
 import { replacePrivateFile, withFileLock } from "../replace_file.ts";
 
@@ -14,7 +15,7 @@ function findList(platform: Platform): string | undefined {
 export function listKnownServers(platform: Platform): string[] {
   const list = findList(platform);
   if (list === undefined || !platform.exists(list)) return [];
-  return Deno.readTextFileSync(list).split(/\r?\n/).filter((path) =>
+  return readTextFile(list).split(/\r?\n/).filter((path) =>
     path.startsWith("/") && platform.exists(path)
   );
 }

@@ -3,6 +3,7 @@
 /** The one reloader of certificate, key and CA files, for listeners and clients. @module */
 
 import { createPrivateKey, X509Certificate } from "node:crypto";
+import { readKeyFile } from "./text_file.ts";
 import { CodedError } from "./errors.ts";
 import { type Logger, silentLogger } from "./log.ts";
 
@@ -64,7 +65,7 @@ export class CertificateFiles<T> {
 
   #read(): Pem {
     return Object.fromEntries(
-      this.#files.map(([name, path]) => [name, Deno.readTextFileSync(path)]),
+      this.#files.map(([name, path]) => [name, readKeyFile(path)]),
     );
   }
 

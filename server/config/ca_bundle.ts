@@ -6,6 +6,7 @@ import { X509Certificate } from "node:crypto";
 import { CodedError } from "../../lib/base/errors.ts";
 import { trustAuthorities } from "../../lib/base/http_client.ts";
 import { silentLogger } from "../../lib/base/log.ts";
+import { readKeyFile } from "../../lib/base/text_file.ts";
 
 /** Every machine configuration contains the bundle. */
 const MAX_BYTES = 64 << 10;
@@ -20,7 +21,7 @@ export function readCaBundle(path: string, section: "site" | "outbound" = "site"
     new CodedError("invalidArgument", `Cannot read ${section}.caBundle "${path}"${why}`, { cause });
   const certificates = new Set<string>();
   try {
-    const blocks = Deno.readTextFileSync(path).split("-----BEGIN CERTIFICATE-----").slice(1);
+    const blocks = readKeyFile(path).split("-----BEGIN CERTIFICATE-----").slice(1);
     for (const block of blocks) {
       const body = block.split("-----", 1)[0] ?? "";
       const { raw } = new X509Certificate(Uint8Array.fromBase64(body.replace(/\s/g, "")));

@@ -11,6 +11,7 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { dirname } from "node:path";
 import { formatError } from "../../lib/base/errors.ts";
+import { readKeyFile } from "../../lib/base/text_file.ts";
 import { formatHostPort, type HostPort } from "../../lib/lang/host_port.ts";
 import { normalizeKey } from "../../lib/rpc/stream/tls.ts";
 import { apiHostOf, formerApiHostsOf, secureJoinHostsOf } from "./api_url.ts";
@@ -82,7 +83,7 @@ function keyChecks({ state: { key } }: Config, configDirectory: string): Check[]
     readStateKeys(key, {
       env: (name) =>
         Deno.env.get(name) ?? (name === "CREDENTIALS_DIRECTORY" ? configDirectory : undefined),
-      readFile: (path) => Deno.readTextFileSync(path),
+      readFile: readKeyFile,
     });
     if (key.file === undefined || ((Deno.statSync(key.file).mode ?? 0) & 0o007) === 0) return;
     return `all users can access "${key.file}"; set its mode to 0600`;
@@ -124,7 +125,7 @@ function caBundleChecks(config: Config): Check[] {
 }
 
 function readCertificate(path: string): X509Certificate {
-  const text = Deno.readTextFileSync(path);
+  const text = readKeyFile(path);
   const start = text.indexOf("-----BEGIN CERTIFICATE-----");
   if (start < 0) throw new Error(`"${path}" contains no PEM certificate`);
   return new X509Certificate(text.slice(start));
@@ -137,7 +138,7 @@ function checkCertificate(
   nowMs: number,
 ): string | void {
   const leaf = readCertificate(path);
-  if (!leaf.checkPrivateKey(createPrivateKey(normalizeKey(Deno.readTextFileSync(keyPath))))) {
+  if (!leaf.checkPrivateKey(createPrivateKey(normalizeKey(readKeyFile(keyPath))))) {
     return `"${keyPath}" is not the key of certificate "${path}"`;
   }
   const endMs = Date.parse(leaf.validTo);

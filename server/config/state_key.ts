@@ -10,6 +10,7 @@
 import { join } from "node:path";
 import { CodedError } from "../../lib/base/errors.ts";
 import { Secret } from "../../lib/base/redact.ts";
+import { readKeyFile } from "../../lib/base/text_file.ts";
 
 /** Where a key comes from; exactly one source is given. */
 export interface KeySource {
@@ -35,7 +36,7 @@ export interface KeyEnvironment {
 /** The environment of the process. */
 const processKeyEnvironment: KeyEnvironment = {
   env: (name) => Deno.env.get(name),
-  readFile: (path) => Deno.readTextFileSync(path),
+  readFile: readKeyFile,
 };
 
 /**
@@ -66,7 +67,7 @@ function readKey(
     if (text === undefined) throw refuse(`${path}.env`, `variable "${env}" is not set`);
     return decodeKey(`${path}.env`, `variable "${env}"`, text);
   }
-  if (file !== undefined) return readKeyFile(`${path}.file`, `file "${file}"`, file, environment);
+  if (file !== undefined) return loadKey(`${path}.file`, `file "${file}"`, file, environment);
   const name = credential ?? "";
   const directory = environment.env("CREDENTIALS_DIRECTORY");
   if (directory === undefined) {
@@ -76,10 +77,10 @@ function readKey(
     throw refuse(`${path}.credential`, `"${name}" is not a valid credential name`);
   }
   const what = `credential "${name}"`;
-  return readKeyFile(`${path}.credential`, what, join(directory, name), environment);
+  return loadKey(`${path}.credential`, what, join(directory, name), environment);
 }
 
-function readKeyFile(
+function loadKey(
   path: string,
   what: string,
   file: string,

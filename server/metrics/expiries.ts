@@ -3,6 +3,7 @@
 /** Lists the certificates and keys that expire, for metrics and notifications. @module */
 
 import { X509Certificate } from "node:crypto";
+import { readKeyFile } from "../../lib/base/text_file.ts";
 import { expiryOf } from "../../access/accounts/keys.ts";
 import type { Expiry } from "../../controllers/fleet/alerts/server.ts";
 import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
@@ -85,7 +86,7 @@ export function createExpiryReader(
   return () =>
     [
       ...files().map(({ kind, name, path }) => (
-        { kind, name, cluster: "", expiresMs: endOf(() => Deno.readTextFileSync(path)) }
+        { kind, name, cluster: "", expiresMs: endOf(() => readKeyFile(path)) }
       )),
       ...accountExpiries(state),
       defaultTokenExpiry(state),

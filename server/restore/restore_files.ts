@@ -13,6 +13,7 @@ import { identityToRecipient } from "age-encryption";
 import { writeAtomically } from "../../adapters/backups/folder_store.ts";
 import { isSameBytes } from "../../lib/base/bytes.ts";
 import { CodedError, ifExists } from "../../lib/base/errors.ts";
+import { readKeyFile } from "../../lib/base/text_file.ts";
 import { apiDirectoryOf } from "../config/api_url.ts";
 import { CA_FILES, hostFilesOf } from "../config/host_files.ts";
 import type { Config } from "../config/parse_config.ts";
@@ -89,7 +90,7 @@ export function refuseOtherServer({ config, configPath }: Destination): void {
 /** A `batuta init` before the restore leaves a key behind that the owner may take for the real one. */
 export async function warnOfStrayKey({ config, configPath }: Destination): Promise<string[]> {
   const path = join(dirname(configPath), "recovery.key");
-  const text = await Deno.readTextFile(path).catch(() => "");
+  const text = await Promise.try(readKeyFile, path).catch(() => "");
   const own = await Promise.all(
     (text.match(/AGE-SECRET-KEY-[\w-]+/g) ?? []).map((key) =>
       identityToRecipient(key).catch(() => "")

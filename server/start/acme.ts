@@ -18,6 +18,7 @@ import type { Config } from "../config/parse_config.ts";
 import { scrapedGauge } from "../metrics/scraped_gauge.ts";
 import { type Context, inBackground } from "./context.ts";
 import { unlessDiskRefuses } from "../../lib/base/disk.ts";
+import { readKeyFile } from "../../lib/base/text_file.ts";
 
 /** The paths of the certificate and key files. */
 export function acmeFilesOf(config: Config): { certificate: string; key: string } {
@@ -39,7 +40,7 @@ function writeCopy(config: Config, issued: Issued): void {
 }
 
 function readFiles({ certificate, key }: Issued): Issued {
-  return { certificate: Deno.readTextFileSync(certificate), key: Deno.readTextFileSync(key) };
+  return { certificate: readKeyFile(certificate), key: readKeyFile(key) };
 }
 
 /** Replaces a missing or damaged copy with other files, to serve until the state has a better one. */

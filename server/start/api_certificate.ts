@@ -4,6 +4,7 @@
 
 import { validityOf } from "../../lib/base/clock.ts";
 import { CodedError } from "../../lib/base/errors.ts";
+import { readKeyFile } from "../../lib/base/text_file.ts";
 import { parseCaBundle } from "../../lib/rpc/stream/client_certificate.ts";
 import { ensureOwnCertificate } from "../api/own_certificate.ts";
 import { classifyHost } from "../../lib/lang/config/address.ts";
@@ -32,7 +33,7 @@ export async function openApiCertificate(context: Context): Promise<ApiCertifica
   const { config, signal, log, clock } = context;
   const { tls: { certificate, key }, bindAddress } = config.api;
   if (certificate !== undefined && key !== undefined) {
-    return { certificate, key, caPem: await readConfiguredCa(context) };
+    return { certificate, key, caPem: readConfiguredCa(context) };
   }
   const names = [apiHostOf(config), ...formerApiHostsOf(config), bindAddress.host];
   const hosts = [...new Set([...names, "localhost", "127.0.0.1", "::1"])]
@@ -58,16 +59,16 @@ export async function openApiCertificate(context: Context): Promise<ApiCertifica
   inBackground(context, renew());
   if (!config.acme.enabled) return own;
   ensureAcmeFiles(config, own);
-  return { ...acmeFilesOf(config), caPem: await readConfiguredCa(context), builtIn: own };
+  return { ...acmeFilesOf(config), caPem: readConfiguredCa(context), builtIn: own };
 }
 
 /**
  * Reads the certificates of `api.tls.certificateAuthority`, omitting any private key in the file.
  */
-export async function readConfiguredCa({ config }: Context): Promise<string | undefined> {
+export function readConfiguredCa({ config }: Context): string | undefined {
   const path = config.api.tls.certificateAuthority;
   if (path === undefined) return undefined;
-  const authorities = parseCaBundle(await Deno.readTextFile(path));
+  const authorities = parseCaBundle(readKeyFile(path));
   if (authorities.length > 0) return authorities.join("");
   const message = `Cannot use api.tls.certificateAuthority: "${path}" contains no PEM certificate`;
   throw new CodedError("invalidArgument", message);

@@ -112,7 +112,7 @@ export async function openApiPort(context: Context): Promise<ApiPort> {
     port: listener.port,
     url,
     formerUrls,
-    caPem: tls?.caPem ?? await readConfiguredCa(context),
+    caPem: tls?.caPem ?? readConfiguredCa(context),
     certificate,
     authorizer,
     confirmations: createConfirmations(systemClock),

@@ -8,7 +8,7 @@ import { CodedError } from "../../lib/base/errors.ts";
 import { KMS_ENDPOINT, KMS_PORT } from "../../lib/base/tunnel.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { putResource } from "../../lib/cosi/typed.ts";
-import { decodeText } from "../../lib/lang/text_encoding.ts";
+import { decodeText } from "../../lib/base/text_encoding.ts";
 import { KMS_STATUS_ID, KMSStatus } from "../../resources/encryption/kms.ts";
 import { type ClusterKey, parseRecoveryKeys } from "../../resources/encryption/sealed_key.ts";
 import { clustersNeedingKms } from "../machine_services/kms/dependents.ts";
@@ -37,7 +37,7 @@ export async function startKms(
     return refuseLockout(clustersNeedingKms(state, "anyVolume"), "kms.enabled is not true");
   }
   const problem = config.wireguard.enabled
-    ? await findTrustProblem(config)
+    ? findTrustProblem(config)
     : "wireguard.enabled is false, and the KMS runs inside the tunnel";
   if (problem !== undefined) {
     // Once STATE is unlocked, a machine trusts the private CA in its configuration.

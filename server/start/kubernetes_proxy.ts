@@ -163,7 +163,7 @@ async function openPort(
   const { host: hostname, port } = kubernetesProxyAddressOf(config);
   const ofApi = await certificate();
   const tls = config.acme.kubernetesProxy ? ofApi : ofApi.builtIn ?? ofApi;
-  const caPem = externalTls ? await readConfiguredCa(context) : tls.caPem;
+  const caPem = externalTls ? readConfiguredCa(context) : tls.caPem;
   const listen = { hostname, port, certFile: tls.certificate, keyFile: tls.key, maxRequests };
   const proxy = await startProxyControl({ ...parts, listen, authorizer, formerUrls, log });
   tlsListeners.push({ port: proxy.port, certFile: tls.certificate, reload: proxy.reload });

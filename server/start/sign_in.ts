@@ -16,6 +16,7 @@ import { createBearerTokenService } from "../../access/tokens/service.ts";
 import { CodedError } from "../../lib/base/errors.ts";
 import { createReloadingClient, type ReloadingClient } from "../../lib/base/http_client.ts";
 import { Secret } from "../../lib/base/redact.ts";
+import { readTextFile } from "../../lib/base/text_file.ts";
 import { periodic } from "../../lib/cosi/engine/reconciler.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
 import { AuthService } from "../../proto/gen/omni/auth_pb.ts";
@@ -90,7 +91,7 @@ function refusingServices(): Service[] {
 
 function readSetting(key: string, path: string | undefined): string | undefined {
   try {
-    return path && Deno.readTextFileSync(path).trim();
+    return path && readTextFile(path).trim();
   } catch (error) {
     // Omit the path: the user may have put the secret itself under this key.
     const message = `Cannot read the file of ${key}: ${(error as Error).name}`;

@@ -10,6 +10,7 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { detailOf, formatError } from "../../lib/base/errors.ts";
 import { silentLogger } from "../../lib/base/log.ts";
+import { readKeyFile } from "../../lib/base/text_file.ts";
 import { parseCaBundle } from "../../lib/rpc/stream/client_certificate.ts";
 import { verifyPlugin } from "../soul/host/plugin.ts";
 import { requireOperator } from "./access/first_operator.ts";
@@ -36,11 +37,11 @@ function attempt(subject: string, work: () => unknown): Promise<Checked> {
 }
 
 function checkPair(cert: string, key: string): void {
-  const certificate = new X509Certificate(Deno.readTextFileSync(cert));
+  const certificate = new X509Certificate(readKeyFile(cert));
   if (Date.parse(certificate.validTo) < Date.now()) {
     throw new Error(`"${cert}" expired on ${certificate.validTo}`);
   }
-  if (!certificate.checkPrivateKey(createPrivateKey(Deno.readTextFileSync(key)))) {
+  if (!certificate.checkPrivateKey(createPrivateKey(readKeyFile(key)))) {
     throw new Error(`"${key}" is not the key of "${cert}"`);
   }
 }
@@ -89,7 +90,7 @@ async function checkCa(
   const chain = [issuer, ...parseCaBundle(String(above?.data?.certificate ?? ""))];
   const isInChain = (ca: X509Certificate): boolean =>
     chain.some((each) => each.fingerprint256 === ca.fingerprint256 || each.verify(ca.publicKey));
-  if (!parseCaBundle(Deno.readTextFileSync(file)).some(isInChain)) {
+  if (!parseCaBundle(readKeyFile(file)).some(isInChain)) {
     throw new Error(
       `"${file}" does not contain the CA of "${pki_mount}" in Vault, so agents would be refused`,
     );
@@ -128,13 +129,13 @@ export async function* checkKeeper(config: KeeperConfig): AsyncIterable<Checked>
   }
   yield attempt(
     "root CA of the agents' certificates",
-    () => new X509Certificate(Deno.readTextFileSync(grpc.event_stream.tls.ca)),
+    () => new X509Certificate(readKeyFile(grpc.event_stream.tls.ca)),
   );
   const { client_ca } = openapi.tls;
   if (client_ca) {
     yield attempt(
       "CA of the operators' certificates",
-      () => new X509Certificate(Deno.readTextFileSync(client_ca)),
+      () => new X509Certificate(readKeyFile(client_ca)),
     );
   }
   for (const { type, path, sha256 } of config.cloud.drivers) {

@@ -9,6 +9,7 @@
 
 import { X509Certificate } from "node:crypto";
 import { Gauge } from "prom-client";
+import { readKeyFile } from "../../lib/base/text_file.ts";
 import { type Backends, listUnreachable, PROBE_MS } from "./backends.ts";
 import { DRIFT_RESULTS } from "./store/incarnations.ts";
 
@@ -138,7 +139,7 @@ export function reportHealth(backends: Backends): void {
   };
   for (const [certificate, path] of Object.entries(files)) {
     if (!path) continue;
-    const { validTo } = new X509Certificate(Deno.readTextFileSync(path));
+    const { validTo } = new X509Certificate(readKeyFile(path));
     expiry.set({ certificate }, Date.parse(validTo) / 1000);
   }
 }

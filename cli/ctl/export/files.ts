@@ -6,6 +6,7 @@ import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { makePrivateDirectory } from "../../../lib/base/private_directory.ts";
+import { readTextFile } from "../../../lib/base/text_file.ts";
 import { writeYaml } from "../../../lib/lang/yaml/write.ts";
 import {
   ClusterExportService,
@@ -86,7 +87,7 @@ export function readIndex(
   directory: string,
 ): { cluster?: unknown; id?: unknown; detach?: unknown; machines?: unknown } {
   const path = join(directory, INDEX);
-  return existsSync(path) ? Object(parseSimpleYaml(Deno.readTextFileSync(path))) : {};
+  return existsSync(path) ? Object(parseSimpleYaml(readTextFile(path))) : {};
 }
 
 /** The UUIDs of the machines of an earlier export. */

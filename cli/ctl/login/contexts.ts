@@ -10,7 +10,7 @@
  */
 
 import { CodedError } from "../../../lib/base/errors.ts";
-import { decodeLeniently } from "../../../lib/lang/text_encoding.ts";
+import { decodeLeniently } from "../../../lib/base/text_encoding.ts";
 import { homeVariable, HOST, ownConfigFile } from "../../platform.ts";
 import { replacePrivateFile, withFileLock } from "../../replace_file.ts";
 

@@ -14,7 +14,7 @@ import type { ResourceDraft } from "../../../lib/cosi/state/state.ts";
 import type { Checkout } from "../../../adapters/git/checkout.ts";
 import { fieldOf, isSops, mayHideDefinition } from "../../../lib/lang/sops/detect.ts";
 import type { SopsFile } from "../../../lib/lang/sops/file.ts";
-import { decodeLeniently, decodeText } from "../../../lib/lang/text_encoding.ts";
+import { decodeLeniently, decodeText } from "../../../lib/base/text_encoding.ts";
 import type { YamlNode, YamlText } from "../../../lib/lang/yaml/node.ts";
 import { parseYaml } from "../../../lib/lang/yaml/parse.ts";
 import { AccessPolicy } from "../../../resources/auth/access_policy.ts";

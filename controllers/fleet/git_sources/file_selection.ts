@@ -12,7 +12,7 @@ import { CodedError, formatError } from "../../../lib/base/errors.ts";
 import { longLoops } from "../../../lib/cosi/state/slices.ts";
 import type { Checkout } from "../../../adapters/git/checkout.ts";
 import { mayHideDefinition } from "../../../lib/lang/sops/detect.ts";
-import { decodeLeniently } from "../../../lib/lang/text_encoding.ts";
+import { decodeLeniently } from "../../../lib/base/text_encoding.ts";
 import { keyOf } from "../../../resources/templates/existing.ts";
 import { looksLikeTemplate } from "../../../resources/templates/parse.ts";
 import type { Managed } from "./ownership.ts";

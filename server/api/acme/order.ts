@@ -7,6 +7,7 @@ import acme from "acme-client";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { createHttpClient, fetchBuffered } from "../../../lib/base/http_client.ts";
 import type { Logger } from "../../../lib/base/log.ts";
+import { readKeyFile } from "../../../lib/base/text_file.ts";
 import { plain } from "../../../lib/rpc/http1/routes.ts";
 import { createRpcServer } from "../../../lib/rpc/server.ts";
 import { listenTcp } from "../../../lib/rpc/stream/tcp.ts";
@@ -70,7 +71,7 @@ export async function orderCertificate(
   { settings, names, accountKey, log, signal }: Order,
 ): Promise<{ certificate: string; key: string }> {
   const { directoryUrl, directoryCa, email, externalAccount: { keyId, hmacKey } } = settings;
-  using client = createHttpClient(directoryCa && Deno.readTextFileSync(directoryCa));
+  using client = createHttpClient(directoryCa && readKeyFile(directoryCa));
   const answers = new Map<string, string>();
   await using _server = serveChallenges(settings.bindAddress, answers, log);
   const key = await createKey();

@@ -9,6 +9,7 @@
 
 import { X509Certificate } from "node:crypto";
 import { rootCertificates } from "node:tls";
+import { readKeyFile } from "../../../lib/base/text_file.ts";
 import { parseCaBundle } from "../../../lib/rpc/stream/client_certificate.ts";
 import { hasAcmeJoinPort } from "../../config/api_url.ts";
 import type { Config } from "../../config/parse_config.ts";
@@ -21,15 +22,15 @@ const PUBLIC_ACME_HOSTS = [
 ];
 
 /** Why a locked machine could not join; `undefined` if it can. */
-export async function findTrustProblem(
+export function findTrustProblem(
   config: Config,
   roots: readonly string[] = rootCertificates,
-): Promise<string | undefined> {
+): string | undefined {
   const { machineApiAdvertisedUrl, kms, acme, siderolink: { tls: { certificate } } } = config;
   if (machineApiAdvertisedUrl.scheme !== "https" || kms.assumeTrustedCertificate) return undefined;
   const isPublic = hasAcmeJoinPort(config)
     ? PUBLIC_ACME_HOSTS.includes(new URL(acme.directoryUrl).hostname)
-    : certificate !== undefined && chainsTo(roots, await Deno.readTextFile(certificate));
+    : certificate !== undefined && chainsTo(roots, readKeyFile(certificate));
   if (isPublic) return undefined;
   return "the certificate at machineApiAdvertisedUrl is not from a public CA, and Talos loads no " +
     'private CA before it has unlocked its disk; use a "grpc://" URL or a public certificate';

@@ -25,19 +25,19 @@ Deno.test("findTrustProblem() accepts only what Talos trusts without a configura
       "https://batuta.example.org:8090",
       `siderolink: {tls: {certificate: ${path}, key: ${path}}}\n`,
     ];
-    strictEqual(await findTrustProblem(configOf("grpc://192.0.2.1:8090", "")), undefined);
-    match(await findTrustProblem(configOf(url, tls)) ?? "", /not from a public CA/);
-    strictEqual(await findTrustProblem(configOf(url, tls), [authority.cert]), undefined);
+    strictEqual(findTrustProblem(configOf("grpc://192.0.2.1:8090", "")), undefined);
+    match(findTrustProblem(configOf(url, tls)) ?? "", /not from a public CA/);
+    strictEqual(findTrustProblem(configOf(url, tls), [authority.cert]), undefined);
     const assumed = configOf(url, `${tls}kms: {assumeTrustedCertificate: true}`);
-    strictEqual(await findTrustProblem(assumed), undefined);
+    strictEqual(findTrustProblem(assumed), undefined);
     const plain = configOf(url, tls);
     const withAcme = (directoryUrl: string) => ({
       ...plain,
       siderolink: { ...plain.siderolink, tls: { certificate: undefined, key: undefined } },
       acme: { ...plain.acme, enabled: true, directoryUrl },
     });
-    strictEqual(await findTrustProblem(withAcme(plain.acme.directoryUrl)), undefined);
-    match(await findTrustProblem(withAcme("https://ca.example.org/acme")) ?? "", /public CA/);
+    strictEqual(findTrustProblem(withAcme(plain.acme.directoryUrl)), undefined);
+    match(findTrustProblem(withAcme("https://ca.example.org/acme")) ?? "", /public CA/);
   } finally {
     await Deno.remove(path);
   }

@@ -4,7 +4,7 @@
 
 import { readAtMost } from "../../../lib/base/bytes.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
-import { decodeText } from "../../../lib/lang/text_encoding.ts";
+import { decodeText } from "../../../lib/base/text_encoding.ts";
 import { readChunks } from "../../../adapters/registry/blobs.ts";
 import { type Transfer, withRetries } from "../../../adapters/registry/download.ts";
 import { readSmallBody, request } from "../../../adapters/registry/origin.ts";

@@ -4,6 +4,7 @@
 
 import { X509Certificate } from "node:crypto";
 import { shellWord } from "../../../lib/base/shell.ts";
+import { readKeyFile } from "../../../lib/base/text_file.ts";
 import type { KeeperConfig } from "../config/config.ts";
 
 /**
@@ -15,7 +16,7 @@ export function writeUserdata(
   tokens: ReadonlyMap<string, string>,
   own: string,
 ): string {
-  const ca = new X509Certificate(Deno.readTextFileSync(listen.grpc.event_stream.tls.ca));
+  const ca = new X509Certificate(readKeyFile(listen.grpc.event_stream.tls.ca));
   const script = [
     "#!/bin/sh",
     "set -eu",

@@ -9,6 +9,7 @@
 
 import { Buffer } from "node:buffer";
 import { generateKeyPairSync } from "node:crypto";
+import { readTextFile } from "../../../lib/base/text_file.ts";
 import { type Destination, pathOption } from "../../ssh/destination.ts";
 import type { Backends } from "../backends.ts";
 import type { SshIdentity } from "../config/fleet_sections.ts";
@@ -35,7 +36,7 @@ export async function loginFlags(
   const options = await credentialOptions(backends, identity, [user, ...jumpUsers], folder);
   if (jump !== undefined) {
     // For a jump host, `ssh` passes on its configuration file but not its options.
-    const own = config === undefined ? "" : await Deno.readTextFile(config);
+    const own = config === undefined ? "" : readTextFile(config);
     config = `${folder}/config`;
     await Deno.writeTextFile(config, [own, "Host *", "BatchMode=yes", ...options, ""].join("\n"));
   }

@@ -9,6 +9,7 @@ import {
   type ReloadingClient,
 } from "../../../lib/base/http_client.ts";
 import type { Logger } from "../../../lib/base/log.ts";
+import { readTextFile } from "../../../lib/base/text_file.ts";
 import type { Json } from "../../destiny/value.ts";
 import type { KeeperConfig } from "../config/config.ts";
 
@@ -51,7 +52,7 @@ export class VaultSession {
     const { auth: { method, mount, role_id = "", secret_id_file = "" }, token } = this.config;
     let given = token?.reveal() ?? Deno.env.get("VAULT_TOKEN") ?? "";
     if (method === "approle") {
-      const secret_id = (await Deno.readTextFile(secret_id_file)).trim();
+      const secret_id = readTextFile(secret_id_file).trim();
       const login = await this.#send("POST", `auth/${mount}/login`, "", { role_id, secret_id });
       given = login?.auth?.client_token ?? "";
     }

@@ -14,6 +14,7 @@ import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
 import type { Logger } from "../../../lib/base/log.ts";
 import { backoffMs } from "../../../lib/base/retry.ts";
 import { VERSION } from "../../../lib/base/version.ts";
+import { readKeyFile } from "../../../lib/base/text_file.ts";
 import { formatHostPort } from "../../../lib/lang/host_port.ts";
 import type { FromKeeper, SoulprintFacts } from "../../../proto/gen/soul/keeper_pb.ts";
 import { MessageQueue } from "../../../lib/rpc/stream/message_queue.ts";
@@ -163,7 +164,7 @@ class Agent {
     // missing.
     const seed = {
       ...own,
-      ca: `${own.ca}\n${await Deno.readTextFile(config.keeper.tls.ca).catch(() => "")}`,
+      ca: `${own.ca}\n${await Promise.try(readKeyFile, config.keeper.tls.ca).catch(() => "")}`,
     };
     const talk: KeeperStream = {
       endpoint,

@@ -10,6 +10,7 @@
 import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
 import { makePrivateDirectory } from "../../../lib/base/private_directory.ts";
 import { VERSION } from "../../../lib/base/version.ts";
+import { readKeyFile } from "../../../lib/base/text_file.ts";
 import type { SoulConfig } from "./config.ts";
 import { dialKeeper, sortByPriority } from "./dial.ts";
 import { findSeed, writeSeed } from "./seed.ts";
@@ -32,7 +33,7 @@ export async function onboard(
       `An agent certificate already exists in "${paths.seed}": start "soul run", or replace it with --force`,
     );
   }
-  const ca = await Deno.readTextFile(keeper.tls.ca).catch((cause) => {
+  const ca = await Promise.try(readKeyFile, keeper.tls.ca).catch((cause) => {
     throw new CodedError("failedPrecondition", "Cannot read keeper.tls.ca", { cause });
   });
   // Detect an unwritable folder before the one-time token is used.

@@ -13,6 +13,7 @@ import type { IncomingMessage } from "node:http";
 import { CodedError, formatError } from "../../../lib/base/errors.ts";
 import { redactUrl } from "../../../lib/base/redact.ts";
 import { VERSION } from "../../../lib/base/version.ts";
+import { readKeyFile } from "../../../lib/base/text_file.ts";
 import { isAddress, parsePeerIp, subnetContains } from "../../../lib/lang/ip.ts";
 import { parseDurationMs } from "../../destiny/modules/forms.ts";
 import { deadline } from "./deadline.ts";
@@ -94,8 +95,8 @@ export function checkRequest(host: Host, request: Request, url = new URL(request
 /** Reads the system's CA bundle, so that the agent trusts the same CAs as curl on this host. */
 function readSystemCas(): string | undefined {
   const named = Deno.env.get("SSL_CERT_FILE");
-  if (named) return Deno.readTextFileSync(named);
-  return CA_FILES.map((path) => unlessAbsent(() => Deno.readTextFileSync(path))).find(
+  if (named) return readKeyFile(named);
+  return CA_FILES.map((path) => unlessAbsent(() => readKeyFile(path))).find(
     Boolean,
   );
 }

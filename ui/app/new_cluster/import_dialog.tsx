@@ -4,7 +4,7 @@
 
 import { useState } from "react";
 import { CodedError } from "../../../lib/base/errors.ts";
-import { decodeText } from "../../../lib/lang/text_encoding.ts";
+import { decodeText } from "../../../lib/base/text_encoding.ts";
 import { faultsOf } from "../../../resources/templates/faults.ts";
 import { isTemplate } from "../../../resources/templates/parse.ts";
 import { Editor } from "../../core/editor/editor.tsx";

@@ -2,7 +2,7 @@
 
 /** Decodes text files in UTF-8 or UTF-16. @module */
 
-import { CodedError } from "../base/errors.ts";
+import { CodedError } from "./errors.ts";
 
 /**
  * Decodes the content of the file at `path`, by default without its byte order mark.
