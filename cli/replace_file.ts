@@ -8,6 +8,7 @@
  */
 
 import { basename, dirname, join } from "node:path";
+import { rmSync, writeFileSync } from "node:fs";
 import { CodedError } from "../lib/base/errors.ts";
 import { HOST, isFileBusy } from "./platform.ts";
 
@@ -67,18 +68,13 @@ export function replacePrivateFile(
     const target = followLinks(path);
     Deno.mkdirSync(dirname(target), { recursive: true, mode: 0o700 });
     const name = join(dirname(target), `.${basename(target)}.${crypto.randomUUID()}`);
-    {
-      using file = Deno.openSync(name, { write: true, createNew: true, mode: 0o600 });
-      temporary = name;
-      const bytes = typeof text === "string" ? new TextEncoder().encode(text) : text;
-      for (let at = 0; at < bytes.length;) at += file.writeSync(bytes.subarray(at));
-      file.syncSync();
-    }
+    temporary = name;
+    writeFileSync(name, text, { flag: "wx", mode: 0o600, flush: true });
     prepare?.(name);
     // Windows cannot replace a file while `kubectl` or a virus scanner reads it.
     retryWhileBusy(() => Deno.renameSync(name, target));
   } catch (cause) {
-    if (temporary !== undefined) Deno.removeSync(temporary);
+    if (temporary !== undefined) rmSync(temporary, { force: true });
     throw new CodedError("failedPrecondition", `Cannot write file "${path}"`, { cause });
   }
 }

@@ -5,10 +5,11 @@
 import { rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { ifExists } from "../../lib/base/errors.ts";
+import { DRAFT_SUFFIX, writeAtomically } from "../../lib/base/atomic_write.ts";
+import { writeAll } from "../../lib/rpc/stream/write_all.ts";
 import { type BorrowedChunks, type Chunks, readChunks } from "./chunks.ts";
 import type { Store, StoredFile } from "./store.ts";
 
-const UNFINISHED = ".unfinished";
 const PIECE_BYTES = 256 * 1024;
 
 /** Opens a directory as a backup location. The directory is created on the first write. */
@@ -22,13 +23,13 @@ export function openFolderStore(root: string): Store {
         .flatMap(({ name, isFile }) => isFile ? [] : name),
     write: async (path, chunks) => {
       await Deno.mkdir(dirname(join(root, path)), { recursive: true, mode: 0o700 });
-      await writeAtomically(join(root, path), chunks);
+      await writeFile(join(root, path), chunks);
     },
     read: (path, signal) => readFile(join(root, path), signal),
     remove: (path) => rm(join(root, path), { force: true }),
     sweep: async (folder) => {
       for (const { name } of await listFiles(join(root, folder))) {
-        if (name.endsWith(UNFINISHED)) await rm(join(root, folder, name), { force: true });
+        if (name.endsWith(DRAFT_SUFFIX)) await rm(join(root, folder, name), { force: true });
       }
     },
   };
@@ -56,20 +57,10 @@ export async function* readFile(path: string, signal?: AbortSignal): BorrowedChu
 }
 
 /** Writes a file atomically, readable only by its owner. */
-export async function writeAtomically(path: string, chunks: Chunks): Promise<void> {
-  const unfinished = `${path}.${crypto.randomUUID()}${UNFINISHED}`;
-  using file = await Deno.open(unfinished, { write: true, createNew: true, mode: 0o600 });
-  try {
+export function writeFile(path: string, chunks: Chunks): Promise<void> {
+  return writeAtomically(path, async (file) => {
     await using reader = readChunks(chunks);
     const buffer = new Uint8Array(PIECE_BYTES);
-    for (let piece; (piece = await reader.fill(buffer)).length > 0;) {
-      while (piece.length > 0) piece = piece.subarray(await file.write(piece));
-    }
-    await file.sync();
-    await Deno.rename(unfinished, path);
-  } finally {
-    await rm(unfinished, { force: true });
-  }
-  const folder = await Deno.open(dirname(path));
-  await folder.sync().finally(() => folder.close());
+    for (let piece; (piece = await reader.fill(buffer)).length > 0;) await writeAll(file, piece);
+  });
 }

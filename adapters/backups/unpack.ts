@@ -4,7 +4,7 @@
 
 import { join } from "node:path";
 import { readChunks } from "./chunks.ts";
-import { readFile, writeAtomically } from "./folder_store.ts";
+import { readFile, writeFile } from "./folder_store.ts";
 import { type BackupHeader, openBackup } from "./format.ts";
 
 /**
@@ -24,7 +24,7 @@ export async function unpackBackup(
       return header;
     }
     await Deno.mkdir(directory, { mode: 0o700 });
-    await writeAtomically(join(directory, "etcd.snapshot"), snapshot).catch(async (error) => {
+    await writeFile(join(directory, "etcd.snapshot"), snapshot).catch(async (error) => {
       await Deno.remove(directory);
       throw error;
     });

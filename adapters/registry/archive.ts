@@ -12,15 +12,8 @@
 import { createTarDecoder, createTarPacker, type ParsedTarEntry } from "modern-tar";
 import { readAtMost } from "../../lib/base/bytes.ts";
 import { CodedError } from "../../lib/base/errors.ts";
-import {
-  blobPath,
-  measure,
-  readChunks,
-  verifyContent,
-  writeAtomically,
-  writeBlob,
-  writeChunk,
-} from "./blobs.ts";
+import { writeAll } from "../../lib/rpc/stream/write_all.ts";
+import { blobPath, measure, readChunks, verifyContent, writeBlob, writeFile } from "./blobs.ts";
 import {
   blobsOf,
   type Description,
@@ -73,10 +66,10 @@ export async function writeArchive(
     controller.finalize();
   };
   let written: Content = { digest: "", size: 0 };
-  await writeAtomically(path, async (file) => {
+  await writeFile(path, async (file) => {
     const packing = pack().catch((error) => controller.error(error));
     try {
-      written = await measure(readable, (chunk) => writeChunk(file, chunk));
+      written = await measure(readable, (chunk) => writeAll(file, chunk));
     } finally {
       await packing;
     }

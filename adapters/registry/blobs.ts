@@ -5,6 +5,8 @@
 import { createHash } from "node:crypto";
 import { dirname, join } from "node:path";
 import { CodedError, ifExists } from "../../lib/base/errors.ts";
+import { writeAtomically } from "../../lib/base/atomic_write.ts";
+import { writeAll } from "../../lib/rpc/stream/write_all.ts";
 import type { Content } from "./manifest.ts";
 
 const CHUNK_BYTES = 1 << 20;
@@ -65,26 +67,13 @@ export function verifyContent(actual: Content, expected: Content): void {
   );
 }
 
-export async function writeChunk(file: Deno.FsFile, chunk: Uint8Array): Promise<void> {
-  for (let at = 0; at < chunk.length;) at += await file.write(chunk.subarray(at));
-}
-
-/** Writes a file atomically and durably. If `write` fails, the path is unchanged. */
-export async function writeAtomically(
+/** Writes a file atomically, with its folder. If `write` fails, the path is unchanged. */
+export async function writeFile(
   path: string,
   write: (file: Deno.FsFile) => Promise<void>,
 ): Promise<void> {
   await Deno.mkdir(dirname(path), { recursive: true });
-  const temporary = `${path}.${crypto.randomUUID()}.tmp`;
-  try {
-    using file = await Deno.open(temporary, { write: true, createNew: true });
-    await write(file);
-    await file.sync();
-    await Deno.rename(temporary, path);
-  } catch (error) {
-    await ifExists(Deno.remove(temporary));
-    throw error;
-  }
+  await writeAtomically(path, write, 0o666);
 }
 
 /** Stores a blob. It gets its name only after its digest has been verified. */
@@ -93,8 +82,8 @@ export function writeBlob(
   expected: Content,
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): Promise<void> {
-  return writeAtomically(blobPath(root, expected.digest), async (file) => {
-    verifyContent(await measure(chunks, (chunk) => writeChunk(file, chunk)), expected);
+  return writeFile(blobPath(root, expected.digest), async (file) => {
+    verifyContent(await measure(chunks, (chunk) => writeAll(file, chunk)), expected);
   });
 }
 

@@ -6,14 +6,8 @@ import { dirname } from "node:path";
 import type { Clock } from "../../lib/base/clock.ts";
 import { CodedError, ifExists } from "../../lib/base/errors.ts";
 import { noJitter, retry } from "../../lib/base/retry.ts";
-import {
-  blobDirectory,
-  blobPath,
-  measure,
-  readChunks,
-  verifyContent,
-  writeChunk,
-} from "./blobs.ts";
+import { writeAll } from "../../lib/rpc/stream/write_all.ts";
+import { blobDirectory, blobPath, measure, readChunks, verifyContent } from "./blobs.ts";
 import type { Content } from "./manifest.ts";
 import { requireSuccess } from "./origin.ts";
 
@@ -114,7 +108,7 @@ async function appendRest(job: Download): Promise<void> {
     watchdog.reset();
     offset += chunk.length;
     if (offset > limit) throw new CodedError("dataLoss", `The download exceeds ${limit} bytes`);
-    await writeChunk(file, chunk);
+    await writeAll(file, chunk);
     job.onProgress?.(offset);
   }
   if (offset < (expected?.size ?? 0)) {

@@ -12,15 +12,10 @@
 
 import { join } from "node:path";
 import { CodedError, codeOf, ifExists } from "../../lib/base/errors.ts";
+import { syncFolder } from "../../lib/base/atomic_write.ts";
+import { writeAll } from "../../lib/rpc/stream/write_all.ts";
 import { readArchive } from "./archive.ts";
-import {
-  blobDirectory,
-  blobPath,
-  listNames,
-  withLock,
-  writeAtomically,
-  writeChunk,
-} from "./blobs.ts";
+import { blobDirectory, blobPath, listNames, withLock, writeFile } from "./blobs.ts";
 import { blobsOf, checkBundleName, type Description, parseDescription } from "./description.ts";
 import { type Descriptor, listContents } from "./manifest.ts";
 import { parseReference } from "./reference.ts";
@@ -47,11 +42,6 @@ async function removeUnusedBlobs(root: string): Promise<void> {
   for (const name of await listNames(blobDirectory(root))) {
     if (!used.has(`sha256:${name}`)) await Deno.remove(join(blobDirectory(root), name));
   }
-}
-
-async function syncDirectory(path: string): Promise<void> {
-  const directory = await Deno.open(path);
-  await directory.sync().finally(() => directory.close());
 }
 
 /** Checks against the manifests that the bundle has everything that its images need. */
@@ -94,10 +84,10 @@ export async function importBundle(
         await readArchive(path, root, (read) => refuseNameInUse(root, named(read))),
       );
       await verifyImages(root, description);
-      await syncDirectory(blobDirectory(root));
+      syncFolder(blobDirectory(root));
       const bytes = new TextEncoder().encode(JSON.stringify(description));
-      await writeAtomically(bundlePath(root, description.name), (file) => writeChunk(file, bytes));
-      await syncDirectory(bundleDirectory(root));
+      await writeFile(bundlePath(root, description.name), (file) => writeAll(file, bytes));
+      syncFolder(bundleDirectory(root));
       return description;
     });
   } catch (cause) {
@@ -124,6 +114,6 @@ export async function removeBundle(root: string, name: string): Promise<void> {
   }
   await whileLocked(root, async () => {
     await Deno.remove(bundlePath(root, name));
-    await syncDirectory(bundleDirectory(root));
+    syncFolder(bundleDirectory(root));
   });
 }

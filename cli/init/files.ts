@@ -2,7 +2,7 @@
 
 /** Creates the files and directories of a new server. An existing key is never replaced. @module */
 
-import { lchownSync } from "node:fs";
+import { lchownSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { CodedError } from "../../lib/base/errors.ts";
 import { decodeLeniently } from "../../lib/base/text_encoding.ts";
@@ -61,11 +61,8 @@ export function requireNewServer(layout: Layout, isForced: boolean): void {
 
 /** Creates a file and flushes it to disk. Fails if the file exists. */
 function createFile(path: string, text: string, mode: number): void {
-  using file = Deno.openSync(path, { write: true, createNew: true, mode });
+  writeFileSync(path, text, { flag: "wx", mode, flush: true });
   Deno.chmodSync(path, mode);
-  const bytes = new TextEncoder().encode(text);
-  for (let at = 0; at < bytes.length;) at += file.writeSync(bytes.subarray(at));
-  file.syncSync();
 }
 
 /** Searches the text, because `--force` must also replace a configuration that is invalid. */

@@ -9,6 +9,7 @@
 
 import { join } from "node:path";
 import { ifExists } from "../../lib/base/errors.ts";
+import { writeAtomicallySync } from "../../lib/base/atomic_write.ts";
 import type { FleetThread } from "../../lab/fleet/thread.ts";
 
 /**
@@ -33,10 +34,7 @@ export function persistDisks(
     timer = undefined;
     const text = await fleet.memory();
     if (text === written) return;
-    const path = pathIn(directory);
-    // Write and rename, so that a reader never sees a partial file.
-    await Deno.writeTextFile(`${path}.new`, text, { mode: 0o600 });
-    await Deno.rename(`${path}.new`, path);
+    writeAtomicallySync([[pathIn(directory), text]]);
     written = text;
   };
   const unsubscribe = fleet.onChange(() => {

@@ -8,6 +8,7 @@
  * @module
  */
 
+import { Buffer } from "node:buffer";
 import { CodedError } from "../../lib/base/errors.ts";
 
 /** Flags of a request. */
@@ -64,13 +65,7 @@ export interface NetlinkAttribute {
 
 /** Concatenates byte arrays. */
 export function concat(...pieces: readonly Uint8Array[]): Uint8Array {
-  const all = new Uint8Array(pieces.reduce((sum, piece) => sum + piece.length, 0));
-  let at = 0;
-  for (const piece of pieces) {
-    all.set(piece, at);
-    at += piece.length;
-  }
-  return all;
+  return new Uint8Array(Buffer.concat(pieces));
 }
 
 /** Encodes a NUL-terminated string. */

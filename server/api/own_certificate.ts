@@ -24,6 +24,7 @@ import {
   issueCertificate,
 } from "../../talos/config/secrets/pki.ts";
 import { unlessDiskRefuses } from "../../lib/base/disk.ts";
+import { writeAtomicallySync } from "../../lib/base/atomic_write.ts";
 
 const DAY_MS = 86_400_000;
 // Browsers refuse certificates that live much longer.
@@ -64,7 +65,7 @@ export async function ensureOwnCertificate(
         notBeforeMs,
         lifetimeMs: LIFETIME_MS,
       });
-      await writePair(server, issued).catch((error) => {
+      await Promise.try(writePair, server, issued).catch((error) => {
         // A renewal is due half a year early, so it can wait for the disk.
         if (present === undefined || !isGood(present, ca, hosts, nowMs, 0)) throw error;
         unlessDiskRefuses(error);
@@ -94,7 +95,7 @@ async function openCa(
     nowMs: nowMs - DAY_MS,
     lifetimeMs,
   });
-  await writePair(stem, ca);
+  writePair(stem, ca);
   return ca;
 }
 
@@ -122,9 +123,6 @@ async function readPair(stem: string): Promise<CertificateAndKey> {
 }
 
 /** Writes the key first, so that the certificate file implies a complete pair. */
-async function writePair(stem: string, { crt, key }: CertificateAndKey): Promise<void> {
-  const files = [[`${stem}.key`, key], [`${stem}.pem`, crt]] as const;
-  // A disk that fills between the two must not leave a new key beside the old certificate.
-  for (const [path, text] of files) await Deno.writeTextFile(`${path}.part`, text, { mode: 0o600 });
-  for (const [path] of files) await Deno.rename(`${path}.part`, path);
+function writePair(stem: string, { crt, key }: CertificateAndKey): void {
+  writeAtomicallySync([[`${stem}.key`, key], [`${stem}.pem`, crt]]);
 }

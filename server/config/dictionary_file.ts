@@ -10,6 +10,8 @@
 import { createHash } from "node:crypto";
 import { CodedError } from "../../lib/base/errors.ts";
 import { fetchBuffered } from "../../lib/base/http_client.ts";
+import { writeAtomically } from "../../lib/base/atomic_write.ts";
+import { writeAll } from "../../lib/rpc/stream/write_all.ts";
 
 /** The only supported dictionary. Frames refer to it by its ID. */
 export const DICTIONARY = {
@@ -53,13 +55,6 @@ export async function downloadDictionary(url: string, signal: AbortSignal): Prom
 }
 
 /** Saves the dictionary atomically. */
-export async function keepDictionary(path: string, bytes: Uint8Array): Promise<void> {
-  const temporary = `${path}.${crypto.randomUUID()}`;
-  await Deno.writeFile(temporary, bytes);
-  try {
-    await Deno.rename(temporary, path);
-  } catch (error) {
-    await Deno.remove(temporary);
-    throw error;
-  }
+export function keepDictionary(path: string, bytes: Uint8Array): Promise<void> {
+  return writeAtomically(path, (file) => writeAll(file, bytes), 0o666);
 }

@@ -10,10 +10,10 @@
 import { existsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { identityToRecipient } from "age-encryption";
-import { writeAtomically } from "../../adapters/backups/folder_store.ts";
 import { isSameBytes } from "../../lib/base/bytes.ts";
 import { CodedError, ifExists } from "../../lib/base/errors.ts";
 import { readKeyFile } from "../../lib/base/text_file.ts";
+import { writeAtomicallySync } from "../../lib/base/atomic_write.ts";
 import { apiDirectoryOf } from "../config/api_url.ts";
 import { CA_FILES, hostFilesOf } from "../config/host_files.ts";
 import type { Config } from "../config/parse_config.ts";
@@ -135,7 +135,7 @@ async function write({ path, content, isForRoot }: PlannedFile, config: Config):
   try {
     await makeDirectory(dirname(path), config);
     const old = statSync(path, { throwIfNoEntry: false });
-    await writeAtomically(path, ReadableStream.from([content]));
+    writeAtomicallySync([[path, content]]);
     if (old !== undefined) {
       const own = statSync(path);
       if (own.uid === 0) await Deno.chown(path, old.uid, old.gid);
@@ -183,7 +183,7 @@ export async function replaceDiffering(
       lines.push(`Kept ${file.path}, which differs from the backup's`);
       continue;
     }
-    await writeAtomically(file.path + suffix, ReadableStream.from([present]));
+    writeAtomicallySync([[file.path + suffix, present]]);
     await write(file, config);
     lines.push(`Replaced ${file.path}; the previous file is kept as ${file.path}${suffix}`);
   }

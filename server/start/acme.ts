@@ -19,6 +19,7 @@ import { scrapedGauge } from "../metrics/scraped_gauge.ts";
 import { type Context, inBackground } from "./context.ts";
 import { unlessDiskRefuses } from "../../lib/base/disk.ts";
 import { readKeyFile } from "../../lib/base/text_file.ts";
+import { writeAtomicallySync } from "../../lib/base/atomic_write.ts";
 
 /** The paths of the certificate and key files. */
 export function acmeFilesOf(config: Config): { certificate: string; key: string } {
@@ -32,11 +33,7 @@ function writeCopy(config: Config, issued: Issued): void {
   const isCopied = (part: keyof Issued): boolean =>
     existsSync(paths[part]) && Deno.readTextFileSync(paths[part]) === issued[part];
   if (parts.every(isCopied)) return;
-  // A disk that fills between the two must not leave a new key beside the old certificate.
-  for (const part of parts) {
-    Deno.writeTextFileSync(`${paths[part]}.part`, issued[part], { mode: 0o600 });
-  }
-  for (const part of parts) Deno.renameSync(`${paths[part]}.part`, paths[part]);
+  writeAtomicallySync(parts.map((part) => [paths[part], issued[part]]));
 }
 
 function readFiles({ certificate, key }: Issued): Issued {

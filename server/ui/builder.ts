@@ -15,6 +15,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { childEnvironment } from "../../lib/base/child_environment.ts";
 import { CodedError, formatError } from "../../lib/base/errors.ts";
+import { writeAtomicallySync } from "../../lib/base/atomic_write.ts";
 import { filesIn, findOwnFiles, sourceOf, type UiFiles, type UiSource } from "./files.ts";
 import { UI_SOURCES } from "./sources.ts";
 
@@ -100,11 +101,9 @@ function readCache(file: string, fingerprint: string): string | undefined {
 }
 
 function writeCache(file: string, text: string): void {
-  const temporary = `${file}.${Deno.pid}`;
   try {
     Deno.mkdirSync(dirname(file), { recursive: true });
-    Deno.writeTextFileSync(temporary, text);
-    Deno.renameSync(temporary, file);
+    writeAtomicallySync([[file, text]], 0o666);
   } catch {
     // A read-only installation builds at every start.
   }

@@ -9,6 +9,7 @@
 
 import { join } from "node:path";
 import { CodedError } from "../../../lib/base/errors.ts";
+import { DRAFT_SUFFIX, writeAtomically } from "../../../lib/base/atomic_write.ts";
 import type { Catalogue } from "../../../adapters/registry/catalogue.ts";
 import { writeAll } from "../../../lib/rpc/stream/write_all.ts";
 
@@ -100,33 +101,32 @@ async function download(
   await Deno.mkdir(directory, { recursive: true, mode: 0o700 });
   for (const file of await Array.fromAsync(Deno.readDir(directory))) {
     if (file.name === prefix + name) return path;
-    const isOlder = /^[0-9a-f]{64}_/.test(file.name) && file.name.endsWith(`_${name}`);
+    const isDraft = file.name.includes(`_${name}.`) && file.name.endsWith(DRAFT_SUFFIX);
+    const isOlder = /^[0-9a-f]{64}_/.test(file.name) && (isDraft || file.name.endsWith(`_${name}`));
     if (isOlder) await Deno.remove(join(directory, file.name));
   }
-  const part = join(directory, `${name}.part`);
   try {
     const limited = AbortSignal.any([signal, AbortSignal.timeout(DOWNLOAD_MS)]);
-    await save(await factory.request(schematic, name, limited), part, maxBytes);
+    await writeAtomically(
+      path,
+      async (file) => await save(await factory.request(schematic, name, limited), file, maxBytes),
+    );
   } catch (cause) {
-    await Deno.remove(part).catch(() => {/* It was never created. */});
     const message = `Cannot download ${name} of Talos ${version} from the image factory`;
     throw new CodedError("unavailable", message, { cause });
   }
-  await Deno.rename(part, path);
   return path;
 }
 
-async function save(response: Response, path: string, maxBytes: number): Promise<void> {
+async function save(response: Response, file: Deno.FsFile, maxBytes: number): Promise<void> {
   if (!response.ok) {
     await response.body?.cancel();
     throw new Error(`status ${response.status}`);
   }
-  using file = await Deno.open(path, { write: true, create: true, truncate: true, mode: 0o600 });
   let total = 0;
   for await (const bytes of response.body ?? []) {
     total += bytes.length;
     if (total > maxBytes) throw new Error(`the file has more than ${maxBytes} bytes`);
     await writeAll(file, bytes);
   }
-  await file.sync();
 }

@@ -2,6 +2,7 @@
 
 /** Hashes and stores the output of `git cat-file --batch` without holding it in memory. @module */
 
+import { writeAll } from "../../../lib/rpc/stream/write_all.ts";
 import { type ContentOnDisk, createSha256 } from "../../destiny/source/static_files.ts";
 import type { Blob } from "./commit_files.ts";
 
@@ -43,7 +44,7 @@ export async function spool(output: AsyncIterable<Uint8Array>): Promise<Deno.FsF
   const file = await Deno.open(path, { read: true, write: true }).finally(() => Deno.remove(path));
   try {
     for await (const part of output) {
-      for (let at = 0; at < part.length;) at += await file.write(part.subarray(at));
+      await writeAll(file, part);
     }
     return file;
   } catch (error) {

@@ -16,7 +16,7 @@ import {
   fsync,
   lchownSync,
   openSync,
-  writeSync,
+  writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
@@ -158,11 +158,7 @@ export async function writeNewFile(
 ): Promise<void> {
   const descriptor = openSync(path, "wx", 0o600);
   try {
-    for await (const chunk of chunks) {
-      for (let at = 0; at < chunk.length;) {
-        at += writeSync(descriptor, chunk, at, chunk.length - at);
-      }
-    }
+    for await (const chunk of chunks) writeFileSync(descriptor, chunk);
     giveAttributes(descriptor, attributes);
     if (isSynced) await promisify(fsync)(descriptor);
   } finally {

@@ -11,6 +11,7 @@
 import { existsSync, linkSync, readFileSync, renameSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
+import { writeAtomically } from "../../../base/atomic_write.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { realPathOf } from "../real_path.ts";
 import type { StateFiles } from "./back_up.ts";
@@ -100,11 +101,11 @@ export function readRestoreNotes(statePath: string): string[] {
 
 async function writeMarker(path: string, { createdAt }: Manifest, notes: readonly string[]) {
   const marker = restoreMarkerOf(path);
-  const draft = `${marker}.restoring`;
   const lines = [createdAt, ...readRestoreNotes(path), ...notes];
-  await Deno.writeTextFile(draft, `${lines.join("\n")}\n`, { mode: 0o600 });
-  await giveToOwner({ path, draft });
-  renameSync(draft, marker);
+  await writeAtomically(marker, async (_file, draft) => {
+    await Deno.writeTextFile(draft, `${lines.join("\n")}\n`);
+    await giveToOwner({ path, draft });
+  });
 }
 
 /** Stages the CA files of the backup. Skips a file that already has the backup's content. */

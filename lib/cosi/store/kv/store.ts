@@ -10,6 +10,7 @@
  * @module
  */
 
+import { Buffer } from "node:buffer";
 import { CodedError, formatError } from "../../../base/errors.ts";
 import { type DiskRefusal, findDiskRefusal } from "../../../base/disk.ts";
 import type { Kind, Ref } from "../../resource.ts";
@@ -161,7 +162,9 @@ class KvStore implements Store {
       if (value[0] !== 0) continue;
       const [only] = parts;
       if (parts.length > 1) this.#parts.set(partsKey(key.slice(0, -1)), parts.length);
-      const record = parts.length === 1 && only !== undefined ? only : concatenate(parts);
+      const record = parts.length === 1 && only !== undefined
+        ? only
+        : new Uint8Array(Buffer.concat(parts));
       yield { key, record };
       parts = [];
     }
@@ -275,14 +278,4 @@ export function explainCommitError(where: string, cause: unknown, disk?: DiskRef
 
 function partsKey(key: Deno.KvKey): string {
   return key.join("\0");
-}
-
-function concatenate(parts: readonly Uint8Array[]): Uint8Array {
-  const whole = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
-  let at = 0;
-  for (const part of parts) {
-    whole.set(part, at);
-    at += part.length;
-  }
-  return whole;
 }
