@@ -84,10 +84,8 @@ export async function importBundle(
         await readArchive(path, root, (read) => refuseNameInUse(root, named(read))),
       );
       await verifyImages(root, description);
-      syncFolder(blobDirectory(root));
       const bytes = new TextEncoder().encode(JSON.stringify(description));
       await writeFile(bundlePath(root, description.name), (file) => writeAll(file, bytes));
-      syncFolder(bundleDirectory(root));
       return description;
     });
   } catch (cause) {

@@ -2,6 +2,7 @@
 
 /** A client for pulling from OCI registries, with their bearer and basic authentication. @module */
 
+import { LRUCache } from "lru-cache";
 import { z } from "zod";
 import { readAtMost } from "../../lib/base/bytes.ts";
 import { CodedError } from "../../lib/base/errors.ts";
@@ -183,7 +184,7 @@ async function listTags(fetchPage: (query: string) => Promise<Response>): Promis
 
 /** Creates a client. `endpointOf` gives the endpoint of a registry's host. */
 export function connectOrigins(endpointOf: (host: string) => Endpoint): Origins {
-  const tokens = new Map<string, string>();
+  const tokens = new LRUCache<string, string>({ max: MAX_TOKENS });
   const send = async (
     at: Repository,
     path: string,
@@ -205,7 +206,6 @@ export function connectOrigins(endpointOf: (host: string) => Endpoint): Origins 
     const challenge = response.headers.get("www-authenticate") ?? "";
     const authorization = await authorize(challenge, endpoint, at, init.signal);
     if (authorization === undefined) return response;
-    if (tokens.size >= MAX_TOKENS) tokens.clear();
     tokens.set(key, authorization);
     return await sendWith(authorization);
   };

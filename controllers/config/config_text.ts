@@ -4,6 +4,7 @@
 
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
+import { LRUCache } from "lru-cache";
 import { codeOf } from "../../lib/base/errors.ts";
 import { type ConfigDocument, parseDocuments } from "../../talos/config/documents.ts";
 import { hashSecrets, type SecretHashes } from "../../talos/config/effects/secret_hashes.ts";
@@ -15,15 +16,15 @@ import { secretsHeaderOf } from "../../talos/config/secret_values.ts";
 const REDACTED = new WeakMap<Uint8Array, string>();
 
 /** The workers of a set mostly have equal configurations, and each copy is decoded again after a GC. */
-const REDACTED_BY_HASH = new Map<string, string>();
-const MAX_HASHES = 64;
+const REDACTED_BY_HASH = new LRUCache<string, string>({ max: 64 });
 
 /** Redacts the secrets of a configuration. Returns an empty string if it cannot be parsed. */
 export function redactedText(config: Uint8Array): string {
   return REDACTED.getOrInsertComputed(config, () => {
-    if (REDACTED_BY_HASH.size >= MAX_HASHES) REDACTED_BY_HASH.clear();
     const hash = createHash("sha256").update(config).digest("hex");
-    return REDACTED_BY_HASH.getOrInsertComputed(hash, () => redact(config));
+    const text = REDACTED_BY_HASH.get(hash) ?? redact(config);
+    REDACTED_BY_HASH.set(hash, text);
+    return text;
   });
 }
 

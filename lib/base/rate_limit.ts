@@ -7,6 +7,7 @@
  * @module
  */
 
+import { LRUCache } from "lru-cache";
 import type { Clock } from "./clock.ts";
 
 export interface RateLimitOptions {
@@ -27,17 +28,11 @@ interface Bucket {
 export function createRateLimit(
   { burst, perSecond, sources, clock }: RateLimitOptions,
 ): (source: string) => boolean {
-  // A Map keeps insertion order, so its first key is the least recently used source.
-  const buckets = new Map<string, Bucket>();
+  const buckets = new LRUCache<string, Bucket>({ max: sources });
   return (source) => {
     const nowMs = clock.nowMs();
     const bucket = buckets.get(source) ?? { tokens: burst, filledMs: nowMs };
-    buckets.delete(source);
     buckets.set(source, bucket);
-    for (const oldest of buckets.keys()) {
-      if (buckets.size <= sources) break;
-      buckets.delete(oldest);
-    }
     const earned = Math.max(0, nowMs - bucket.filledMs) * perSecond / 1000;
     bucket.tokens = Math.min(burst, bucket.tokens + earned);
     bucket.filledMs = nowMs;

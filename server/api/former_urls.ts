@@ -2,6 +2,7 @@
 
 /** Recognizes requests to a former URL of the API, and remembers their callers in memory. @module */
 
+import { LRUCache } from "lru-cache";
 import type { Principal } from "../../access/permissions/principal.ts";
 import { redirect } from "../../access/sign_in/browser.ts";
 import type { Caller } from "../../lib/rpc/grpc/caller.ts";
@@ -24,7 +25,7 @@ const MAX_CLIENTS = 1_000;
 export class FormerUrls {
   readonly #own: URL;
   readonly #former: readonly URL[];
-  readonly #clients = new Map<string, FormerClient>();
+  readonly #clients = new LRUCache<string, FormerClient>({ max: MAX_CLIENTS });
 
   constructor(own: string, former: readonly string[]) {
     this.#own = new URL(own);
@@ -50,16 +51,13 @@ export class FormerUrls {
   record(url: string, { identity, kind }: Principal, userAgent = ""): void {
     const program = /^[\w.-]{1,40}/.exec(userAgent)?.[0] ?? "";
     const key = JSON.stringify([identity, program, url]);
-    this.#clients.delete(key);
     const isProvider = kind === "provider";
     this.#clients.set(key, { identity, isProvider, program, url, timeMs: Date.now() });
-    const [oldest = ""] = this.#clients.keys();
-    if (this.#clients.size > MAX_CLIENTS) this.#clients.delete(oldest);
   }
 
   /** The clients since the server started. */
   clients(): FormerClient[] {
-    return [...this.#clients.values()];
+    return [...this.#clients.values()].reverse();
   }
 
   /** Redirects a browser, because sessions, passkeys and SSO work only at the advertised URL. */

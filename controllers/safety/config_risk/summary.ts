@@ -2,6 +2,7 @@
 
 /** Reduces a configuration to the few facts that the risk checks compare. @module */
 
+import { LRUCache } from "lru-cache";
 import { normalize } from "../../../talos/config/convert/normalize.ts";
 import { type ConfigDocument, parseDocuments } from "../../../talos/config/documents.ts";
 import { type NodeMetadata, nodeMetadataOf } from "../../../talos/config/node_metadata.ts";
@@ -43,8 +44,7 @@ export interface ConfigSummary {
 }
 
 /** A waiting machine is checked at each step of a rollout, and most redacted texts are equal. */
-const BY_TEXT = new Map<string, ConfigSummary>();
-const MAX_TEXTS = 64;
+const BY_TEXT = new LRUCache<string, ConfigSummary>({ max: 64 });
 const BY_DATA = new WeakMap<Uint8Array, ConfigSummary>();
 
 /** Summarizes a redacted configuration, in which static keys have no fingerprints. */
@@ -72,7 +72,6 @@ export function summarizeRedacted(redacted: string): ConfigSummary {
     unusable: findUnusableValues(documents),
     unusableSecrets: [],
   };
-  if (BY_TEXT.size >= MAX_TEXTS) BY_TEXT.clear();
   BY_TEXT.set(redacted, summary);
   return summary;
 }

@@ -3,6 +3,7 @@
 /** Parses and validates the annotation with a cluster's health checks. @module */
 
 import { createHash } from "node:crypto";
+import { LRUCache } from "lru-cache";
 import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import { parseSelector } from "../../../lib/cosi/state/label_selector.ts";
 import { asText, asTree, type Tree } from "../../../adapters/kubernetes/objects.ts";
@@ -138,15 +139,13 @@ export function keyOfCheck(check: HealthCheck): string {
   return createHash("sha256").update(JSON.stringify(check)).digest("base64url").slice(0, 16);
 }
 
-const PARSED = new Map<string, readonly HealthCheck[]>();
-const MAX_PARSED = 256;
+const PARSED = new LRUCache<string, readonly HealthCheck[]>({ max: 256 });
 
 /** The checks of a stored annotation; none if it is absent or invalid. Cached, because callers poll. */
 export function listHealthChecks(text: HealthChecks | undefined): readonly HealthCheck[] {
   if (typeof text !== "string") return text ?? [];
   const checks = PARSED.get(text) ?? readHealthChecks(text);
   if (typeof checks === "string") return [];
-  if (PARSED.size >= MAX_PARSED) PARSED.clear();
   PARSED.set(text, checks);
   return checks;
 }

@@ -11,6 +11,7 @@
 
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import tls from "node:tls";
+import { LRUCache } from "lru-cache";
 import { setListeningTimeout } from "../../base/event_loop_lag.ts";
 import { CodedError } from "../../base/errors.ts";
 import { isIssuedBy, parseCaBundle } from "./client_certificate.ts";
@@ -71,7 +72,7 @@ const EMPTY_CA: string[] = [];
 const MAX_CLIENT_CONTEXTS = 1_000;
 
 /** The most recently used last. Creating a context parses the key, and a cluster has one key. */
-const clientContexts = new Map<string, tls.SecureContext>();
+const clientContexts = new LRUCache<string, tls.SecureContext>({ max: MAX_CLIENT_CONTEXTS });
 
 function clientContextOf({ ca, cert, key }: TlsClientOptions): tls.SecureContext {
   const id = JSON.stringify([ca, cert, key]);
@@ -80,10 +81,7 @@ function clientContextOf({ ca, cert, key }: TlsClientOptions): tls.SecureContext
     ...(cert === undefined ? {} : { cert }),
     ...(key === undefined ? {} : { key: normalizeKey(key) }),
   });
-  clientContexts.delete(id);
   clientContexts.set(id, context);
-  const [oldest = ""] = clientContexts.keys();
-  if (clientContexts.size > MAX_CLIENT_CONTEXTS) clientContexts.delete(oldest);
   return context;
 }
 

@@ -8,6 +8,7 @@
  * @module
  */
 
+import { LRUCache } from "lru-cache";
 import { parseDuration } from "../../../lib/lang/duration.ts";
 import { formatFinding, SourceError } from "../../destiny/finding.ts";
 import { lint, type Linted } from "../../destiny/lint/lint.ts";
@@ -40,22 +41,20 @@ const CACHED = 128;
 
 /** An LRU cache lookup. Failed loads are not cached. */
 function cached<T>(
-  cache: Map<string, Promise<T>>,
+  cache: LRUCache<string, Promise<T>>,
   key: string,
   load: () => Promise<T>,
 ): Promise<T> {
   const value = cache.get(key) ?? load();
   value.catch(() => cache.delete(key));
-  cache.delete(key);
   cache.set(key, value);
-  if (cache.size > CACHED) cache.delete(cache.keys().next().value ?? "");
   return value;
 }
 
 export class Catalogue {
-  readonly #commits = new Map<string, Promise<string>>();
-  readonly #files = new Map<string, Promise<Files>>();
-  readonly #linted = new Map<string, Promise<Linted>>();
+  readonly #commits = new LRUCache<string, Promise<string>>({ max: CACHED });
+  readonly #files = new LRUCache<string, Promise<Files>>({ max: CACHED });
+  readonly #linted = new LRUCache<string, Promise<Linted>>({ max: CACHED });
 
   constructor(readonly sql: Queries, readonly git: Git) {}
 

@@ -2,6 +2,7 @@
 
 /** Splits a configuration into the settings of the effect table, and compares two. @module */
 
+import { LRUCache } from "lru-cache";
 import { codeOf } from "../../../lib/base/errors.ts";
 import { talosMinor } from "../../../lib/lang/version.ts";
 import { parseDocuments } from "../documents.ts";
@@ -75,16 +76,12 @@ function keyOf(id: string): string {
 }
 
 /** A change compares the same few texts many times. The least recently used one is first. */
-const RECENT = new Map<string, Settings>();
-const MAX_RECENT = 16;
+const RECENT = new LRUCache<string, Settings>({ max: 16 });
 
 /** Reads the settings of a configuration. An invalid one has none. */
 export function readSettings(config: string): Settings {
   const settings = RECENT.get(config) ?? parseSettings(config);
-  RECENT.delete(config);
   RECENT.set(config, settings);
-  const [oldest = ""] = RECENT.keys();
-  if (RECENT.size > MAX_RECENT) RECENT.delete(oldest);
   return settings;
 }
 

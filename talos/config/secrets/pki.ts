@@ -11,6 +11,7 @@
  */
 
 // @peculiar/x509 finds its implementations through decorators, which need this polyfill first.
+import { LRUCache } from "lru-cache";
 import "reflect-metadata";
 import * as x509 from "@peculiar/x509";
 import { limitConcurrency } from "../../../lib/base/concurrency_limit.ts";
@@ -227,8 +228,7 @@ interface Issuer {
 }
 
 /** By PEM text. The workers of a cluster ask together, and ASN.1 costs more than the signature. */
-const ISSUERS = new Map<string, Issuer>();
-const MAX_ISSUERS = 32;
+const ISSUERS = new LRUCache<string, Issuer>({ max: 32 });
 
 function issuerOf(caCrt: string): Issuer {
   const known = ISSUERS.get(caCrt);
@@ -239,7 +239,6 @@ function issuerOf(caCrt: string): Issuer {
   );
   const keyIdentifier = key === null ? [] : [new x509.AuthorityKeyIdentifierExtension(key.keyId)];
   const issuer = { name: certificate.subjectName, keyIdentifier, usages: new Map() };
-  if (ISSUERS.size >= MAX_ISSUERS) ISSUERS.clear();
   ISSUERS.set(caCrt, issuer);
   return issuer;
 }
