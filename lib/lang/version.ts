@@ -2,6 +2,8 @@
 
 /** Parses and compares version numbers, with or without a leading `v`. @module */
 
+import { compareNames } from "../base/words.ts";
+
 /** Major and minor number of a version. */
 export interface Release {
   readonly major: number;
@@ -26,11 +28,32 @@ export function parseRelease(text: string): Release | undefined {
   return parts === null ? undefined : { major: Number(parts[1]), minor: Number(parts[2]) };
 }
 
-/** Whether both versions are valid and the first is lower. Prereleases count as their release. */
+const PRERELEASES = ["alpha", "beta", "rc"];
+
+/**
+ * The numbers by which versions are ordered. Any other suffix names a build of the release, such as
+ * `-alt1` or `-3-gabc`, which Semantic Versioning would put before it.
+ */
+function rankOf(text: string): readonly number[] | undefined {
+  const version = parseVersion(text);
+  const [, stage = "", number = 0] = /^[^-+]*-(alpha|beta|rc)\.?(\d*)/.exec(text) ?? [];
+  const stageRank = stage === "" ? PRERELEASES.length : PRERELEASES.indexOf(stage);
+  return version && [version.major, version.minor, version.patch, stageRank, Number(number)];
+}
+
+function compareRanks(one: readonly number[], other: readonly number[]): number {
+  return one.map((part, at) => part - (other[at] ?? 0)).find(Boolean) ?? 0;
+}
+
+/** Whether both versions are valid and the first is lower. A prerelease is below its release. */
 export function isLowerVersion(one: string, other: string): boolean {
-  const [a, b] = [parseVersion(one), parseVersion(other)];
-  if (a === undefined || b === undefined) return false;
-  return (a.major - b.major || a.minor - b.minor || a.patch - b.patch) < 0;
+  const [a, b] = [rankOf(one), rankOf(other)];
+  return a !== undefined && b !== undefined && compareRanks(a, b) < 0;
+}
+
+/** Sorts versions from the lowest: invalid ones first, and the builds of one release by name. */
+export function compareVersions(one: string, other: string): number {
+  return compareRanks(rankOf(one) ?? [-1], rankOf(other) ?? [-1]) || compareNames(one, other);
 }
 
 /** Whether a release came before another. */

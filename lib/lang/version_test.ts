@@ -1,7 +1,14 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { isOlderRelease, parseRelease, parseVersion, talosMinor } from "./version.ts";
+import {
+  compareVersions,
+  isLowerVersion,
+  isOlderRelease,
+  parseRelease,
+  parseVersion,
+  talosMinor,
+} from "./version.ts";
 
 Deno.test("parseVersion() reads semantic versions", () => {
   assert.deepEqual(parseVersion("1.12.10"), { major: 1, minor: 12, patch: 10 });
@@ -29,4 +36,20 @@ Deno.test("talosMinor() accepts only major version 1", () => {
   assert.equal(talosMinor("v1.12.10"), 12);
   assert.equal(talosMinor("1.9"), 9);
   for (const text of ["", "v2.1.0", "none"]) assert.equal(talosMinor(text), -1, text);
+});
+
+Deno.test("a prerelease comes before its release, and another build of a release does not", () => {
+  const ordered = "1.12.9 1.12.10 1.13.0-alpha.2 1.13.0-alpha.10 1.13.0-beta.0 v1.13.0-rc.1 1.13.0"
+    .split(" ");
+  assert.deepEqual(ordered.toReversed().sort(compareVersions), ordered);
+  for (const [at, version] of ordered.entries()) {
+    assert.deepEqual(ordered.filter((each) => isLowerVersion(each, version)), ordered.slice(0, at));
+  }
+  for (const build of ["1.12.10-3-gabc", "1.12.10-alt1", "1.12.10+rc.1"]) {
+    assert.equal(
+      isLowerVersion(build, "1.12.10") || isLowerVersion("1.12.10", build),
+      false,
+      build,
+    );
+  }
 });

@@ -8,6 +8,7 @@
 
 import { isSameBytes } from "../../lib/base/bytes.ts";
 import { CodedError } from "../../lib/base/errors.ts";
+import { compareVersions } from "../../lib/lang/version.ts";
 import type { Metadata, Refuse } from "../../lib/cosi/resource.ts";
 import type { ConfigPatchSpec, ConfigPatchSpecSchema } from "../../proto/gen/omni/specs_pb.ts";
 import {
@@ -29,7 +30,6 @@ import {
 } from "../rules.ts";
 import { ConfigPatch } from "./config_patch.ts";
 import { checkSecrets } from "./secret_rules.ts";
-import { compareNames } from "../../lib/base/words.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { talosOf } from "../talos/compatibility.ts";
 import { OfferedTalosVersion } from "../talos/talos_version.ts";
@@ -80,7 +80,8 @@ function talosOfPatch(metadata: Metadata, context: RuleContext): PatchReaders {
   const version = talosOfCluster(metadata, context);
   const machine = context.find(MachineStatus, metadata.labels[LABEL_MACHINE] ?? "");
   return {
-    documents: version ?? context.list(OfferedTalosVersion).map(talosOf).sort(compareNames).at(-1),
+    documents: version ??
+      context.list(OfferedTalosVersion).map(talosOf).sort(compareVersions).at(-1),
     fields: version ?? machine?.spec.talosVersion,
   };
 }

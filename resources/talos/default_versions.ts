@@ -3,7 +3,7 @@
 /** Chooses among the offered versions: the defaults of a new cluster, and the newest of a minor version. @module */
 
 import { CodedError } from "../../lib/base/errors.ts";
-import { compareNames } from "../../lib/base/words.ts";
+import { compareVersions } from "../../lib/lang/version.ts";
 import type { Resource } from "../../lib/cosi/resource.ts";
 import { canInstall } from "../machine/can_install.ts";
 import { isUntestedTalos, talosOf } from "./compatibility.ts";
@@ -12,7 +12,7 @@ import type { OfferedTalosVersion } from "./talos_version.ts";
 /** Sorts versions. Pre-releases come last, so one is chosen only if there is nothing else. */
 export function newestFirst(versions: readonly string[]): string[] {
   const isStable = (version: string): number => Number(!version.includes("-"));
-  return versions.toSorted((a, b) => isStable(b) - isStable(a) || compareNames(b, a));
+  return versions.toSorted((a, b) => isStable(b) - isStable(a) || compareVersions(b, a));
 }
 
 /**

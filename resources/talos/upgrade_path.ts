@@ -9,10 +9,9 @@
  * @module
  */
 
-import { compareNames } from "../../lib/base/words.ts";
 import type { Resource } from "../../lib/cosi/resource.ts";
 import { talosInside } from "../../lib/lang/distribution.ts";
-import { parseRelease, talosMinor } from "../../lib/lang/version.ts";
+import { compareVersions, parseRelease, talosMinor } from "../../lib/lang/version.ts";
 import { talosOf, whyNoKubernetesOn } from "./compatibility.ts";
 import type { OfferedTalosVersion } from "./talos_version.ts";
 
@@ -49,13 +48,6 @@ export function isSameVersions(a: Versions, b: Versions): boolean {
   return a.talosVersion === b.talosVersion && a.kubernetesVersion === b.kubernetesVersion;
 }
 
-/** Orders versions by their numbers, with a pre-release before its release. */
-function compare(a: string, b: string): number {
-  const [left = "", right = ""] = [a, b].map((version) => version.split("-")[0]);
-  return compareNames(left, right) || Number(a === left) - Number(b === right) ||
-    compareNames(a, b);
-}
-
 /** The version of Talos inside an image; if that is unknown, the image's own version. */
 function talosIn(offers: readonly Offer[], version: string): string {
   const offer = offers.find(({ metadata }) => metadata.id === version);
@@ -66,11 +58,11 @@ function talosIn(offers: readonly Offer[], version: string): string {
 export function targetFor(offers: readonly Offer[], from: Versions, wanted: Versions): Versions {
   const [talos, kubernetes] = [wanted.talosVersion, wanted.kubernetesVersion];
   const [next, present] = [talosIn(offers, talos), talosIn(offers, from.talosVersion)];
-  const order = talosMinor(present) >= 0 && compare(next, present) ||
-    compare(talos, from.talosVersion);
+  const order = talosMinor(present) >= 0 && compareVersions(next, present) ||
+    compareVersions(talos, from.talosVersion);
   return {
     talosVersion: talos !== "" && order > 0 ? talos : from.talosVersion,
-    kubernetesVersion: kubernetes !== "" && compare(kubernetes, from.kubernetesVersion) > 0
+    kubernetesVersion: kubernetes !== "" && compareVersions(kubernetes, from.kubernetesVersion) > 0
       ? kubernetes
       : from.kubernetesVersion,
   };
@@ -82,7 +74,8 @@ function candidates({ versions, target, minorOf }: Component, from: string, move
   const minor = minorOf(from) + Number(move === "next");
   if (minor >= minorOf(target)) return move === "next" ? [target] : [];
   return versions.filter((each) =>
-    minorOf(each) === minor && !each.includes("-") && (move === "next" || compare(each, from) > 0)
+    minorOf(each) === minor && !each.includes("-") &&
+    (move === "next" || compareVersions(each, from) > 0)
   );
 }
 
@@ -93,7 +86,8 @@ function componentsOf(offers: readonly Offer[], to: Versions): [Component, Compo
     (talosOf(offer) === offer.metadata.id) === isNamedAfterTalos
   )
     .sort((a, b) =>
-      Number(a.spec.deprecated) - Number(b.spec.deprecated) || compare(b.metadata.id, a.metadata.id)
+      Number(a.spec.deprecated) - Number(b.spec.deprecated) ||
+      compareVersions(b.metadata.id, a.metadata.id)
     );
   const inside = new Map(offers.map((offer) => [offer.metadata.id, talosOf(offer)]));
   const kubernetes = new Set(offers.flatMap(({ spec }) => spec.compatibleKubernetesVersions));
@@ -102,7 +96,7 @@ function componentsOf(offers: readonly Offer[], to: Versions): [Component, Compo
     target: to.talosVersion,
     minorOf: (version) => talosMinor(inside.get(version) ?? talosIn([], version)),
   }, {
-    versions: [...kubernetes].sort((a, b) => compare(b, a)),
+    versions: [...kubernetes].sort((a, b) => compareVersions(b, a)),
     target: to.kubernetesVersion,
     minorOf: (version) => parseRelease(version)?.minor ?? -1,
   }];

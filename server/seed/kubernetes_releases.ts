@@ -10,7 +10,7 @@
 import type { Clock } from "../../lib/base/clock.ts";
 import { CodedError, formatError } from "../../lib/base/errors.ts";
 import type { Logger } from "../../lib/base/log.ts";
-import { compareNames } from "../../lib/base/words.ts";
+import { compareVersions } from "../../lib/lang/version.ts";
 import type { Reconciler } from "../../lib/cosi/engine/reconciler.ts";
 import type { State } from "../../lib/cosi/state/state.ts";
 import { findResource, putResource, removeResource } from "../../lib/cosi/typed.ts";
@@ -44,7 +44,7 @@ async function listReleases(settings: ReleaseSettings, signal: AbortSignal): Pro
     common = common?.intersection(tags) ?? tags;
   }
   const releases = [...common ?? []].flatMap((tag) => /^v([\d.]+)$/.exec(tag)?.[1] ?? [])
-    .filter(isReleaseVersion).sort(compareNames).slice(-MAX_RELEASES);
+    .filter(isReleaseVersion).sort(compareVersions).slice(-MAX_RELEASES);
   if (releases.length > 0) return releases;
   throw new CodedError("notFound", "No tag such as v1.34.1 is on all five Kubernetes images");
 }

@@ -2,7 +2,8 @@
 
 /** The words with which the version list and the doctor say that this server is too old. @module */
 
-import { compareNames, listedNames } from "../../lib/base/words.ts";
+import { listedNames } from "../../lib/base/words.ts";
+import { compareVersions } from "../../lib/lang/version.ts";
 import { SCHEMA_VERSION } from "../../talos/config/schema/schema.ts";
 import { isNewerThanSchema } from "../../talos/config/schema/unknown_document.ts";
 import { isUntestedTalos } from "../../resources/talos/compatibility.ts";
@@ -24,7 +25,7 @@ export function describeWithheld(
 ): string | undefined {
   const releases = Object.keys(talosByRelease);
   if (releases.length === 0) return undefined;
-  const newest = releases.toSorted((a, b) => compareNames(b, a));
+  const newest = releases.toSorted((a, b) => compareVersions(b, a));
   const advice = adviseOnTalosOffer(Object.values(talosByRelease).find(isNextTalos) ?? "");
   return `Batuta is too old to offer the image factory's ${listedNames(newest, 3)}${advice}`;
 }

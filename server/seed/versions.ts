@@ -13,12 +13,11 @@ import type { Clock } from "../../lib/base/clock.ts";
 import { CodedError } from "../../lib/base/errors.ts";
 import { createKeyedLock } from "../../lib/base/keyed_lock.ts";
 import type { Logger } from "../../lib/base/log.ts";
-import { compareNames } from "../../lib/base/words.ts";
 import type { ResourceType } from "../../lib/cosi/resource.ts";
 import type { State } from "../../lib/cosi/state/state.ts";
 import { findResource, findResources, putResource, removeResource } from "../../lib/cosi/typed.ts";
 import { talosInside } from "../../lib/lang/distribution.ts";
-import { talosMinor } from "../../lib/lang/version.ts";
+import { compareVersions, talosMinor } from "../../lib/lang/version.ts";
 import { compareKeys } from "../../lib/lang/yaml/key_order.ts";
 import {
   KubernetesRelease,
@@ -94,7 +93,7 @@ async function writeVersions(
   const isWithheld = ({ version, talos }: Release): boolean =>
     isUntestedTalos(talos) && !fetched.some((offer) => offer.version === version);
   const offered = [...config.talosVersions, ...fetched];
-  const newest = offered.toSorted((a, b) => compareNames(a.talos, b.talos)).at(-1);
+  const newest = offered.toSorted((a, b) => compareVersions(a.talos, b.talos)).at(-1);
   const withheld = config.imageFactory.kubernetesVersions.length === 0
     ? []
     : listed.filter(isWithheld).slice(-MAX_WITHHELD);
@@ -157,7 +156,7 @@ async function readReleases(
   return ({ talos, kubernetes }) => {
     const more = releases.filter((each) => whyNoKubernetesOn(talos, each) === undefined);
     const all = [...new Set([...kubernetes, ...more]).difference(withdrawn)];
-    return more.length === 0 ? all : all.sort(compareNames);
+    return more.length === 0 ? all : all.sort(compareVersions);
   };
 }
 

@@ -10,11 +10,11 @@
 import { createHash } from "node:crypto";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
-import { compareNames, listedNames } from "../../../lib/base/words.ts";
+import { listedNames } from "../../../lib/base/words.ts";
 import type { StateCore } from "../../../lib/cosi/state/core.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { bootFileName } from "../../../lib/lang/distribution.ts";
-import { parseVersion } from "../../../lib/lang/version.ts";
+import { compareVersions, parseVersion } from "../../../lib/lang/version.ts";
 import { writeYaml, type YamlValue } from "../../../lib/lang/yaml/write.ts";
 import {
   type BootAssetURLRequest,
@@ -99,7 +99,7 @@ async function checkVersionExists(
   // The client may reach a factory that the server cannot.
   const known = await factory.versions?.(signal).catch((): string[] => []) ?? [];
   if (known.length === 0 || known.includes(version)) return;
-  const newest = known.toSorted((a, b) => compareNames(b, a));
+  const newest = known.toSorted((a, b) => compareVersions(b, a));
   refuseAll("build the image URL", [
     `the image factory has no Talos ${version}; it has ${listedNames(newest, 10)}`,
   ]);

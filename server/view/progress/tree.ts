@@ -42,6 +42,7 @@ import {
 import { findReason } from "../../../resources/reasons/catalogue.ts";
 import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
 import { compareNames, distinctMessages, listedNames, wordsOf } from "../../../lib/base/words.ts";
+import { compareVersions } from "../../../lib/lang/version.ts";
 import { machinesOf } from "./blockers.ts";
 import type { ProgressFacts } from "./operation.ts";
 import { LastingReason } from "../../../resources/reasons/lasting.ts";
@@ -134,7 +135,7 @@ function talosOf(
     rows.keys().map((id) => peekResource(state, MachineStatus, id)?.spec.talosVersion ?? "")
       .filter(Boolean).map((version) => version.replace(/^v/, "")),
   );
-  return `${[...running].sort(compareNames).join(" and ")} instead of ${desired}`;
+  return `${[...running].sort(compareVersions).join(" and ")} instead of ${desired}`;
 }
 
 function waitsOf(state: StateView, id: string, of?: ResourceType): string[] {

@@ -8,6 +8,7 @@
  */
 
 import { useState } from "react";
+import { compareVersions } from "../../../lib/lang/version.ts";
 import {
   PlatformConfigSpec_Arch as Arch,
   PlatformConfigSpec_BootMethod as Boot,
@@ -130,7 +131,7 @@ export function BootMedia(
     // The first one is the default, so untested versions come last.
     versions.toSorted((a, b) =>
       Number(isUntestedTalos(talosOf(a))) - Number(isUntestedTalos(talosOf(b))) ||
-      compareNames(b.metadata.id, a.metadata.id)
+      compareVersions(b.metadata.id, a.metadata.id)
     ).map(({ metadata }) => metadata.id),
   );
   const targets = all.filter(({ minVersion }) => compareNames(minVersion, version.value) <= 0);

@@ -2,6 +2,7 @@
 
 /** The Server page: health, addresses, backups, available versions and waiting controllers. @module */
 
+import { compareVersions } from "../../../lib/lang/version.ts";
 import { EtcdBackupOverallStatus } from "../../../resources/backup/etcd_backups.ts";
 import { KubernetesVersion } from "../../../resources/kubernetes/upgrade.ts";
 import { ANNOTATION_SOURCE_URL } from "../../../resources/labels.ts";
@@ -17,7 +18,6 @@ import { Badge, Notice } from "../../core/parts/badge.tsx";
 import { Card, Grid } from "../../core/parts/card.tsx";
 import { Load } from "../../core/parts/load.tsx";
 import { Facts, Page } from "../../core/parts/page.tsx";
-import { compareNames } from "../../core/text/order.ts";
 import { capitalize, formatList } from "../../core/text/format.ts";
 import { ServerBackups } from "./backups.tsx";
 import { BundleDialog } from "./bundle.tsx";
@@ -142,7 +142,7 @@ function Addresses() {
 
 function Versions() {
   const newest = (all: readonly { spec: { version: string } }[]): string =>
-    formatList(all.map(({ spec }) => spec.version).sort(compareNames).reverse(), 8);
+    formatList(all.map(({ spec }) => spec.version).sort(compareVersions).reverse(), 8);
   return (
     <Card title="Available versions">
       <Load

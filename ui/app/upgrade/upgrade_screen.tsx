@@ -8,7 +8,7 @@
 
 import { useMemo } from "react";
 import { type LiveView, refOf, type Resource } from "../../../lib/cosi/resource.ts";
-import { talosMinor } from "../../../lib/lang/version.ts";
+import { compareVersions, talosMinor } from "../../../lib/lang/version.ts";
 import type { ClusterSpec } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
@@ -38,7 +38,6 @@ import { Page } from "../../core/parts/page.tsx";
 import { LongText, Table } from "../../core/parts/table.tsx";
 import { Code } from "../../core/parts/text.tsx";
 import { usePropose } from "../../core/preview/proposal.ts";
-import { compareNames } from "../../core/text/order.ts";
 import { capitalize, count } from "../../core/text/format.ts";
 import { BlockedNotices, HealthBadge, NoCluster } from "../cluster/cluster_parts.tsx";
 import {
@@ -155,7 +154,7 @@ function Versions({ cluster, wanted, setTalos, setKubernetes }: VersionsProps) {
   };
   const word = useProgress(id).value?.upgrade?.isDone === false ? "target" : "current";
   const optionsOf = (present: string, ...others: string[]) =>
-    [...new Set([present, ...others])].sort((a, b) => compareNames(b, a)).map((value) => ({
+    [...new Set([present, ...others])].sort((a, b) => compareVersions(b, a)).map((value) => ({
       value,
       label: value === present ? `${value} (${word})` : value,
     }));
