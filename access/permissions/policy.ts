@@ -19,7 +19,7 @@ import {
   type Role,
   satisfies,
 } from "../../resources/auth/roles.ts";
-import { compileGlob } from "./glob.ts";
+import { compileGlob } from "../../lib/lang/glob.ts";
 
 /** A user's permissions on one cluster. */
 export interface ClusterGrant {

@@ -3,7 +3,7 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { deepEqual, equal } from "node:assert/strict";
 import { AccessPolicySpecSchema } from "../../proto/gen/omni/specs_pb.ts";
-import { compileGlob } from "./glob.ts";
+import { compileGlob } from "../../lib/lang/glob.ts";
 import { checkPolicy } from "./policy.ts";
 
 function problemsOf(spec: MessageInitShape<typeof AccessPolicySpecSchema>): string[] {

@@ -18,7 +18,7 @@ import { showText } from "../../lib/lang/yaml/shown.ts";
 import type { ExchangeTokenRequest } from "../../proto/gen/batuta/token_pb.ts";
 import { normalIssuer, TokenExchangeRule } from "../../resources/auth/token_exchange_rule.ts";
 import { type Account, findAccount } from "../accounts/users.ts";
-import { compileGlob } from "../permissions/glob.ts";
+import { matchesWildcard } from "../../lib/lang/glob.ts";
 import { createIssuerKeys } from "./issuer_keys.ts";
 
 const MAX_ID_TOKEN = 32 << 10;
@@ -43,9 +43,9 @@ export type RuleFinder = (
 
 /** Only `*` is special, because claims contain brackets, as in `dependabot[bot]`. */
 function matches(pattern: string, claim: unknown): boolean {
-  const test = compileGlob(pattern.replace(/[?[\\]/g, "\\$&"));
   return [claim].flat().some((value) =>
-    ["string", "number", "boolean"].includes(typeof value) && test?.(String(value))
+    ["string", "number", "boolean"].includes(typeof value) &&
+    matchesWildcard(pattern, String(value))
   );
 }
 

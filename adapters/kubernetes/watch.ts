@@ -4,6 +4,7 @@
 
 import type { Clock } from "../../lib/base/clock.ts";
 import { CodedError } from "../../lib/base/errors.ts";
+import { splitLines } from "../../lib/base/lines.ts";
 import { readText } from "../../lib/rpc/http1/client.ts";
 import { type CallOptions, type KubernetesCaller, SLOW_CALL_MS } from "./caller.ts";
 import { asText, asTree, asTrees, parseTree, type Tree } from "./objects.ts";
@@ -124,17 +125,12 @@ async function* watchOnce(
 async function* linesOf(
   body: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<string, void, undefined> {
-  const decoder = new TextDecoder();
-  let rest = "";
-  for await (const part of body) {
-    const lines = (rest + decoder.decode(part, { stream: true })).split("\n");
-    rest = lines.pop() ?? "";
-    if (rest.length > MAX_EVENT) {
-      throw new CodedError(
-        "resourceExhausted",
-        "An event of the Kubernetes API is too large for Batuta to read from the watch stream",
-      );
-    }
+  const tooLong = (): Error =>
+    new CodedError(
+      "resourceExhausted",
+      "An event of the Kubernetes API is too large for Batuta to read from the watch stream",
+    );
+  for await (const lines of splitLines(body, { maxLength: MAX_EVENT, tooLong, rest: "never" })) {
     yield* lines.filter((line) => line.trim() !== "");
   }
 }

@@ -4,6 +4,7 @@
 
 import { isIP } from "node:net";
 import { CodedError } from "../../lib/base/errors.ts";
+import { isDnsLabel } from "../../lib/lang/dns_label.ts";
 import { type DistributionId, DISTRIBUTIONS } from "../../lib/lang/distribution.ts";
 
 /** The flags that hold choices. */
@@ -49,10 +50,6 @@ function parseDomain(text: string): string {
     "--domain must be the server's DNS name without a scheme or port, such as batuta.example.org" +
       (text === "" ? "" : `: got ${JSON.stringify(text)}`),
   );
-}
-
-function isDnsLabel(text: string): boolean {
-  return /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/.test(text);
 }
 
 function parseDistribution(text: string): DistributionId {

@@ -11,6 +11,7 @@ import { fileURLToPath } from "node:url";
 import { childEnvironment } from "../../lib/base/child_environment.ts";
 import { CodedError, detailOf, formatError } from "../../lib/base/errors.ts";
 import { VERSION } from "../../lib/base/version.ts";
+import { limitConcurrency } from "../../lib/base/concurrency_limit.ts";
 import type { HostSettings } from "../../soulstack/hosts/host_settings.ts";
 import { Ciphers } from "../../soulstack/ssh/ciphers.ts";
 import {
@@ -21,7 +22,6 @@ import {
 import { pathOption, sshArguments } from "../../soulstack/ssh/destination.ts";
 import { AgentExecutable, OWN_SYSTEM } from "../../soulstack/ssh/executable.ts";
 import { REMOTE_COMMAND } from "../../soulstack/ssh/remote_command.ts";
-import { Slots } from "../../soulstack/ssh/slots.ts";
 import { Agent, type Reconnect } from "./agent.ts";
 import { ownArguments } from "../own_arguments.ts";
 import { startAgent } from "./agent_process.ts";
@@ -69,7 +69,7 @@ async function packAgent(file: string): Promise<void> {
 export class Connector {
   readonly #options: HostOptions;
   readonly #signal: AbortSignal;
-  readonly #slots: Slots;
+  readonly #limit: ReturnType<typeof limitConcurrency>;
   readonly #cleanup: AsyncDisposableStack;
   readonly #ciphers = new Ciphers((args) => spawn("ssh", args));
   #executable: Promise<AgentExecutable | string> | undefined;
@@ -77,16 +77,16 @@ export class Connector {
   /** `cleanup` removes the executable, if the connector has to build one. */
   constructor(options: HostOptions, signal: AbortSignal, cleanup: AsyncDisposableStack) {
     [this.#options, this.#signal, this.#cleanup] = [options, signal, cleanup];
-    this.#slots = new Slots(options.maxConnecting ?? MAX_CONNECTING);
+    this.#limit = limitConcurrency(options.maxConnecting ?? MAX_CONNECTING);
   }
 
   /** The caller closes the agent. */
   async connect(host: HostSettings): Promise<Agent | Absence> {
     try {
       if (host.isLocal && !host.sudo) {
-        return await this.#slots.run(() => Agent.openLocal(startAgent()));
+        return await this.#limit(() => Agent.openLocal(startAgent()));
       }
-      const open: Reconnect = (signal) => this.#slots.run(() => this.#open(host, signal));
+      const open: Reconnect = (signal) => this.#limit(() => this.#open(host, signal));
       return await Agent.open(await open(this.#signal), host.isLocal ? undefined : open);
     } catch (error) {
       if (this.#signal.aborted) return { status: "failed", error: "the run was interrupted" };

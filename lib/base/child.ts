@@ -6,6 +6,7 @@
  * @module
  */
 
+import { splitLines } from "./lines.ts";
 import { childEnvironment } from "./child_environment.ts";
 import { CodedError } from "./errors.ts";
 
@@ -124,11 +125,7 @@ async function readLines(
   stream: ReadableStream<Uint8Array>,
   take: (line: string) => void,
 ): Promise<void> {
-  let rest = "";
-  for await (const part of stream.pipeThrough(new TextDecoderStream())) {
-    const lines = (rest + part).split("\n");
-    rest = (lines.pop() ?? "").slice(0, LINE_LIMIT);
-    for (const line of lines) if (line !== "") take(line.slice(0, LINE_LIMIT));
+  for await (const lines of splitLines(stream, { maxLength: LINE_LIMIT })) {
+    for (const line of lines) if (line !== "") take(line);
   }
-  if (rest !== "") take(rest);
 }

@@ -48,6 +48,18 @@ export function subnetContains(subnet: string, other: string): boolean {
   return length <= otherLength && ip.match(base, length);
 }
 
+/** The network address, broadcast address and mask of a valid IPv4 subnet in CIDR notation. */
+export function describeIpv4Subnet(
+  subnet: string,
+): Record<"network" | "broadcast" | "mask", string> {
+  const [, length] = ipaddr.IPv4.parseCIDR(subnet);
+  return {
+    network: ipaddr.IPv4.networkAddressFromCIDR(subnet).toString(),
+    broadcast: ipaddr.IPv4.broadcastAddressFromCIDR(subnet).toString(),
+    mask: ipaddr.IPv4.subnetMaskFromPrefixLength(length).toString(),
+  };
+}
+
 /** The first address of a subnet, and the one after its last, if there is one. */
 export function boundariesOfSubnet(subnet: string): string[] {
   const [ip] = parsePrefix(subnet) ?? [];

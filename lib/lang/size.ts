@@ -25,9 +25,8 @@ export function parseSize(text: string): number | undefined {
 }
 
 /** Prints a size in the largest binary unit that it reaches, such as `1.5 GiB`. */
-export function formatSize(bytes: number): string {
-  const power = Math.min(4, Math.floor(Math.log2(Math.max(bytes, 1)) / 10));
-  return `${Number((bytes / 1024 ** power).toFixed(1))} ${
-    ["B", "KiB", "MiB", "GiB", "TiB"][power]
-  }`;
+export function formatSize(bytes: number | bigint): string {
+  const power = Math.min(5, Math.floor(Math.log2(Math.max(Number(bytes), 1)) / 10));
+  const unit = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"][power];
+  return `${Number((Number(bytes) / 1024 ** power).toFixed(1))} ${unit}`;
 }

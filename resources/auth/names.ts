@@ -7,6 +7,8 @@
  * @module
  */
 
+import { isDnsLabel } from "../../lib/lang/dns_label.ts";
+
 const SERVICE_SUFFIX = "@serviceaccount.omni.sidero.dev";
 const PROVIDER_SUFFIX = "@infra-provider.serviceaccount.omni.sidero.dev";
 
@@ -57,5 +59,5 @@ export function isEmail(text: string): boolean {
 
 /** Whether a string is a valid provider ID, which becomes part of resource type names. */
 export function isProviderId(id: string): boolean {
-  return /^[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?$/.test(id);
+  return isDnsLabel(id);
 }

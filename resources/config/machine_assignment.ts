@@ -2,6 +2,7 @@
 
 /** The host names and addresses that the server assigns, and the annotations that ask for them. @module */
 
+import { isDnsLabel } from "../../lib/lang/dns_label.ts";
 import { defineResource, type Metadata, type Resource } from "../../lib/cosi/resource.ts";
 import { MachineAssignmentSpecSchema } from "../../proto/gen/batuta/membership_pb.ts";
 import { writableFor } from "../access.ts";
@@ -65,7 +66,7 @@ export function expandPattern(pattern: string, cluster: string, number: number):
 /** Whether a text is a host name that Kubernetes accepts for a node. */
 export function isHostname(text: string): boolean {
   return text.length <= 253 &&
-    text.split(".").every((label) => /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/.test(label));
+    text.split(".").every(isDnsLabel);
 }
 
 /** Tells one stay of a machine in a cluster from the next. */

@@ -4,6 +4,7 @@
 
 import type { DescMessage } from "@bufbuild/protobuf";
 import { codeOf, formatError } from "../../lib/base/errors.ts";
+import { isDnsLabel } from "../../lib/lang/dns_label.ts";
 import type { Change, ResourceType } from "../../lib/cosi/resource.ts";
 import { isSecretName, SECRET_NAME_RULE } from "../../lib/lang/secret_references.ts";
 import { Cluster } from "../cluster/cluster.ts";
@@ -24,7 +25,7 @@ function rulesOf<S extends DescMessage>(
   validate: (change: Change<S>, context: RuleContext) => void,
 ) {
   const rule = onWrite<S>((change, refuse, context) => {
-    if (!/^[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?$/.test(change.metadata.id)) {
+    if (!isDnsLabel(change.metadata.id)) {
       refuse("metadata.id", 'must be at most 63 lower-case letters, digits and inner "-"');
     }
     if (!change.stored && context.list(type).length >= limit) {

@@ -3,6 +3,7 @@
 /** Checks the rules of a template that need neither its files nor a server. @module */
 
 import { parseMachineId } from "../../lib/base/ids.ts";
+import { isDnsLabel } from "../../lib/lang/dns_label.ts";
 import { isOlderRelease, parseRelease } from "../../lib/lang/version.ts";
 import { VARIABLE_NAME } from "../../lib/lang/yaml/variables.ts";
 import type { FaultList } from "./faults.ts";
@@ -19,7 +20,6 @@ import {
 import type { ParsedTemplate } from "./parse.ts";
 
 const VERSION = /^v?\d+(?:\.\d+(?:\.\d+(?:-[\dA-Za-z.-]+)?(?:\+[\dA-Za-z.-]+)?)?)?$/;
-const DNS_LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 
 function quoted(value: string): string {
   return JSON.stringify(value.slice(0, 80));
@@ -52,7 +52,12 @@ function checkSources<T extends object>(
 
 function checkChart(helm: HelmChart, name: string, faults: FaultList): void {
   checkSources(helm, "helm", ["repository", "archive"], faults);
-  const check = (key: keyof HelmChart, value: string, form: RegExp, expected: string): void => {
+  const check = (
+    key: keyof HelmChart,
+    value: string,
+    form: Pick<RegExp, "test">,
+    expected: string,
+  ): void => {
     if (!form.test(value)) faults.refuse(helm, key, `helm.${key} must be ${expected}`);
   };
   if (helm.repository !== undefined) {
@@ -69,8 +74,13 @@ function checkChart(helm: HelmChart, name: string, faults: FaultList): void {
     check("digest", helm.digest, /^sha256:[0-9a-f]{64}$/i, "sha256: and 64 hexadecimal digits");
   }
   const label = "lower-case letters, digits and dashes";
-  check("release", helm.release ?? name, DNS_LABEL, `${label}; it defaults to the manifest's name`);
-  check("namespace", helm.namespace ?? "default", DNS_LABEL, label);
+  check(
+    "release",
+    helm.release ?? name,
+    { test: isDnsLabel },
+    `${label}; it defaults to the manifest's name`,
+  );
+  check("namespace", helm.namespace ?? "default", { test: isDnsLabel }, label);
 }
 
 function checkKubernetes({ kubernetes = {} }: ClusterDocument, faults: FaultList): void {

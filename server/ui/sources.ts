@@ -18,7 +18,6 @@ export const UI_IMPORTS: readonly string[] = [
   "lib/rpc/grpc/status.ts",
   "access/signature/new_key.ts",
   "access/permissions/policy.ts",
-  "access/permissions/glob.ts",
   "access/permissions/members.ts",
   "resources/",
   "proto/gen/",

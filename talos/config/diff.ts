@@ -2,7 +2,7 @@
 
 /** Computes a unified diff of two machine configurations. @module */
 
-import { structuredPatch } from "diff";
+import { formatPatch, OMIT_HEADERS, structuredPatch } from "diff";
 
 /** Above this many lines in both texts together no difference is computed. */
 export const MAX_DIFF_LINES = 75_000;
@@ -29,12 +29,7 @@ export function diffTexts(before: string, after: string): string {
     timeout: MAX_DIFF_TIME_MS,
   });
   if (patch === undefined) return tooLarge;
-  return patch.hunks.map((hunk) => {
-    const head = `@@ -${range(hunk.oldStart, hunk.oldLines)} +${
-      range(hunk.newStart, hunk.newLines)
-    } @@`;
-    return `${head}\n${hunk.lines.map((line) => `${line}\n`).join("")}`;
-  }).join("");
+  return formatPatch(patch, OMIT_HEADERS);
 }
 
 /** The difference with the two header lines of a patch; empty for equal texts. */
@@ -47,8 +42,4 @@ function countLines(text: string): number {
   let count = 0;
   for (let at = text.indexOf("\n"); at !== -1; at = text.indexOf("\n", at + 1)) count++;
   return count;
-}
-
-function range(start: number, lines: number): string {
-  return lines === 1 ? `${start}` : `${start},${lines}`;
 }

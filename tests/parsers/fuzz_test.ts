@@ -11,7 +11,7 @@
 import { ok } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { create, toBinary } from "@bufbuild/protobuf";
-import { compileGlob } from "../../access/permissions/glob.ts";
+import { compileGlob } from "../../lib/lang/glob.ts";
 import { parseMetadata } from "../../access/sign_in/saml_metadata.ts";
 import { claimOfCall, ENTRIES } from "../../access/signature/signed_call.ts";
 import { readChunks } from "../../adapters/backups/chunks.ts";

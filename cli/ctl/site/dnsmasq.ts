@@ -3,6 +3,7 @@
 /** `batuta ctl netboot dnsmasq`: prints the configuration of a proxy DHCP server. @module */
 
 import { CodedError } from "../../../lib/base/errors.ts";
+import { describeIpv4Subnet } from "../../../lib/lang/ip.ts";
 import { findResource } from "../../../lib/cosi/typed.ts";
 import { Site, SITE_ID } from "../../../resources/site/site.ts";
 import { usageError } from "../../usage.ts";
@@ -18,11 +19,9 @@ const PROGRAMS = [
   ["ARM64_EFI", "ipxe-arm64.efi"],
 ] as const;
 
-function rangeOf(network: string): string {
-  const [address = "", bits = ""] = network.split("/");
-  const mask = [0, 8, 16, 24].map((at) => 256 - 2 ** (8 - Math.min(Math.max(+bits - at, 0), 8)));
-  const start = address.split(".").map((byte, at) => Number(byte) & (mask[at] ?? 0));
-  return `dhcp-range=${start.join(".")},proxy,${mask.join(".")}`;
+function rangeOf(subnet: string): string {
+  const { network, mask } = describeIpv4Subnet(subnet);
+  return `dhcp-range=${network},proxy,${mask}`;
 }
 
 /**

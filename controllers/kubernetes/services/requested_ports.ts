@@ -4,6 +4,7 @@
 
 import { createHash } from "node:crypto";
 import { gunzipSync } from "node:zlib";
+import { isDnsLabel } from "../../../lib/lang/dns_label.ts";
 import type { ServiceSummary } from "../../../adapters/kubernetes/observed.ts";
 
 /** One port of a Service that is to be exposed. */
@@ -83,7 +84,7 @@ export function parseRequestedPorts(
         " ",
       ).slice(0, 128),
       iconBase64: readIcon(text(`icon-${port}`) ?? text("icon")),
-      error: /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/.test(alias)
+      error: isDnsLabel(alias)
         ? ""
         : `the prefix ${quoted(alias)} must be up to 63 letters, digits and inner hyphens`,
     };

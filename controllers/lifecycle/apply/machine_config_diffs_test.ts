@@ -12,7 +12,7 @@ import { planMachineConfigDiffs } from "./machine_config_diffs.ts";
 const NOW_MS = Date.UTC(2026, 5, 1);
 const OLD = { clusterMachineConfigSha256: "old", redactedCurrentMachineConfig: "a: 1\n" };
 const NEW = { clusterMachineConfigSha256: "new", redactedCurrentMachineConfig: "a: 2\n" };
-const DIFF = "@@ -1 +1 @@\n-a: 1\n+a: 2\n";
+const DIFF = "@@ -1,1 +1,1 @@\n-a: 1\n+a: 2\n";
 
 function historyOf(runs: typeof OLD, agesInHours: readonly number[]) {
   const lastChange = changeOf(OLD, NEW, NOW_MS);

@@ -7,6 +7,7 @@
  */
 
 import { isIP } from "node:net";
+import { isDnsLabel } from "../dns_label.ts";
 import { parseDuration } from "../duration.ts";
 import { type HostPort, parseHostPort } from "../host_port.ts";
 import { parseSize as readSize } from "../size.ts";
@@ -150,7 +151,7 @@ export function parsePortRange(value: unknown): Parsed<PortRange> {
 
 /** Reads a DNS-1123 label. */
 export function parseDnsLabel(value: unknown): Parsed<string> {
-  if (typeof value === "string" && /^[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?$/.test(value)) {
+  if (typeof value === "string" && isDnsLabel(value)) {
     return { ok: value };
   }
   return { rule: "must be a DNS-1123 label: up to 63 of a-z, 0-9 and -, no - at either end" };

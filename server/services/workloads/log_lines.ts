@@ -2,24 +2,29 @@
 
 /** Splits the log of a container into lines of limited length. @module */
 
+import { splitLines } from "../../../lib/base/lines.ts";
+
 /** containerd splits longer lines too. */
 export const MAX_LINE = 16_384;
 
 /** The cluster is asked for this limit, and not trusted to keep it. */
 export const MAX_LOG_BYTES = 32 << 20;
 
+type Parts = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+
 /** Yields the complete lines of each part of a log, and an incomplete line at the end. */
 export async function* linesOf(
-  parts: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  parts: Parts,
 ): AsyncGenerator<string[]> {
-  const decoder = new TextDecoder();
-  let [rest, size] = ["", 0];
-  for await (const part of parts) {
-    const lines = (rest + decoder.decode(part, { stream: true })).split(/\r?\n/)
-      .map((line) => line.slice(0, MAX_LINE));
-    rest = lines.pop() ?? "";
-    if (lines.length > 0) yield lines;
-    if ((size += part.length) >= MAX_LOG_BYTES) break;
+  for await (const lines of splitLines(limitSize(parts), { maxLength: MAX_LINE })) {
+    yield lines.map((line) => line.replace(/\r$/, ""));
   }
-  if (rest !== "") yield [rest];
+}
+
+async function* limitSize(parts: Parts): AsyncGenerator<Uint8Array> {
+  let size = 0;
+  for await (const part of parts) {
+    yield part;
+    if ((size += part.length) >= MAX_LOG_BYTES) return;
+  }
 }

@@ -25,8 +25,8 @@ import { strings } from "@bufbuild/cel/ext";
 import { toJson } from "@bufbuild/protobuf";
 import { isReflectMessage } from "@bufbuild/protobuf/reflect";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { compileGlob } from "../../../lib/lang/glob.ts";
 import { isList, isMap, sortedKeys, type Value } from "../../../lib/lang/template/values.ts";
-import { findPattern } from "./pattern.ts";
 
 const { BOOL, DOUBLE, DYN, INT, STRING } = CelScalar;
 
@@ -97,15 +97,6 @@ export function fromCel(value: CelValue, depth = 0): Value {
   throw new Error("it gives bytes or a type, which YAML does not have; use string()");
 }
 
-function glob(text: string, pattern: string): boolean {
-  const source = pattern.replace(/\\.|\[[^\]]{1,200}\]|[^\w[\\]/gsu, (piece) => {
-    if (piece === "*" || piece === "?") return piece === "*" ? ".*" : ".";
-    if (piece.startsWith("[")) return piece.replace(/^\[!/, "[^");
-    return `\\x{${piece.codePointAt(piece.startsWith("\\") ? 1 : 0)?.toString(16)}}`;
-  });
-  return findPattern(source)?.matches(text) ?? false;
-}
-
 function merge(values: CelList): CelInput {
   const first = values.get(0);
   const maps = values.size === 1 && isCelList(first) ? first : values;
@@ -174,7 +165,7 @@ export const ENVIRONMENT = celEnv({
       return contains(this, item);
     }),
     celMethod("glob", STRING, [STRING], BOOL, function (pattern) {
-      return glob(this, pattern);
+      return compileGlob(pattern)?.(this) ?? false;
     }),
     celFunc("now", [], DYN, () => timestampFromMs(outside.nowMs)),
     celFunc("vault", [STRING], DYN, (reference) => toCel(outside.vault(reference))),

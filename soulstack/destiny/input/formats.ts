@@ -3,6 +3,7 @@
 /** The string formats, such as `ipv4` or `semver`, that an input field can require. @module */
 
 import { isIPv4, isIPv6 } from "node:net";
+import { isDnsLabel } from "../../../lib/lang/dns_label.ts";
 import { parsePrefix } from "../../../lib/lang/ip.ts";
 import { parseDurationMs } from "../modules/forms.ts";
 
@@ -14,7 +15,7 @@ const SEMVER = new RegExp(
 );
 
 function isLabel(text: string): boolean {
-  return /^[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?$/i.test(text);
+  return isDnsLabel(text.replace(/[A-Z]/g, "a"));
 }
 
 function isDomain(text: string): boolean {

@@ -7,9 +7,9 @@
  * @module
  */
 
-export const SID_FORM = 'the full domain name of the host, such as "web-1.example.org"';
+import { isDnsLabel } from "../../../lib/lang/dns_label.ts";
 
-const LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
+export const SID_FORM = 'the full domain name of the host, such as "web-1.example.org"';
 
 /**
  * Returns the SID in lower case without a trailing dot, or `undefined` if it is invalid, a short
@@ -18,7 +18,7 @@ const LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 export function parseSid(text: string): string | undefined {
   const sid = text.trim().toLowerCase().replace(/\.$/, "");
   const labels = sid.split(".");
-  return sid.length <= 253 && labels.length > 1 && labels.every((label) => LABEL.test(label)) &&
+  return sid.length <= 253 && labels.length > 1 && labels.every(isDnsLabel) &&
       !/\.\d+$/.test(sid)
     ? sid
     : undefined;

@@ -18,6 +18,7 @@ import {
   toJsonString,
 } from "@bufbuild/protobuf";
 import { CodedError } from "../../../lib/base/errors.ts";
+import { splitLines } from "../../../lib/base/lines.ts";
 import { type SoulprintFacts, SoulprintFactsSchema } from "../../../proto/gen/soul/keeper_pb.ts";
 
 /** The maximum line length: an 8 MiB message plus room for JSON escapes. */
@@ -69,23 +70,13 @@ function parseLine<Schema extends DescMessage>(
 
 /** Splits a stream into lines. The last one is empty if the stream ends with a line end. */
 export async function* readLines(input: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
-  const decoder = new TextDecoder();
-  let line = "";
-  for await (const chunk of input) {
-    const [first, ...others] = decoder.decode(chunk, { stream: true }).split("\n");
-    line += first;
-    if (line.length > MAX_LINE_MIB * 2 ** 20) {
-      throw new CodedError(
-        "resourceExhausted",
-        `Cannot read a message of more than ${MAX_LINE_MIB} MiB: the task request or result is too large; download large files with core.url.fetched`,
-      );
-    }
-    for (const next of others) {
-      yield line;
-      line = next;
-    }
-  }
-  yield line + decoder.decode();
+  const tooLong = (): Error =>
+    new CodedError(
+      "resourceExhausted",
+      `Cannot read a message of more than ${MAX_LINE_MIB} MiB: the task request or result is too large; download large files with core.url.fetched`,
+    );
+  const options = { maxLength: MAX_LINE_MIB * 2 ** 20, tooLong, rest: "always" } as const;
+  for await (const lines of splitLines(input, options)) yield* lines;
 }
 
 /** Converts facts to the form of `soulprint.self`: all fields, snake case, sizes as numbers. */

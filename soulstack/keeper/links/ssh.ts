@@ -9,11 +9,11 @@
 
 import { CodedError } from "../../../lib/base/errors.ts";
 import { VERSION } from "../../../lib/base/version.ts";
+import { limitConcurrency } from "../../../lib/base/concurrency_limit.ts";
 import { Ciphers } from "../../ssh/ciphers.ts";
 import { type AgentConnection, startRemoteAgent } from "../../ssh/connection.ts";
 import { sshArguments } from "../../ssh/destination.ts";
 import { AgentExecutable, OWN_SYSTEM } from "../../ssh/executable.ts";
-import { Slots } from "../../ssh/slots.ts";
 import type { Backends } from "../backends.ts";
 import type { SshIdentity } from "../config/fleet_sections.ts";
 import type { SshTarget } from "../store/runs.ts";
@@ -23,14 +23,15 @@ import { loginFlags } from "./ssh_credentials.ts";
 
 export class Ssh {
   readonly #backends: Backends;
-  readonly #slots: Slots;
+  readonly #limit: ReturnType<typeof limitConcurrency>;
   readonly #ciphers = new Ciphers((args) => this.#backends.programs.start("ssh", args));
   /** Holds the compressed executable (about 45 MB), so it lasts only while connections open. */
   #executable: AgentExecutable | undefined;
+  #opening = 0;
 
   constructor(backends: Backends) {
     this.#backends = backends;
-    this.#slots = new Slots(backends.config.push.max_hosts);
+    this.#limit = limitConcurrency(backends.config.push.max_hosts);
   }
 
   getIdentity({ ssh_provider }: SshTarget): SshIdentity {
@@ -47,8 +48,9 @@ export class Ssh {
    * Starts an agent over SSH. `push.max_hosts` limits concurrent connects, not open connections.
    */
   async visit(sid: string, target: SshTarget, signal: AbortSignal): Promise<AgentSession> {
+    this.#opening++;
     try {
-      const { messages, send, close } = await this.#slots.run(async () => {
+      const { messages, send, close } = await this.#limit(async () => {
         signal.throwIfAborted();
         const folder = await Deno.makeTempDir({ prefix: "keeper-ssh-" });
         return await this.#open(sid, target, folder, signal).finally(() =>
@@ -64,7 +66,7 @@ export class Ssh {
     } catch (cause) {
       throw new CodedError("unavailable", `Cannot reach "${sid}" by SSH`, { cause });
     } finally {
-      if (this.#slots.isIdle) this.#executable = undefined;
+      if (--this.#opening === 0) this.#executable = undefined;
     }
   }
 

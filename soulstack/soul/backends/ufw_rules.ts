@@ -2,6 +2,8 @@
 
 /** Reads ufw's stored rules, and chooses the position of a rule: the first match wins. @module */
 
+import { describeIpv4Subnet, subnetContains } from "../../../lib/lang/ip.ts";
+
 export const ANYWHERE = "0.0.0.0/0";
 
 /** A rule for incoming packets. */
@@ -27,10 +29,7 @@ export interface StoredRule extends UfwRule {
 /** Normalizes a network like ufw: clears the host bits, and omits `/32` from a single address. */
 export function networkOf(source: string): string {
   const [address = "", length = "32"] = source.split("/");
-  const octets = address.split(".").map((octet, index) =>
-    Number(octet) & 0xff00 >> Math.max(0, Math.min(8, Number(length) - 8 * index))
-  );
-  return length === "32" ? address : `${octets.join(".")}/${length}`;
+  return length === "32" ? address : `${describeIpv4Subnet(source).network}/${length}`;
 }
 
 /** Parses `user.rules`. Leaves out the rules for one local address, one source port or other traffic. */
@@ -73,8 +72,7 @@ function isBan(rule: UfwRule): boolean {
 }
 
 function containsNetwork(outer: string, inner: string): boolean {
-  const [[, length = "32"], [address, innerLength = "32"]] = [outer.split("/"), inner.split("/")];
-  return Number(length) <= Number(innerLength) && networkOf(`${address}/${length}`) === outer;
+  return subnetContains(outer.includes("/") ? outer : `${outer}/32`, inner);
 }
 
 function containsPorts(outer: string, inner: string): boolean {

@@ -12,6 +12,7 @@
 
 import { systemClock } from "../../../lib/base/clock.ts";
 import { formatError } from "../../../lib/base/errors.ts";
+import { splitLines } from "../../../lib/base/lines.ts";
 import { type Channel, createChannel } from "../../../lib/rpc/client.ts";
 import { dialUnix } from "../../../lib/rpc/stream/tcp.ts";
 import { hashOf } from "./disk.ts";
@@ -73,11 +74,7 @@ async function readOutput(
   stdout: ReadableStream<Uint8Array>,
   found: (handshake: Record<string, unknown>) => void,
 ): Promise<void> {
-  const decoder = new TextDecoder();
-  let rest = "";
-  for await (const part of stdout) {
-    const lines = (rest + decoder.decode(part, { stream: true })).split("\n");
-    rest = lines.pop()?.slice(-MAX_LINE_LENGTH) ?? "";
+  for await (const lines of splitLines(stdout, { maxLength: MAX_LINE_LENGTH, rest: "never" })) {
     for (const line of lines.filter((each) => each.includes("plugin-v1"))) {
       try {
         const fields = JSON.parse(line);

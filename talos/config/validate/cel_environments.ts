@@ -6,6 +6,7 @@
  * @module
  */
 
+import { matchesWildcard } from "../../../lib/lang/glob.ts";
 import {
   type CelEnvironment,
   type CelFunction,
@@ -72,26 +73,11 @@ const BY_CLASS: CelType = { kind: "map", key: scalar("int"), of: scalar("double"
 const FUNCTIONS: readonly CelFunction[] = [
   {
     signature: "glob(string,string) -> bool",
-    run: (pattern, text) => matchesGlob(String(pattern), String(text)),
+    run: (pattern, text) => matchesWildcard(String(pattern), String(text)),
   },
   { signature: "mac(bytes) -> string" },
   { signature: "multiply_qos_vectors(map,map) -> double" },
 ];
-
-/** Matches a Talos glob: `*` matches any text, and all other characters are literal. */
-function matchesGlob(pattern: string, text: string): boolean {
-  const [first = "", ...rest] = pattern.split("*");
-  const last = rest.pop();
-  if (last === undefined) return text === pattern;
-  if (!text.startsWith(first)) return false;
-  let at = first.length;
-  for (const part of rest) {
-    const found = text.indexOf(part, at);
-    if (found === -1) return false;
-    at = found + part.length;
-  }
-  return text.length - at >= last.length && text.endsWith(last);
-}
 
 function place(
   result: CelEnvironment["result"],

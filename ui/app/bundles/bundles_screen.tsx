@@ -2,6 +2,7 @@
 
 /** The "Offline bundles" page: what is imported, what is available, and what is missing. @module */
 
+import { formatSize } from "../../../lib/lang/size.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
   type BundledVersion,
@@ -19,7 +20,7 @@ import { Page } from "../../core/parts/page.tsx";
 import { type Column, Table } from "../../core/parts/table.tsx";
 import { Time } from "../../core/parts/text.tsx";
 import { MessageList } from "../../core/preview/preview_view.tsx";
-import { bytes, formatList, formatNumber } from "../../core/text/format.ts";
+import { formatList, formatNumber } from "../../core/text/format.ts";
 import { ImportSteps } from "./import_steps.tsx";
 
 const BUNDLE_COLUMNS: readonly Column<BundleInfo>[] = [
@@ -34,7 +35,7 @@ const BUNDLE_COLUMNS: readonly Column<BundleInfo>[] = [
   { title: "Kubernetes", cell: (row) => row.kubernetesVersions.join(", "), isSpare: true },
   { title: "Created", cell: ({ createdMs }) => <Time ms={createdMs} />, isSpare: true },
   { title: "Images", cell: ({ images }) => formatNumber(images), align: "end", isSpare: true },
-  { title: "Size", cell: ({ sizeBytes }) => bytes(sizeBytes), align: "end", isSpare: true },
+  { title: "Size", cell: ({ sizeBytes }) => formatSize(sizeBytes), align: "end", isSpare: true },
 ];
 
 const VERSION_COLUMNS: readonly Column<BundledVersion>[] = [

@@ -4,6 +4,7 @@
 
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { useState } from "react";
+import { formatSize } from "../../../lib/lang/size.ts";
 import { instantMs, type LiveView, writtenMs } from "../../../lib/cosi/resource.ts";
 import {
   type EtcdBackupSpec,
@@ -32,7 +33,6 @@ import { Link, Text, Time } from "../../core/parts/text.tsx";
 import { type Plan, type Proposal, usePropose } from "../../core/preview/proposal.ts";
 import { put, update } from "../../core/preview/steps.ts";
 import { ctl } from "../../core/text/safe.ts";
-import { bytes } from "../../core/text/format.ts";
 import { getCluster } from "./cluster_proposals.ts";
 import { clusterOperatorRole, useClusterView } from "./cluster_view.ts";
 import { formatDurationField, parseDurationField } from "./duration_field.ts";
@@ -96,7 +96,7 @@ function columnsOf(copies: readonly string[]): Column<EtcdBackupSpec>[] {
         copies.includes(snapshot) ? <Badge tone="free">safety copy</Badge> : "backup",
       width: 120,
     },
-    { title: "Size", cell: ({ size }) => bytes(Number(size)), align: "end" },
+    { title: "Size", cell: ({ size }) => formatSize(Number(size)), align: "end" },
   ];
 }
 

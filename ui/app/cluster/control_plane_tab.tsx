@@ -8,6 +8,7 @@
  */
 
 import { wordsOf } from "../../../lib/base/words.ts";
+import { formatSize } from "../../../lib/lang/size.ts";
 import type { LiveView } from "../../../lib/cosi/resource.ts";
 import {
   ConditionType,
@@ -32,7 +33,6 @@ import { Load } from "../../core/parts/load.tsx";
 import { Facts } from "../../core/parts/page.tsx";
 import { Table } from "../../core/parts/table.tsx";
 import { Text } from "../../core/parts/text.tsx";
-import { bytes } from "../../core/text/format.ts";
 import { useUsage } from "../usage/usage_hook.ts";
 import { Readiness } from "./cluster_parts.tsx";
 import { useClusterView } from "./cluster_view.ts";
@@ -160,7 +160,7 @@ function Etcd({ id, view }: { readonly id: string; readonly view: LiveView }) {
       )}
       {etcd && (
         <p className="muted">
-          Database: {bytes(etcd.size)}, of which {bytes(etcd.sizeInUse)} in use
+          Database: {formatSize(etcd.size)}, of which {formatSize(etcd.sizeInUse)} in use
         </p>
       )}
     </>

@@ -2,6 +2,7 @@
 
 /** The figures at the top of a cluster's overview: machines, API, etcd and the last backup. @module */
 
+import { formatSize } from "../../../lib/lang/size.ts";
 import { instantMs, type LiveView } from "../../../lib/cosi/resource.ts";
 import type { Etcd } from "../../../proto/gen/batuta/usage_pb.ts";
 import {
@@ -17,7 +18,7 @@ import { path } from "../../core/hooks/host.ts";
 import { Grid, Stat } from "../../core/parts/card.tsx";
 import { Load } from "../../core/parts/load.tsx";
 import { Time } from "../../core/parts/text.tsx";
-import { bytes, count, formatList } from "../../core/text/format.ts";
+import { count, formatList } from "../../core/text/format.ts";
 import { useClusterView } from "./cluster_view.ts";
 import { formatDurationField } from "./duration_field.ts";
 import { formatHealthyCount } from "./health.ts";
@@ -86,7 +87,7 @@ function Health({ id, members, isLoading, etcd, view }: FigureProps & { readonly
       />
       <Stat
         label="etcd database"
-        value={etcd ? bytes(etcd.size) : "–"}
+        value={etcd ? formatSize(etcd.size) : "–"}
         tone={etcd && (etcd.hasLeader ? "running" : toneOf(planes))}
         note={!etcd ? "No status from etcd" : etcd.hasLeader ? `Leader: ${leader}` : "No leader"}
         to={details}

@@ -3,6 +3,7 @@
 /** Lists the disks of a machine and lets the user select the install disk. @module */
 
 import { useState } from "react";
+import { formatSize } from "../../../lib/lang/size.ts";
 import {
   MachineInstallDiskConfig,
   MachineInstallDiskStatus,
@@ -18,7 +19,6 @@ import { type Column, Table } from "../../core/parts/table.tsx";
 import { Text } from "../../core/parts/text.tsx";
 import { type Plan, usePropose } from "../../core/preview/proposal.ts";
 import { put, removal } from "../../core/preview/steps.ts";
-import { bytes } from "../../core/text/format.ts";
 import type { MachineProps } from "./machine_hooks.ts";
 import { describeContent } from "../../../resources/machine/disks.ts";
 
@@ -40,7 +40,7 @@ export function MachineDisks({ machine: { metadata: { id }, spec } }: MachinePro
           ? <Badge tone="free">install disk</Badge>
           : install?.disks.find(({ devPath }) => devPath === linuxName)?.skipReason,
     },
-    { title: "Size", width: 90, cell: (disk) => bytes(disk.size) },
+    { title: "Size", width: 90, cell: (disk) => formatSize(disk.size) },
     { title: "Content", cell: (disk) => disk.systemDisk ? "Talos" : describeContent(disk.content) },
     {
       title: "Kind",
@@ -58,7 +58,7 @@ export function MachineDisks({ machine: { metadata: { id }, spec } }: MachinePro
   )
     .map(({ linuxName, size, model, content }) => ({
       value: linuxName,
-      label: `${linuxName}, ${bytes(size)} ${model} (${describeContent(content)})`,
+      label: `${linuxName}, ${formatSize(size)} ${model} (${describeContent(content)})`,
     }));
   const choose: Action = {
     label: "Choose install disk",

@@ -3,6 +3,7 @@
 /** The Overview tab of a machine: usage, system, hardware, disks, network and image. @module */
 
 import { wordsOf } from "../../../lib/base/words.ts";
+import { formatSize } from "../../../lib/lang/size.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import { MachineExtensionsStatusSpec_Item_Phase as ExtensionPhase } from "../../../proto/gen/omni/specs_pb.ts";
 import { LABEL_INFRA_PROVIDER_ID, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
@@ -18,7 +19,7 @@ import { Notice } from "../../core/parts/badge.tsx";
 import { Card, Grid } from "../../core/parts/card.tsx";
 import { Facts } from "../../core/parts/page.tsx";
 import { Labels, Link, Text, Time } from "../../core/parts/text.tsx";
-import { bytes, count, formatList } from "../../core/text/format.ts";
+import { count, formatList } from "../../core/text/format.ts";
 import { useUsage } from "../usage/usage_hook.ts";
 import { type MachineProps, ownId, useCopies } from "./machine_hooks.ts";
 import { MachineDisks } from "./disks.tsx";
@@ -120,7 +121,7 @@ function Hardware({ machine: { metadata, spec: { hardware, securityState } } }: 
           [
             "Memory",
             memoryMib > 0 &&
-            `${bytes(memoryMib * 2 ** 20)} in ${count(memoryModules.length, "module")}`,
+            `${formatSize(memoryMib * 2 ** 20)} in ${count(memoryModules.length, "module")}`,
           ],
           ["Firmware", board?.biosVersion],
           ["Secure Boot", securityState && (securityState.secureBoot ? "on" : "off")],

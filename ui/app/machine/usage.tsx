@@ -2,12 +2,12 @@
 
 /** The live charts and the filesystems of a machine. @module */
 
+import { formatSize } from "../../../lib/lang/size.ts";
 import type { Filesystem, Report } from "../../../proto/gen/batuta/usage_pb.ts";
 import type { Remote } from "../../core/connection/remote.ts";
 import { Card } from "../../core/parts/card.tsx";
 import { type Column, Table } from "../../core/parts/table.tsx";
 import { Text } from "../../core/parts/text.tsx";
-import { bytes } from "../../core/text/format.ts";
 import { CPU, DISK_IO, MEMORY, NETWORK, PODS } from "../usage/metrics.ts";
 import { ShareBar } from "../usage/share_bar.tsx";
 import { UsageCharts } from "../usage/usage_charts.tsx";
@@ -25,7 +25,7 @@ const COLUMNS: readonly Column<Filesystem>[] = [
     title: "Used",
     isSpare: true,
     width: 170,
-    cell: ({ used, size }) => `${bytes(used)} of ${bytes(size)}`,
+    cell: ({ used, size }) => `${formatSize(used)} of ${formatSize(size)}`,
   },
   { title: "Device", isSpare: true, cell: ({ device }) => <Text mono value={device} /> },
 ];

@@ -3,6 +3,7 @@
 /** The table in which the user gives machines their role and install disk. @module */
 
 import { useMemo, useState } from "react";
+import { formatSize } from "../../../lib/lang/size.ts";
 import { MachineInstallDiskStatus } from "../../../resources/machine/installation.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
@@ -18,7 +19,7 @@ import { FilterField } from "../../core/parts/form.tsx";
 import { Empty, Load } from "../../core/parts/load.tsx";
 import { type Column, Table } from "../../core/parts/table.tsx";
 import { Labels, Text } from "../../core/parts/text.tsx";
-import { bytes, count, formatList } from "../../core/text/format.ts";
+import { count, formatList } from "../../core/text/format.ts";
 import { visible } from "../../core/text/safe.ts";
 import {
   type DraftProps,
@@ -83,7 +84,7 @@ function DiskChoice({ draft, onChange, row }: RowProps) {
     const device = machine?.hardware?.blockdevices.find(({ linuxName }) => linuxName === path);
     if (device === undefined) return path;
     const content = device.systemDisk ? "Talos" : describeContent(device.content);
-    return `${path}, ${bytes(device.size)} ${device.model} (${content})`;
+    return `${path}, ${formatSize(device.size)} ${device.model} (${content})`;
   };
   const { disk = "", diskSelector } = draft.machines.find(({ name }) => name === row.id)?.install ??
     {};

@@ -2,6 +2,7 @@
 
 /** The card with the server's own backups. @module */
 
+import { formatSize } from "../../../lib/lang/size.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import {
   SERVER_BACKUP_ID,
@@ -17,7 +18,6 @@ import { Facts } from "../../core/parts/page.tsx";
 import { Link, Text, Time } from "../../core/parts/text.tsx";
 import { type Proposal, usePropose } from "../../core/preview/proposal.ts";
 import { put } from "../../core/preview/steps.ts";
-import { bytes } from "../../core/text/format.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { formatDurationField } from "../cluster/duration_field.ts";
 import { newRequestId } from "../cluster/restore.tsx";
@@ -59,7 +59,7 @@ function Details({ status }: { readonly status: Status }) {
             "Last backup",
             lastBackupTime ? <Time key="time" ms={instantMs(lastBackupTime)} /> : "none",
           ],
-          ["Size", size > 0n && bytes(Number(size))],
+          ["Size", size > 0n && formatSize(Number(size))],
           ["Schedule", schedule],
           ["Location", location || "none"],
         ]}

@@ -2,8 +2,9 @@
 
 /** The usage metrics that have a chart: their series, units and texts. @module */
 
+import { formatSize } from "../../../lib/lang/size.ts";
 import type { Point } from "../../../proto/gen/batuta/usage_pb.ts";
-import { bytes, formatNumber } from "../../core/text/format.ts";
+import { formatNumber } from "../../core/text/format.ts";
 
 type Field = Exclude<keyof Point, "timeMs" | `$${string}`>;
 
@@ -30,7 +31,7 @@ export const NEARLY_FULL = 0.85;
 
 /** Formats a data rate. */
 export function perSecond(rate: number): string {
-  return `${bytes(rate)}/s`;
+  return `${formatSize(rate)}/s`;
 }
 
 /** Formats a share as a percentage. */
@@ -54,7 +55,7 @@ export const MEMORY: Metric = {
   title: "Memory",
   series: [{ label: "Used", field: "memory", color: 3 }],
   capacity: "memoryCapacity",
-  format: bytes,
+  format: formatSize,
 };
 
 /** Running pods. */

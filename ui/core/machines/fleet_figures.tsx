@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
+import { formatSize } from "../../../lib/lang/size.ts";
 import { labelOf } from "../fleet/filter.ts";
 import type { MachineRow } from "../fleet/row.ts";
 import { countStates } from "../fleet/summary.ts";
 import { Grid, Stat } from "../parts/card.tsx";
-import { bytes, count, formatNumber } from "../text/format.ts";
+import { count, formatNumber } from "../text/format.ts";
 
 const GIB = 2 ** 30;
 
@@ -44,7 +45,7 @@ export function FleetFigures({ rows }: { rows: readonly MachineRow[] }) {
         to="/machines?q=available%20connected"
       />
       <Stat label="CPU cores" {...share("cores", formatNumber)} />
-      <Stat label="Memory" {...share("mem", (gib) => bytes(gib * GIB))} />
+      <Stat label="Memory" {...share("mem", (gib) => formatSize(gib * GIB))} />
     </Grid>
   );
 }

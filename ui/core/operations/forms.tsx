@@ -8,6 +8,7 @@
  */
 
 import { useMemo, useState } from "react";
+import { formatSize } from "../../../lib/lang/size.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_CLUSTER, LABEL_WORKER_ROLE } from "../../../resources/labels.ts";
@@ -21,7 +22,6 @@ import { Checkbox, Form, Select, TextField } from "../parts/form.tsx";
 import { Empty, Load } from "../parts/load.tsx";
 import { Link } from "../parts/text.tsx";
 import type { Proposal } from "../preview/proposal.ts";
-import { bytes } from "../text/format.ts";
 import { type Choices, planCalls, type Verb } from "./call_plan.ts";
 import { parseLabels, planJoin, planLabels } from "./write_plans.ts";
 import { describeContent } from "../../../resources/machine/disks.ts";
@@ -210,7 +210,7 @@ export function DisksForm({ rows, onPlan }: FormProps) {
             <Checkbox
               key={linuxName}
               label={linuxName}
-              hint={[bytes(size), model, systemDisk ? "system disk" : describeContent(content)]
+              hint={[formatSize(size), model, systemDisk ? "system disk" : describeContent(content)]
                 .filter(Boolean).join(" · ")}
               {...tick(linuxName)}
             />

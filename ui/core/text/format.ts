@@ -17,14 +17,6 @@ export function capitalize(text: string): string {
   return text.replace(/^./, (first) => first.toUpperCase());
 }
 
-/** A size in binary units. */
-export function bytes(size: number | bigint): string {
-  const power = Math.min(5, Math.floor(Math.log2(Math.max(1, Number(size))) / 10));
-  const value = Number(size) / 1024 ** power;
-  const unit = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"][power];
-  return `${Number(value.toFixed(value < 100 ? 1 : 0))} ${unit}`;
-}
-
 const UNITS = [[86_400, "d"], [3_600, "h"], [60, "min"], [1, "s"]] as const;
 
 /** Formats a time relative to now. */

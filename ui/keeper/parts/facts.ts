@@ -2,7 +2,7 @@
 
 /** Describes the presence and the facts of a host. @module */
 
-import { bytes } from "../../core/text/format.ts";
+import { formatSize } from "../../../lib/lang/size.ts";
 import type { HostFacts, Soul } from "../api/replies.ts";
 
 /** The Keeper connects to an SSH host only during a run, so it is neither online nor offline. */
@@ -17,5 +17,5 @@ export function describeSystem(facts: HostFacts | null | undefined): string {
 
 export function describeMemory(facts: HostFacts | null | undefined): string {
   const mebibytes = Number(facts?.memory?.total_mb);
-  return mebibytes > 0 ? bytes(mebibytes * 2 ** 20) : "";
+  return mebibytes > 0 ? formatSize(mebibytes * 2 ** 20) : "";
 }

@@ -44,3 +44,8 @@ export function compileGlob(pattern: string): ((text: string) => boolean) | unde
     return parts.slice(next).every((part) => part === "*");
   };
 }
+
+/** Matches a pattern in which `*` stands for any text, and every other character for itself. */
+export function matchesWildcard(pattern: string, text: string): boolean {
+  return compileGlob(pattern.replace(/[?[\\]/g, "\\$&"))?.(text) ?? false;
+}
