@@ -31,7 +31,6 @@ import type { Config } from "./config/parse_config.ts";
 import { openWritePath } from "./start/change_sets.ts";
 import { keepClockCheckpoint } from "./start/clock_checkpoint.ts";
 import { type Context, inBackground, startReconcilers, untilStored } from "./start/context.ts";
-import { applyDefaults } from "./start/defaults.ts";
 import { startEvents } from "./start/history.ts";
 import { startKms } from "./start/kms.ts";
 import { type Gateway, GATEWAY_TYPES, startGateway, yieldToClients } from "./start/gateway.ts";
@@ -174,13 +173,12 @@ export async function startServer(
 }
 
 async function startParts(
-  initial: Context,
+  context: Context,
   isRestored: boolean,
 ): Promise<Omit<Server, "failed" | "close"> & Pick<ApiPort, "finishCalls">> {
-  const markActive = processMetrics(initial.registry);
-  const apiPort = await openApiPort(initial);
-  const { state, backend, report, early } = await startState(initial, apiPort, isRestored);
-  const context = await applyDefaults(initial, state);
+  const markActive = processMetrics(context.registry);
+  const apiPort = await openApiPort(context);
+  const { state, backend, report, early } = await startState(context, apiPort, isRestored);
   const { config, log } = context;
   markActive();
   // Starts after the state, which holds the last confirmed time.

@@ -10,6 +10,7 @@ Deno.test("startServer() leaves nothing running when a port is taken", async () 
   const taken = listenTcp({ hostname: "127.0.0.1", port: 0 });
   const config = parseConfig(JSON.stringify({
     machineApiAdvertisedUrl: "grpc://127.0.0.1:8090",
+    kubernetesReleases: { discover: false },
     wireguard: { enabled: false, advertisedEndpoint: "127.0.0.1:50180" },
     api: { bindAddress: "127.0.0.1:0" },
     siderolink: { bindAddress: `127.0.0.1:${taken.port}`, allowLocalAdvertised: true },

@@ -105,7 +105,7 @@ Deno.test("writeServerFiles() creates private files and never replaces a key", a
     notStrictEqual(read(config), first);
     Deno.removeSync(recoveryKey);
     await writeServerFiles(settings, layout);
-    strictEqual(parseConfig(read(config)).machineStore.encrypt, true);
+    deepStrictEqual(parseConfig(read(config)).notices, []);
     deepStrictEqual(parseConfig(read(config)).etcdBackup.recoveryKeys, recipients);
     Deno.renameSync(stateKey, `${data}/state.sqlite`);
     throws(() => requireNewServer(layout, true), /restore the key first/);

@@ -31,7 +31,6 @@ import { ClusterDrainStatus, MachineDisruption } from "../../resources/maintenan
 import { findHold } from "../../resources/maintenance/hold.ts";
 import { storedReason } from "../../resources/reasons/catalogue.ts";
 import { RolloutReason } from "../../resources/reasons/rollout.ts";
-import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
 import { machineLockOf } from "../safety/guards/slot_state.ts";
 import { listRebootFreeRequests } from "../rollout/scheduling/reboot_free.ts";
 import { readMachineSettings } from "../shared/machine_settings.ts";
@@ -116,11 +115,10 @@ function listAwaitingDrain(state: StateView, cluster: string, nowMs: number): Se
     else if (QUEUING.includes(purpose)) purposes.set(id, purpose);
   }
 
-  const policy = peekResource(state, RiskPolicy, RISK_POLICY_ID);
   const names = new Set<string>();
   for (const [id, purpose] of purposes) {
     if (machineLockOf(peekResource(state, MachineSetNode, id)?.metadata)) continue;
-    const mode = drainModeOf(readMachineSettings(state, cluster, id), policy);
+    const mode = drainModeOf(readMachineSettings(state, cluster, id));
     if (mode === "none" || mode === "basic" && purpose === Purpose.CONFIG) continue;
     const name = peekResource(state, ClusterMachineIdentity, id)?.spec.nodename;
     if (name) names.add(name);

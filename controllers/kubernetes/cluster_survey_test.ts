@@ -8,16 +8,14 @@ import { LoadBalancerStatus } from "../../resources/cluster/cluster_endpoint.ts"
 import { SETTINGS } from "../../resources/cluster/settings.ts";
 import { ClusterDisruptions, MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import { ClusterSurvey } from "../../resources/risk/cluster_survey.ts";
-import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
 import { runFinalCheck } from "../rollout/disruption/final_check.ts";
 import { createWorld, reconcile, type World } from "../rollout/disruption/testing_world.ts";
 import { clusterDisruptionsController } from "../rollout/scheduling/cluster_disruptions.ts";
 import { clusterSurveyController } from "./cluster_survey.ts";
 
 /** A cluster without health checks, whose Ceph is broken. */
-function createCluster(automaticPresets: boolean, skipped?: string): World {
+function createCluster(skipped?: string): World {
   const world = createWorld();
-  world.put(RiskPolicy, RISK_POLICY_ID, { automaticPresets, strictDisruptions: true });
   world.put(Cluster, "c", {}, {
     [SETTINGS.healthChecks.key]: undefined,
     [SETTINGS.skippedPresets.key]: skipped,
@@ -47,15 +45,14 @@ async function refusalsOf(world: World): Promise<(string | undefined)[]> {
 const HELD = ["HealthCheckFailed", "HealthCheckFailed"];
 const FREE = [undefined, undefined];
 
-Deno.test("a preset applies before any survey has seen its objects, unless it is off", async () => {
-  deepStrictEqual(await refusalsOf(createCluster(true)), HELD);
-  deepStrictEqual(await refusalsOf(createCluster(true, "longhorn, Rook-Ceph")), FREE);
-  deepStrictEqual(await refusalsOf(createCluster(false)), FREE);
+Deno.test("a preset applies before any survey has seen its objects, unless it is skipped", async () => {
+  deepStrictEqual(await refusalsOf(createCluster()), HELD);
+  deepStrictEqual(await refusalsOf(createCluster("longhorn, Rook-Ceph")), FREE);
 });
 
 Deno.test("a detected preset outlasts a failing API, but not its operator", async () => {
   const refusalsAfter = async (code: ErrorCode) => {
-    const world = createCluster(true);
+    const world = createCluster();
     const survey = await reconcile(world, clusterSurveyController(world.ports), ClusterSurvey, "c");
     strictEqual(survey?.spec.presets.join(), "rook-ceph");
     world.ports.kubernetes.list = () => Promise.reject(new CodedError(code, "No list"));
@@ -66,7 +63,7 @@ Deno.test("a detected preset outlasts a failing API, but not its operator", asyn
 });
 
 Deno.test("Deployments are listed once an hour, and in every survey while a tool conflicts", async () => {
-  const world = createCluster(true);
+  const world = createCluster();
   const controller = clusterSurveyController(world.ports);
   const toolsAfter = async (minutes: number, image: string): Promise<string | undefined> => {
     world.nowMs += minutes * 60_000;

@@ -19,7 +19,7 @@ const START: NodeMetadataFacts = {
   setsLabels: true,
   node: { name: "w", resourceVersion: "1", labels: { other: "x" }, taints: [OTHER] },
   owned: create(NodeMetadataStatusSpecSchema),
-  acceptance: { cluster: "c", acknowledged: [], requiresAcknowledgement: false },
+  acceptance: { cluster: "c", acknowledged: [] },
   disruption: undefined,
   writeBlocker: undefined,
   drainBlocker: undefined,

@@ -133,9 +133,9 @@ Deno.test("only a change or a request that will drain the node taints it", async
   }
   await put(MachineDisruption, "c", { purpose: Purpose.REBOOT });
   await put(MachineDisruption, "d", { purpose: Purpose.CANARY });
-  strictEqual(await pass(), "c");
-  await put(Cluster, "c", {}, { [SETTINGS.drain.key]: "strict" });
   strictEqual(await pass(), "ac");
+  await put(Cluster, "c", {}, { [SETTINGS.drain.key]: "basic" });
+  strictEqual(await pass(), "c");
 });
 
 Deno.test("a large cluster is tainted at a limited rate, past a Node that refuses", async () => {

@@ -6,9 +6,6 @@ wireguard:
 api:
   bindAddress: 0.0.0.0:8443
   advertisedUrl: https://batuta.example.org:8443
-# A new server gets the recommended values of its release, such as backups and automatic rollback.
-# An existing server keeps its own, until you name a release here: docs/install/defaults.md
-defaults: auto
 auth:
   enabled: true
 state:

@@ -268,7 +268,7 @@ export const SETTINGS = {
     label: "Drain",
     group: "Disruptions",
     flag: "--drain <mode>",
-    description: "`strict`, `basic` or `none`. The default follows `risks.strictDisruptions`.",
+    description: "`strict`, `basic` or `none`. The default is `strict`.",
     isPerMachine: true,
     ...oneOf("strict", "basic", "none"),
   },

@@ -97,12 +97,12 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     FirewallBlocksCluster ImmutableSettingChanged UnusableConfigValue VolumeLockout InstallDiskHasData
     WireGuardKeyRevoked ConfigDrift EndpointUnreachable VirtualIpWithoutLink BootableDiskRemains
     BackupLocationMissing BackupOnStateDisk CredentialExpiring DeletionProtectionOff
-    DisruptionBudgetMissing EtcdBackupOutdated EvenControlPlaneCount NotificationTargetMissing
+    EtcdBackupOutdated EvenControlPlaneCount NotificationTargetMissing
     RecommendedSettingOff ServerBackupFailed ServerBackupOutdated VersionUnsupported
     SettingIgnored SettingRemoved QuorumInOneDomain
     WorkersDependOnServer KubePrismOff ControlPlaneListOutdated BootWaitsForTime DiskNeedsServer
     EndpointIsOneControlPlane EndpointLacksControlPlanes EndpointNotVerified RunningConfigUnknown
-    PodMTULowered HostFirewallEnabled PresetMissing UpgradeToolRunning AutoscalerRunning
+    PodMTULowered HostFirewallEnabled UpgradeToolRunning AutoscalerRunning
     GitOpsToolRunning SurveyIncomplete
     EndpointRemoved CoreDNSOnOneNode
     EtcdQuorumLost EtcdNoSpace EtcdCorrupt EtcdNearQuota

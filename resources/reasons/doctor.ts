@@ -63,10 +63,6 @@ export const DoctorReason = defineReasons({
     "Cilium's host policies can block the tunnel between a node and the server.",
     "Allow nodes to reach the server's machine API and WireGuard port, and allow the traffic inside the tunnel.",
   ),
-  PresetMissing: finding(
-    "The cluster has replicated storage or databases, but machines go down without waiting for their replicas.",
-    "Add the preset to the health checks, or dismiss it with the cluster setting skip-presets.",
-  ),
   UpgradeToolRunning: finding(
     "A tool in the cluster can upgrade and reboot nodes, regardless of the server's versions and disruption budget.",
     "Move the tool's checks to the cluster's health checks, and remove the tool or scale it to zero.",
@@ -87,10 +83,6 @@ export const DoctorReason = defineReasons({
     "One command, or one deleted file in git, can wipe the cluster.",
     "Turn on its deletion protection.",
   ),
-  DisruptionBudgetMissing: finding(
-    "Changes to different machine sets can take several machines of the cluster down at once.",
-    "Limit the number of machines that may be down at once.",
-  ),
   HealthCheckIneffective: finding(
     "A health check does not pass, or its query has too short a range, so it would not stop a bad patch.",
     "Fix the application, or correct the check with `batuta ctl cluster set --health-checks`.",
@@ -104,7 +96,7 @@ export const DoctorReason = defineReasons({
     "Upgrade Batuta.",
   ),
   RecommendedSettingOff: finding(
-    "The server lacks a safer setting that the key `defaults` turns on for new servers.",
+    "The server's configuration lacks a setting that `batuta init` writes.",
     "Set the key and restart the server. With Compose, edit batuta.yaml on the host; with Helm, the value config.",
   ),
 });

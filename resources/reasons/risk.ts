@@ -169,6 +169,5 @@ export const RiskReason = defineReasons({
 
 /** Whether a risk takes effect with the write itself, so that no controller can hold it back later. */
 export function isWriteRisk({ code }: { readonly code: string }): boolean {
-  const { EndpointUnreachable, SettingIgnored, SettingRemoved } = RiskReason;
-  return [EndpointUnreachable, SettingIgnored, SettingRemoved].some((each) => each.code === code);
+  return code === RiskReason.EndpointUnreachable.code || code === RiskReason.SettingRemoved.code;
 }

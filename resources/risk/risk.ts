@@ -44,7 +44,7 @@ export const ClusterRiskStatus = defineResource({
 /** The ID of the only RiskPolicy. */
 export const RISK_POLICY_ID = "current";
 
-/** The `risks` section of the server configuration, and its `defaults`. */
+/** The `risks` section of the server configuration. */
 export const RiskPolicy = defineResource({
   type: "RiskPolicies.batuta.altlinux.org",
   namespace: "default",

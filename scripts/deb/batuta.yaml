@@ -2,9 +2,6 @@
 # After a change: batuta serve --config /etc/batuta/batuta.yaml --check-config
 #                 systemctl restart batuta
 
-# A new server gets the recommended values of its release, such as backups and automatic rollback.
-defaults: auto
-
 # Where machines ask to join, as they reach this host.
 machineApiAdvertisedUrl: grpc://@ADDRESS@:8090
 

@@ -2,12 +2,8 @@
 
 /** Renders the configuration reference from the schema of the server's configuration. @module */
 
-import {
-  LATEST_DEFAULTS,
-  RECOMMENDED_SETTINGS,
-} from "../../resources/system/recommended_settings.ts";
 import { DOCUMENT } from "../../server/config/document.ts";
-import { code, page, prose, table } from "./markdown.ts";
+import { code, page, prose } from "./markdown.ts";
 
 const INTRODUCTION =
   `\`batuta serve --config FILE\` reads one YAML document at startup. Restart the server after a
@@ -18,7 +14,6 @@ This is a minimal configuration. [\`batuta init\`](../install/packages.md) write
 
 \`\`\`yaml
 # batuta.yaml
-defaults: "${LATEST_DEFAULTS}"
 machineApiAdvertisedUrl: grpc://batuta.example.org:8090
 wireguard:
   advertisedEndpoint: batuta.example.org:50180
@@ -48,14 +43,6 @@ export function renderConfiguration(): string {
   );
   return page("Configuration reference", "server/config/document.ts", [
     INTRODUCTION,
-    "## Recommended settings",
-    "The key [`defaults`](../install/defaults.md) selects these values, in place of the defaults below.",
-    table(
-      ["Key", "Value", "Since", "Effect"],
-      RECOMMENDED_SETTINGS.map((
-        { key, value, since, effect },
-      ) => [code(key), code(String(value)), since, prose(effect)]),
-    ),
     ...[...sections].flatMap(([name, keys]) => [
       `## ${name}`,
       keys.map(({ path, syntax, fallback, doc }) =>

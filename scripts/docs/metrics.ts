@@ -43,6 +43,7 @@ async function serverMetrics(): Promise<Metric[]> {
   try {
     const config = parseConfig(JSON.stringify({
       machineApiAdvertisedUrl: "grpc://127.0.0.1:8090",
+      kubernetesReleases: { discover: false },
       api: { bindAddress: "127.0.0.1:0" },
       siderolink: { bindAddress: "127.0.0.1:0", allowLocalAdvertised: true },
       wireguard: { enabled: false, advertisedEndpoint: "127.0.0.1:50180" },

@@ -4,22 +4,18 @@ import { throws } from "node:assert/strict";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { createState } from "../../lib/cosi/state/core.ts";
 import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
-import { newMetadata, putResource } from "../../lib/cosi/typed.ts";
+import { newMetadata } from "../../lib/cosi/typed.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_MACHINE } from "../../resources/labels.ts";
-import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
 import { createContentChecks } from "./content_checks.ts";
 import { MACHINE } from "./testing_rules.ts";
 
-Deno.test("a placeholder in a secret field is refused where acknowledgements are required", async () => {
+Deno.test("a placeholder in a secret field is refused where acknowledgements are required", () => {
   const state = createState({ store: openMemoryStore() }, []);
   const check = createContentChecks([ConfigPatch], state, { decompress: (bytes) => bytes }, false);
   const data = "machine: {registries: {config: {a.org: {auth: {password: '${A}'}}}}}";
   const metadata = { ...newMetadata(ConfigPatch, "p"), labels: { [LABEL_MACHINE]: MACHINE } };
   const protoSpec = toBinary(ConfigPatch.schema, create(ConfigPatch.schema, { data }));
   const write = () => check("create", metadata, { metadata, protoSpec, yamlSpec: "" });
-  write();
-  const spec = { requireAcknowledgement: true };
-  await putResource(state, RiskPolicy, { id: RISK_POLICY_ID, spec });
   throws(write, /has a placeholder in .*password/);
 });

@@ -13,12 +13,7 @@ import { ClusterBootstrapStatus } from "../../resources/cluster/cluster_statuses
 import { ClusterTemplateRecord } from "../../resources/cluster/handover.ts";
 import { withEndpoint } from "../../resources/cluster/own_endpoint.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
-import {
-  RISK_POLICY_ID,
-  RiskAcknowledgement,
-  RiskPolicy,
-  verdictWordOf,
-} from "../../resources/risk/risk.ts";
+import { RiskAcknowledgement, verdictWordOf } from "../../resources/risk/risk.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import type { TalosApi } from "../../talos/api.ts";
 import { createAuthorizer } from "../api/authorizer.ts";
@@ -35,15 +30,11 @@ const CHECKS = { "batuta.altlinux.org/health-checks": "longhorn" };
 const TYPO = { "batuta.altlinux.org/health-check": "longhorn" };
 const OMNICTL = "grpc-go/1.80.0";
 
-/** A server that requires acknowledgements, with the cluster "a" at version 1. */
-async function start(strictSettings: boolean, annotations: Record<string, string> = CHECKS) {
+/** A server with the cluster "a" at version 1. */
+async function start(annotations: Record<string, string> = CHECKS) {
   const state = createState({ store: openMemoryStore() }, []);
   const offer = { version: "1.12.9", compatibleKubernetesVersions: ["1.34.1"] };
   await putResource(state, OfferedTalosVersion, { id: offer.version, spec: offer });
-  await putResource(state, RiskPolicy, {
-    id: RISK_POLICY_ID,
-    spec: { strictSettings, requireAcknowledgement: true },
-  });
   await putResource(state, Cluster, { id: "a", spec, annotations });
   await enrol(state, "ci@example.org", "Operator");
   const authorizer = createAuthorizer(CATALOGUE, { mode: "accounts" });
@@ -92,21 +83,20 @@ async function start(strictSettings: boolean, annotations: Record<string, string
   };
 }
 
-Deno.test("a file that omits a setting is held or gets a warning, also with force", async () => {
+Deno.test("a file that omits a setting is held, also with force", async () => {
   for (const force of [false, true]) {
-    const [strict, older] = [await start(true), await start(false)];
+    const { apply, stored } = await start();
     const file = [put(Cluster, "a", { spec })];
     match(
-      await strict.apply(file, force),
+      await apply(file, force),
       /^unacknowledged: Clusters\/a: .*health-checks: "longhorn"/,
     );
-    match(await older.apply(file, force), /^warning: .*health-checks/);
-    deepStrictEqual([strict.stored(), older.stored()], [CHECKS, {}]);
+    deepStrictEqual(stored(), CHECKS);
   }
 });
 
 Deno.test("an edit removes a setting without a risk, and its own template with a warning", async () => {
-  const [edited, synced] = [await start(true), await start(true)];
+  const [edited, synced] = [await start(), await start()];
   const edit = put(Cluster, "a", { spec }, 1);
   strictEqual(await edited.apply([edit]), "");
   const entries = [{ type: Cluster.type, id: "a", annotations: Object.keys(CHECKS) }];
@@ -119,7 +109,7 @@ Deno.test("an edit removes a setting without a risk, and its own template with a
 });
 
 Deno.test("omnictl removes a setting only after an acknowledgement", async () => {
-  const { state, update, stored } = await start(true);
+  const { state, update, stored } = await start();
   const refusal = String(await update(OMNICTL, {}).catch(String));
   deepStrictEqual(stored(), CHECKS);
   const id = /rollout approve ([\w-]+)/.exec(refusal)?.[1] ?? "";
@@ -128,11 +118,9 @@ Deno.test("omnictl removes a setting only after an acknowledgement", async () =>
   deepStrictEqual(stored(), {});
 });
 
-Deno.test("ctl, the web interface and the clients of an older server remove a setting at once", async () => {
-  for (
-    const [isStrict, agent] of [[true, "batuta"], [true, "Mozilla/5.0"], [false, OMNICTL]] as const
-  ) {
-    const { update, stored } = await start(isStrict);
+Deno.test("ctl and the web interface remove a setting at once", async () => {
+  for (const agent of ["batuta", "Mozilla/5.0"]) {
+    const { update, stored } = await start();
     await update(agent, {});
     deepStrictEqual(stored(), {}, agent);
   }
@@ -140,7 +128,7 @@ Deno.test("ctl, the web interface and the clients of an older server remove a se
 
 Deno.test("an unreachable endpoint is refused also without a plan", async () => {
   const own = { "batuta.altlinux.org/endpoint": "https://127.0.0.1:1" };
-  const { state, update, apply, stored } = await start(true, own);
+  const { state, update, apply, stored } = await start(own);
   await putResource(state, ClusterBootstrapStatus, { id: "a", spec: { bootstrapped: true } });
   const annotations = withEndpoint(own, "", "https://127.0.0.1:2");
   for (const agent of [OMNICTL, "batuta"]) {
@@ -150,11 +138,11 @@ Deno.test("an unreachable endpoint is refused also without a plan", async () => 
   deepStrictEqual(stored(), own);
 });
 
-Deno.test("a new misspelled setting is refused or gets a warning, and a stored one blocks nothing", async () => {
-  await rejects((await start(true, {})).update(OMNICTL, TYPO), /did you mean ".*health-checks"/);
+Deno.test("a new misspelled setting is refused, and a stored one blocks nothing", async () => {
+  await rejects((await start({})).update(OMNICTL, TYPO), /did you mean ".*health-checks"/);
   const file = put(Cluster, "a", { spec, annotations: TYPO });
-  match(await (await start(false, {})).apply([file]), /^warning: .*did you mean/);
-  const { update, stored } = await start(true, TYPO);
+  match(await (await start({})).apply([file]), /did you mean/);
+  const { update, stored } = await start(TYPO);
   await update(OMNICTL, { ...TYPO, ...CHECKS });
   deepStrictEqual(stored(), { ...TYPO, ...CHECKS });
 });

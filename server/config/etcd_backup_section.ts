@@ -23,7 +23,7 @@ export const ETCD_BACKUP = section({
     doc: "Directory for etcd backups. If unset, the EtcdBackupS3Config is used.",
     parse: parseText,
   }),
-  preferS3: flag(false, "Uses `folder` only as long as no S3 bucket is configured."),
+  preferS3: flag(true, "Uses `folder` only as long as no S3 bucket is configured."),
   s3Addressing: key({
     syntax: "path, virtualHosted",
     fallback: "path",
@@ -33,7 +33,10 @@ export const ETCD_BACKUP = section({
   recoveryKeys: recoveryKeys(
     "Public age keys whose owners can decrypt etcd backups without the server.",
   ),
-  defaultInterval: schedule("Backup interval of every cluster that has no schedule of its own."),
+  defaultInterval: schedule(
+    "6h",
+    "Backup interval of every cluster that has no schedule of its own.",
+  ),
   minimumInterval: key({
     syntax: "duration",
     fallback: "1h",

@@ -17,11 +17,12 @@ export function flag(fallback: boolean, doc: string): Schema<boolean> {
   return key({ syntax: "true, false", fallback, doc, parse: parseFlag });
 }
 
-/** The interval of a schedule in ms. `0s` is no schedule, also where `defaults` would give one. */
-export function schedule(doc: string): Schema<number | undefined> {
+/** The interval of a schedule in ms. `0s` is no schedule. */
+export function schedule(fallback: string, doc: string): Schema<number | undefined> {
   const parse = parseTimeSpan(1000, 'at least "1s", or "0s" for no schedule');
-  return optionalKey<number | undefined>({
+  return key<number | undefined>({
     syntax: "duration",
+    fallback,
     doc: `${doc} \`0s\` turns the schedule off.`,
     parse: (value) =>
       typeof value === "string" && /^0[smhd]$/.test(value) ? { ok: undefined } : parse(value),

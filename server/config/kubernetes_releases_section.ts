@@ -12,7 +12,7 @@ import { flag } from "./keys.ts";
 /** How the server learns of Kubernetes releases. */
 export const KUBERNETES_RELEASES = section({
   discover: flag(
-    false,
+    true,
     "Offers the Kubernetes releases whose images are all in `kubernetesRegistry`, each with the " +
       "Talos versions that support it. Has no effect with `registry.offline`.",
   ),

@@ -83,7 +83,9 @@ Deno.test("allowedHosts adds to the hosts that other keys name", () => {
   deepStrictEqual(net.filter((host) => !/^(?:0\.0\.0\.0|127\.0\.0\.1|\[::\]):\d+$/.test(host)), [
     "etcd.test:2379",
     "factory.test:443",
+    "ghcr.io:443",
     "git.test:22",
+    "registry.k8s.io:443",
   ]);
 });
 

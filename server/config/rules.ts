@@ -162,14 +162,7 @@ function checkEtcd({ endpoints, child: own, ...tls }: Etcd, report: Report): voi
   }
 }
 
-function checkState({ state, machineStore }: PartialDocument, report: Report): void {
-  if (machineStore?.encrypt === true && state?.kind === "memory") {
-    report({
-      path: "machineStore.encrypt",
-      value: true,
-      rule: 'needs the key of the state, which kind "memory" does not have',
-    });
-  }
+function checkState({ state }: PartialDocument, report: Report): void {
   if (state?.kind === "etcd" && state.etcd !== undefined) checkEtcd(state.etcd, report);
   if (state?.boltdb?.path !== undefined && state.kind !== undefined && state.kind !== "boltdb") {
     report({ path: "state.boltdb", value: undefined, rule: 'needs state.kind "boltdb"' });

@@ -8,6 +8,7 @@ import { recoveryKeys, schedule } from "./keys.ts";
 /** Backups of the server's own state. `etcdBackup` sets their location and retention. */
 export const SERVER_BACKUP = section({
   interval: schedule(
+    "1h",
     "How often the server backs up its state, configuration and keys, to the location and " +
       "with the retention of `etcdBackup`.",
   ),

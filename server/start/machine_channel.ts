@@ -190,8 +190,8 @@ async function openSinks(
 }
 
 function openStore({ config, registry, clock, log, announcements }: Context): MachineStore {
-  const { path, retention, maximumSizePerMachine, maximumSize, encrypt } = config.machineStore;
-  const keys = encrypt ? readStateKeys(config.state.key) : undefined;
+  const { path, retention, maximumSizePerMachine, maximumSize } = config.machineStore;
+  const keys = config.state.kind === "memory" ? undefined : readStateKeys(config.state.key);
   return openMachineStore({
     path,
     retentionMs: retention,

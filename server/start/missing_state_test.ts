@@ -16,6 +16,7 @@ Deno.test("a missing state blocks startup only if the machine store was used", a
   Deno.env.set("MISSING_STATE_KEY", crypto.getRandomValues(new Uint8Array(32)).toBase64());
   const config = parseConfig(JSON.stringify({
     machineApiAdvertisedUrl: "grpc://batuta.example.org:8090",
+    kubernetesReleases: { discover: false },
     wireguard: { enabled: false, advertisedEndpoint: "batuta.example.org:50180" },
     state: { sqlite: { path: state }, key: { env: "MISSING_STATE_KEY" } },
     machineStore: { path: machines },

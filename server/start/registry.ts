@@ -32,18 +32,22 @@ const RETRY_MS = 30_000;
 /** Opens the imported bundles, and derives the parts of the context that depend on them. */
 export async function openBundles(
   config: Config,
-): Promise<Pick<Context, "bundles" | "offlineFactory">> {
+): Promise<Pick<Context, "bundles" | "offers" | "offlineFactory">> {
   const directory = registryDirectory(config);
   const bundles = await Deno.mkdir(directory, { recursive: true })
     .then(() => openBundleStore(directory)).catch((cause) => {
       const message = `Cannot open "${directory}": check "registry.directory" and its owner`;
       throw new CodedError("failedPrecondition", message, { cause });
     });
-  return { bundles, offlineFactory: config.registry.offline ? offlineFactory(bundles) : undefined };
+  return {
+    bundles,
+    offers: withBundledVersions(config, bundles),
+    offlineFactory: config.registry.offline ? offlineFactory(bundles) : undefined,
+  };
 }
 
 /** The configuration with the versions of the bundles. */
-export function withBundledVersions(config: Config, bundles: BundleStore): Config {
+function withBundledVersions(config: Config, bundles: BundleStore): Config {
   const { offline } = config.registry;
   return {
     ...config,

@@ -27,6 +27,7 @@ function writeConfig(home: string, port: string): Promise<void> {
     `${home}/batuta.yaml`,
     JSON.stringify({
       machineApiAdvertisedUrl: "grpc://127.0.0.1:8090",
+      kubernetesReleases: { discover: false },
       wireguard: { enabled: false, advertisedEndpoint: "127.0.0.1:50180" },
       siderolink: { bindAddress: "127.0.0.1:0", allowLocalAdvertised: true },
       imageFactory: { baseUrl: "http://localhost:1" },

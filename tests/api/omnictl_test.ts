@@ -256,6 +256,7 @@ async function appliesLargePatch(binary: string, home: string, source?: string):
   const server = await startServer(
     parseConfig(JSON.stringify({
       machineApiAdvertisedUrl: "grpc://127.0.0.1:1",
+      kubernetesReleases: { discover: false },
       api: { bindAddress: "127.0.0.1:0" },
       siderolink: { bindAddress: "127.0.0.1:0", allowLocalAdvertised: true },
       wireguard: { enabled: false, advertisedEndpoint: "127.0.0.1:1" },

@@ -33,6 +33,7 @@ async function start(cleanup: AsyncDisposableStack, home: string, settings: obje
   await Deno.writeTextFile(`${home}/key`, STATE_KEY);
   const config = parseConfig(JSON.stringify({
     machineApiAdvertisedUrl: "grpc://batuta.example.org:8090",
+    kubernetesReleases: { discover: false },
     api: { bindAddress: "127.0.0.1:0" },
     siderolink: { bindAddress: "127.0.0.1:0" },
     wireguard: { enabled: false, advertisedEndpoint: "batuta.example.org:50180" },

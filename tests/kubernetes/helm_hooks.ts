@@ -110,7 +110,7 @@ export class TestGroup {
       secrets: [],
       nowMs,
       risks: [],
-      acceptance: { cluster: "c", acknowledged: [], requiresAcknowledgement: true },
+      acceptance: { cluster: "c", acknowledged: [] },
     });
   }
 

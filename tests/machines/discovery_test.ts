@@ -53,6 +53,7 @@ async function configFor(directory: string, endpoint: string) {
   await Deno.writeTextFile(`${directory}/key`, key, { mode: 0o600 });
   return parseConfig(JSON.stringify({
     machineApiAdvertisedUrl: "grpc://127.0.0.1:8090",
+    kubernetesReleases: { discover: false },
     wireguard: { enabled: false, advertisedEndpoint: "127.0.0.1:50180" },
     api: { bindAddress: "127.0.0.1:0" },
     siderolink: { bindAddress: "127.0.0.1:0", allowLocalAdvertised: true },

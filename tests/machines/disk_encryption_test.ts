@@ -59,6 +59,7 @@ async function createSite(cleanup: AsyncDisposableStack) {
     await Deno.mkdir(`${home}/${folder}`, { recursive: true });
     const config = parseConfig(JSON.stringify({
       machineApiAdvertisedUrl: `grpc://127.0.0.1:${joinPort}`,
+      kubernetesReleases: { discover: false },
       api: { bindAddress: "127.0.0.1:0" },
       siderolink: {
         bindAddress: `127.0.0.1:${joinPort}`,

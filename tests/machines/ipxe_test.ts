@@ -42,6 +42,7 @@ async function writeServerFiles(directory: string): Promise<void> {
   await Deno.writeTextFile(cached("cmdline-metal-amd64"), "talos.platform=metal pti=on");
   const config = {
     machineApiAdvertisedUrl: `grpc://${SERVER}:8090`,
+    kubernetesReleases: { discover: false },
     wireguard: { enabled: false, advertisedEndpoint: `${SERVER}:50180` },
     state: { kind: "memory" },
     compression: { download: false },

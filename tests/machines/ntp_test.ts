@@ -35,6 +35,7 @@ Deno.test({
     const clock = createGuardedClock({ ...systemClock, nowMs: () => Date.now() + errorMs });
     const config = parseConfig(JSON.stringify({
       machineApiAdvertisedUrl: "grpc://127.0.0.1:8090",
+      kubernetesReleases: { discover: false },
       wireguard: { enabled: false, advertisedEndpoint: "127.0.0.1:50180" },
       api: { bindAddress: "127.0.0.1:0" },
       siderolink: { bindAddress: "127.0.0.1:0", allowLocalAdvertised: true },

@@ -3,8 +3,7 @@
 // @lock real-nodes 2
 
 // A cluster without any option boots without the server: the step `server-outage` of the acceptance
-// suite, on real nodes. With `BATUTA_DEFAULTS=none`, the server has the defaults of 0.4.0, and the
-// test fails.
+// suite, on real nodes.
 
 import { ok } from "node:assert/strict";
 import { hardwareOf } from "../../lab/hardware.ts";
@@ -12,7 +11,6 @@ import { findKubernetesPrograms } from "../../lab/kubernetes/real/programs.ts";
 import { startSite as startNetwork } from "../../lab/node/site.ts";
 import { createWorld } from "../../lab/world.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
-import { LATEST_DEFAULTS } from "../../resources/system/recommended_settings.ts";
 import { deployApplications } from "../acceptance/application.ts";
 import { createClients } from "../acceptance/clients.ts";
 import type { StepContext } from "../acceptance/cluster.ts";
@@ -47,7 +45,6 @@ Deno.test({
       world: createWorld(Date.now, { programs, site: network, directory: `${folder}/kubernetes` }),
       versions: { [TALOS_VERSION]: network.versions },
       settings: {
-        defaults: Deno.env.get("BATUTA_DEFAULTS") ?? LATEST_DEFAULTS,
         auth: { breakGlass: true },
         etcdBackup: { folder: `${folder}/backups`, defaultInterval: "0s" },
         serverBackup: { interval: "0s" },

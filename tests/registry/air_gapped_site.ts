@@ -41,6 +41,7 @@ deepStrictEqual([...new Set(Deno.networkInterfaces().map(({ name }) => name))], 
 await importBundle(`${directory}/registry`, `${directory}/site.tar`);
 const config = parseConfig(JSON.stringify({
   machineApiAdvertisedUrl: "grpc://127.0.0.1:8090",
+  kubernetesReleases: { discover: false },
   siderolink: { allowLocalAdvertised: true },
   wireguard: { mode: "user", advertisedEndpoint: "127.0.0.1:50180" },
   state: { kind: "memory" },

@@ -16,6 +16,7 @@ export async function startOfflineSite(directory: string, registry: object = {})
   const configPath = `${directory}/batuta.yaml`;
   const text = JSON.stringify({
     machineApiAdvertisedUrl: joinUrl,
+    kubernetesReleases: { discover: false },
     api: { bindAddress: "127.0.0.1:0" },
     siderolink: {
       bindAddress: `127.0.0.1:${port}`,

@@ -106,7 +106,7 @@ async function startRollout(firewall: string[]) {
   const [change] = (await check([], firewall)).changes;
   ok(change);
   let current = fakeResource(ClusterRiskStatus, "c", {});
-  const acceptance = { cluster: "c", acknowledged: [] as string[], requiresAcknowledgement: true };
+  const acceptance = { cluster: "c", acknowledged: [] as string[] };
   const declared = await listWorkloadPorts(() => Promise.resolve({ items: PODS.slice(0, 2) }), "a");
   const probes = [
     ...declared.map(({ id }) => create(ProbeSchema, { test: "workload-port", target: id })),

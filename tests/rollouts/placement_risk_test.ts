@@ -77,7 +77,7 @@ Deno.test("a change after which the workloads fit is no risk", () => {
 
 Deno.test("a machine waits for the check, and then for an acknowledgement that lasts", () => {
   let current = fakeResource(ClusterRiskStatus, "c", {});
-  const acceptance = { cluster: "c", acknowledged: [] as string[], requiresAcknowledgement: true };
+  const acceptance = { cluster: "c", acknowledged: [] as string[] };
   const publish = (placement: ReturnType<typeof check>): void => {
     const facts = { pending: [], acknowledgements: [], acceptance, current, placement, nowMs: 0 };
     const plan = planClusterRiskStatus(facts);

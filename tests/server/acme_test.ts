@@ -48,6 +48,7 @@ function createSite(home: string, pebble: Pebble) {
     startServer(
       parseConfig(JSON.stringify({
         machineApiAdvertisedUrl: `https://${JOIN}:8090`,
+        kubernetesReleases: { discover: false },
         wireguard: { enabled: false, advertisedEndpoint: `${JOIN}:50180` },
         api: { bindAddress: "127.0.0.1:0", advertisedUrl: `https://${API}`, directory: host },
         kubernetesProxy: {

@@ -27,6 +27,7 @@ Deno.test("outbound.caBundle lets the server reach an image factory and S3 with 
   await Deno.writeTextFile(caBundle, authority.cert.replaceAll("\n", "\r\n"));
   const config = parseConfig(JSON.stringify({
     machineApiAdvertisedUrl: "grpc://127.0.0.1:8090",
+    kubernetesReleases: { discover: false },
     wireguard: { enabled: false, advertisedEndpoint: "127.0.0.1:50180" },
     api: { bindAddress: "127.0.0.1:0" },
     siderolink: { bindAddress: "127.0.0.1:0", allowLocalAdvertised: true },

@@ -19,6 +19,7 @@ function prepare(home: string) {
   const [join, port] = [`127.0.0.1:${freeTcpPort()}`, freeUdpPort()];
   return {
     machineApiAdvertisedUrl: `grpc://${join}`,
+    kubernetesReleases: { discover: false },
     api: { bindAddress: `127.0.0.1:${freeTcpPort()}` },
     kubernetesProxy: { bindAddress: "127.0.0.1:0" },
     siderolink: { bindAddress: join, allowLocalAdvertised: true },

@@ -138,6 +138,7 @@ Deno.test("a server that starts with its clock ahead keeps keys and makes a vali
   Deno.env.set("WRONG_CLOCK_KEY", crypto.getRandomValues(new Uint8Array(32)).toBase64());
   const config = parseConfig(JSON.stringify({
     machineApiAdvertisedUrl: "grpc://127.0.0.1:1",
+    kubernetesReleases: { discover: false },
     api: { bindAddress: "127.0.0.1:0" },
     auth: { enabled: true },
     kubernetesProxy: { bindAddress: "127.0.0.1:0" },

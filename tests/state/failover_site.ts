@@ -104,6 +104,7 @@ function startServer(
     "wireguard.mode": "user",
     "wireguard.port": udpPort,
     "compression.download": false,
+    "kubernetesReleases.discover": false,
     "ui.enabled": false,
     "serviceAccountKeyType": "ecdsa-p256",
     imageFactory: { baseUrl: factory, pxeBaseUrl: factory },

@@ -51,6 +51,7 @@ Deno.test("the first request after a restart reaches its cluster, unless it is r
   const { url: factory } = cleanup.use(await startImageFactory());
   const document = {
     machineApiAdvertisedUrl: `grpc://${join}`,
+    kubernetesReleases: { discover: false },
     siderolink: { bindAddress: join, allowLocalAdvertised: true },
     wireguard: { mode: "user", port, advertisedEndpoint: `127.0.0.1:${port}` },
     api: { bindAddress: "127.0.0.1:0", tls: { enabled: true } },

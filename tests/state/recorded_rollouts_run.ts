@@ -49,6 +49,7 @@ async function startServerOn(
     await startSecured({
       ...recorded,
       machineApiAdvertisedUrl: `grpc://127.0.0.1:${PORTS.join}`,
+      kubernetesReleases: { discover: false },
       siderolink: { ...recorded.siderolink, bindAddress: `127.0.0.1:${PORTS.join}` },
       wireguard: {
         mode: "user",

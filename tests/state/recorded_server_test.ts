@@ -32,6 +32,7 @@ function settingsOf(home: string): Record<string, unknown> {
   const port = freeUdpPort();
   return {
     machineApiAdvertisedUrl: "grpc://127.0.0.1:8090",
+    kubernetesReleases: { discover: false },
     wireguard: { mode: "user", port, advertisedEndpoint: `127.0.0.1:${port}` },
     siderolink: { bindAddress: "127.0.0.1:0", allowLocalAdvertised: true },
     state: { sqlite: { path: `${home}/state.sqlite` }, key: { file: `${home}/key` } },

@@ -50,6 +50,7 @@ function defineServer(
       path,
       JSON.stringify({
         machineApiAdvertisedUrl: `grpc://127.0.0.1:${joinPort}`,
+        kubernetesReleases: { discover: false },
         api: { bindAddress: `127.0.0.1:${apiPort}` },
         siderolink: {
           bindAddress: `127.0.0.1:${joinPort}`,

@@ -28,6 +28,7 @@ async function startServer(directory: string, etcd: string, key: string): Promis
     path,
     `
 machineApiAdvertisedUrl: grpc://127.0.0.1:${provision}
+kubernetesReleases: {discover: false}
 compression: { download: false }
 api: {bindAddress: "127.0.0.1:${port}"}
 siderolink: {bindAddress: "127.0.0.1:${provision}", allowLocalAdvertised: true}

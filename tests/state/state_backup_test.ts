@@ -92,6 +92,7 @@ Deno.test("batuta state explains why a backup or restore is not possible", async
       await Deno.writeTextFile(
         path,
         `machineApiAdvertisedUrl: grpc://127.0.0.1:8090
+kubernetesReleases: {discover: false}
 siderolink: {allowLocalAdvertised: true}
 wireguard: {advertisedEndpoint: "127.0.0.1:50180"}
 state: {${state}, key: {env: BATUTA_STATE_KEY}}

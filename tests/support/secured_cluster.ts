@@ -36,6 +36,7 @@ export async function startSecuredSite(more: Record<string, unknown> = {}): Prom
   const server = cleanup.use(
     await startSecured({
       machineApiAdvertisedUrl: `grpc://${provision}`,
+      kubernetesReleases: { discover: false },
       siderolink: { bindAddress: provision, allowLocalAdvertised: true },
       wireguard: { mode: "user", port, advertisedEndpoint: `127.0.0.1:${port}` },
       api: { bindAddress: "127.0.0.1:0", tls: { enabled: true } },

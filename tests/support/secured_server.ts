@@ -39,6 +39,7 @@ export async function startSecured(
 ): Promise<Secured> {
   const config = parseConfig(JSON.stringify({
     machineApiAdvertisedUrl: "grpc://127.0.0.1:8090",
+    kubernetesReleases: { discover: false },
     wireguard: { enabled: false, advertisedEndpoint: "127.0.0.1:50180" },
     api: { bindAddress: "127.0.0.1:0", tls: { enabled: false } },
     siderolink: { bindAddress: "127.0.0.1:0", allowLocalAdvertised: true },

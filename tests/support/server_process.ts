@@ -167,6 +167,7 @@ function configuration(
   const udpPort = freeUdpPort();
   return `
 machineApiAdvertisedUrl: grpc://127.0.0.1:${provisionPort}
+kubernetesReleases: {discover: false}
 compression: { download: false }
 # From the sources, a server would first build its web interface.
 ui: { enabled: false }

@@ -52,6 +52,7 @@ Deno.test({
     const provisionPort = freeTcpPort();
     const config = parseConfig(`
 machineApiAdvertisedUrl: grpc://127.0.0.1:${provisionPort}
+kubernetesReleases: {discover: false}
 compression: { download: false }
 api: {bindAddress: "127.0.0.1:0"}
 siderolink:

@@ -66,6 +66,7 @@ async function packed(directory: string): Promise<string[]> {
 function configuration(directory: string, peer: Peer, mode: string): string {
   return JSON.stringify({
     machineApiAdvertisedUrl: `grpc://${peer.hostAddress}:${PROVISION_PORT}`,
+    kubernetesReleases: { discover: false },
     compression: { download: false },
     api: { bindAddress: API },
     siderolink: {

@@ -50,6 +50,7 @@ async function startServerProcess(directory: string): Promise<ServerProcess> {
     path,
     JSON.stringify({
       machineApiAdvertisedUrl: `grpc://${provision}`,
+      kubernetesReleases: { discover: false },
       compression: { download: false },
       api: { bindAddress: api },
       siderolink: {

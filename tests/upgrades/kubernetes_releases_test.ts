@@ -82,7 +82,9 @@ Deno.test({
     };
     const configured = ["1.34.1", "1.34.1"];
     deepStrictEqual(
-      await start(DAY_MS, { kubernetesReleases: { registryUrl: `http://${host}` } }),
+      await start(DAY_MS, {
+        kubernetesReleases: { discover: false, registryUrl: `http://${host}` },
+      }),
       configured,
     );
     deepStrictEqual(

@@ -29,6 +29,7 @@ Deno.test("the factory's releases are offered with the configured ones, even whi
   const configWith = (kubernetesVersions: string[]) =>
     parseConfig(JSON.stringify({
       machineApiAdvertisedUrl: "grpc://127.0.0.1:1",
+      kubernetesReleases: { discover: false },
       siderolink: { allowLocalAdvertised: true },
       wireguard: { enabled: false, advertisedEndpoint: "127.0.0.1:1" },
       state: { kind: "memory" },
@@ -75,6 +76,7 @@ Deno.test("the version list and the doctor name the releases that are newer than
   cleanup.defer(() => state.close());
   const config = parseConfig(JSON.stringify({
     machineApiAdvertisedUrl: "grpc://batuta.example.org:1",
+    kubernetesReleases: { discover: false },
     wireguard: { enabled: false, advertisedEndpoint: "batuta.example.org:1" },
     state: { kind: "memory" },
     imageFactory: { kubernetesVersions: ["1.36.0"] },
@@ -98,6 +100,7 @@ Deno.test("an opt-in offers only the next minor version, which does not become t
   cleanup.defer(() => state.close());
   const config = parseConfig(JSON.stringify({
     machineApiAdvertisedUrl: "grpc://batuta.example.org:1",
+    kubernetesReleases: { discover: false },
     wireguard: { enabled: false, advertisedEndpoint: "batuta.example.org:1" },
     state: { kind: "memory" },
     imageFactory: { kubernetesVersions: ["1.36.0"] },

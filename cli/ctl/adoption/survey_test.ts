@@ -5,12 +5,9 @@ import { create } from "@bufbuild/protobuf";
 import { ClusterSurveySpecSchema } from "../../../proto/gen/batuta/survey_pb.ts";
 import { requireAccepted, reviewSurvey } from "./survey.ts";
 
-Deno.test("Cilium's MTU stops an adoption on a new installation, and is a warning on others", () => {
-  const survey = create(ClusterSurveySpecSchema, { cilium: {} });
-  const review = (defaults: string) =>
-    reviewSurvey(survey, "prod", { requireAcknowledgement: true, defaults });
-  throws(() => requireAccepted(review("0.6"), []), /--accept-risk prod-/);
-  requireAccepted(review("0.6"), review("0.6").text.match(/prod-\w+/) ?? []);
-  requireAccepted(review("0.5"), []);
-  match(review("0.5").text, /Helm value MTU/);
+Deno.test("Cilium's MTU stops an adoption until the risk is accepted", () => {
+  const review = reviewSurvey(create(ClusterSurveySpecSchema, { cilium: {} }), "prod");
+  match(review.text, /Helm value MTU/);
+  throws(() => requireAccepted(review, []), /--accept-risk prod-/);
+  requireAccepted(review, review.text.match(/prod-\w+/) ?? []);
 });

@@ -93,7 +93,7 @@ export async function runClusterLock(
     const [stored, question] = [await findResource(state, Cluster, id), `Unlock cluster ${id}?`];
     if (options.acceptChanges) {
       const effects = [IMPORT_EFFECT];
-      await confirmDisruption(channel, { effects, question }, options);
+      await confirmDisruption({ effects, question }, options);
     } else if (!isLocked && stored !== undefined) {
       const { spec, metadata: { labels, annotations } } = stored;
       const content = { spec, labels, annotations: without(annotations, REMOVED_BY_UNLOCK) };

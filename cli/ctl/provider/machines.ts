@@ -120,7 +120,7 @@ export async function runOnMachines(
     if (verb === "accept" || verb === "power-cycle") {
       const action = verb === "accept" ? "Wipe all disks of" : "Cut the power of";
       const question = `${action} ${names.inText([...ids].join(", "))}?`;
-      await confirmDisruption(channel, { question }, options);
+      await confirmDisruption({ question }, options);
     }
     for (const id of ids) {
       const { stored, spec } = await readChangedConfig(state, verb, id);

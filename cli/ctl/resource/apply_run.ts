@@ -58,7 +58,7 @@ export async function runApply(options: ApplyOptions): Promise<void> {
         `batuta: more than ${MAX_CHANGES} resources or ${MAX_PLANNED_MIB} MiB are applied without a plan`,
       );
       const question = "Apply the files, although they may reboot or wipe machines?";
-      if (!dryRun) await confirmDisruption(channel, { question }, options);
+      if (!dryRun) await confirmDisruption({ question }, options);
     } else {
       try {
         return await (dryRun ? planFiles : applyFiles)(channel, changes, options);

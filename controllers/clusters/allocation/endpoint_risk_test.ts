@@ -11,7 +11,7 @@ import { hasRemovalStarted } from "../../../resources/cluster/node_removal.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { ANNOTATION_REPLACE, LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import { RISK_POLICY_ID, RiskAcknowledgement, RiskPolicy } from "../../../resources/risk/risk.ts";
+import { RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import { addMachine, idsOf, NAME, PLANES, prepare, run, sized } from "./testing_harness.ts";
 
 const LABELS = { ...PLANES, [LABEL_MACHINE_SET]: "p" };
@@ -19,7 +19,6 @@ const LABELS = { ...PLANES, [LABEL_MACHINE_SET]: "p" };
 /** The control planes `m1` to `m3`, of which `m3` has 192.0.2.3, and a free machine. */
 async function start(host = "192.0.2.3", size?: number): Promise<Harness> {
   const harness = await prepare(["spare"]);
-  await harness.create(RiskPolicy, RISK_POLICY_ID, { requireAcknowledgement: true });
   const annotations = { [SETTINGS.endpoint.key]: `https://${host}:6443` };
   await harness.create(Cluster, "c", {}, { annotations });
   await harness.create(MachineSet, "p", size ? sized(size) : {}, { labels: PLANES });
@@ -89,7 +88,7 @@ Deno.test("after a change of the endpoint, it stays until no machine has the old
   await harness.eventually(MachineSetNode, "m3", ({ metadata }) => ok(hasRemovalStarted(metadata)));
 });
 
-Deno.test("another address, a VIP, a deletion and a server that only warns hold nothing", async () => {
+Deno.test("another address, a VIP and a deletion hold nothing", async () => {
   const vip = "{interfaces: [{interface: eth0, vip: {ip: 192.0.2.3}}]}";
   const annotations = { [SETTINGS.endpoint.key]: "https://192.0.2.1:6443" };
   const changes: ((harness: Harness) => Promise<unknown>)[] = [
@@ -97,7 +96,6 @@ Deno.test("another address, a VIP, a deletion and a server that only warns hold 
     (harness) => runs(harness, "m3", `machine: {type: controlplane, network: ${vip}}`),
     (harness) => harness.teardown(Cluster, "c"),
     (harness) => Promise.all(["m1", "m2"].map((id) => harness.teardown(MachineSetNode, id))),
-    (harness) => harness.update(RiskPolicy, RISK_POLICY_ID, {}),
   ];
   for (const change of changes) {
     await using harness = await start();

@@ -61,7 +61,6 @@ import {
 } from "./config_inputs.ts";
 import { findKeptConfig, nextOrigin, staysRefused, withKeptOrder } from "./kept_config.ts";
 import { decideRoute } from "./worker_route.ts";
-import { knownDriftOf } from "./known_drift.ts";
 import { applyWithEncryption } from "./disk_encryption.ts";
 import { findOffendingPatch } from "./offending_patch.ts";
 import { patchedDiskSelector, WITHOUT_DISK_SELECTOR } from "../install/patched_disk_selector.ts";
@@ -198,7 +197,6 @@ function planWrite(
     const spec = validSpec(machine, facts, text, disk);
     const origin = {
       ...nextOrigin(facts, isOutdated),
-      knownDriftSha256: knownDriftOf(facts, spec),
       isFirstStep: facts.route?.usesName === false && routeInText(text) !== undefined,
       ...heldOriginOf(patches),
     };

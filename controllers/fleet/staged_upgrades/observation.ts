@@ -65,7 +65,6 @@ import { EtcdDatabaseStatus, refusesWrites } from "../../../resources/cluster/et
 import { HOLD_TYPES, peekHolds } from "../../shared/holds.ts";
 import { peekClusterChecks } from "../../safety/evidence/cluster_checks.ts";
 import { ClusterSurvey } from "../../../resources/risk/cluster_survey.ts";
-import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { ClusterHealthCheckStatus } from "../../../resources/kubernetes/health_check_status.ts";
 import { HealthCheckStatus_Result as CheckResult } from "../../../proto/gen/batuta/disruption_pb.ts";
 import type { JobCheck } from "../../../resources/kubernetes/job_checks.ts";
@@ -79,7 +78,7 @@ export const OBSERVED_TYPES = [
   ...[EtcdBackupStatus, EtcdBackupStoreStatus, EtcdManualBackup],
   ...[GitSource, GitSourceStatus],
   ClusterHealthCheckStatus,
-  ...[ClusterSurvey, RiskPolicy, KubernetesHealthCheck, KubernetesHealthCheckStatus],
+  ...[ClusterSurvey, KubernetesHealthCheck, KubernetesHealthCheckStatus],
   ...[KubernetesRollout, KubernetesUpgradeManifestStatus, KubernetesUpgradeStatus],
   ...[TalosUpgradeStatus, UpgradeRollout],
 ];
@@ -117,7 +116,7 @@ export interface ChangeObservation {
   /** A machine's failed health gate or rollback, if it was detected since a time. */
   failure(sinceMs: number): string | undefined;
   rollout(sinceMs: number): Rollout;
-  /** Whether no probe pod can test the change now, on a server that requires such a test. */
+  /** Whether no probe pod can test the change now. */
   isUntested(): boolean;
   /** Whether the last probes have left anything untested. */
   hasUntestedProbes(): boolean;

@@ -42,7 +42,6 @@ function startTest(baseline: Partial<Probe> = { baseline: Result.PASSED }) {
       machine: "m",
       daemonSets: [],
       skipped: [],
-      confirmsUntested: true,
       nowMs: 0,
       ...more,
     };
@@ -135,7 +134,7 @@ Deno.test("a change of the CNI without a baseline is a risk, unless no pod can o
     return findUntestedCni(groupOf("2"), stored()).length;
   };
   deepStrictEqual(
-    [{}, { machine: "" }, { skipped: ["network"] }, { confirmsUntested: false }].map(countRisks),
-    [1, 0, 0, 0],
+    [{}, { machine: "" }, { skipped: ["network"] }].map(countRisks),
+    [1, 0, 0],
   );
 });

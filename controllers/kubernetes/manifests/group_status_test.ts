@@ -32,7 +32,7 @@ const FACTS = {
   secrets: [],
   nowMs: 0,
   risks: [],
-  acceptance: { cluster: "c", acknowledged: [], requiresAcknowledgement: true },
+  acceptance: { cluster: "c", acknowledged: [] },
 };
 
 Deno.test("a one-time group that moves in its template keeps its list of applied objects", () => {

@@ -44,7 +44,6 @@ function advance(facts: Partial<RolloutFacts>, before = PREPARED) {
     members: [PLANE],
     apiError: undefined,
     holdOf: () => undefined,
-    hasParallelWorkers: true,
     blockingOperation: undefined,
     pulled: create(ImagePullStatusSpecSchema),
     nowMs: 1,
@@ -154,12 +153,11 @@ function begin(facts: Partial<RolloutFacts> & { members: Member[] }) {
 const FIRST_WORKER = begin(workers("old", "old", "old", "old"));
 const OTHER_WORKERS = advance(workers("passed", "old", "old", "old"), FIRST_WORKER);
 
-Deno.test("the workers share a step only after one has passed, and only with that setting", () => {
+Deno.test("the workers share a step only after one has passed", () => {
   const next = (facts: Partial<RolloutFacts>) => machinesOfStep(advance(facts, FIRST_WORKER).step);
   deepStrictEqual(next(workers("verifying", "old", "old", "old")), ["w0"]);
   deepStrictEqual(next(workers("lost", "old", "old", "old")), ["w1"]);
   deepStrictEqual(next(workers("passed", "old", "locked", "old")), ["w1", "w3"]);
-  deepStrictEqual(next({ ...workers("passed", "old", "old"), hasParallelWorkers: false }), ["w1"]);
   strictEqual(desiredVersion(OTHER_WORKERS, "kubelet", "w3"), NEW);
 });
 
@@ -212,8 +210,6 @@ Deno.test("a rollback undoes the unfinished workers first, and waits for one tha
   match(back(workers("passed", "passed", "lost", "old"), undo).reason, /w2 is offline/);
   const rest = back(workers("passed", "passed", "old", "locked"), undo);
   deepStrictEqual(machinesOfStep(rest.step), ["w1", "w0"]);
-  const serial = { ...workers("failing", "passed", "old", "old"), hasParallelWorkers: false };
-  deepStrictEqual(machinesOfStep(back(serial, undo).step), ["w0"]);
 });
 
 Deno.test("a machine that a pause exempts goes first, unless the order forbids it", () => {

@@ -102,7 +102,7 @@ Deno.test("findDriftRisks() holds a downgrade of a kubelet that another tool has
   const status = { metadata: newMetadata(ClusterMachineConfigStatus, "m"), spec };
   const risksOf = (version: string) => findDriftRisks(status, redactedText(bytesOf(at(version))));
   const [risk] = risksOf("1.34.2");
-  ok(risk?.isStrict);
+  ok(risk && !risk.isAccepted);
   match(risk.reason.message, /installed Kubernetes 1.35.0, and this is a downgrade to 1.34.2/);
   deepStrictEqual(risksOf("1.35.0"), []);
   strictEqual(findDriftRisks(status, "").length, 1);

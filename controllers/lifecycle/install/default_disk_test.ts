@@ -5,7 +5,6 @@ import { MachineInstallDiskStatus } from "../../../resources/machine/installatio
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineClass } from "../../../resources/machine/machine.ts";
 import { InfraProvider } from "../../../resources/provider/infra_provider.ts";
-import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { A, B, CEPH, createMachine, type Disk, EMPTY, SYSTEM } from "./testing_disks.ts";
 
 const TB = 10n ** 12n;
@@ -16,10 +15,7 @@ const UNREAD: Disk = { serial: "UNREAD", content: undefined };
 const LUN: Disk = { serial: "LUN", transport: "fc", content: EMPTY };
 const STICK: Disk = { transport: "usb", content: { ...SYSTEM, formats: ["iso9660"] } };
 
-const DEFAULTS_05 = { requireAcknowledgement: true, confirmDiskOverwrite: true };
-const DEFAULTS_06 = { ...DEFAULTS_05, confirmUnrecognizedDisks: true };
-
-/** The install disk, and the verdicts without defaults and with those of 0.5 and 0.6. */
+/** The install disk, and the verdict. */
 async function outcomeOf(
   disks: readonly Disk[],
   { patches = [], earlier = [] }: { patches?: string[]; earlier?: readonly Disk[] } = {},
@@ -30,69 +26,63 @@ async function outcomeOf(
   machine.join(patches);
   const path = await machine.report(...disks);
   if (!path) return "none";
-  const verdicts: string[] = [];
-  for (const policy of [{}, DEFAULTS_05, DEFAULTS_06]) {
-    machine.put(RiskPolicy, policy);
-    const isHeld = await machine.hold() !== undefined;
-    const check = machine.check(path, ...disks);
-    await (isHeld ? rejects(check, /rollout approve/) : check);
-    verdicts.push(isHeld ? "wait" : (await machine.pending()).length > 0 ? "warn" : "go");
-  }
-  return `${path} ${verdicts.join(" ")}`;
+  const isHeld = await machine.hold() !== undefined;
+  const check = machine.check(path, ...disks);
+  await (isHeld ? rejects(check, /rollout approve/) : check);
+  return `${path} ${isHeld ? "wait" : (await machine.pending()).length > 0 ? "warn" : "go"}`;
 }
 
 Deno.test("a new machine installs on its smallest disk without a question", async () => {
   const cloudInit: Disk = { size: 1_000_000n, content: STICK.content };
   const partitionedStick: Disk = { ...STICK, content: SYSTEM };
   for (const other of [B, STICK, partitionedStick, cloudInit, { ...LUN, content: CEPH }]) {
-    strictEqual(await outcomeOf([LARGE, A, other]), "/dev/sdb go go go");
+    strictEqual(await outcomeOf([LARGE, A, other]), "/dev/sdb go");
   }
-  strictEqual(await outcomeOf([STICK, { ...LARGE, transport: "usb" }]), "/dev/sdb go go go");
+  strictEqual(await outcomeOf([STICK, { ...LARGE, transport: "usb" }]), "/dev/sdb go");
 });
 
 Deno.test("the disk of an old system is proposed before disks of no known format", async () => {
   for (const other of [A, LARGE, OSD, UNREAD, LUN, { ...LARGE, content: SYSTEM }]) {
-    strictEqual(await outcomeOf([other, OLD]), "/dev/sdb wait wait wait");
+    strictEqual(await outcomeOf([other, OLD]), "/dev/sdb wait");
   }
-  strictEqual(await outcomeOf([STICK, OLD]), "/dev/sdb warn wait wait");
+  strictEqual(await outcomeOf([STICK, OLD]), "/dev/sdb wait");
 });
 
 Deno.test("a disk of no known format in a used machine needs a selection or a confirmation", async () => {
   for (const used of [OSD, UNREAD]) {
-    strictEqual(await outcomeOf([used, LARGE, A]), "/dev/sdc warn warn wait");
+    strictEqual(await outcomeOf([used, LARGE, A]), "/dev/sdc wait");
   }
   const [selects, mounts] = ["install: {disk: /dev/sdb}", "disks: [{device: /dev/sda}]"]
     .map((text) => ({ patches: [`machine: {${text}}`] }));
-  strictEqual(await outcomeOf([OSD, LARGE, A], selects), "/dev/sdb go go go");
-  strictEqual(await outcomeOf([OSD, A], mounts), "/dev/sdb go go go");
-  strictEqual(await outcomeOf([OSD, A, LARGE], mounts), "/dev/sdb warn warn wait");
+  strictEqual(await outcomeOf([OSD, LARGE, A], selects), "/dev/sdb go");
+  strictEqual(await outcomeOf([OSD, A], mounts), "/dev/sdb go");
+  strictEqual(await outcomeOf([OSD, A, LARGE], mounts), "/dev/sdb wait");
 });
 
 Deno.test("a LUN is chosen only on a machine without a local disk", async () => {
   const fabric: Disk = { ...LUN, transport: "nvme", busPath: "/virtual/nvme-fabrics/ctl" };
   for (const lun of [LUN, { ...LUN, transport: "iscsi" }, fabric]) {
-    strictEqual(await outcomeOf([lun, LARGE]), "/dev/sdb go go go");
+    strictEqual(await outcomeOf([lun, LARGE]), "/dev/sdb go");
     strictEqual(await outcomeOf([lun, OSD]), "none");
     strictEqual(await outcomeOf([lun, { ...A, transport: "usb" }]), "none");
-    strictEqual(await outcomeOf([lun, STICK]), "/dev/sda go go go");
+    strictEqual(await outcomeOf([lun, STICK]), "/dev/sda go");
   }
   const patches = ["machine: {install: {disk: /dev/sda}}"];
-  strictEqual(await outcomeOf([LUN, A], { patches }), "/dev/sda go go go");
-  strictEqual(await outcomeOf([{ ...LUN, content: SYSTEM }, A]), "/dev/sdb wait wait wait");
+  strictEqual(await outcomeOf([LUN, A], { patches }), "/dev/sda go");
+  strictEqual(await outcomeOf([{ ...LUN, content: SYSTEM }, A]), "/dev/sdb wait");
 });
 
 Deno.test("a wiped system disk is used again, and a data disk does not replace a failed one", async () => {
   const earlier = [A, OSD, { ...LARGE, systemDisk: true }];
-  strictEqual(await outcomeOf(earlier), "/dev/sdc go go go");
-  strictEqual(await outcomeOf([A, OSD, LARGE], { earlier }), "/dev/sdc go go go");
-  strictEqual(await outcomeOf([A], { earlier }), "/dev/sda wait wait wait");
-  strictEqual(await outcomeOf([A, { ...LARGE, serial: "NEW" }], { earlier }), "/dev/sdb go go go");
+  strictEqual(await outcomeOf(earlier), "/dev/sdc go");
+  strictEqual(await outcomeOf([A, OSD, LARGE], { earlier }), "/dev/sdc go");
+  strictEqual(await outcomeOf([A], { earlier }), "/dev/sda wait");
+  strictEqual(await outcomeOf([A, { ...LARGE, serial: "NEW" }], { earlier }), "/dev/sdb go");
 });
 
 Deno.test("a machine looks new again when its other disk is read as blank, not when it fails", async () => {
   for (const used of [OSD, UNREAD]) {
     const machine = createMachine();
-    machine.put(RiskPolicy, DEFAULTS_06);
     await machine.report(A, used);
     machine.join();
     await machine.report(A);
@@ -105,13 +95,12 @@ Deno.test("a machine looks new again when its other disk is read as blank, not w
 Deno.test("a disk that 0.5.0 has chosen stays chosen, and waits only if it was a guess", async () => {
   const cases = [
     [LARGE, A, undefined],
-    [LARGE, OSD, undefined],
+    [LARGE, OSD, "InstallDiskHasData"],
     [LARGE, OLD, "InstallDiskHasData"],
     [LUN, LARGE, "NoInstallDisk"],
   ] as const;
   for (const [chosen, other, code] of cases) {
     const machine = createMachine();
-    machine.put(RiskPolicy, DEFAULTS_05);
     machine.join();
     await machine.report(chosen);
     const { disk, inputsSha256 = "" } = (await machine.status())?.spec.choice ?? {};
@@ -126,8 +115,8 @@ Deno.test("a disk that 0.5.0 has chosen stays chosen, and waits only if it was a
 
 Deno.test("a bootable disk that stays is a warning, unless it is USB boot media", async () => {
   const patches = ["machine: {install: {disk: /dev/sdb}}"];
-  strictEqual(await outcomeOf([OLD, A], { patches }), "/dev/sdb warn warn warn");
-  strictEqual(await outcomeOf([STICK, A], { patches }), "/dev/sdb go go go");
+  strictEqual(await outcomeOf([OLD, A], { patches }), "/dev/sdb warn");
+  strictEqual(await outcomeOf([STICK, A], { patches }), "/dev/sdb go");
 });
 
 Deno.test("a disk of no known format is not taken because the disks with data go missing", async () => {
@@ -145,7 +134,6 @@ Deno.test("a disk of no known format is not taken because the disks with data go
 
 Deno.test("a new machine that is added before its disks are read installs without a question", async () => {
   const machine = createMachine();
-  machine.put(RiskPolicy, DEFAULTS_06);
   machine.join();
   await machine.report({ ...LARGE, content: undefined }, { ...A, content: undefined });
   strictEqual(await machine.report(LARGE, A), "/dev/sdb");
@@ -154,7 +142,6 @@ Deno.test("a new machine that is added before its disks are read installs withou
 
 Deno.test("a proposed disk needs no confirmation once it is wiped", async () => {
   const machine = createMachine();
-  machine.put(RiskPolicy, DEFAULTS_06);
   machine.join();
   await machine.report(OLD, OSD);
   await machine.report({ ...OLD, content: EMPTY }, OSD);
@@ -166,7 +153,6 @@ Deno.test("a new machine of a class or provider installs unattended, also if it 
   for (const source of [MachineClass, InfraProvider]) {
     for (const early of [[LARGE, A], unread, []]) {
       const machine = createMachine();
-      machine.put(RiskPolicy, DEFAULTS_06);
       machine.put(MachineSet, { machineAllocation: { name: "p" } }, "s");
       machine.put(source, {}, "p");
       await machine.report(...early);
@@ -181,6 +167,6 @@ Deno.test("a new machine of a class or provider installs unattended, also if it 
 
 Deno.test("an old system's disk that was wiped before the plan is preferred to a smaller one", async () => {
   const wiped = { ...OLD, content: EMPTY };
-  strictEqual(await outcomeOf([A, wiped], { earlier: [A, OLD] }), "/dev/sdb go go go");
-  strictEqual(await outcomeOf([A, wiped]), "/dev/sda go go go");
+  strictEqual(await outcomeOf([A, wiped], { earlier: [A, OLD] }), "/dev/sdb go");
+  strictEqual(await outcomeOf([A, wiped]), "/dev/sda go");
 });

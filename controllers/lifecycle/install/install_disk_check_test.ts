@@ -13,7 +13,7 @@ import {
 } from "../../../resources/machine/installation.ts";
 import { MachineClass, MachineStatus } from "../../../resources/machine/machine.ts";
 import { InfraProvider } from "../../../resources/provider/infra_provider.ts";
-import { RiskAcknowledgement, RiskPolicy } from "../../../resources/risk/risk.ts";
+import { RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import { requireSameDisk } from "../../config/install/present_disks.ts";
 import {
   A,
@@ -85,22 +85,18 @@ Deno.test("an acknowledgement covers one content of one disk, also after a reboo
   await rejects(machine.check("/dev/sdb", B, { ...A, content: SYSTEM }), /rollout approve/);
 });
 
-Deno.test("the server's settings and a consent decide which named disks wait", async () => {
-  const [current, strict] = [{ confirmDiskOverwrite: true }, { requireAcknowledgement: true }];
+Deno.test("a consent decides which named disks wait", async () => {
   // The only disk with a system, unknown content and Ceph; then the same beside another disk.
   const cases = [
-    [{}, undefined, "go go wait go wait wait"],
-    [strict, undefined, "go go wait wait wait wait"],
-    [current, undefined, "wait wait wait wait wait wait"],
-    [current, MachineClass, "go wait wait wait wait wait"],
-    [current, InfraProvider, "go wait wait wait wait wait"],
+    [undefined, "wait wait wait wait wait wait"],
+    [MachineClass, "go wait wait wait wait wait"],
+    [InfraProvider, "go wait wait wait wait wait"],
   ] as const;
-  for (const [policy, consenting, expected] of cases) {
+  for (const [consenting, expected] of cases) {
     const seen = [];
     for (const others of [[], [B]]) {
       for (const content of [SYSTEM, undefined, CEPH]) {
         const machine = createMachine();
-        machine.put(RiskPolicy, policy);
         machine.put(MachineSet, { machineAllocation: { name: "p" } }, "s");
         for (const type of [MachineClass, InfraProvider]) {
           machine.put(type, {}, "p", {

@@ -10,7 +10,7 @@
 import type { Clock } from "../../../lib/base/clock.ts";
 import { messageOf, type Reason } from "../../../lib/base/reason.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
-import { every, type FactsOf, first, many, one, quiet } from "../../../lib/cosi/inputs.ts";
+import { type FactsOf, many, one, quiet } from "../../../lib/cosi/inputs.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../../proto/gen/batuta/upgrade_pb.ts";
@@ -19,10 +19,8 @@ import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
 import { MachineSet } from "../../../resources/cluster/machine_set.ts";
-import { KubernetesHealthCheck } from "../../../resources/kubernetes/health_check.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
-import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { Machine } from "../../../resources/machine/machine.ts";
@@ -52,8 +50,6 @@ const INPUTS = {
   holds: CLUSTER_HOLDS,
   rotation: one(ClusterSecretsRotationStatus),
   kubernetes: one(KubernetesRollout),
-  checks: many(KubernetesHealthCheck, LABEL_CLUSTER),
-  policy: first(every(RiskPolicy)),
   disruptions: one(ClusterDisruptions),
   peers: OTHER_TARGETS,
 };
@@ -84,11 +80,7 @@ export function upgradeRolloutController(
         heldMachines: listHeld(inputs, clock.nowMs()),
         undoing: listUndoing(inputs.holds, "talos"),
         isReverting: isReverting(version, inputs.status),
-        budget: disruptionBudgetOf(
-          settingsOf(cluster.metadata),
-          inputs.policy,
-          inputs.checks.length > 0,
-        ),
+        budget: disruptionBudgetOf(settingsOf(cluster.metadata)),
         unavailable: inputs.disruptions?.spec.unavailable ?? [],
       };
       const [next] = orderUpgrades(facts).next;

@@ -51,7 +51,7 @@ function start() {
   const list = (path: string): Tree[] => {
     if (!world.hasApi) throw new CodedError("unavailable", "No API");
     if (path.endsWith("/nodes")) return [nodeObject("w", world.isCordoned), nodeObject("x")];
-    if (path.endsWith("/volumes")) return [{ on: world.replicas }];
+    if (path.endsWith("/v1/volumes")) return [{ on: world.replicas }];
     return path.includes("/pods") ? cluster.pods : [];
   };
   const kubernetes: ProcedurePorts["kubernetes"] = {
@@ -146,11 +146,11 @@ Deno.test("a failed replacement uncordons the node, and the drain goes on when i
   strictEqual(calls.join(), "cordon,evict,uncordon,cordon,evict");
 });
 
-Deno.test("a drain waits neither for an exempt workload, nor on an older installation", async () => {
+Deno.test("a drain waits neither for an exempt workload, nor with keep-replicas off", async () => {
   const { exemptWorkloads, keepReplicas } = SETTINGS;
   for (
     const setting of [{ [exemptWorkloads.key]: "a/b, Shop/web," }, {
-      [keepReplicas.key]: undefined,
+      [keepReplicas.key]: "false",
     }]
   ) {
     const { world, run, change } = startWithLastReplica();

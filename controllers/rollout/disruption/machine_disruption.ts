@@ -14,9 +14,7 @@ import type { Clock } from "../../../lib/base/clock.ts";
 import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import {
-  every,
   type FactsOf,
-  first,
   type GatherOptions,
   group,
   outside,
@@ -42,7 +40,6 @@ import {
   MachineDisruption,
 } from "../../../resources/maintenance/disruption.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
-import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import type { ClearedTarget } from "../../../talos/target.ts";
 import type { TeardownPort } from "../../shared/teardown_port.ts";
@@ -124,7 +121,6 @@ const DETAILS = {
   hasChecks: HAS_HEALTH_CHECKS,
   isObserved: OBSERVED,
   settings: quiet(MACHINE_SETTINGS),
-  policy: quiet(first(every(RiskPolicy))),
   target: quiet(TARGET),
   recovery: parent(EtcdRecoveryStatus, LABEL_CLUSTER),
 };
@@ -192,7 +188,7 @@ async function gatherFacts(
 ) {
   const { id } = machine.metadata;
   const details = await readInputs(DETAILS, machine, reader);
-  const { live, isObserved, settings, policy, hasChecks } = details;
+  const { live, isObserved, settings, hasChecks } = details;
   const found = await findMachineNode(machine, reader);
   const node = found?.isShared ? undefined : found;
   const operations = listPendingOperations(machine, inputs);
@@ -215,7 +211,7 @@ async function gatherFacts(
     settings,
     node,
     target: details.target,
-    drainMode: drainModeOf(settings, policy),
+    drainMode: drainModeOf(settings),
     hasNode: node !== undefined,
     hasChecks,
     replicas: details.replicas,

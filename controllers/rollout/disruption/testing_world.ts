@@ -85,7 +85,7 @@ export function createWorld(members = "a b c", planes = "abc") {
     kubernetes: {
       ...HEALTHY_KUBERNETES,
       health: () => Promise.resolve({ isReady: now.hasApi, reason: "" }),
-      list: () => answer([{ on: now.replicas }]),
+      list: (_target, path) => answer(path.endsWith("/v1/volumes") ? [{ on: now.replicas }] : []),
       listNodes: () =>
         answer(
           now.nodes.map(({ name, ...nodeInfo }) =>

@@ -140,7 +140,7 @@ async function revert(
   }
   const change = changeMessageOf(revertOf(ConfigPatch, first, stored?.metadata));
   const actor = { account: "server", purpose: "automatic revert", signal } as const;
-  // Without `risks.requireAcknowledgement` a risk is only a warning, which nobody would read here.
+  // A risk that only warns stops the revert too, because nobody would read the warning here.
   const { preview } = await changes.plan([change], actor);
   // Drift is always pending, but only this change would undo it.
   const risk = preview?.risks

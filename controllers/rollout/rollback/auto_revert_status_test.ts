@@ -148,7 +148,7 @@ Deno.test("a revert overrides no later edit, risk or permission, and is never re
   ]);
 });
 
-Deno.test("a revert takes no risk, also on a server that only warns of risks", async () => {
+Deno.test("a revert takes no risk, not even one that only warns", async () => {
   const risk = { message: "the disks lose their key", verdict: RiskVerdict.WARNING };
   deepStrictEqual(await run({ risks: [risk] }), [`the revert has a risk: ${risk.message}`, []]);
   deepStrictEqual(await run({ risks: [{ ...risk, isExisting: true }] }), [

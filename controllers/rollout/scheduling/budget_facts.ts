@@ -5,9 +5,7 @@
 import type { Clock } from "../../../lib/base/clock.ts";
 import { codeOf } from "../../../lib/base/errors.ts";
 import {
-  every,
   type FactsOf,
-  first,
   group,
   lookup,
   many,
@@ -57,7 +55,6 @@ import {
   ClusterDisruptions,
   MachineDisruption,
 } from "../../../resources/maintenance/disruption.ts";
-import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { isReverting, TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
 import { machineLockOf } from "../../safety/guards/slot_state.ts";
@@ -90,7 +87,6 @@ export const BUDGET_INPUTS = {
   maintenance: unread(one(ClusterMaintenance)),
   holds: unread(quiet(group(HOLD_INPUTS))),
   // The controller polls while a machine waits.
-  policy: quiet(first(every(RiskPolicy))),
   upgrade: quiet(one(TalosUpgradeStatus)),
   machines: lookup(MachineSet, MachineSetNode, MachineStatus, ClusterMachineConfig),
   slotUsers: lookup(
@@ -194,11 +190,11 @@ function isDown(status: Status): boolean {
 
 async function listCandidates(
   cluster: Resource<typeof Cluster>,
-  { disruptions, policy, checks, upgrade }: Inputs,
+  { disruptions, upgrade }: Inputs,
   reader: Reader,
   nowMs: number,
 ): Promise<Candidate[]> {
-  const budget = disruptionBudgetOf(settingsOf(cluster.metadata), policy, checks.length > 0);
+  const budget = disruptionBudgetOf(settingsOf(cluster.metadata));
   const candidates: Candidate[] = [];
   for (const { metadata, spec } of disruptions) {
     const { id, labels } = metadata;

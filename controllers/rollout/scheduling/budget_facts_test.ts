@@ -124,14 +124,16 @@ Deno.test("a machine that is down uses the budget, unless its user or its remova
 
 Deno.test("the other machines are read whenever they could make a candidate wait", async () => {
   const blocked = { reasonCode: "DrainBlockedByPDB", blockerCode: "DrainBlockedByPDB" };
+  const unlimited = { [SETTINGS.maxUnavailable.key]: "unlimited" };
   const cases = [
     ["w", {}, SERIAL, true],
     ["w", { step: Step.READY }, SERIAL, false],
-    ["w", {}, {}, false],
-    ["a", {}, {}, true],
-    ["w", { purpose: Purpose.REMOVAL }, {}, true],
-    ["w", { step: Step.INSPECT, ...blocked }, {}, true],
-    ["w", blocked, {}, false],
+    ["w", {}, {}, true],
+    ["w", {}, unlimited, false],
+    ["a", {}, unlimited, true],
+    ["w", { purpose: Purpose.REMOVAL }, unlimited, true],
+    ["w", { step: Step.INSPECT, ...blocked }, unlimited, true],
+    ["w", blocked, unlimited, false],
   ] as const;
   for (const [index, [id, candidate, annotations, isRead]] of cases.entries()) {
     const world = createWorld();
@@ -190,11 +192,11 @@ Deno.test("a candidate has the delete strategy of a removal, and skips the Jobs 
   deepStrictEqual(await candidate(Purpose.REMOVAL), [undefined, false, true]);
 });
 
-Deno.test("each health check Job has its own result, and limits the budget to one machine", async () => {
+Deno.test("each health check Job has its own result", async () => {
   const world = worldWith();
   const without = await gather(world, {});
   deepStrictEqual([without.candidates[0]?.limit, without.objectChecks, without.domains], [
-    Infinity,
+    1,
     undefined,
     undefined,
   ]);

@@ -32,7 +32,6 @@ import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterRepairStatus } from "../../../resources/maintenance/cluster_repair_status.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
-import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { TalosMachineStatus } from "../../../resources/talos_cache/runtime.ts";
 import { createWorld, gather, reconcile, type World } from "../disruption/testing_world.ts";
 import { liveStatus } from "../../safety/evidence/testing.ts";
@@ -49,7 +48,6 @@ const CHANGES = {
   planes: (w) => w.edit(MachineSet, "s", { labels: { [LABEL_CONTROL_PLANE_ROLE]: "" } }),
   noEtcd: (w) => w.put(ClusterBootstrapStatus, "c", { bootstrapped: false }),
   budget: (w) => w.put(Cluster, "c", {}, { [SETTINGS.maxUnavailable.key]: "3" }),
-  waves: (w) => w.put(RiskPolicy, "p", { rolloutWaves: true }),
   paused: (w) => w.put(ClusterMaintenance, "c", { pause: {} }),
   excepted: (w) => w.put(ClusterMaintenance, "c", { pause: { except: ["w"] } }),
   closed: (w) =>
@@ -175,9 +173,8 @@ testFact(
 );
 
 testFact("only patches go in waves", (_, w) => "findChange" in w, [
-  [[], false],
-  [["waves"], true],
-  [["waves", "repairQueued"], false],
+  [[], true],
+  [["repairQueued"], false],
 ]);
 
 testFact("a repair goes before a patch, unless its machine serves", (_, w) => w.slotRequest, [

@@ -7,9 +7,7 @@ import { RECHECK_SOURCES } from "../observer/recheck.ts";
 import { machineLockOf } from "../../safety/guards/slot_state.ts";
 import { OTHER_TARGETS } from "../../shared/talos_target.ts";
 import {
-  every,
   type FactsOf,
-  first,
   type Identified,
   lookup,
   many,
@@ -38,7 +36,6 @@ import {
   ClusterDisruptions,
   MachineDisruption,
 } from "../../../resources/maintenance/disruption.ts";
-import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import { HOLDS } from "../../shared/holds.ts";
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
@@ -63,7 +60,6 @@ export const SLOT_INPUTS = {
   repairs: parent(ClusterRepairStatus, LABEL_CLUSTER),
   disruptions: many(MachineDisruption, LABEL_MACHINE_SET),
   budget: quiet(parent(ClusterDisruptions, LABEL_CLUSTER)),
-  policy: first(every(RiskPolicy)),
   stored: one(MachineSetSlots),
   talosUpgrade: quiet(parent(TalosUpgradeStatus, LABEL_CLUSTER)),
   ofCluster: lookup(

@@ -28,12 +28,11 @@ function startCluster(more: Partial<UntestedFacts> = {}) {
     acknowledged: string[] = [],
     skipped: string[] = [],
   ) => {
-    const acceptance = { cluster: "one", acknowledged, requiresAcknowledgement: false };
+    const acceptance = { cluster: "one", acknowledged };
     const facts = {
       members: [],
       nowMs: 0,
       acceptance,
-      confirmsUntested: true,
       hasReadyNode: true,
       cniFailure: undefined,
       ...more,
@@ -107,17 +106,6 @@ Deno.test("a later failure of the canary takes its pass back", () => {
 
 Deno.test("a setting with another value on each machine has one canary at a time", () => {
   deepStrictEqual(startCluster()({ c: { changes: [{ ...CHANGE, after: "3" }] }, w: {} }), "w");
-});
-
-Deno.test("an older server goes ahead untested after three canaries could start no pod", () => {
-  const plan = startCluster({ confirmsUntested: false });
-  const untested = { phase: Phase.PASSED, probes: [{ test: "new-pod", baseline: Result.FAILED }] };
-  deepStrictEqual([
-    plan({ w1: {}, w2: {} }),
-    plan({ w1: untested, w2: {} }),
-    plan({ w2: untested, w3: {} }),
-    plan({ w3: untested, w4: {} }),
-  ], ["w1", "w2", "w3", "passed, watching "]);
 });
 
 const NO_BASELINE = { baseline: Result.FAILED, message: "denied" };

@@ -260,8 +260,7 @@ Deno.test("each change has one canary, which only a passed reboot and passed pro
     const labels = { [LABEL_CONTROL_PLANE_ROLE]: "" };
     const result = planCanaries({
       members: [],
-      acceptance: { cluster: "one", acknowledged: [], requiresAcknowledgement: true },
-      confirmsUntested: true,
+      acceptance: { cluster: "one", acknowledged: [] },
       hasReadyNode: true,
       skipped: [],
       cniFailure: undefined,

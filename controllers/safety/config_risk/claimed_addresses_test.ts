@@ -74,18 +74,18 @@ async function risksOf(patch: string, other: Host = {}, own: Host = {}): Promise
     reader,
   );
   return risks.filter(({ reason }) => reason.code === "AddressNotUnique")
-    .map(({ reason, isStrict }) => `${isStrict ? "held: " : ""}${reason.message}`).join("\n");
+    .map(({ reason }) => reason.message).join("\n");
 }
 
 Deno.test("a VIP or a static address is compared with machines, gateways, VIPs and its subnet", async () => {
   const withVip = { runs: [oldVip("10.0.0.9")] };
   const rows: [string, Host, RegExp][] = [
-    [vip("10.0.0.2"), { cluster: "c" }, /^held: the VIP 10.0.0.2 is the address of machine m2,/],
-    [oldVip("10.0.0.1"), {}, /^held: .* machine m1,/],
+    [vip("10.0.0.2"), { cluster: "c" }, /^the VIP 10.0.0.2 is the address of machine m2,/],
+    [oldVip("10.0.0.1"), {}, / machine m1,/],
     [vip("10.0.0.2"), {}, /^the VIP .* a machine outside the cluster/],
     [fixed("10.0.0.2/24"), { cluster: "d", isOff: true }, /^the static .* outside the cluster/],
-    [vip("10.0.0.254"), {}, /^held: .* is the gateway,/],
-    [fixed("10.1.0.1/24", ", routes: [{gateway: 10.1.0.1}]"), {}, /^held: .* is the gateway,/],
+    [vip("10.0.0.254"), {}, / is the gateway,/],
+    [fixed("10.1.0.1/24", ", routes: [{gateway: 10.1.0.1}]"), {}, / is the gateway,/],
     [vip("10.0.0.253"), { gateway: "10.0.0.253" }, /gateway of another machine/],
     [vip("10.0.0.255"), {}, /broadcast address/],
     [fixed("10.0.0.64/26"), {}, /network address/],

@@ -4,7 +4,6 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { applyPatch, parsePatch, reversePatch } from "diff";
-import { isSameBytes } from "../../../lib/base/bytes.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import {
   type Found,
@@ -216,11 +215,9 @@ export async function readConfigRisks(
     ),
     isUnsigned: security?.spec.pcrSigningKeyFingerprint === "" && !security.spec.secureBoot,
   });
-  const stored = status?.spec.drift && (await reader.find(ClusterMachineConfig, id))?.spec;
-  const origin = stored && isSameBytes(stored.data, config) ? stored.origin : undefined;
   return [
     ...risks,
-    ...findDriftRisks(status, wanted.redacted, origin),
+    ...findDriftRisks(status, wanted.redacted),
     ...await readClaimRisks(machine, wanted, isConfigured(status) ? applied : undefined, reader),
     ...await readVirtualIpRisks(machine, wanted, running, reader),
     ...isConfigured(status) ? [] : await readListedAddressRisks(

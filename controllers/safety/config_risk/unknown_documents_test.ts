@@ -18,11 +18,11 @@ Deno.test("a new or changed unknown document is a risk, unless a rollback restor
   equal(risksOf([SECOND], [FIRST], { isRollback: true }), "");
 });
 
-Deno.test("each content waits for an Admin, also on a server that only warns of risks", () => {
+Deno.test("each content waits for an Admin", () => {
   const found = [FIRST, SECOND]
     .flatMap((text) => findUnknownDocumentRisks(configOf([text]).unknown, undefined, false))
     .map((risk) => ({ risk, machines: [] }));
-  const acceptance = { cluster: "a-admin", acknowledged: [], requiresAcknowledgement: false };
+  const acceptance = { cluster: "a-admin", acknowledged: [] };
   deepEqual(
     assessRisks(found, acceptance).map((
       { id, verdict },

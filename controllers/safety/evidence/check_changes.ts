@@ -2,26 +2,7 @@
 
 /** The health checks are one setting, so a new value replaces them all. @module */
 
-import { sh } from "../../../lib/base/shell.ts";
-import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { type HealthChecks, listHealthChecks } from "./check_syntax.ts";
-
-const ONLY_NAMES = /^[\w\s,;-]*$/;
-
-/** Says how to add presets to the checks of an annotation, without losing one of those. */
-export function adviseAddingPresets(
-  cluster: string,
-  text: string | undefined,
-  presets: readonly string[],
-): string {
-  if (!ONLY_NAMES.test(text ?? "")) {
-    return `add ${
-      presets.join(" and ")
-    } to the list in the annotation ${SETTINGS.healthChecks.key}`;
-  }
-  const names = [...listHealthChecks(text).map(({ name }) => name), ...presets].join(",");
-  return `add the preset with "${sh`batuta ctl cluster set ${cluster}`} --health-checks ${names}"`;
-}
 
 /** The names of the checks that a new value drops. */
 export function listRemovedChecks(

@@ -2,10 +2,9 @@
 
 /** Reads from the state how a cluster's machines are taken down. @module */
 
-import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
+import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
 import { KubernetesHealthCheck } from "../../../resources/kubernetes/health_check.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import {
   type DisruptionBudget,
   disruptionBudgetOf,
@@ -13,12 +12,12 @@ import {
 } from "../../../resources/cluster/disruption_budget.ts";
 import { type Settings } from "../../../resources/cluster/settings.ts";
 import { readMachineSettings } from "../../shared/machine_settings.ts";
-import { derived, every, first, parent, quiet, siblings } from "../../../lib/cosi/inputs.ts";
+import { derived, parent, quiet, siblings } from "../../../lib/cosi/inputs.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { clusterChecksOf, peekClusterChecks } from "../evidence/cluster_checks.ts";
 import { ClusterSurvey } from "../../../resources/risk/cluster_survey.ts";
 
-/** The settings that decide how a machine is taken down, with the server's defaults. */
+/** The settings that decide how a machine is taken down, with their defaults. */
 export interface DisruptionPolicy {
   readonly settings: Settings;
   readonly budget: DisruptionBudget;
@@ -33,13 +32,12 @@ export function readDisruptionPolicy(
   machine = "",
 ): DisruptionPolicy {
   const settings = readMachineSettings(state, cluster, machine);
-  const policy = peekResource(state, RiskPolicy, RISK_POLICY_ID);
   const hasJobs =
     listResources(state, KubernetesHealthCheck, { [LABEL_CLUSTER]: cluster }).length > 0;
   return {
     settings,
-    budget: disruptionBudgetOf(settings, policy, hasJobs),
-    drainMode: drainModeOf(settings, policy),
+    budget: disruptionBudgetOf(settings),
+    drainMode: drainModeOf(settings),
     hasChecks: hasJobs || peekClusterChecks(state, cluster) !== undefined,
   };
 }
@@ -49,9 +47,8 @@ export const HAS_HEALTH_CHECKS = quiet(derived(
   {
     cluster: parent(Cluster, LABEL_CLUSTER),
     jobs: siblings(KubernetesHealthCheck, LABEL_CLUSTER),
-    policy: first(every(RiskPolicy)),
     survey: parent(ClusterSurvey, LABEL_CLUSTER),
   },
-  ({ cluster, jobs, policy, survey }) =>
-    jobs.length > 0 || clusterChecksOf(cluster, policy, survey?.spec) !== undefined,
+  ({ cluster, jobs, survey }) =>
+    jobs.length > 0 || clusterChecksOf(cluster, survey?.spec) !== undefined,
 ));

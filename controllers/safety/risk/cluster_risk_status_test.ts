@@ -15,7 +15,7 @@ const RISK = {
   isCertain: false,
   change: "a",
 };
-const STRICT = { cluster: "prod", acknowledged: [], requiresAcknowledgement: true };
+const STRICT = { cluster: "prod", acknowledged: [] };
 const PENDING = [{ risk: RISK, machines: ["m1"] }, { risk: RISK, machines: ["m2"] }];
 const ID = assessRisks(PENDING, STRICT)[0]?.id ?? "";
 
@@ -32,9 +32,8 @@ Deno.test("an acknowledgement covers one change of one cluster, and no certain l
   strictEqual(findRiskHold([RISK], acknowledged), undefined);
   notStrictEqual(findRiskHold([RISK, { ...RISK, change: "b" }], acknowledged), undefined);
   notStrictEqual(findRiskHold([RISK], { ...acknowledged, cluster: "test" }), undefined);
-  const lenient = { ...acknowledged, requiresAcknowledgement: false };
-  strictEqual(findRiskHold([{ ...RISK, change: "b" }], lenient), undefined);
-  strictEqual(findRiskHold([{ ...RISK, isCertain: true }], lenient)?.message, "lost; undo");
+  strictEqual(findRiskHold([{ ...RISK, change: "b", isAccepted: true }], STRICT), undefined);
+  strictEqual(findRiskHold([{ ...RISK, isCertain: true }], acknowledged)?.message, "lost; undo");
 });
 
 Deno.test("an acknowledgement is deleted after its change, or after an hour without one", () => {

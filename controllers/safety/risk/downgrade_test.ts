@@ -49,12 +49,11 @@ Deno.test("a Kubernetes downgrade is found while any component is newer", () => 
   );
 });
 
-Deno.test("undoing another tool's Talos upgrade waits on every server, whichever version is asked for", () => {
+Deno.test("undoing another tool's Talos upgrade waits, whichever version is asked for", () => {
   const record = create(MachineUpgradeSpecSchema, { installed: NEW, externalVersion: NEW.talos });
   const acceptance = {
     cluster: "c",
     acknowledged: [requestedDowngradeId("c", "Talos", OLD.version)],
-    requiresAcknowledgement: false,
   };
   const holdOf = (wanted: typeof OLD) =>
     findRiskHold(findTalosDowngrade(record, wanted, undefined), acceptance)?.code;

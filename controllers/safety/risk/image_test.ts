@@ -67,8 +67,8 @@ function risksOf(running: Case[0], change: Case[1]) {
 
 function check(cases: Case[]): void {
   for (const [running, change, expected] of cases) {
-    const found = risksOf(running, change).map(({ reason, isCertain, isStrict }) =>
-      `${reason.code}${isCertain ? " refused" : isStrict ? " strict" : ""}`
+    const found = risksOf(running, change).map(({ reason, isCertain }) =>
+      `${reason.code}${isCertain ? " refused" : ""}`
     );
     deepStrictEqual(found.join(), expected, JSON.stringify([running, change]));
   }
@@ -84,7 +84,7 @@ Deno.test("an image must keep the extensions that no user has removed, and the o
     [zfs, {}, "ImageLosesExtensions"],
     [zfs, { isExtensionChoice: true }, ""],
     [zfs, next([JOIN], ["alt-orchestra/zfs", "siderolabs/i915"]), ""],
-    [imager, next([JOIN], ["siderolabs/zfs"]), "ImageLosesExtensions strict"],
+    [imager, next([JOIN], ["siderolabs/zfs"]), "ImageLosesExtensions"],
     [imager, next([JOIN], ["siderolabs/zfs", "siderolabs/bnx2-bnx2x"]), ""],
     [imager, { factory: undefined }, ""],
     [board, { isExtensionChoice: true }, "ImageLosesOverlay"],
@@ -98,7 +98,7 @@ Deno.test("a custom installer is not replaced without consent, and a stock one i
   const custom = from("registry.example:5000/boards/rpi5-installer:v1.12.11");
   const arm = { ...OWN_BUILD, arch: "arm64" };
   check([
-    [OWN_BUILD, custom, "CustomInstallerReplaced strict"],
+    [OWN_BUILD, custom, "CustomInstallerReplaced"],
     [{}, custom, ""],
     [OWN_BUILD, { ...custom, factory: undefined }, ""],
     [arm, from("ghcr.io/siderolabs/installer:v1.12.11"), ""],
@@ -108,7 +108,7 @@ Deno.test("a custom installer is not replaced without consent, and a stock one i
     [arm, {}, "CustomInstallerReplaced"],
     [{ ...OWN_BUILD, talos: "1.12.11-3-gabcdef-dirty" }, {}, "CustomInstallerReplaced"],
     [{ ...OWN_BUILD, talos: "1.14.0-rc.1" }, {}, ""],
-    [{}, { hasOwnImage: true }, "CustomInstallerReplaced strict"],
+    [{}, { hasOwnImage: true }, "CustomInstallerReplaced"],
     [{ isInstalled: false }, { hasOwnImage: true }, ""],
   ]);
   match(risksOf(OWN_BUILD, custom)[0]?.reason.message ?? "", /:5000\/boards\/rpi5-installer, /);
@@ -187,9 +187,9 @@ Deno.test("a requested overlay waits if it changes a board, or is for other hard
   const tuned = { ...same, ...next([JOIN], [], { overlay: { ...overlay, options: { a: "b" } } }) };
   check([
     [board, same, ""],
-    [board, tuned, "OverlayChanged strict"],
+    [board, tuned, "OverlayChanged"],
     [{ ...board, isInstalled: false }, tuned, ""],
-    [{ isInstalled: false }, same, "OverlayChanged strict"],
+    [{ isInstalled: false }, same, "OverlayChanged"],
   ]);
 });
 
@@ -198,7 +198,7 @@ Deno.test("a custom installer waits only where it replaces what a factory has bu
   check([
     [OWN_BUILD, { ...own, formerInstaller: "r.example/pi:v1.12.11" }, ""],
     [{}, own, ""],
-    [{ extensions: ["zfs"] }, own, "ImageLosesExtensions strict"],
-    [{ isSigned: true }, own, "SecureBootSignerChanged strict"],
+    [{ extensions: ["zfs"] }, own, "ImageLosesExtensions"],
+    [{ isSigned: true }, own, "SecureBootSignerChanged"],
   ]);
 });

@@ -17,7 +17,6 @@ import { findKubernetesTarget, KUBERNETES_TARGET_INPUTS } from "../../shared/kub
 import { findPendingConfig } from "../config_risk/machine_facts.ts";
 import { NODE_SOURCES, readNodeFacts } from "../config_risk/node_facts.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
-import { RiskPolicy } from "../../../resources/risk/risk.ts";
 import type { PendingConfig } from "../config_risk/workload_hold.ts";
 
 /** A machine that waits for a configuration. */
@@ -29,7 +28,7 @@ export interface PendingNode {
 }
 
 const SOURCES = {
-  found: lookup(ClusterMachine, ClusterMachineConfigStatus, ClusterStatus, RiskPolicy),
+  found: lookup(ClusterMachine, ClusterMachineConfigStatus, ClusterStatus),
   node: NODE_SOURCES,
   ...KUBERNETES_TARGET_INPUTS,
 };

@@ -4,15 +4,14 @@ import { deepStrictEqual } from "node:assert/strict";
 import { findRiskHold } from "../risk_decision.ts";
 import { findPinnedImageRisks } from "./pinned_image.ts";
 
-Deno.test("an installer of another version holds an installation only with the new defaults", () => {
-  const acceptance = { cluster: "c", acknowledged: [], requiresAcknowledgement: true };
-  const judge = (tag: string, isStrict: boolean) => {
-    const risks = findPinnedImageRisks({ image: `r.example:5000/i:${tag}`, isStrict }, "1.13.9");
+Deno.test("an installer of another version holds an installation", () => {
+  const acceptance = { cluster: "c", acknowledged: [] };
+  const judge = (tag: string) => {
+    const risks = findPinnedImageRisks(`r.example:5000/i:${tag}`, "1.13.9");
     return [risks.length, findRiskHold(risks, acceptance)?.code];
   };
-  deepStrictEqual(judge("v1.12.4", true), [1, "InstallImagePinned"]);
-  deepStrictEqual(judge("v1.12.4", false), [1, undefined]);
+  deepStrictEqual(judge("v1.12.4"), [1, "InstallImagePinned"]);
   for (const tag of ["v1.13.9", "v1.13.9-board", "latest"]) {
-    deepStrictEqual(judge(tag, true), [0, undefined]);
+    deepStrictEqual(judge(tag), [0, undefined]);
   }
 });

@@ -16,7 +16,7 @@ function surveyOf(objects: Readonly<Record<string, Tree[]>>): Promise<Survey> {
 }
 
 function codesOf(survey: Survey, context: Partial<SurveyContext> = {}): string {
-  return judgeSurvey(survey, { tunnel: "planned", appliesPresets: false, ...context })
+  return judgeSurvey(survey, { tunnel: "planned", ...context })
     .map(({ reason, isSerious }) => `${isSerious ? "serious " : ""}${reason.code}`).join();
 }
 
@@ -58,14 +58,6 @@ Deno.test("a tool counts while it has replicas and works without the server", as
   strictEqual(await judge("cluster-proportional-autoscaler:v1"), "");
 });
 
-Deno.test("a preset is suggested for objects that no check covers", async () => {
-  const survey = await surveyOf({ volumes: [{}], cephclusters: [] });
-  strictEqual(codesOf(survey), "PresetMissing");
-  strictEqual(codesOf(survey, { appliesPresets: true }), "");
-  strictEqual(codesOf(survey, { healthChecks: "longhorn" }), "");
-  strictEqual(codesOf(survey, { skippedPresets: ["longhorn"] }), "");
-});
-
 Deno.test("a subject that cannot be read is unchecked, and keeps its last value", async () => {
   const last = await surveyOf({ volumes: [{}], configmaps: cilium({}) });
   deepStrictEqual(listUnchecked(last), []);
@@ -73,7 +65,8 @@ Deno.test("a subject that cannot be read is unchecked, and keeps its last value"
     () => Promise.reject(new CodedError("permissionDenied", "Forbidden")),
     last,
   );
-  strictEqual(codesOf(survey), "serious PodMTULowered,PresetMissing");
+  strictEqual(codesOf(survey), "serious PodMTULowered");
+  deepStrictEqual(survey.presets, ["longhorn"]);
   deepStrictEqual(listUnchecked(survey), [
     "Cilium's settings, upgrade tools and autoscalers, rook-ceph, longhorn, cloudnative-pg: Forbidden",
   ]);

@@ -23,9 +23,6 @@ tls:
 # Keys of batuta.yaml. They override the keys that the chart derives from the values above.
 # Do not change the listen ports: the Service and the probes use the chart's.
 config:
-  # A new server gets the recommended values of its release, such as backups and automatic rollback.
-  # An existing server keeps its own, until you name a release here: docs/install/defaults.md
-  defaults: auto
   imageFactory:
     baseUrl: https://factory.talos.dev
     kubernetesVersions: ["1.34.1", "1.35.0"]

@@ -464,7 +464,7 @@ export type ConfigOrigin = Message<"batuta.ConfigOrigin"> & {
   replacedInputsSha256: string;
 
   /**
-   * The drift that was already reported when a user asked for this configuration.
+   * Only in records of 0.6.0 and earlier.
    *
    * @generated from field: string known_drift_sha256 = 6;
    */

@@ -121,7 +121,7 @@ export const GitSourceSettingsSchema: GenMessage<GitSourceSettings> = /*@__PURE_
 export type GitUpgradeSettings = Message<"batuta.GitUpgradeSettings"> & {
   /**
    * "staged" for versions in waves, "staged-all" for config patches too, or "immediate"; empty for
-   * the default of the server, `risks.stagedGitUpgrades`.
+   * "staged".
    *
    * @generated from field: string strategy = 1;
    */

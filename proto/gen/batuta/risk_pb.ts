@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/risk.proto.
  */
 export const file_batuta_risk: GenFile = /*@__PURE__*/
-  fileDesc("ChFiYXR1dGEvcmlzay5wcm90bxIGYmF0dXRhIq4BCgRSaXNrEgoKAmlkGAEgASgJEg8KB2NsdXN0ZXIYAiABKAkSDAoEY29kZRgDIAEoCRIPCgdtZXNzYWdlGAQgASgJEg4KBmFkdmljZRgFIAEoCRIkCgd2ZXJkaWN0GAYgASgOMhMuYmF0dXRhLlJpc2tWZXJkaWN0EhAKCG1hY2hpbmVzGAcgAygJEg0KBWNvdW50GAggASgNEhMKC2lzX2V4aXN0aW5nGAkgASgIIioKF1Jpc2tBY2tub3dsZWRnZW1lbnRTcGVjEg8KB2NvbW1lbnQYASABKAki1wIKFUNsdXN0ZXJSaXNrU3RhdHVzU3BlYxIbCgVyaXNrcxgBIAMoCzIMLmJhdHV0YS5SaXNrEkwKEHBsYWNlbWVudF9jaGVja3MYAiADKAsyMi5iYXR1dGEuQ2x1c3RlclJpc2tTdGF0dXNTcGVjLlBsYWNlbWVudENoZWNrc0VudHJ5EkoKD2ZpcmV3YWxsX2NoZWNrcxgDIAMoCzIxLmJhdHV0YS5DbHVzdGVyUmlza1N0YXR1c1NwZWMuRmlyZXdhbGxDaGVja3NFbnRyeRIYChByZXN0cmljdGVkX3BvcnRzGAQgAygJGjYKFFBsYWNlbWVudENoZWNrc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaNQoTRmlyZXdhbGxDaGVja3NFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIuoECg5SaXNrUG9saWN5U3BlYxIfChdyZXF1aXJlX2Fja25vd2xlZGdlbWVudBgBIAEoCBIbChNkZWxldGlvbl9wcm90ZWN0aW9uGAIgASgIEhYKDmNhbmFyeV9yZWJvb3RzGAMgASgIEhUKDWNhbmFyeV9kcmFpbnMYLyABKAgSGgoSc3RyaWN0X2Rpc3J1cHRpb25zGAQgASgIEhsKE3N0YWdlZF9naXRfdXBncmFkZXMYCiABKAgSGgoSYXV0b21hdGljX3JvbGxiYWNrGAsgASgIEiEKGWF1dG9tYXRpY19kZWZyYWdtZW50YXRpb24YViABKAgSGwoTY29uZmlybV9kaXNydXB0aW9ucxgUIAEoCBIVCg1yb2xsb3V0X3dhdmVzGA8gASgIEiEKGXBhcmFsbGVsX2t1YmVsZXRfdXBncmFkZXMYdSABKAgSHgoWY29uZmlybV9kaXNrX292ZXJ3cml0ZRgqIAEoCBIiChpjb25maXJtX3VucmVjb2duaXplZF9kaXNrcxhjIAEoCBIhChhjb25maXJtX3Jlc3RyaWN0ZWRfcG9ydHMYgwEgASgIEhkKEWF1dG9tYXRpY19wcmVzZXRzGG4gASgIEhYKDWtlZXBfcmVwbGljYXMYowEgASgIEhAKCGRlZmF1bHRzGCggASgJEhgKEG1pc3Npbmdfc2V0dGluZ3MYKSADKAkSFwoPc3RyaWN0X3NldHRpbmdzGCcgASgIEhsKE2Jvb3Rfd2l0aG91dF9zZXJ2ZXIYPCABKAgSIAoYY29uZmlybV91bnRlc3RlZF9jaGFuZ2VzGDkgASgIIkAKDVZvbHVtZUtleVNsb3QSDAoEc2xvdBgBIAEoDRIMCgR0eXBlGAIgASgJEhMKC2ZpbmdlcnByaW50GAMgASgJIo0CCg1NYWNoaW5lVm9sdW1lEgoKAmlkGAEgASgJEhQKDGlzX2VuY3J5cHRlZBgCIAEoCBISCgpmaWxlc3lzdGVtGAMgASgJEioKC3N0b3JlZF9rZXlzGAQgAygLMhUuYmF0dXRhLlZvbHVtZUtleVNsb3QSLgoPY29uZmlndXJlZF9rZXlzGAUgAygLMhUuYmF0dXRhLlZvbHVtZUtleVNsb3QSKAoJYm9vdF9rZXlzGAYgAygLMhUuYmF0dXRhLlZvbHVtZUtleVNsb3QSFAoMZmFpbGVkX3Nsb3RzGAcgAygNEhYKDm9wZW5lZF9pbl9ib290GAggASgJEhIKCmlzX2Fzc3VtZWQYCSABKAgiewoXTWFjaGluZVZvbHVtZVN0YXR1c1NwZWMSJgoHdm9sdW1lcxgBIAMoCzIVLmJhdHV0YS5NYWNoaW5lVm9sdW1lEgwKBGJvb3QYAiABKAkSFQoNY29uZmlnX3NoYTI1NhgDIAEoCRITCgtpc19jb21wbGV0ZRgEIAEoCCqBAQoLUmlza1ZlcmRpY3QSGAoUUklTS19WRVJESUNUX1dBUk5JTkcQABIdChlSSVNLX1ZFUkRJQ1RfQUNLTk9XTEVER0VEEAESHwobUklTS19WRVJESUNUX1VOQUNLTk9XTEVER0VEEAISGAoUUklTS19WRVJESUNUX1JFRlVTRUQQA2IGcHJvdG8z");
+  fileDesc("ChFiYXR1dGEvcmlzay5wcm90bxIGYmF0dXRhIq4BCgRSaXNrEgoKAmlkGAEgASgJEg8KB2NsdXN0ZXIYAiABKAkSDAoEY29kZRgDIAEoCRIPCgdtZXNzYWdlGAQgASgJEg4KBmFkdmljZRgFIAEoCRIkCgd2ZXJkaWN0GAYgASgOMhMuYmF0dXRhLlJpc2tWZXJkaWN0EhAKCG1hY2hpbmVzGAcgAygJEg0KBWNvdW50GAggASgNEhMKC2lzX2V4aXN0aW5nGAkgASgIIioKF1Jpc2tBY2tub3dsZWRnZW1lbnRTcGVjEg8KB2NvbW1lbnQYASABKAki1wIKFUNsdXN0ZXJSaXNrU3RhdHVzU3BlYxIbCgVyaXNrcxgBIAMoCzIMLmJhdHV0YS5SaXNrEkwKEHBsYWNlbWVudF9jaGVja3MYAiADKAsyMi5iYXR1dGEuQ2x1c3RlclJpc2tTdGF0dXNTcGVjLlBsYWNlbWVudENoZWNrc0VudHJ5EkoKD2ZpcmV3YWxsX2NoZWNrcxgDIAMoCzIxLmJhdHV0YS5DbHVzdGVyUmlza1N0YXR1c1NwZWMuRmlyZXdhbGxDaGVja3NFbnRyeRIYChByZXN0cmljdGVkX3BvcnRzGAQgAygJGjYKFFBsYWNlbWVudENoZWNrc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaNQoTRmlyZXdhbGxDaGVja3NFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIuoECg5SaXNrUG9saWN5U3BlYxIbChNkZWxldGlvbl9wcm90ZWN0aW9uGAIgASgIEhYKDmNhbmFyeV9yZWJvb3RzGAMgASgIEhUKDWNhbmFyeV9kcmFpbnMYLyABKAgSIQoZYXV0b21hdGljX2RlZnJhZ21lbnRhdGlvbhhWIAEoCBIWCg1rZWVwX3JlcGxpY2FzGKMBIAEoCBIbChNib290X3dpdGhvdXRfc2VydmVyGDwgASgIEh8KF3JlcXVpcmVfYWNrbm93bGVkZ2VtZW50GAEgASgIEhoKEnN0cmljdF9kaXNydXB0aW9ucxgEIAEoCBIbChNzdGFnZWRfZ2l0X3VwZ3JhZGVzGAogASgIEhoKEmF1dG9tYXRpY19yb2xsYmFjaxgLIAEoCBIbChNjb25maXJtX2Rpc3J1cHRpb25zGBQgASgIEhUKDXJvbGxvdXRfd2F2ZXMYDyABKAgSIQoZcGFyYWxsZWxfa3ViZWxldF91cGdyYWRlcxh1IAEoCBIeChZjb25maXJtX2Rpc2tfb3ZlcndyaXRlGCogASgIEiIKGmNvbmZpcm1fdW5yZWNvZ25pemVkX2Rpc2tzGGMgASgIEiEKGGNvbmZpcm1fcmVzdHJpY3RlZF9wb3J0cxiDASABKAgSGQoRYXV0b21hdGljX3ByZXNldHMYbiABKAgSFwoPc3RyaWN0X3NldHRpbmdzGCcgASgIEiAKGGNvbmZpcm1fdW50ZXN0ZWRfY2hhbmdlcxg5IAEoCBIQCghkZWZhdWx0cxgoIAEoCRIYChBtaXNzaW5nX3NldHRpbmdzGCkgAygJIkAKDVZvbHVtZUtleVNsb3QSDAoEc2xvdBgBIAEoDRIMCgR0eXBlGAIgASgJEhMKC2ZpbmdlcnByaW50GAMgASgJIo0CCg1NYWNoaW5lVm9sdW1lEgoKAmlkGAEgASgJEhQKDGlzX2VuY3J5cHRlZBgCIAEoCBISCgpmaWxlc3lzdGVtGAMgASgJEioKC3N0b3JlZF9rZXlzGAQgAygLMhUuYmF0dXRhLlZvbHVtZUtleVNsb3QSLgoPY29uZmlndXJlZF9rZXlzGAUgAygLMhUuYmF0dXRhLlZvbHVtZUtleVNsb3QSKAoJYm9vdF9rZXlzGAYgAygLMhUuYmF0dXRhLlZvbHVtZUtleVNsb3QSFAoMZmFpbGVkX3Nsb3RzGAcgAygNEhYKDm9wZW5lZF9pbl9ib290GAggASgJEhIKCmlzX2Fzc3VtZWQYCSABKAgiewoXTWFjaGluZVZvbHVtZVN0YXR1c1NwZWMSJgoHdm9sdW1lcxgBIAMoCzIVLmJhdHV0YS5NYWNoaW5lVm9sdW1lEgwKBGJvb3QYAiABKAkSFQoNY29uZmlnX3NoYTI1NhgDIAEoCRITCgtpc19jb21wbGV0ZRgEIAEoCCqBAQoLUmlza1ZlcmRpY3QSGAoUUklTS19WRVJESUNUX1dBUk5JTkcQABIdChlSSVNLX1ZFUkRJQ1RfQUNLTk9XTEVER0VEEAESHwobUklTS19WRVJESUNUX1VOQUNLTk9XTEVER0VEEAISGAoUUklTS19WRVJESUNUX1JFRlVTRUQQA2IGcHJvdG8z");
 
 /**
  * A way in which a change could strand machines or destroy data.
@@ -157,13 +157,6 @@ export const ClusterRiskStatusSpecSchema: GenMessage<ClusterRiskStatusSpec> = /*
  */
 export type RiskPolicySpec = Message<"batuta.RiskPolicySpec"> & {
   /**
-   * Whether a change that may strand a machine waits for an acknowledgement.
-   *
-   * @generated from field: bool require_acknowledgement = 1;
-   */
-  requireAcknowledgement: boolean;
-
-  /**
    * Whether clusters without the annotation for it are protected from deletion.
    *
    * @generated from field: bool deletion_protection = 2;
@@ -185,81 +178,11 @@ export type RiskPolicySpec = Message<"batuta.RiskPolicySpec"> & {
   canaryDrains: boolean;
 
   /**
-   * Whether clusters default to a disruption budget of one machine, and to strict drains.
-   *
-   * @generated from field: bool strict_disruptions = 4;
-   */
-  strictDisruptions: boolean;
-
-  /**
-   * Whether git sources without a strategy of their own raise versions through a staged upgrade.
-   *
-   * @generated from field: bool staged_git_upgrades = 10;
-   */
-  stagedGitUpgrades: boolean;
-
-  /**
-   * Whether a machine that a config patch has broken gets its earlier patches back.
-   *
-   * @generated from field: bool automatic_rollback = 11;
-   */
-  automaticRollback: boolean;
-
-  /**
    * Whether clusters without the annotation for it have their etcd defragmented.
    *
    * @generated from field: bool automatic_defragmentation = 86;
    */
   automaticDefragmentation: boolean;
-
-  /**
-   * Whether every command on a terminal asks before it reboots a machine or deletes data.
-   *
-   * @generated from field: bool confirm_disruptions = 20;
-   */
-  confirmDisruptions: boolean;
-
-  /**
-   * Whether workers without a `maxParallelism` get changes that need no reboot in growing waves.
-   *
-   * @generated from field: bool rollout_waves = 15;
-   */
-  rolloutWaves: boolean;
-
-  /**
-   * Whether workers get a new kubelet by their set's update strategy, instead of one at a time.
-   *
-   * @generated from field: bool parallel_kubelet_upgrades = 117;
-   */
-  parallelKubeletUpgrades: boolean;
-
-  /**
-   * Whether an installation over an old operating system waits for an acknowledgement.
-   *
-   * @generated from field: bool confirm_disk_overwrite = 42;
-   */
-  confirmDiskOverwrite: boolean;
-
-  /**
-   * An automatically chosen disk of no known format waits if other disks of its machine have data.
-   *
-   * @generated from field: bool confirm_unrecognized_disks = 99;
-   */
-  confirmUnrecognizedDisks: boolean;
-
-  /**
-   * Whether a firewall that restricts a port of a workload or a Service waits for an acknowledgement.
-   *
-   * @generated from field: bool confirm_restricted_ports = 131;
-   */
-  confirmRestrictedPorts: boolean;
-
-  /**
-   * Whether a health check preset applies to every cluster that has its operator's objects.
-   *
-   * @generated from field: bool automatic_presets = 110;
-   */
-  automaticPresets: boolean;
 
   /**
    * Every drain keeps a ready replica of each workload, and waits for the replacements.
@@ -269,27 +192,6 @@ export type RiskPolicySpec = Message<"batuta.RiskPolicySpec"> & {
   keepReplicas: boolean;
 
   /**
-   * The release whose recommended settings the server runs with, or "none". `defaults: auto` keeps it.
-   *
-   * @generated from field: string defaults = 40;
-   */
-  defaults: string;
-
-  /**
-   * The keys of the recommended settings that are off, although the file does not turn them off.
-   *
-   * @generated from field: repeated string missing_settings = 41;
-   */
-  missingSettings: string[];
-
-  /**
-   * Whether unknown settings are refused, and every client must acknowledge the risks of a write.
-   *
-   * @generated from field: bool strict_settings = 39;
-   */
-  strictSettings: boolean;
-
-  /**
    * Whether new clusters are configured to boot without the server and without a time server.
    *
    * @generated from field: bool boot_without_server = 60;
@@ -297,11 +199,79 @@ export type RiskPolicySpec = Message<"batuta.RiskPolicySpec"> & {
   bootWithoutServer: boolean;
 
   /**
-   * Whether a change that no probe could test waits for an acknowledgement after its first machine.
-   *
+   * @generated from field: bool require_acknowledgement = 1;
+   */
+  requireAcknowledgement: boolean;
+
+  /**
+   * @generated from field: bool strict_disruptions = 4;
+   */
+  strictDisruptions: boolean;
+
+  /**
+   * @generated from field: bool staged_git_upgrades = 10;
+   */
+  stagedGitUpgrades: boolean;
+
+  /**
+   * @generated from field: bool automatic_rollback = 11;
+   */
+  automaticRollback: boolean;
+
+  /**
+   * @generated from field: bool confirm_disruptions = 20;
+   */
+  confirmDisruptions: boolean;
+
+  /**
+   * @generated from field: bool rollout_waves = 15;
+   */
+  rolloutWaves: boolean;
+
+  /**
+   * @generated from field: bool parallel_kubelet_upgrades = 117;
+   */
+  parallelKubeletUpgrades: boolean;
+
+  /**
+   * @generated from field: bool confirm_disk_overwrite = 42;
+   */
+  confirmDiskOverwrite: boolean;
+
+  /**
+   * @generated from field: bool confirm_unrecognized_disks = 99;
+   */
+  confirmUnrecognizedDisks: boolean;
+
+  /**
+   * @generated from field: bool confirm_restricted_ports = 131;
+   */
+  confirmRestrictedPorts: boolean;
+
+  /**
+   * @generated from field: bool automatic_presets = 110;
+   */
+  automaticPresets: boolean;
+
+  /**
+   * @generated from field: bool strict_settings = 39;
+   */
+  strictSettings: boolean;
+
+  /**
    * @generated from field: bool confirm_untested_changes = 57;
    */
   confirmUntestedChanges: boolean;
+
+  /**
+   * @generated from field: string defaults = 40;
+   */
+  defaults: string;
+
+  /**
+   * @generated from field: repeated string missing_settings = 41;
+   */
+  missingSettings: string[];
 };
 
 /**

@@ -266,6 +266,8 @@ export type MachineUpgradeSpec_ImageRisk = Message<"batuta.MachineUpgradeSpec.Im
   isCertain: boolean;
 
   /**
+   * Only in records of 0.6.0 and earlier.
+   *
    * @generated from field: bool is_strict = 5;
    */
   isStrict: boolean;

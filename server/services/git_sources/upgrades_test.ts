@@ -13,7 +13,6 @@ import {
 import { TalosUpgradeStatusSpec_Phase as TalosPhase } from "../../../proto/gen/omni/specs_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { versionOwnerOf } from "../../../resources/cluster/field_owner.ts";
-import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { StagedUpgradeConfig } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
 import { OfferedTalosVersion, TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { grant } from "../../api/testing_auth_server.ts";
@@ -83,13 +82,11 @@ Deno.test("a commit raises versions in waves, across a restart and without drift
   ]);
 });
 
-Deno.test("a source upgrades all clusters at once unless it or the server opts in", async () => {
+Deno.test("a source stages its upgrades unless it opts out", async () => {
   await using fleet = await startSourceFleet();
+  await fleet.configure({ upgrades: { strategy: "immediate" } });
   equal(await fleet.push(at(NEW, "a")), "Synced");
-  await putResource(fleet.state, RiskPolicy, {
-    id: RISK_POLICY_ID,
-    spec: { stagedGitUpgrades: true },
-  });
+  await fleet.configure({ upgrades: { strategy: "" } });
   equal(await fleet.push(at(NEW)), "GitUpgradeInProgress; running: b upgrading, c pending");
   await fleet.configure({ upgrades: { strategy: "immediate" } });
   deepEqual(fleet.versions(), [NEW, NEW, NEW]);

@@ -1,15 +1,20 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
+import { create } from "@bufbuild/protobuf";
 import { createState } from "../../../lib/cosi/state/core.ts";
 import { openMemoryStore } from "../../../lib/cosi/store/memory.ts";
 import { putResource } from "../../../lib/cosi/typed.ts";
+import { MovedClusterSchema, PinnedSettingsSchema } from "../../../proto/gen/batuta/move_pb.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
-import { safeguardsOf } from "./server_defaults.ts";
+import { compareDefaults } from "./server_defaults.ts";
 
-Deno.test("a move compares the protections of disks and settings", async () => {
+Deno.test("a move names the policies that the target lacks, but none that is always on", async () => {
   const state = createState({ store: openMemoryStore() }, []);
-  const spec = { confirmDiskOverwrite: true, strictSettings: true };
-  await putResource(state, RiskPolicy, { id: RISK_POLICY_ID, spec });
-  deepStrictEqual(safeguardsOf(state, "a"), ["risks.confirmDiskOverwrite", "risks.strictSettings"]);
+  await putResource(state, RiskPolicy, { id: RISK_POLICY_ID, spec: { canaryDrains: true } });
+  const safeguards = ["risks.canaryDrains", "risks.keepReplicas", "risks.strictSettings"];
+  const cluster = create(MovedClusterSchema, { name: "a", safeguards });
+  deepStrictEqual([...compareDefaults(state, cluster, create(PinnedSettingsSchema))], [
+    "the cluster loses these protections, unless you configure them on the target: risks.keepReplicas",
+  ]);
 });

@@ -67,7 +67,14 @@ async function start() {
     ),
     "",
   );
-  return { ...site, report };
+  /** A request to add the machine that accepts the risks of its plan, and the plan's fingerprint. */
+  const reviewAddition = async () => {
+    const request = scale({ add: [MACHINE] });
+    const { plan } = await site.run({ ...request, dryRun: true });
+    const acceptRisks = plan?.preview?.risks.map(({ id }) => id) ?? [];
+    return { ...request, acceptRisks, fingerprint: plan?.fingerprint ?? "" };
+  };
+  return { ...site, report, reviewAddition };
 }
 
 Deno.test("an Operator of one cluster finds a free machine, and sees its name and disk", async () => {
@@ -83,12 +90,12 @@ Deno.test("an Operator of one cluster finds a free machine, and sees its name an
 
 Deno.test("a reviewed plan is refused if another disk has taken the path", async () => {
   await using site = await start();
-  const request = scale({ add: [MACHINE] });
-  const fingerprint = (await site.run({ ...request, dryRun: true })).plan?.fingerprint ?? "";
+  await site.apply(put(MachineInstallDiskConfig, MACHINE, { spec: { disk: "/dev/sdb" } }));
+  const request = await site.reviewAddition();
   await site.report("second");
-  match(refusalOf(await site.run({ ...request, fingerprint })), /has changed/);
+  match(refusalOf(await site.run(request)), /has changed/);
   await site.report("first");
-  strictEqual(refusalOf(await site.run({ ...request, fingerprint })), "");
+  strictEqual(refusalOf(await site.run(request)), "");
 });
 
 Deno.test("a class may take an equal machine after its plan, but not another disk", async () => {
@@ -116,10 +123,10 @@ Deno.test("a class may take an equal machine after its plan, but not another dis
   const { fingerprint } = await pool.changeSets.plan(changes, pool.admin);
   const apply = async () =>
     refusalOf(await pool.changeSets.apply(changes, pool.admin, { fingerprint }));
-  for (const second of [Kind.EMPTY, Kind.DATA]) {
-    await report(4, Kind.DATA, second);
-    match(await apply(), /has changed/);
-  }
+  await report(4, Kind.DATA, Kind.EMPTY);
+  match(await apply(), /without an acknowledgement/);
+  await report(4, Kind.DATA, Kind.DATA);
+  match(await apply(), /has changed/);
   await report(4);
   await report(5, Kind.EMPTY, Kind.EMPTY);
   strictEqual(await apply(), "");
@@ -136,7 +143,7 @@ Deno.test("a machine whose named disk has data is added only with an acknowledge
 
 Deno.test("the plan of a removal names the data disks that a provider or a request wipes", async () => {
   await using site = await start();
-  await site.run(scale({ add: [MACHINE] }));
+  await site.run(await site.reviewAddition());
   const member = { id: MACHINE, labels: { ...LABELS, [LABEL_MACHINE_SET]: "other-workers" } };
   await putResource(site.state, ClusterMachine, { ...member, spec: {} });
   const namesDisk = async (more = "") => {
@@ -159,7 +166,7 @@ Deno.test("the plan of a removal names the data disks that a provider or a reque
 
 Deno.test("the plan of a removal warns if the machine cannot rejoin after its reset", async () => {
   await using site = await start();
-  await site.run(scale({ add: [MACHINE] }));
+  await site.run(await site.reviewAddition());
   const labels = { ...LABELS, [LABEL_MACHINE_SET]: "other-workers" };
   await putResource(site.state, ClusterMachine, { id: MACHINE, labels, spec: {} });
   const cases = [

@@ -8,7 +8,6 @@ import { putResource } from "../../../lib/cosi/typed.ts";
 import { PastChangeSchema } from "../../../proto/gen/batuta/history_pb.ts";
 import { ResourceSchema } from "../../../proto/gen/cosi/resource_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { expandRevert } from "./revert.ts";
 
 Deno.test("a revert leaves out a misspelled key only if the server would refuse it", async () => {
@@ -20,17 +19,14 @@ Deno.test("a revert leaves out a misspelled key only if the server would refuse 
     before: { annotations },
     after: {},
   });
-  for (const strictSettings of [true, false]) {
-    const state = createState({ store: openMemoryStore() }, []);
-    await putResource(state, RiskPolicy, { id: RISK_POLICY_ID, spec: { strictSettings } });
-    await putResource(state, Cluster, { id: "a", spec: {} });
-    const { changes, notes } = expandRevert(state, change);
-    deepStrictEqual(
-      [{
-        ...fromBinary(ResourceSchema, changes[0]?.resource ?? new Uint8Array()).metadata
-          ?.annotations,
-      }, notes?.length],
-      strictSettings ? [valid, 1] : [annotations, 0],
-    );
-  }
+  const state = createState({ store: openMemoryStore() }, []);
+  await putResource(state, Cluster, { id: "a", spec: {} });
+  const { changes, notes } = expandRevert(state, change);
+  deepStrictEqual(
+    [{
+      ...fromBinary(ResourceSchema, changes[0]?.resource ?? new Uint8Array()).metadata
+        ?.annotations,
+    }, notes?.length],
+    [valid, 1],
+  );
 });

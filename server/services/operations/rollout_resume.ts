@@ -206,7 +206,7 @@ function startNow(context: VerbContext, target: Target): Expansion {
       context,
       `it would also start ${
         others.join(", ")
-      }, because the server separates patches only with risks.automaticRollback; ` +
+      }, because the server cannot tell which patches the machines have; ` +
         `undo the other patches first, or start everything with "${
           ctl("cluster", "window", "open", id)
         }"`,

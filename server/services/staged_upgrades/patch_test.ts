@@ -28,12 +28,7 @@ import {
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import {
-  ClusterRiskStatus,
-  RISK_POLICY_ID,
-  RiskAcknowledgement,
-  RiskPolicy,
-} from "../../../resources/risk/risk.ts";
+import { ClusterRiskStatus, RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import { ClusterSite, SiteRevision } from "../../../resources/site/site.ts";
 import { StagedStop, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { StagedUpgradeConfig } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
@@ -274,10 +269,6 @@ Deno.test("a risk that the start did not show holds its cluster, even as a warni
 Deno.test("an untested change waits for a user, in the cluster or before the next wave", async () => {
   await using fleet = await startPatchFleet();
   const { state } = fleet;
-  await putResource(state, RiskPolicy, {
-    id: RISK_POLICY_ID,
-    spec: { confirmUntestedChanges: true },
-  });
   await fleet.start();
   await fleet.step();
   const probes = [{ kind: "container", baseline: Result.FAILED, result: Result.UNKNOWN }];

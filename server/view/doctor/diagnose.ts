@@ -28,12 +28,7 @@ import type { DoctorFacts, Finding } from "./finding.ts";
 import { checkIndependence } from "./independence_check.ts";
 import { checkIgnoredKeys } from "./key_check.ts";
 import { checkProblems } from "./problem_check.ts";
-import {
-  checkNotifications,
-  checkRecoveryKeys,
-  checkServerBackups,
-  checkSettings,
-} from "./server_checks.ts";
+import { checkNotifications, checkRecoveryKeys, checkServerBackups } from "./server_checks.ts";
 import { createVersionCheck } from "./version_check.ts";
 import { checkTalosSupport } from "./talos_support.ts";
 import { checkLeases } from "./dhcp_check.ts";
@@ -45,7 +40,6 @@ import { checkOtherSoftware } from "./survey_check.ts";
 const SERVER_CHECKS = [
   ["the server's backups", ServerBackupStatus, checkServerBackups],
   ["notification targets", NotificationTarget, checkNotifications],
-  ["the server's configuration", EtcdBackupS3Config, checkSettings],
   ["recovery keys", EtcdBackupS3Config, checkRecoveryKeys],
 ] as const;
 

@@ -12,7 +12,6 @@ import { JoinToken } from "../../../resources/link/join_token.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineVolumeStatus } from "../../../resources/risk/machine_volume_status.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
-import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { parseConfig } from "../../config/parse_config.ts";
 import { diagnose } from "./diagnose.ts";
@@ -43,15 +42,8 @@ async function setUp() {
   return { state, config, run, find };
 }
 
-Deno.test("diagnose() reports each recommended setting, but only to those who may know", async () => {
+Deno.test("diagnose() reports expiring credentials, but only to those who may know", async () => {
   const { run, find } = await setUp();
-  deepStrictEqual(
-    (await find("RecommendedSettingOff")).flatMap(({ commands }) => commands),
-    [
-      "batuta configure --config '/a b/batuta.yaml' defaults=0.6 --dry-run",
-      "batuta configure --config '/a b/batuta.yaml' defaults=0.6",
-    ],
-  );
   const expiries = () =>
     [
       { kind: "service_account_key", name: "deployer", cluster: "", expiresMs: DAY_MS },
@@ -71,23 +63,7 @@ Deno.test("diagnose() reports each recommended setting, but only to those who ma
   const { findings, skipped } = await run({ expiries, readsAll: () => false });
   ok(findings.length > 0 && findings.every(({ cluster }) => cluster === "prod"));
   ok(!JSON.stringify(findings).includes("/a b"));
-  match(skipped.join(), /server's backups.*notification.*configuration/);
-});
-
-Deno.test("diagnose() names the protections that a file omits or turns off", async () => {
-  const { config, find } = await setUp();
-  const messagesWith = async (keys: object) => {
-    const text = JSON.stringify({ ...JSON.parse(config.text.reveal()), ...keys });
-    const found = await find("RecommendedSettingOff", { config: parseConfig(text) });
-    return found.map(({ message }) => message).join();
-  };
-  match(await messagesWith({}), /risks.automaticRollback, .*machineStore.encrypt/);
-  ok(!(await messagesWith({ state: { kind: "memory" } })).includes("machineStore.encrypt"));
-  strictEqual(await messagesWith({ defaults: "0.6" }), "");
-  strictEqual(
-    await messagesWith({ defaults: "0.6", serverBackup: { interval: "0s" } }),
-    "serverBackup.interval is off",
-  );
+  match(skipped.join(), /server's backups.*notification.*recovery keys/);
 });
 
 Deno.test("diagnose() reports a recovery key that does not open the server's backups", async () => {
@@ -177,7 +153,7 @@ Deno.test("createVersionCheck() finds the shortest way to supported versions", (
 });
 
 Deno.test("diagnose() counts an open problem as serious only where acknowledgements are required", async () => {
-  const { state, find } = await setUp();
+  const { find } = await setUp();
   const reason = { ...ClusterReason.KubernetesAPIDown(), severity: "actionRequired" } as const;
   const { metadata } = fakeResource(Cluster, "prod", {});
   const problem = {
@@ -188,11 +164,8 @@ Deno.test("diagnose() counts an open problem as serious only where acknowledgeme
     cluster: "prod",
     path: [],
   };
-  for (const requireAcknowledgement of [false, true]) {
-    await putResource(state, RiskPolicy, { id: RISK_POLICY_ID, spec: { requireAcknowledgement } });
-    const found = await find(reason.code, { problems: [problem] });
-    deepStrictEqual(found.map(({ isSerious }) => isSerious), [requireAcknowledgement]);
-  }
+  const found = await find(reason.code, { problems: [problem] });
+  deepStrictEqual(found.map(({ isSerious }) => isSerious), [true]);
 });
 
 Deno.test("diagnose() reports stored keys that have no effect, and hides a join token", async () => {
@@ -215,7 +188,7 @@ Deno.test("diagnose() reports the findings of a survey, and its gaps", async () 
   const { state, find } = await setUp();
   const spec = { cilium: {}, presets: ["longhorn"], unchecked: { "rook-ceph": "No answer" } };
   await putResource(state, ClusterSurvey, { id: "prod", spec });
-  for (const code of ["PodMTULowered", "PresetMissing", "SurveyIncomplete"]) {
+  for (const code of ["PodMTULowered", "SurveyIncomplete"]) {
     strictEqual((await find(code))[0]?.cluster, "prod", code);
   }
 });

@@ -4,7 +4,6 @@
 
 import { describeReleased } from "../../../controllers/kubernetes/manifests/group_progress.ts";
 import { judgeSurvey, listUnchecked } from "../../../controllers/safety/survey/findings.ts";
-import { surveyContextOf } from "../../../controllers/safety/survey/managed_cluster.ts";
 import { type Reason, withContext } from "../../../lib/base/reason.ts";
 import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { KubernetesManifestGroupStatus } from "../../../resources/kubernetes/manifests.ts";
@@ -19,7 +18,7 @@ function judgeStoredSurvey(state: StateView, cluster: string): Reason[] {
   // The cluster's API has never been ready, which its status reports.
   if (survey === undefined) return [];
   return [
-    ...judgeSurvey(survey, surveyContextOf(state, cluster)).map(({ reason }) => reason),
+    ...judgeSurvey(survey, { tunnel: "present", cluster }).map(({ reason }) => reason),
     ...listUnchecked(survey).map((line) => DoctorReason.SurveyIncomplete(`not checked: ${line}`)),
   ];
 }

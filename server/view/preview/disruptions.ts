@@ -7,14 +7,13 @@
  * @module
  */
 
-import { sh } from "../../../lib/base/shell.ts";
 import { findKubernetesTarget } from "../../../controllers/shared/kubernetes_target.ts";
 import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
 import { listResources, type StateView } from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
-import { isLimited, limitOfSet } from "../../../resources/cluster/disruption_budget.ts";
+import { limitOfSet } from "../../../resources/cluster/disruption_budget.ts";
 import { readDisruptionPolicy } from "../../../controllers/safety/guards/policy.ts";
 import { type MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
@@ -73,7 +72,6 @@ export async function predictDisruptions(
     return [
       ...used === undefined ? [] : [{ text: used }],
       ...describeTotal(context.after, cluster, own),
-      ...warnOfDrains(context.after, cluster, own),
       ...(await Promise.all([
         describeOtherSoftware(context, cluster, AbortSignal.timeout(LOOKUP_MS)),
         findPodBudgets(context, cluster),
@@ -86,19 +84,9 @@ export async function predictDisruptions(
 
 type Words = Omit<Effect, "ref">;
 
-function command(cluster: string, option: string): string {
-  return `"${sh`batuta ctl cluster set ${cluster}`} ${option}"`;
-}
-
 function describeTotal(state: StateView, cluster: string, effects: readonly Effect[]): Words[] {
   const { budget, hasChecks } = readDisruptionPolicy(state, cluster);
   const length = countAtOnce(effects);
-  if (!isLimited(budget) && budget.isDefault && length > 1) {
-    return [{
-      text: `Up to ${length} machines of ${cluster} can be down at once, because it has no ` +
-        `disruption budget; set one with ${command(cluster, "--max-unavailable 1")}.`,
-    }];
-  }
   if (new Set(effects.flatMap(({ machines = [] }) => machines)).size < 2) return [];
   const domain = budget.failureDomain && length > 1
     ? `, all with the same ${budget.failureDomain}`
@@ -109,29 +97,6 @@ function describeTotal(state: StateView, cluster: string, effects: readonly Effe
       hasChecks ? ", after its health checks" : ""
     }.`,
   }];
-}
-
-/** Only the server's default gets a warning, not a mode that a user has chosen. */
-function warnOfDrains(state: StateView, cluster: string, effects: readonly Effect[]): Words[] {
-  const affected = (purpose: Purpose): string[] =>
-    effects.flatMap(({ disruption, machines = [] }) =>
-      disruption?.purpose === purpose ? machines : []
-    )
-      .filter((machine) => {
-        const { settings, drainMode, hasChecks } = readDisruptionPolicy(state, cluster, machine);
-        if (hasChecks && purpose === Purpose.REMOVAL) return false;
-        return drainMode === "basic" && settings.drain === undefined;
-      });
-  const advice = `${command(cluster, "--drain strict")} changes that`;
-  return [
-    [Purpose.CONFIG, "A configuration change reboots a machine without a drain"] as const,
-    [
-      Purpose.REMOVAL,
-      "A removal wipes a machine when its drain times out, despite any PodDisruptionBudget",
-    ] as const,
-  ].flatMap(([purpose, text]) =>
-    affected(purpose).length === 0 ? [] : { text: `${text}; ${advice}.` }
-  );
 }
 
 async function findPodBudgets(

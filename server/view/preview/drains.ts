@@ -180,8 +180,7 @@ function findDrains(
   const cluster = peekResource(after, Cluster, id);
   if (cluster === undefined) return undefined;
   const settings = settingsOf(cluster.metadata);
-  const modeOf = (machine: string): string =>
-    drainModeOf(readMachineSettings(after, id, machine), policy);
+  const modeOf = (machine: string): string => drainModeOf(readMachineSettings(after, id, machine));
   const down = effects.flatMap(({ disruption, machines = [] }) =>
     machines.filter((machine) =>
       disruption?.purpose !== Purpose.CONFIG || modeOf(machine) === "strict"

@@ -15,14 +15,13 @@ import {
   LABEL_CONTROL_PLANE_ROLE,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
-import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { createOverlay } from "../../api/overlay.ts";
 import { derive } from "./context.ts";
 import { predictDurations } from "./duration.ts";
 import { predictRollout, type RolloutAction } from "./rollout.ts";
 import { limitOf } from "../../../controllers/rollout/scheduling/parallelism.ts";
 
-/** The sentences of a change to a cluster, on a server with waves. */
+/** The sentences of a change to a cluster. */
 async function describe(
   action: Partial<RolloutAction>,
   maxParallelism = 0,
@@ -31,7 +30,6 @@ async function describe(
   const after = createOverlay({ peek: () => undefined, snapshot: () => [] });
   const labels = { [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "s", [LABEL_CONNECTED]: "" };
   const spec = { updateStrategy: 1, updateStrategyConfig: { rolling: { maxParallelism } } };
-  derive(after, RiskPolicy, RISK_POLICY_ID, { spec: { rolloutWaves: true } });
   derive(after, MachineSet, "s", { spec, labels });
   const ofPlanes = { ...labels, [LABEL_MACHINE_SET]: "p", [LABEL_CONTROL_PLANE_ROLE]: "" };
   derive(after, MachineSet, "p", { spec, labels: ofPlanes });

@@ -3,7 +3,6 @@
 /** Says how the other software in a cluster affects a change that takes machines down. @module */
 
 import { judgeSurvey } from "../../../controllers/safety/survey/findings.ts";
-import { surveyContextOf } from "../../../controllers/safety/survey/managed_cluster.ts";
 import { surveyCluster } from "../../../controllers/safety/survey/survey.ts";
 import { findKubernetesTarget } from "../../../controllers/shared/kubernetes_target.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
@@ -12,7 +11,6 @@ import { Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { automaticPresetsOf, ClusterSurvey } from "../../../resources/risk/cluster_survey.ts";
-import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { type Effect, type PreviewContext, readerOf } from "./context.ts";
 
 /** Surveys the cluster again. The stored survey fills in what does not answer before the signal. */
@@ -31,10 +29,9 @@ export async function describeOtherSoftware(
     });
   const survey = await surveyCluster(list, peekResource(before, ClusterSurvey, cluster)?.spec);
   // A reboot does not change the MTU.
-  const findings = judgeSurvey({ ...survey, cilium: undefined }, surveyContextOf(after, cluster));
+  const findings = judgeSurvey({ ...survey, cilium: undefined }, { tunnel: "present", cluster });
   const presets = automaticPresetsOf(
     settingsOf(peekResource(after, Cluster, cluster)?.metadata),
-    peekResource(after, RiskPolicy, RISK_POLICY_ID),
     survey,
   );
   return [

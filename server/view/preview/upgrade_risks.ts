@@ -12,7 +12,6 @@ import {
   type ImageSettings,
   settingsKey,
 } from "../../../controllers/config/image/image_settings.ts";
-import { isUpgradedByUsers } from "../../../controllers/config/generate/known_drift.ts";
 import { driftRisk } from "../../../controllers/safety/config_risk/drift.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { keptArguments } from "../../../resources/talos/kernel_arguments.ts";
@@ -81,7 +80,7 @@ export async function predictUpgradeRisks(context: PreviewContext): Promise<Pred
         // The upgrade keeps the versions that another tool has set.
         const hasOtherDrift = status.drift.isPartial ||
           status.drift.settings.length > listExternalVersions(status).length;
-        if (hasOtherDrift) risks.push(driftRisk(status.drift, isUpgradedByUsers(to)));
+        if (hasOtherDrift) risks.push(driftRisk(status.drift));
       }
       predicted.push(...risks.map((risk) => ({ risk, machines, cluster, change })));
     }

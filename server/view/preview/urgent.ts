@@ -50,7 +50,7 @@ export function predictUrgentEffects(
         text: patchOfChange(each.change) === ""
           ? `With --now, the machines also get ${describeRollout(each)}, which is waiting.`
           : `--now will be refused, and the change will wait: ${describeRollout(each)} would go ` +
-            "along, because the server separates patches only with risks.automaticRollback. " +
+            "along, because the server cannot tell which patches the machines have. " +
             `Undo it first, or start everything with "${
               ctl("cluster", "window", "open", cluster)
             }".`,

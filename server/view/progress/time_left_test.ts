@@ -18,7 +18,6 @@ import {
 import { LABEL_CLUSTER, LABEL_CONNECTED, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { MachineUpgrade } from "../../../resources/machine/machine_upgrade.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { viewOf } from "./blockers.ts";
 import { at } from "./testing.ts";
 import { estimateSecondsLeft } from "./time_left.ts";
@@ -52,9 +51,10 @@ Deno.test("the time left of a label follows from the turns or the waves that rem
     clusterMachineConfigSha256: "a",
     redactedCurrentMachineConfig: configOf("a"),
   });
-  const serial = minutes();
-  await put(RiskPolicy, [RISK_POLICY_ID], { rolloutWaves: true });
-  deepStrictEqual([serial, minutes()], [13, 0]);
+  const inWaves = minutes();
+  const updateStrategyConfig = { rolling: { maxParallelism: 1 } };
+  await put(MachineSet, ["s"], { updateStrategy: 1, updateStrategyConfig });
+  deepStrictEqual([inWaves, minutes()], [0, 13]);
 });
 
 Deno.test("the time left of an upgrade follows the measured turns, and ends with a stop", async () => {

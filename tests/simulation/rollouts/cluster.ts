@@ -17,16 +17,12 @@ import { SiderolinkAPIConfig } from "../../../resources/link/join_config.ts";
 import { DefaultJoinToken } from "../../../resources/link/join_token.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
-import {
-  type DefaultsRelease,
-  LATEST_DEFAULTS,
-} from "../../../resources/system/recommended_settings.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
-import { selectDefaults } from "../../../server/config/defaults.ts";
 import { clusterSecrets } from "../evidence_ports.ts";
 import { Disks } from "../safety/disks.ts";
 import type { Machine } from "../safety/machine.ts";
 import { labelsOf } from "../safety/user.ts";
+import { DEFAULT_POLICY } from "../safety/profile.ts";
 import { CLUSTER, STEP_MS, type World } from "../safety/world.ts";
 import { MINUTE_MS, RolloutSite } from "./site.ts";
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
@@ -38,8 +34,6 @@ export interface Layout {
   readonly workers: number;
   readonly talos: string;
   readonly kubernetes: string;
-  /** The key `defaults` of the server. */
-  readonly defaults: DefaultsRelease;
 }
 
 /** The options of a run. */
@@ -57,7 +51,6 @@ export const LAYOUT: Layout = {
   workers: 4,
   talos: "1.13.9",
   kubernetes: "1.34.1",
-  defaults: LATEST_DEFAULTS,
 };
 
 interface Snapshot {
@@ -141,10 +134,8 @@ async function createSnapshot(layout: Layout): Promise<Snapshot> {
 
 /** Writes the server's settings, and the user's resources for a cluster of all machines. */
 export async function createResources({ world, user }: RolloutSite, layout: Layout): Promise<void> {
-  const { talos, kubernetes, defaults } = layout;
-  const risks = selectDefaults({ defaults }).applied.filter(({ key }) => key.startsWith("risks."))
-    .map(({ key, value }) => [key.replace("risks.", ""), value]);
-  await user.put(RiskPolicy, RISK_POLICY_ID, { spec: { ...Object.fromEntries(risks), defaults } });
+  const { talos, kubernetes } = layout;
+  await user.put(RiskPolicy, RISK_POLICY_ID, { spec: DEFAULT_POLICY });
   await user.put(DefaultJoinToken, "default", { spec: { tokenId: "token" } });
   await user.put(SiderolinkAPIConfig, "config", {
     spec: {

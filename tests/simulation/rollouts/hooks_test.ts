@@ -128,7 +128,6 @@ testHooks(
     await site.user.client.send(({ machines }) => machines.reboot({ machine: first.id }));
     await untilRebooted(site, first);
   },
-  { risks: { automaticPresets: false } },
 );
 
 testHooks("the second Job of a canceled reboot waits for the machine", async ({ site, first }) => {

@@ -68,15 +68,12 @@ export async function simulateJoinDuringRevert(seed = 3): Promise<SimulationResu
 }
 
 async function startUpgrades(seed: number, controlPlanes: number): Promise<RolloutSite> {
-  const isParallel = seed % 2 === 0;
   const site = await startCluster({
     seed,
     controlPlanes,
-    workers: isParallel ? 4 : 2,
+    workers: seed % 2 === 0 ? 4 : 2,
     talos: FIRST_VERSION,
     kubernetes: FIRST,
-    defaults: "none",
-    risks: { parallelKubeletUpgrades: isParallel },
   });
   site.lateShare = 0.2;
   await site.user.setStrategy("none");

@@ -15,10 +15,6 @@ import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
-import {
-  type DefaultsRelease,
-  LATEST_DEFAULTS,
-} from "../../../resources/system/recommended_settings.ts";
 import { type Machine, withShortIds } from "../safety/machine.ts";
 import { CLUSTER, setOf } from "../safety/world.ts";
 import { itemAt } from "./cell.ts";
@@ -34,13 +30,8 @@ const REBOOTING = `machine: {env: {MARK: "${MARK}"}}`;
 const hasPatch = ({ config }: Machine): boolean => config?.text.includes(`"${MARK}"`) === true;
 
 /** Three control planes and the workers m4 and m5. A test decides whose kubelet is unhealthy. */
-async function start(automaticRollback = true, defaults: DefaultsRelease = "none") {
-  const live = await startCluster({
-    workers: 2,
-    talos: "1.14.0",
-    defaults,
-    risks: { automaticRollback },
-  });
+async function start() {
+  const live = await startCluster({ workers: 2, talos: "1.14.0" });
   const { world } = live;
   const [m4, m5] = [itemAt(live.workers, 0), itemAt(live.workers, 1)];
   const changed = () => withShortIds(world.machines.filter(hasPatch).map(({ id }) => id).join());
@@ -168,13 +159,6 @@ Deno.test("a reboot stops nothing, and after ten minutes nothing is stored or ca
   await stays(2, "m4,m5");
 });
 
-Deno.test("without automatic rollback, no machine is changed", async () => {
-  await using site = await start(false);
-  await site.rollOut();
-  site.live.isUnhealthy = hasPatch;
-  await site.stays(2, "m4,m5");
-});
-
 /** Gives a control plane another address, and waits until the host entries of the workers have it. */
 async function moveTo(live: RolloutSite, address: string): Promise<void> {
   itemAt(live.controlPlanes, 0).address = address;
@@ -186,7 +170,7 @@ async function moveTo(live: RolloutSite, address: string): Promise<void> {
 }
 
 Deno.test("new control plane addresses do not end the watch of a patch", async () => {
-  await using site = await start(true, LATEST_DEFAULTS);
+  await using site = await start();
 
   await site.rollOut();
   await moveTo(site.live, "10.0.0.102");
@@ -198,7 +182,7 @@ Deno.test("new control plane addresses do not end the watch of a patch", async (
 });
 
 Deno.test("a rolled back, risky or invalid patch holds no control plane address back", async () => {
-  await using site = await start(true, LATEST_DEFAULTS);
+  await using site = await start();
   const { live, until } = site;
 
   await site.maintain({ pause: { except: [site.m4.id] } });
@@ -223,7 +207,7 @@ Deno.test("a rolled back, risky or invalid patch holds no control plane address 
 });
 
 Deno.test("auto-revert takes back the patch that has broken its canary", async () => {
-  await using site = await start(false);
+  await using site = await start();
   const { live, live: { user }, changed, until } = site;
   await user.edit(Cluster, CLUSTER, {}, { [SETTINGS.autoRevertMs.key]: "1m" });
   live.isUnhealthy = hasPatch;

@@ -59,15 +59,14 @@ export async function startLife(
   { workers = 3, hasCanary = false, hasWaves = false }: WorkerOptions = {},
 ): Promise<Life> {
   const hasBudget = seed % 3 === 0;
-  const risks = { strictDisruptions: hasBudget, rolloutWaves: hasWaves };
-  const site = await startCluster({ seed, workers, talos: FIRST_VERSION, defaults: "none", risks });
+  const site = await startCluster({ seed, workers, talos: FIRST_VERSION });
   const { user, world: { chance, machines } } = site;
   const parallelism = hasWaves || hasCanary ? 1 : 1 + chance.below(2);
   site.stepMs = STEP_MS;
   site.lateShare = 0.3;
   if (hasCanary) await user.setStrategy("none");
   else if (!hasWaves) await user.setStrategy(parallelism);
-  if (hasBudget) await user.setBudget(1);
+  await user.setBudget(hasBudget ? 1 : "unlimited");
   // The evidence must stop a bad change even without the help of a long stabilization period.
   if (chance.happens(0.5)) {
     await user.edit(ClusterMaintenance, CLUSTER, { controlPlaneWatch: "1s" });

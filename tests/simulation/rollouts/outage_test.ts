@@ -24,8 +24,6 @@ for (const [kind, patchOf] of Object.entries(PATCHES)) {
     Deno.test(`a ${kind} rolls out during a ${outage} that began after the last rollout`, async () => {
       await using site = await startCluster({
         workers: 2,
-        defaults: "none",
-        risks: { automaticRollback: true },
       });
       let answer = "200";
       const getFromService = () =>

@@ -114,11 +114,11 @@ for (
     "Kubernetes upgrade",
   ] as const
 ) {
-  for (const [controlPlanes, workers, defaults] of [[1, 0, "0.6"], [1, 3, "0.5"]] as const) {
+  for (const [controlPlanes, workers] of [[1, 0], [1, 3]] as const) {
     Deno.test(`${operation}: fails, is undone and is repeated with ${workers} workers`, async () => {
       await using cell = new Cell(
         operation,
-        await startCluster({ ...NO_ROLLBACK, controlPlanes, workers, defaults }),
+        await startCluster({ ...NO_ROLLBACK, controlPlanes, workers }),
       );
       const { site } = cell;
       await cell.start();

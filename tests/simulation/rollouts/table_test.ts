@@ -15,7 +15,6 @@ import type { Machine } from "../safety/machine.ts";
 import type { Call } from "./calls.ts";
 import { type Cell, GATE_MS, itemAt, NEXT_MS, startCell, STARTING_MS, STOPPED_MS } from "./cell.ts";
 import { CONTROL_PLANES_FIRST, type OperationName, OPERATIONS } from "./operations.ts";
-import { LATEST_DEFAULTS } from "../../../resources/system/recommended_settings.ts";
 
 const EVENTS: Readonly<Record<string, (cell: Cell) => Promise<void>>> = {
   "a machine fails at once": failures.failsAtOnce,
@@ -55,24 +54,19 @@ for (const operation of Object.keys(OPERATIONS) as OperationName[]) {
   }
 }
 
-for (const [defaults, together] of [[LATEST_DEFAULTS, 2], ["0.5", 1]] as const) {
-  Deno.test(
-    `Kubernetes upgrade: maxParallelism 2 changes ${together} at once with defaults ${defaults}`,
-    async () => {
-      await using cell = await startCell("Kubernetes upgrade", { defaults, controlPlanes: 1 }, 2);
-      const { site } = cell;
-      await cell.start();
-      await cell.finishes();
-      const times = site.workers.map((each) => itemAt(site.calls.to(each, "configure"), 0).atMs);
-      // No worker passes its gate sooner.
-      const stabilizationMs = 10_000;
-      const sizes = times.map((fromMs) =>
-        times.filter((ms) => ms >= fromMs && ms < fromMs + stabilizationMs).length
-      );
-      site.expect(`${together} workers change at once`, Math.max(...sizes) === together);
-    },
+Deno.test("Kubernetes upgrade: maxParallelism 2 changes two workers at once", async () => {
+  await using cell = await startCell("Kubernetes upgrade", { controlPlanes: 1 }, 2);
+  const { site } = cell;
+  await cell.start();
+  await cell.finishes();
+  const times = site.workers.map((each) => itemAt(site.calls.to(each, "configure"), 0).atMs);
+  // No worker passes its gate sooner.
+  const stabilizationMs = 10_000;
+  const sizes = times.map((fromMs) =>
+    times.filter((ms) => ms >= fromMs && ms < fromMs + stabilizationMs).length
   );
-}
+  site.expect("two workers change at once", Math.max(...sizes) === 2);
+});
 
 for (const operation of ["patch that reboots", "Talos upgrade", "requested reboot"] as const) {
   Deno.test(

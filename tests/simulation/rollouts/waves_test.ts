@@ -21,8 +21,6 @@ async function start(count: number) {
   const live = await startCluster({
     controlPlanes: 1,
     workers: count,
-    defaults: "none",
-    risks: { rolloutWaves: true },
   });
   const { workers, user, world } = live;
   live.stepMs = 1_000;

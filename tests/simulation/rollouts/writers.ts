@@ -26,7 +26,7 @@ import { MINUTE_MS, type RolloutSite } from "./site.ts";
 import { IN_CLUSTER } from "./user.ts";
 
 const SETS = [setOf(true), setOf(false)];
-const FIRST: Layout = { ...LAYOUT, workers: 2, talos: "1.14.0", defaults: "none" };
+const FIRST: Layout = { ...LAYOUT, workers: 2, talos: "1.14.0" };
 
 const document = (fields: string) => `---\n{apiVersion: v1alpha1, kind: ${fields}}\n`;
 const hostOf = (isBad: boolean, serial: number) => `203.0.113.${(isBad ? 200 : 1) + serial % 50}`;

@@ -2,6 +2,7 @@
 
 /** The choices that a user has made before a run starts. A test may fix any of them. @module */
 
+import { RISKS } from "../../../server/config/risks_section.ts";
 import type { Chance } from "../chance.ts";
 
 /** The setup of one run. */
@@ -29,6 +30,9 @@ export interface Profile {
   /** The operation that follows when all others have ended. */
   readonly lastOperation: "none" | "etcd restore" | "deletion";
 }
+
+/** The `risks` of a server whose configuration has no such section. */
+export const DEFAULT_POLICY = RISKS.read(undefined, "risks", () => {}) ?? {};
 
 /** The usual number of control planes, and of workers. */
 export const SET_SIZE = 3;

@@ -9,10 +9,8 @@ import { settingsIn, valuesByLabel } from "../../../resources/cluster/setting_fi
 import { SETTINGS, settingsOf } from "../../../resources/cluster/settings.ts";
 import { KubernetesHealthCheck } from "../../../resources/kubernetes/health_check.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
-import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { useParam } from "../../core/hooks/host.ts";
 import { useNamesIn } from "../../core/hooks/host_names.ts";
-import { useExisting } from "../../core/hooks/resources.ts";
 import { Card } from "../../core/parts/card.tsx";
 import { Load } from "../../core/parts/load.tsx";
 import { Facts } from "../../core/parts/page.tsx";
@@ -37,7 +35,6 @@ export function DisruptionBudgetCard({ id }: { readonly id: string }) {
   const propose = usePropose();
   const [dialog, setDialog] = useParam("dialog");
   const remote = useClusterView(id, TYPES);
-  const policy = useExisting(RiskPolicy, RISK_POLICY_ID).value;
   const cluster = remote.value?.(Cluster).get(id)?.metadata;
   const { grants = [], waits = [] } = remote.value?.(ClusterDisruptions).get(id)?.spec ?? {};
   const down = grants.map(({ machine, purpose }) =>
@@ -55,12 +52,12 @@ export function DisruptionBudgetCard({ id }: { readonly id: string }) {
   if (rebooting.length > 0) actions[1] = { label: "Cancel reboots", needs, run: cancel };
   const settings = settingsOf(cluster);
   const jobs = [...remote.value?.(KubernetesHealthCheck).keys() ?? []];
-  const budget = disruptionBudgetOf(settings, policy, jobs.length > 0);
+  const budget = disruptionBudgetOf(settings);
   const limit = budget.maxUnavailable === Infinity
     ? "as many as the machine sets allow"
     : count(budget.maxUnavailable, "machine") +
       (budget.isDefault ? ", unless a machine set allows more" : "");
-  const presets = automaticPresetsOf(settings, policy, remote.value?.(ClusterSurvey).get(id)?.spec)
+  const presets = automaticPresetsOf(settings, remote.value?.(ClusterSurvey).get(id)?.spec)
     .map((name) => `${name} (detected)`);
   const checks = [settings.healthChecks ?? "", ...presets, ...jobs.map((job) => `Job ${job}`)]
     .filter(Boolean);
@@ -70,7 +67,7 @@ export function DisruptionBudgetCard({ id }: { readonly id: string }) {
       ...valuesByLabel(settingsIn("Disruptions"), cluster?.annotations ?? {}),
       [SETTINGS.maxUnavailable.label]: limit,
       [SETTINGS.healthChecks.label]: checks.join(", ") || "none",
-      [SETTINGS.drain.label]: drainModeOf(settings, policy),
+      [SETTINGS.drain.label]: drainModeOf(settings),
       "Check results": statuses.map(describeCheckStatus).join(". "),
     }).filter(([, value]) => value !== ""),
     ["Down now", named(formatList(down)) || "none"],

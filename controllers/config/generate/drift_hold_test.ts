@@ -11,7 +11,6 @@ import { RotationStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
-import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import {
   ClusterMachineConfig,
   ClusterMachineConfigStatus,
@@ -30,8 +29,8 @@ const PATCH = { texts: ["machine: {nodeLabels: {a: b}}"] };
 const RENEWAL = { joinToken: "renewed" };
 const UPGRADE = { components: { versions: { kubelet: "1.34.2" }, known: ["1.34.1", "1.34.2"] } };
 
-/** Whether the last configuration waits, without and with `risks.requireAcknowledgement`. */
-async function holdsAfter(...steps: Step[]): Promise<boolean[]> {
+/** Whether the last configuration waits. */
+async function holdsAfter(...steps: Step[]): Promise<boolean> {
   let inputs: MemberInputs = { cluster: fakeResource(Cluster, "c", {}) };
   const applied = generateMember(inputs);
   let current = applied;
@@ -53,32 +52,13 @@ async function holdsAfter(...steps: Step[]): Promise<boolean[]> {
   const machine = fakeResource(ClusterMachine, "m", {});
   const risks = await readConfigRisks(machine, current.spec.data, status, reader);
   deepStrictEqual(risks.map(({ reason }) => reason.code), ["ConfigDrift"]);
-  return [false, true].map((requiresAcknowledgement) =>
-    findRiskHold(risks, { cluster: "c", acknowledged: [], requiresAcknowledgement }) !== undefined
-  );
+  return findRiskHold(risks, { cluster: "c", acknowledged: [] }) !== undefined;
 }
 
-Deno.test("a user's change undoes reported drift, unless acknowledgements are required", async () => {
+Deno.test("a change that would undo drift waits, whoever makes it and when", async () => {
   const rotation = { secrets: secretsAt(RotationStep.ACCEPT, "os") };
-  const cases = [["1", PATCH], ["1", PATCH, RENEWAL], ["1", UPGRADE], ["1", rotation]];
+  const cases = [["1", PATCH], ["1", UPGRADE], ["1", rotation], ["1", RENEWAL], [PATCH, "1"]];
   for (const [at, steps] of cases.entries()) {
-    deepStrictEqual(await holdsAfter(...steps), [false, true], `case ${at}`);
-  }
-});
-
-Deno.test("a change that no user has made since the drift waits on every server", async () => {
-  const annotations = { [SETTINGS.releaseChannel.key]: "patch" };
-  const comment = { texts: ["machine: {} # no setting"] };
-  const cases = [
-    ["1", RENEWAL],
-    [PATCH, "1"],
-    ["1", PATCH, "2"],
-    ["1", PATCH, { texts: [] }, RENEWAL],
-    ["1", comment, RENEWAL],
-    ["1", RENEWAL, comment],
-    ["1", { ...UPGRADE, cluster: fakeResource(Cluster, "c", {}, { annotations }) }],
-  ];
-  for (const [at, steps] of cases.entries()) {
-    deepStrictEqual(await holdsAfter(...steps), [true, true], `case ${at}`);
+    deepStrictEqual(await holdsAfter(...steps), true, `case ${at}`);
   }
 });
