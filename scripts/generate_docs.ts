@@ -23,11 +23,11 @@ const PAGES: Readonly<Record<string, () => Promise<string>>> = {
   benchmarks: async () => (await import("./docs/benchmarks.ts")).renderBenchmarks(),
   cli: async () => (await import("./docs/cli.ts")).renderCli(),
   configuration: async () => (await import("./docs/configuration.ts")).renderConfiguration(),
+  guards: async () => (await import("./docs/guards.ts")).renderGuards(),
   limits: async () => (await import("./docs/limits.ts")).renderLimits(),
   metrics: async () => (await import("./docs/metrics.ts")).renderMetrics(),
   "reason-codes": async () => (await import("./docs/reason_codes.ts")).renderReasonCodes(),
   resources: async () => (await import("./docs/resources.ts")).renderResources(),
-  safety: async () => (await import("./docs/safety.ts")).renderSafety(fileOf("safety")),
   ...Object.fromEntries(
     SCHEMA_NAMES.map((name) => [`${name}.schema.json`, () => renderSchema(name)]),
   ),
@@ -36,7 +36,6 @@ const PAGES: Readonly<Record<string, () => Promise<string>>> = {
 const OUT_OF_DATE = 'is out of date: run "deno task generate:docs"';
 
 function fileOf(name: string): string {
-  if (name === "safety") return "docs/clusters/safety.md";
   if (name === "api-types") return "client/gen/api.d.ts";
   return name.endsWith(".json") ? `docs/generated/${name}` : `docs/reference/${name}.md`;
 }

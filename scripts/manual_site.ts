@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { VERSION } from "../lib/base/version.ts";
 import { HELP_PATH, helpFile } from "../server/ui/files.ts";
 import { escapeHtml, imageName, type ManualPage, renderManual } from "./manual_pages.ts";
-import { MOVED_PAGES } from "./moved_pages.ts";
 
 type Chapters = ReadonlyMap<string, readonly ManualPage[]>;
 
@@ -60,16 +59,6 @@ function documentOf(page: ManualPage, chapters: Chapters): string {
 `;
 }
 
-/** A page that sends the browser on to a page or section of the manual. */
-function redirectTo(target: string): string {
-  const url = escapeHtml(HELP_PATH + target);
-  return `<!DOCTYPE html>
-<html lang="en"><head><meta charset="utf-8"><title>Batuta manual</title>
-<meta http-equiv="refresh" content="0; url=${url}"></head>
-<body><a href="${url}">This page has moved.</a></body></html>
-`;
-}
-
 /** Returns the manual's files by name, except its script, style sheet and icon. */
 export function manualFiles(folder: string): Map<string, string | Uint8Array> {
   const { pages, images } = renderManual(folder);
@@ -80,7 +69,6 @@ export function manualFiles(folder: string): Map<string, string | Uint8Array> {
     sections: page.sections.map(({ id, heading, text }) => ({ id, heading, text })),
   }));
   return new Map<string, string | Uint8Array>([
-    ...Object.entries(MOVED_PAGES).map(([path, to]) => [helpFile(path), redirectTo(to)] as const),
     ...pages.map((page) => [helpFile(page.path), documentOf(page, chapters)] as const),
     ...[...images].map((path) => [imageName(path), Deno.readFileSync(join(folder, path))] as const),
     ["help.json", JSON.stringify(index)],

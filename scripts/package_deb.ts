@@ -16,7 +16,6 @@ import { formatError } from "../lib/base/errors.ts";
 import { VERSION } from "../lib/base/version.ts";
 import { LINK_NAMES } from "../cli/roles.ts";
 import { compile, probe } from "./compile.ts";
-import { pointerFiles } from "./moved_pages.ts";
 import { runTool } from "./release/tool.ts";
 import { listFiles, ROOT } from "./tree.ts";
 
@@ -69,7 +68,6 @@ export async function layOutFiles(root: string, built?: string): Promise<void> {
     const content = await Deno.readFile(join(ROOT, "docs", document));
     await put(root, `usr/share/doc/batuta/${document}`, content);
   }
-  for (const [name, text] of pointerFiles()) await put(root, `usr/share/doc/batuta/${name}`, text);
 }
 
 /** Lays out the main package below a folder. */

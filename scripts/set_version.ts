@@ -24,7 +24,7 @@ const PLACES: Readonly<Record<string, readonly string[]>> = {
   "package.json": ['"version": "'],
   "deploy/helm/batuta/Chart.yaml": ["version: ", "appVersion: "],
   "deploy/compose/compose.yaml": ["batuta:"],
-  "docs/install/containers.md": ["VERSION="],
+  "docs/install/packages.md": ["VERSION="],
   "README.md": ["[version "],
 };
 

@@ -3,7 +3,7 @@
 /**
  * Finds non-standard words in file names, identifiers, comments, messages and documentation.
  *
- * The standard terms are in `docs/reference/glossary.md`. Only words that have no ordinary use in
+ * The standard terms are in `docs/start/concepts.md`. Only words that have no ordinary use in
  * this project are listed here.
  *
  * @module

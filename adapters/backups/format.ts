@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Encrypts and decrypts backup files; docs/reference/backup-format.md describes the layout.
+ * Encrypts and decrypts backup files; docs/reference/formats.md describes the layout.
  *
  * Each file has its own random key, so frame numbers (the nonces) start at zero. Each frame
  * authenticates the header, and only the last frame is short, so any change, reordering, truncation

@@ -66,12 +66,7 @@ Deno.test("a help lists at most 15 commands, and --all the others but no former 
   }
 });
 
-Deno.test("the help and the manual name every everyday task", () => {
-  const page = Deno.readTextFileSync(
-    new URL("../../docs/start/everyday-tasks.md", import.meta.url),
-  );
-  const headings = [...page.matchAll(/^## (.*)/gm)].map(([, text = ""]) => text.toLowerCase());
-  deepStrictEqual(headings.sort(), EVERYDAY_TASKS.map(([task]) => task.toLowerCase()).sort());
+Deno.test("the help names every everyday task, with options that exist", () => {
   const help = helpOf("--help");
   for (const [task, line] of EVERYDAY_TASKS) {
     ok(help.includes(task), task);

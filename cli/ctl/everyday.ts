@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The everyday tasks that the help of `ctl` names. `docs/start/everyday-tasks.md` has them too. @module */
+/** The everyday tasks that the help of `ctl` names. @module */
 
 import type { Example } from "./help.ts";
 

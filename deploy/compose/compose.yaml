@@ -1,4 +1,4 @@
-# Runs the Batuta server. See docs/install/containers.md.
+# Runs the Batuta server. See docs/install/packages.md.
 name: batuta
 services:
   batuta:

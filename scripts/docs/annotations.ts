@@ -71,7 +71,7 @@ export function renderAnnotations(): string {
     section("setting"),
     "## Status",
     "The server sets these keys. You can read them, and use the labels in selectors and\n" +
-    "[machine classes](../machines/classes.md).",
+    "[machine classes](../clusters/scale.md#machine-classes).",
     section("status"),
     "## Internal state",
     "Controllers record their progress in these keys. Do not edit them, and do not depend on the\n" +

@@ -112,7 +112,7 @@ export async function renderMetrics(): Promise<string> {
   return page("Metrics reference", "the metric declarations", [
     "## Server",
     "The API port serves these Prometheus metrics at `/metrics`. See\n" +
-    "[Monitoring](../operate/monitoring.md) for access and alerting rules.",
+    "[Monitoring](../operate/alerts.md) for access and alerting rules.",
     renderTable(server),
     "## Keeper",
     "A [Keeper](../soul-stack/keeper.md) serves these metrics at `127.0.0.1:9090/metrics`.",

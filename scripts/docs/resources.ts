@@ -25,7 +25,7 @@ spec:
 Commands such as \`batuta ctl get\` accept the full type, its first part in singular or plural and in
 any letter case, or a unique prefix. \`batuta ctl api-resources\` lists the types of a running server.
 \`batuta ctl apply\` accepts enum values by name or by number; \`omnictl apply\` needs the number.
-The roles below are the minimum roles; see [Roles](../access/roles.md).`;
+The roles below are the minimum roles; see [Roles](../access/users-and-sso.md#roles).`;
 
 const DECLARATION =
   /(\/\*\*(?:(?!\*\/)[\s\S])*\*\/\n|(?: *\/\/.*\n)+)(?:export const \w+ =)?\s*defineResource\(\{\s*type: "([^"]+)"/g;

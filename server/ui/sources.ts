@@ -35,6 +35,5 @@ export const UI_SOURCES: readonly string[] = [
     "scripts/build_ui.ts",
     "scripts/manual_pages.ts",
     "scripts/manual_site.ts",
-    "scripts/moved_pages.ts",
   ],
 ];

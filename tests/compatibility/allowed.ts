@@ -8,7 +8,7 @@ import { compareResults, type Difference, type Result, type Tolerance } from "./
 export interface IntendedDifference {
   readonly command: RegExp;
   readonly path: RegExp;
-  /** A quotation from docs/install/upgrade-notes.md, in the section of the next release. */
+  /** A quotation from docs/install/upgrade-batuta.md. */
   readonly note: string;
 }
 

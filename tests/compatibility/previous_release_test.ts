@@ -18,8 +18,8 @@ const VERSION = Object.keys(RELEASES).at(-1) ?? "";
 const DEFAULTS = VERSION.replace(/\.\d+$/, "");
 
 Deno.test("each intended difference from the previous release has an upgrade note", () => {
-  const [notes = ""] = Deno.readTextFileSync(`${ROOT}/docs/install/upgrade-notes.md`)
-    .replace(/\s+/g, " ").split(`## To ${VERSION}`);
+  const notes = Deno.readTextFileSync(`${ROOT}/docs/install/upgrade-batuta.md`)
+    .replace(/\s+/g, " ");
   deepStrictEqual(INTENDED_DIFFERENCES.filter(({ note }) => !notes.includes(note)), []);
 });
 

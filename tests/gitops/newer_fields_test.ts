@@ -62,7 +62,7 @@ Deno.test("a newer Talos needs no newer server", async (t) => {
       await rejects(putResource(operator.state, TalosRelease, { id: "1.15", spec: {} }), /Admin/);
       match(await ctl("talos-release offer 1.16"), /must be the next minor version/);
       const offer = await ctl("talos-release offer v1.15");
-      assertShown("docs/clusters/newer-talos.md", "is offered", offer);
+      assertShown("docs/clusters/upgrade.md", "is offered", offer);
       match(await ctl(upgrade), /Talos 1\.15\.0 is untested/);
       match(await ctl("talos-release withdraw 1.15"), /is withdrawn\n/);
     },

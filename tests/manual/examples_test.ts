@@ -143,14 +143,6 @@ Deno.test("every configuration key in the manual's text exists", () => {
   deepStrictEqual(unknown, []);
 });
 
-Deno.test("only the pages on older servers name a switch of the recommended defaults", () => {
-  const naming = PAGES.filter((page) =>
-    page.file.startsWith("docs/") && codeSpans(page).some((span) => /^risks\.(?!ts$)/.test(span))
-  ).map(({ file }) => file);
-  const allowed = /^docs\/(?:internals\/|install\/(?:defaults|upgrade-notes)\.md)/;
-  deepStrictEqual(naming.filter((file) => !allowed.test(file)), []);
-});
-
 Deno.test("every metric in the manual exists", () => {
   const reference = Deno.readTextFileSync(join(ROOT, "docs/reference/metrics.md"));
   const unknown = PAGES.flatMap(({ file, prose, blocks }) =>

@@ -13,9 +13,12 @@ interface Silence {
 }
 
 async function readExamples(): Promise<Hook[]> {
-  const page = await Deno.readTextFile(new URL("../../docs/clusters/hooks.md", import.meta.url));
+  const page = await Deno.readTextFile(
+    new URL("../../docs/clusters/health-checks.md", import.meta.url),
+  );
+  const section = page.slice(page.indexOf("\n## Hooks\n"));
   const hooks = readHooks(
-    [...page.matchAll(/```yaml.*\n([^]*?)```/g)].map(([, text]) => text).join(""),
+    [...section.matchAll(/```yaml.*\n([^]*?)```/g)].map(([, text]) => text).join(""),
   );
   ok(typeof hooks !== "string", String(hooks));
   return hooks;

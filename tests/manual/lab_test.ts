@@ -27,8 +27,8 @@ const FIRST = [
 /** This page needs a lab of its own, which quick_start_test.ts starts. */
 const QUICK_START = "docs/start/quick-start.md";
 
-/** This page runs last, because it deletes one of those clusters. */
-const LAST = "docs/clusters/delete.md";
+/** The blocks from this command on run last, because they delete one of those clusters. */
+const LAST = "cluster delete edge";
 
 /** One machine for the cluster `lab`, four for `prod`, five for `edge`, and a spare one. */
 const MACHINES = 11;
@@ -54,8 +54,16 @@ function withExampleNames(output: string): string {
     .reduce((text, [name, uuid]) => text.replaceAll(stableHostname(uuid), name), output);
 }
 
-function rank({ file }: Page): number {
-  return FIRST.includes(file) ? FIRST.indexOf(file) : FIRST.length + Number(file === LAST);
+function rank({ file, blocks }: Page): number {
+  if (blocks[0]?.text.includes(LAST)) return FIRST.length + 1;
+  return FIRST.includes(file) ? FIRST.indexOf(file) : FIRST.length;
+}
+
+function splitAtDeletion(page: Page): Page[] {
+  const index = page.blocks.findIndex(({ text }) => text.includes(LAST));
+  if (index < 0) return [page];
+  return [page.blocks.slice(0, index), page.blocks.slice(index)]
+    .map((blocks) => ({ ...page, blocks }));
 }
 
 Deno.test("the manual's commands and resources work in the lab", async (test) => {
@@ -72,10 +80,8 @@ Deno.test("the manual's commands and resources work in the lab", async (test) =>
     toLab: withUuids,
     toManual: (output) => withExampleNames(output).replaceAll(shell.home, "/opt"),
   };
-  const pages = readPages().filter((page) => usesLab(page) && page.file !== QUICK_START).toSorted((
-    a,
-    b,
-  ) => rank(a) - rank(b));
+  const pages = readPages().filter((page) => usesLab(page) && page.file !== QUICK_START)
+    .flatMap(splitAtDeletion).toSorted((a, b) => rank(a) - rank(b));
   ok(FIRST.every((file, index) => pages[index]?.file === file));
   for (const page of pages) {
     await test.step(page.file, () => followPage(shell, page, names));

@@ -57,12 +57,12 @@ Deno.test("every page is within two links of the README", () => {
 
 Deno.test("common search terms appear in a heading of the right page, and in the index", () => {
   const expected = {
-    "CA": "clusters/ca-rotation.md",
+    "CA": "clusters/encryption.md",
     "rollback": "clusters/upgrade.md",
     "air-gapped": "install/air-gapped.md",
     "high availability": "install/high-availability.md",
     "SSO": "access/users-and-sso.md",
-    "PodDisruptionBudget": "clusters/drains.md",
+    "PodDisruptionBudget": "clusters/safety.md",
     "troubleshooting": "operate/troubleshooting.md",
   };
   for (const [term, file] of Object.entries(expected)) {

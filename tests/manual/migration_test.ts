@@ -10,7 +10,7 @@ import { openShell, type Shell } from "../support/manual_shell.ts";
 import { freeTcpPort } from "../support/ports.ts";
 import { followExample, translate } from "./follow_page.ts";
 
-const TALHELPER = "docs/start/coming-from-talhelper.md";
+const TALHELPER = "docs/start/migrate.md";
 const [GLOBAL, CONTROLLER] = ["patches/global/sysctls.yaml", "patches/controller/etcd.yaml"];
 const PATCHES = {
   [GLOBAL]: 'machine:\n  sysctls:\n    fs.inotify.max_user_watches: "1048576"\n',
@@ -63,7 +63,7 @@ Deno.test("the pages on existing clusters show real output (needs talosctl)", {
   const follow = (page: string, part: string): Promise<boolean> =>
     t.step(`${page}: ${part}`, () => followExample(shell, page, part, { names }));
 
-  await follow("docs/start/coming-from-omni.md", "--from-controlplane-config");
+  await follow("docs/start/migrate.md", "--from-controlplane-config");
   await follow(TALHELPER, "clusterconfig/talosconfig");
   await shell.run(
     "the adoption",

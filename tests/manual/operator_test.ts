@@ -68,7 +68,7 @@ async function restartWith({ server }: Site, ...settings: string[]): Promise<voi
 
 async function changeSiteSettings(site: Site): Promise<void> {
   await restartWith(site, 'site.timeServers=["ntp.example.org"]');
-  const page = "docs/install/site-settings.md";
+  const page = "docs/install/air-gapped.md";
   await followExample(site.shell, page, "site status", { isRepeated: true });
 }
 
@@ -81,7 +81,7 @@ async function changeAddress(site: Site): Promise<void> {
     `siderolink.bindAddress=${address}`,
     `formerMachineApiUrls=["${former}"]`,
   );
-  await followExample(site.shell, "docs/operate/change-address.md", "address status", {
+  await followExample(site.shell, "docs/install/tls.md", "address status", {
     names: translate({ "grpc://old.example.org:8090": former }),
     ending: "failure",
     isRepeated: true,
@@ -93,7 +93,7 @@ async function revokeAndReadmit({ shell, machines }: Site): Promise<void> {
   ok(worker);
   const names = translate({ "worker-1": stableHostname(worker.hardware.uuid) });
   for (const part of ["machine revoke", "machine readmit"]) {
-    await followExample(shell, "docs/machines/admission.md", part, { names });
+    await followExample(shell, "docs/machines/boot-media.md", part, { names });
   }
 }
 
@@ -103,13 +103,6 @@ async function backUpAndRestore(site: Site): Promise<void> {
   await followExample(site.shell, page, "state backup", { names });
   await site.server.stop("SIGTERM");
   await followExample(site.shell, page, "CREDENTIALS_DIRECTORY", { names });
-}
-
-async function previewDefaults(site: Site): Promise<void> {
-  await site.server.run(0, "configure", "--config", site.server.config, "defaults=0.5");
-  await followExample(site.shell, "docs/install/defaults.md", "defaults=0.6", {
-    names: pathsOf(site),
-  });
 }
 
 /** `init` only writes files, so no CA is called. */
@@ -128,13 +121,15 @@ Deno.test("the pages for a server's operator show its real output", async (t) =>
   const site = await startSite(cleanup);
   await t.step(
     "an encrypted cluster",
-    () => followExample(site.shell, "docs/clusters/disk-encryption.md", "--disk-encryption"),
+    () => followExample(site.shell, "docs/clusters/encryption.md", "--disk-encryption"),
   );
   await t.step("a public certificate", () => initializeWithAcme(site));
-  await t.step("a member", () => followExample(site.shell, "docs/access/roles.md", "user create"));
+  await t.step(
+    "a member",
+    () => followExample(site.shell, "docs/access/users-and-sso.md", "user create"),
+  );
   await t.step("site settings", () => changeSiteSettings(site));
   await t.step("a new address", () => changeAddress(site));
   await t.step("a revoked machine", () => revokeAndReadmit(site));
   await t.step("a backup and its restore", () => backUpAndRestore(site));
-  await t.step("newer defaults", () => previewDefaults(site));
 });

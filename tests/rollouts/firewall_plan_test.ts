@@ -41,7 +41,7 @@ Deno.test("a firewall waits until each restricted port is accepted", async (t) =
     const [code, plan] = await ctl(server, ...create);
     strictEqual(code, 1, plan);
     const named = plan.replaceAll(`${CLUSTER}-`, "prod-");
-    assertShown("docs/clusters/firewall.md", "Risks:", named);
+    assertShown("docs/clusters/networking.md", "Risks:", named);
     const [, id = ""] = /--accept-risk ([\w-]+)/.exec(plan) ?? [];
     const [accepted, output] = await ctl(server, ...create, "--accept-risk", id, "--wait");
     strictEqual(accepted, 0, output);

@@ -205,7 +205,7 @@ async function readManual(page: Page): Promise<void> {
   await manual.getByLabel("Search the manual").fill("support bundle");
   await manual.getByRole("search").getByRole("link").first().waitFor();
   await press(manual, "Enter");
-  await manual.getByRole("heading", { level: 1, name: "Support bundles" }).waitFor();
+  await manual.getByRole("heading", { level: 2, name: "Support bundles" }).waitFor();
   await assertAccessible(manual);
   await manual.close();
 }

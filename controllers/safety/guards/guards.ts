@@ -2,7 +2,7 @@
 
 /**
  * The table of what each operation waits for. The budget, the drain and the final check all follow
- * it, and it generates the table of `docs/clusters/safety.md`.
+ * it, and it generates `docs/reference/guards.md`.
  *
  * @module
  */

@@ -58,7 +58,7 @@ export function AccessScreen() {
   return (
     <Page
       title="Access"
-      help="access/roles"
+      help="access/users-and-sso#roles"
       summary="Users, service accounts and their permissions"
       actions={[other, { ...main, kind: "primary", icon: "plus" }]}
     >

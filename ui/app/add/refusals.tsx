@@ -170,7 +170,7 @@ export function RefusedMachines() {
   return (
     <Card
       title="Refused"
-      help="machines/admission"
+      help="machines/boot-media#admission"
       summary={all.length > 0 && count(all.length, "machine")}
     >
       <Load

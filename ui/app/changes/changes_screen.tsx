@@ -103,7 +103,7 @@ export function ChangesScreen() {
   return (
     <Page
       title="Changes"
-      help="access/audit-log"
+      help="access/security-model#audit-log"
       fill
       summary="Review and revert changes by users and service accounts"
       panel={panel}

@@ -93,7 +93,12 @@ export function ClassesScreen() {
     run: () => setDialog("new"),
   };
   const none = (
-    <Empty title="No machine classes yet" icon="tag" action={add} help="machines/classes">
+    <Empty
+      title="No machine classes yet"
+      icon="tag"
+      action={add}
+      help="clusters/scale#machine-classes"
+    >
       A class selects machines by label. A machine set with a class picks its own machines, so you
       scale it by a number.
     </Empty>
@@ -103,7 +108,7 @@ export function ClassesScreen() {
       title="Machine classes"
       summary="Groups of machines from which clusters pick by number"
       actions={[add]}
-      help="machines/classes"
+      help="clusters/scale#machine-classes"
     >
       <Load of={remote} what="machine classes" empty={none}>
         {(classes) => (

@@ -77,7 +77,7 @@ export function DisruptionBudgetCard({ id }: { readonly id: string }) {
     <Card
       title="Disruption budget"
       actions={actions}
-      help="clusters/drains"
+      help="clusters/safety#drains"
     >
       <Load of={remote} what="the disruption budget">{() => <Facts items={facts} />}</Load>
       {dialog === "budget" && cluster && (

@@ -167,14 +167,25 @@ export function SecretsTab({ id }: { readonly id: string }) {
         what="secrets"
         needs="Operator"
         empty={
-          <Empty icon="key" title="No secret yet" action={create} help="clusters/secrets">
+          <Empty
+            icon="key"
+            title="No secret yet"
+            action={create}
+            help="clusters/config-patches#secrets"
+          >
             A secret keeps a password or a key out of patches and manifests.
           </Empty>
         }
       >
         {(rows) => (
-          <Card title="Secrets" flush actions={[create]} help="clusters/secrets">
-            <Table label="Secrets" rows={rows} idOf={({ name }) => name} columns={columns} />
+          <Card title="Secrets" flush actions={[create]} help="clusters/config-patches#secrets">
+            <Table
+              label="Secrets"
+              rows={rows}
+              idOf={({ name }) =>
+                name}
+              columns={columns}
+            />
           </Card>
         )}
       </Load>

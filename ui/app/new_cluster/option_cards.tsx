@@ -103,7 +103,7 @@ export function DataCard(props: DraftProps) {
   const { defaultInterval } = useResources(FeaturesConfig).value?.[0]?.spec.etcdBackupSettings ??
     {};
   return (
-    <Card title="Encryption and backups" help="clusters/disk-encryption">
+    <Card title="Encryption and backups" help="clusters/encryption">
       <Checkbox
         label="Encrypt the system disks"
         value={features?.diskEncryption ?? false}

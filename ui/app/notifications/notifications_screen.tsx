@@ -35,7 +35,7 @@ export function NotificationsScreen() {
     <Page
       title="Notifications"
       summary="Messages about lost machines, failed backups, upgrades and more."
-      help="operate/notifications"
+      help="operate/alerts#notifications"
       actions={names.length > 0 ? [{ ...add, kind: "primary" }] : []}
       inner={names.length > 0 ? [] : [add]}
     >

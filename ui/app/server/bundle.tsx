@@ -79,7 +79,7 @@ export function BundleDialog({ onClose }: { onClose(): void }) {
             <p className="muted">
               One file with the cluster's resources, configurations and logs, without their secrets.
               {" "}
-              <HelpLink to="operate/support-bundles" />
+              <HelpLink to="operate/troubleshooting#support-bundles" />
             </p>
             <Select label="Cluster" value={cluster} onChange={setCluster} options={names} />
             <TextField
