@@ -114,7 +114,7 @@ Deno.test("one apply sets up a source, notifications and an upgrade", async (tes
     for (const type of Object.keys(WAITS)) {
       match(await ctl(`get ${type} main -o yaml`), /: 12m$/m);
       const change = await ctl(`history ${type} main --limit 1 -o name`);
-      await ctl(`rollout undo change/${change.trim()} --yes`);
+      await ctl(`rollout undo change/${/^\d+$/m.exec(change)?.[0]} --yes`);
     }
     await ctl("diff -f -", fileWith("11m"));
   });

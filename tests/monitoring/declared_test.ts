@@ -62,7 +62,7 @@ Deno.test("apply, get, diff, history, revert and explain work on targets, silenc
     ]
   ) {
     const change = await run(`history ${what} --limit 1 -o name`);
-    await run(`rollout undo change/${change.trim()} --yes`);
+    await run(`rollout undo change/${/^\d+$/m.exec(change)?.[0]} --yes`);
   }
   equal((await withFile(first, "apply -f")).match(/unchanged$/gm)?.length, 3);
 });
