@@ -13,18 +13,7 @@ export interface IntendedDifference {
 }
 
 /** Empty this list after each release. */
-export const INTENDED_DIFFERENCES: readonly IntendedDifference[] = [
-  {
-    command: /^soulctl apply .* --skip-tags restart$/,
-    path: /^exit code$/,
-    note: "A run now succeeds while [work that it did not select]",
-  },
-  {
-    command: /^ctl rollout status prod --no-wait/,
-    path: /\.steps\[\]\.faults\[\](\.(count|machine|refs\b.*))?$/,
-    note: "the fault of a paused patch names only the waiting machines",
-  },
-];
+export const INTENDED_DIFFERENCES: readonly IntendedDifference[] = [];
 
 /** The manual tells scripts not to match these, because their wording changes. */
 const SENTENCES = [

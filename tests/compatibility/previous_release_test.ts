@@ -14,8 +14,6 @@ import type { Result } from "./compare.ts";
 import { runCtlScript, runScript } from "./run_script.ts";
 
 const VERSION = Object.keys(RELEASES).at(-1) ?? "";
-/** An upgraded server keeps the `defaults` with which the previous release has set it up. */
-const DEFAULTS = VERSION.replace(/\.\d+$/, "");
 
 Deno.test("each intended difference from the previous release has an upgrade note", () => {
   const notes = Deno.readTextFileSync(`${ROOT}/docs/install/upgrade-batuta.md`)
@@ -39,7 +37,7 @@ await releaseTest(LATEST_RELEASE, async (source, t) => {
   await writeExecutable(current);
 
   const scripts = {
-    ctl: (program: string) => runCtlScript(program, DEFAULTS),
+    ctl: runCtlScript,
     soulctl: (program: string) => runScript("soulctl.sh", program, { DOCS: `${source}/docs` }),
   };
   for (const [name, run] of Object.entries(scripts)) {

@@ -64,14 +64,15 @@ export async function runScript(
 }
 
 /** Runs `ctl.sh` against a new server of the same program, which always has the same machines. */
-export async function runCtlScript(program: string, defaults: string): Promise<Result[]> {
+export async function runCtlScript(program: string): Promise<Result[]> {
   await using cleanup = new AsyncDisposableStack();
   const backups = cleanup.use(openFolder());
   const { server, state, startMachine } = await startSite(cleanup, 0, {
     program,
     versions: { [TALOS_VERSION]: ["1.34.1"], "1.12.12": ["1.34.1"] },
     settings: {
-      defaults,
+      // As `batuta init` of 0.6.0 has written it.
+      defaults: "0.6",
       discovery: { enabled: true },
       kubernetesReleases: { discover: false },
       etcdBackup: { folder: backups.at("."), defaultInterval: "0s" },

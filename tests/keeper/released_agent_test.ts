@@ -54,7 +54,7 @@ async function checkAgent(t: Deno.TestContext, version: string, source: string):
     assert.match(await soulctl(`exec --host ${sid} -- expr 4700 + 11`), /\b4711\b/);
   });
 
-  await t.step("it receives a small file, and a large one needs an upgrade", async () => {
+  await t.step("it receives a small file, and a large one from 0.6.0 on", async () => {
     const tasks = ["small", "large"].map((name) => ({
       module: "core.file.copied",
       params: { source: `files/${name}`, path: `${folder}/copy-${name}` },
@@ -63,12 +63,13 @@ async function checkAgent(t: Deno.TestContext, version: string, source: string):
     await stack.register("copy", { ...serviceFiles({ copy: { tasks } }), ...files });
     await soulctl("incarnation create copy --service copy --coven old");
     Deno.writeTextFileSync(`${folder}/copy-large`, "old");
-    assert.match(
-      await soulctl("incarnation run copy copy --wait", 1),
-      /too old for copies of more than 5 MiB: upgrade/,
-    );
+    const isTooOld = /^0\.[2-5]\./.test(version);
+    const output = await soulctl("incarnation run copy copy --wait", isTooOld ? 1 : 0);
+    if (isTooOld) assert.match(output, /too old for copies of more than 5 MiB: upgrade/);
     assert.equal(Deno.readTextFileSync(`${folder}/copy-small`), "small");
-    assert.equal(Deno.readTextFileSync(`${folder}/copy-large`), "old");
+    assert.ok(
+      Deno.readTextFileSync(`${folder}/copy-large`) === (isTooOld ? "old" : files["files/large"]),
+    );
   });
 
   if (version !== "0.2.0") return;

@@ -152,7 +152,7 @@ async function checkBlockedDrains(source: string, t: Deno.TestContext): Promise<
     [...world.clusters().values()].flatMap(({ nodes }) => nodes.list())
       .filter(({ unschedulable }) => unschedulable).length;
 
-  await ctl(`cluster upgrade upgrading --talos ${NEXT} --wait 0`);
+  await ctl(`cluster upgrade upgrading --talos ${NEXT} --no-wait`);
   // Otherwise a reboot is not queued, and a removal gives up its drain after five minutes.
   for (const name of ["rebooting", "shrinking"]) {
     await ctl(`cluster disruptions ${name} --max-unavailable 1 --drain strict`);

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: AGPL-3.0-or-later
-# Commands from the manual of 0.5.0. DOCS is the folder of that manual.
+# Commands from the manual of 0.6.0. DOCS is the folder of that manual.
 
 hello=$DOCS/examples/hello
 
@@ -69,6 +69,8 @@ record cat web2.live
 # A restart that is left for later, and one that is done manually.
 deploy -i release=2 --skip-tags restart
 record cat web1.live
+batuta soulctl journal list --state app.json -o json
+batuta soulctl journal close --state app.json --host nowhere
 deploy -i release=2 --close-entries web2
 record cat web1.live
 record cat web2.live
