@@ -18,7 +18,7 @@ import {
 import { createExec } from "./exec.ts";
 import { type NetworkProbeCalls, networkProbeCalls } from "./network_probe.ts";
 import { type CaRotationCalls, caRotationCalls } from "./ca_rotation.ts";
-import { type JobCalls, jobCalls } from "./jobs.ts";
+import { type JobCalls, jobCalls, type JobValidation } from "./jobs.ts";
 import { type NodeEvidence, type NodeQuery, readNodeEvidence } from "./node_evidence.ts";
 import { type ProbePodCalls, probePodCalls } from "./probe_pod.ts";
 import { type NodeMetadataCalls, nodeMetadataCalls } from "./node_metadata.ts";
@@ -67,6 +67,7 @@ export interface KubernetesApi
   extends
     CaRotationCalls,
     JobCalls,
+    JobValidation,
     NetworkProbeCalls,
     NodeMetadataCalls,
     ProbePodCalls,

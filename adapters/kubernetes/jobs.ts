@@ -34,6 +34,15 @@ export interface JobCalls {
   runJob(target: KubernetesTarget, run: JobRun, options?: CallOptions): Promise<JobResult>;
 }
 
+/** The dry run of a Job. */
+export interface JobValidation {
+  /** Throws `invalidArgument` if the Job has an unknown field or an invalid value. */
+  validateJob(target: KubernetesTarget, run: JobRun, options?: CallOptions): Promise<void>;
+}
+
+/** Otherwise the API server drops a misspelled `command`, and the image's own command runs. */
+const STRICT = "fieldValidation=Strict";
+
 const LABEL_RUN = "batuta.altlinux.org/run";
 
 /** Defaults: a Job runs once, has a deadline, and is deleted afterwards. */
@@ -43,8 +52,17 @@ const KEPT_SECONDS = 600;
 const MAX_OUTPUT = 4_096;
 
 /** Creates the Job client. */
-export function jobCalls(caller: Pick<KubernetesCaller, "call">): JobCalls {
+export function jobCalls(caller: Pick<KubernetesCaller, "call">): JobCalls & JobValidation {
   return {
+    validateJob: async (target, run, options) => {
+      const reply = await caller.call(target, {
+        method: "POST",
+        target: `${jobsPathOf(run)}?${STRICT}&dryRun=All`,
+        headers: { "content-type": "application/json" },
+        body: JSON.stringify(completed(run)),
+      }, options);
+      assertSuccess("try the Job", target, reply);
+    },
     runJob: async (target, run, options) => {
       const call = async (method: string, path: string, body?: unknown) => {
         const content = body === undefined
@@ -56,9 +74,9 @@ export function jobCalls(caller: Pick<KubernetesCaller, "call">): JobCalls {
         return parseTree(reply.text);
       };
       const namespace = `namespaces/${encodeURIComponent(run.namespace)}`;
-      const jobs = `/apis/batch/v1/${namespace}/jobs`;
+      const jobs = jobsPathOf(run);
       const job = await call("GET", `${jobs}/${run.name}`) ??
-        await call("POST", jobs, completed(run));
+        await call("POST", `${jobs}?${STRICT}`, completed(run));
       if (job === undefined) return { kind: "running" };
       const { labels, uid } = asTree(job.metadata);
       const end = asTrees(asTree(job.status).conditions).find(({ type, status }) =>
@@ -81,6 +99,10 @@ export function jobCalls(caller: Pick<KubernetesCaller, "call">): JobCalls {
       return result;
     },
   };
+}
+
+function jobsPathOf({ namespace }: JobRun): string {
+  return `/apis/batch/v1/namespaces/${encodeURIComponent(namespace)}/jobs`;
 }
 
 function completed({ namespace, name, mark, object }: JobRun): unknown {

@@ -3,7 +3,7 @@
 
 /** The calls to Kubernetes against a real API server, where one is installed. */
 
-import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { systemClock } from "../../lib/base/clock.ts";
 import { Secret } from "../../lib/base/redact.ts";
 import { readCheckJob } from "../../controllers/safety/evidence/check_job.ts";
@@ -102,6 +102,37 @@ async function failsAJob(caller: KubernetesCaller, target: KubernetesTarget): Pr
   strictEqual((await read()).status, 404);
 }
 
+async function refusesMisspelledJobs(
+  caller: KubernetesCaller,
+  target: KubernetesTarget,
+): Promise<void> {
+  const { runJob, validateJob } = jobCalls(caller);
+  const runOf = (container: object, spec = {}) => ({
+    namespace: "default",
+    name: "hook",
+    mark: "a",
+    object: {
+      spec: {
+        ...spec,
+        template: { spec: { containers: [{ name: "a", image: "b", ...container }] } },
+      },
+    },
+  });
+  for (const call of [validateJob, runJob]) {
+    await rejects(call(target, runOf({ comand: ["true"] })), {
+      code: "invalidArgument",
+      message: /unknown field "spec.template.spec.containers\[0\].comand"/,
+    });
+    await rejects(call(target, runOf({}, { activeDeadlineSeconds: "120" })), {
+      code: "invalidArgument",
+      message: /activeDeadlineSeconds/,
+    });
+  }
+  await validateJob(target, runOf({ command: ["true"] }));
+  const path = "/apis/batch/v1/namespaces/default/jobs/hook";
+  strictEqual((await caller.call(target, { method: "GET", target: path })).status, 404);
+}
+
 Deno.test({
   name: `KubernetesApi works with a real API server${NOTE}`,
   ignore: MISSING.length > 0,
@@ -142,6 +173,7 @@ Deno.test({
       strictEqual(await api.deleteNode(target, "one"), true);
       strictEqual(await api.deleteNode(target, "one"), false);
       await failsAJob(caller, target);
+      await t.step("a misspelled Job is refused", () => refusesMisspelledJobs(caller, target));
       await t.step("a Node is tainted while it waits for its drain", async () => {
         for (const name of ["a", "b"]) {
           await write(caller, target, "POST", "/api/v1/nodes", { metadata: { name } });

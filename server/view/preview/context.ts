@@ -60,9 +60,9 @@ export interface PreviewContext {
   readonly isUrgent?: boolean;
   /** The time limit for generating configurations. */
   readonly generatingMs?: number;
-  /** Reads a cluster's objects, tries a probe pod, and runs new health checks. */
+  /** Reads a cluster's objects, tries a probe pod or a Job, and runs new health checks. */
   readonly kubernetes?:
-    | Pick<KubernetesApi, "list" | "findProbeRefusal" | "getFromService">
+    | Pick<KubernetesApi, "list" | "findProbeRefusal" | "validateJob" | "getFromService">
     | undefined;
   /** Stores the TalosExtensions of a version, unless they are fresh. */
   readonly fetchExtensions?: (talos: string) => Promise<void> | undefined;

@@ -26,6 +26,7 @@ import { predictRequestEffects } from "./requests.ts";
 import { counted, type Effect, type Member, type PreviewContext } from "./context.ts";
 import { assessPredictions, type PredictedRisk } from "./risks.ts";
 import { predictUntested, predictVerification } from "./verification.ts";
+import { tryNewHookJobs } from "./hook_jobs.ts";
 import { predictProbeAdmission } from "./probe_admission.ts";
 import { predictRollout } from "./rollout.ts";
 import { predictUpgradeRisks } from "./upgrade_risks.ts";
@@ -97,11 +98,13 @@ export async function forecast(
   const ask = (members: Member[]) => dryRun(context, configs, talos, members);
   const answered = await withDryRuns(differences, ask);
   const admission = await predictProbeAdmission(context, answered, configs.patchText);
+  const hooks = await tryNewHookJobs(context);
   const all = [
     ...moves,
     ...await predictConfigEffects(context, answered, unseen),
     ...predictVerification(context, answered),
     ...admission.effects,
+    ...hooks.effects,
     ...await predictHeldChanges(context),
     ...predictUrgentEffects(context, differences),
     ...differences.flatMap((each) => warningsOf(context, each)),
@@ -121,6 +124,7 @@ export async function forecast(
   for (const predict of RISK_PREDICTORS) predictedRisks.push(...await predict(context));
   const { risks, problems: refusedRisks } = await assessPredictions(context, predictedRisks);
   predicted.push(...risks.flatMap(warnOfHold));
+  const refusedConfigs = listConfigProblems(differences, answered);
   const actions = predicted.filter(({ weight }, at) => at < maxListedOf(weight));
   const listed = (ids: readonly string[], weight?: Weight) => ({
     count: ids.length,
@@ -133,11 +137,8 @@ export async function forecast(
       actions.length === predicted.length,
     risks,
     installDisks: installs.disks,
-    problems: [
-      ...refusedRisks,
-      ...joining?.problems ?? [],
-      ...listConfigProblems(differences, answered),
-    ].map((problem) => ({ ...problem, code: Code.InvalidArgument })),
+    problems: [refusedRisks, hooks.problems, joining?.problems ?? [], refusedConfigs].flat()
+      .map((problem) => ({ ...problem, code: Code.InvalidArgument })),
     effects: answered.slice(0, MAX_EFFECTS).map(({ members, diff, reboot, details }) => ({
       ...listed(members.map(({ metadata }) => metadata.id)),
       diff,

@@ -83,7 +83,11 @@ export function createApi(network: Network, ports: Ports, mayFail: () => void): 
   const parts = { ...base, policy, book };
   const sources: ConfigSources = { ...ports, patchText: ({ spec }) => spec.data };
   // The simulated cluster has no admission policies.
-  const kubernetes = { ...ports.kubernetes, findProbeRefusal: () => Promise.resolve("") };
+  const kubernetes = {
+    ...ports.kubernetes,
+    findProbeRefusal: () => Promise.resolve(""),
+    validateJob: () => Promise.resolve(),
+  };
   const changeSets = createChangeSets({ ...parts, ...sources, kubernetes });
   const run = createRunner({ ...parts, changeSets, preCheck: () => Promise.resolve([]) });
   const operations = createOperationService({
