@@ -10,21 +10,31 @@ import {
   readTypedValue,
   settingsIn,
 } from "../../resources/cluster/setting_fields.ts";
-import type { Setting, SettingGroup } from "../../resources/cluster/setting_declaration.ts";
+import { type Setting, SETTING_GROUPS } from "../../resources/cluster/setting_declaration.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
+import { usageError } from "../usage.ts";
 
-/** Adds the options of these groups, each under its group's heading. */
-export function addSettingOptions<C extends CommandUnknownOpts>(
-  command: C,
-  groups: readonly SettingGroup[],
-): C {
-  for (const setting of settingsIn(...groups)) {
-    const {
-      flag,
-      group,
-      flagHelp = `${helpOf(setting).replace(/\.$/, "")} ("default" resets it)`,
-    } = setting;
-    if (flag !== undefined) command.addOption(new Option(flag, flagHelp).helpGroup(`${group}:`));
+/** The subjects that have a heading of their own in the help, which divides the large groups. */
+const HEADINGS: Readonly<Record<string, readonly Setting[]>> = {
+  "Checks and rollbacks": [
+    SETTINGS.healthChecks,
+    SETTINGS.skippedPresets,
+    SETTINGS.autoRevertMs,
+    SETTINGS.probeImage,
+  ],
+  "Drains and reboots": settingsIn("Disruptions").filter(({ isPerMachine }) => isPerMachine),
+  "Hooks": [SETTINGS.hooks, SETTINGS.skippedHooks],
+  "Availability": settingsIn("Disruptions"),
+  "Data protection": settingsIn("Safety"),
+};
+
+/** Adds the option of each setting, under the first heading that lists it or that of its group. */
+export function addSettingOptions<C extends CommandUnknownOpts>(command: C): C {
+  for (const setting of settingsIn(...SETTING_GROUPS)) {
+    const { flag, group, flagHelp = helpOf(setting).replace(/\.$/, "") } = setting;
+    const heading = Object.keys(HEADINGS).find((each) => HEADINGS[each]?.includes(setting));
+    if (flag === undefined) continue;
+    command.addOption(new Option(flag, flagHelp).helpGroup(`${heading ?? group}:`));
   }
   return command;
 }
@@ -43,6 +53,12 @@ export function withSettingOptions(
   for (const setting of Object.values<Setting>(SETTINGS).filter(isPlainSetting)) {
     const typed = optionValueOf(setting, options);
     if (typed === undefined) continue;
+    if (setting.isMultiline && typed.trim() === "") {
+      const option = new Option(setting.flag).long;
+      throw usageError(
+        `${option} is empty; check the name of its file, or pass "default" to remove the setting`,
+      );
+    }
     const value = readTypedValue(setting, typed);
     if (value === undefined) delete annotations[setting.key];
     else annotations[setting.key] = value;

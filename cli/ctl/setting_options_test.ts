@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual } from "node:assert/strict";
+import { deepStrictEqual, throws } from "node:assert/strict";
 import { Command } from "@commander-js/extra-typings";
-import { SETTING_GROUPS } from "../../resources/cluster/setting_declaration.ts";
 import { addSettingOptions, withSettingOptions } from "./setting_options.ts";
 
 function set(before: Record<string, string>, ...words: string[]): Record<string, string> {
-  const command = addSettingOptions(new Command(), SETTING_GROUPS).exitOverride();
+  const command = addSettingOptions(new Command()).exitOverride();
   return withSettingOptions(before, command.parse(words, { from: "user" }).opts());
 }
 
@@ -47,4 +46,13 @@ Deno.test('a switch takes "on" and "off"', () => {
     ["on", "OFF"].flatMap((word) => Object.values(set({}, "--default-backups", word))),
     ["true", "false"],
   );
+});
+
+Deno.test("an empty value does not remove a setting that people read from a file", () => {
+  for (const name of ["hooks", "health-checks", "overlay"]) {
+    const before = { [`batuta.altlinux.org/${name}`]: "old" };
+    for (const empty of ["", " \r\n"]) throws(() => set(before, `--${name}`, empty), /is empty/);
+    deepStrictEqual(set(before, `--${name}`, "default"), {});
+  }
+  deepStrictEqual(Object.values(set({}, "--exempt-workloads", "")), [""]);
 });

@@ -130,9 +130,13 @@ const checkHealthChecks: ClusterRule = ({ metadata }, refuse, { problemOf }) => 
   if (problem !== undefined) refuse(annotationField(key), problem);
 };
 
-const checkHooks: ClusterRule = ({ metadata }, refuse, { problemOf }) => {
+const checkHooks: ClusterRule = ({ metadata, stored }, refuse, { problemOf }) => {
   const { key } = SETTINGS.hooks;
   const text = metadata.annotations[key];
+  // A script that has failed to read its file writes an empty value.
+  if (text?.trim() === "" && stored?.metadata.annotations[key]?.trim()) {
+    refuse(annotationField(key), "is empty; to remove the hooks, remove the annotation");
+  }
   const problem = text === undefined ? undefined : problemOf.hooks(text);
   if (problem !== undefined) refuse(annotationField(key), problem);
 };

@@ -17,6 +17,11 @@ export function isPlainSetting(setting: Setting): setting is PlainSetting {
   return setting.flag !== undefined && setting.flagHelp === undefined;
 }
 
+/** Whether a typed text resets its setting. */
+export function isDefault(typed: string | undefined): boolean {
+  return typed?.trim().toLowerCase() === "default";
+}
+
 /** The annotation's value for a typed text; `undefined` removes the annotation. */
 export function readTypedValue(
   { syntax, choices, isOptional, read }: Setting,
@@ -24,7 +29,7 @@ export function readTypedValue(
 ): string | undefined {
   const text = typed.trim();
   const lower = text.toLowerCase();
-  if (lower === "default" || isOptional && /^(?:none|off)$/.test(lower)) return undefined;
+  if (isDefault(text) || isOptional && /^(?:none|off)$/.test(lower)) return undefined;
   if (choices?.includes("true") && /^(?:on|off)$/.test(lower)) return String(lower === "on");
   // Letter case is kept wherever it can have a meaning.
   if (!syntax?.[1](lower)) return text;

@@ -127,6 +127,8 @@ async function fill(state: StateCore): Promise<void> {
   await put(Cluster, LEGACY_NAME, VERSIONS);
   await put(MachineLabel, MACHINE, {}, { "old key": "a,b" });
   await put(InfraProvider, "proxmox", {});
+  await put(Cluster, "hooked", VERSIONS, {}, { [SETTINGS.hooks.key]: "[{name: noout}]" });
+  await put(Cluster, "unhooked", VERSIONS, {}, { [SETTINGS.hooks.key]: "" });
   await put(Cluster, "balanced", VERSIONS);
   await put(Cluster, "independent", VERSIONS, {}, { [SETTINGS.endpoint.key]: OWN_ENDPOINT });
   for (const id of ["balanced", "independent"]) {

@@ -13,6 +13,8 @@ const extensions = { type: ExtensionsConfiguration, id: "e", labels };
 const args = { type: KernelArgs, id: MACHINE };
 const check = { type: KubernetesHealthCheck, id: "c", labels };
 const upgrading = { type: Cluster, id: "upgrading", verb: "update" } as const;
+const hooked = { type: Cluster, id: "hooked", verb: "update", spec: VERSIONS } as const;
+const HOOKS = SETTINGS.hooks.key;
 
 testRules([
   // Neither is offered; the cluster comes from the first.
@@ -27,6 +29,9 @@ testRules([
     refused: ["spec.args[0]", "spec.args[1]"],
   }),
   of({ ...args, spec: { args: ["a".repeat(1_025)] }, refused: ["spec.args"] }),
+  of({ ...hooked, annotations: { [HOOKS]: " \n" }, refused: [`${HOOKS}"]`] }),
+  of({ ...hooked, annotations: { [HOOKS]: "[]" } }),
+  of({ ...hooked, id: "unhooked", annotations: { [HOOKS]: "" } }),
   of({ ...check, spec: { job } }),
   of({ ...check, spec: { job: `kind: Pod\n${job}` }, refused: ["spec.job"] }),
   of({

@@ -205,12 +205,49 @@ Deno.test("ctl works in scripts", async (test) => {
     strictEqual(isCordoned(), false);
   });
 
+  await test.step("a misspelled Job does not replace a hook, and default resets a setting", async () => {
+    const setHook = (container: string) =>
+      ctl(
+        `cluster set ${CLUSTER} --hooks [{"name":"noout","scope":"cluster","before":{"spec":{"template":{"spec":{"containers":[{"name":"a","image":"b",${container}}]}}}}}]`,
+      );
+    const annotations = async () =>
+      (await findResource(state, Cluster, CLUSTER))?.metadata.annotations;
+    const before = await annotations();
+    await setHook('"command":["true"]');
+    await rejects(setHook('"comand":["true"]'), /before Job of hook "noout" is invalid.*comand/);
+    match(JSON.stringify(await annotations()), /command/);
+    const shown = () =>
+      ctl(
+        `cluster show ${CLUSTER} -o jsonpath={.maintenance.trialSeconds},{.maintenance.controlPlaneWatchSeconds},{.maintenance.skippedProbes},{.repair}`,
+      );
+    const defaults = await shown();
+    const settings = {
+      channel: "patch",
+      "deletion-protection": "off",
+      trial: "9s",
+      "skip-probes": "dns",
+      "control-plane-watch": "1s",
+      "repair-after": "1h",
+    };
+    const flagsOf = (value?: string) =>
+      Object.entries(settings).map(([name, own]) => `--${name}=${value ?? own}`).join(" ");
+    await ctl(`cluster set ${CLUSTER} ${flagsOf()}`);
+    match(await shown(), /^9,1,\["dns"\]/);
+    await ctl(`cluster set ${CLUSTER} ${flagsOf("Default")} --hooks default`);
+    deepStrictEqual([await annotations(), await shown()], [before, defaults]);
+  });
+
   await test.step("cluster reboot says whether it drains, and can be undone", async () => {
     await ctl(`cluster set ${CLUSTER} --drain none --health-checks rook-ceph`);
     const started = await ctl(`cluster reboot ${CLUSTER} --no-wait`);
     match(started, /it reboots, once/);
     doesNotMatch(started, /drain/i);
     strictEqual((await findResource(state, DisruptionRequest, uuid))?.metadata.phase, "running");
+    await within(
+      DEADLINE_MS,
+      "the reboot is listed",
+      async () => /"kind": "reboot"/.test(await ctl(`rollout status ${CLUSTER} -o json`)),
+    );
     match(await ctl(`rollout undo ${CLUSTER}/reboot`), /The undo has started/);
   });
 });

@@ -13,6 +13,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { formatSources, isSameSources } from "../../../resources/cluster/image_sources.ts";
 import { LoadBalancerConfig } from "../../../resources/cluster/cluster_endpoint.ts";
 import { withEndpoint } from "../../../resources/cluster/own_endpoint.ts";
+import { isDefault } from "../../../resources/cluster/setting_fields.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ANNOTATION_IMAGE_SOURCES } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
@@ -75,7 +76,8 @@ export async function clusterChanges(
       (await describeContract(state, metadata.id)).data.contract;
     if (wanted !== present) annotations[SETTINGS.contract.key] = wanted;
   }
-  if (deletionProtection !== undefined) {
+  if (isDefault(deletionProtection)) delete annotations[SETTINGS.deletionProtection.key];
+  else if (deletionProtection !== undefined) {
     const isOn = readSwitch("--deletion-protection", deletionProtection);
     annotations[SETTINGS.deletionProtection.key] = String(isOn);
   }

@@ -6,7 +6,11 @@ import { ctl } from "../../../lib/base/shell.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { selectionOf } from "../../../lib/cosi/typed.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
-import { isPlainSetting, settingsIn } from "../../../resources/cluster/setting_fields.ts";
+import {
+  isDefault,
+  isPlainSetting,
+  settingsIn,
+} from "../../../resources/cluster/setting_fields.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";
 import { ANNOTATION_FROM_TEMPLATE, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
@@ -77,8 +81,23 @@ function nextSteps(id: string, cni: CniChoice | undefined, options: Options): st
   ].filter((line) => line !== false);
 }
 
+/** What "default" stands for in the options that do more than store their value. */
+const DEFAULTS = {
+  vip: "none",
+  controlPlaneEndpoint: "server",
+  channel: "none",
+  channelDelay: "7d",
+  trial: "",
+  controlPlaneWatch: "",
+  skipProbes: "none",
+  repairAfter: "off",
+  replaceAfter: "",
+} satisfies Partial<Options>;
+
 /** Writes all settings in one plan. */
-export async function runClusterSet(name: string, options: Options): Promise<void> {
+export async function runClusterSet(name: string, typed: Options): Promise<void> {
+  const resets = Object.entries(DEFAULTS).filter(([key]) => isDefault(Reflect.get(typed, key)));
+  const options: Options = { ...typed, ...Object.fromEntries(resets) };
   const { nodeLabel, nodeTaint, extension } = options;
   // An image setting next to --set would reboot the machines of all other sets too.
   const changesImages = settingsIn("Images").filter(isPlainSetting).some((setting) =>

@@ -3,7 +3,6 @@
 /** Declares `batuta ctl cluster show`, `cluster set` and `machine set`. @module */
 
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
-import { SETTING_GROUPS } from "../../../resources/cluster/setting_declaration.ts";
 import { collect } from "../../repeated_option.ts";
 import { CILIUM_EXAMPLE } from "../everyday.ts";
 import {
@@ -84,9 +83,10 @@ export function machineSetCommand(): CommandUnknownOpts {
 }
 
 function withMachineOptions() {
-  return settingCommand(
-    "set the VIP, CNI (Cilium), extensions, node labels, taints, disruption budget and more",
-  )
+  const summary =
+    "set the VIP, CNI (Cilium), extensions, node labels, taints, disruption budget and more";
+  const reset = 'the value "default" resets any setting but --cni, --contract and those of nodes';
+  return settingCommand(`${summary}; ${reset}`).summary(summary)
     .argument("<cluster>", "cluster name")
     .option("--set <name>", "limit these three options to a machine set, such as workers")
     .optionsGroup("Network:")
@@ -106,10 +106,10 @@ export function showCommand(): CommandUnknownOpts {
 
 /** The command `cluster set`. */
 export function setCommand(): CommandUnknownOpts {
-  return addSettingOptions(withMachineOptions(), SETTING_GROUPS)
+  return addSettingOptions(withMachineOptions())
     .optionsGroup("Images:")
     .option("--update-images", "use the server's image factory, registry and discovery service")
-    .optionsGroup("Safety:")
+    .optionsGroup("Checks and rollbacks:")
     .option(
       "--trial <duration>",
       "time after which Talos rolls back an unconfirmed network change; 0 disables try mode",
@@ -130,6 +130,8 @@ export function setCommand(): CommandUnknownOpts {
     )
     .option("--reboot-only", "reboot machines but never replace them")
     .option("--outside-windows", "also repair machines outside maintenance windows")
+    // The options that every command gets come last.
+    .optionsGroup("Options:")
     .addHelpText("after", CILIUM_EXAMPLE)
     .action(async (cluster, options) =>
       (await import("./cluster_set.ts")).runClusterSet(cluster, options)
