@@ -35,16 +35,12 @@ export function approvalOption() {
 /** Adds the options of a staged change. They have no default values, so a command can tell if one was given. */
 export function withWaveOptions<Args extends unknown[], Options extends OptionValues>(
   command: Command<Args, Options>,
-  defaults = { soak: "10m", concurrency: "1" },
 ) {
   return command
     .option("--canary <cluster>", "cluster to change first (default: one of the first wave)")
     .addOption(wavesOption())
-    .option("--soak <duration>", `time between two waves (default: ${defaults.soak})`)
-    .option(
-      "--concurrency <count>",
-      `clusters that are changed at once (default: ${defaults.concurrency})`,
-    )
+    .option("--soak <duration>", "time between two waves (default: 10m)")
+    .option("--concurrency <count>", "clusters that are changed at once (default: 1)")
     .addOption(approvalOption())
     .option("--name <name>", "name of the staged upgrade (default: a word and a number)");
 }
