@@ -26,6 +26,8 @@ const SENTENCES = [
 const VARIABLE_VALUES = [
   /\.(created|updated|joined|time|since|until|openUntil|(time|since|started)Ms)$/,
   /\.(change|number|metadata\.version)$/,
+  // These contain the ID of a rollout.
+  /\.(rollouts\[\]|operation\.target|remedies\[\]\.args\[\])$/,
   /(\.factory|\.diff|\.labels\.omni\.sidero\.dev\/address)$/,
 ];
 
@@ -41,6 +43,7 @@ function anyOf(...patterns: readonly RegExp[]): RegExp {
 
 function toleranceOf(command: string): Tolerance {
   const isNamedByTime = /^ctl (events|backup list)/.test(command);
+  const isNamedByFolder = /^soulctl journal/.test(command);
   const isConcurrent = /^(ctl events|soulctl)/.test(command);
   return {
     values: anyOf(
@@ -48,6 +51,7 @@ function toleranceOf(command: string): Tolerance {
       ...VARIABLE_VALUES,
       INTERNAL_LISTS,
       ...isNamedByTime ? [/^\.\[\]\.(id|name|size\w*)$/] : [],
+      ...isNamedByFolder ? [/^\.items\[\]\.id$/] : [],
     ),
     lists: anyOf(INTERNAL_LISTS, GROWING_LISTS, ...isConcurrent ? [/^\.\[\]$/] : []),
   };
