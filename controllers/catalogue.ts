@@ -112,7 +112,7 @@ import { etcdRosterController } from "./safety/etcd/etcd_roster.ts";
 import { ongoingTasksController } from "./clusters/ongoing_tasks.ts";
 import { machineSetStatusController } from "./clusters/machine_set_status.ts";
 import { talosConfigController } from "./clusters/talos_config.ts";
-import type { TeardownPort } from "./shared/teardown_port.ts";
+import type { ClusterTeardownPort } from "./shared/teardown_port.ts";
 import { clusterMachineConfigController } from "./config/generate/cluster_machine_config.ts";
 import { clusterMachineConfigPatchesController } from "./config/generate/cluster_machine_config_patches.ts";
 import { clusterMachineConfigStatusController } from "./lifecycle/apply/cluster_machine_config_status.ts";
@@ -208,7 +208,7 @@ export interface Adapters
   readonly changes: ChangePort;
   readonly history: HistoryPort;
   readonly notifications: NotificationPorts;
-  readonly teardown: TeardownPort;
+  readonly teardown: ClusterTeardownPort;
   readonly shutDown: ProcedurePorts["shutDown"];
   readonly requests: ProcedurePorts["requests"];
   readonly nodes: NodePort;

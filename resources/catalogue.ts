@@ -13,6 +13,7 @@
 import type { ResourceType } from "../lib/cosi/resource.ts";
 import { KUBERNETES_TYPES } from "./kubernetes/catalogue.ts";
 import { AccessPolicy } from "./auth/access_policy.ts";
+import { OrphanedAccess } from "./auth/orphaned_access.ts";
 import {
   Identity,
   IdentityLastActive,
@@ -356,6 +357,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   UpgradeRollout,
   TalosUpgradeStatus,
   AccessPolicy,
+  OrphanedAccess,
   SamlLabelRule,
   TokenExchangeRule,
   Identity,

@@ -81,7 +81,7 @@ const CLI_RULE: Rule = {
     "resources/",
     "proto/gen/",
     "access/signature/",
-    "access/permissions/members.ts",
+    "access/policy/",
     "access/sign_in/ca_fingerprint.ts",
     "access/sign_in/email.ts",
     "access/sign_in/host_link.ts",

@@ -119,10 +119,17 @@ const LAYERS: Readonly<Record<string, Layers>> = {
   "soulstack/soul/": [["host/"], ["archive/", "backends/", "roles/"], ["modules/"], [LOOSE], [
     "daemon/",
   ]],
-  "access/": [["signature/"], ["accounts/"], ["permissions/"], ["audit/"], ["sign_in/"], [
-    "issuer/",
-    "tokens/",
-  ]],
+  "access/": [
+    ["signature/", "policy/"],
+    ["accounts/"],
+    ["permissions/"],
+    ["audit/"],
+    ["sign_in/"],
+    [
+      "issuer/",
+      "tokens/",
+    ],
+  ],
   "ui/": [["core/"], ["app/", "headlamp/", "keeper/", "manual/"]],
   "ui/keeper/": [["api/"], ["parts/"], ["input/"], ["runs/"], [
     "hosts/",
@@ -172,7 +179,7 @@ const LAYERS: Readonly<Record<string, Layers>> = {
   "server/services/": [["support/"], ["management/"], ["export/"], [OTHER_FOLDERS]],
   "server/machine_services/": [[OTHER_FOLDERS]],
   "server/": [
-    ["config/"],
+    ["config/", "orphans/"],
     ["seed/", "ui/"],
     ["join/"],
     ["sessions/", "api/"],

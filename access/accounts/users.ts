@@ -6,7 +6,8 @@
  *
  * The Identity is written last and removed first, so a crash never leaves a usable partial account.
  * Keys, sessions and tokens belong to the User's ID, so a new account with the same name inherits
- * nothing.
+ * none. The access policy has names, so a deletion records the name, and a new account gets its rules
+ * only with consent.
  *
  * @module
  */
@@ -39,6 +40,8 @@ import {
 } from "../../resources/auth/names.ts";
 import { findRole, higherRole, type Role } from "../../resources/auth/roles.ts";
 import { ANNOTATION_BASE_ROLE } from "../../resources/labels.ts";
+import { describeRule, rulesNaming } from "../policy/named_rules.ts";
+import { changeOrphans, findPolicy, readOrphans, removeMemberships } from "./orphans.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -105,10 +108,25 @@ function putIdentity(state: StateCore, id: string, userId: string, own: Labels):
   return putResource(state, Identity, { id, spec: { userId }, labels });
 }
 
-/** Creates an account. Throws `alreadyExists` or `invalidArgument`. */
+/** The rules that a new account would inherit from a deleted one of the same name. */
+export function listInheritedRules(state: StateView, identity: string): string[] {
+  if (kindOf(identity) === "provider" || !readOrphans(state).accounts.includes(identity)) return [];
+  return rulesNaming(findPolicy(state)?.spec, "users", identity).map(describeRule);
+}
+
+/** An account to create. */
+export interface NewAccount {
+  readonly identity: string;
+  readonly role: Role;
+  readonly labels?: Labels;
+  /** Accepts the rules of a deleted account with this name. */
+  readonly inheritAccess?: boolean;
+}
+
+/** Creates an account. Throws `alreadyExists`, `invalidArgument` or `failedPrecondition`. */
 export function createAccount(
   state: StateCore,
-  wanted: { readonly identity: string; readonly role: Role; readonly labels?: Labels },
+  wanted: NewAccount,
 ): Promise<Account> {
   return withAccountLock(state, async () => {
     const identity = identityOf(wanted.identity);
@@ -123,9 +141,25 @@ export function createAccount(
     if (findAccount(state, identity) !== undefined) {
       throw new CodedError("alreadyExists", `${action}: it already exists`);
     }
+    const inherited = listInheritedRules(state, identity);
+    if (inherited.length > 0 && !wanted.inheritAccess) {
+      const command = `batuta ctl ${
+        kindOf(identity) === "user" ? "user" : "serviceaccount"
+      } create`;
+      throw new CodedError(
+        "failedPrecondition",
+        `${action}: it would inherit ${inherited.join("; and ")}, which may belong to a deleted ` +
+          `account; remove the name from the access policy, or pass --inherit-access to "${command}"`,
+      );
+    }
     const userId = crypto.randomUUID();
     await createResource(state, User, userId, { spec: { role: wanted.role } });
     await putIdentity(state, identity, userId, wanted.labels ?? {});
+    if (readOrphans(state).accounts.includes(identity)) {
+      await changeOrphans(state, ({ accounts }) => ({
+        accounts: accounts.filter((each) => each !== identity),
+      }));
+    }
     return getAccount(state, identity);
   });
 }
@@ -185,12 +219,22 @@ export function setLabels(state: StateCore, name: string, labels: Labels): Promi
   });
 }
 
-/** Removes an account with its keys. Throws `notFound`, and `failedPrecondition` for the last Admin. */
+/**
+ * Removes an account with its keys and memberships. Throws `notFound`, and `failedPrecondition` for
+ * the last Admin.
+ */
 export function destroyAccount(state: StateCore, name: string): Promise<void> {
   return withAccountLock(state, async () => {
     const account = getAccount(state, name);
     keepLastAdmin(state, account, "remove");
+    // Also if only memberships have the name: a file with the policy may bring them back.
+    if (rulesNaming(findPolicy(state)?.spec, "users", account.identity).length > 0) {
+      await changeOrphans(state, ({ accounts }) => ({
+        accounts: [...new Set([...accounts, account.identity])],
+      }));
+    }
     await removeResource(state, Identity, account.identity);
+    await removeMemberships(state, "users", account.identity);
     await removeResource(state, User, account.userId);
     await removeResource(state, IdentityLastActive, account.identity);
     const keys = listResources(state, PublicKey, { [LABEL_USER_ID]: account.userId });

@@ -18,7 +18,7 @@ import {
   compilePolicy,
   type Grant,
   withOwnRole,
-} from "./policy.ts";
+} from "../policy/policy.ts";
 import type { Principal } from "./principal.ts";
 
 /**

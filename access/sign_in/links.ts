@@ -168,7 +168,8 @@ export class Links {
       if (!isOfHost || !await spendHostLink(this.#directory)) throw ended();
     }
     if (findAccount(state, identity) === undefined) {
-      return await createAccount(state, { identity, role: "Admin" });
+      // An Admin has all that a rule can give, and this link is the last way into a server.
+      return await createAccount(state, { identity, role: "Admin", inheritAccess: true });
     }
     await setRole(state, identity, "Admin");
     return getAccount(state, identity);

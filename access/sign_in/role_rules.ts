@@ -14,7 +14,13 @@ import { Identity } from "../../resources/auth/accounts.ts";
 import { findRole, higherRole, type Role } from "../../resources/auth/roles.ts";
 import { SamlLabelRule } from "../../resources/auth/saml_label_rule.ts";
 import type { Caller } from "../../lib/rpc/grpc/caller.ts";
-import { type Account, createAccount, getAccount, setGrantedRole } from "../accounts/users.ts";
+import {
+  type Account,
+  createAccount,
+  getAccount,
+  listInheritedRules,
+  setGrantedRole,
+} from "../accounts/users.ts";
 import { auditSignIn, type SignInContext } from "./site.ts";
 
 type Labels = Account["labels"];
@@ -88,7 +94,10 @@ export async function createAtSignIn(
   user: NewUser,
 ): Promise<Account> {
   const { identity, labels } = user;
-  const refusal = refusalOf(allowed, user);
+  const refusal = refusalOf(allowed, user) ??
+    (listInheritedRules(site.state, identity).length > 0
+      ? ", and the access policy has rules that may belong to a deleted account of this name"
+      : undefined);
   if (refusal !== undefined) {
     const message = `"${identity}" has no account here${refusal}: ask an Admin to create it`;
     throw new CodedError("permissionDenied", message);

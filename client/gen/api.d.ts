@@ -225,6 +225,7 @@ export interface Resources {
   "notificationtargets": Schemas["NotificationTargets.batuta.altlinux.org"];
   "notificationtargetstatuses": Schemas["NotificationTargetStatuses.batuta.altlinux.org"];
   "ongoingtasks": Schemas["OngoingTasks.omni.sidero.dev"];
+  "orphanedaccesses": Schemas["OrphanedAccesses.batuta.altlinux.org"];
   "pcidevices.hardware.talos.dev": Schemas["PCIDevices.hardware.talos.dev"];
   "pendingmachines": Schemas["PendingMachines.omni.sidero.dev"];
   "pendingmachinestatuses": Schemas["PendingMachineStatuses.omni.sidero.dev"];
@@ -631,6 +632,7 @@ export interface Schemas {
   "NotificationTargets.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.NotificationTargetConfig"]; protoSpec?: string; yamlSpec?: string };
   "Notifications.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.NotificationSpec"]; protoSpec?: string; yamlSpec?: string };
   "OngoingTasks.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.OngoingTaskSpec"]; protoSpec?: string; yamlSpec?: string };
+  "OrphanedAccesses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.OrphanedAccessSpec"]; protoSpec?: string; yamlSpec?: string };
   "PCIDevices.hardware.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.hardware.PCIDeviceSpec"]; protoSpec?: string; yamlSpec?: string };
   "PendingMachineStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.PendingMachineStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "PendingMachines.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.SiderolinkSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -925,6 +927,9 @@ export interface Schemas {
   "batuta.Operation.Step": { label: string; isForControlPlanes: boolean; isForCluster: boolean; state: string; passed: number; total: number; faults: Schemas["batuta.view.v1.Obstacle"][] };
   "batuta.OperationReply": { effects: string[]; isQueued: boolean; leftByRelease: string[]; alsoWipes: string; fingerprint: string };
   "batuta.OperationRequest": { machine: string; dryRun: boolean; alsoWipes?: string };
+  "batuta.OrphanedAccessSpec": { accounts: string[]; clusters: Schemas["batuta.OrphanedAccessSpec.Cluster"][] };
+  "batuta.OrphanedAccessSpec.Cluster": { name: string; deletedMs: number; wasInPolicy: boolean; members: string[]; secrets: Schemas["batuta.OrphanedAccessSpec.Secret"][] };
+  "batuta.OrphanedAccessSpec.Secret": { name: string; version: number; createdMs: number };
   "batuta.OutOfService": { reason: string; powerOff: boolean; isReturning: boolean; author: string; since?: string };
   "batuta.OutOfServiceRequest": { machine: string; dryRun: boolean; now: boolean; reason: string; powerOff: boolean };
   "batuta.OutOfServiceStatus": { hadFailed: boolean };
@@ -1132,9 +1137,9 @@ export interface Schemas {
   "management.CreateSchematicRequest": { extensions: string[]; extraKernelArgs: string[]; metaValues: Record<string, string>; talosVersion: string; mediaId: string; siderolinkGrpcTunnelMode: "AUTO" | "DISABLED" | "ENABLED"; joinToken: string; overlay?: Schemas["management.CreateSchematicRequest.Overlay"]; bootloader: "BOOT_AUTO" | "BOOT_DUAL" | "BOOT_SD" | "BOOT_GRUB"; embeddedMachineConfig: string; imageFactoryUrl: string };
   "management.CreateSchematicRequest.Overlay": { image: string; name: string; options: string };
   "management.CreateSchematicResponse": { schematicId: string; pxeUrl: string; grpcTunnelEnabled: boolean; schematicYml: string };
-  "management.CreateServiceAccountRequest": { armoredPgpPublicKey: string; useUserRole: boolean; role: string; name: string };
+  "management.CreateServiceAccountRequest": { armoredPgpPublicKey: string; useUserRole: boolean; role: string; name: string; inheritAccess: boolean };
   "management.CreateServiceAccountResponse": { publicKeyId: string };
-  "management.CreateUserRequest": { email: string; role: string };
+  "management.CreateUserRequest": { email: string; role: string; inheritAccess: boolean };
   "management.CreateUserResponse": { userId: string };
   "management.DestroyServiceAccountRequest": { name: string };
   "management.DestroyUserRequest": { email: string };

@@ -49,7 +49,7 @@ import { Link } from "../../resources/link/link.ts";
 import { DETACH_INPUTS, type DetachStep, findDetachStep } from "./detachment.ts";
 import { listed } from "../shared/listed.ts";
 import { PART_INPUTS, type Parts } from "./parts.ts";
-import type { TeardownPort } from "../shared/teardown_port.ts";
+import type { ClusterTeardownPort } from "../shared/teardown_port.ts";
 import { TALOS_UPGRADE_STATE } from "../shared/rollout_inputs.ts";
 
 const INPUTS = {
@@ -85,7 +85,7 @@ export interface TearDownParts {
 }
 
 export function clusterStatusController(
-  { teardown }: { readonly teardown: TeardownPort },
+  { teardown }: { readonly teardown: ClusterTeardownPort },
 ): Controller {
   return defineController({
     name: "cluster.ClusterStatusController",
@@ -106,6 +106,7 @@ export function clusterStatusController(
     }),
     plan: planClusterStatus,
     act: (_cluster, { type, ids }, { signal }) => teardown.tearDown(type, ids, { signal }),
+    finalize: ({ metadata }) => teardown.releaseName(metadata),
   });
 }
 

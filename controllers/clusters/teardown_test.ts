@@ -32,7 +32,7 @@ import {
   machineSetDestroyStatusController,
 } from "./destroy_statuses.ts";
 import { machineSetStatusController } from "./machine_set_status.ts";
-import type { TeardownPort } from "../shared/teardown_port.ts";
+import type { ClusterTeardownPort } from "../shared/teardown_port.ts";
 
 const CLUSTER = "c";
 const SET = "c-control-planes";
@@ -52,7 +52,8 @@ const USER_TYPES: readonly ResourceType[] = [
 ];
 
 function startClusterHarness(nowMs = Date.now) {
-  const teardown: TeardownPort = {
+  const teardown: ClusterTeardownPort = {
+    releaseName: () => Promise.resolve(),
     tearDown: async (type, ids) => {
       for (const id of ids) {
         if (await harness.find(type, id) !== undefined) await harness.teardown(type, id);

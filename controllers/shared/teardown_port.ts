@@ -7,7 +7,7 @@
  */
 
 import type { CallOptions } from "../../lib/cosi/plan.ts";
-import type { ResourceType } from "../../lib/cosi/resource.ts";
+import type { Metadata, ResourceType } from "../../lib/cosi/resource.ts";
 
 /** Marks resources for removal. */
 export interface TeardownPort {
@@ -21,4 +21,10 @@ export interface TeardownPort {
     ids: readonly string[],
     options: CallOptions & { readonly owner?: string },
   ): Promise<void>;
+}
+
+/** Ends the deletion of a cluster. */
+export interface ClusterTeardownPort extends TeardownPort {
+  /** Removes what has only the cluster's name: its memberships and secrets. Idempotent. */
+  releaseName(cluster: Metadata): Promise<void>;
 }

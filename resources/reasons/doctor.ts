@@ -39,6 +39,10 @@ export const DoctorReason = defineReasons({
     "A CA expires within 90 days, or a certificate, a key or the default join token within 14 days.",
     "Renew it before it expires.",
   ),
+  AccessOrphaned: finding(
+    "An access rule, a token or a secret names an account or a cluster that does not exist.",
+    "Remove it, unless it is meant for an account or a cluster that you will create.",
+  ),
   EvenControlPlaneCount: finding(
     "With an even number of members, etcd survives no more failures than with one member fewer.",
     "Add a free machine to the control plane.",

@@ -89,6 +89,10 @@ export const RiskReason = defineReasons({
     "A file lacks a setting that the cluster has, such as a storage health check, so writing it removes the setting.",
     "Add the annotation to the file. To remove the setting, approve the risk.",
   ),
+  AccessInherited: risk(
+    "A new cluster would get the access rules, tokens or secrets that a deleted cluster has left under its name.",
+    "Choose another name, remove what the risk lists, or approve the risk.",
+  ),
   SettingIgnored: risk(
     "A label or annotation under batuta.altlinux.org/ is misspelled, or on a resource where it has no effect.",
     "Correct, move or remove the key.",
@@ -169,5 +173,6 @@ export const RiskReason = defineReasons({
 
 /** Whether a risk takes effect with the write itself, so that no controller can hold it back later. */
 export function isWriteRisk({ code }: { readonly code: string }): boolean {
-  return code === RiskReason.EndpointUnreachable.code || code === RiskReason.SettingRemoved.code;
+  const { AccessInherited, EndpointUnreachable, SettingRemoved } = RiskReason;
+  return [AccessInherited, EndpointUnreachable, SettingRemoved].some((each) => each.code === code);
 }

@@ -6,6 +6,7 @@ import { Cluster } from "../cluster/cluster.ts";
 import { LABEL_CLUSTER } from "../labels.ts";
 import { defineRules, onWrite } from "../rules.ts";
 import { clusterOfRisk, RiskAcknowledgement } from "./risk.ts";
+import { ORPHANED_ACCESS_ID, OrphanedAccess } from "../auth/orphaned_access.ts";
 
 const LABEL = `metadata.labels["${LABEL_CLUSTER}"]`;
 
@@ -22,7 +23,11 @@ export const riskAcknowledgementRules = defineRules({
   })],
   meaning: [onWrite(({ verb, metadata: { labels } }, refuse, { find }) => {
     const cluster = labels[LABEL_CLUSTER] ?? "";
-    if (verb !== "create" || find(Cluster, cluster)?.metadata.phase === "running") return;
+    const phase = find(Cluster, cluster)?.metadata.phase;
+    // A client without plans can create the cluster only after the approval.
+    const isDeleted = phase === undefined &&
+      find(OrphanedAccess, ORPHANED_ACCESS_ID)?.spec.clusters.some(({ name }) => name === cluster);
+    if (verb !== "create" || phase === "running" || isDeleted) return;
     refuse(LABEL, "must be the name of a cluster that is not being removed", cluster);
   })],
 });

@@ -25,7 +25,7 @@ import {
   pageRequirement,
 } from "../../access/permissions/methods.ts";
 import { OpenStreams } from "../../access/permissions/open_streams.ts";
-import type { ClusterGrant } from "../../access/permissions/policy.ts";
+import type { ClusterGrant } from "../../access/policy/policy.ts";
 import { ANONYMOUS, type Principal, reloadPrincipal } from "../../access/permissions/principal.ts";
 import { ResourceAuthorizer } from "../../access/permissions/resource_permissions.ts";
 import type { SessionSite } from "../../access/sign_in/sessions.ts";

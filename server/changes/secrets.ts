@@ -34,6 +34,8 @@ import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 import type { Authorizer } from "../api/authorizer.ts";
 import { nextSecretSpec, usersOfCredential } from "./credentials.ts";
 import type { ChangeHistory } from "./history/change_history.ts";
+import { findOrphanedCluster } from "../../access/accounts/orphans.ts";
+import { isOrphanedSecret } from "../../resources/auth/orphaned_access.ts";
 
 /** Where the changes of secrets are recorded. */
 export interface SecretRecords {
@@ -153,7 +155,10 @@ export function nextVersionOf(state: StateView, request: Request): RawResource |
   const cas = request.restoreVersion === 0
     ? usersOfCredential(state, id).map(({ spec }) => spec.ca)
     : stored?.spec.cas ?? [];
-  const spec = nextSecretSpec(stored, value, cas);
+  // Otherwise a new cluster could go back to the values of a deleted one.
+  const isOrphaned = stored &&
+    isOrphanedSecret(findOrphanedCluster(state, cluster), stored.metadata);
+  const spec = nextSecretSpec(isOrphaned ? undefined : stored, value, cas);
   if (spec === undefined) return undefined;
   requireNotMoving(state, request);
   const siblings = state.snapshot(ConfigSecret, selectionOf({ [LABEL_CLUSTER]: cluster }));

@@ -9,8 +9,10 @@ import type { StateCore } from "../../lib/cosi/state/core.ts";
 import type { Authorizer } from "../api/authorizer.ts";
 import { type Context, startReconcilers } from "./context.ts";
 import { deferring } from "../../lib/cosi/state/write_outage.ts";
+import { cleanUpOrphans } from "../orphans/cleanup.ts";
 
 const RECORD_EVERY_MS = 1_000;
+const CLEAN_UP_EVERY_MS = 5_000;
 const PRUNE_EVERY_MS = 600_000;
 
 /** Starts account maintenance. */
@@ -26,6 +28,7 @@ export function startAccess(context: Context, authorizer: Authorizer, state: Sta
       PRUNE_EVERY_MS,
       () => pruneAccounts(state, earliestMs(clock)),
     ),
+    periodic("access.Orphans", CLEAN_UP_EVERY_MS, () => cleanUpOrphans(state, clock.nowMs())),
     periodic("access.LastUse", recordEveryMs, async () => {
       for (const principal of authorizer.takeSeen()) {
         await recordUse(uses, principal, clock.nowMs());

@@ -49,7 +49,7 @@ import type { WatchedState } from "./store_health.ts";
 import { retryOnConflict } from "../../lib/base/retry.ts";
 import { shutDownMachine } from "../../talos/shutdown.ts";
 import { keepOff } from "../services/operations/provider_power.ts";
-import { createTeardownPort } from "./teardown_port.ts";
+import { createClusterTeardownPort } from "./teardown_port.ts";
 import { backupAdapters } from "./backups.ts";
 import { notificationPorts } from "./notifications.ts";
 import { deferring } from "../../lib/cosi/state/write_outage.ts";
@@ -167,7 +167,7 @@ export function startControllers(
     changes,
     history: book ?? { list: () => [] },
     notifications: notificationPorts(context, state, apiUrl),
-    teardown: createTeardownPort(state),
+    teardown: createClusterTeardownPort(state),
     requests: createRequestPort(state),
     shutDown: async (target, signal) => {
       await shutDownMachine(sessions, target, signal);

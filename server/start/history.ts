@@ -21,6 +21,7 @@ import { sharedFleet } from "./fleet.ts";
 import type { MachineChannel } from "./machine_channel.ts";
 import { scanOf } from "./notifications.ts";
 import { deferring } from "../../lib/cosi/state/write_outage.ts";
+import { withMembershipRemoval } from "../orphans/cleanup.ts";
 
 const SAVE_EVERY_MS = 2_000;
 
@@ -39,7 +40,10 @@ export function startHistory(
   readonly events: EventPages;
 } {
   const findArchive = archivesOf(context.config);
-  const policy = withBackupChecks(createPolicy(parts), { ...parts, findArchive });
+  const policy = withMembershipRemoval(
+    withBackupChecks(createPolicy(parts), { ...parts, findArchive }),
+    parts.state,
+  );
   const book = openChangeHistory(context, parts.state);
   const events = new EventPages(
     deferring(parts.state),

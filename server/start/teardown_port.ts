@@ -3,11 +3,13 @@
 /** Lets controllers delete user-created resources when the parent resource is deleted. @module */
 
 import { codeOf } from "../../lib/base/errors.ts";
-import type { TeardownPort } from "../../controllers/shared/teardown_port.ts";
+import type { ClusterTeardownPort, TeardownPort } from "../../controllers/shared/teardown_port.ts";
 import { refOf } from "../../lib/cosi/resource.ts";
 import type { State } from "../../lib/cosi/state/state.ts";
 import { Link } from "../../resources/link/link.ts";
 import { rememberIfDetached } from "../machine_services/netboot/detached.ts";
+import type { StateView } from "../../lib/cosi/typed.ts";
+import { recordDeletion } from "../orphans/cleanup.ts";
 
 /** Marks resources of users for removal, on behalf of controllers. */
 export function createTeardownPort(state: State): TeardownPort {
@@ -20,6 +22,14 @@ export function createTeardownPort(state: State): TeardownPort {
         ids.map((id) => unlessGone(state.teardown(refOf(type, id), { owner }))),
       );
     },
+  };
+}
+
+/** Also removes the memberships and secrets of a deleted cluster. */
+export function createClusterTeardownPort(state: State & StateView): ClusterTeardownPort {
+  return {
+    ...createTeardownPort(state),
+    releaseName: (cluster) => recordDeletion(state, cluster, Date.now()),
   };
 }
 

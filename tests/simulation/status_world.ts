@@ -95,7 +95,7 @@ export class StatusWorld {
   }
 
   start(): void {
-    const teardown = { tearDown: () => Promise.resolve() };
+    const teardown = { tearDown: () => Promise.resolve(), releaseName: () => Promise.resolve() };
     this.#runtime ??= startRuntime({
       state: this.#state,
       controllers: [

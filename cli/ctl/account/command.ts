@@ -9,6 +9,7 @@ import { commandGroup, listCommand, readingCommand, serverCommand, yesOption } f
 import { API_EXAMPLE, tokenCommand } from "../token/command.ts";
 
 const EMAIL_HELP = "email address of the user";
+const INHERIT_HELP = "accept the access rules of a deleted account with this name";
 const NAME_HELP = "service account name";
 
 function setRoleCommand(argument: "<email>" | "<name>", help: string): CommandUnknownOpts {
@@ -38,6 +39,7 @@ export function userCommand(): CommandUnknownOpts {
         "give the role on this cluster only, in the access policy; repeatable",
         collect,
       )
+      .option("--inherit-access", INHERIT_HELP)
       .action(async (email, options) => (await load()).runCreate(email, options)),
     serverCommand("link", "print a one-time link with which a user sets a password or passkey")
       .argument("<email>", EMAIL_HELP)
@@ -64,6 +66,7 @@ export function serviceAccountCommand(): CommandUnknownOpts {
         .addOption(roleOption())
         .addOption(ttlOption())
         .option("--no-key", "create no key, for an account that uses only bearer tokens")
+        .option("--inherit-access", INHERIT_HELP)
         .action(async (name, options) => (await load()).runCreate(name, options)),
       serverCommand(
         "renew",

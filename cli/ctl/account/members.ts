@@ -7,7 +7,7 @@ import {
   describeOtherAccess,
   MEMBER_ROLES,
   withMember,
-} from "../../../access/permissions/members.ts";
+} from "../../../access/policy/members.ts";
 import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
 import { ctl } from "../../../lib/base/shell.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
@@ -28,6 +28,7 @@ import { applyChange, planChanges, refusalOf } from "../plan/change_set.ts";
 import { creationOf, reviewAndApply } from "../plan/review.ts";
 import { readList } from "../usage.ts";
 import { readRole, type RoleOptions } from "./shared.ts";
+import { acceptsRules, type InheritOptions } from "./named_rules.ts";
 
 interface Membership {
   readonly name: string;
@@ -85,9 +86,13 @@ async function warnOfOtherAccess(
 }
 
 /** Creates a user with the role None, who is a member of the clusters. */
-export async function createMember(email: string, options: RoleOptions): Promise<void> {
+export async function createMember(
+  email: string,
+  options: RoleOptions & InheritOptions,
+): Promise<void> {
   const membership = readMembership(email, options, MEMBER_ROLES);
   const { clusters, role } = membership;
+  const inheritAccess = await acceptsRules(email, options);
   await withState(options, async (state, channel) => {
     const change = await policyChange(state, membership);
     const refusal = refusalOf(await planChanges(channel, [change]));
@@ -95,7 +100,11 @@ export async function createMember(email: string, options: RoleOptions): Promise
     const retry = ctl("user", "set-role", email, "--role", role, "--cluster", clusters.join());
     const failure = (error: unknown, text: string) =>
       new CodedError(codeOf(error) ?? "internal", `${text}; run "${retry}"`);
-    await createClient(ManagementService, channel).createUser({ email, role: "None" })
+    await createClient(ManagementService, channel).createUser({
+      email,
+      role: "None",
+      inheritAccess,
+    })
       .catch((error) => {
         throw codeOf(error) === "alreadyExists" ? failure(error, formatError(error)) : error;
       });

@@ -12,7 +12,7 @@ import { sh } from "../../../lib/base/shell.ts";
 import { identityOf, isEmail } from "../../../resources/auth/names.ts";
 import { writeOutput } from "../../output_write.ts";
 import { usageError } from "../../usage.ts";
-import { confirm, type ConfirmOptions } from "../confirm.ts";
+import type { ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, loginOf } from "../connect.ts";
 import { serverOf } from "../endpoint.ts";
 import { findKeyCa } from "../login/credentials.ts";
@@ -25,6 +25,7 @@ import {
   type RoleOptions,
   withManagement,
 } from "./shared.ts";
+import { acceptsRules, confirmDeletion, type InheritOptions } from "./named_rules.ts";
 
 interface KeyOptions extends ConnectOptions {
   readonly ttl: string;
@@ -71,18 +72,22 @@ async function listKeys(management: Management) {
 /** Creates a service account with its first key. */
 export async function runCreate(
   name: string,
-  options: KeyOptions & RoleOptions & { readonly key: boolean },
+  options: KeyOptions & RoleOptions & InheritOptions & { readonly key: boolean },
 ): Promise<void> {
-  const role = readRole(options.role);
+  const account = {
+    name,
+    role: readRole(options.role),
+    inheritAccess: await acceptsRules(name, options),
+  };
   if (!options.key) {
-    await withManagement(options, (management) => management.createServiceAccount({ name, role }));
+    await withManagement(options, (management) => management.createServiceAccount(account));
     return writeOutput(`service account "${name}" created\n`);
   }
   await issue(
     name,
     options,
     (management, armoredPgpPublicKey) =>
-      management.createServiceAccount({ name, role, armoredPgpPublicKey }),
+      management.createServiceAccount({ ...account, armoredPgpPublicKey }),
   );
 }
 
@@ -107,8 +112,9 @@ export async function runDelete(
   name: string,
   options: ConnectOptions & ConfirmOptions,
 ): Promise<void> {
-  await confirm(
-    { question: `Delete service account "${name}" and revoke its keys and tokens?` },
+  await confirmDeletion(
+    name,
+    `Delete service account "${name}" and revoke its keys and tokens?`,
     options,
   );
   await withManagement(options, (management) => management.destroyServiceAccount({ name }));

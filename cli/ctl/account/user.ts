@@ -8,18 +8,26 @@ import { SignInService } from "../../../proto/gen/batuta/sign_in_pb.ts";
 import { CURRENT_USER_ID, CurrentUser } from "../../../resources/auth/current_user.ts";
 import { createClient } from "../../../lib/rpc/client.ts";
 import { writeOutput } from "../../output_write.ts";
-import { confirm, type ConfirmOptions } from "../confirm.ts";
+import type { ConfirmOptions } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { printRows } from "../output/rows.ts";
 import { type ListOptions, readRole, type RoleOptions, withManagement } from "./shared.ts";
 import { print } from "../output/print.ts";
 import type { OutputOptions } from "../output/formats.ts";
+import { acceptsRules, confirmDeletion, type InheritOptions } from "./named_rules.ts";
 
 /** Creates a user, who has no credentials yet. */
-export async function runCreate(email: string, options: RoleOptions): Promise<void> {
+export async function runCreate(
+  email: string,
+  options: RoleOptions & InheritOptions,
+): Promise<void> {
   if (options.cluster === undefined) {
     const role = readRole(options.role);
-    await withManagement(options, (management) => management.createUser({ email, role }));
+    const inheritAccess = await acceptsRules(email, options);
+    await withManagement(
+      options,
+      (management) => management.createUser({ email, role, inheritAccess }),
+    );
     writeOutput(`user "${email}" created with the role ${role}\n`);
   } else {
     await (await import("./members.ts")).createMember(email, options);
@@ -64,8 +72,9 @@ export async function runDelete(
   email: string,
   options: ConnectOptions & ConfirmOptions,
 ): Promise<void> {
-  await confirm(
-    { question: `Delete user "${email}" and revoke the user's keys, sessions and tokens?` },
+  await confirmDeletion(
+    email,
+    `Delete user "${email}" and revoke the user's keys, sessions and tokens?`,
     options,
   );
   await withManagement(options, (management) => management.destroyUser({ email }));

@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/account.proto.
  */
 export const file_batuta_account: GenFile = /*@__PURE__*/
-  fileDesc("ChRiYXR1dGEvYWNjb3VudC5wcm90bxIGYmF0dXRhIi4KDVN0b3JlZEFjY291bnQSDAoEbmFtZRgBIAEoCRIPCgd1c2VyX2lkGAIgASgJIkIKC0JlYXJlclRva2VuEhAKCGNsdXN0ZXJzGAEgAygJEhMKC2Rlc2NyaXB0aW9uGAIgASgJEgwKBHJ1bGUYAyABKAliBnByb3RvMw");
+  fileDesc("ChRiYXR1dGEvYWNjb3VudC5wcm90bxIGYmF0dXRhIi4KDVN0b3JlZEFjY291bnQSDAoEbmFtZRgBIAEoCRIPCgd1c2VyX2lkGAIgASgJIkIKC0JlYXJlclRva2VuEhAKCGNsdXN0ZXJzGAEgAygJEhMKC2Rlc2NyaXB0aW9uGAIgASgJEgwKBHJ1bGUYAyABKAkiowIKEk9ycGhhbmVkQWNjZXNzU3BlYxIQCghhY2NvdW50cxgBIAMoCRI0CghjbHVzdGVycxgCIAMoCzIiLmJhdHV0YS5PcnBoYW5lZEFjY2Vzc1NwZWMuQ2x1c3RlchqHAQoHQ2x1c3RlchIMCgRuYW1lGAEgASgJEhIKCmRlbGV0ZWRfbXMYAiABKAESFQoNd2FzX2luX3BvbGljeRgDIAEoCBIPCgdtZW1iZXJzGAQgAygJEjIKB3NlY3JldHMYBSADKAsyIS5iYXR1dGEuT3JwaGFuZWRBY2Nlc3NTcGVjLlNlY3JldBo7CgZTZWNyZXQSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgNEhIKCmNyZWF0ZWRfbXMYAyABKAFiBnByb3RvMw");
 
 /**
  * The account with whose permissions a controller acts on a resource. The server sets it at every
@@ -77,4 +77,102 @@ export type BearerToken = Message<"batuta.BearerToken"> & {
  */
 export const BearerTokenSchema: GenMessage<BearerToken> = /*@__PURE__*/
   messageDesc(file_batuta_account, 1);
+
+/**
+ * What deleted accounts and clusters have left under their names.
+ *
+ * @generated from message batuta.OrphanedAccessSpec
+ */
+export type OrphanedAccessSpec = Message<"batuta.OrphanedAccessSpec"> & {
+  /**
+   * The identities that the access policy named when their accounts were deleted.
+   *
+   * @generated from field: repeated string accounts = 1;
+   */
+  accounts: string[];
+
+  /**
+   * @generated from field: repeated batuta.OrphanedAccessSpec.Cluster clusters = 2;
+   */
+  clusters: OrphanedAccessSpec_Cluster[];
+};
+
+/**
+ * Describes the message batuta.OrphanedAccessSpec.
+ * Use `create(OrphanedAccessSpecSchema)` to create a new message.
+ */
+export const OrphanedAccessSpecSchema: GenMessage<OrphanedAccessSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_account, 2);
+
+/**
+ * @generated from message batuta.OrphanedAccessSpec.Cluster
+ */
+export type OrphanedAccessSpec_Cluster = Message<"batuta.OrphanedAccessSpec.Cluster"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * 0 if the server did not record the deletion. Nothing of such a cluster is removed.
+   *
+   * @generated from field: double deleted_ms = 2;
+   */
+  deletedMs: number;
+
+  /**
+   * The access policy named the cluster when it was deleted.
+   *
+   * @generated from field: bool was_in_policy = 3;
+   */
+  wasInPolicy: boolean;
+
+  /**
+   * The accounts whose memberships are about to be removed.
+   *
+   * @generated from field: repeated string members = 4;
+   */
+  members: string[];
+
+  /**
+   * @generated from field: repeated batuta.OrphanedAccessSpec.Secret secrets = 5;
+   */
+  secrets: OrphanedAccessSpec_Secret[];
+};
+
+/**
+ * Describes the message batuta.OrphanedAccessSpec.Cluster.
+ * Use `create(OrphanedAccessSpec_ClusterSchema)` to create a new message.
+ */
+export const OrphanedAccessSpec_ClusterSchema: GenMessage<OrphanedAccessSpec_Cluster> = /*@__PURE__*/
+  messageDesc(file_batuta_account, 2, 0);
+
+/**
+ * A secret that is set again is no longer the deleted cluster's.
+ *
+ * @generated from message batuta.OrphanedAccessSpec.Secret
+ */
+export type OrphanedAccessSpec_Secret = Message<"batuta.OrphanedAccessSpec.Secret"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: uint32 version = 2;
+   */
+  version: number;
+
+  /**
+   * @generated from field: double created_ms = 3;
+   */
+  createdMs: number;
+};
+
+/**
+ * Describes the message batuta.OrphanedAccessSpec.Secret.
+ * Use `create(OrphanedAccessSpec_SecretSchema)` to create a new message.
+ */
+export const OrphanedAccessSpec_SecretSchema: GenMessage<OrphanedAccessSpec_Secret> = /*@__PURE__*/
+  messageDesc(file_batuta_account, 2, 1);
 

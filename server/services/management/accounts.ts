@@ -15,6 +15,7 @@ import {
   findAccount,
   getAccount,
   listAccounts,
+  type NewAccount,
   setRole,
 } from "../../../access/accounts/users.ts";
 import type { AuditAction } from "../../../access/audit/event.ts";
@@ -34,7 +35,7 @@ import {
   PublicKeyLastActive,
 } from "../../../resources/auth/accounts.ts";
 import { identityOf, kindOf, localPartOf, nameOf } from "../../../resources/auth/names.ts";
-import { parseRole, type Role } from "../../../resources/auth/roles.ts";
+import { parseRole } from "../../../resources/auth/roles.ts";
 import { InfraProvider } from "../../../resources/provider/infra_provider.ts";
 import type { Caller } from "../../../lib/rpc/grpc/caller.ts";
 import type { Authorizer } from "../../api/authorizer.ts";
@@ -99,10 +100,11 @@ async function destroy(
 function userHandlers(options: AccountOptions): ManagementHandlers {
   const { state, authorizer } = options;
   return {
-    async createUser({ email, role }, call) {
+    async createUser({ email, role, inheritAccess }, call) {
       const account = await createAccount(state, {
         identity: personOf(email),
         role: parseRole(role),
+        inheritAccess,
       });
       record(authorizer, call, "create", account);
       return { userId: account.userId };
@@ -140,7 +142,8 @@ function programHandlers(options: AccountOptions): ManagementHandlers {
       `Cannot accept the key ${key.id}: it already belongs to an account; generate a new PGP key`,
     );
   };
-  const create = async (call: Caller, name: string, role: Role): Promise<void> => {
+  const create = async (call: Caller, wanted: NewAccount): Promise<void> => {
+    const { identity: name } = wanted;
     const provider = localPartOf(identityOf(name));
     if (isProvider(name) && peekResource(state, InfraProvider, provider) === undefined) {
       throw new CodedError(
@@ -149,7 +152,7 @@ function programHandlers(options: AccountOptions): ManagementHandlers {
           "or name it in infraProviders of the server's configuration (this infrastructure provider is not registered)",
       );
     }
-    record(authorizer, call, "create", await createAccount(state, { identity: name, role }));
+    record(authorizer, call, "create", await createAccount(state, wanted));
   };
   const addKey = async (call: Caller, name: string, key: CheckedKey) => {
     await storeKey(state, key, { identity: name });
@@ -162,7 +165,8 @@ function programHandlers(options: AccountOptions): ManagementHandlers {
     return { publicKeyId: key.id };
   };
   return {
-    async createServiceAccount({ name, role, useUserRole, armoredPgpPublicKey }, call) {
+    async createServiceAccount(request, call) {
+      const { name, role, useUserRole, armoredPgpPublicKey, inheritAccess } = request;
       const usual = isProvider(programOf(name))
         ? "InfraProvider"
         : authorizer.principalOf(call).role;
@@ -172,14 +176,14 @@ function programHandlers(options: AccountOptions): ManagementHandlers {
       // An account that uses only bearer tokens needs no key.
       const needsKey = armoredPgpPublicKey !== "" || isProvider(name);
       const key = needsKey ? await readKey(armoredPgpPublicKey) : undefined;
-      await create(call, name, wanted);
+      await create(call, { identity: name, role: wanted, inheritAccess });
       return key === undefined ? {} : await addKey(call, name, key);
     },
     async renewServiceAccount({ name, armoredPgpPublicKey }, call) {
       const key = await readKey(armoredPgpPublicKey);
       // The configuration declares providers; each gets its account with its first key.
       if (isProvider(programOf(name)) && findAccount(state, name) === undefined) {
-        await create(call, name, "InfraProvider");
+        await create(call, { identity: name, role: "InfraProvider" });
       }
       return await addKey(call, name, key);
     },

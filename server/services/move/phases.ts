@@ -147,7 +147,7 @@ export async function advanceMove(
   }
   if (step === Step.ACTIVATE) await activate(state, name);
   if (peekResource(state, Cluster, name) === undefined) {
-    // Secrets outlive a deleted cluster, but these belong to the other server now.
+    // Secrets may be kept for a restore, but these belong to the other server now.
     for (const { metadata } of listResources(state, ConfigSecret, { [LABEL_CLUSTER]: name })) {
       await removeResource(state, ConfigSecret, metadata.id);
     }

@@ -27,6 +27,10 @@ import { createContentChecks } from "../../api/content_checks.ts";
 import { createOverlay } from "../../api/overlay.ts";
 import { resourcesOf } from "./contents.ts";
 import type { Arrival } from "./translate.ts";
+import { assessRisks } from "../../../controllers/safety/risk_decision.ts";
+import { RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
+import { describeRisk, RiskAcknowledgement } from "../../../resources/risk/risk.ts";
+import { findInheritance } from "../../orphans/inheritance.ts";
 
 /** The parts of the server that decide whether a cluster fits. */
 export interface TargetFacts {
@@ -107,6 +111,15 @@ function* findInvalid(
   }
 }
 
+function findInherited(state: StateView, cluster: string): string[] {
+  const risk = findInheritance(state, cluster, { nowMs: Date.now(), isAdmin: true });
+  const acknowledged = state.snapshot(RiskAcknowledgement).map(({ metadata }) => metadata.id);
+  const acceptance = { cluster, acknowledged };
+  return assessRisks(risk ? [{ risk, machines: [] }] : [], acceptance)
+    .filter(({ verdict }) => verdict !== RiskVerdict.ACKNOWLEDGED)
+    .map((each) => `on the target, ${describeRisk(each)}`);
+}
+
 /** Checks a cluster of which nothing is stored yet. */
 export function findTargetBlockers(
   facts: TargetFacts,
@@ -130,6 +143,7 @@ export function findTargetBlockers(
       ...findPortClash(facts, cluster),
       ...arrivals.flatMap((arrival) => findClash(state, arrival) ?? []),
       ...findInvalid(facts, name, arrivals),
+      ...findInherited(state, name),
     ]),
   ];
 }

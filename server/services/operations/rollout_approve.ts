@@ -33,6 +33,8 @@ import {
   type Target,
   type VerbContext,
 } from "./rollout_target.ts";
+import { findOrphanedCluster } from "../../../access/accounts/orphans.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
 
 /** Consent to one of these must name its loss, so approving a whole cluster leaves them out. */
 const DATA_LOSSES: readonly string[] = ["disk", "data"];
@@ -49,6 +51,20 @@ export function acknowledgementOf(id: string, comment = ""): Change {
   const content = { labels: { [LABEL_CLUSTER]: cluster }, spec: { comment } };
   const resource = draftOf(RiskAcknowledgement, newMetadata(RiskAcknowledgement, id), content);
   return changeMessageOf({ verb: "update", resource });
+}
+
+/** Acknowledges a risk of a cluster that does not exist yet, and has the name of a deleted one. */
+export function expandApproveCreation(context: VerbContext): Expansion | undefined {
+  const { state, request: { target, reason } } = context;
+  const id = target.replace(/-\w+$/, (hash) => hash.toLowerCase());
+  const cluster = clusterOfRisk(id) ?? "";
+  const isTaken = [cluster, target].some((name) => peekResource(state, Cluster, name));
+  if (isTaken || findOrphanedCluster(state, cluster) === undefined) return undefined;
+  context.requireOperator(cluster);
+  return {
+    changes: [acknowledgementOf(id, reason)],
+    notes: [noteOn(cluster, `Accepts risk ${id} for the creation of cluster ${cluster}.`)],
+  };
 }
 
 /** Acknowledges one risk, or those that hold a cluster's changes. */

@@ -6,7 +6,7 @@ import { CodedError } from "../../../lib/base/errors.ts";
 import { findPauseProblem } from "../../../resources/maintenance/maintenance_rules.ts";
 import { ROLLOUT_VERBS, type RolloutVerb } from "../../../resources/rollout/verbs.ts";
 import { type Expansion, mergeExpansions } from "./expansion.ts";
-import { expandApprove } from "./rollout_approve.ts";
+import { expandApprove, expandApproveCreation } from "./rollout_approve.ts";
 import { expandGlobalPause, expandPause } from "./rollout_pause.ts";
 import { expandResume } from "./rollout_resume.ts";
 import { expandSkip } from "./rollout_skip.ts";
@@ -58,5 +58,7 @@ export function expandRolloutVerb(given: VerbContext): Expansion {
   const problem = findProblem(context);
   if (problem !== undefined) throw refuse(context, problem, "invalidArgument");
   if (request.all) return expandGlobalPause(context, verb === "pause");
-  return mergeExpansions(findTargets(context).map((each) => VERBS[verb](context, each)));
+  const creation = verb === "approve" ? expandApproveCreation(context) : undefined;
+  return creation ??
+    mergeExpansions(findTargets(context).map((each) => VERBS[verb](context, each)));
 }

@@ -35,12 +35,15 @@ import { checkLeases } from "./dhcp_check.ts";
 import { checkDnsPlacement } from "./dns_check.ts";
 import { checkHealthChecks } from "./health_check_findings.ts";
 import { checkOtherSoftware } from "./survey_check.ts";
+import { checkOrphans } from "./orphan_check.ts";
+import { OrphanedAccess } from "../../../resources/auth/orphaned_access.ts";
 
 /** The checks of the server, each with the type that the caller must be able to read. */
 const SERVER_CHECKS = [
   ["the server's backups", ServerBackupStatus, checkServerBackups],
   ["notification targets", NotificationTarget, checkNotifications],
   ["recovery keys", EtcdBackupS3Config, checkRecoveryKeys],
+  ["orphaned access rules", OrphanedAccess, checkOrphans],
 ] as const;
 
 /** A check that the caller's role does not allow is named, and never counts as passed. */

@@ -52,6 +52,7 @@ import { predictIneffectiveChecks, predictRemovedChecks, runNewChecks } from "./
 import { predictHeldChanges } from "./held_changes.ts";
 import { predictUntestedTalos } from "./untested_talos.ts";
 import { predictUrgentEffects } from "./urgent.ts";
+import { predictInheritance, predictLeftovers } from "./orphans.ts";
 
 type Answered = Difference & DryRunResult;
 
@@ -61,6 +62,7 @@ const RISK_PREDICTORS: readonly ((context: PreviewContext) => Promise<PredictedR
   predictEndpointRisks,
   predictEndpointRemovals,
   predictSettingRisks,
+  predictInheritance,
 ];
 
 const MAX_LISTED = 100;
@@ -110,6 +112,7 @@ export async function forecast(
     ...differences.flatMap((each) => warningsOf(context, each)),
     ...await predictDependencies(context, configs, differences),
     ...predictUntestedTalos(context),
+    ...predictLeftovers(context),
     ...await predictUpgradeChecks(context),
     ...await predictUnknownExtensions(context),
     ...await predictUnconfiguredExtensions(context, configs),

@@ -46,7 +46,7 @@ import { ClusterMachineConfig } from "../../../resources/config/machine_config.t
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../../resources/labels.ts";
 import { Link } from "../../../resources/link/link.ts";
-import { createTeardownPort } from "../../../server/start/teardown_port.ts";
+import { createClusterTeardownPort } from "../../../server/start/teardown_port.ts";
 import { EMPTY_NODES, endpointOf, kubernetesEvidence } from "../evidence_ports.ts";
 import type { Site, SitePort } from "./site.ts";
 import { NO_BACKUPS } from "../../../controllers/clusters/backup/testing.ts";
@@ -142,7 +142,7 @@ function controllersOf(
     clock: site.clock,
     kubernetes: observed({ ...EMPTY_NODES, ...kubernetesEvidence(() => site.machines) }, onCall),
     nodes: createNodePort(state),
-    teardown: createTeardownPort(state),
+    teardown: createClusterTeardownPort(state),
   };
   return [
     machineSetNodeController(ports),

@@ -72,7 +72,7 @@ export function controllersOf(
     nodes: api.nodePort,
     requests: api.requestPort,
     shutDown: shared.talos.shutDown,
-    teardown: createTeardownPort(state),
+    teardown: { ...createTeardownPort(state), releaseName: () => Promise.resolve() },
     lastLogLines: () => Promise.resolve([]),
     history: { list: () => [] },
     patchText: ({ spec }: Resource<typeof ConfigPatch>) => spec.data,

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { combineGrants, compilePolicy, withOwnRole } from "../../../access/permissions/policy.ts";
+import { combineGrants, compilePolicy, withOwnRole } from "../../../access/policy/policy.ts";
 import type { Resource, SpecOf } from "../../../lib/cosi/resource.ts";
 import { ACCESS_POLICY_ID, AccessPolicy } from "../../../resources/auth/access_policy.ts";
 import { IdentityStatus } from "../../../resources/auth/accounts.ts";

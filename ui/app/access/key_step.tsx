@@ -45,8 +45,14 @@ export function keyPlan(name: string, ttl: string, role?: string): Plan {
         await fetchBuiltInCa(),
       );
       const management = api.client(ManagementService);
-      if (role) await management.createServiceAccount({ name, role, armoredPgpPublicKey });
-      else await management.renewServiceAccount({ name, armoredPgpPublicKey });
+      if (role) {
+        await management.createServiceAccount({
+          name,
+          role,
+          armoredPgpPublicKey,
+          inheritAccess: true,
+        });
+      } else await management.renewServiceAccount({ name, armoredPgpPublicKey });
       return (
         <>
           <Notice tone="changing" title="Copy the key now: it is shown only once">

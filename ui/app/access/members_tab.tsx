@@ -10,7 +10,7 @@ import {
   listMembers,
   MEMBER_ROLES,
   withMember,
-} from "../../../access/permissions/members.ts";
+} from "../../../access/policy/members.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
 import { ACCESS_POLICY_ID, AccessPolicy } from "../../../resources/auth/access_policy.ts";
@@ -32,6 +32,7 @@ import { type Plan, usePropose } from "../../core/preview/proposal.ts";
 import { call, creation, update } from "../../core/preview/steps.ts";
 import { matching } from "../../core/text/matching.ts";
 import { ctl } from "../../core/text/safe.ts";
+import { describeCreation } from "../../../access/policy/named_rules.ts";
 
 type Account = Resource<typeof IdentityStatus>;
 type Policy = Resource<typeof AccessPolicy>;
@@ -87,7 +88,11 @@ async function planMember(api: Api, cluster: string, identity: string, role: Rol
   const createUser = call(
     `Create the account of ${name}, with no role on other clusters`,
     async (api) =>
-      void await api.client(ManagementService).createUser({ email: identity, role: "None" }),
+      void await api.client(ManagementService).createUser({
+        email: identity,
+        role: "None",
+        inheritAccess: true,
+      }),
   );
   const group = kindOf(identity) === "user" ? "user" : "serviceaccount";
   return {
@@ -101,6 +106,7 @@ async function planMember(api: Api, cluster: string, identity: string, role: Rol
       ROLE_HINTS[role] ?? "The change takes effect immediately, also for open streams.",
       ...describeOtherAccess(access, account?.spec.role ?? "None", role)
         .map((text) => `${name} still ${text}.`),
+      ...isNew ? describeCreation(stored?.spec, name) : [],
       ...isNew ? ["Without SSO, send the new user a one-time link from the Access page."] : [],
     ],
     command: ctl(group, isNew ? "create" : "set-role", name, "--role", role, "--cluster", cluster),

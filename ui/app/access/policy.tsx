@@ -9,7 +9,7 @@
 
 import { fromBinary } from "@bufbuild/protobuf";
 import { useState } from "react";
-import { checkPolicy } from "../../../access/permissions/policy.ts";
+import { checkPolicy } from "../../../access/policy/policy.ts";
 import type { SpecOf } from "../../../lib/cosi/resource.ts";
 import { ACCESS_POLICY_ID, AccessPolicy } from "../../../resources/auth/access_policy.ts";
 import { yamlDocument } from "../../../resources/text/print.ts";

@@ -25,6 +25,7 @@ import { call, removal } from "../../core/preview/steps.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { keyPlan, LIFETIMES } from "./key_step.tsx";
 import { RoleDialog, RoleField } from "./roles.tsx";
+import { creationNotes, deletionNotes } from "./named_rules.ts";
 
 type Account = Resource<typeof ServiceAccountStatus>;
 
@@ -87,14 +88,17 @@ export function ServiceAccounts({ of }: { of: Remote<readonly Account[]> }) {
         notes: ["Requests signed with this key are refused from now on."],
       };
     };
-    const remove = (): Plan => ({
+    const remove = async (api: Api): Promise<Plan> => ({
       steps: [
         call(
           `Remove the service account ${name}`,
           async (api) => void await api.client(ManagementService).destroyServiceAccount({ name }),
         ),
       ],
-      notes: ["The account's keys and tokens stop working, and its open streams are closed."],
+      notes: [
+        "The account's keys and tokens stop working, and its open streams are closed.",
+        ...await deletionNotes(api, name),
+      ],
       command: ctl("serviceaccount", "delete", name),
     });
     return [
@@ -183,7 +187,11 @@ export function KeyDialog({ account, onClose }: { account?: string; onClose(): v
         onSubmit={() =>
           propose({
             title,
-            plan: () => keyPlan(name, ttl, account ? undefined : role),
+            async plan(api) {
+              if (account) return keyPlan(name, ttl);
+              const plan = keyPlan(name, ttl, role);
+              return { ...plan, notes: [...plan.notes ?? [], ...await creationNotes(api, name)] };
+            },
             onDone: onClose,
           })}
       >

@@ -24,6 +24,7 @@ import { matching } from "../../core/text/matching.ts";
 import { ctl } from "../../core/text/safe.ts";
 import { ROLE_DESCRIPTIONS, RoleDialog, RoleField } from "./roles.tsx";
 import { signInProblems, useRecentSignIn } from "./sign_in_again.tsx";
+import { creationNotes, deletionNotes } from "./named_rules.ts";
 
 type UserAccount = Resource<typeof IdentityStatus>;
 
@@ -56,7 +57,7 @@ async function revokeKeysPlan(api: Api, identity: string): Promise<Plan> {
   };
 }
 
-function removalPlan(email: string): Plan {
+async function removalPlan(api: Api, email: string): Promise<Plan> {
   return {
     steps: [
       call(
@@ -66,6 +67,7 @@ function removalPlan(email: string): Plan {
     ],
     notes: [
       "The user's password, passkeys, keys, sessions and tokens stop working, and open streams are closed.",
+      ...await deletionNotes(api, email),
     ],
     command: ctl("user", "delete", email),
   };
@@ -111,7 +113,8 @@ export function UsersTab({ of }: { of: Remote<readonly UserAccount[]> }) {
         kind: "danger",
         needs: "Admin",
         disabled,
-        run: () => propose({ title: `Remove ${id}`, verb: "Remove", plan: () => removalPlan(id) }),
+        run: () =>
+          propose({ title: `Remove ${id}`, verb: "Remove", plan: (api) => removalPlan(api, id) }),
       },
     ];
   };
@@ -193,7 +196,8 @@ export function InviteDialog({ onClose }: { onClose(): void }) {
     steps: [
       call(
         `Create the account of ${email} with the role ${role}`,
-        async (api) => void await api.client(ManagementService).createUser({ email, role }),
+        async (api) =>
+          void await api.client(ManagementService).createUser({ email, role, inheritAccess: true }),
       ),
       ...wantsLink ? [linkStep(email)] : [],
     ],
@@ -204,7 +208,11 @@ export function InviteDialog({ onClose }: { onClose(): void }) {
       : wantsLink
       ? await signInProblems()
       : [],
-    notes: [ROLE_DESCRIPTIONS[role] ?? "", ...wantsLink ? [LINK_NOTE] : []],
+    notes: [
+      ROLE_DESCRIPTIONS[role] ?? "",
+      ...await creationNotes(api, email),
+      ...wantsLink ? [LINK_NOTE] : [],
+    ],
     command: ctl("user", "create", email, "--role", role) +
       (wantsLink ? `\n${ctl("user", "link", email)}` : ""),
   });

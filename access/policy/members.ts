@@ -36,12 +36,21 @@ export interface ClusterAccess {
   readonly rules: readonly { readonly number: number; readonly role: Role }[];
 }
 
+/** The identity and the cluster of a rule that is a membership. */
+export function membershipOf(
+  { users, clusters, kubernetes }: Rule,
+): { readonly identity: string; readonly cluster: string } | undefined {
+  const [[user = GROUP_PREFIX], [cluster = GROUP_PREFIX]] = [users, clusters];
+  const isMembership = users.length === 1 && clusters.length === 1 &&
+    ![user, cluster].some((name) => name.startsWith(GROUP_PREFIX)) &&
+    !kubernetes?.impersonate?.groups.length;
+  return isMembership ? { identity: identityOf(user), cluster } : undefined;
+}
+
 /** The identity whose membership of this cluster the rule is. */
-function memberOf({ users, clusters, kubernetes }: Rule, cluster: string): string | undefined {
-  const [user = GROUP_PREFIX] = users;
-  const isMembership = users.length === 1 && !user.startsWith(GROUP_PREFIX) &&
-    clusters.length === 1 && clusters[0] === cluster && !kubernetes?.impersonate?.groups.length;
-  return isMembership ? identityOf(user) : undefined;
+function memberOf(rule: Rule, cluster: string): string | undefined {
+  const membership = membershipOf(rule);
+  return membership?.cluster === cluster ? membership.identity : undefined;
 }
 
 /** The identities with a membership, whether or not they have an account. */
