@@ -5,6 +5,7 @@
 import { deepStrictEqual, ok } from "node:assert/strict";
 import { type Hook, readHooks } from "../../controllers/safety/guards/hook_syntax.ts";
 import { HAS_ALERTMANAGER, startAlertmanager } from "../monitoring/notification_receivers.ts";
+import { readExample, readExampleFile } from "../support/manual_pages.ts";
 
 interface Silence {
   readonly createdBy: string;
@@ -12,20 +13,17 @@ interface Silence {
   readonly matchers: readonly { readonly value: string }[];
 }
 
-async function readExamples(): Promise<Hook[]> {
-  const page = await Deno.readTextFile(
-    new URL("../../docs/clusters/health-checks.md", import.meta.url),
-  );
-  const section = page.slice(page.indexOf("\n## Hooks\n"));
+function readExamples(): Hook[] {
   const hooks = readHooks(
-    [...section.matchAll(/```yaml.*\n([^]*?)```/g)].map(([, text]) => text).join(""),
+    readExample("docs/clusters/health-checks.md", "# hooks.yaml") +
+      readExampleFile("ceph-hook.yaml"),
   );
   ok(typeof hooks !== "string", String(hooks));
   return hooks;
 }
 
-Deno.test("both examples are valid in one list", async () => {
-  deepStrictEqual((await readExamples()).map(({ name }) => name), ["silence", "noout"]);
+Deno.test("both examples are valid in one list", () => {
+  deepStrictEqual(readExamples().map(({ name }) => name), ["silence", "noout"]);
 });
 
 Deno.test(
@@ -33,7 +31,7 @@ Deno.test(
   { ignore: !HAS_ALERTMANAGER },
   async () => {
     await using alertmanager = await startAlertmanager();
-    const [hook] = await readExamples();
+    const [hook] = readExamples();
     ok(hook);
     const run = async (job: string, node: string): Promise<void> => {
       const [program, ...args] = JSON.parse(job).spec.template.spec.containers[0].command;

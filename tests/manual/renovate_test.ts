@@ -3,15 +3,11 @@
 /** The manual's Renovate rule finds the versions of a template, and nothing else. @module */
 
 import assert from "node:assert/strict";
+import { readExample, readExampleFile } from "../support/manual_pages.ts";
 
 interface Manager {
   readonly matchStrings: readonly string[];
   readonly depNameTemplate: string;
-}
-
-function blockOf(page: string, language: string): string {
-  const text = Deno.readTextFileSync(new URL(`../../docs/clusters/${page}`, import.meta.url));
-  return text.split(`\`\`\`${language}\n`)[1]?.split("```")[0] ?? "";
 }
 
 const BLOCK_STYLE = `kind: Cluster
@@ -27,10 +23,10 @@ kubernetes:
 `;
 
 Deno.test("the Renovate rule finds both versions in each style of a template", () => {
-  const managers: Manager[] = JSON.parse(blockOf("git.md", "json")).customManagers;
+  const managers: Manager[] = JSON.parse(readExampleFile("renovate.json")).customManagers;
   for (
     const template of [
-      blockOf("templates.md", "yaml"),
+      readExample("docs/clusters/templates.md", "# template.yaml"),
       BLOCK_STYLE,
       BLOCK_STYLE.replaceAll("\n", "\r\n"),
     ]
