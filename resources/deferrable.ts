@@ -4,6 +4,8 @@
  * Decides which types may change in memory while the state store refuses writes. A crash loses such
  * a change, so nothing outside the server may have relied on it.
  *
+ * So keys and requests to providers are never deferrable.
+ *
  * @module
  */
 

@@ -1,6 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Derives from the state which Nodes wait for their drain in a rollout that goes on. @module */
+/**
+ * Derives from the state which Nodes wait for their drain in a rollout that goes on.
+ *
+ * Their taint leads evicted pods to the nodes that are done, so that the pods move once. It ends
+ * when the drain begins, and when the rollout is paused, locked, stopped or undone.
+ *
+ * @module
+ */
 
 import type { Found } from "../../lib/cosi/inputs.ts";
 import { instantMs, type ResourceType } from "../../lib/cosi/resource.ts";

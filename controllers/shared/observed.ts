@@ -8,6 +8,9 @@
  * once this process has reached it or has given up. Until then its stored status stands, and
  * nothing may treat it as dead.
  *
+ * The unchanged items of a large fleet wait for the sessions, unless their controller declares
+ * `isEager`.
+ *
  * @module
  */
 

@@ -4,6 +4,9 @@
  * The state of a cluster's member. Controllers, views and clients ask this module whether a member
  * is expected to serve, and why one does not.
  *
+ * "Out of service" is stored in the DisruptionRequest, and no other request or canceled removal
+ * ends it. Such an absence blames no change.
+ *
  * @module
  */
 

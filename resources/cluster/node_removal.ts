@@ -6,6 +6,9 @@
  * The allocation marks each stage on the node, and a cancellation sets its phase back to `running`.
  * Both are conditional on the node's version, so only one of them wins.
  *
+ * A removal names its machine: it is a MachineSetNode in `tearingDown`, which a hold only delays.
+ * The ClusterMachine is deleted at the first irreversible step, so a cancellation loses no state.
+ *
  * @module
  */
 

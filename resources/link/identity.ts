@@ -6,6 +6,9 @@
  * A machine's ID is the UUID with which it first joined, and never changes. After new hardware only
  * the Link names the new UUID, so memberships, patches, templates and sealed disk keys stay valid.
  *
+ * A second machine with a member's node token holds that member's wipe, its replacement by
+ * auto-repair, and its use for an etcd backup.
+ *
  * @module
  */
 

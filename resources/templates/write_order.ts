@@ -4,6 +4,10 @@
  * The order in which the changes of one request are written. Controllers act between two writes,
  * and the server may crash there, so a change follows every change that guards or configures it.
  *
+ * There are two exceptions. A cluster's lock refuses moves, removals and CA rotations, so the
+ * client must list it after them. A machine set whose size changes is written after the patches,
+ * and so is its update strategy.
+ *
  * @module
  */
 

@@ -7,6 +7,8 @@
  * data. Neither leaves a trace, so even a removal past its point of no return is canceled: its machine
  * is a member again, and the restore check reports how it really runs. Every step can be repeated.
  *
+ * A new kind of permission to erase must be canceled here too.
+ *
  * @module
  */
 

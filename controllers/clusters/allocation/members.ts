@@ -1,6 +1,14 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Describes the machines of a machine set, and orders them for scale-down. @module */
+/**
+ * Describes the machines of a machine set, and orders them for scale-down.
+ *
+ * A set first loses the machines in its `leave-first` annotation, then disconnected and unready
+ * ones, then those that are being replaced or no longer match its class, and then the newest of its
+ * largest failure domain.
+ *
+ * @module
+ */
 
 import type { Reason } from "../../../lib/base/reason.ts";
 import { instantMs, type Metadata, type Resource } from "../../../lib/cosi/resource.ts";

@@ -7,6 +7,9 @@
  * has read those. So a reboot that renames disks changes nothing, also while the server is down. A
  * missing disk is never replaced: only a new selection or a new membership chooses again.
  *
+ * Every call that installs, and each destruction of a RAID array, follows a fresh read of the
+ * disks. Neither unknown content nor "no known format" counts as empty.
+ *
  * @module
  */
 

@@ -1,6 +1,12 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Starts a staged change in a cluster: plans it again, and writes it unless it has a new risk. @module */
+/**
+ * Starts a staged change in a cluster: plans it again, and writes it unless it has a new risk.
+ *
+ * The write is delayed until the cluster's turn, and is made as the account that asked for it.
+ *
+ * @module
+ */
 
 import { CodedError } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";

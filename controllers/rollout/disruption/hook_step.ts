@@ -6,6 +6,8 @@
  * The machine stores a request, and goes on when each hook's run lists that request. A request is
  * never used again, so a run that is about to end cannot clear a later disruption.
  *
+ * A machine whose hook fails returns its budget slot.
+ *
  * @module
  */
 

@@ -8,6 +8,9 @@
  * earlier change has broken. `guards.ts` says which operations wait for the drain of a broken machine.
  * Before a reboot, such a machine is still drained for a limited time, if its kubelet works.
  *
+ * A reboot needs a rollout slot and a budget slot. A patch without a reboot needs only the first,
+ * and a drain or a removal only the second.
+ *
  * @module
  */
 

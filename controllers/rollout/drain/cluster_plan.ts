@@ -4,6 +4,8 @@
  * Plans all drains of a cluster from one list of its pods. The nodes are decided one after another,
  * so no two of them rely on each other's replica.
  *
+ * An eviction is stored before its call, and no permission outlasts a restart of the server.
+ *
  * @module
  */
 

@@ -1,6 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The stabilization period that a change needs, and the part of it in which probes may run. @module */
+/**
+ * The stabilization period that a change needs, and the part of it in which probes may run.
+ *
+ * The effect table gives the impact of a change, which is stored with the applied configuration and
+ * selects the period. An unknown or contradicted impact gets the full period.
+ *
+ * @module
+ */
 
 import type { ClusterMaintenanceSpec } from "../../../proto/gen/batuta/maintenance_pb.ts";
 import {

@@ -1,6 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** What the verdict of a RolloutWatch means for one machine that has passed its health gate. @module */
+/**
+ * What the verdict of a RolloutWatch means for one machine that has passed its health gate.
+ *
+ * A late rollback is an ordinary change. It waives no guard, and is only proposed if it needs a
+ * reboot.
+ *
+ * @module
+ */
 
 import { type Found, partitioned } from "../../../lib/cosi/inputs.ts";
 import {

@@ -7,6 +7,8 @@
  * Only the controller that changes the machine returns the slot, by its number, and makes no call under
  * that number afterwards. So a free slot is really free, even across a crash of the server.
  *
+ * A slot that passes on wakes only its two machines. The slots of a wave permit no reboot.
+ *
  * @module
  */
 

@@ -6,6 +6,8 @@
  * A check judges the whole cluster, so a machine that is down or has just come back explains its
  * failure as well as the change does. Such a failure is no finding. The check is awaited instead.
  *
+ * A check judges a change only if it passed before, but every check guards a reboot.
+ *
  * @module
  */
 

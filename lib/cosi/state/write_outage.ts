@@ -6,6 +6,8 @@
  * An ordinary write is refused. A deferrable one takes effect in memory, and is stored before any
  * later write. Whenever the store counts as writable, everything visible is therefore durable.
  *
+ * Meanwhile, a controller makes no call unless it declares `actsWhileReadOnly`.
+ *
  * @module
  */
 

@@ -1,6 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The remedies of each reason code. A code without an entry has only its next step. @module */
+/**
+ * The remedies of each reason code. A code without an entry has only its next step.
+ *
+ * No remedy replaces a machine unless etcd has a quorum without it. None reboots a control plane
+ * that the quorum needs, except with two control planes, where it says so.
+ *
+ * @module
+ */
 
 import { peekHolds } from "../../../controllers/shared/holds.ts";
 import { RolloutChange_Kind as Kind } from "../../../proto/gen/batuta/rollout_record_pb.ts";

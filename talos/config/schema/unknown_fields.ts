@@ -4,6 +4,9 @@
  * Fields that a Talos release newer than the field tables may have added to a known document. Like
  * an unknown document, such a field is copied unchanged, replaced instead of merged, and secret.
  *
+ * The loader keeps them. The validation of a patch and of a generated configuration refuses them,
+ * unless the machine's Talos is newer than the field tables.
+ *
  * @module
  */
 
