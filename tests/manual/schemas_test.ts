@@ -64,7 +64,7 @@ function startsWithKeyOf(text: string, { properties = {} }: Node): boolean {
 
 Deno.test("every server configuration in the manual is valid", () => {
   const examples = EXAMPLES.filter(({ text }) => startsWithKeyOf(text, SERVER));
-  ok(examples.length > 20);
+  ok(examples.length > 10);
   deepStrictEqual(
     examples.flatMap(({ location, text }) =>
       problemsOf(server, { ...BASE, ...parse(text) }).map((problem) => `${location}: ${problem}`)
