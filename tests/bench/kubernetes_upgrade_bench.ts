@@ -24,13 +24,12 @@ import {
   setVersion,
   startCluster,
 } from "./rollout_site.ts";
-import type { Release } from "./fleet_launcher.ts";
 
 const UPGRADE_MS = 60 * 60_000;
 const MAX_PARALLELISM = 10;
 const SPEED = Number(Deno.env.get("BATUTA_BENCH_SPEED") || 50);
 
-async function measure(program: string, workers: number, release: Release): Promise<Figure[]> {
+async function measure(program: string, workers: number): Promise<Figure[]> {
   await using cleanup = new AsyncDisposableStack();
   const isParallel = workers > MAX_PARALLELISM;
   const server = await startCluster(cleanup, program, {
@@ -38,7 +37,6 @@ async function measure(program: string, workers: number, release: Release): Prom
     workers,
     speed: SPEED,
     maxParallelism: isParallel ? MAX_PARALLELISM : 0,
-    risks: isParallel && release === "current" ? { parallelKubeletUpgrades: true } : {},
   });
   await createResource(server.state, ClusterMaintenance, CLUSTER, {
     controlPlaneWatch: sized("", "1s"),
@@ -56,5 +54,5 @@ async function measure(program: string, workers: number, release: Release): Prom
 }
 
 await compare(
-  readSizes(sized(3, 1)).map((workers) => (program, release) => measure(program, workers, release)),
+  readSizes(sized(3, 1)).map((workers) => (program) => measure(program, workers)),
 );

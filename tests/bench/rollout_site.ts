@@ -51,8 +51,6 @@ export interface Layout {
   readonly speed: number;
   /** 0 leaves the workers with the default strategy of a template. */
   readonly maxParallelism?: number;
-  /** Further keys of the server's section `risks`. */
-  readonly risks?: Readonly<Record<string, boolean>>;
 }
 
 /** A measured value. */
@@ -62,14 +60,15 @@ export type Figure = readonly [name: string, value: number, unit: string];
 export async function startCluster(
   cleanup: AsyncDisposableStack,
   program: string,
-  { controlPlanes, workers, speed, maxParallelism = 0, risks }: Layout,
+  { controlPlanes, workers, speed, maxParallelism = 0 }: Layout,
 ): Promise<ServerProcess> {
   const offered = [KUBERNETES_VERSION, NEXT.kubernetesVersion];
   const server = cleanup.use(
     await startServerProcess({
       program,
       versions: { [TALOS_VERSION]: offered, [NEXT.talosVersion]: offered },
-      settings: { risks: { rolloutWaves: true, ...risks } },
+      // Without this key, 0.6.0 as the baseline would run without its protections.
+      settings: { defaults: "0.6" },
     }),
   );
   logUnexpectedExit(server);

@@ -27,7 +27,6 @@ export const QUOTA_BYTES = 128 * MIB;
 const GUIDE = "docs/operate/troubleshooting.md";
 
 const SETTINGS = {
-  defaults: "0.5",
   kubernetesReleases: { discover: false },
   etcdBackup: { defaultInterval: "0s" },
   serverBackup: { interval: "0s" },

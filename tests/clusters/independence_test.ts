@@ -20,7 +20,7 @@ Deno.test("an encrypted cluster with TPM keys boots without the server and a tim
   await using cleanup = new AsyncDisposableStack();
   const { server, state, startMachine } = await startSite(cleanup, 0, {
     machine: { isAirGapped: true, hasImageCache: true },
-    settings: { kms: { enabled: true }, risks: { bootWithoutServer: true } },
+    settings: { kms: { enabled: true } },
   });
   const machines = [1, 2].map((at) => startMachine({ hardware: hardwareOf("tpm", at) }));
   const [plane = "", worker = ""] = machines.map(({ uuid }) => uuid);

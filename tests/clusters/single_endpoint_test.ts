@@ -18,7 +18,6 @@ Deno.test("the control plane at the endpoint is replaced once the advised comman
   await using cleanup = new AsyncDisposableStack();
   const { server, state, startMachine } = await startSite(cleanup, 0, {
     versions: { "1.12.11": ["1.34.1"], "1.12.12": ["1.34.1"] },
-    settings: { risks: { bootWithoutServer: true, requireAcknowledgement: true } },
   });
   const machines = [1, 2, 3, 4, 5].map((at) =>
     startMachine({ hardware: hardwareOf("single", at) })

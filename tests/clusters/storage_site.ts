@@ -88,7 +88,6 @@ export async function startStorageSite(
   );
   const site = await startSite(cleanup, 1, {
     versions: { "1.12.11": ["1.34.1"], "1.13.9": ["1.34.1"] },
-    settings: { risks: { strictDisruptions: true } },
     world: createWorld(Date.now, { programs, directory }),
     machine: { pace: PACE },
   });

@@ -26,7 +26,6 @@ Deno.test("a newer Talos needs no newer server", async (t) => {
   const site = await startPipeline(cleanup, {
     talosVersions: [{ version: TALOS, kubernetes: ["1.34.1"] }],
     imageFactory: { baseUrl: url, pxeBaseUrl: url, kubernetesVersions: ["1.34.1"] },
-    risks: { canaryReboots: true },
   }, { talosVersion: `v${TALOS}` });
   const { server: { state }, plane, worker, until } = site;
   const machines = [plane, worker];

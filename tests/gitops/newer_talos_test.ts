@@ -25,7 +25,7 @@ function documentWith(fields: string): string {
 Deno.test("an unknown document reaches the machines after an Admin's acknowledgement, and is never shown", async () => {
   await using cleanup = new AsyncDisposableStack();
   const talosVersions = [{ version: TALOS, kubernetes: ["1.34.1"] }];
-  const site = await startPipeline(cleanup, { talosVersions, risks: { automaticRollback: true } }, {
+  const site = await startPipeline(cleanup, { talosVersions }, {
     talosVersion: `v${TALOS}`,
   });
   const { server: { state }, plane, worker, until } = site;

@@ -151,7 +151,7 @@ async function rotateCa(site: Site): Promise<void> {
 
 Deno.test("the server completes the changes that Talos leaves unfinished", async (t) => {
   await using cleanup = new AsyncDisposableStack();
-  const site = await startPipeline(cleanup, { risks: { requireAcknowledgement: true } });
+  const site = await startPipeline(cleanup);
   await createCluster(site.admin.state, [site.plane.uuid], [site.worker.uuid]);
   await putResource(site.server.state, ClusterMaintenance, {
     id: CLUSTER,

@@ -10,12 +10,7 @@ import {
   KubernetesManifestGroupStatus,
 } from "../../resources/kubernetes/manifests.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
-import {
-  ClusterRiskStatus,
-  RISK_POLICY_ID,
-  RiskAcknowledgement,
-  RiskPolicy,
-} from "../../resources/risk/risk.ts";
+import { ClusterRiskStatus, RiskAcknowledgement } from "../../resources/risk/risk.ts";
 import { put } from "../../server/changes/testing.ts";
 import { CLUSTER } from "../support/emulated_cluster.ts";
 import type { Site } from "./site.ts";
@@ -30,10 +25,6 @@ export async function holdPruning(site: Site): Promise<void> {
   const { ctl, server: { state }, admin } = site;
   const hasNamespace = () => /"data"/.test(objectText(site, "Namespace//data"));
   const objectsOf = () => peekResource(state, KubernetesManifestGroupStatus, "app")?.spec.objects;
-  await putResource(state, RiskPolicy, {
-    id: RISK_POLICY_ID,
-    spec: { requireAcknowledgement: true },
-  });
   await putResource(state, Group, {
     id: "app",
     ...content("{apiVersion: v1, kind: Namespace, metadata: {name: data}}"),
@@ -58,5 +49,4 @@ export async function holdPruning(site: Site): Promise<void> {
     () => listResources(state, RiskAcknowledgement).length === 0,
   );
   await removeResource(state, Group, "app");
-  await putResource(state, RiskPolicy, { id: RISK_POLICY_ID, spec: {} });
 }

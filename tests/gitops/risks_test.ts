@@ -191,7 +191,7 @@ async function commitFirewall(site: Site): Promise<void> {
 
 Deno.test("the risk check guards every way to change a running cluster", async (t) => {
   await using cleanup = new AsyncDisposableStack();
-  const site = await startPipeline(cleanup, { risks: { requireAcknowledgement: true } });
+  const site = await startPipeline(cleanup);
   const { state } = site.server;
   await setSecret(site, "first-passphrase");
   await setKeys(site, OLD_KEY);

@@ -6,7 +6,6 @@
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { parse } from "yaml";
 import { setConfigKeys } from "../../cli/config_edit.ts";
-import { prepareLab } from "../../cli/lab/config.ts";
 import { ROOT } from "../../scripts/tree.ts";
 import { hasProgram } from "../support/lab_server.ts";
 import { freeTcpPort } from "../support/ports.ts";
@@ -27,7 +26,7 @@ async function newHost(cleanup: AsyncDisposableStack) {
       () => new Response(null, { status: 404 }),
     ),
   );
-  /** Changes only addresses, paths and accounts. Returns the log, and the protections that are off. */
+  /** Changes only addresses, paths and accounts. Returns the log, and the settings that are missing. */
   const diagnose = async (text: string) => {
     const [api, outside] = [`127.0.0.1:${freeTcpPort()}`, `http://localhost:${internet.addr.port}`];
     const keys = {
@@ -56,7 +55,7 @@ async function newHost(cleanup: AsyncDisposableStack) {
     );
     return { off: off.map(({ message }) => message), log: (await server.stop()).errors };
   };
-  return { home, file, batuta, diagnose };
+  return { home, batuta, diagnose };
 }
 
 const METHODS: Record<
@@ -76,41 +75,20 @@ const METHODS: Record<
 
 for (const [name, configOf] of Object.entries(METHODS)) {
   const ignore = name === "Helm" && !hasProgram("helm");
-  Deno.test(`a new server from ${name} has every recommended setting`, { ignore }, async () => {
+  Deno.test(`a new server from ${name} needs no further setting`, { ignore }, async () => {
     await using cleanup = new AsyncDisposableStack();
     const host = await newHost(cleanup);
     const { off, log } = await host.diagnose(await configOf(host));
     deepStrictEqual(off, []);
-    doesNotMatch(log, /protections are off/);
+    doesNotMatch(log, /configuration notice/);
   });
 }
 
-Deno.test("the lab lacks only the settings that its disposable clusters do not need", async () => {
+Deno.test("a file with retired keys starts a server, which logs one notice", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const { home, diagnose } = await newHost(cleanup);
-  const { off } = await diagnose((await prepareLab({ state: home, logLevel: "info" })).document);
-  deepStrictEqual(off.map((message) => message.split(" ")[0]), [
-    "risks.deletionProtection",
-    "kubernetesReleases.discover",
-    "etcdBackup.defaultInterval",
-    "serverBackup.interval",
-  ]);
-});
-
-Deno.test("an existing server keeps its defaults with the new Compose file, and says so", async () => {
-  await using cleanup = new AsyncDisposableStack();
-  const { file, batuta, diagnose } = await newHost(cleanup);
-  const text = read("deploy/compose/batuta.yaml");
-  for (const each of [text.replace(/^defaults:.*/m, ""), text]) {
-    const { off, log } = await diagnose(each);
-    for (const said of [off.join(), log]) {
-      match(said, /^(?=.*protections are off).*risks.automaticRollback/m);
-    }
-  }
-  const before = await Deno.readTextFile(file);
-  const raise = ["configure", "--config", file, "defaults=0.6"];
-  match((await batuta(...raise, "--dry-run").ended).out, /^serverBackup.interval: off -> 1h$/m);
-  strictEqual(await Deno.readTextFile(file), before);
-  await batuta(...raise).ended;
-  deepStrictEqual((await diagnose(await Deno.readTextFile(file))).off, []);
+  const { diagnose } = await newHost(cleanup);
+  const retired = { defaults: "none", "risks.confirmDisruptions": false };
+  const { log } = await diagnose(setConfigKeys(read("deploy/compose/batuta.yaml"), retired));
+  strictEqual(log.match(/configuration notice/g)?.length, 1);
+  match(log, /remove defaults, risks.confirmDisruptions/);
 });

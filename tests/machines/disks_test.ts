@@ -49,7 +49,7 @@ async function startSite(talos: string) {
   const server = stack.use(
     await startServerProcess({
       versions: { [talos]: ["1.34.1"] },
-      settings: { risks: { confirmDiskOverwrite: true }, etcdBackup: { folder } },
+      settings: { etcdBackup: { folder } },
     }),
   );
   const world = createWorld();

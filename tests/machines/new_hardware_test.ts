@@ -67,7 +67,7 @@ function untilWaits({ state }: ServerProcess, code: string): Promise<void> {
 }
 
 async function startSite(cleanup: AsyncDisposableStack, diskEncryption = false) {
-  const settings = { kms: { enabled: true }, risks: { requireAcknowledgement: true } };
+  const settings = { kms: { enabled: true } };
   const server = cleanup.use(await startServerProcess({ settings }));
   const world = createWorld(() => Date.now());
   const start = (number: number, options = {}) =>

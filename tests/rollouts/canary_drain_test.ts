@@ -7,8 +7,7 @@ import { CLUSTER, DEADLINE_MS, has, startEmptyCluster } from "./empty_cluster.ts
 
 Deno.test("only the canary is drained, before its change, and without a cordon", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const risks = { canaryDrains: true, automaticRollback: true };
-  const site = await startEmptyCluster(cleanup, undefined, risks);
+  const site = await startEmptyCluster(cleanup);
   await site.add("control-planes");
   const workers = [await site.add("workers"), await site.add("workers")];
   const findCluster = () => [...site.world.clusters().values()][0];

@@ -10,7 +10,7 @@ import { CLUSTER, DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty
 
 Deno.test("a check with a typo, and an outage after a patch, are reported", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const site = await startEmptyCluster(cleanup, undefined, { automaticRollback: true });
+  const site = await startEmptyCluster(cleanup);
   const plane = await site.add("control-planes");
   const workers = [await site.add("workers"), await site.add("workers")];
   await site.settled(() => servesApi(plane) && workers.every((each) => each.view().isReady));

@@ -38,10 +38,8 @@ type SetName = keyof typeof ROLES;
 export async function startEmptyCluster(
   cleanup: AsyncDisposableStack,
   talosVersion = TALOS_VERSION,
-  risks: Readonly<Record<string, boolean>> = {},
 ) {
   const { server, state, world, startMachine } = await startSite(cleanup, 0, {
-    settings: { risks: { canaryReboots: true, ...risks } },
     machine: { talosVersion: `v${talosVersion}` },
   });
   const spec = { talosVersion, kubernetesVersion: "1.34.1" };

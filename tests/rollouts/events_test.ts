@@ -19,7 +19,7 @@ interface Row {
 
 Deno.test("a rollback stays on record after a revert and a restart", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const site = await startEmptyCluster(cleanup, undefined, { automaticRollback: true });
+  const site = await startEmptyCluster(cleanup);
   const { server } = site;
   const plane = await site.add("control-planes");
   const workers = [await site.add("workers"), await site.add("workers")];

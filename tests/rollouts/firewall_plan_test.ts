@@ -16,8 +16,7 @@ function restricting(protocol: string): string {
 
 Deno.test("a firewall waits until each restricted port is accepted", async (t) => {
   await using cleanup = new AsyncDisposableStack();
-  const risks = { automaticRollback: true, confirmRestrictedPorts: true };
-  const site = await startEmptyCluster(cleanup, undefined, risks);
+  const site = await startEmptyCluster(cleanup);
   const { server } = site;
   const plane = await site.add("control-planes");
   const workers = [await site.add("workers"), await site.add("workers")];

@@ -26,8 +26,7 @@ const NO_CORDON = `
 
 Deno.test("a health check stops a patch at its first machine", async (t) => {
   await using cleanup = new AsyncDisposableStack();
-  const risks = { automaticRollback: true, canaryDrains: true };
-  const site = await startEmptyCluster(cleanup, undefined, risks);
+  const site = await startEmptyCluster(cleanup);
   const { server } = site;
   const plane = await site.add("control-planes");
   const workers = [await site.add("workers"), await site.add("workers")];

@@ -13,7 +13,7 @@ const [isOld, isNew] = [has('max-pods: "200"'), has('max-pods: "201"')];
 
 Deno.test("a kubelet that fails after the rollout takes the patch from its worker", async (t) => {
   await using cleanup = new AsyncDisposableStack();
-  const site = await startEmptyCluster(cleanup, undefined, { automaticRollback: true });
+  const site = await startEmptyCluster(cleanup);
   const { server } = site;
   await site.patch("500-pods", maxPods(200), "workers");
   const plane = await site.add("control-planes");

@@ -17,13 +17,16 @@ fullTest(
   },
 );
 
+fullTest("a patch that changes the service subnet reaches no machine", async () => {
+  deepStrictEqual((await simulateBadPatch("subnet")).problems, []);
+});
+
 const GUARDED = [
   ["firewall", "probes", /has closed port 2380/],
   ["resolver", "probes", /cannot join/],
   ["containerd", "probes", /starts no pod/],
   ["module", "canary reboots", /the data disk is missing/],
   ["audit", "rendering check", /has no API server/],
-  ["subnet", "risk check", /another service subnet/],
 ] as const;
 
 for (const [patch, guard, damage] of GUARDED) {

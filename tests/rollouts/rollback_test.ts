@@ -35,7 +35,7 @@ patches: [{idOverride: 500-pods, inline: {${patch.trim()}}}]
 
 Deno.test("the first machine heals itself", async (t) => {
   await using cleanup = new AsyncDisposableStack();
-  const site = await startEmptyCluster(cleanup, undefined, { automaticRollback: true });
+  const site = await startEmptyCluster(cleanup);
   const { server, server: { state } } = site;
   await site.patch("500-pods", GOOD, "workers");
   const plane = await site.add("control-planes");

@@ -17,8 +17,6 @@ import { ctl, within } from "../support/server_process.ts";
 import { answer } from "../support/answer.ts";
 import { CLUSTER, DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";
 
-const QUESTION = /\[y\/N\]/;
-
 const EXTENSIONS = `metadata:
   type: ExtensionsConfigurations.omni.sidero.dev
   id: gpu
@@ -26,8 +24,8 @@ const EXTENSIONS = `metadata:
 spec: {extensions: [siderolabs/iscsi-tools]}
 `;
 
-async function start(cleanup: AsyncDisposableStack, confirmDisruptions: boolean, workers: number) {
-  const site = await startEmptyCluster(cleanup, undefined, { confirmDisruptions });
+async function start(cleanup: AsyncDisposableStack, workers: number) {
+  const site = await startEmptyCluster(cleanup);
   const machines = [await site.add("control-planes")];
   for (let count = 0; count < workers; count++) machines.push(await site.add("workers"));
   await site.settled(() =>
@@ -52,7 +50,7 @@ async function start(cleanup: AsyncDisposableStack, confirmDisruptions: boolean,
 
 Deno.test("workers move between machine sets without a wipe", async (t) => {
   await using cleanup = new AsyncDisposableStack();
-  const { server, machines: [, first, second], run, file, settled } = await start(cleanup, true, 2);
+  const { server, machines: [, first, second], run, file, settled } = await start(cleanup, 2);
   ok(first && second);
   const { state, apiPort } = server;
   const step = async (name: string, body: () => Promise<void>) => ok(await t.step(name, body));
@@ -157,14 +155,4 @@ Deno.test("workers move between machine sets without a wipe", async (t) => {
       ]);
     },
   );
-});
-
-Deno.test("without risks.confirmDisruptions, a script on a terminal gets no new question", async () => {
-  await using cleanup = new AsyncDisposableStack();
-  const { server, file } = await start(cleanup, false, 0);
-  const extensions = await file(EXTENSIONS.replace("-gpu}", "-control-planes}"));
-  for (const line of [`cluster upgrade ${CLUSTER} --retry --no-wait`, `apply -f ${extensions}`]) {
-    doesNotMatch(await answer(server.apiPort, line, "n"), QUESTION);
-  }
-  ok(await findResource(server.state, ExtensionsConfiguration, "gpu"));
 });

@@ -19,7 +19,6 @@ import { CLUSTER, DEADLINE_MS, has } from "./empty_cluster.ts";
 Deno.test("an untested patch or upgrade stops after one machine until it is accepted", async () => {
   await using cleanup = new AsyncDisposableStack();
   const site = await startSite(cleanup, 2, {
-    settings: { risks: { confirmUntestedChanges: true } },
     versions: { [TALOS_VERSION]: ["1.34.1"], "1.12.12": ["1.34.1", "1.34.2"] },
     machine: { pace: PACE },
   });

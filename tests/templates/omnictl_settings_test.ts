@@ -1,31 +1,26 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // @tier full
 
-// Raises the defaults of a server with a running cluster, and writes its settings with omnictl.
+// Writes the settings of a running cluster with omnictl.
 
-import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { match, strictEqual } from "node:assert/strict";
 import { buildGo } from "../support/go_program.ts";
 import { hasProgram } from "../support/lab_server.ts";
 import { untilInventoried } from "../support/emulated_cluster.ts";
 import { freeTcpPort } from "../support/ports.ts";
 import { runProgram } from "../support/run_program.ts";
 import { ctl, TALOS_VERSION } from "../support/server_process.ts";
-import { batutaIn, makeHome } from "../support/sign_in_server.ts";
+import { makeHome } from "../support/sign_in_server.ts";
 import { startSite } from "../support/site.ts";
 
 Deno.test(
-  "raised defaults change no machine, and guard omnictl",
+  "omnictl cannot lose or misspell a setting unnoticed",
   { ignore: !hasProgram("go", "version") },
   async (t) => {
     await using cleanup = new AsyncDisposableStack();
     const home = await makeHome(cleanup);
     await buildGo("omnictl", `${home}/omnictl`);
-    const { server, machines } = await startSite(cleanup, 2, {
-      settings: {
-        etcdBackup: { folder: `${home}/backups` },
-        kubernetesReleases: { discover: false },
-      },
-    });
+    const { server, machines } = await startSite(cleanup, 2);
     for (const { uuid } of machines) await untilInventoried(server.state, uuid);
     const run = async (line: string): Promise<string> => {
       const [code, text] = await ctl(server, ...line.split(" "));
@@ -69,19 +64,6 @@ Deno.test(
     await omnictl("sync");
     await run("cluster status one --wait");
 
-    await t.step("no machine is reconfigured or rebooted", async () => {
-      const observe = () => machines.map(({ bootId, config }) => [bootId, config]);
-      const before = observe();
-      const raise =
-        /batuta (configure .* defaults=0.6)$/m.exec((await ctl(server, "doctor"))[1])?.[1] ?? "";
-      strictEqual((await batutaIn(cleanup, home)(...raise.split(" ")).ended).code, 0);
-      await server.end("SIGTERM");
-      await server.start();
-      await run("cluster status one --wait");
-      await run("backup create one");
-      strictEqual((await show()).deletionProtection, true);
-      deepStrictEqual(observe(), before);
-    });
     await t.step(
       "a sync keeps a setting until its loss is acknowledged, and then has no diff",
       async () => {

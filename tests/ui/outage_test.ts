@@ -12,7 +12,6 @@ import { go } from "./setup/page_actions.ts";
 import { putResource } from "../../lib/cosi/typed.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
-import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
 
 uiTest("every client reports an outage of four of six nodes", {
   machines: 6,
@@ -51,8 +50,6 @@ uiTest("every client reports an outage of four of six nodes", {
     match(await output("cluster", "list"), /^.* in one: kubelet is not .*\(3 machines\)$/m);
     match(await output("cluster", "list", "-o", "json"), /"MachineDisconnected"/);
     match(await output("cluster", "status", "one"), /! kubelet is not/);
-    const spec = { requireAcknowledgement: true };
-    await putResource(ui.state, RiskPolicy, { id: RISK_POLICY_ID, spec });
     match(
       await output("doctor"),
       /^SERIOUS +cluster one: .*\(MachineDisconnected\)$/m,

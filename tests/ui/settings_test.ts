@@ -2,7 +2,7 @@
 // @tier full
 // @lock host-network shared
 
-/** Edits the settings of a cluster in a browser, on a server without the recommended defaults. @module */
+/** Edits the settings of a cluster in a browser. @module */
 
 import { deepStrictEqual } from "node:assert/strict";
 import { peekResource, putResource } from "../../lib/cosi/typed.ts";
@@ -13,12 +13,8 @@ import { inspect } from "./controls/fixture.ts";
 import { uiTest } from "./harness.ts";
 import { fill, go } from "./setup/page_actions.ts";
 
-uiTest("settings and missing defaults", {
-  config: { defaults: "none", risks: { strictSettings: true } },
-}, async (ui) => {
+uiTest("settings of a cluster", {}, async (ui) => {
   const page = await ui.open("/ui/", { width: 1440, height: 900 });
-  await page.getByText(/risks.automaticRollback/).waitFor();
-  await inspect(page, "defaults-notice");
   const spec = { talosVersion: TALOS_VERSION, kubernetesVersion: "1.34.1" };
   await putResource(ui.state, Cluster, { id: "one", spec });
   await go(page, "/clusters/one?tab=maintenance");

@@ -51,7 +51,6 @@ async function untilHeld({ state }: ServerProcess, cluster: string, code: string
 Deno.test("a risky image or downgrade waits for consent", async (t) => {
   await using server = await startServerProcess({
     versions: { "1.12.11": ["1.34.1"], "1.12.12": ["1.34.1"] },
-    settings: { risks: { requireAcknowledgement: true } },
   });
   const { state } = server;
   const upgrade = (exitCode: number, cluster: string, ...args: string[]) =>

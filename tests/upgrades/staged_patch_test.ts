@@ -21,8 +21,7 @@ const GOOD = "machine: {kubelet: {extraArgs: {max-pods: '200'}}}\n";
 
 Deno.test("a bad patch for 30 clusters touches one machine, which is healed", async (t) => {
   await using cleanup = new AsyncDisposableStack();
-  const settings = { risks: { automaticRollback: true } };
-  const { server, state, startMachine } = await startSite(cleanup, 0, { settings });
+  const { server, state, startMachine } = await startSite(cleanup, 0);
   // The test cluster has a worker, and comes last by its name.
   const machines = Array.from(
     { length: CLUSTERS + 1 },

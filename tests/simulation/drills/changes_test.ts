@@ -7,7 +7,6 @@ import { drill } from "./drill.ts";
 import type { Fixture } from "./fixture.ts";
 
 const BAD_KUBELET = "machine: {kubelet: {extraArgs: {no-such-flag: x}}}";
-const NO_ROLLBACK = { risks: { automaticRollback: false } };
 
 async function patchUrgently(fixture: Fixture): Promise<void> {
   await fixture.patch("cve", 'machine: {sysctls: {a: "1"}}');
@@ -16,19 +15,13 @@ async function patchUrgently(fixture: Fixture): Promise<void> {
 
 drill("bad patch: it was rolled back", (fixture) => fixture.patch("tuning", BAD_KUBELET));
 
-drill(
-  "bad patch: without automatic rollback",
-  (fixture) => fixture.patch("tuning", BAD_KUBELET),
-  NO_ROLLBACK,
-);
-
 drill("bad patch: it breaks an API server", async (fixture) => {
   await fixture.patch(
     "tuning",
     "cluster: {apiServer: {extraArgs: {no-such-flag: x}}}",
     "--set control-planes",
   );
-}, NO_ROLLBACK);
+});
 
 drill("bad patch: the cluster was paused while the canary failed", async (fixture) => {
   await fixture.patch("tuning", BAD_KUBELET);
@@ -47,7 +40,7 @@ drill("bad patch: the server restarts, and another worker is off", async (fixtur
   const canary = await fixture.nextCall("configure");
   fixture.powerOff(canary === "worker-3" ? "worker-2" : "worker-3");
   await fixture.restartServer();
-}, NO_ROLLBACK);
+});
 
 drill(
   "bad patch: it is staged for the fleet",

@@ -35,7 +35,7 @@ import { itemAt } from "./cell.ts";
 import { RolloutSite } from "./site.ts";
 
 /** A protection that a run can switch off, to show that the invariant depends on it. */
-export type Guard = "probes" | "canary reboots" | "rendering check" | "risk check";
+export type Guard = "probes" | "canary reboots" | "rendering check";
 
 /** A rollout that has changed no machine for this long has stopped. */
 const STOPPED_MS = 200_000;
@@ -146,7 +146,6 @@ class Life {
     const { world, without } = this;
     if (without === "rendering check") this.site.wrapPorts = withoutRendering;
     await this.writers.adopt(own, world.chance.happens(0.5), {
-      requireAcknowledgement: without !== "risk check",
       canaryReboots: without !== "canary reboots",
     });
     const skippedProbes = without === "probes" ? [...PROBE_KINDS] : [];

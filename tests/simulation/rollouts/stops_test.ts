@@ -14,8 +14,6 @@ import { FLAPPING, isInBadPhase } from "./failures.ts";
 import { hasOtherPatch, OTHER_PATCH } from "./interruptions.ts";
 import type { RolloutSite } from "./site.ts";
 
-const NO_ROLLBACK = { risks: { automaticRollback: false } };
-
 /** Each waits until the machine has got the remedy. */
 const REMEDIES = {
   "a patch": async (site: RolloutSite, machine: Machine): Promise<void> => {
@@ -32,7 +30,7 @@ const REMEDIES = {
 for (const [remedy, attempt] of Object.entries(REMEDIES)) {
   for (const operation of ["Talos upgrade", "Kubernetes upgrade"] as const) {
     Deno.test(`${operation}: ${remedy} that does not help ends no stop in other sets`, async () => {
-      await using cell = await startCell(operation, NO_ROLLBACK);
+      await using cell = await startCell(operation);
       const { site } = cell;
       await cell.start();
       const worker = await cell.reaches(2, site.workers);
@@ -48,7 +46,7 @@ for (const [remedy, attempt] of Object.entries(REMEDIES)) {
   }
 
   Deno.test(`a failed machine gets ${remedy} while a stopped machine has the only slot`, async () => {
-    await using cell = await startCell("patch that reboots", NO_ROLLBACK);
+    await using cell = await startCell("patch that reboots");
     const { site } = cell;
     await site.user.setBudget(1);
     await cell.start();
@@ -70,7 +68,7 @@ for (const [remedy, attempt] of Object.entries(REMEDIES)) {
 
 for (const operation of ["inert patch", "plain patch"] as const) {
   Deno.test(`${operation}: a quick revert reaches the control planes that a worker waits for`, async () => {
-    await using cell = await startCell(operation, { ...NO_ROLLBACK, workers: 8 });
+    await using cell = await startCell(operation, { workers: 8 });
     const { site } = cell;
     await cell.start();
     await cell.reachesAll(site.controlPlanes);
@@ -118,7 +116,7 @@ for (
     Deno.test(`${operation}: fails, is undone and is repeated with ${workers} workers`, async () => {
       await using cell = new Cell(
         operation,
-        await startCluster({ ...NO_ROLLBACK, controlPlanes, workers }),
+        await startCluster({ controlPlanes, workers }),
       );
       const { site } = cell;
       await cell.start();

@@ -47,6 +47,7 @@ import { EtcdBackupStoreStatus } from "../../../resources/backup/backup_store.ts
 import { PROVIDER, provision } from "./provider.ts";
 import { Disks } from "./disks.ts";
 import { FIRST_VERSION, type Machine } from "./machine.ts";
+import { DEFAULT_POLICY } from "./profile.ts";
 import { GOOD_VERSIONS, labelsOf, type User } from "./user.ts";
 import { Volume } from "./volumes.ts";
 import { CLUSTER, setOf, STEP_MS, type World } from "./world.ts";
@@ -172,12 +173,9 @@ async function createResources(world: World, user: User): Promise<void> {
   });
   await create(ClusterSecret, { spec: { data: await clusterSecrets() } });
   const policy = {
-    rolloutWaves: profile.hasWaves,
-    automaticRollback: profile.hasRollback,
+    ...DEFAULT_POLICY,
     automaticDefragmentation: profile.hasAutomaticDefragmentation,
-    confirmUnrecognizedDisks: true,
     canaryDrains: chance.happens(0.5),
-    confirmDiskOverwrite: profile.oldSystems !== "overwritten",
   };
   await create(RiskPolicy, { spec: policy }, RISK_POLICY_ID);
 

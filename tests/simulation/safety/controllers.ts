@@ -65,7 +65,7 @@ export function controllersOf(
   api: Api,
   { world }: Network,
 ): Controller[] {
-  const { hasProvider, hasRollback, lastOperation } = world.profile;
+  const { hasProvider, lastOperation } = world.profile;
   const ports = {
     ...shared,
     newUuid: () => String(world.chance.next()),
@@ -111,14 +111,11 @@ export function controllersOf(
     rebootVerificationController(ports),
     etcdDatabaseStatusController(ports),
     etcdDefragmentationController(ports),
+
+    appliedPatchesController(INSTALL_IMAGES),
+    rolloutWatchController(ports),
+    configRollbackController(ports),
     // Idle controllers would take a large part of a run's time.
-    ...hasRollback
-      ? [
-        appliedPatchesController(INSTALL_IMAGES),
-        rolloutWatchController(ports),
-        configRollbackController(ports),
-      ]
-      : [],
     ...lastOperation === "etcd restore" ? [etcdRecoveryStatusController(ports)] : [],
     ...lastOperation === "deletion"
       ? [machineSetStatusController(ports), clusterStatusController(ports)]

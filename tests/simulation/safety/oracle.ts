@@ -129,7 +129,7 @@ export class Oracle {
   judgeInstallation({ id, disks, isProvided }: Machine, disk: Disk): void {
     const { oldSystems, hasClass } = this.#world.profile;
     const hasConsent = disks.all.length === 1 &&
-      (oldSystems === "overwritten" || oldSystems === "class consents" && hasClass && !isProvided);
+      oldSystems === "class consents" && hasClass && !isProvided;
     const problem = this.#ledger.disks.findObjection(id, disk, hasConsent);
     this.#world.record(`call: install over ${disk.content}`, disk.serial);
     if (problem) this.#world.violate("disk", `install on ${disk.serial} although ${problem}`);
@@ -180,7 +180,6 @@ export class Oracle {
     if (changed.every((text) => this.#user.patches.isWanted(text))) return;
     const report = this.#reporter("roll back", machine);
     world.record("call: roll back", machine.id);
-    report("rollback", !world.profile.hasRollback && "automatic rollback is off");
     report("rollback", !world.hasHadFault && "nothing has failed");
   }
 

@@ -18,12 +18,11 @@ export interface Profile {
   readonly hasAutoscaler: boolean;
   readonly hasGit: boolean;
   /** The policy for an only disk with an old operating system. */
-  readonly oldSystems: "overwritten" | "class consents" | "confirmed";
+  readonly oldSystems: "class consents" | "confirmed";
   readonly hasRepair: boolean;
   /** The workers have no limit of their own, and get their changes in waves. */
   readonly hasWaves: boolean;
   readonly hasWindows: boolean;
-  readonly hasRollback: boolean;
   readonly hasAutomaticDefragmentation: boolean;
   /** The workers have host entries for their control planes, and boot without the server. */
   readonly hasAddressList: boolean;
@@ -50,11 +49,10 @@ export function drawProfile(chance: Chance, fixed: Partial<Profile>): Profile {
     hasProvider: hasClass && chance.happens(0.35),
     hasAutoscaler,
     hasGit: hasClass && !hasAutoscaler && chance.happens(0.4),
-    oldSystems: chance.pick(["overwritten", "class consents", "confirmed"]),
+    oldSystems: chance.pick(["class consents", "confirmed"]),
     hasRepair: chance.happens(0.5),
     hasWaves: chance.happens(0.25),
     hasWindows: chance.happens(0.3),
-    hasRollback: chance.happens(0.5),
     hasAutomaticDefragmentation: chance.happens(0.7),
     hasAddressList: chance.happens(0.5),
     lastOperation: chance.happens(0.15) ? chance.pick(["etcd restore", "deletion"]) : "none",

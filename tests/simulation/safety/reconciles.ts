@@ -54,7 +54,6 @@ const PROFILE: Partial<Profile> = {
   controlPlanes: SET_SIZE,
   hasClass: false,
   hasWaves: false,
-  hasRollback: true,
   lastOperation: "none",
 };
 /** No worker takes longer. */

@@ -87,8 +87,7 @@ class Run {
 
     world.renameRate = chance.pick([0, 0.02, 0.1]);
     const endMs = world.nowMs + steps * STEP_MS;
-    const mayExpectRollback = world.profile.hasRollback && !world.profile.hasWindows;
-    if (mayExpectRollback && chance.happens(0.15)) {
+    if (!world.profile.hasWindows && chance.happens(0.15)) {
       await chance.pick([failAtOnce, failAtOnce, failLater])(this.#site);
     }
     membership.crashRate = 0.12;

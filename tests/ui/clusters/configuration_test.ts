@@ -3,9 +3,8 @@
 // @lock host-network shared
 
 import { doesNotMatch, match, ok, strictEqual } from "node:assert";
-import { peekResource, putResource, replaceResource } from "../../../lib/cosi/typed.ts";
+import { peekResource, replaceResource } from "../../../lib/cosi/typed.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
-import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts";
 import { KernelArgs } from "../../../resources/talos/kernel_args.ts";
 import { assertAccessible } from "../browser.ts";
@@ -108,8 +107,6 @@ uiTest("clusters are set up and patched in the browser", SETUP_LAB, async (ui, t
   });
 
   await t.step("a risky patch is applied only with an acknowledgement", async () => {
-    const spec = { requireAcknowledgement: true };
-    await putResource(ui.state, RiskPolicy, { id: RISK_POLICY_ID, spec });
     await write('machine: {nodeLabels: {rack: east}, kubelet: {clusterDNS: ["10.0.0"]}}');
     await button(page, "Preview").click();
     await preview(page).getByText(/\(unacknowledged\).*not an IP address/).waitFor();
