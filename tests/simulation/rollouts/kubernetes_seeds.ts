@@ -58,7 +58,7 @@ export async function simulateJoinDuringRevert(seed = 3): Promise<SimulationResu
     "a worker is upgraded",
     () => site.workers.some((each) => site.calls.to(each, "configure").length > 0),
   );
-  await user.setVersion("kubernetesVersion", "1.30.1");
+  await user.requestVersion("kubernetesVersion", "1.30.1");
   for (const delayMs of [site.stepMs, MINUTE_MS]) {
     await site.pass(delayMs);
     await user.add(plugIn(world, FIRST_VERSION), true);
@@ -94,7 +94,7 @@ async function disturb({ world, user, server }: RolloutSite, locked: Set<Machine
   const { version, activity } = world.get(KubernetesRollout).spec;
   if (chance.happens(activity ? 0.015 : 0.2)) {
     const other = `1.${minorOf(version) + chance.pick([0, 1, 1, 1])}${chance.pick(RELEASES)}`;
-    await user.setVersion("kubernetesVersion", chance.happens(0.4) ? version : other);
+    await user.requestVersion("kubernetesVersion", chance.happens(0.4) ? version : other);
   }
   if (chance.happens(world.areWatchesBroken ? 0.5 : 0.02)) {
     world.areWatchesBroken = !world.areWatchesBroken;
@@ -151,7 +151,7 @@ async function rest(site: RolloutSite): Promise<void> {
     const { version, activity, error, reason } = world.get(KubernetesRollout).spec;
     const wanted = world.get(Cluster).spec.kubernetesVersion;
     if (error !== "" && wanted !== version) {
-      await site.user.setVersion("kubernetesVersion", version);
+      await site.user.requestVersion("kubernetesVersion", version);
     }
     const isUpgraded = listRunning(world).every((each) => each.version === wanted);
     if (activity === "" && isUpgraded && !listMembers(world).some(isDown)) return;

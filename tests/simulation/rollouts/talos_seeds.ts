@@ -44,7 +44,7 @@ export async function simulateUpgrade(seed: number, steps = 300): Promise<Simula
         REFUSED,
       ]);
       if (version === CRASHING) crashingRequests++;
-      await site.user.setVersion("talosVersion", version);
+      await site.user.requestVersion("talosVersion", version);
     }
     await life.step();
     const { spec } = world.get(TalosUpgradeStatus);
@@ -69,7 +69,7 @@ export async function simulateRepeatedUpgrade(seed: number): Promise<SimulationR
     world.machines.filter(({ version }) => version === UNHEALTHY).length;
   await user.setVersion("talosVersion", UNHEALTHY);
   await site.until("a machine is upgraded", () => countBroken() > 0);
-  await user.setVersion("talosVersion", REFUSED);
+  await user.requestVersion("talosVersion", REFUSED);
   await site.until("an installation fails", () => hasFailed(world));
   await user.setVersion("talosVersion", UNHEALTHY);
   await site.pass(5_000);
@@ -116,7 +116,7 @@ function hasFailed(world: World): boolean {
 async function restAt(life: Life, wanted: string): Promise<void> {
   const { world, user } = life.site;
   await life.site.stopServer();
-  await user.setVersion("talosVersion", wanted);
+  await user.requestVersion("talosVersion", wanted);
   await life.rest(() => {
     const { phase, lastUpgradeVersion, error, step } = world.get(TalosUpgradeStatus).spec;
     if (phase !== Phase.Done || lastUpgradeVersion !== wanted) {

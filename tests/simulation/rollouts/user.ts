@@ -27,6 +27,8 @@ import {
   LABEL_CLUSTER,
 } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import { RiskAcknowledgement } from "../../../resources/risk/risk.ts";
+import { requestedDowngradeId } from "../../../controllers/safety/risk/downgrade.ts";
 import { applyPlan, type Client, planWork } from "../safety/client.ts";
 import type { Machine } from "../safety/machine.ts";
 import { labelsOf } from "../safety/user.ts";
@@ -116,6 +118,19 @@ export class RolloutUser {
       upgradeStrategy: kind,
       upgradeStrategyConfig: config,
     });
+  }
+
+  /** Sets a version, and accepts that it may be a downgrade, as the commands for one do. */
+  async requestVersion(
+    field: "talosVersion" | "kubernetesVersion",
+    version: string,
+  ): Promise<void> {
+    const product = field === "talosVersion" ? "Talos" : "Kubernetes";
+    await this.put(RiskAcknowledgement, requestedDowngradeId(CLUSTER, product, version), {
+      spec: {},
+      labels: IN_CLUSTER,
+    });
+    await this.setVersion(field, version);
   }
 
   setBudget(budget: number | "unlimited"): Promise<void> {

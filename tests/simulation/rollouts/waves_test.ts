@@ -127,7 +127,8 @@ Deno.test("a bad change that arrives during a wave reaches one worker", async ()
   await site.run(() => site.having(LABEL).length === 11);
   await site.publish(BAD);
   await site.run(() => false, 200);
-  strictEqual(site.having(BAD).length, 1);
+  const reached = site.live.calls.all.filter(({ config }) => config?.text.includes("no-such-flag"));
+  strictEqual(new Set(reached.map(({ machine }) => machine)).size, 1);
   await site.finish(LABEL);
   deepStrictEqual(site.live.world.problems, []);
 });
