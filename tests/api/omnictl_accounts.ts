@@ -6,6 +6,7 @@ import { deepEqual, doesNotMatch, equal, fail, match } from "node:assert/strict"
 import { fileURLToPath } from "node:url";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { startSecured } from "../support/secured_server.ts";
+import { unprotect } from "../support/unprotect.ts";
 
 const POLICY = fileURLToPath(new URL("../../docs/examples/access_policy.yaml", import.meta.url));
 
@@ -80,6 +81,7 @@ export async function managesAccounts(client: Client, home: string): Promise<voi
   match(await run(ci, "cluster template export -c dev-1"), /A: b/);
   match(await run(ci, "cluster status dev-1 --wait 0", 1), /"dev-1-control-planes" .*Not Ready/);
   match(await run(ci, "cluster delete foreign", 1), /PermissionDenied/);
+  await unprotect(server.state, "dev-1");
   await run(ci, "cluster template delete -f dev-1.yaml");
   deepEqual(server.state.snapshot(Cluster).map(({ metadata }) => [metadata.id, metadata.phase]), [[
     "foreign",

@@ -22,6 +22,7 @@ import { checkDashboard, HAS_PROMETHEUS } from "../support/prometheus.ts";
 import type { Bucket } from "../../adapters/backups/s3_client.ts";
 import { type BackupSite, hasMinio, startBackupSite, startMinio } from "../support/backup_site.ts";
 import { WITH_FULL_TIER } from "../support/full_tier.ts";
+import { unprotect } from "../support/unprotect.ts";
 
 const KEEP = { last: 2, daily: 0, weekly: 0, monthly: 0 };
 
@@ -157,6 +158,7 @@ async function restoresByNewSet(site: BackupSite): Promise<void> {
   const snapshot = (await findResource(state, EtcdRecoveryStatus, CLUSTER))?.spec.snapshot ?? "";
   const clusterUuid = (await findResource(state, ClusterUUID, CLUSTER))?.spec.uuid ?? "";
   mark(site, false);
+  await unprotect(state, CLUSTER);
   await state.teardown(refOf(MachineSet, set));
   await site.until(
     "the control plane is gone",
@@ -218,6 +220,7 @@ Deno.test(
       if (!await t.step({ name, ignore, fn: () => step(site) }) && !ignore) return;
     }
     const { state, logLines } = site.server;
+    await unprotect(state, CLUSTER);
     await state.teardown(refOf(Cluster, CLUSTER));
     await site.until(
       "the cluster is gone",

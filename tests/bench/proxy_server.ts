@@ -38,6 +38,7 @@ import type { Route } from "./proxy_client.ts";
 import { onProxyCore } from "./proxy_cores.ts";
 import type { MachineRequest } from "./proxy_machine.ts";
 import { childrenOf } from "./proxy_nginx.ts";
+import { unprotect } from "../support/unprotect.ts";
 
 /** A server, and the routes to the real API server of its cluster. */
 export interface Site {
@@ -131,6 +132,7 @@ export async function whileBusy<T>({ state }: Site, measure: () => Promise<T>): 
     for (let turn = 0; !isOver; turn++) {
       const id = `busy-${user}-${turn}`;
       await createResource(state, Cluster, id, spec);
+      await unprotect(state, id);
       await state.teardownAndDestroy(newMetadata(Cluster, id));
     }
   });

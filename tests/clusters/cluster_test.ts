@@ -37,6 +37,7 @@ import {
 } from "../support/server_process.ts";
 import { batutaCommand } from "../support/program.ts";
 import { fullTest } from "../support/full_tier.ts";
+import { unprotect } from "../support/unprotect.ts";
 
 /** Machines of one world can be in one cluster. */
 const WORLD = createWorld(() => Date.now());
@@ -55,6 +56,7 @@ fullTest("a machine joins, becomes a cluster of one node and is reset", async ()
   await within(DEADLINE_MS, "the cluster is ready", () => isReady(state));
   strictEqual(machine.view().stage, "running");
 
+  await unprotect(state, CLUSTER);
   await state.teardownAndDestroy({ namespace: "default", type: Cluster.type, id: CLUSTER });
   await within(
     DEADLINE_MS,
@@ -113,6 +115,7 @@ Deno.test("three control planes and two workers become a cluster and are reset",
   strictEqual(leaving?.calls.get("EtcdLeaveCluster"), 1);
   await within(DEADLINE_MS, "the cluster is ready again", () => isReady(state));
 
+  await unprotect(state, CLUSTER);
   await state.teardownAndDestroy({ namespace: "default", type: Cluster.type, id: CLUSTER });
   await within(
     DEADLINE_MS,

@@ -38,6 +38,7 @@ import { createRepository, GIT_PASSWORD, serveHttps } from "../../adapters/git/t
 import { GitSourceService } from "../../proto/gen/batuta/git_source_pb.ts";
 import { createClient } from "../../lib/rpc/client.ts";
 import { answer } from "../support/answer.ts";
+import { unprotect } from "../support/unprotect.ts";
 
 /** Starts a cluster and waits until it is ready. */
 async function startCluster(controlPlanes: number, workers: number, quirks: Partial<Quirks> = {}) {
@@ -156,6 +157,7 @@ fullTest(
     if (off === undefined) throw new Error("There is no machine");
     await off.powerOff();
     await untilDisconnected(state, off);
+    await unprotect(state, CLUSTER);
     await state.teardown({ namespace: Cluster.namespace, type: Cluster.type, id: CLUSTER });
     for (const machine of others) await untilGone(state, machine);
     await untilItWaits(state, off, /not connected/);

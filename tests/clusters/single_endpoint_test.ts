@@ -67,6 +67,7 @@ Deno.test("the control plane at the endpoint is replaced once the advised comman
   await Deno.writeTextFile(file, template.replaceAll(first.uuid, spare.uuid));
   match(await output(`apply -f ${file} --dry-run`), risk);
   doesNotMatch(await run(`cluster scale one --remove=${second.uuid} --dry-run`), risk);
+  await run("cluster set one --deletion-protection off");
   doesNotMatch(await run("cluster delete one --dry-run"), risk);
 
   match(await run(`machine replace ${first.uuid} --with=${spare.uuid} --yes --no-wait`), risk);

@@ -33,6 +33,7 @@ import {
   TALOS_VERSION,
   within,
 } from "../support/server_process.ts";
+import { unprotect } from "../support/unprotect.ts";
 
 const DEADLINE_MS = 120_000;
 const CLUSTER = "one";
@@ -146,6 +147,7 @@ Deno.test("statuses reflect a machine's state, from its creation to its removal"
     checkPatch(seen);
 
     Object.values(seen).forEach((moments) => moments.splice(0));
+    await unprotect(state, CLUSTER);
     await state.teardownAndDestroy({ namespace: "default", type: Cluster.type, id: CLUSTER });
     await within(
       DEADLINE_MS,

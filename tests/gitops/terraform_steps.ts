@@ -24,6 +24,7 @@ import { ExtensionsConfiguration } from "../../resources/talos/extensions.ts";
 import { CLUSTER } from "../support/emulated_cluster.ts";
 import { TALOS_VERSION } from "../support/server_process.ts";
 import type { Site } from "./site.ts";
+import { unprotect } from "../support/unprotect.ts";
 
 const OF_CLUSTER = { [label.LABEL_CLUSTER]: CLUSTER };
 const ROLES = {
@@ -157,6 +158,7 @@ export async function destroyWithTerraform(site: Site): Promise<void> {
     await Promise.race([calls, site.until("the deletions end", () => pending.size === 0)]);
     await calls;
   };
+  await unprotect(state, CLUSTER);
   await destroy(nodes.slice(0, 1));
   ok(await state.get(refOf(MachineSet, `${CLUSTER}-control-planes`)));
   await destroy([...nodes.slice(1), ...middle.filter((each) => !isSet(each))]);

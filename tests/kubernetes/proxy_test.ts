@@ -31,6 +31,7 @@ import {
 } from "../support/secured_cluster.ts";
 import { LOGOUT_ENTRY } from "../../access/signature/signed_call.ts";
 import { AuthService } from "../../proto/gen/omni/auth_pb.ts";
+import { unprotect } from "../support/unprotect.ts";
 
 type Access = Awaited<ReturnType<typeof getToken>>;
 type Ask = (access: Access, path: string, method?: string) => Promise<Response>;
@@ -183,6 +184,7 @@ async function bindsTokensToOneCluster(site: SecuredSite, ask: Ask): Promise<voi
   await create();
   const access = await getToken(operator, {}, "two");
   match(await whoIs(ask, access), /^503 Cluster "two" has no control plane/);
+  await unprotect(site.state, "two");
   await removeResource(site.state, Cluster, "two");
   await within(DEADLINE_MS, "it is gone", () => !peekResource(site.state, Cluster, "two"));
   await create();

@@ -31,6 +31,7 @@ import { freeTcpPort } from "../support/ports.ts";
 import { createResource, within } from "../support/server_process.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { ControllerWait } from "../../resources/system/controller_wait.ts";
+import { unprotect } from "../support/unprotect.ts";
 
 const labels = { [LABEL_CLUSTER]: CLUSTER };
 const SERVICE = `apiVersion: v1
@@ -194,6 +195,7 @@ Deno.test("the server manages the Kubernetes objects of a cluster", async (t) =>
 
   await t.step("deleting the cluster deletes all its resources", async () => {
     await until("it is exposed", () => listResources(state, ExposedService)[0]);
+    await unprotect(state, CLUSTER);
     await removeResource(state, Cluster, CLUSTER);
     await until(
       "all is gone",

@@ -43,6 +43,7 @@ import {
   TALOS_VERSION,
   within,
 } from "../support/server_process.ts";
+import { unprotect } from "../support/unprotect.ts";
 
 const META_NODE_TOKEN = 0x10;
 const kubernetesVersion = "1.34.1";
@@ -270,6 +271,7 @@ Deno.test("Talos 1.14 encrypts a separate etcd volume, and a filled partition is
 
   // The machine must unlock its disks once more before it can be reset.
   await machine.powerOff();
+  await unprotect(server.api, "one");
   await removeResource(server.api, Cluster, "one");
   await untilReason(server, "DeletingDependents");
   strictEqual(listResources(server.state, DeletedDiskKey).length, 0);

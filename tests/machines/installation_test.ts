@@ -33,6 +33,7 @@ import {
   within,
 } from "../support/server_process.ts";
 import { fullTest } from "../support/full_tier.ts";
+import { unprotect } from "../support/unprotect.ts";
 
 const CLUSTER = "one";
 const SET = "one-control-planes";
@@ -74,6 +75,7 @@ async function untilReady(state: State): Promise<void> {
 }
 
 async function deleteCluster(state: State, machine: EmulatedMachine): Promise<void> {
+  await unprotect(state, CLUSTER);
   await state.teardownAndDestroy({ namespace: "default", type: Cluster.type, id: CLUSTER });
   await within(
     DEADLINE_MS,

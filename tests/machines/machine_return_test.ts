@@ -30,6 +30,7 @@ import {
   startServerProcess,
   within,
 } from "../support/server_process.ts";
+import { unprotect } from "../support/unprotect.ts";
 
 /**
  * Waits until the machine is connected with a key other than `before` and has a node token. Returns
@@ -131,6 +132,7 @@ Deno.test("an operator can readmit and remove a wiped cluster member", async () 
   await settledKey(state, uuid, installed);
   strictEqual(machine.view().stage, "maintenance");
 
+  await unprotect(state, "one");
   await state.teardownAndDestroy({ namespace: "default", type: Cluster.type, id: "one" });
   const [code, output] = await ctl(server, "machine", "delete", machine.view().hostname);
   strictEqual(code, 0, output);
@@ -150,6 +152,7 @@ Deno.test("an installed image has no join token, and its machine returns after a
   match(schematic, /siderolink\.api=/);
   strictEqual(schematic.includes(JOIN_TOKEN), false);
   const installed = await settledKey(state, uuid);
+  await unprotect(state, "one");
   await state.teardownAndDestroy(refOf(Cluster, "one"));
   await settledKey(state, uuid, installed);
   strictEqual(machine.view().stage, "maintenance");

@@ -56,6 +56,7 @@ import {
   untilNone,
   untilReady,
 } from "./site.ts";
+import { unprotect } from "../support/unprotect.ts";
 
 interface Run extends Site {
   readonly cloud: LabCloud;
@@ -184,6 +185,7 @@ async function removesCluster({ server: { state }, admin, batuta, cloud }: Run):
     await batuta("ctl provider delete lab --force", 1),
     /still has machine classes \(lab\).*machine requests/,
   );
+  await unprotect(admin.state, "one");
   await admin.state.teardown(refOf(Cluster, "one"));
   await untilNone(
     state,

@@ -33,6 +33,7 @@ import {
   untilNone,
   untilReady,
 } from "./site.ts";
+import { unprotect } from "../support/unprotect.ts";
 
 interface Run extends Site {
   readonly board: Board;
@@ -160,6 +161,7 @@ async function cycles({ server: { state }, batuta, board, id }: Run): Promise<vo
 async function changesCluster({ server: { state }, admin, board, id }: Run): Promise<void> {
   board.isWipeHeld = true;
   await createClusterOfClass(admin.state, "two");
+  await unprotect(admin.state, "one");
   await admin.state.teardown(refOf(Cluster, "one"));
   await until(
     state,
@@ -180,6 +182,7 @@ async function changesCluster({ server: { state }, admin, board, id }: Run): Pro
 async function ends(run: Run): Promise<void> {
   const { server: { state }, admin, batuta } = run;
   match(await batuta("ctl provider delete metal", 1), /machines in clusters/);
+  await unprotect(admin.state, "two");
   await admin.state.teardown(refOf(Cluster, "two"));
   await untilNone(state, Cluster);
   await until(

@@ -30,6 +30,7 @@ import { kernelArgs, within } from "../support/server_process.ts";
 import { startOfflineSite } from "./offline_site.ts";
 import { REAL_CLIENTS_TEST } from "./real_clients.ts";
 import { makeBundle } from "../support/small_bundle.ts";
+import { unprotect } from "../support/unprotect.ts";
 
 const IN_CLUSTER = { [LABEL_CLUSTER]: "one" };
 const CONTROL_PLANE = { ...IN_CLUSTER, [LABEL_CONTROL_PLANE_ROLE]: "" };
@@ -115,6 +116,7 @@ Deno.test("a cluster is created, upgraded and deleted with only bundles", async 
   match(machine.installation?.schematicText ?? "", /siderolabs\/iscsi-tools/);
 
   await removeResource(state, ExtensionsConfiguration, "iscsi");
+  await unprotect(state, "one");
   await state.teardownAndDestroy({ namespace: "default", type: Cluster.type, id: "one" });
   await until("the machine has rejoined", () => status()?.maintenance && status()?.connected);
   strictEqual(machine.view().stage, "maintenance");

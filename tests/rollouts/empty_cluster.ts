@@ -12,6 +12,7 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts";
 import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
+import { ConfigRollback } from "../../resources/config/config_rollback.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
 import { ConfigVerification } from "../../resources/config/config_verification.ts";
 import {
@@ -96,6 +97,21 @@ export async function startEmptyCluster(
       });
       return reason;
     },
+    /** Waits until a machine of the set has its earlier patches back, after such a failure. */
+    rolledBack: (set: SetName, finding: RegExp) =>
+      within(DEADLINE_MS, `a patch of the ${set} is rolled back for ${finding}`, async () => {
+        const rollbacks = await listResources(state, ConfigRollback);
+        return rollbacks.some(({ metadata: { labels }, spec: { isComplete, failure } }) =>
+          labels[LABEL_MACHINE_SET] === `${CLUSTER}-${set}` && isComplete &&
+          finding.test(`${failure?.summary}: ${failure?.detail}`)
+        );
+      }),
+    /** A pause also holds rollbacks. */
+    setPaused: (isPaused: boolean) =>
+      putResource(state, ClusterMaintenance, {
+        id: CLUSTER,
+        spec: { controlPlaneWatch: "0s", ...isPaused && { pause: {} } },
+      }),
     /** Waits until the condition holds and no rollout is left. */
     settled: (holds: () => boolean) =>
       within(DEADLINE_MS, "the rollout has ended", async () => {

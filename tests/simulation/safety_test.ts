@@ -32,7 +32,7 @@ Deno.test("the user repairs a failing Job before a retry only if the rollback na
 });
 
 Deno.test("a revert is due on a machine that has the mistake, once the user has taken it back", async () => {
-  await using site = new Site(1, { hasWindows: false, hasRollback: false });
+  await using site = new Site(1, { hasWindows: false });
   const { world, user: { patches } } = site;
   await createCluster(world, site.user);
   await site.step();

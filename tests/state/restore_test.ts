@@ -31,6 +31,7 @@ import { MachinePendingUpdate } from "../../resources/config/machine_config.ts";
 import { KubernetesRollout } from "../../resources/kubernetes/upgrade.ts";
 import { TalosUpgradeStatus } from "../../resources/talos/talos_version.ts";
 import { batutaCommand } from "../support/program.ts";
+import { unprotect } from "../support/unprotect.ts";
 
 /** The cluster is upgraded to these versions after the backup. */
 const VERSIONS = { talosVersion: "1.13.9", kubernetesVersion: "1.35.0" };
@@ -139,6 +140,7 @@ async function restoresDeleted(site: BackupSite): Promise<void> {
   const { state } = server;
   const { hostname } = site.worker.view();
   await site.run(0, "backup create");
+  await unprotect(state, CLUSTER);
   await state.teardown(refOf(Cluster, CLUSTER));
   await site.until(
     "the cluster is deleted and its backup is listed",

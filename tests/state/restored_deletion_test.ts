@@ -8,6 +8,7 @@ import { findResource, findResources } from "../../lib/cosi/typed.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../resources/cluster/cluster_machine.ts";
 import { startReadoptSite } from "./readopt_site.ts";
+import { unprotect } from "../support/unprotect.ts";
 
 Deno.test("a cluster that was being deleted runs on, until it is deleted again", async () => {
   await using cleanup = new AsyncDisposableStack();
@@ -16,6 +17,7 @@ Deno.test("a cluster that was being deleted runs on, until it is deleted again",
   await createCluster(state, [machines[0].uuid], [machines[1].uuid]);
   await until("the cluster is ready", () => isReady(state));
   for (const machine of machines) await machine.powerOff();
+  await unprotect(state, CLUSTER);
   await state.teardown(refOf(Cluster, CLUSTER));
   await until(
     "the removals are final",
@@ -31,6 +33,7 @@ Deno.test("a cluster that was being deleted runs on, until it is deleted again",
   await site.resume();
   await site.untilSettled();
   deepStrictEqual(site.disruptions(), before);
+  await unprotect(state, CLUSTER);
   await state.teardown(refOf(Cluster, CLUSTER));
   await until("the cluster is gone", async () => !await findResource(state, Cluster, CLUSTER));
   deepStrictEqual(machines.map(({ calls }) => calls.get("Reset")), [1, 1]);

@@ -30,6 +30,7 @@ import {
 } from "../../resources/labels.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { TALOS_VERSION } from "./server_process.ts";
+import { unprotect } from "./unprotect.ts";
 
 /** Three control planes, then two workers. */
 export const MACHINES_OF_A_CLUSTER = 5;
@@ -111,7 +112,10 @@ export const PHASES: readonly Phase[] = [
   },
   {
     name: "removed",
-    begin: (state, { name }) => removeResource(state, Cluster, name),
+    begin: async (state, { name }) => {
+      await unprotect(state, name);
+      await removeResource(state, Cluster, name);
+    },
     members: [],
   },
 ];

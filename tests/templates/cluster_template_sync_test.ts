@@ -213,6 +213,7 @@ const STEPS: Readonly<Record<string, (site: Site) => Promise<void>>> = {
   },
   "delete removes the cluster and its record": async (site) => {
     strictEqual((await listResources(site.state, ClusterTemplateRecord)).length, 1);
+    await site.ctl("cluster set shop --deletion-protection off");
     await site.ctl("template delete -f site/t.yaml");
     for (const type of [Cluster, ClusterTemplateRecord, ConfigPatch]) {
       deepStrictEqual(await listResources(site.state, type), []);

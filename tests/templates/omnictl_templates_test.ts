@@ -19,6 +19,7 @@ import { hasProgram } from "../support/lab_server.ts";
 import { refOf } from "../../lib/cosi/resource.ts";
 import { EtcdBackup } from "../../resources/backup/etcd_backups.ts";
 import { ClusterUUID } from "../../resources/cluster/cluster_identity.ts";
+import { unprotect } from "../support/unprotect.ts";
 
 const NAME = "everyday";
 
@@ -208,6 +209,7 @@ const STEPS: Readonly<Record<string, (site: Site) => Promise<void>>> = {
     const { workers } = await untilReady(site);
     const [backup] = await listResources(site.state, EtcdBackup);
     const [identity] = await listResources(site.state, ClusterUUID);
+    await unprotect(site.state, NAME);
     await site.state.teardownAndDestroy(refOf(MachineSet, `${NAME}-control-planes`));
     const spec =
       `bootstrapSpec: {clusterUUID: ${identity?.spec.uuid}, snapshot: ${backup?.spec.snapshot}}`;
@@ -230,6 +232,7 @@ const STEPS: Readonly<Record<string, (site: Site) => Promise<void>>> = {
     await sync(site, ofClass(1), named(workers), CLUSTER.replace("patches:", `${EXTRAS}patches:`));
   },
   "a deleted cluster leaves no resources": async ({ run, state, machines }) => {
+    await unprotect(state, NAME);
     await run("template delete -f cluster.yaml");
     deepStrictEqual(machines.filter((machine) => machine.view().stage !== "maintenance"), []);
     for (

@@ -32,6 +32,7 @@ import {
   untilStatus,
 } from "../support/talos_site.ts";
 import { WITH_FULL_TIER } from "../support/full_tier.ts";
+import { unprotect } from "../support/unprotect.ts";
 
 const IN_CLUSTER = { [LABEL_CLUSTER]: CLUSTER };
 const JOB =
@@ -214,6 +215,7 @@ async function rollsBackEtcd(site: Pair): Promise<void> {
 }
 
 async function upgradesInMaintenance({ state, worker }: Pair): Promise<void> {
+  await unprotect(state, CLUSTER);
   await state.teardownAndDestroy(refOf(Cluster, CLUSTER));
   const labels = { [LABEL_CLUSTER]: "two", [LABEL_CONTROL_PLANE_ROLE]: "" };
   let stage = "";
