@@ -68,11 +68,14 @@ async function open(source: string, key: string) {
   return await openServerBackup(found, [parseKeyFile(key, "key")], signal);
 }
 
-Deno.test("without the new keys, nothing is backed up until someone asks", async () => {
+Deno.test("without schedules, nothing is backed up until someone asks", async () => {
   await using cleanup = new AsyncDisposableStack();
   const home = await makeHome(cleanup);
   const folder = `${home}/backups`;
-  const { state, status, backUp } = await start(cleanup, home, { etcdBackup: { folder } });
+  const { state, status, backUp } = await start(cleanup, home, {
+    etcdBackup: { folder, defaultInterval: "0s" },
+    serverBackup: { interval: "0s" },
+  });
   await putResource(state, Cluster, { id: "one", spec: SPEC });
   await within(DEADLINE_MS, "it has secrets", () => !!peekResource(state, ClusterSecret, "one"));
   await within(DEADLINE_MS, "it has a status", () => status() !== undefined);

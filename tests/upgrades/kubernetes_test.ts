@@ -2,7 +2,7 @@
 
 // Tests Kubernetes upgrades, failures and reverts on emulated machines, with a server kill.
 
-import { deepStrictEqual, match, ok, rejects } from "node:assert/strict";
+import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
 import { minorOf } from "../../controllers/kubernetes/upgrade/order.ts";
 import type { State } from "../../lib/cosi/state/state.ts";
 import { findResource } from "../../lib/cosi/typed.ts";
@@ -32,6 +32,7 @@ import {
   TALOS_VERSION,
   within,
 } from "../support/server_process.ts";
+import { ClusterRiskStatus } from "../../resources/risk/risk.ts";
 
 const [OLD, NEW, BAD] = ["1.34.1", "1.35.0", "1.35.1"];
 const MIRROR_PATCH = `machine: {kubelet: {image: "mirror.example:5000/kubelet:v${OLD}-slim"}}`;
@@ -118,6 +119,12 @@ Deno.test("an upgrade of Kubernetes", async (t) => {
     await until(state, Phase.Upgrading, /kube-scheduler, .* on .*CrashLoopBackOff/);
     match((await ctl(server, "cluster", "manifests", CLUSTER, "--apply"))[1], /must first finish/);
     await want(OLD);
+    let risk = "";
+    await within(DEADLINE_MS, "the downgrade waits for an approval", async () => {
+      risk = (await findResource(state, ClusterRiskStatus, CLUSTER))?.spec.risks[0]?.id ?? "";
+      return risk !== "";
+    });
+    strictEqual((await ctl(server, "rollout", "approve", risk, "--yes"))[0], 0);
     await until(state, Phase.Done, /^1.34.1/);
     deepStrictEqual(versionsOf(cluster), [OLD]);
   });
