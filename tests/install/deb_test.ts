@@ -50,7 +50,7 @@ kubernetesReleases: {discover: false}
   return file;
 }
 
-/** A directory that the server's user can read, and that a purge removes. */
+/** A directory that the server's user can read. */
 const HOME = "/var/lib/batuta";
 
 /** Starts the server as its unit does, and waits until it serves. */
@@ -154,7 +154,7 @@ async function tryUnit(folder: string, name: "keeper" | "soul", missing: string)
 }
 
 Deno.test({
-  name: "the Debian package installs a server that serves, keeps its state and removes it on purge",
+  name: "the Debian package installs a server that serves, and whose purge keeps backups and keys",
   ignore,
   fn: async (t) => {
     const folder = await Deno.makeTempDir();
@@ -183,10 +183,17 @@ Deno.test({
       await runProgram("apt-get", ["remove", "-y", "-qq", "batuta"], DEBIAN);
       ok(exists("/var/lib/batuta/state.sqlite") && exists("/etc/batuta/state-key"));
       await runProgram("apt-get", ["purge", "-y", "-qq", "batuta"], DEBIAN);
-      ok(!exists("/var/lib/batuta") && !exists("/etc/batuta") && !exists("/usr/bin/batuta"));
+      ok(
+        ["/usr/bin/batuta", "/etc/batuta/batuta.yaml", `${HOME}/state.sqlite`].every((path) =>
+          !exists(path)
+        ),
+      );
+      ok(exists(`${HOME}/backups`) && exists("/etc/batuta/state-key"));
     } finally {
       // Clean up after a failed test.
       if (exists("/usr/bin/batuta")) await runProgram("dpkg", ["--purge", "batuta"]);
+      await runProgram("rm", ["-rf", HOME, "/etc/batuta"]);
+      await runProgram("deluser", ["--quiet", "--system", "batuta"]).catch(() => {});
       await Deno.remove(folder, { recursive: true });
     }
   },
