@@ -739,7 +739,7 @@ export interface Schemas {
   "batuta.ClusterMoveSpec": { moveId: string; phase: "UNKNOWN" | "SENDING" | "SENT" | "ABORTING" | "RECEIVING"; peer: string; controlPlanes: string[]; workers: string[]; pinned?: Schemas["batuta.PinnedSettings"] };
   "batuta.ClusterProbeStatusSpec": { untested: Schemas["batuta.UntestedMachine"][]; upgrades: Schemas["batuta.UpgradeEvidence"][]; cniFailure: string };
   "batuta.ClusterProgress": { phase: string; blockers: Schemas["batuta.RolloutBlocker"][]; operations: Schemas["batuta.Operation"][]; otherFaults: Schemas["batuta.view.v1.Obstacle"][]; longWaits: Schemas["batuta.view.v1.Obstacle"][]; tree?: Schemas["batuta.StatusNode"]; milestones: string[]; upgrade?: Schemas["batuta.UpgradeProgress"]; isControlPlaneChanging: boolean; activeSource: string; secondsLeft: number; patches: Schemas["batuta.PatchStatus"][]; holds: Schemas["batuta.ActiveHold"][] };
-  "batuta.ClusterReleaseStatusSpec": { talos?: Schemas["batuta.ComponentReleases"]; kubernetes?: Schemas["batuta.ComponentReleases"]; outdated: boolean; channel: string; state: "OFF" | "UP_TO_DATE" | "DELAYED" | "WAITING" | "REPORT_ONLY" | "SKIPPED"; reason: string; nextUpgradeTime?: string };
+  "batuta.ClusterReleaseStatusSpec": { talos?: Schemas["batuta.ComponentReleases"]; kubernetes?: Schemas["batuta.ComponentReleases"]; outdated: boolean; channel: string; state: "OFF" | "UP_TO_DATE" | "DELAYED" | "WAITING" | "REPORT_ONLY" | "SKIPPED"; reason: string; nextUpgradeTime?: string; ignoresDiscovered: boolean };
   "batuta.ClusterRepairStatusSpec": { cases: Schemas["batuta.RepairCase"][]; events: Schemas["batuta.RepairEvent"][]; reason: string };
   "batuta.ClusterRiskStatusSpec": { risks: Schemas["batuta.Risk"][]; placementChecks: Record<string, string>; firewallChecks: Record<string, string>; restrictedPorts: string[] };
   "batuta.ClusterSiteSpec": { revision: string };
@@ -1004,7 +1004,7 @@ export interface Schemas {
   "batuta.SendClusterRequest": { cluster: string; target: string; dryRun: boolean };
   "batuta.SentShutdown": { ticket: string; time?: string };
   "batuta.ServerBackupRequestSpec": { request: string };
-  "batuta.ServerBackupStatusSpec": { interval?: string; location: string; isRunning: boolean; error: string; warning: string; lastBackupTime?: string; lastBackupAttempt?: string; lastBackup: string; size: string; isOnStateDisk: boolean; request: string };
+  "batuta.ServerBackupStatusSpec": { interval?: string; location: string; isRunning: boolean; error: string; warning: string; lastBackupTime?: string; lastBackupAttempt?: string; lastBackup: string; size: string; isOnStateDisk: boolean; request: string; isScheduled: boolean };
   "batuta.ServerDependency": { code: string; message: string; nextStep: string; commands: string[] };
   "batuta.ServerRestoreSpec": { time?: string; machines: string[] };
   "batuta.SetSecretRequest": { cluster: string; name: string; value: string; force: boolean; restoreVersion: number };
@@ -1247,8 +1247,8 @@ export interface Schemas {
   "specs.EtcdBackupOverallStatusSpec": { configurationName: string; configurationError: string; lastBackupStatus?: Schemas["specs.EtcdBackupStatusSpec"] };
   "specs.EtcdBackupS3ConfSpec": { bucket: string; region: string; endpoint: string; accessKeyId: string; secretAccessKey: string; sessionToken: string };
   "specs.EtcdBackupSettings": { tickInterval?: string; minInterval?: string; maxInterval?: string; defaultInterval?: string; preferS3: boolean };
-  "specs.EtcdBackupSpec": { createdAt?: string; snapshot: string; size: string };
-  "specs.EtcdBackupStatusSpec": { status: "Unknown" | "Ok" | "Error" | "Running"; error: string; lastBackupTime?: string; lastBackupAttempt?: string; location: string; defaultInterval?: string };
+  "specs.EtcdBackupSpec": { createdAt?: string; snapshot: string; size: string; listError: string };
+  "specs.EtcdBackupStatusSpec": { status: "Unknown" | "Ok" | "Error" | "Running"; error: string; lastBackupTime?: string; lastBackupAttempt?: string; location: string; defaultInterval?: string; isScheduled: boolean };
   "specs.EtcdBackupStoreStatusSpec": { configurationName: string; configurationError: string };
   "specs.EtcdManualBackupSpec": { backupAt?: string };
   "specs.EulaAcceptanceSpec": { acceptedByName: string; acceptedByEmail: string };
@@ -1386,7 +1386,7 @@ export interface Schemas {
   "specs.TalosExtensionsSpec": { items: Schemas["specs.TalosExtensionsSpec.Info"][] };
   "specs.TalosExtensionsSpec.Info": { name: string; author: string; version: string; description: string; ref: string; digest: string };
   "specs.TalosUpgradeStatusSpec": { phase: "Unknown" | "Upgrading" | "Done" | "Failed" | "Reverting" | "UpdatingMachineSchematics"; error: string; step: string; status: string; lastUpgradeVersion: string; currentUpgradeVersion: string; upgradeVersions: string[] };
-  "specs.TalosVersionSpec": { version: string; compatibleKubernetesVersions: string[]; deprecated: boolean; upgradableTalosVersions: string[]; unsupported: boolean; imageFactoryUrl: string; isEnterprise: boolean; notice: string; withheldReleases: Record<string, string> };
+  "specs.TalosVersionSpec": { version: string; compatibleKubernetesVersions: string[]; deprecated: boolean; upgradableTalosVersions: string[]; unsupported: boolean; imageFactoryUrl: string; isEnterprise: boolean; notice: string; withheldReleases: Record<string, string>; discoveredKubernetesVersions: string[] };
   "specs.UpgradeRolloutSpec": { machineSetsUpgradeQuota: Record<string, number>; admitted: string[]; heldBy: string; heldByCode: string; upNext: string[] };
   "specs.UserPilotSettings": { appToken: string };
   "specs.UserSpec": { scopes: string[]; role: string };

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/release.proto.
  */
 export const file_batuta_release: GenFile = /*@__PURE__*/
-  fileDesc("ChRiYXR1dGEvcmVsZWFzZS5wcm90bxIGYmF0dXRhIu4CChhDbHVzdGVyUmVsZWFzZVN0YXR1c1NwZWMSKAoFdGFsb3MYASABKAsyGS5iYXR1dGEuQ29tcG9uZW50UmVsZWFzZXMSLQoKa3ViZXJuZXRlcxgCIAEoCzIZLmJhdHV0YS5Db21wb25lbnRSZWxlYXNlcxIQCghvdXRkYXRlZBgDIAEoCBIPCgdjaGFubmVsGAQgASgJEjUKBXN0YXRlGAUgASgOMiYuYmF0dXRhLkNsdXN0ZXJSZWxlYXNlU3RhdHVzU3BlYy5TdGF0ZRIOCgZyZWFzb24YBiABKAkSNQoRbmV4dF91cGdyYWRlX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIlgKBVN0YXRlEgcKA09GRhAAEg4KClVQX1RPX0RBVEUQARILCgdERUxBWUVEEAISCwoHV0FJVElORxADEg8KC1JFUE9SVF9PTkxZEAQSCwoHU0tJUFBFRBAFIl8KEUNvbXBvbmVudFJlbGVhc2VzEg8KB3ZlcnNpb24YASABKAkSFAoMbmV3ZXN0X3BhdGNoGAIgASgJEhIKCm5leHRfbWlub3IYAyABKAkSDwoHc2tpcHBlZBgEIAEoCSISChBUYWxvc1JlbGVhc2VTcGVjIioKFUt1YmVybmV0ZXNSZWxlYXNlU3BlYxIRCgl3aXRoZHJhd24YASABKAgiXwoZS3ViZXJuZXRlc1JlbGVhc2VMaXN0U3BlYxIOCgZzb3VyY2UYASABKAkSEAoIdmVyc2lvbnMYAiADKAkSEQoJbGlzdGVkX21zGAMgASgBEg0KBWVycm9yGAQgASgJYgZwcm90bzM", [file_google_protobuf_timestamp]);
+  fileDesc("ChRiYXR1dGEvcmVsZWFzZS5wcm90bxIGYmF0dXRhIooDChhDbHVzdGVyUmVsZWFzZVN0YXR1c1NwZWMSKAoFdGFsb3MYASABKAsyGS5iYXR1dGEuQ29tcG9uZW50UmVsZWFzZXMSLQoKa3ViZXJuZXRlcxgCIAEoCzIZLmJhdHV0YS5Db21wb25lbnRSZWxlYXNlcxIQCghvdXRkYXRlZBgDIAEoCBIPCgdjaGFubmVsGAQgASgJEjUKBXN0YXRlGAUgASgOMiYuYmF0dXRhLkNsdXN0ZXJSZWxlYXNlU3RhdHVzU3BlYy5TdGF0ZRIOCgZyZWFzb24YBiABKAkSNQoRbmV4dF91cGdyYWRlX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhoKEmlnbm9yZXNfZGlzY292ZXJlZBgIIAEoCCJYCgVTdGF0ZRIHCgNPRkYQABIOCgpVUF9UT19EQVRFEAESCwoHREVMQVlFRBACEgsKB1dBSVRJTkcQAxIPCgtSRVBPUlRfT05MWRAEEgsKB1NLSVBQRUQQBSJfChFDb21wb25lbnRSZWxlYXNlcxIPCgd2ZXJzaW9uGAEgASgJEhQKDG5ld2VzdF9wYXRjaBgCIAEoCRISCgpuZXh0X21pbm9yGAMgASgJEg8KB3NraXBwZWQYBCABKAkiEgoQVGFsb3NSZWxlYXNlU3BlYyIqChVLdWJlcm5ldGVzUmVsZWFzZVNwZWMSEQoJd2l0aGRyYXduGAEgASgIIl8KGUt1YmVybmV0ZXNSZWxlYXNlTGlzdFNwZWMSDgoGc291cmNlGAEgASgJEhAKCHZlcnNpb25zGAIgAygJEhEKCWxpc3RlZF9tcxgDIAEoARINCgVlcnJvchgEIAEoCWIGcHJvdG8z", [file_google_protobuf_timestamp]);
 
 /**
  * The newer versions that the server offers for a cluster, and the state of its release channel.
@@ -68,6 +68,14 @@ export type ClusterReleaseStatusSpec = Message<"batuta.ClusterReleaseStatusSpec"
    * @generated from field: google.protobuf.Timestamp next_upgrade_time = 7;
    */
   nextUpgradeTime?: Timestamp | undefined;
+
+  /**
+   * The channel is older than the discovery of Kubernetes releases, and installs none of them until
+   * it has been turned off once.
+   *
+   * @generated from field: bool ignores_discovered = 8;
+   */
+  ignoresDiscovered: boolean;
 };
 
 /**
@@ -108,7 +116,7 @@ export enum ClusterReleaseStatusSpec_State {
   WAITING = 3,
 
   /**
-   * Git manages the cluster, so the channel changes nothing.
+   * The channel changes nothing, because git manages the cluster or because of `ignores_discovered`.
    *
    * @generated from enum value: REPORT_ONLY = 4;
    */
