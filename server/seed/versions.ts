@@ -97,7 +97,7 @@ async function writeVersions(
   const withheld = config.imageFactory.kubernetesVersions.length === 0
     ? []
     : listed.filter(isWithheld).slice(-MAX_WITHHELD);
-  const kubernetesOf = await readReleases(state, config);
+  const { kubernetesOf, discoveredOf } = await readReleases(state, config);
   for (const offer of offered) {
     const { version, talos, deprecated } = offer;
     const minor = talosMinor(talos);
@@ -120,6 +120,7 @@ async function writeVersions(
       spec: {
         version,
         compatibleKubernetesVersions: kubernetesOf(offer),
+        discoveredKubernetesVersions: discoveredOf(offer),
         deprecated,
         upgradableTalosVersions: advisedAfter(offer, offered),
         imageFactoryUrl: fetched.includes(offer) ? base : "",
@@ -139,11 +140,11 @@ async function writeVersions(
   await keepOnly(state, KubernetesVersion, kubernetes);
 }
 
-/** Returns the Kubernetes versions of an offer: its own, and the releases that its Talos supports. */
+/** The Kubernetes versions of an offer are its own, and the releases that its Talos supports. */
 async function readReleases(
   state: State,
   config: Offers,
-): Promise<(offer: OfferedVersion) => string[]> {
+): Promise<Record<"kubernetesOf" | "discoveredOf", (offer: OfferedVersion) => string[]>> {
   const [list] = await findResources(state, KubernetesReleaseList);
   const chosen = await findResources(state, KubernetesRelease);
   const withdrawn = new Set(
@@ -153,11 +154,16 @@ async function readReleases(
     ...list?.spec.source === releaseSourceOf(config) ? list.spec.versions : [],
     ...chosen.map(({ metadata }) => metadata.id),
   ];
-  return ({ talos, kubernetes }) => {
+  const kubernetesOf = ({ talos, kubernetes }: OfferedVersion): string[] => {
     const more = releases.filter((each) => whyNoKubernetesOn(talos, each) === undefined);
     const all = [...new Set([...kubernetes, ...more]).difference(withdrawn)];
     return more.length === 0 ? all : all.sort(compareVersions);
   };
+  const discoveredOf = (offer: OfferedVersion): string[] =>
+    kubernetesOf(offer).filter((each) =>
+      !offer.kubernetes.includes(each) && !chosen.some(({ metadata }) => metadata.id === each)
+    );
+  return { kubernetesOf, discoveredOf };
 }
 
 async function keepOnly(state: State, type: ResourceType, ids: ReadonlySet<string>): Promise<void> {

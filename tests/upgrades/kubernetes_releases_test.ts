@@ -93,6 +93,10 @@ Deno.test({
     );
     const first = ["1.34.1 1.34.2 1.34.10", "1.34.1 1.34.2 1.34.10 1.36.0"];
     deepStrictEqual(await start(DAY_MS), first);
+    deepStrictEqual(
+      listStored(state, OfferedTalosVersion)[0]?.spec.discoveredKubernetesVersions,
+      ["1.34.2", "1.34.10"],
+    );
     await push(host, "kubelet", "v1.35.1");
     deepStrictEqual(await start(DAY_MS + 1), first, "a restart uses the stored list");
     const second = await start(2 * DAY_MS);

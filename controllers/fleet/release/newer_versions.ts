@@ -45,6 +45,16 @@ export function kubernetesOn({ talosOffers }: Offers, talos: string): readonly s
     .compatibleKubernetesVersions ?? [];
 }
 
+/** The offers without the Kubernetes releases that the server knows only from the registry. */
+export function withoutDiscovered<T extends Offers>(offers: T): T {
+  const talosOffers = offers.talosOffers.map((offer) => {
+    const { compatibleKubernetesVersions: all, discoveredKubernetesVersions: found } = offer.spec;
+    const compatibleKubernetesVersions = all.filter((version) => !found.includes(version));
+    return { ...offer, spec: { ...offer.spec, compatibleKubernetesVersions } };
+  });
+  return { ...offers, talosOffers };
+}
+
 /** Leaves out pre-releases, deprecated releases and the releases of another distribution. */
 export function newerTalos({ talosOffers }: Offers, version: string): Newer {
   const current = talosOffers.find(({ metadata }) => metadata.id === version);

@@ -4,6 +4,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { sh } from "../../../lib/base/shell.ts";
 import type { Write } from "../../../lib/cosi/plan.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import {
@@ -27,6 +28,7 @@ import {
   type Offers,
   type Patch,
   type Versions,
+  withoutDiscovered,
 } from "./newer_versions.ts";
 
 /** Everything that the decision depends on, besides the cluster. */
@@ -147,6 +149,13 @@ function decide(
   };
 }
 
+function reportIgnored(cluster: string): Decision {
+  const reason =
+    "the channel was set before the server discovered Kubernetes releases: to follow " +
+    `them, run "${sh`batuta ctl cluster set ${cluster} --channel none`}", and set the channel again`;
+  return { state: State.REPORT_ONLY, reason };
+}
+
 /** Derives the status of a cluster, and the upgrade that its channel starts now. */
 export function planRelease(
   cluster: Resource<typeof Cluster>,
@@ -159,10 +168,18 @@ export function planRelease(
   const talos = releasesOf(talosVersion, newTalos, facts.before?.talos);
   const kubernetes = releasesOf(kubernetesVersion, newKubernetes, facts.before?.kubernetes);
   const outdated = talos.newestPatch !== "" || kubernetes.newestPatch !== "";
-  const { state, reason = "", nextMs, retryAfterMs, target } = decide(cluster, facts, outdated, [
+  const ignoresDiscovered = facts.before?.ignoresDiscovered === true &&
+    releaseDelayOf(cluster.metadata) !== undefined;
+  const followed = ignoresDiscovered ? withoutDiscovered(facts) : facts;
+  const decision = decide(cluster, followed, outdated, [
     unskipped(newTalos, talos),
-    unskipped(newKubernetes, kubernetes),
+    unskipped(newerKubernetes(followed, kubernetesVersion, reachable), kubernetes),
   ]);
+  const isIgnored = decision.state === State.SKIPPED &&
+    unskipped(newKubernetes, kubernetes).length > 0;
+  const { state, reason = "", nextMs, retryAfterMs, target } = isIgnored
+    ? reportIgnored(cluster.metadata.id)
+    : decision;
   return {
     kind: "write",
     labels: { [LABEL_CLUSTER]: cluster.metadata.id },
@@ -173,6 +190,7 @@ export function planRelease(
       channel: state === State.OFF ? "" : PATCH_CHANNEL,
       state,
       reason,
+      ignoresDiscovered,
       ...(nextMs === undefined ? {} : { nextUpgradeTime: timestampFromMs(nextMs) }),
     },
     ...(retryAfterMs === undefined ? {} : { retryAfterMs }),

@@ -149,3 +149,22 @@ Deno.test("a release that was rolled back is skipped, with all older ones", () =
   strictEqual(follow("1.12.9", "1.12.2").target, "1.12.10 1.34.10");
   strictEqual(follow("1.12.9", "1.12.2", "1.12.9").status.talos?.skipped, "");
 });
+
+Deno.test("a channel from before release discovery installs no discovered release until it is set again", () => {
+  const offer = (discoveredKubernetesVersions: string[]) => {
+    const { metadata, spec } = talos("1.12.2");
+    return [{ metadata, spec: { ...spec, discoveredKubernetesVersions } }];
+  };
+  const before = create(ClusterReleaseStatusSpecSchema, { ignoresDiscovered: true });
+  const marked = { before, talosOffers: offer(["1.34.10"]) };
+  strictEqual(plan("1.12.2 1.34.1", FOLLOWS, marked).target, "1.12.2 1.34.2");
+  const { status, target } = plan("1.12.2 1.34.2", FOLLOWS, marked);
+  deepStrictEqual([target, status.state, status.ignoresDiscovered], [
+    undefined,
+    State.REPORT_ONLY,
+    true,
+  ]);
+  match(status.reason, /"batuta ctl cluster set c --channel none"/);
+  const off = plan("1.12.2 1.34.2", {}, marked).status;
+  strictEqual(plan("1.12.2 1.34.2", FOLLOWS, { ...marked, before: off }).target, "1.12.2 1.34.10");
+});
