@@ -8,11 +8,12 @@
  */
 
 import type { Clock } from "../../lib/base/clock.ts";
-import { CodedError, codeOf } from "../../lib/base/errors.ts";
+import { CodedError, codeOf, formatError } from "../../lib/base/errors.ts";
 import { createKeyedLock } from "../../lib/base/keyed_lock.ts";
 import { type BorrowedChunks, type Chunks, free, readChunks } from "./chunks.ts";
 import { openFolderStore } from "./folder_store.ts";
 import { type Backup, type BackupHeader, decryptBackup, openBackup, sealBackup } from "./format.ts";
+import { requireSpace, RESERVES, whileSpaceLasts } from "./free_space.ts";
 import type { Bucket, S3Addressing } from "./s3_client.ts";
 import { openS3Store } from "./s3_store.ts";
 import type { Store, StoredFile } from "./store.ts";
@@ -33,6 +34,14 @@ export interface NewBackup
   extends Omit<Backup, "header">, Pick<BackupHeader, "content" | "cluster" | "versions"> {
   /** Checks the decrypted content of the stored file. It must read to the end. */
   readonly check?: (content: Chunks) => Promise<unknown>;
+  /** A scheduled backup fails rather than use the last free space of a disk. */
+  readonly isScheduled?: boolean;
+}
+
+/** Backups, newest first. With an `error`, those of a location are missing. */
+export interface Listing {
+  readonly backups: readonly StoredBackup[];
+  readonly error: string;
 }
 
 /** The backups in one backup location. */
@@ -43,6 +52,8 @@ export interface Archive extends Pick<Store, "kind" | "place"> {
   probe(signal: AbortSignal): Promise<void>;
   /** Lists a cluster's backups, newest first. Other files are ignored. */
   list(uuid: string, signal: AbortSignal): Promise<StoredBackup[]>;
+  /** Like `list`, but with the folder that a bucket has replaced. `read` and `verify` look there too. */
+  listRestorable(uuid: string, signal: AbortSignal): Promise<Listing>;
   /** Resolves after the stored backup was read back and verified. */
   save(
     owner: ClusterBackupKey,
@@ -57,7 +68,7 @@ export interface Archive extends Pick<Store, "kind" | "place"> {
 }
 
 /**
- * Returns the archive in the configured directory, or else in the given bucket; `undefined` if
+ * Returns the archive in the given bucket, or else in the configured directory; `undefined` if
  * there is neither.
  */
 export type FindArchive = (bucket: Bucket | undefined) => Archive | undefined;
@@ -65,8 +76,6 @@ export type FindArchive = (bucket: Bucket | undefined) => Archive | undefined;
 export interface ArchiveOptions {
   readonly clock: Clock;
   readonly folder?: string | undefined;
-  /** Uses the folder only if there is no bucket. */
-  readonly preferS3?: boolean | undefined;
   readonly s3Addressing?: S3Addressing | undefined;
   readonly recoveryKeys: readonly string[];
   /** Bandwidth limit for all backups together; restores are not limited. */
@@ -92,12 +101,45 @@ export function nameOfBackup(createdMs: number): string {
 export function createArchives(options: ArchiveOptions): FindArchive {
   const { folder, s3Addressing: addressing } = options;
   const limits = createLimits(options);
+  const open = (store: Store): Archive => openArchive(store, options, limits);
+  const local = folder === undefined ? undefined : open(openFolderStore(folder));
   return (bucket) => {
-    const store = folder === undefined || options.preferS3 && bucket
-      ? bucket && openS3Store({ ...bucket, addressing })
-      : openFolderStore(folder);
-    return store && openArchive(store, options, limits);
+    const remote = bucket && open(openS3Store({ ...bucket, addressing }));
+    return remote && local ? withEarlier(remote, local) : remote ?? local;
   };
+}
+
+/** Looks in the folder first, so that its backups can be read while the bucket is down. */
+function withEarlier(archive: Archive, earlier: Archive): Archive {
+  const holderOf = async (uuid: string, name: string, signal: AbortSignal): Promise<Archive> => {
+    const listed = await earlier.list(uuid, signal).catch(() => []);
+    return listed.some((backup) => backup.name === name) ? earlier : archive;
+  };
+  return {
+    ...archive,
+    listRestorable: (uuid, signal) => listAll([archive, earlier], uuid, signal),
+    verify: async (owner, name, signal) =>
+      (await holderOf(owner.uuid, name, signal)).verify(owner, name, signal),
+    async *read(owner, name, signal) {
+      yield* (await holderOf(owner.uuid, name, signal)).read(owner, name, signal);
+    },
+  };
+}
+
+async function listAll(
+  locations: readonly Pick<Archive, "list">[],
+  uuid: string,
+  signal: AbortSignal,
+): Promise<Listing> {
+  const errors: string[] = [];
+  const lists = await Promise.all(
+    locations.map((each) =>
+      each.list(uuid, signal).catch((error) => void errors.push(formatError(error)))
+    ),
+  );
+  const byName = new Map(lists.flatMap((list) => list ?? []).map((each) => [each.name, each]));
+  const backups = [...byName.values()].sort((a, b) => b.createdMs - a.createdMs);
+  return { backups, error: errors.join("; ") };
 }
 
 function createLimits(options: ArchiveOptions) {
@@ -110,12 +152,14 @@ export function openArchive(
   options: ArchiveOptions,
   { pace, withClusterLock } = createLimits(options),
 ): Archive {
+  const list: Archive["list"] = (uuid, signal) => listBackups(store, uuid, signal);
   return {
     kind: store.kind,
     place: store.place,
     check: (signal) => check(store, signal),
     probe: (signal) => probe(store, signal),
-    list: (uuid, signal) => listBackups(store, uuid, signal),
+    list,
+    listRestorable: (uuid, signal) => listAll([{ list }], uuid, signal),
     save: (owner, backup, signal) => {
       // Concurrent backups of one cluster could get the same name, and delete each other's
       // partial uploads.
@@ -164,12 +208,13 @@ export async function listBackups(
 async function save(
   store: Store,
   owner: ClusterBackupKey,
-  { content, cluster, versions, check, ...payload }: NewBackup,
+  { content, cluster, versions, check, isScheduled, ...payload }: NewBackup,
   { clock, recoveryKeys }: ArchiveOptions,
   signal: AbortSignal,
 ): ReturnType<Archive["save"]> {
   const { uuid, key } = owner;
-  const taken = (await listBackups(store, uuid, signal)).map(({ createdMs }) => createdMs);
+  const stored = await listBackups(store, uuid, signal);
+  const taken = stored.map(({ createdMs }) => createdMs);
   const nowMs = Math.floor(clock.nowMs() / 1000) * 1000;
   // Backups in quick succession get consecutive seconds. A much later one is from a wrong clock.
   let createdMs = Math.max(nowMs, (taken.find((ms) => ms < nowMs + 10_000) ?? 0) + 1000);
@@ -179,11 +224,12 @@ async function save(
   // does not depend on the cleanup.
   await store.sweep(uuid, signal).catch(() => {});
   const header = { content, cluster, uuid, createdMs, versions };
-  await store.write(
-    pathOf(uuid, name),
-    sealBackup({ header, ...payload }, key, recoveryKeys),
-    signal,
-  );
+  const reserve = isScheduled && RESERVES[content === "server" ? "server" : "etcd"];
+  // The size of the last backup spares etcd a snapshot that would not fit.
+  if (reserve) requireSpace(store, reserve, stored[0]?.sizeBytes ?? 0);
+  const file = sealBackup({ header, ...payload }, key, recoveryKeys);
+  const guarded = reserve ? whileSpaceLasts(store, reserve, file) : file;
+  await store.write(pathOf(uuid, name), guarded, signal);
   try {
     await (check ?? drain)(read(store, owner, name, signal, decryptBackup));
   } catch (error) {

@@ -4,6 +4,7 @@
 
 import { rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { diskSpaceOf } from "../../lib/base/disk.ts";
 import { ifExists } from "../../lib/base/errors.ts";
 import { DRAFT_SUFFIX, writeAtomically } from "../../lib/base/atomic_write.ts";
 import { writeAll } from "../../lib/rpc/stream/write_all.ts";
@@ -21,6 +22,7 @@ export function openFolderStore(root: string): Store {
     listFolders: async (folder) =>
       (await ifExists(Array.fromAsync(Deno.readDir(join(root, folder)))) ?? [])
         .flatMap(({ name, isFile }) => isFile ? [] : name),
+    space: () => diskSpaceOf(root),
     write: async (path, chunks) => {
       await Deno.mkdir(dirname(join(root, path)), { recursive: true, mode: 0o700 });
       await writeFile(join(root, path), chunks);

@@ -3,7 +3,7 @@
 import { deepStrictEqual, ok, rejects, strictEqual } from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { systemClock } from "../../lib/base/clock.ts";
-import { createArchives } from "./archive.ts";
+import { createArchives, nameOfBackup } from "./archive.ts";
 import { openS3Store } from "./s3_store.ts";
 import { backupOf, fakeSnapshot } from "./testing.ts";
 
@@ -156,4 +156,36 @@ Deno.test("etcdBackup.s3Addressing puts the bucket in the path or in the host na
     createArchives({ clock: systemClock, recoveryKeys: [], s3Addressing })(bucket)?.place;
   strictEqual(placeOf("path"), "https://s3.example.com:9000/etcd");
   strictEqual(placeOf("virtualHosted"), "https://etcd.s3.example.com:9000");
+});
+
+Deno.test("backups in the folder stay restorable after a bucket is added, also while it is down", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const folder = await Deno.makeTempDir();
+  cleanup.defer(() => Deno.remove(folder, { recursive: true }));
+  const findArchive = createArchives({ folder, clock: systemClock, recoveryKeys: [] });
+  const snapshot = fakeSnapshot(512);
+  const old = await findArchive(undefined)?.save(OWNER, backupOf(snapshot), signal);
+  const newer = nameOfBackup(Date.now() + 60_000);
+  let answer: () => string | Response = () =>
+    `<ListBucketResult><Contents><Key>u/${newer}</Key><Size>1</Size></Contents></ListBucketResult>`;
+  const archive = findArchive(cleanup.use(serve(() => answer())).bucket);
+  ok(old && archive?.kind === "s3");
+  const listed = async () => {
+    const { backups, error } = await archive.listRestorable("u", signal);
+    return [backups.map(({ name }) => name), error !== ""];
+  };
+  deepStrictEqual(await listed(), [[newer, old.name], false]);
+  // Retention lists with this method.
+  deepStrictEqual((await archive.list("u", signal)).map(({ name }) => name), [newer]);
+  answer = () => new Response("", { status: 403 });
+  deepStrictEqual(await listed(), [[old.name], true]);
+  strictEqual((await archive.verify(OWNER, old.name, signal)).cluster, "one");
+  ok(
+    snapshot.equals(
+      await new Blob(
+        await Array.fromAsync(archive.read(OWNER, old.name, signal), (chunk) => chunk.slice()),
+      ).bytes(),
+    ),
+  );
+  await rejects(archive.verify(OWNER, newer, signal), /Cannot read backup/);
 });

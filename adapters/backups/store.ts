@@ -6,6 +6,7 @@
  * @module
  */
 
+import type { DiskSpace } from "../../lib/base/disk.ts";
 import type { BorrowedChunks, Chunks } from "./chunks.ts";
 
 /** A file in a backup location. */
@@ -24,6 +25,8 @@ export interface Store {
   list(folder: string, signal: AbortSignal): Promise<StoredFile[]>;
   /** Lists the names of a folder's subfolders. */
   listFolders(folder: string, signal: AbortSignal): Promise<string[]>;
+  /** The space of the location's disk; `undefined` if it is not known. */
+  space?(): DiskSpace | undefined;
   /** Writes a file atomically. */
   write(path: string, chunks: Chunks | BorrowedChunks, signal: AbortSignal): Promise<void>;
   read(path: string, signal: AbortSignal): BorrowedChunks;

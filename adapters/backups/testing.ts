@@ -8,10 +8,10 @@ import type { NewBackup } from "./archive.ts";
 
 /**
  * A snapshot with a valid checksum. `sizeBytes` must be a multiple of 512; `pages` is the page
- * count in its header.
+ * count in its header. Its content repeats after `randomSize` bytes.
  */
-export function fakeSnapshot(sizeBytes: number, pages = 0n): Buffer {
-  const database = Buffer.alloc(sizeBytes, randomBytes(509));
+export function fakeSnapshot(sizeBytes: number, pages = 0n, randomSize = 509): Buffer {
+  const database = Buffer.alloc(sizeBytes, randomBytes(randomSize));
   database.writeUInt32LE(0xed0cdaed, 16);
   database.writeUInt32LE(4096, 24);
   database.writeBigUInt64LE(pages, 56);

@@ -140,19 +140,8 @@ const checkRecovery: Rule<typeof EtcdRecovery.schema> = ({ spec, stored }, refus
   if (spec.noCopy && spec.snapshot === "") refuse("spec.noCopy", "needs spec.snapshot");
 };
 
-const checkBucket: Rule<typeof EtcdBackupS3Config.schema> = (
-  { metadata, spec },
-  refuse,
-  context,
-) => {
+const checkBucket: Rule<typeof EtcdBackupS3Config.schema> = ({ metadata, spec }, refuse) => {
   if (metadata.id !== S3_CONFIG_ID) refuse("metadata.id", `must be "${S3_CONFIG_ID}"`, metadata.id);
-  const prefersS3 = context.list(FeaturesConfig)[0]?.spec.etcdBackupSettings?.preferS3;
-  if (kindOfStore(context) === "local" && !prefersS3) {
-    refuse(
-      "the S3 bucket",
-      "would have no effect while etcdBackup.folder is set in the server configuration; set etcdBackup.preferS3: true there, and restart the server",
-    );
-  }
   if (!/^\w[\w.-]{1,254}$/.test(spec.bucket.trim())) {
     refuse(
       "spec.bucket",

@@ -11,6 +11,7 @@ import {
 } from "./etcd_backups.ts";
 import { EtcdBackupS3Config, EtcdBackupStoreStatus } from "./backup_store.ts";
 import { EtcdRecovery, EtcdRecoveryStatus } from "./etcd_recovery.ts";
+import { PreservedBackups } from "./preserved_backups.ts";
 import { ServerBackupRequest, ServerBackupStatus } from "./server_backup.ts";
 
 /** The resource types of backups and restores. */
@@ -25,6 +26,7 @@ export const BACKUP_TYPES: readonly ResourceType[] = [
   EtcdBackupEncryption,
   DeletedCluster,
   EtcdBackupKey,
+  PreservedBackups,
   ServerBackupRequest,
   ServerBackupStatus,
 ];

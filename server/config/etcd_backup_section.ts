@@ -10,7 +10,7 @@ import {
   parseText,
   parseTimeSpan,
 } from "../../lib/lang/config/values.ts";
-import { flag, recoveryKeys, schedule } from "./keys.ts";
+import { recoveryKeys, schedule } from "./keys.ts";
 
 function kept(fallback: number, doc: string) {
   return key({ syntax: "number", fallback, doc, parse: parseIntegerInRange(0, 100_000) });
@@ -20,10 +20,10 @@ function kept(fallback: number, doc: string) {
 export const ETCD_BACKUP = section({
   folder: optionalKey({
     syntax: "path",
-    doc: "Directory for etcd backups. If unset, the EtcdBackupS3Config is used.",
+    doc:
+      "Directory for backups. Once an S3 bucket is set, new backups go there, and those in the directory stay restorable.",
     parse: parseText,
   }),
-  preferS3: flag(true, "Uses `folder` only as long as no S3 bucket is configured."),
   s3Addressing: key({
     syntax: "path, virtualHosted",
     fallback: "path",

@@ -56,7 +56,7 @@ function serverBackupPort(config: Context["config"], state: StateCore): Adapters
     intervalMs,
     findArchive: createArchives({ ...config.etcdBackup, recoveryKeys, clock: systemClock }),
     folder: serverFolderOf(state),
-    save: (archive, signal) => saveServerBackup(subject, archive, signal),
+    save: (...args) => saveServerBackup(subject, ...args),
     isOnStateDisk: (archive) => isOnStateDisk(config, archive),
   };
 }

@@ -156,7 +156,7 @@ Deno.test("a bucket that never answers delays no cluster", async () => {
   const home = await makeHome(cleanup);
   // Connections wait in the backlog.
   const { port } = cleanup.use(Deno.listen({ hostname: "127.0.0.1", port: 0 })).addr;
-  const etcdBackup = { folder: `${home}/backups`, preferS3: true, defaultInterval: "6h" };
+  const etcdBackup = { folder: `${home}/backups`, defaultInterval: "6h" };
   const { state, status } = await start(cleanup, home, { etcdBackup });
   const intervalOf = (id: string) =>
     peekResource(state, EtcdBackupStatus, id)?.spec.defaultInterval;

@@ -75,6 +75,8 @@ export async function runClusterBackups(
     if (data.length === 0 && !isData(options.output)) {
       console.error(`no backups; create one with "${sh`batuta ctl backup create ${id}`}"`);
     }
+    const listError = backups[0]?.spec.listError;
+    if (listError) console.error(`the list may be incomplete: ${oneLine(listError)}`);
     const error = (await findResource(state, EtcdBackupStatus, id))?.spec.error;
     if (error) console.error(`last attempt: ${oneLine(error)}`);
   });

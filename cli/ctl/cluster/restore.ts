@@ -81,6 +81,13 @@ async function resolveBackup(state: State, cluster: string, word: string): Promi
   const found = (await listBackups(state, cluster)).find(({ metadata }) =>
     name === "latest" || metadata.id.toLowerCase() === name
   );
+  if (name === "latest" && found?.spec.listError) {
+    throw new CodedError(
+      "unavailable",
+      `Cannot tell which backup is the latest: ${oneLine(found.spec.listError)}; ` +
+        `name one from "${sh`batuta ctl backup list ${cluster}`}"`,
+    );
+  }
   if (found !== undefined) return found.spec.snapshot;
   throw new CodedError(
     "notFound",

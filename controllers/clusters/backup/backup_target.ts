@@ -90,6 +90,7 @@ export async function saveMember(
   backupTarget: BackupTarget,
   { target, member }: ReachableMachine,
   signal: AbortSignal,
+  isScheduled = false,
 ): ReturnType<Archive["save"]> {
   const [archive, owner] = openBackupTarget(ports, backupTarget);
   const { aescbcEncryptionSecret, secretboxEncryptionSecret } =
@@ -104,6 +105,7 @@ export async function saveMember(
       },
       secrets: { aescbcEncryptionSecret, secretboxEncryptionSecret },
       snapshot: ports.etcdDisk[member?.leader ? "snapshot" : "copy"](target, signal),
+      isScheduled,
     }, signal);
   } catch (cause) {
     throw new CodedError("unavailable", `Cannot back up etcd from machine ${target.machineId}`, {

@@ -10,12 +10,16 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import { EtcdBackup, EtcdBackupStatus } from "../../../resources/backup/etcd_backups.ts";
 import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
-import { one, unread } from "../../../lib/cosi/inputs.ts";
+import { many, one, quiet, unread } from "../../../lib/cosi/inputs.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { BackupReason } from "../../../resources/reasons/backup.ts";
 import { BACKUP_TARGET, type BackupPorts } from "./backup_target.ts";
 
 /** The interval at which the location is listed, because users may copy and delete files there. */
 const LIST_AGAIN_MS = 15 * 60_000;
+/** Ends before the reconcile does, so that a silent bucket does not hide the backups in the folder. */
+const LIST_MS = 60_000;
+const RETRY_MS = 60_000;
 
 export function etcdBackupController(
   { findArchive }: Pick<BackupPorts, "findArchive">,
@@ -23,25 +27,41 @@ export function etcdBackupController(
   return defineController({
     name: "backup.EtcdBackupController",
     primary: EtcdBackupStatus,
-    inputs: { backupTarget: BACKUP_TARGET, recovery: unread(one(EtcdRecoveryStatus)) },
+    inputs: {
+      backupTarget: BACKUP_TARGET,
+      recovery: unread(one(EtcdRecoveryStatus)),
+      listed: quiet(many(EtcdBackup, LABEL_CLUSTER)),
+    },
     outputs: EtcdBackup,
     primaryLabel: LABEL_CLUSTER,
     keepsPrimary: false,
     concurrency: 4,
-    gather: async (_status, _reader, { inputs: { backupTarget }, signal }) => ({
-      backups:
-        await (backupTarget && findArchive(backupTarget.bucket)?.list(backupTarget.uuid, signal)) ??
-          [],
-    }),
-    plan: ({ metadata }, { backups }) => ({
-      kind: "write",
-      outputs: new Map(backups.map(({ name, createdMs, sizeBytes }) => [
-        `${metadata.id}-${createdMs / 1000}`,
-        {
-          spec: { snapshot: name, createdAt: timestampFromMs(createdMs), size: BigInt(sizeBytes) },
-        },
-      ])),
-      retryAfterMs: LIST_AGAIN_MS,
-    }),
+    gather: async (_status, _reader, { inputs: { backupTarget }, signal }) => {
+      const archive = backupTarget && findArchive(backupTarget.bucket);
+      return archive
+        ? await archive.listRestorable(
+          backupTarget.uuid,
+          AbortSignal.any([signal, AbortSignal.timeout(LIST_MS)]),
+        )
+        : { backups: [], error: "" };
+    },
+    plan: ({ metadata }, { backups, error, listed }) => {
+      // A location that does not answer still has its backups.
+      const specs = [
+        ...error ? listed.map(({ spec }) => spec) : [],
+        ...backups.map(({ name, createdMs, sizeBytes }) => (
+          { snapshot: name, createdAt: timestampFromMs(createdMs), size: BigInt(sizeBytes) }
+        )),
+      ];
+      return {
+        kind: "write",
+        outputs: new Map(specs.map((spec) => [
+          `${metadata.id}-${spec.createdAt?.seconds}`,
+          { spec: { ...spec, listError: error } },
+        ])),
+        retryAfterMs: error ? RETRY_MS : LIST_AGAIN_MS,
+        ...error && { waiting: BackupReason.BackupLocationUnavailable(error) },
+      };
+    },
   });
 }

@@ -12,10 +12,11 @@
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { CodedError, formatError } from "../../../lib/base/errors.ts";
+import { listenedMs, type Moment, momentOf } from "../../../lib/base/listening.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import { type FactsOf, one } from "../../../lib/cosi/inputs.ts";
 import { type Plan, wait } from "../../../lib/cosi/plan.ts";
-import { type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
+import { instantMs, type Resource, writtenMs } from "../../../lib/cosi/resource.ts";
 import { EtcdBackupStatusSpec_Status as Status } from "../../../proto/gen/omni/specs_pb.ts";
 import {
   backupIntervalMs,
@@ -33,8 +34,11 @@ import type { Retention } from "./retention.ts";
 import {
   DEFAULT_INTERVAL,
   dueMs,
+  FIRST_RETRY_MS,
   followsDefault,
   isFromFuture,
+  PRESERVED,
+  preservedUntilMs,
   removeExpired,
   retryMs,
 } from "./schedule.ts";
@@ -55,10 +59,13 @@ import {
   MACHINE_SOURCES,
   type ReachableMachine,
   survey,
+  type SurveyedMachine,
 } from "./survey.ts";
 
 /** How long etcd may take to start after the bootstrap, with the pull of its image, in ms. */
 const ETCD_START_MS = 10 * 60_000;
+/** How long machines may take to reconnect to a server that has started, in ms. */
+const RECONNECT_MS = 5 * 60_000;
 
 const INPUTS = {
   backupTarget: BACKUP_TARGET,
@@ -69,10 +76,10 @@ const INPUTS = {
   firstBackup: FIRST_BACKUP,
   sources: MACHINE_SOURCES,
   serverInterval: DEFAULT_INTERVAL,
+  preserved: PRESERVED,
 };
 
-interface BackupFacts extends FactsOf<typeof INPUTS> {
-  readonly nowMs: number;
+interface BackupFacts extends FactsOf<typeof INPUTS>, Moment {
   /** Identifies the backup location; empty if none is configured. */
   readonly place: string;
   /** The control planes; read only while a backup runs. */
@@ -91,7 +98,7 @@ export function etcdBackupStatusController(ports: Ports): Controller {
     concurrency: 8,
     actTimeoutMs: TRANSFER_MS,
     gather: async ({ metadata }, reader, { inputs: { backupTarget, current } }) => ({
-      nowMs: ports.clock.nowMs(),
+      ...momentOf(ports.clock),
       place: (backupTarget && ports.findArchive(backupTarget.bucket)?.place) ?? "",
       controlPlanes: current?.spec.status === Status.Running
         ? await listMachines(metadata.id, "controlPlanes", reader)
@@ -139,15 +146,23 @@ function planEtcdBackupStatus(
   }
   const { defaultInterval: _, ...stored } = current.spec;
   const spec = { ...stored, ...inherited };
-  const begin = {
+  const begin = (isScheduled: boolean) => ({
     ...write,
-    spec: { ...spec, status: Status.Running, lastBackupAttempt: timestampFromMs(nowMs) },
+    spec: {
+      ...spec,
+      status: Status.Running,
+      lastBackupAttempt: timestampFromMs(nowMs),
+      isScheduled,
+    },
     retryAfterMs: 0,
-  };
+  });
   const request = manual?.metadata.phase === "running" &&
     String(writtenMs(manual.metadata));
   if (request && request !== annotations[ANNOTATION_BACKUP_REQUEST]) {
-    return { ...begin, annotations: { ...annotations, [ANNOTATION_BACKUP_REQUEST]: request } };
+    return {
+      ...begin(false),
+      annotations: { ...annotations, [ANNOTATION_BACKUP_REQUEST]: request },
+    };
   }
   const intervalMs = backupIntervalMs(cluster.spec, spec);
   if (warning !== undefined) return { ...write, spec, waiting: warning };
@@ -155,9 +170,13 @@ function planEtcdBackupStatus(
   const waiting = ClusterReason.WaitingForDependency("etcd to answer before the next backup");
   if (!bootstrap?.spec.bootstrapped || isRecovering(recovery)) return { ...write, spec, waiting };
   const isPostponed = spec.status === Status.Unknown && spec.lastBackupAttempt !== undefined;
-  const earliestMs = isPostponed || spec.status === Status.Error ? retryMs(spec, intervalMs) : 0;
+  const earliestMs = isPostponed
+    ? instantMs(spec.lastBackupAttempt) + Math.min(intervalMs, FIRST_RETRY_MS)
+    : spec.status === Status.Error
+    ? retryMs(spec, intervalMs)
+    : 0;
   const retryAfterMs = Math.max(dueMs(cluster.metadata.id, spec, intervalMs), earliestMs) - nowMs;
-  if (retryAfterMs <= 0) return begin;
+  if (retryAfterMs <= 0) return begin(true);
   if (isPostponed) return { ...write, spec, retryAfterMs, waiting };
   return {
     ...write,
@@ -175,10 +194,17 @@ async function findLast(ports: Ports, { backupTarget, nowMs }: BackupFacts, sign
   return time && { status: Status.Ok, lastBackupTime: time, lastBackupAttempt: time };
 }
 
-/** Talos answers the bootstrap before etcd runs, so the first scheduled backup comes too early. */
-function mayWaitForEtcd({ bootstrap, current, manual, nowMs }: BackupFacts): boolean {
-  return manual === undefined && current?.spec.lastBackupTime === undefined &&
-    bootstrap !== undefined && Math.abs(nowMs - writtenMs(bootstrap.metadata)) < ETCD_START_MS;
+/**
+ * Whether a scheduled backup comes too early: Talos answers the bootstrap before etcd runs, and a
+ * server finds overdue backups before its machines have reconnected.
+ */
+function mayPostpone(facts: BackupFacts, seen: readonly SurveyedMachine[]): boolean {
+  const { bootstrap, current, nowMs } = facts;
+  if (!current?.spec.isScheduled) return false;
+  const isStarting = current.spec.lastBackupTime === undefined && bootstrap !== undefined &&
+    Math.abs(nowMs - writtenMs(bootstrap.metadata)) < ETCD_START_MS;
+  return isStarting ||
+    seen.some(({ state }) => state === "away") && listenedMs(facts, 0) < RECONNECT_MS;
 }
 
 async function backUp(
@@ -188,30 +214,30 @@ async function backUp(
   signal: AbortSignal,
 ) {
   const [archive, { uuid }] = openBackupTarget(ports, facts.backupTarget);
-  const sources = await findSources(ports, facts, signal).catch((error) => {
-    if (!mayWaitForEtcd(facts)) throw error;
-  });
+  const sources = await findSources(ports, facts, signal);
   if (sources === undefined) return { status: Status.Unknown };
+  const isScheduled = facts.current?.spec.isScheduled;
   const failures: unknown[] = [];
   for (const source of sources) {
-    const saved = await saveMember(ports, cluster, facts.backupTarget, source, signal).catch((
-      error,
-    ) => void failures.push(error));
+    const saved = await saveMember(ports, cluster, facts.backupTarget, source, signal, isScheduled)
+      .catch((error) => void failures.push(error));
     if (saved === undefined) continue;
     const lastBackupTime = timestampFromMs(saved.createdMs);
-    const needed = [facts.firstBackup, facts.recovery?.spec.snapshot, facts.recovery?.spec.saved];
-    const error = await removeExpired(ports, archive, { ...saved, uuid }, signal, needed);
+    const names = [facts.firstBackup, facts.recovery?.spec.snapshot, facts.recovery?.spec.saved];
+    const kept = { names, untilMs: preservedUntilMs(facts.preserved, uuid) };
+    const error = await removeExpired(ports, archive, { ...saved, uuid }, signal, kept);
     return { lastBackupTime, error };
   }
   throw failures[0];
 }
 
-/** The best etcd member to back up from, and one fallback. */
+/** The best etcd member to back up from, and one fallback; `undefined` if the backup is postponed. */
 async function findSources(
   { etcdDisk }: Ports,
-  { controlPlanes, recovery }: BackupFacts,
+  facts: BackupFacts,
   signal: AbortSignal,
-): Promise<ReachableMachine[]> {
+): Promise<ReachableMachine[] | undefined> {
+  const { controlPlanes, recovery } = facts;
   if (isRecovering(recovery)) {
     throw new CodedError("unavailable", "Cannot back up etcd: it is being restored");
   }
@@ -224,6 +250,7 @@ async function findSources(
     !doubt
   );
   if (sources.length > 0) return sources.slice(0, 2);
+  if (mayPostpone(facts, seen)) return undefined;
   const why = seen.map(describe).join("; ") || "the cluster has no control plane";
   const lack = seen.some(isVoting) ? "" : "no member has a quorum: ";
   throw new CodedError("unavailable", `Cannot back up etcd: ${lack}${why}`);

@@ -99,3 +99,30 @@ Deno.test("no backup is taken from a control plane of which a copy runs", async 
     ({ spec }) => match(spec.error, /^Cannot back up etcd: a second machine, at ::1, runs a copy/),
   );
 });
+
+/** A server that started `minutes` ago. The cluster's last backup is a day old. */
+function overdueController(minutes: number) {
+  const startMs = Date.now() - minutes * 60_000;
+  const last = { name: "last", createdMs: Date.now() - 86_400_000, sizeBytes: 1 };
+  return etcdBackupStatusController({
+    etcdDisk: NO_BACKUPS.etcdDisk,
+    clock: { ...systemClock, listening: () => ({ startMs, stalls: [], offsetMs: 0 }) },
+    findArchive: () => ({ ...EMPTY, list: () => Promise.resolve([last]) }) as Archive,
+    retention: { last: 0, daily: 0, weekly: 0, monthly: 0 },
+  });
+}
+
+Deno.test("an overdue backup waits for the machines to reconnect to a server that has just started", async () => {
+  for (const [minutes, status] of [[0, Status.Unknown], [6, Status.Error]] as const) {
+    await using harness = startHarness(overdueController(minutes));
+    const labels = { [LABEL_CLUSTER]: "c", [LABEL_CONTROL_PLANE_ROLE]: "" };
+    await harness.create(ClusterMachine, "a", {}, { labels });
+    await bootstrap(harness);
+    const { spec } = await harness.eventually(
+      EtcdBackupStatus,
+      "c",
+      ({ spec }) => ok(spec.isScheduled && spec.status !== Status.Running),
+    );
+    deepStrictEqual([spec.status, spec.error !== ""], [status, status === Status.Error]);
+  }
+});

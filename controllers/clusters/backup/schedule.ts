@@ -7,9 +7,10 @@ import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import type { Archive } from "../../../adapters/backups/archive.ts";
 import { type Clock, earliestMs } from "../../../lib/base/clock.ts";
 import { formatError } from "../../../lib/base/errors.ts";
-import { derived, every } from "../../../lib/cosi/inputs.ts";
+import { derived, every, first, type Found, quiet } from "../../../lib/cosi/inputs.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import { whyScheduleIsOff } from "../../../resources/backup/etcd_backups.ts";
+import { PreservedBackups } from "../../../resources/backup/preserved_backups.ts";
 import type { Cluster } from "../../../resources/cluster/cluster.ts";
 import { settingsOf } from "../../../resources/cluster/settings.ts";
 import { FeaturesConfig } from "../../../resources/system/server.ts";
@@ -29,14 +30,24 @@ interface History {
 const JITTER_MS = 10 * 60_000;
 /** A scheduled backup that failed is tried again after this time, in ms. */
 const RETRY_MS = 5 * 60_000;
-/** The retry delay without any backup, because etcd may just be starting, in ms. */
-const FIRST_RETRY_MS = 60_000;
+/** The retry delay while etcd or the server may just be starting, in ms. */
+export const FIRST_RETRY_MS = 60_000;
 
 /** The server's `etcdBackup.defaultInterval`. */
 export const DEFAULT_INTERVAL = derived(
   { all: every(FeaturesConfig) },
   ({ all }) => all[0]?.spec.etcdBackupSettings?.defaultInterval,
 );
+
+/** The backups from before a server upgrade that never expire. */
+export const PRESERVED = quiet(first(every(PreservedBackups)));
+
+/** The time up to which the backups of a cluster, or without a UUID those of the server, never expire. */
+export function preservedUntilMs(preserved: Found<typeof PreservedBackups>, uuid?: string): number {
+  const { clusters = [], server = false } = preserved?.spec ?? {};
+  const isPreserved = uuid === undefined ? server : clusters.includes(uuid);
+  return isPreserved ? instantMs(preserved?.metadata.created) : 0;
+}
 
 /** Whether a cluster leaves its schedule to the server. */
 export function followsDefault({ metadata, spec }: Resource<typeof Cluster>): boolean {
@@ -66,6 +77,7 @@ export function isFromFuture(history: History, nowMs: number): boolean {
 /**
  * Deletes the backups that have expired, right after a new one was verified.
  *
+ * @param kept The backups that stay although they have expired.
  * @returns Why that failed; empty if it did not.
  */
 export async function removeExpired(
@@ -73,12 +85,13 @@ export async function removeExpired(
   archive: Archive,
   saved: { readonly uuid: string; readonly createdMs: number },
   signal: AbortSignal,
-  needed: readonly (string | undefined)[] = [],
+  kept: { readonly untilMs: number; readonly names?: readonly (string | undefined)[] },
 ): Promise<string> {
   try {
-    const all = await archive.list(saved.uuid, signal);
+    const all = (await archive.list(saved.uuid, signal))
+      .filter(({ createdMs }) => createdMs > kept.untilMs);
     for (const name of expiredBackups(all, retention, saved.createdMs, earliestMs(clock))) {
-      if (!needed.includes(name)) await archive.remove(saved.uuid, name, signal);
+      if (!kept.names?.includes(name)) await archive.remove(saved.uuid, name, signal);
     }
     return "";
   } catch (error) {

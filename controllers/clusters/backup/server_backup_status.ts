@@ -30,7 +30,14 @@ import { KMSRootKey } from "../../../resources/encryption/kms.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
 import { BUCKET } from "./backup_target.ts";
 import type { Retention } from "./retention.ts";
-import { dueMs, isFromFuture, removeExpired, retryMs } from "./schedule.ts";
+import {
+  dueMs,
+  isFromFuture,
+  PRESERVED,
+  preservedUntilMs,
+  removeExpired,
+  retryMs,
+} from "./schedule.ts";
 
 /** Writes the backups of this server. */
 export interface ServerBackupPort {
@@ -40,7 +47,7 @@ export interface ServerBackupPort {
   /** The folder of this server in a backup location. */
   readonly folder: string;
   /** Resolves after the stored backup was opened and each of its resources was read. */
-  save(archive: Archive, signal: AbortSignal): ReturnType<Archive["save"]>;
+  save(archive: Archive, signal: AbortSignal, isScheduled: boolean): ReturnType<Archive["save"]>;
   isOnStateDisk(archive: Archive): Promise<boolean>;
 }
 
@@ -54,6 +61,7 @@ const INPUTS = {
   bucket: BUCKET,
   current: first(every(ServerBackupStatus)),
   asked: first(every(ServerBackupRequest)),
+  preserved: PRESERVED,
   keysWrittenMs: derived(
     { cas: every(ClusterSecret), backups: every(EtcdBackupEncryption), disks: every(KMSRootKey) },
     ({ cas, backups, disks }) =>
@@ -97,8 +105,11 @@ export function serverBackupStatusController(ports: Ports): Controller {
         const archive = findArchive(facts.bucket);
         if (archive === undefined) throw new CodedError("failedPrecondition", NO_STORE);
         if (action === "list") return await findLast(ports, archive, facts.nowMs, signal);
-        const { name, createdMs } = await ports.serverBackup.save(archive, signal);
-        const warning = await removeExpired(ports, archive, { uuid: folder, createdMs }, signal);
+        const isScheduled = facts.current?.spec.isScheduled === true;
+        const { name, createdMs } = await ports.serverBackup.save(archive, signal, isScheduled);
+        const warning = await removeExpired(ports, archive, { uuid: folder, createdMs }, signal, {
+          untilMs: preservedUntilMs(facts.preserved),
+        });
         // The backup counts even if the location's listing fails or lags behind.
         const listed = await findLast(ports, archive, createdMs, signal).catch(() => undefined);
         return { ...listed, lastBackup: name, lastBackupTime: timestampFromMs(createdMs), warning };
@@ -111,7 +122,7 @@ export function serverBackupStatusController(ports: Ports): Controller {
 
 /** The action `list` reads the last backup from the location. */
 export function planServerBackup(
-  { current, asked, keysWrittenMs, nowMs, location, intervalMs }: Facts,
+  { current, asked, keysWrittenMs, nowMs, location, intervalMs }: Omit<Facts, "preserved">,
 ): Plan<typeof ServerBackupStatus, "list" | "backUp"> {
   if (current?.spec.isRunning) {
     const spec = { ...current.spec, isRunning: false, error: "" };
@@ -127,7 +138,13 @@ export function planServerBackup(
   const request = asked?.spec.request ?? spec.request;
   const begin = {
     kind: "write",
-    spec: { ...spec, request, isRunning: true, lastBackupAttempt: timestampFromMs(nowMs) },
+    spec: {
+      ...spec,
+      request,
+      isScheduled: request === spec.request,
+      isRunning: true,
+      lastBackupAttempt: timestampFromMs(nowMs),
+    },
     retryAfterMs: 0,
   } as const;
   if (request !== spec.request) return begin;

@@ -10,7 +10,6 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { FindArchive } from "../../../adapters/backups/archive.ts";
 import { type Clock, earliestMs, latestMs } from "../../../lib/base/clock.ts";
-import { CodedError, formatError } from "../../../lib/base/errors.ts";
 import type { Logger } from "../../../lib/base/log.ts";
 import { periodic, type Reconciler } from "../../../lib/cosi/engine/reconciler.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
@@ -106,18 +105,14 @@ async function listOrDelete(
     deleted: timestampFromMs(instantMs(deleted)),
     expires: timestampFromMs(expiresMs),
   };
-  try {
-    const archive = findArchive(peekResource(state, EtcdBackupS3Config, S3_CONFIG_ID)?.spec);
-    if (archive === undefined) throw new CodedError("failedPrecondition", NO_STORE);
-    const backups = (await archive.list(id, signal)).map(({ name, createdMs, sizeBytes }) => ({
-      snapshot: name,
-      createdAt: timestampFromMs(createdMs),
-      size: BigInt(sizeBytes),
-    }));
-    await putResource(state, DeletedCluster, { id, spec: { cluster, ...times, backups } });
-  } catch (error) {
-    signal.throwIfAborted();
-    const spec = { cluster, ...times, error: formatError(error) };
-    await putResource(state, DeletedCluster, { id, spec });
-  }
+  const archive = findArchive(peekResource(state, EtcdBackupS3Config, S3_CONFIG_ID)?.spec);
+  const listed = archive && await archive.listRestorable(id, signal);
+  signal.throwIfAborted();
+  const backups = (listed?.backups ?? []).map(({ name, createdMs, sizeBytes }) => ({
+    snapshot: name,
+    createdAt: timestampFromMs(createdMs),
+    size: BigInt(sizeBytes),
+  }));
+  const error = listed?.error ?? NO_STORE;
+  await putResource(state, DeletedCluster, { id, spec: { cluster, ...times, backups, error } });
 }

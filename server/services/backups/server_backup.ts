@@ -59,6 +59,7 @@ export async function saveServerBackup(
   subject: BackupSubject,
   archive: Archive,
   signal: AbortSignal,
+  isScheduled = false,
 ): ReturnType<Archive["save"]> {
   const { config, keys, state } = subject;
   if (keys.current === undefined) {
@@ -74,6 +75,7 @@ export async function saveServerBackup(
       secrets: {},
       snapshot: readContent(subject),
       check: (content) => decodeContent(content, () => {}),
+      isScheduled,
     }, signal);
   } catch (cause) {
     throw new CodedError("unavailable", "Cannot back up the server", { cause });

@@ -160,6 +160,7 @@ export function restorePorts(network: Network): BackupPorts {
       probe: unexpected,
       check: () => Promise.resolve(),
       list: () => Promise.resolve(backups.toReversed()),
+      listRestorable: () => Promise.resolve({ backups: backups.toReversed(), error: "" }),
       save() {
         const createdMs = clock.nowMs();
         const backup = { name: nameOfBackup(createdMs), createdMs, sizeBytes: 0 };

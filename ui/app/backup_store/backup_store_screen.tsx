@@ -9,7 +9,6 @@ import {
   EtcdBackupStoreStatus,
   S3_CONFIG_ID,
 } from "../../../resources/backup/backup_store.ts";
-import { FeaturesConfig } from "../../../resources/system/server.ts";
 import type { Api } from "../../core/connection/api.ts";
 import { mapRemote } from "../../core/connection/remote.ts";
 import { useResources } from "../../core/hooks/resources.ts";
@@ -170,20 +169,11 @@ export function BackupStoreScreen() {
     error: status?.spec.configurationError,
   }));
   const { kind, error } = remote.value ?? {};
-  const prefersS3 = useResources(FeaturesConfig).value?.[0]?.spec.etcdBackupSettings?.preferS3;
   const badge = kind === "disabled"
     ? <Badge tone="offline" pill>not configured</Badge>
     : kind && (
       <Badge tone={error ? "attention" : "running"} pill>{error ? "failing" : "working"}</Badge>
     );
-  const local = (
-    <Card title="Backups go to a directory on the server" help="clusters/etcd-backups">
-      <p className="muted">
-        To use S3 instead, set <code>etcdBackup.preferS3: true</code>{" "}
-        in the server's configuration and restart it.
-      </p>
-    </Card>
-  );
   return (
     <Page
       title="Backup store"
@@ -195,13 +185,13 @@ export function BackupStoreScreen() {
           <Text value={error} />
         </Notice>
       )}
-      {kind === "local" && prefersS3 && (
+      {kind === "local" && (
         <Notice tone="changing">
           Backups go to a directory on the server until you set a bucket.
         </Notice>
       )}
       <Load of={remote} what="the backup store">
-        {() => kind === "local" && !prefersS3 ? local : <Bucket />}
+        {() => <Bucket />}
       </Load>
       <ClusterBackups />
     </Page>
