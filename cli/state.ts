@@ -65,7 +65,7 @@ async function showChanges({ config: path }: StateOptions): Promise<void> {
   const { changesSince } = await import("../server/config/state_formats.ts");
   const isRemote = config.state.kind === "etcd";
   if (isRemote) console.log("This command does not read etcd. Assuming state format 1.");
-  const { format, removals } = isRemote ? { format: 1, removals: [] } : await readCopy(config);
+  const { format, pending } = isRemote ? { format: 1, pending: [] } : await readCopy(config);
   const changes = changesSince(format);
   if (changes.length === 0) return console.log("This release changes nothing in the state.");
   console.log("At the first start of this release:");
@@ -74,14 +74,14 @@ async function showChanges({ config: path }: StateOptions): Promise<void> {
     : isRemote
     ? "A rollback needs a snapshot of etcd: take one first."
     : "The server saves a backup next to the state file. A rollback to an older release needs that backup.";
-  for (const change of [...changes, ...removals, rollback]) console.log(`- ${change}`);
+  for (const change of [...changes, ...pending, rollback]) console.log(`- ${change}`);
 }
 
 /**
  * Verifies every record in a temporary copy of the state, and returns the state's format version
- * and its machine removals.
+ * and the changes of single resources.
  */
-async function readCopy(config: Config): Promise<{ format: number; removals: string[] }> {
+async function readCopy(config: Config): Promise<{ format: number; pending: string[] }> {
   const { kind, path } = await filesOf(config, "read");
   const { keys, note } = await readKeys(config.state);
   const { backUp } = await import("../lib/cosi/store/backup/back_up.ts");
@@ -94,11 +94,11 @@ async function readCopy(config: Config): Promise<{ format: number; removals: str
       version: VERSION,
     });
     console.log(`The state has format ${stateFormat} and ${resources} resources: ${note}`);
-    const { readRemovals } = await import("../server/migrations/pending.ts");
+    const { readPending } = await import("../server/migrations/pending.ts");
     const copy = { kind, path: `${folder}/copy/state.${kind}` };
     return {
       format: stateFormat,
-      removals: keys === "unavailable" ? [] : await readRemovals(copy, keys),
+      pending: keys === "unavailable" ? [] : await readPending(copy, keys, config),
     };
   } finally {
     await Deno.remove(folder, { recursive: true });

@@ -281,7 +281,7 @@ async function startState(
     onFailure: fail,
   });
   afterGateway.defer(() => state.close());
-  await untilStored(context, state, () => migrateState(state, log));
+  await untilStored(context, state, () => migrateState(state, config, log));
   stateMetrics(registry, state);
   reportWritability(context, { isWritable, failedWrites });
   inBackground(context, keepClockCheckpoint(context, state));

@@ -75,6 +75,11 @@ const CHANGES: Readonly<Record<number, readonly string[]>> = {
     "would end that state, and auto-repair could then wipe the machine.",
     "Clusters can have hooks. An older server would not run their Jobs.",
   ],
+  9: [
+    "Every protection is on unless the configuration file turns it off: etcd and the server are " +
+    "backed up on a schedule, and etcd is defragmented within the maintenance windows.",
+    "Backups that were taken without a schedule never expire. An older server would delete them.",
+  ],
 };
 
 /** Returns the notes for upgrading a state from `format`; none for the current format. */

@@ -3,8 +3,8 @@
 /**
  * Converts the resources that earlier releases stored, before anything else reads them.
  *
- * Every step runs at every start. No record of finished steps exists that could disagree with the
- * data after a crash or a restore.
+ * Every step runs at every start, and finds old data in the state itself. No record outside it could
+ * disagree with the data after a crash or a restore.
  *
  * @module
  */
@@ -12,6 +12,7 @@
 import { CodedError } from "../../lib/base/errors.ts";
 import type { Logger } from "../../lib/base/log.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
+import type { Config } from "../config/parse_config.ts";
 import { configOrigins } from "./config_origins.ts";
 import { gitSources } from "./git_sources.ts";
 import { lockGuards } from "./lock_guards.ts";
@@ -21,6 +22,7 @@ import { notifications } from "./notifications.ts";
 import { rebootSlots } from "./reboot_slots.ts";
 import { stagedUpgrades } from "./staged_upgrades.ts";
 import { namedRemovals } from "./named_removals.ts";
+import { newDefaults } from "./new_defaults.ts";
 import { outOfServiceStatuses } from "./out_of_service.ts";
 
 /** The steps, in the order in which they run. */
@@ -37,9 +39,9 @@ const MIGRATIONS: readonly Migration[] = [
 ];
 
 /** Runs all steps, and returns the number of converted resources. */
-export async function migrateState(state: StateCore, log: Logger): Promise<number> {
+export async function migrateState(state: StateCore, config: Config, log: Logger): Promise<number> {
   let total = 0;
-  for (const { name, run } of MIGRATIONS) {
+  for (const { name, run } of [...MIGRATIONS, newDefaults(config)]) {
     const count = await run(state).catch((cause) => {
       const text = `Cannot migrate the state (${name}); the next start continues the migration`;
       throw new CodedError("failedPrecondition", text, { cause });

@@ -13,7 +13,6 @@ import {
   draftOf,
   listResources,
   peekResource,
-  putResource,
   removeResource,
   type StateView,
 } from "../../lib/cosi/typed.ts";
@@ -39,9 +38,9 @@ import {
   LABEL_CLUSTER,
   LABEL_MACHINE_SET,
 } from "../../resources/labels.ts";
-import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { readAutoscaling } from "../../resources/provider/autoscaling.ts";
 import { type Migration, rewrite } from "./migration.ts";
+import { pauseCluster } from "./pause.ts";
 import { whyTooLate } from "../../resources/cluster/node_removal_rules.ts";
 import { lookupsOf } from "../../controllers/shared/state_lookups.ts";
 
@@ -71,23 +70,9 @@ function listNamed(set: SetResource, nodes: readonly Metadata[]): Metadata[] {
   );
 }
 
-/** A pause without an end stays as it is. The set's own status asks the same question. */
-async function pause(state: StateCore, { metadata }: SetResource): Promise<void> {
-  const id = metadata.labels[LABEL_CLUSTER] ?? "";
-  const stored = peekResource(state, ClusterMaintenance, id);
-  const { pause, $typeName: _, ...others } = stored?.spec ?? {};
-  if (pause !== undefined && pause.until === undefined) return;
-  // A reason has at most 200 characters, so it has no names.
-  const reason = "a scale-down from before the server's upgrade names too few machines: run " +
-    '"batuta ctl cluster scale CLUSTER --remove MACHINE" or raise the size, and then resume the cluster';
-  const { labels = {}, annotations = {} } = stored?.metadata ?? {};
-  await putResource(state, ClusterMaintenance, {
-    id,
-    labels,
-    annotations,
-    spec: { ...others, pause: { reason } },
-  });
-}
+/** It has no names, because of its length. The set's own status asks the same question. */
+const PAUSE_REASON = "a scale-down from before the server's upgrade names too few machines: run " +
+  '"batuta ctl cluster scale CLUSTER --remove MACHINE" or raise the size, and then resume the cluster';
 
 /** Returns the surplus that remains. */
 async function convert(state: StateCore, set: SetResource): Promise<number> {
@@ -98,7 +83,9 @@ async function convert(state: StateCore, set: SetResource): Promise<number> {
     await state.update(draftOf(MachineSetNode, next, { spec: {} }), { owner: node.owner });
   }
   const surplus = Math.max(0, surplusOf(set, listNodes(state, set)));
-  if (surplus > 0) await pause(state, set);
+  if (surplus > 0) {
+    await pauseCluster(state, set.metadata.labels[LABEL_CLUSTER] ?? "", PAUSE_REASON);
+  }
   const { [ANNOTATION_LEAVE_FIRST]: marks, ...annotations } = set.metadata.annotations;
   if (marks !== undefined) {
     const draft = draftOf(MachineSet, set.metadata, { spec: set.spec, annotations });

@@ -8,7 +8,18 @@ import { createState, type StateCore } from "../../lib/cosi/state/core.ts";
 import type { RawResource } from "../../lib/cosi/state/raw_resource.ts";
 import { extendStore } from "../../lib/cosi/state/store.ts";
 import { openMemoryStore } from "../../lib/cosi/store/memory.ts";
+import { type Config, parseConfig } from "../config/parse_config.ts";
 import type { Migration } from "./migration.ts";
+
+/** The configuration of the server that migrates: the defaults, and these keys. */
+export function configWith(keys: object = {}): Config {
+  return parseConfig(JSON.stringify({
+    machineApiAdvertisedUrl: "grpc://batuta.example.org:8090",
+    wireguard: { advertisedEndpoint: "batuta.example.org:50180" },
+    state: { kind: "memory" },
+    ...keys,
+  }));
+}
 
 /** All resources of a state. */
 export function resourcesOf(state: StateCore): RawResource[] {

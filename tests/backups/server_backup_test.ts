@@ -68,7 +68,7 @@ async function open(source: string, key: string) {
   return await openServerBackup(found, [parseKeyFile(key, "key")], signal);
 }
 
-Deno.test("without schedules, nothing is backed up until someone asks", async () => {
+Deno.test("with the schedules off, nothing is backed up until someone asks", async () => {
   await using cleanup = new AsyncDisposableStack();
   const home = await makeHome(cleanup);
   const folder = `${home}/backups`;
@@ -156,8 +156,9 @@ Deno.test("a bucket that never answers delays no cluster", async () => {
   const home = await makeHome(cleanup);
   // Connections wait in the backlog.
   const { port } = cleanup.use(Deno.listen({ hostname: "127.0.0.1", port: 0 })).addr;
-  const etcdBackup = { folder: `${home}/backups`, defaultInterval: "6h" };
-  const { state, status } = await start(cleanup, home, { etcdBackup });
+  // A schedule would wait for the bucket's list before the request starts.
+  const settings = { etcdBackup: { folder: `${home}/backups` }, serverBackup: { interval: "0s" } };
+  const { state, status } = await start(cleanup, home, settings);
   const intervalOf = (id: string) =>
     peekResource(state, EtcdBackupStatus, id)?.spec.defaultInterval;
   await putResource(state, Cluster, { id: "one", spec: SPEC });

@@ -29,7 +29,7 @@ import { type Secured, startSecured } from "../support/secured_server.ts";
 const KEY = new TextEncoder().encode("batuta-state-of-a-released-main!");
 const PORTS = { join: 24_001, tunnel: 24_002, factory: 24_003, healthChecks: 24_011 };
 
-/** The machines that the recording of 0.5.0 describes. */
+/** The machines that the recordings of 0.5.0 and 0.6.0 describe. */
 const MACHINES = {
   onNewHardware: "83ebfc35-06cf-4baf-a041-47cb58bcf573",
   switchedOff: "33c8f396-4209-435e-a095-7b3d1f0dec0c",
@@ -68,7 +68,7 @@ function startMachines(
   cleanup: AsyncDisposableStack,
   folder: string,
   kernelArgs: string,
-  off?: string,
+  { off, onNewHardware }: Readonly<Record<"off" | "onNewHardware", string | false>>,
 ): EmulatedMachine[] {
   const { disks, clusters } = decodeMemory(
     Deno.readTextFileSync(`${folder}/extra/lab-machines.json`),
@@ -78,9 +78,7 @@ function startMachines(
   return [...disks].flatMap(([id, disk], at) => {
     if (id === off || disk.config === undefined) return [];
     const original = hardwareOf(DEFAULT_SEED, at + 1);
-    const { uuid, mac, serialNumber } = id === MACHINES.onNewHardware
-      ? hardwareOf("spare", 1)
-      : original;
+    const { uuid, mac, serialNumber } = id === onNewHardware ? hardwareOf("spare", 1) : original;
     const hardware = { ...original, uuid, mac, serialNumber };
     const machine = startMachine({
       kernelArgs,
@@ -104,7 +102,7 @@ function answerHealthCheck(): Response {
 
 async function main([release, folder = ""]: string[]): Promise<void> {
   await using cleanup = new AsyncDisposableStack();
-  const hasPausedRollout = release === "0.5.0";
+  const hasPausedRollout = release !== "0.4.0";
   const home = await makeHome(cleanup);
   cleanup.adopt(await startImageFactory({ port: PORTS.factory }), (factory) => factory.close());
   cleanup.use(
@@ -120,7 +118,10 @@ async function main([release, folder = ""]: string[]): Promise<void> {
     cleanup,
     folder,
     params?.spec.args ?? "",
-    hasPausedRollout ? MACHINES.switchedOff : undefined,
+    {
+      off: hasPausedRollout && MACHINES.switchedOff,
+      onNewHardware: release !== "0.6.0" && MACHINES.onNewHardware,
+    },
   );
   const { serviceKey } = await server.as("operator", "Admin");
   const batuta = batutaIn(cleanup, home, {
@@ -153,6 +154,15 @@ async function main([release, folder = ""]: string[]): Promise<void> {
     const staying = machines.length - (hasPausedRollout ? 0 : 1);
     return sessions.length === machines.length && ready.length >= staying;
   });
+  if (release === "0.6.0") {
+    expectConfigurations({});
+    await ctl("rollout resume --all --yes");
+    await ctl("rollout status fleet");
+    expectConfigurations({});
+    await ctl("rollout resume edge/25673047 --yes");
+    await ctl("rollout status edge");
+    return expectConfigurations({ [MACHINES.queuedWorker]: 1 });
+  }
   match(await ctl("rollout status shop", 1), /rolled back/);
   expectConfigurations({});
   if (!hasPausedRollout) {

@@ -19,7 +19,12 @@ export const NEXT = "1.12.12";
 export type OldCtl = (command: string) => Promise<string>;
 
 /** Starts the server of the release in `source`. After `install`, this release starts instead. */
-export async function startRelease(cleanup: AsyncDisposableStack, source: string, count = 8) {
+export async function startRelease(
+  cleanup: AsyncDisposableStack,
+  source: string,
+  count = 8,
+  etcdBackup: object = {},
+) {
   const [old, program] = [`${source}/old`, `${source}/installed`];
   const script = `#!/bin/sh\ncd ${shellWord(source)}\nexec ${
     shellWord(Deno.execPath())
@@ -28,7 +33,7 @@ export async function startRelease(cleanup: AsyncDisposableStack, source: string
   const site = await startSite(cleanup, count, {
     program,
     versions: { [TALOS_VERSION]: ["1.34.1"], [NEXT]: ["1.34.1"] },
-    settings: { etcdBackup: { folder: `${source}/etcd-backups` } },
+    settings: { etcdBackup: { folder: `${source}/etcd-backups`, ...etcdBackup } },
     machine: { pace: PACE },
   });
   const endpoint = `http://127.0.0.1:${site.server.apiPort}`;
