@@ -181,6 +181,7 @@ export class EtcdWorld {
     probe: () => Promise.resolve(),
     check: () => Promise.resolve(),
     list: () => this.server.call(() => [...this.backups.values()].reverse()),
+    listRestorable: async (...args) => ({ backups: await this.archive.list(...args), error: "" }),
     save: async (_owner, { snapshot }) => {
       const content = (await Array.fromAsync(snapshot))[0]?.[0] ?? 0;
       return await this.server.call(() => {
