@@ -61,6 +61,8 @@ export function findScopeFault(
 export class Secrets {
   readonly #read: ReadSecret;
   readonly #texts = new Set<string>();
+  /** The secrets of other runs, which the hosts may still have. */
+  readonly #others = new Set<string>();
   /** The lengths of the secrets by prefix, so that masking stays fast with many secrets. */
   readonly #lengths = new Map<string, Set<number>>();
   readonly #startLengths = new Set<number>();
@@ -119,9 +121,22 @@ export class Secrets {
     }
   }
 
-  #add(text: string): void {
+  /**
+   * Masks the secrets of other runs in what hosts report. They do not make a value of this run
+   * secret, so they change no request.
+   */
+  hideInReports(texts: readonly string[]): void {
+    for (const text of texts) if (text.length >= MIN_DERIVED_LENGTH) this.#add(text, this.#others);
+  }
+
+  /** The secrets of this run, in all the forms that are masked. */
+  get texts(): ReadonlySet<string> {
+    return this.#texts;
+  }
+
+  #add(text: string, to = this.#texts): void {
     const start = text.slice(0, START_LENGTH);
-    this.#texts.add(text);
+    to.add(text);
     this.#startLengths.add(start.length);
     this.#lengths.set(start, (this.#lengths.get(start) ?? new Set<number>()).add(text.length));
   }
@@ -139,12 +154,21 @@ export class Secrets {
 
   /** Replaces the secrets in a string. Overlapping secrets are replaced as one. */
   mask(text: string): string {
-    if (this.#texts.size === 0) return text;
+    return this.#texts.size === 0 ? text : this.#replace(text, (part) => this.#texts.has(part));
+  }
+
+  /** Also replaces the secrets of other runs, in a text that comes from a host. */
+  maskReport(text: string): string {
+    if (this.#others.size === 0) return this.mask(text);
+    return this.#replace(text, (part) => this.#texts.has(part) || this.#others.has(part));
+  }
+
+  #replace(text: string, isSecret: (part: string) => boolean): string {
     let [masked, done] = ["", 0];
     for (let at = 0; at < text.length; at++) {
       for (const size of this.#startLengths) {
         for (const length of this.#lengths.get(text.slice(at, at + size)) ?? []) {
-          if (!this.#texts.has(text.slice(at, at + length))) continue;
+          if (!isSecret(text.slice(at, at + length))) continue;
           if (at >= done) masked += text.slice(done, at) + REDACTED;
           done = Math.max(done, at + length);
         }

@@ -29,6 +29,7 @@ const OWNERS: Readonly<Record<string, string>> = {
   "incarnations.sealed_input": "name || ' applied input'",
   "incarnations.sealed_spec": "name || ' spec'",
   "incarnations.sealed_state": "name || ' state'",
+  "known_secrets.sealed_texts": "owner || ' secrets'",
   "run_answers.sealed_body": REQUEST_OWNER,
   "run_requests.sealed_body": REQUEST_OWNER,
   "runs.sealed_order": "apply_id || ' order'",

@@ -40,8 +40,8 @@ export function commandOutputOf(
   // A generated password reaches the state or Vault this way, and is not known as a secret yet.
   const isData = stdout !== "" && (task.register !== undefined || sent.action.output.size > 0);
   return {
-    stdout: isData ? "" : secrets.mask(wholeLines(fields, "stdout")),
-    stderr: secrets.mask(wholeLines(fields, "stderr")),
+    stdout: isData ? "" : secrets.maskReport(wholeLines(fields, "stdout")),
+    stderr: secrets.maskReport(wholeLines(fields, "stderr")),
     isTruncated: isCut(fields, "stderr") || !isData && isCut(fields, "stdout"),
     ...isData && { omitted: "register" },
   };

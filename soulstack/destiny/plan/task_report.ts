@@ -33,7 +33,7 @@ export interface ProgressReport extends Pick<TaskReport, "sid" | "name"> {
 }
 
 export function masked(findings: readonly Finding[], secrets: Secrets): Finding[] {
-  const mask = (text: string) => showInvisible(secrets.mask(text));
+  const mask = (text: string) => showInvisible(secrets.maskReport(text));
   return findings.map(({ inputPath, ...finding }) => ({
     ...finding,
     ...inputPath !== undefined && { inputPath: mask(inputPath) },
@@ -76,11 +76,11 @@ export function reportOf(
     ...head,
     name: turn?.label === undefined ? name : `${name} [${secrets.mask(turn.label)}]`,
     notes: [
-      ...notes.map((note) => secrets.mask(note)),
-      ...head.isIgnored ? [`ignored error: ${secrets.mask(String(ignored))}`] : [],
+      ...notes.map((note) => secrets.maskReport(note)),
+      ...head.isIgnored ? [`ignored error: ${secrets.maskReport(String(ignored))}`] : [],
       ...hidesDiff ? ["the diff contains a secret and is not shown"] : [],
     ],
-    diff: secrets.mask(diff),
+    diff: secrets.maskReport(diff),
     faults: masked(faults, secrets),
   };
 }

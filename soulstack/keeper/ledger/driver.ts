@@ -40,12 +40,26 @@ import { type FetchSecret, PinnedSecrets } from "./pinned_secrets.ts";
 import type { Seal } from "./seal.ts";
 import { outputSealer } from "./task_output.ts";
 
+interface KnownSecrets {
+  readonly texts: readonly string[];
+  /** Whether the hosts may have other secrets too. */
+  readonly isIncomplete: boolean;
+}
+
+/** The secrets that other runs may have left on the hosts of a run. */
+export interface SecretHistory {
+  /** Returns all of them, or `undefined` if they have not changed since the last call. */
+  readChanges(): Promise<KnownSecrets | undefined>;
+  add(texts: ReadonlySet<string>): Promise<void>;
+}
+
 export interface DriverOptions {
   readonly ledger: Ledger;
   readonly seal: Seal;
   readonly lease: Lease;
   readonly orderWith: (secrets: Secrets) => RunSpec;
   readonly fetchSecret: FetchSecret;
+  readonly secretHistory?: SecretHistory | undefined;
   readonly routeOf: (sid: string) => string;
   /** Called after requests were stored, with the delay until the first is due. */
   readonly onPlanned: (delayMs: number) => void;
@@ -83,6 +97,9 @@ export class Driver {
   /** The number of each host's latest request. */
   readonly #passages = new Map<string, number>();
   #run: Run | undefined;
+  #known: KnownSecrets = { texts: [], isIncomplete: false };
+  /** How many secrets of the current replay are in the history. */
+  #recordedCount = 0;
   #requests: NewRequest[] = [];
   #results: TaskResult[] = [];
   #progress: ProgressRow[] = [];
@@ -130,6 +147,8 @@ export class Driver {
         (this.#answers.get(name) ?? new Map()).set(answer.place, answer.sealed_body),
       );
     }
+    // Another run stores its secrets before a host has them, so they are read after the replies.
+    if (answers.length > 0 || this.#run === undefined) await this.#readKnownSecrets();
     let heard = [...new Set(answers.map(({ sid }) => sid))];
     while (true) {
       const run = this.#run ??= await this.#begin();
@@ -164,6 +183,20 @@ export class Driver {
     if (ends.length > 0) await ledger.answer(ends, outcome, lease);
   }
 
+  async #readKnownSecrets(): Promise<void> {
+    const known = await this.#options.secretHistory?.readChanges();
+    if (known === undefined) return;
+    this.#known = known;
+    this.#run?.plan.secrets.hideInReports(known.texts);
+  }
+
+  async #recordSecrets(): Promise<void> {
+    const texts = this.#run?.plan.secrets.texts;
+    if (texts === undefined || texts.size === this.#recordedCount) return;
+    await this.#options.secretHistory?.add(texts);
+    this.#recordedCount = texts.size;
+  }
+
   async #begin(): Promise<Run> {
     const { ledger, lease, seal, orderWith } = this.#options;
     const { values } = this.#secrets;
@@ -183,10 +216,13 @@ export class Driver {
         const notes = sealed_output && result.notes.length > 0
           ? maskText(result.notes.join("\n")).split("\n")
           : result.notes;
-        this.#results.push({ ...result, notes, sealed_output });
+        const diff = this.#known.isIncomplete ? withoutOldContent(result.diff) : result.diff;
+        this.#results.push({ ...result, notes, diff, sealed_output });
         this.#length += report.diff.length + (sealed_output?.length ?? 0);
       })
     );
+    run.plan.secrets.hideInReports(this.#known.texts);
+    this.#recordedCount = 0;
     if (Object.keys(values).length > known) {
       await ledger.pinSecrets(lease, seal.closeJson(`${lease.run} secrets`, values));
     }
@@ -282,6 +318,7 @@ export class Driver {
     const { ledger, lease, onPlanned } = this.#options;
     const [requests, results] = [this.#requests.splice(0), this.#results.splice(0)];
     this.#length = 0;
+    await this.#recordSecrets();
     // In the middle of a replay, the journal entries are older than the stored ones.
     const journal = (isCaughtUp || requests.length > 0) && this.#run?.takeJournal() || new Map();
     const progress = this.#progress.splice(0);
@@ -290,6 +327,12 @@ export class Driver {
     for (const request of requests) this.#digests.set(nameOf(request), request.digest);
     if (requests.length > 0) onPlanned(Math.min(...requests.map((each) => each.delay_ms)));
   }
+}
+
+function withoutOldContent(diff: string): string {
+  if (!/\n@@ -[1-9]/.test(diff)) return diff;
+  const [head] = diff.split("\n@@ ", 1);
+  return `${head}\n(not shown: the file may have a secret, until converge has run on all hosts)\n`;
 }
 
 function resultOf(

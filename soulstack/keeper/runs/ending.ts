@@ -18,6 +18,7 @@ import { markUnchecked, recordDrift } from "./drift_report.ts";
 import { writeAudit } from "../store/audit.ts";
 import type { Database, Queries } from "../store/database.ts";
 import { conceal, releaseIncarnation } from "../store/incarnations.ts";
+import { forgetSecrets, markSecretsComplete } from "../store/known_secrets.ts";
 import { jsonb, storableText } from "../store/records.ts";
 import { underLease } from "../store/run_ledger.ts";
 import { closeRunHosts, type RunHost, type RunRow } from "../store/runs.ts";
@@ -102,6 +103,7 @@ async function recordConvergence(sql: Queries, seal: Seal, row: RunRow, secrets:
   await sql`
     update incarnations set drift = null, drift_check = nullif(drift_check, 'drifted')
     where name = ${incarnation} and (${converges} or drift ->> 'scenario' = ${scenario})`;
+  if (converges) await markSecretsComplete(sql, row);
   if (!keepsInput) return;
   const { input } = seal.openJson<StoredRunSpec>(`${apply_id} order`, row.sealed_order);
   const { shown, sealed } = conceal(seal, `${incarnation} applied input`, input, secrets);
@@ -172,6 +174,7 @@ export function endRun(
     else if (isUntouched) await releaseIncarnation(sql, incarnation ?? "");
     else if (kind === "destroy" && reason === null) {
       await sql`delete from incarnations where name = ${incarnation} and last_run = ${run}`;
+      await forgetSecrets(sql, row);
     } else if (ending.kind === "commit" && ending.state !== undefined) {
       await recordConvergence(sql, seal, row, ending.secrets);
       await commitState(sql, seal, row, ending.state, ending.secrets);

@@ -15,6 +15,7 @@ import { mayChangeHosts, outlineOf } from "../../destiny/plan/outline.ts";
 import { Notifier } from "../cluster/notifier.ts";
 import { CHANNELS } from "../cluster/channels.ts";
 import type { Fleet } from "../fleet.ts";
+import { secretHistory } from "../store/known_secrets.ts";
 import { storableText } from "../store/records.ts";
 import { runLedger, underLease } from "../store/run_ledger.ts";
 import { failRunHosts, type RunRow, takeRun } from "../store/runs.ts";
@@ -124,6 +125,7 @@ export class RunSupervisor {
       ledger: runLedger(sql),
       orderWith: (await loadRunSpec(fleet.catalogue, order)).orderWith,
       fetchSecret: (path) => fetchSecret(fleet, path),
+      secretHistory: order.errand ? undefined : secretHistory(sql, seal, row),
       routeOf: (sid) => links.routeOf(sid),
       onPlanned: (delayMs) => {
         const summon = () => signals.send(CHANNELS.summons, "");

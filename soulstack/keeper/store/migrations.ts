@@ -20,6 +20,7 @@ import resumableRequests from "./010_resumable_requests.sql" with { type: "text"
 import pendingTasks from "./011_pending_tasks.sql" with { type: "text" };
 import checkedHosts from "./012_checked_hosts.sql" with { type: "text" };
 import taskProgress from "./013_task_progress.sql" with { type: "text" };
+import knownSecrets from "./014_known_secrets.sql" with { type: "text" };
 import type { Database, Queries } from "./database.ts";
 
 /** The migrations in order. Schema version N is the result of the first N. */
@@ -37,6 +38,7 @@ export const MIGRATIONS: readonly string[] = [
   pendingTasks,
   checkedHosts,
   taskProgress,
+  knownSecrets,
 ];
 
 /** Returns the schema version, or 0 for an empty database. Throws if it is newer than `known`. */

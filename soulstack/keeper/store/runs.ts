@@ -61,6 +61,8 @@ export interface RunRow {
   readonly apply_id: string;
   readonly kind: "scenario" | "destroy" | "drift" | "upgrade" | "push" | "errand";
   readonly incarnation: string | null;
+  /** Of a push: its destiny. */
+  readonly service: string;
   readonly scenario: string;
   readonly commit: string;
   readonly is_dry: boolean;

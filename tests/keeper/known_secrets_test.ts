@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { parseKeeperConfig } from "../../soulstack/keeper/config/config.ts";
+import { openDatabase } from "../../soulstack/keeper/store/database.ts";
+import { migrate, MIGRATIONS } from "../../soulstack/keeper/store/migrations.ts";
+import { addHost, dumpRows, ended, serviceFiles, succeeds, until } from "./agents.ts";
+import { stackTest } from "./harness.ts";
+import { useEmptyDatabase } from "./old_database.ts";
+import { byRest, column } from "./operator.ts";
+import { TIMINGS } from "./site.ts";
+
+const INPUT = { word: { type: "string", secret: true }, text: { type: "string", default: "a" } };
+
+function writeTask(path: string): object {
+  const content = "${ input.text }\nword ${ default(input.word, 'none') }\n";
+  return { module: "core.file.present", params: { path, mode: "0644", content } };
+}
+
+stackTest("a run masks the secrets that other runs have left on its hosts", async (stack, t) => {
+  const { fleet, url } = await stack.startKeeper("a", TIMINGS);
+  const [admin, { folder }, name] = [byRest(url, stack.token), stack, "app"];
+  const file = `${folder}/conf`;
+  const wait = {
+    module: "core.exec.run",
+    register: "waited",
+    changed_when: false,
+    params: {
+      cmd: "sh",
+      args: ["-c", "touch began; while [ -e slow ]; do sleep 0.1; done"],
+      cwd: folder,
+      read_only: true,
+    },
+  };
+  const run = async (scenario: string, input: object) =>
+    (await admin("incarnation.run", { name, scenario, input })).apply_id;
+  const checkDiff = async () =>
+    (await admin("incarnation.check-drift", { name })).hosts[0].tasks[0].diff;
+  await stack.register(
+    name,
+    serviceFiles({
+      converge: { create: true, input: INPUT, tasks: [writeTask(file)] },
+      other: { input: INPUT, tasks: [writeTask(file)] },
+      fail: {
+        input: INPUT,
+        tasks: [writeTask(file), { module: "core.noop.run", params: {}, failed_when: true }],
+      },
+      slow: {
+        input: INPUT,
+        tasks: [wait, { ...writeTask(file), when: "register.waited.exit_code == 0" }],
+      },
+    }),
+  );
+  await addHost(stack, fleet, "a.test", ["web"]);
+  await addHost(stack, fleet, "b.test", []);
+  const create = async () =>
+    (await admin("incarnation.create", { name, service: name, covens: ["web"] })).apply_id;
+  await succeeds(stack, create());
+
+  await t.step("after a failed run and an unlock", async () => {
+    await ended(stack, await run("fail", { word: "MARKED-failed" }));
+    await admin("incarnation.unlock", { name, reason: "seen" });
+    assert.match(await checkDiff(), /^-word REDACTED\n\+word none$/m);
+  });
+
+  await t.step("a former secret does not make a value of this run secret", async () => {
+    const apply_id = await run("other", { text: "b MARKED-failed" });
+    await succeeds(stack, apply_id);
+    const [diff] = await column(admin("run.tasks", { name, apply_id }), "diff");
+    assert.match(String(diff), /^\+b REDACTED$/m);
+    await stack.sql`delete from runs where apply_id = ${apply_id}`;
+  });
+
+  await t.step("after a run that overlaps with the check", async () => {
+    Deno.writeTextFileSync(`${folder}/slow`, "");
+    const check = await admin("incarnation.run", { name, scenario: "slow", dry_run: true });
+    await until("the check waits", () => existsSync(`${folder}/began`));
+    // Both agents have the same file, and an agent applies one request at a time.
+    await admin("incarnation.update-hosts", { name, mode: "replace", hosts: [{ sid: "b.test" }] });
+    await succeeds(stack, run("other", { word: "MARKED-overlap" }));
+    Deno.removeSync(`${folder}/slow`);
+    await succeeds(stack, check.apply_id);
+    const diffs = await column(admin("run.tasks", { name, apply_id: check.apply_id }), "diff");
+    assert.match(diffs.join(), /^-word REDACTED$/m);
+  });
+
+  await t.step("after a push", async () => {
+    const git = await stack.commit("site", {
+      "destiny.yml": JSON.stringify({ name: "site", input: INPUT }),
+      "tasks/main.yml": JSON.stringify([writeTask(`${folder}/pushed`)]),
+    }, "v1");
+    await admin("settings.update", { default_destiny_source: git.replace(/site$/, "{name}") });
+    for (const input of [{ word: "MARKED-push" }, {}]) {
+      const push = await admin("push.apply", { destiny: "site@v1", inventory: ["a.test"], input });
+      await succeeds(stack, push.apply_id);
+    }
+    assert.match(await dumpRows(stack), /pushed\n@@.*\n a\n-word REDACTED/);
+  });
+
+  await t.step("after the records of the incarnation were deleted", async () => {
+    await admin("incarnation.destroy", { name, allow_destroy: true });
+    await succeeds(stack, create());
+    assert.doesNotMatch(await dumpRows(stack), /MARKED/);
+  });
+
+  await t.step("unrecorded secrets hide the diffs until a complete converge", async () => {
+    await stack.sql`update known_secrets set is_incomplete = true`;
+    Deno.writeTextFileSync(file, "MARKED-unrecorded\n");
+    assert.match(await checkDiff(), /\n\(not shown: /);
+    await succeeds(stack, run("converge", {}));
+    assert.doesNotMatch(await dumpRows(stack), /MARKED/);
+    Deno.writeTextFileSync(file, "edited\n");
+    assert.match(await checkDiff(), /^-edited$/m);
+  });
+
+  await t.step("the migration removes only the diffs that may have a secret", async () => {
+    const { postgres } = parseKeeperConfig(stack.document("a"));
+    const sql = await openDatabase(await useEmptyDatabase(stack), postgres);
+    stack.defer(() => sql.end());
+    await migrate(sql, MIGRATIONS.slice(0, 13));
+    await sql`insert into services (name, git, ref) values ('app', '', 'main')`;
+    const secret = { word: "REDACTED" };
+    const edit = (line: string) => `--- /conf\n+++ /conf\n@@ -1,1 +1,1 @@\n-${line}\n+new\n`;
+    const runs = [
+      { incarnation: "limited", diff: edit("before") },
+      { incarnation: "limited", input: secret, is_partial: true, diff: edit("own") },
+      { incarnation: "limited", is_dry: true, diff: edit("MARKED") },
+      {
+        incarnation: "limited",
+        is_dry: true,
+        diff: "--- /dev/null\n+++ /b\n@@ -0,0 +1,1 @@\n+b\n",
+      },
+      { incarnation: "repaired", input: secret, status: "failed", diff: "" },
+      { incarnation: "repaired", diff: edit("MARKED") },
+      { incarnation: "plain", diff: edit("first") },
+      { incarnation: "plain", is_dry: true, diff: edit("second") },
+      { incarnation: "cleaned", is_dry: true, diff: edit("MARKED") },
+    ];
+    await sql`insert into audit_log (id, event, source, correlation_id, payload)
+      values ('x', 'incarnation.run_completed', 'api', 'gone', '{"incarnation": "cleaned"}')`;
+    for (const [index, { diff, input = {}, ...given }] of runs.entries()) {
+      const [apply_id, started_at] = [String(index), new Date(index * 1000)];
+      const source = { service: "app", ref: "main", commit: "" };
+      const owner = { name: given.incarnation, state_schema_version: 1, spec: sql.json({}) };
+      await sql`insert into incarnations ${sql({ ...source, ...owner })} on conflict do nothing`;
+      const row = { apply_id, started_at, kind: "scenario", scenario: "converge", ...source };
+      await sql`insert into runs ${
+        sql({ ...row, status: "success", is_dry: false, input: sql.json(input), ...given })
+      }`;
+      await sql`insert into task_results
+          (run, sid, plan_index, name, module, place, status, attempts, notes, diff, created_at)
+        values (${apply_id}, 'a.test', 0, '', '', '', 'changed', 1, '{}', ${diff},
+          ${new Date(index * 1000 + 500)})`;
+    }
+    await migrate(sql);
+    const removed = "--- /conf\n+++ /conf\n(not shown: the previous content may have a secret)\n";
+    assert.deepEqual(
+      (await sql`select diff from task_results order by run`).map(({ diff }) => diff),
+      runs.map(({ diff }) => diff.includes("MARKED") ? removed : diff),
+    );
+    const events = await sql`select payload from audit_log where event = 'run.diffs_removed'`;
+    assert.deepEqual(
+      events.map(({ payload }) => `${payload.incarnation} ${payload.files}`).sort(),
+      ["cleaned /conf", "limited /conf", "repaired /conf"],
+    );
+    const incomplete = await sql`select owner from known_secrets where is_incomplete`;
+    assert.deepEqual(incomplete.map(({ owner }) => owner), ["incarnation limited"]);
+  });
+});
