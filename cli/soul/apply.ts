@@ -8,6 +8,7 @@
  */
 
 import { type Finding, findingsOf } from "../../soulstack/destiny/finding.ts";
+import type { StoredInput } from "../../soulstack/destiny/input/stored.ts";
 import type { Plan, RunSpec } from "../../soulstack/destiny/plan/plan.ts";
 import { Run, type RunAction, validateRunSpec } from "../../soulstack/destiny/plan/run.ts";
 import { parseTags } from "../../soulstack/destiny/plan/tags.ts";
@@ -24,7 +25,7 @@ import { originOf } from "./journal_origin.ts";
 import { type ApplyOptions, checkLocal, memberOf, readRunSpec } from "./local_order.ts";
 import { Progress } from "./progress.ts";
 import { type Connected, connectHosts } from "./remote_hosts.ts";
-import { lockState, writeState } from "./state_file.ts";
+import { inputAfter, lockState, NO_INPUT, writeState } from "./state_file.ts";
 import { listHosts, readTargets } from "./targets.ts";
 
 /** Advice that applies only to this command, appended to the findings with these codes. */
@@ -60,9 +61,10 @@ export async function apply(
   using _lock = options.state === undefined || isDry ? undefined : lockState(options.state);
   let [run, hosts, signal, journal]: [Run?, Connected?, AbortSignal?, JournalFile?] = [];
   let sources: Files;
+  let storedInput: StoredInput;
   try {
-    const { files, ...spec } = readRunSpec(path, scenario, options, progress);
-    sources = files;
+    const { files, stored = NO_INPUT, ...spec } = readRunSpec(path, scenario, options, progress);
+    [sources, storedInput] = [files, stored];
     const order = {
       ...spec,
       secrets: readSecrets(options.secrets),
@@ -107,7 +109,7 @@ export async function apply(
     progress,
     drive(run, { reach: hosts.reach, sources }, journal, progress, signal),
   );
-  if (end.kind === "commit") saveState(run.plan, end, hosts, options, progress);
+  if (end.kind === "commit") saveState(run.plan, end, storedInput, hosts, options, progress);
   return conclude(end, options, progress);
 }
 
@@ -179,6 +181,7 @@ function spreadOf(
 function saveState(
   { what, isDry, isPartial }: Plan,
   { state }: RunAction & { kind: "commit" },
+  input: StoredInput,
   { members, agents }: Connected,
   options: ApplyOptions,
   progress: Progress,
@@ -189,7 +192,15 @@ function saveState(
     progress.note("The state is not saved without --state FILE");
   } else if (state === undefined || isPartial || agents.size < members.length) {
     progress.note("The state is not changed, because the run left out tasks or hosts");
-  } else writeState(options.state, what.service, what.incarnation.name, state);
+  } else {
+    writeState(
+      options.state,
+      what.service,
+      what.incarnation.name,
+      state,
+      inputAfter(what, input, state),
+    );
+  }
 }
 
 /** Prints the summary, and returns the exit code. */

@@ -68,6 +68,11 @@ function describeApply(): Command {
       collect,
     )
     .option(
+      "--reset <fields>",
+      "give these input fields of converge their defaults again, such as port or db.port",
+      collect,
+    )
+    .option(
       "--secrets <file>",
       'file with the secrets for "vault:" references, used instead of Vault: a map from "mount/path" to fields',
     )
@@ -87,7 +92,7 @@ function describeApply(): Command {
     .option("--no-diff", "do not print file diffs")
     .option(
       "--state <file>",
-      "file that stores the state and journal of the incarnation (service instance)",
+      "file that stores the state, input and journal of the incarnation (service instance)",
     )
     .option("--upgrade", "migrate a state file that has an older schema version")
     .option(

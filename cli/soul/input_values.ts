@@ -14,7 +14,7 @@ import { listOctalLiterals } from "../../soulstack/destiny/document/octal_litera
 import { sourceError } from "../../soulstack/destiny/finding.ts";
 import { describeNumericMode, MODE_KEY } from "../../soulstack/destiny/modules/numeric_mode.ts";
 import { Secrets } from "../../soulstack/destiny/secrets.ts";
-import { mapOf } from "../../soulstack/destiny/value.ts";
+import { fieldOf, mapOf, mergeDeeply } from "../../soulstack/destiny/value.ts";
 import { readText } from "../input_file.ts";
 import { usageError } from "../usage.ts";
 
@@ -61,11 +61,13 @@ export interface Typed {
 
 /**
  * Merges the input files and then each `--input`. A later value of a field replaces an earlier one.
+ * The fields in `resets`, which may be paths such as `db.port`, become null.
  */
 export function readInput(
   contract: ReadonlyMap<string, Typed>,
   files: readonly string[],
   words: readonly string[],
+  resets: readonly string[] = [],
 ): ValueMap {
   const fromFiles = files.map((file) => mapOf(checkedValueOf(readMapFile(file))));
   const fromWords = words.map((word, index): ValueMap => {
@@ -82,7 +84,14 @@ export function readInput(
       } must be NAME=VALUE or a JSON object; a file is given by --input-file`,
     );
   });
-  return Object.fromEntries([...fromFiles, ...fromWords].flatMap(Object.entries));
+  const given: ValueMap = Object.fromEntries([...fromFiles, ...fromWords].flatMap(Object.entries));
+  return resets.flatMap((list) => list.split(/[\s,]+/)).filter(Boolean).reduce((input, path) => {
+    const keys = path.split(".");
+    if ((keys.reduce<Value | undefined>(fieldOf, input) ?? null) !== null) {
+      throw usageError(`The input "${path}" is both given and reset: leave out one of them`);
+    }
+    return mergeDeeply(input, mapOf(keys.reduceRight<Value>((at, key) => ({ [key]: at }), null)));
+  }, given);
 }
 
 /** Parses a value by its field's type: `1.10` stays text for a string and is 1.1 for a number. */

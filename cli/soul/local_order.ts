@@ -10,6 +10,8 @@
 import { relative } from "node:path";
 import type { ValueMap } from "../../lib/lang/template/values.ts";
 import { Findings, SourceError, suggest } from "../../soulstack/destiny/finding.ts";
+import { mergeInput } from "../../soulstack/destiny/input/merge.ts";
+import { CONVERGE, currentInput, type StoredInput } from "../../soulstack/destiny/input/stored.ts";
 import { lint } from "../../soulstack/destiny/lint/lint.ts";
 import type { Member, Operation, Plan, RunSpec } from "../../soulstack/destiny/plan/plan.ts";
 import type { ServiceDefinition } from "../../soulstack/destiny/source/definition.ts";
@@ -22,7 +24,7 @@ import { findEntry, findRoot, readFolders, tidyPath } from "./folders.ts";
 import type { HostOptions } from "./host_options.ts";
 import { checkedValueOf, readInput, readMapFile } from "./input_values.ts";
 import type { Progress } from "./progress.ts";
-import { findState } from "./state_file.ts";
+import { findState, NO_INPUT } from "./state_file.ts";
 
 export interface ApplyOptions extends HostOptions {
   readonly tags?: readonly string[];
@@ -30,6 +32,7 @@ export interface ApplyOptions extends HostOptions {
   readonly closeEntries?: readonly string[];
   readonly input?: readonly string[];
   readonly inputFile?: readonly string[];
+  readonly reset?: readonly string[];
   readonly secrets?: string;
   readonly essence?: string;
   readonly destiny?: readonly string[];
@@ -54,7 +57,7 @@ export function readRunSpec(
   scenarioName: string | undefined,
   options: ApplyOptions,
   progress: Progress,
-): Pick<RunSpec, "what" | "input"> & { readonly files: Files } {
+): Pick<RunSpec, "what" | "input"> & { readonly files: Files; readonly stored?: StoredInput } {
   const root = (findEntry(path) && findRoot(tidyPath(path))) ?? refuseFolder(path);
   const [, inPath] = /^(?:|(?:service|destiny)\.yml|scenario\/([^/]+)(?:\/main\.yml)?)$/.exec(
     relative(root, path),
@@ -65,11 +68,11 @@ export function readRunSpec(
   if (findings.some(({ severity }) => severity === "error")) throw new SourceError(findings);
   progress.findings(findings);
   const service = services.get(root);
-  const given = [options.inputFile ?? [], options.input ?? []] as const;
+  const given = [options.inputFile ?? [], options.input ?? [], options.reset] as const;
   if (service !== undefined) {
     const scenario = chooseScenario(service, scenarioName ?? inPath);
     const input = readInput(scenario.input, ...given);
-    return { files, input, what: operationOf(service, scenario, input, options) };
+    return { files, ...operationOf(service, scenario, input, options) };
   }
   const what = destinies.get(root) ?? refuseFolder(path);
   if (scenarioName ?? options.state ?? options.essence ?? options.name ?? options.upgrade) {
@@ -112,9 +115,9 @@ function chooseScenario(
 function operationOf(
   service: ServiceDefinition,
   scenario: Scenario,
-  input: ValueMap,
+  given: ValueMap,
   options: ApplyOptions,
-): Operation {
+): { what: Operation; input: ValueMap; stored: StoredInput } {
   const { state: file, upgrade = false } = options;
   const stored = file === undefined ? undefined : findState(file, service, upgrade);
   if (upgrade && file === undefined) throw usageError("--upgrade needs --state");
@@ -131,12 +134,15 @@ function operationOf(
       `"${file}" is the state of "${stored.name}", not of "${name}": --name must match the service instance in the state file`,
     );
   }
+  const [state, storedInput] = [stored?.state ?? {}, stored?.input ?? NO_INPUT];
+  const input = scenario.name === CONVERGE
+    ? mergeInput(scenario, currentInput(scenario.input, storedInput, state), given)
+    : given;
   const spec = { input, essence: mapOf(checkedValueOf(readMapFile(options.essence))) };
   return {
-    service,
-    scenario,
-    state: stored?.state ?? {},
-    incarnation: { name, ref: "local", spec },
+    input,
+    stored: storedInput,
+    what: { service, scenario, state, incarnation: { name, ref: "local", spec } },
   };
 }
 

@@ -10,14 +10,23 @@ import { rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { CodedError, formatError } from "../../lib/base/errors.ts";
 import { isMap, type ValueMap } from "../../lib/lang/template/values.ts";
+import {
+  changedFields,
+  CONVERGE,
+  type StoredInput,
+  storedInputAfter,
+  withoutSecrets,
+} from "../../soulstack/destiny/input/stored.ts";
 import type { Operation } from "../../soulstack/destiny/plan/plan.ts";
 import type { ServiceDefinition } from "../../soulstack/destiny/source/definition.ts";
 import { migrateState } from "../../soulstack/destiny/state/migrate.ts";
-import { mapOf, toJson } from "../../soulstack/destiny/value.ts";
+import { mapOf, textsOf, toJson } from "../../soulstack/destiny/value.ts";
 import { followLinks, replacePrivateFile } from "../replace_file.ts";
 import { usageError } from "../usage.ts";
 import { findEntry } from "./folders.ts";
 import { readMapFile } from "./input_values.ts";
+
+export const NO_INPUT: StoredInput = { applied: {}, newerState: [] };
 
 /** Locks the state file against other runs. This also proves early that its folder is writable. */
 export function lockState(path: string): Disposable {
@@ -45,7 +54,7 @@ export function findState(
   path: string,
   service: ServiceDefinition,
   mayUpgrade: boolean,
-): { name: string; state?: ValueMap } | undefined {
+): { name: string; state?: ValueMap; input?: StoredInput } | undefined {
   if (findEntry(path) === undefined) return undefined;
   const node = readMapFile(path);
   const [owner, name, version, state = null] = [
@@ -72,12 +81,14 @@ export function findState(
       `"${path}" has state schema version ${version}, but the service uses version ${service.stateVersion}: add --upgrade to migrate it`,
     );
   }
-  return {
-    name,
-    state: Number(version) === service.stateVersion
-      ? state
-      : migrateState(service, state, Number(version)),
+  const current = Number(version) === service.stateVersion
+    ? state
+    : migrateState(service, state, Number(version));
+  const input = {
+    applied: mapOf(node?.get("input")?.value),
+    newerState: textsOf(node?.get("newer_state")?.value ?? []),
   };
+  return { name, state: current, input: storedInputAfter(input, changedFields(state, current)) };
 }
 
 /**
@@ -89,6 +100,7 @@ export function writeState(
   service: ServiceDefinition,
   incarnation: string,
   state: ValueMap,
+  { applied, newerState }: StoredInput = NO_INPUT,
 ): void {
   const { journal } = mapOf(findEntry(path) && readMapFile(path)?.value);
   writeDocument(path, {
@@ -96,8 +108,21 @@ export function writeState(
     incarnation,
     state_schema_version: service.stateVersion,
     state: toJson(state),
+    ...Object.keys(applied).length > 0 && { input: toJson(applied), newer_state: newerState },
     ...journal !== undefined && { journal: toJson(journal) },
   });
+}
+
+/** Returns the input to store after a complete run. The file is not encrypted, so secrets stay out. */
+export function inputAfter(
+  { scenario, state: before, incarnation }: Operation,
+  stored: StoredInput,
+  state: ValueMap,
+): StoredInput {
+  const keepsInput = scenario.creates || scenario.name === CONVERGE;
+  const input = withoutSecrets(scenario.input, mapOf(incarnation.spec["input"]));
+  const run = keepsInput ? { input, fields: [...scenario.input.keys()] } : undefined;
+  return storedInputAfter(stored, changedFields(before, state), run);
 }
 
 /**

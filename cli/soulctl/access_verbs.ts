@@ -54,6 +54,14 @@ export const ACCESS_VERBS: readonly Verb[] = [
   {
     usage: "role create <name>",
     about: "create a role",
+    details: `\
+A scope has at most 32 conditions. Lists omit the objects outside it, and requesting one by name
+returns 404. A host that joins an incarnation must match the scope with its own covens and traits.
+With a scope, an operator can assign or remove only the covens that it names, and cannot change a
+trait that the scope of any role tests.
+
+You cannot grant a permission that you lack, or issue a token for a more privileged operator.
+The last operator with "*" cannot be removed.`,
     options: [PERMISSION, DEFAULT_SCOPE, option("--description <text>", "description of the role")],
     rename: { permission: "permissions" },
     ask: "POST /roles",

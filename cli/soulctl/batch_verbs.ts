@@ -70,7 +70,10 @@ const TIMING = [
   secondsOption("--every <duration>", "run at this interval, at least 30s").conflicts("cron"),
   option("--cron <expression>", 'run at these times, such as "0 2 * * sat"'),
   option("--time-zone <name>", "time zone of --cron; default: UTC"),
-  option("--overlap <policy>", "if the previous job is still running; default: skip").choices([
+  option(
+    "--overlap <policy>",
+    "if the previous job is still running; parallel allows 10 jobs; default: skip",
+  ).choices([
     "skip",
     "queue",
     "parallel",
@@ -153,6 +156,9 @@ export const BATCH_VERBS: readonly Verb[] = [
     usage: "exec [command...]",
     about:
       'run a shell command or a module on hosts and show its output; put "--" before the command',
+    details: `\
+A command waits for any run that is using the host, and fails on a nonzero exit code.
+"soulctl errand get" shows the first 64 KiB of each stream for 30 days.`,
     options: [...COMMON, DRY_RUN],
     rename: NAMES,
     contract,
@@ -184,6 +190,11 @@ export const BATCH_VERBS: readonly Verb[] = [
   {
     usage: "batch start",
     about: "run one action on many hosts or incarnations, in batches",
+    details: `\
+Targets are fixed at the start, and run in the order of their names. With --batch-size, unfinished
+hosts come first. Your permission for the action is checked again before each target. A drift check
+skips the services without the scenario "converge". Its result is in the field "drift"; "status"
+says only whether the checks ran.`,
     options: [...ACTIONS, DRY_RUN],
     rename: NAMES,
     contract,

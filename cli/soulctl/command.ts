@@ -49,6 +49,7 @@ function addVerb(root: Command, verb: Verb): void {
         parent.command(name).description(GROUPS[name] ?? ""),
     root,
   ).description(verb.about);
+  if (verb.details) command.addHelpText("after", `\n${verb.details}`);
   if (operands) command.arguments(operands);
   for (const each of verb.options ?? []) command.addOption(each);
   if (verb.contract) {

@@ -31,6 +31,7 @@ export interface Given extends Fields {
   readonly wait_timeout?: number;
   readonly input?: readonly string[];
   readonly input_file?: readonly string[];
+  readonly reset?: readonly string[];
 }
 
 /** A subcommand without its help. */
@@ -44,7 +45,7 @@ function exactJson(value: Value): Json {
 async function gather(
   client: KeeperClient,
   verb: Request,
-  { input = [], input_file = [], ...given }: Given,
+  { input = [], input_file = [], reset = [], ...given }: Given,
 ): Promise<Fields> {
   const fields = Object.fromEntries(
     Object.entries(given).map(([name, value]) => {
@@ -67,7 +68,12 @@ async function gather(
   return {
     ...fields,
     input: exactJson(
-      readInput(new Map(Object.entries<Typed>({ ...contract as object })), input_file, input),
+      readInput(
+        new Map(Object.entries<Typed>({ ...contract as object })),
+        input_file,
+        input,
+        reset,
+      ),
     ),
   };
 }
@@ -82,7 +88,7 @@ function printDrift(report: Fields, format: string): number {
   const has = (status: string) => hosts.some((host) => host.status === status);
   if (format === "table" && has("drifted")) {
     const name = String(report.incarnation);
-    printLines(`Repair it with: ${sh`soulctl incarnation run ${name} converge --reuse-input`}`);
+    printLines(`Repair it with: ${sh`soulctl incarnation run ${name} converge`}`);
   }
   return has("failed") ? 1 : has("drifted") ? 3 : has("unsupported") ? 4 : 0;
 }

@@ -165,6 +165,10 @@ export async function followRun(
     printLines(
       `${run.dry_run ? "Dry run" : "Run"} ${apply_id}: ${run.status}${tally}\n${run.error ?? ""}`,
     );
+    if (run.can_apply && changes?.length) {
+      const command = sh`soulctl incarnation apply ${String(incarnation)} ${String(apply_id)}`;
+      printLines(`Apply these changes with: ${command}`);
+    }
   }
   return run.status === "success";
 }

@@ -161,6 +161,10 @@ export const REGISTRY_VERBS: readonly Verb[] = [
   {
     usage: "souls ssh-target set <sid>",
     about: "set the SSH connection settings of a host",
+    details: `\
+Short names, addresses and jump hosts could lead to any machine, so only an operator whose
+permission has no scope can set them. The key of a jump host must be known too.
+To reuse a revoked host, remove it from its incarnations, delete it and create it again.`,
     options: SSH_OPTIONS,
     rename: SSH_NAMES,
     ask: "PUT /souls/{sid}/ssh-target",

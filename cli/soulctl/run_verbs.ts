@@ -36,7 +36,11 @@ const RUN_OPTIONS = [
 ];
 const REUSE_INPUT = option(
   "--reuse-input",
-  "take missing input from the state or the last applied input, as a drift check does",
+  "keep the incarnation's values for the input that is left out, as converge always does",
+);
+const RESET = listOption(
+  "--reset <fields>",
+  "give these input fields their defaults again, such as port or db.port",
 );
 const RUN_NAMES = { limit: "limit_hosts", batch_size: "batch" };
 const STATUS = option("--status <status>", "filter by status");
@@ -157,6 +161,9 @@ export const RUN_VERBS: readonly Verb[] = [
   {
     usage: "incarnation create <name>",
     about: "create an instance of a service",
+    details: `\
+Runs the scenario with "create: true", or else, if you give input, the one named "create".
+With --follow-covens, hosts with a role and those that you append always stay members.`,
     options: [
       requiredOption("--service <name>", "a registered service"),
       option(
@@ -181,10 +188,22 @@ export const RUN_VERBS: readonly Verb[] = [
   {
     usage: "incarnation run <name> <scenario>",
     about: "run a scenario",
-    options: [REUSE_INPUT, ...RUN_OPTIONS],
+    details: `\
+--input NAME=VALUE needs the permissions incarnation.get and service.list; --input-file does not.
+A run that would change the state or the stored input, but leaves out hosts or tasks, gives the
+status "drift", until that scenario, converge or a create scenario has run in full.
+
+Exit codes: 0 started, or with --wait succeeded; 1 failed; 2 invalid input.`,
+    options: [REUSE_INPUT, RESET, ...RUN_OPTIONS],
     rename: RUN_NAMES,
     ask: RUN,
     contract: contractOf,
+    follows: "asked",
+  },
+  {
+    usage: "incarnation apply <name> <apply-id>",
+    about: "apply what a dry run showed, unless the incarnation has changed since",
+    ask: "POST /incarnations/{name}/runs/{apply_id}/apply",
     follows: "asked",
   },
   {
@@ -250,7 +269,8 @@ export const RUN_VERBS: readonly Verb[] = [
   },
   {
     usage: "incarnation traits <name> <mode> <traits...>",
-    about: "merge or replace (KEY=VALUE) or remove (KEY) traits of an incarnation",
+    about:
+      "merge or replace (KEY=VALUE) or remove (KEY) traits of an incarnation, not of its hosts",
     ask: (client, { name, mode, traits }) =>
       client.ask("PUT /incarnations/{name}/traits", { name, ...parseTraitChange(mode, traits) }),
   },
@@ -289,6 +309,7 @@ export const RUN_VERBS: readonly Verb[] = [
         "incarnation (service instance) to use, if the service has several",
       ),
       REUSE_INPUT,
+      RESET,
       ...RUN_OPTIONS,
     ],
     rename: RUN_NAMES,

@@ -14,6 +14,8 @@ export interface Verb {
   /** The subcommand and its arguments, such as `souls get <sid>`. */
   readonly usage: string;
   readonly about: string;
+  /** The paragraphs that `--help` prints after the options. */
+  readonly details?: string;
   readonly options?: readonly Option[];
   /** An API route, or a function for a subcommand that needs custom or several requests. */
   readonly ask: string | ((client: KeeperClient, fields: Fields) => Promise<Fields>);

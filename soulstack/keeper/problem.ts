@@ -18,6 +18,7 @@ export const PROBLEMS = {
   "conflict": 409,
   "incarnation-locked": 409,
   "migration-failed": 409,
+  "check-outdated": 409,
   "rerun-input-unavailable": 409,
   "bootstrap-token-active": 409,
   "would-lock-out-cluster": 409,

@@ -162,7 +162,7 @@ async function testSchedules(site: Site, t: Deno.TestContext): Promise<void> {
       await owner("cadence.create", { ...fields, target: { all: true } });
       assert.doesNotMatch(await dumpRows(site), /MARKED/);
       await assert.rejects(
-        owner("cadence.update", { cadence_id: "skip", name: "mine" }),
+        owner("cadence.update", { cadence_id: "skip", target: { all: true } }),
         /belongs to "admin"/,
       );
       await assert.rejects(

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { ROOT } from "../../scripts/tree.ts";
 import { dumpRows, readFolder, serviceFiles, succeeds } from "./agents.ts";
 import { stackTest } from "./harness.ts";
+import type { Reply } from "./operator.ts";
 import { startKeeperPair } from "./site.ts";
 
 function filesIn(folder: string): Record<string, string> {
@@ -98,8 +99,8 @@ stackTest("a drift check is clean, drifted or unchecked", async (stack, t) => {
   });
 
   await t.step("a repair reuses the input, and later checks have that of the repair", async () => {
-    await assert.rejects(soulctl("incarnation run app converge"), /The input is not valid.*word/s);
-    await soulctl("incarnation run app converge --reuse-input -i word=MARKED-2 --wait");
+    await assert.rejects(soulctl("incarnation run app create"), /The input is not valid.*word/s);
+    await soulctl("incarnation run app converge -i word=MARKED-2 --wait");
     assert.equal(Deno.readTextFileSync(`${folder}/conf`), "8443 MARKED-2 10.11\n");
     assert.equal(await readStatus(), "ready null");
     await check(0);
@@ -118,14 +119,25 @@ stackTest("a drift check is clean, drifted or unchecked", async (stack, t) => {
     await check(0);
   });
 
-  await t.step("a check that cannot start leaves its incarnation unchecked", async () => {
-    await register("bare", serviceFiles({}, { name: "bare" }));
-    await admin("incarnation.create", { name: "bare", service: "bare" });
-    assert.match(
-      await soulctl("batch start --check-drift --all --wait", 1),
-      /no scenario "converge"/,
+  await t.step("a job skips a service without converge, but not a check that fails", async () => {
+    const all = "batch start --check-drift --all --wait";
+    await register("a-bare", serviceFiles({}, { name: "a-bare" }));
+    await admin("incarnation.create", { name: "a-bare", service: "a-bare" });
+    const readCheck = async () => (await admin("incarnation.get", { name: "a-bare" })).drift_check;
+    assert.match(await soulctl(all), /^skipped +a-bare[^]*: clean/m);
+    assert.equal(await readCheck(), null);
+    await assert.rejects(soulctl("batch start --check-drift --service a-bare"), /"converge"/);
+    await admin("incarnation.destroy", { name: "a-bare", allow_destroy: true });
+    const converge = { input: { word: { type: "string", required: true } }, tasks: [] };
+    await register("needy", serviceFiles({ converge }, { name: "needy" }));
+    await admin("incarnation.create", { name: "needy", service: "needy" });
+    await soulctl(all, 1);
+    assert.equal((await admin("incarnation.get", { name: "needy" })).drift_check, "unchecked");
+    const [{ kind }] = (await admin("service.scenarios", { name })).items.filter((each: Reply) =>
+      each.name === "create"
     );
-    assert.equal((await admin("incarnation.get", { name: "bare" })).drift_check, "unchecked");
+    assert.equal(kind, "create");
+    assert.ok((await admin("run.list", { q: "Drift" })).total > 0);
   });
 
   await t.step("an example service is checked without further input", async () => {
@@ -134,6 +146,6 @@ stackTest("a drift check is clean, drifted or unchecked", async (stack, t) => {
     await soulctl(`incarnation create hello --service hello --coven dev ${given} --wait`);
     await soulctl("incarnation check-drift hello");
     Deno.removeSync(`${folder}/site/private/password`);
-    assert.match(await soulctl("incarnation check-drift hello", 3), /converge --reuse-input/);
+    assert.match(await soulctl("incarnation check-drift hello", 3), /run hello converge$/m);
   });
 });

@@ -211,7 +211,10 @@ async function operate(ask: Ask, name: string, sid: string, stack: Stack): Promi
   );
   assert.deepEqual(await column(ask("incarnation.history", { name }), "apply_id"), [apply_id]);
   Deno.writeTextFileSync(file, "by hand");
-  assert.equal((await ask("incarnation.check-drift", { name })).summary.drifted, 1);
+  const drifted = await ask("incarnation.check-drift", { name });
+  assert.equal(drifted.summary.drifted, 1);
+  await succeeds(stack, (await ask("run.apply", { name, apply_id: drifted.apply_id })).apply_id);
+  assert.equal(Deno.readTextFileSync(file), "one");
   const changeHosts = async (mode: string, role?: string) =>
     (await ask("incarnation.update-hosts", { name, mode, hosts: [{ sid, role }] })).hosts;
   for (

@@ -40,7 +40,11 @@ stackTest("a run masks the secrets that other runs have left on its hosts", asyn
   await stack.register(
     name,
     serviceFiles({
-      converge: { create: true, input: INPUT, tasks: [writeTask(file)] },
+      converge: {
+        create: true,
+        input: INPUT,
+        tasks: [{ ...writeTask(file), tags: ["file"] }, { module: "core.noop.run", params: {} }],
+      },
       other: { input: INPUT, tasks: [writeTask(file)] },
       fail: {
         input: INPUT,
@@ -57,6 +61,18 @@ stackTest("a run masks the secrets that other runs have left on its hosts", asyn
   const create = async () =>
     (await admin("incarnation.create", { name, service: name, covens: ["web"] })).apply_id;
   await succeeds(stack, create());
+
+  await t.step("after a run with a part of the tasks, which is drift", async () => {
+    const request = { name, scenario: "converge", input: { word: "MARKED-part" } };
+    await succeeds(
+      stack,
+      (await admin("incarnation.run", { ...request, tags: ["file"] })).apply_id,
+    );
+    await admin("incarnation.check-drift", { name, input: request.input });
+    const { status, drift_check } = await admin("incarnation.get", { name });
+    assert.deepEqual([status, drift_check], ["drift", "unchecked"]);
+    assert.match(await checkDiff(), /^-word REDACTED$/m);
+  });
 
   await t.step("after a failed run and an unlock", async () => {
     await ended(stack, await run("fail", { word: "MARKED-failed" }));
@@ -122,6 +138,7 @@ stackTest("a run masks the secrets that other runs have left on its hosts", asyn
     await sql`insert into services (name, git, ref) values ('app', '', 'main')`;
     const secret = { word: "REDACTED" };
     const edit = (line: string) => `--- /conf\n+++ /conf\n@@ -1,1 +1,1 @@\n-${line}\n+new\n`;
+    const hidden = "the diff contains a secret and is not shown";
     const runs = [
       { incarnation: "limited", diff: edit("before") },
       { incarnation: "limited", input: secret, is_partial: true, diff: edit("own") },
@@ -133,13 +150,17 @@ stackTest("a run masks the secrets that other runs have left on its hosts", asyn
       },
       { incarnation: "repaired", input: secret, status: "failed", diff: "" },
       { incarnation: "repaired", diff: edit("MARKED") },
+      { incarnation: "vault", diff: "", notes: ["create /conf", hidden] },
+      { incarnation: "vault", is_dry: true, diff: edit("MARKED") },
+      { incarnation: "plain", diff: "", notes: ["create /other", hidden] },
+      { incarnation: "plain", input: secret, options: sql.json({ keepsInput: true }), diff: "" },
       { incarnation: "plain", diff: edit("first") },
       { incarnation: "plain", is_dry: true, diff: edit("second") },
       { incarnation: "cleaned", is_dry: true, diff: edit("MARKED") },
     ];
     await sql`insert into audit_log (id, event, source, correlation_id, payload)
       values ('x', 'incarnation.run_completed', 'api', 'gone', '{"incarnation": "cleaned"}')`;
-    for (const [index, { diff, input = {}, ...given }] of runs.entries()) {
+    for (const [index, { diff, input = {}, notes = [], ...given }] of runs.entries()) {
       const [apply_id, started_at] = [String(index), new Date(index * 1000)];
       const source = { service: "app", ref: "main", commit: "" };
       const owner = { name: given.incarnation, state_schema_version: 1, spec: sql.json({}) };
@@ -150,19 +171,19 @@ stackTest("a run masks the secrets that other runs have left on its hosts", asyn
       }`;
       await sql`insert into task_results
           (run, sid, plan_index, name, module, place, status, attempts, notes, diff, created_at)
-        values (${apply_id}, 'a.test', 0, '', '', '', 'changed', 1, '{}', ${diff},
+        values (${apply_id}, 'a.test', 0, '', '', '', 'changed', 1, ${notes}, ${diff},
           ${new Date(index * 1000 + 500)})`;
     }
     await migrate(sql);
     const removed = "--- /conf\n+++ /conf\n(not shown: the previous content may have a secret)\n";
     assert.deepEqual(
-      (await sql`select diff from task_results order by run`).map(({ diff }) => diff),
+      (await sql`select diff from task_results order by id`).map(({ diff }) => diff),
       runs.map(({ diff }) => diff.includes("MARKED") ? removed : diff),
     );
     const events = await sql`select payload from audit_log where event = 'run.diffs_removed'`;
     assert.deepEqual(
       events.map(({ payload }) => `${payload.incarnation} ${payload.files}`).sort(),
-      ["cleaned /conf", "limited /conf", "repaired /conf"],
+      ["cleaned /conf", "limited /conf", "repaired /conf", "vault /conf"],
     );
     const incomplete = await sql`select owner from known_secrets where is_incomplete`;
     assert.deepEqual(incomplete.map(({ owner }) => owner), ["incarnation limited"]);

@@ -276,3 +276,27 @@ recordingTest(
     }
   },
 );
+
+recordingTest(
+  "the Keeper's database of 0.6.0 opens whole",
+  "data/released/8d8cb508/keeper",
+  async (recording, t) => {
+    const missing = listMissingPrograms().join(", ");
+    if (missing) return void await t.step({ name: `needs ${missing}`, ignore: true, fn() {} });
+    await using stack = await startStack();
+    const { admin, fleet } = await openRelease(stack, recording);
+    for (const name of ["batch", "clean", "role", "rollback", "version"]) {
+      await compareReply(admin, recording, `incarnation-get-${name}`, "incarnation.get", { name });
+    }
+    for (const kind of ["incarnation", "run", "push", "service"]) {
+      await compareReply(admin, recording, `${kind}-list`, `${kind}.list`);
+    }
+    await compareReply(admin, recording, "schedule-list", "cadence.list");
+    const name = "clean";
+    await compareReply(admin, recording, "incarnation-history-clean", "incarnation.history", {
+      name,
+    });
+    const { appliedInput } = await getIncarnation(fleet.sql, fleet.seal, name, ANY_STATUS);
+    assert.match(JSON.stringify(appliedInput), /example-4711/);
+  },
+);

@@ -63,7 +63,7 @@ stackTest("the sealing key is rotated, also after an interruption at each write"
     await assert.rejects(rotateSealKey(connected, interrupted), /interrupted/);
     await (await stack.startKeeper("a")).close();
   }
-  assert.equal(await rotateSealKey(connected, connected.vault), 4);
+  assert.equal(await rotateSealKey(connected, connected.vault), 6);
 
   const { key, ...others } = secrets.get(PATH) as { key: string };
   assert.deepEqual(others, {});

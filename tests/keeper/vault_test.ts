@@ -5,12 +5,13 @@ import { findProgram } from "../../lab/services/daemon.ts";
 import type { ValueMap } from "../../lib/lang/template/values.ts";
 import { mergeDeeply } from "../../soulstack/destiny/value.ts";
 import { initKeeper } from "../../soulstack/keeper/access/first_operator.ts";
+import { openTokens } from "../../soulstack/keeper/access/tokens.ts";
 import { checkKeeper } from "../../soulstack/keeper/check.ts";
 import { parseKeeperConfig } from "../../soulstack/keeper/config/config.ts";
 import { openVault } from "../../soulstack/keeper/vault/vault.ts";
-import { addHost, serviceFiles, succeeds, until } from "./agents.ts";
+import { addHost, dumpRows, serviceFiles, succeeds, until } from "./agents.ts";
 import { type Stack, stackTest } from "./harness.ts";
-import { byRest } from "./operator.ts";
+import { byRest, type Reply } from "./operator.ts";
 import { startRealVault } from "./real_vault.ts";
 
 async function open(stack: Stack, vault: object) {
@@ -96,6 +97,47 @@ stackTest("Vault", async (stack, t) => {
           await ask("provider.delete", { name: "one" });
         },
       );
+
+      await t.step("resolves vault: references in the input, within their scope", async () => {
+        const { fleet, url } = await stack.startKeeper("b", overrides);
+        const tokens = await openTokens(fleet.config, fleet.vault);
+        const [ask, name, path] = [
+          byRest(url, (await tokens.issue("admin")).jwt),
+          "db",
+          `${folder}/db`,
+        ];
+        const word = { type: "string", secret: true, vault_scope: "secret/services/db/*" };
+        const converge = {
+          create: true,
+          input: { db: { type: "object", properties: { host: { type: "string" }, word } } },
+          state_changes: [{ set: "db", value: "${ input.db }" }],
+          tasks: [{
+            module: "core.file.present",
+            params: { path, content: "${ input.db.host } ${ input.db.word }" },
+          }],
+        };
+        const store = (text: string) => sh(`vault kv put secret/services/db/db/login word=${text}`);
+        const run = (db: object, dry_run = false) =>
+          ask("incarnation.run", { name, scenario: "converge", input: { db }, dry_run });
+        const contentAfter = async (started: Promise<Reply>) => {
+          await succeeds(stack, (await started).apply_id);
+          return Deno.readTextFileSync(path).trim();
+        };
+        await stack.register(name, serviceFiles({ converge }, { name }));
+        await store("MARKED-1");
+        const input = { db: { host: "one", word: "vault:secret/services/db/db/login#word" } };
+        const created = ask("incarnation.create", { name, service: name, covens: ["web"], input });
+        assert.equal(await contentAfter(created), "one MARKED-1");
+        const { apply_id } = await run({ host: "two" }, true);
+        await succeeds(stack, apply_id);
+        await store("MARKED-2");
+        assert.equal(await contentAfter(ask("run.apply", { name, apply_id })), "two MARKED-1");
+        assert.equal((await ask("incarnation.check-drift", { name })).summary.drifted, 1);
+        assert.equal(await contentAfter(run({})), "two MARKED-2");
+        await assert.rejects(run({ word: "vault:secret/services/app#word" }), /cannot refer to/);
+        await assert.rejects(run({ word: "vault:secret/services/db/db/no#word" }), /no secret/);
+        assert.doesNotMatch(await dumpRows(stack), /MARKED/);
+      });
 
       await t.step(
         "check names a missing rule, a foreign CA and a mount of version 1",

@@ -27,7 +27,10 @@ Deno.test("the subcommands of soulctl name routes, fields and columns that the A
       .map((name) => name.replace(/^no-|-file$/, "").replaceAll("-", "_")).map((name) =>
         rename?.[name] ?? name
       );
-    for (const field of fields) assert.ok(field in operation.input.shape, `${usage}: ${field}`);
+    // The option --reset becomes a part of the input.
+    for (const field of fields.filter((field) => field !== "reset")) {
+      assert.ok(field in operation.input.shape, `${usage}: ${field}`);
+    }
     for (const field of jsonSchemaOf(operation.input).required ?? []) {
       assert.ok(fields.includes(field), `${usage}: ${field}`);
     }

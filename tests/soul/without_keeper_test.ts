@@ -144,3 +144,18 @@ Deno.test("a rolling command takes unfinished hosts first, and stops if they fai
   await apply(folder, 1, "app go");
   strictEqual(await roll(0, "1 true"), "ba");
 });
+
+Deno.test("converge keeps the input of the state file, which holds no secret input", async () => {
+  using folder = openFolder();
+  const run = (code: number, words: string) =>
+    apply(folder, code, `${join(ROOT, "docs/examples/hello")} ${words} --state site.json`);
+  const readPage = () => folder.sh("cat site/public/index.html");
+  await run(0, `create -i root=${folder.at("site")} -i title=Shop -i password=MARKED-12345`);
+  doesNotMatch(await folder.sh("cat site.json"), /MARKED/);
+  match(await run(2, "converge"), /password has no stored value .*give it again/);
+  await run(0, "converge -i password=MARKED-12345");
+  match(await readPage(), /Shop/);
+  await run(0, "converge --reset title,password");
+  match(await readPage(), /Hello/);
+  await run(0, "converge --check");
+});

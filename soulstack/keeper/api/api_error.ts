@@ -45,6 +45,8 @@ export async function toApiError(error: unknown, backends: Backends): Promise<Ap
       code: "validation-failed",
       message: isOfInput
         ? "The input is not valid"
+        : codes === "no_hosts"
+        ? "No host is selected: check the covens or the names of the hosts"
         : `The service or destiny (task list) cannot be run: ${codes}`,
       errors,
     };

@@ -37,7 +37,10 @@ const LISTEN = section({
     }),
     event_stream: section({
       addr: bind("0.0.0.0:9443", "The address where agents open their stream."),
-      tls: section({ ...PAIR, ca: requiredKey(file("The root CA of the agents' certificates.")) }),
+      tls: section({
+        ...PAIR,
+        ca: requiredKey(file("The root CA of the agents' certificates, and any intermediate CA.")),
+      }),
       max_apply_size_mb: whole(8, 1, 256, "The largest message of an agent, in MiB."),
     }),
   }),
@@ -47,7 +50,9 @@ const LISTEN = section({
       cert: optionalKey(file("The API's certificate. Without it, tokens are sent unencrypted.")),
       key: optionalKey(file("The private key of the certificate.")),
       client_ca: optionalKey(
-        file("Refuses clients without a certificate from this CA. They need a token too."),
+        file(
+          "Refuses clients, also health probes, without a certificate from this CA. They need a token too. Do not use the agents' CA: every host has a certificate from it. Revocation lists are not read.",
+        ),
       ),
     }),
     requests_per_second: whole(
@@ -109,14 +114,16 @@ function parseRedisAddress(value: unknown): Parsed<HostPort | { readonly path: s
 const REDIS = section({
   addr: optionalKey({
     syntax: "host:port, or the path of a socket",
-    doc: "The Redis server that all Keeper instances share. Required without `sentinel`.",
+    doc:
+      "The Redis server that all Keeper instances share. Required without `sentinel`. Redis Cluster is not supported.",
     parse: parseRedisAddress,
   }),
   sentinel: section({
     addrs: list(
       requiredKey({
         syntax: "host:port",
-        doc: "The Sentinels that name the primary.",
+        doc:
+          "The Sentinels that name the primary. Its certificate must have the address that they announce.",
         parse: parseEndpoint,
       }),
     ),

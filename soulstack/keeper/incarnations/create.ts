@@ -18,6 +18,7 @@ import { type Actor, writeAudit } from "../store/audit.ts";
 import type { Queries } from "../store/database.ts";
 import { conceal } from "../store/incarnations.ts";
 import { jsonb } from "../store/records.ts";
+import { optionsOf } from "./operate.ts";
 
 export interface NewIncarnation extends Choice {
   readonly name: string;
@@ -96,8 +97,9 @@ export async function createIncarnation(
     isDry: false,
     nowMs: Date.now(),
   };
-  if (order && definition.lifecycle.creates) {
-    return await startRun(fleet, actor, "scenario", order, insert);
+  if (scenario && order && definition.lifecycle.creates) {
+    const options = await optionsOf(fleet, undefined, order, scenario);
+    return await startRun(fleet, actor, "scenario", order, insert, options);
   }
   const secrets = order
     ? (await validateStoredRunSpec(fleet, actor, order, true)).secrets

@@ -8,25 +8,17 @@
  */
 
 import { CodedError } from "../../../lib/base/errors.ts";
+import { CONVERGE } from "../../destiny/input/stored.ts";
 import type { Fleet } from "../fleet.ts";
 import { problem } from "../problem.ts";
 import { awaitRunEnd } from "../runs/await_end.ts";
-import type { StoredRunSpec } from "../runs/run_spec.ts";
+import { isOtherInput } from "../runs/input.ts";
+import { getScenario } from "../runs/run_spec.ts";
 import { type Alongside, startRun } from "../runs/start.ts";
 import type { Actor } from "../store/audit.ts";
-import { CONVERGE, FREE, getIncarnation, type Incarnation, LOCKED } from "../store/incarnations.ts";
+import { FREE, getIncarnation, LOCKED } from "../store/incarnations.ts";
 import { type DriftReport, readDriftReport } from "../runs/drift_report.ts";
-import { buildRunSpec, withReusedInput } from "./operate.ts";
-
-/** Each input field comes from `input`, else the state, the last applied input or its default. */
-export async function buildDriftSpec(
-  fleet: Fleet,
-  incarnation: Incarnation,
-  input: object,
-): Promise<StoredRunSpec> {
-  const order = await buildRunSpec(fleet, incarnation, CONVERGE, input, true);
-  return await withReusedInput(fleet, incarnation, order);
-}
+import { buildRequestedSpec } from "./operate.ts";
 
 /** Starts a drift check and returns the ID of its run. */
 export async function startDriftCheck(
@@ -37,8 +29,11 @@ export async function startDriftCheck(
   alongside: Alongside = () => Promise.resolve(),
 ): Promise<string> {
   const incarnation = await getIncarnation(fleet.sql, fleet.seal, name, [...FREE, ...LOCKED]);
-  const order = await buildDriftSpec(fleet, incarnation, input);
+  const order = await buildRequestedSpec(fleet, incarnation, CONVERGE, { input, dry_run: true });
+  const { input: contract } = getScenario(await fleet.catalogue.service(order.pin), CONVERGE);
   return await startRun(fleet, actor, "drift", order, alongside, {
+    checkedAfter: incarnation.last_run,
+    hasOtherInput: isOtherInput(incarnation, contract, order.input),
     drift: { source: actor.source, lastRun: incarnation.last_run },
   });
 }

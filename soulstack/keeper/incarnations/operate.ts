@@ -7,20 +7,18 @@
  * @module
  */
 
-import type { JsonObject, JsonValue } from "@bufbuild/protobuf";
-import { violationsOf } from "../../destiny/input/check.ts";
-import type { Contract } from "../../destiny/input/field.ts";
-import { fromJson } from "../../destiny/value.ts";
+import type { JsonObject } from "@bufbuild/protobuf";
+import { CONVERGE } from "../../destiny/input/stored.ts";
 import { CHANNELS } from "../cluster/channels.ts";
 import type { Fleet } from "../fleet.ts";
 import { listMembers } from "../hosts/members.ts";
 import { problem } from "../problem.ts";
+import { changedInputOf, isOtherInput } from "../runs/input.ts";
 import { getScenario, type StoredRunSpec } from "../runs/run_spec.ts";
 import { narrowRun } from "../runs/selection.ts";
 import { type Alongside, startRun } from "../runs/start.ts";
 import { type Actor, writeAudit } from "../store/audit.ts";
 import {
-  CONVERGE,
   FREE,
   getIncarnation,
   type Incarnation,
@@ -31,7 +29,7 @@ import {
 import type { RunOptions, Selection } from "../store/runs.ts";
 
 /** Builds the specification of a run. Resolves the ref again, because a branch may have moved. */
-export async function buildRunSpec(
+async function buildRunSpec(
   { catalogue, sql }: Fleet,
   incarnation: Incarnation,
   scenario: string,
@@ -65,54 +63,42 @@ interface ScenarioOptions extends Selection {
 }
 
 /**
- * Returns the values that an incarnation has for the fields of a scenario: those of the state, else
- * of the last applied input. A state may keep something else under a field's name, such as the
- * names of a list of users, so a value that does not fit the field is the last choice.
+ * Builds the specification of a run that an operator asks for. The input of `converge` is always a
+ * change of the input that the incarnation has.
  */
-export function reusableInput(
-  { state, appliedInput }: Incarnation,
-  contract: Contract,
-): JsonObject {
-  const declared = (values: JsonObject) =>
-    Object.entries(values).filter(([name]) => contract.has(name));
-  const fits = ([name, value]: [string, JsonValue]) => {
-    const field = contract.get(name);
-    return field !== undefined && violationsOf(field, fromJson(value), name).length === 0;
-  };
-  const reached = declared(state);
-  return Object.fromEntries([...reached, ...declared(appliedInput), ...reached.filter(fits)]);
-}
-
-/** Takes the fields that the input of a run leaves out from the incarnation. */
-export async function withReusedInput(
-  { catalogue }: Fleet,
+export async function buildRequestedSpec(
+  fleet: Fleet,
   incarnation: Incarnation,
-  order: StoredRunSpec,
+  scenario: string,
+  { input = {}, reuse_input = false, dry_run = false }: ScenarioOptions,
 ): Promise<StoredRunSpec> {
-  const { input } = getScenario(
-    await catalogue.service(order.pin),
-    order.operation?.scenario ?? "",
-  );
-  return { ...order, input: { ...reusableInput(incarnation, input), ...order.input } };
+  const order = await buildRunSpec(fleet, incarnation, scenario, input, dry_run);
+  if (scenario !== CONVERGE && !reuse_input) return order;
+  const unit = getScenario(await fleet.catalogue.service(order.pin), scenario);
+  return { ...order, input: changedInputOf(incarnation, unit, order.input) };
 }
 
 /**
- * A partial run stores no state, so its hosts differ from the state if the scenario would have
- * changed it. In a service without `converge`, nothing but its other scenarios can end drift.
+ * A partial run stores neither state nor input, so its hosts differ from them if the run would have
+ * changed them. In a service without `converge`, nothing but its other scenarios can end drift.
+ * `incarnation` is absent for the run that creates it.
  */
-async function optionsOf(
+export async function optionsOf(
   { catalogue }: Fleet,
-  { created_scenario }: Incarnation,
-  { pin }: StoredRunSpec,
+  incarnation: Incarnation | undefined,
+  order: StoredRunSpec,
   scenario: string,
 ): Promise<RunOptions> {
-  const service = await catalogue.service(pin);
-  const { stateChanges, creates } = getScenario(service, scenario);
-  const keepsInput = creates || scenario === created_scenario || scenario === CONVERGE;
+  const service = await catalogue.service(order.pin);
+  const { stateChanges, creates, input } = getScenario(service, scenario);
+  const keepsInput = creates || scenario === CONVERGE || incarnation === undefined ||
+    scenario === incarnation.created_scenario;
+  const changesInput = keepsInput && incarnation && isOtherInput(incarnation, input, order.input);
   return {
     keepsInput,
+    ...keepsInput && { inputFields: [...input.keys()] },
     converges: keepsInput || !service.scenarios.has(CONVERGE),
-    statusIfPartial: stateChanges.length === 0 ? "ready" : "drift",
+    statusIfPartial: stateChanges.length > 0 || changesInput ? "drift" : "ready",
   };
 }
 
@@ -122,25 +108,18 @@ export async function runScenario(
   actor: Actor,
   name: string,
   scenario: string,
-  { input = {}, reuse_input = false, dry_run = false, close_entries, ...selection }:
-    ScenarioOptions = {},
+  options: ScenarioOptions = {},
   alongside?: Alongside,
 ): Promise<string> {
+  const { dry_run = false, close_entries } = options;
   const incarnation = await getIncarnation(
     fleet.sql,
     fleet.seal,
     name,
     dry_run ? [...FREE, ...LOCKED] : FREE,
   );
-  const given = {
-    ...await buildRunSpec(fleet, incarnation, scenario, input, dry_run),
-    closes: close_entries,
-  };
-  const order = await narrowRun(
-    fleet,
-    reuse_input ? await withReusedInput(fleet, incarnation, given) : given,
-    selection,
-  );
+  const requested = await buildRequestedSpec(fleet, incarnation, scenario, options);
+  const order = await narrowRun(fleet, { ...requested, closes: close_entries }, options);
   return await startRun(fleet, actor, "scenario", order, async (sql, run) => {
     await alongside?.(sql, run);
     if (!dry_run) await takeIncarnation(sql, fleet.seal, incarnation, run, "applying");
@@ -151,7 +130,10 @@ export async function runScenario(
       close_entries,
       ...order.selection,
     }, run);
-  }, { ...await optionsOf(fleet, incarnation, order, scenario), wasFree: !dry_run });
+  }, {
+    ...await optionsOf(fleet, incarnation, order, scenario),
+    ...dry_run ? { checkedAfter: incarnation.last_run } : { wasFree: true },
+  });
 }
 
 /**
@@ -257,9 +239,11 @@ export async function destroyIncarnation(
     }
   }
   await fleet.sql.begin(async (sql) => {
-    const { last_run } = await getIncarnation(sql, fleet.seal, name, [...FREE, ...LOCKED]);
+    await getIncarnation(sql, fleet.seal, name, [...FREE, ...LOCKED]);
     await sql`delete from incarnations where name = ${name}`;
-    await sql`update runs set sealed_order = null where apply_id = ${last_run}`;
+    await sql`
+      update runs set sealed_order = null, sealed_secrets = null
+      where incarnation = ${name} and sealed_order is not null and status <> 'applying'`;
     await writeAudit(sql, actor, "incarnation.destroy_completed", {
       incarnation: name,
       rows_only: true,

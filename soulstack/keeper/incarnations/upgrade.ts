@@ -10,6 +10,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { newUlid } from "../../../lib/base/ulid.ts";
 import { Findings, formatFinding } from "../../destiny/finding.ts";
+import { changedFields, storedInputAfter } from "../../destiny/input/stored.ts";
 import { describeEntries } from "../../destiny/plan/journal_entry.ts";
 import { Secrets } from "../../destiny/secrets.ts";
 import { migrateState } from "../../destiny/state/migrate.ts";
@@ -17,6 +18,7 @@ import { fromJson, mapOf, toJson } from "../../destiny/value.ts";
 import type { Fleet } from "../fleet.ts";
 import { problem } from "../problem.ts";
 import { commitState } from "../runs/ending.ts";
+import { storedInputOf, valuesOf } from "../runs/input.ts";
 import { type Actor, writeAudit } from "../store/audit.ts";
 import type { Queries } from "../store/database.ts";
 import { FREE, getIncarnation, type Incarnation, takeIncarnation } from "../store/incarnations.ts";
@@ -93,8 +95,11 @@ export async function upgradeIncarnation(
         await requireEmptyJournal(sql, incarnation);
       }
       await commitState(sql, seal, run, state, secrets);
+      const changed = changedFields(valuesOf(incarnation.state), state);
+      const { newerState } = storedInputAfter(storedInputOf(incarnation), changed);
       await sql`
-        update incarnations set ref = ${ref}, state_schema_version = ${definition.stateVersion}
+        update incarnations set ref = ${ref}, state_schema_version = ${definition.stateVersion},
+          newer_state = ${[...newerState]}
         where name = ${name}`;
     }
     await writeAudit(sql, actor, "incarnation.upgrade_started", {

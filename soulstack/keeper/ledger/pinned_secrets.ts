@@ -22,6 +22,11 @@ export type FetchSecret = (path: string) => Promise<Json>;
 
 const FETCHES_AT_ONCE = 16;
 
+/** Returns the cached secrets that a run has read before its first write to Vault. */
+export function valuesBeforeWrites(values: Record<string, Json>): Record<string, Json> {
+  return Object.fromEntries(Object.entries(values).filter(([key]) => key.startsWith("0 ")));
+}
+
 export class PinnedSecrets {
   /** The cached secrets by era and path. A new era starts whenever the run writes to Vault. */
   readonly values: Record<string, Json>;

@@ -7,17 +7,19 @@
  * @module
  */
 
+import { isDeepStrictEqual } from "node:util";
 import * as z from "zod";
 import { newUlid } from "../../../lib/base/ulid.ts";
 import { problem } from "../problem.ts";
 import { writeAudit } from "../store/audit.ts";
 import { json } from "../store/database.ts";
+import { maskedCopy } from "../store/incarnations.ts";
 import { type Action, checkAction, pinAction } from "../voyages/actions.ts";
 import type { Cadence } from "../voyages/cadences.ts";
 import type { Recipe } from "../voyages/recipe.ts";
 import { resolveTargets } from "../voyages/targets.ts";
 import { checkTiming, nextDue, type Timing } from "../voyages/timing.ts";
-import { APPLY_ID, TEXT, TIME, VALUES } from "./fields.ts";
+import { APPLY_ID, MASKED, TEXT, TIME, VALUES } from "./fields.ts";
 import { type Call, found, inserted, operation } from "./operation.ts";
 import { pageOf, PAGING, readPage } from "./page.ts";
 import { ALIASES, KIND, RECIPE, resolveAliases, toRecipe } from "./recipe.ts";
@@ -43,6 +45,10 @@ const CADENCE = z.object({
   last_status: VOYAGE.shape.status.optional().describe("Of the newest voyage."),
   last_drift: VOYAGE.shape.drift.describe("The drift result of the newest voyage."),
   last_error: TEXT.optional().describe("Why the last due time started no voyage."),
+  last_skipped: z.boolean().describe("The previous voyage was running at the last due time."),
+  input: MASKED.optional().describe(
+    "Secrets are masked. Absent for a command, and if the targets may have several services.",
+  ),
   run_as_aid: TEXT,
   created_by_aid: TEXT,
   created_at: TIME,
@@ -78,10 +84,21 @@ async function showCadence(call: Call, key: string): Promise<object> {
   return flatten({ ...await getCadence(call, key) });
 }
 
-/** Checks that the caller may start the recipe now, and that it is valid. */
-async function checkRecipe(call: Call, recipe: Recipe, input: Action["input"]): Promise<void> {
-  const [first] = await resolveTargets(call.sql, call.caller.aid, recipe);
-  await checkAction(call.fleet, call.actor, await pinAction(call.fleet, recipe, input), first);
+/**
+ * Checks that the caller may start the recipe now, and that it is valid. Returns the input as it
+ * may be shown, which needs one definition of its secrets for all targets.
+ */
+async function checkRecipe(
+  { sql, fleet, actor, caller }: Call,
+  recipe: Recipe,
+  input: Action["input"],
+): Promise<Cadence["input"]> {
+  const targets = await resolveTargets(sql, caller.aid, recipe);
+  const secrets = await checkAction(fleet, actor, await pinAction(fleet, recipe, input), targets);
+  if (Object.keys(input).length === 0) return {};
+  const { service, incarnations } = recipe.target;
+  const hasOneSource = recipe.kind === "push" || service || incarnations?.length === 1;
+  return secrets && hasOneSource ? maskedCopy(input, secrets) : null;
 }
 
 function mergeTiming(
@@ -164,7 +181,7 @@ export const CADENCE_OPERATIONS = [
     reply: CADENCE,
     async run(call, { name, enabled = true, overlap_policy = "skip", input, ...fields }) {
       const [timing, recipe] = [mergeTiming({}, fields), toRecipe(resolveAliases(fields))];
-      await checkRecipe(call, recipe, input);
+      const shown = await checkRecipe(call, recipe, input);
       const settings = { cadence_id: newUlid(), name, enabled, overlap_policy, ...timing };
       const { cadence_id } = settings;
       await call.sql.begin(async (sql) => {
@@ -172,6 +189,7 @@ export const CADENCE_OPERATIONS = [
         const row = {
           ...settings,
           recipe: json(sql, recipe),
+          input: shown && json(sql, shown),
           sealed_input: call.fleet.seal.closeJson(`${cadence_id} input`, input),
           next_run_at: nextDue(timing, now, now),
           run_as: call.caller.aid,
@@ -216,7 +234,7 @@ export const CADENCE_OPERATIONS = [
     route: "GET /cadences/{cadence_id}",
     right: "cadence.list",
     name: "cadence.get",
-    summary: "Show a schedule; its input is never shown",
+    summary: "Show a schedule",
     input: ID,
     reply: CADENCE,
     run: (call, { cadence_id }) => showCadence(call, cadence_id),
@@ -225,7 +243,7 @@ export const CADENCE_OPERATIONS = [
     route: "PATCH /cadences/{cadence_id}",
     right: "cadence.update",
     summary:
-      "Change a schedule, which then runs with your permissions; omitted fields are unchanged",
+      "Change a schedule, which then runs with your permissions unless it keeps another operator's secret input; omitted fields are unchanged",
     input: {
       ...ID,
       ...SETTINGS.partial().shape,
@@ -238,19 +256,21 @@ export const CADENCE_OPERATIONS = [
       const [before, { seal }] = [await getCadence(call, key), call.fleet];
       const owner = `${before.cadence_id} input`;
       const input = given ?? seal.openJson<Action["input"]>(owner, before.sealed_input);
-      // Otherwise an operator could send another operator's secret input to a host of their choice.
-      if (!given && before.run_as !== call.caller.aid && Object.keys(input).length > 0) {
-        throw problem(
-          "forbidden",
-          `The input of cadence "${before.name}" belongs to "${before.run_as}": give the input again to take the cadence over`,
-        );
-      }
       const changes = Object.entries(resolveAliases(fields)).filter(([, value]) =>
         value !== undefined
       );
       const recipe = toRecipe({ ...before.recipe, ...Object.fromEntries(changes) });
       const timing = mergeTiming(before, fields);
-      await checkRecipe(call, recipe, input);
+      // Otherwise an operator could send another operator's secret input to a host of their choice.
+      const keepsOwner = !given && before.run_as !== call.caller.aid &&
+        Object.keys(input).length > 0 && !isDeepStrictEqual(input, before.input);
+      if (keepsOwner && !isDeepStrictEqual(recipe, toRecipe(before.recipe))) {
+        throw problem(
+          "forbidden",
+          `The input of schedule "${before.name}" belongs to "${before.run_as}": give the input again to take the schedule over`,
+        );
+      }
+      const shown = await checkRecipe(call, recipe, input);
       const isRetimed = Object.entries(timing).some(([name, value]) =>
         value !== before[name as keyof Timing]
       );
@@ -259,10 +279,14 @@ export const CADENCE_OPERATIONS = [
         overlap_policy: fields.overlap_policy ?? before.overlap_policy,
         ...fields.enabled !== undefined && switchTo(fields.enabled, before),
         ...isRetimed && { ...timing, next_run_at: nextDue(timing, before.now, before.now) },
-        recipe: json(call.sql, recipe),
-        sealed_input: seal.closeJson(owner, input),
-        run_as: call.caller.aid,
-        last_error: null,
+        ...!keepsOwner && {
+          recipe: json(call.sql, recipe),
+          input: shown && json(call.sql, shown),
+          sealed_input: seal.closeJson(owner, input),
+          run_as: call.caller.aid,
+          last_error: null,
+          last_skipped: false,
+        },
       }, { changes: Object.fromEntries(changes), input_changed: given !== undefined });
     },
   }),

@@ -34,7 +34,7 @@ export const APPLY_ID = z.string().toUpperCase().regex(
   /^[0-9A-HJKMNP-TV-Z]{26}$/,
   "must be a run ID of 26 characters",
 );
-export const REASON = z.string().trim().min(1).max(500);
+export const REASON = z.string().trim().min(1, "must not be empty").max(500);
 export const TRAITS = z.record(
   z.string().regex(/^[\w.-]{1,63}$/),
   z.union([

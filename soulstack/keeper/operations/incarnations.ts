@@ -2,26 +2,19 @@
 
 /** API operations for incarnations (service instances). @module */
 
+import type { JsonObject } from "@bufbuild/protobuf";
 import * as z from "zod";
+import { CONVERGE } from "../../destiny/input/stored.ts";
 import { Secrets } from "../../destiny/secrets.ts";
+import { toJson } from "../../destiny/value.ts";
 import { chooseMembers } from "../hosts/members.ts";
+import { applyCheck } from "../incarnations/apply_check.ts";
 import { createIncarnation } from "../incarnations/create.ts";
-import {
-  destroyIncarnation,
-  rerunLast,
-  reusableInput,
-  runScenario,
-  unlock,
-} from "../incarnations/operate.ts";
+import { destroyIncarnation, rerunLast, runScenario, unlock } from "../incarnations/operate.ts";
 import { upgradeIncarnation } from "../incarnations/upgrade.ts";
+import { inputOf } from "../runs/input.ts";
 import { json } from "../store/database.ts";
-import {
-  ANY_STATUS,
-  CONVERGE,
-  DRIFT_RESULTS,
-  getIncarnation,
-  maskedCopy,
-} from "../store/incarnations.ts";
+import { ANY_STATUS, DRIFT_RESULTS, getIncarnation, shownInput } from "../store/incarnations.ts";
 import {
   APPLY_ID,
   COVENS,
@@ -79,7 +72,7 @@ export const INCARNATION = z.object({
   status: STATUS,
   status_details: VALUES.nullable(),
   drift_check: z.enum(DRIFT_RESULTS).nullable().describe(
-    "The result of the last drift check. Null before the first, and after a repair. A change of the members turns clean into unchecked.",
+    "The result of the last drift check. Null before the first, and after a run that reached a host. A change of the members turns clean into unchecked.",
   ),
   last_run: MAYBE_TEXT,
   covens: TEXTS,
@@ -163,6 +156,7 @@ export const INCARNATION_OPERATIONS = [
       service: NAME.optional(),
       status: STATUS.optional(),
       drift_check: z.enum(DRIFT_RESULTS).optional(),
+      exclude_drift_check: z.enum(DRIFT_RESULTS).optional(),
       coven: COVENS.default([]),
       q: SEARCH.optional(),
       sort: SORT.default("name"),
@@ -170,13 +164,27 @@ export const INCARNATION_OPERATIONS = [
       ...PAGING,
     },
     reply: pageOf(INCARNATION),
-    run: (call, { service, status, drift_check, coven, q = "", sort, sort_dir, ...paging }) =>
+    run: (
+      call,
+      {
+        service,
+        status,
+        drift_check,
+        exclude_drift_check,
+        coven,
+        q = "",
+        sort,
+        sort_dir,
+        ...paging
+      },
+    ) =>
       readPage(
         call.sql,
         paging,
         call.sql`${selectIncarnations(call)} and ${
           filters(call.sql, { service, status, drift_check })
         }
+          and drift_check is distinct from ${exclude_drift_check ?? ""}
           and ${contains(call.sql, ["name", "service"], q)}
           and covens @> ${coven} order by ${
           sort.startsWith("state.")
@@ -212,7 +220,7 @@ export const INCARNATION_OPERATIONS = [
     reply: z.object({
       commit: TEXT,
       items: z.array(DESCRIBED_SCENARIO),
-      reusable_input: MASKED.describe("What reuse_input gives converge. Secrets are masked."),
+      reusable_input: MASKED.describe("The input that converge starts from. Secrets are masked."),
     }),
     async run(call, { name }) {
       await requireIncarnation(call, name);
@@ -222,11 +230,11 @@ export const INCARNATION_OPERATIONS = [
       const { scenarios } = await catalogue.service(pin);
       const secrets = new Secrets(() => undefined);
       secrets.hide(incarnation.hidden);
-      const reusable = reusableInput(incarnation, scenarios.get(CONVERGE)?.input ?? new Map());
+      const reusable = inputOf(incarnation, scenarios.get(CONVERGE)?.input ?? new Map());
       return {
         commit: pin.commit,
         items: [...scenarios.values()].map(describeScenario),
-        reusable_input: maskedCopy(reusable, secrets),
+        reusable_input: shownInput(toJson(reusable) as JsonObject, secrets),
       };
     },
   }),
@@ -237,9 +245,11 @@ export const INCARNATION_OPERATIONS = [
     input: {
       name: NAME,
       scenario: SCENARIO,
-      input: VALUES.optional(),
+      input: VALUES.optional().describe(
+        "For converge, only what changes: objects are merged, lists are replaced, and null resets a field.",
+      ),
       reuse_input: z.boolean().optional().describe(
-        "Takes the fields that the input leaves out from the state or the last applied input, as a drift check does. Null stands for a field's default.",
+        "Merges the input into that of the incarnation, as converge always does.",
       ),
       dry_run: z.boolean().optional(),
       ...SELECTION,
@@ -255,6 +265,20 @@ export const INCARNATION_OPERATIONS = [
         left_out_hosts: await listLeftOut(call, name),
         apply_id: await runScenario(call.fleet, call.actor, name, scenario, options),
       };
+    },
+  }),
+  operation({
+    route: "POST /incarnations/{name}/runs/{apply_id}/apply",
+    right: "incarnation.run",
+    name: "run.apply",
+    summary:
+      "Apply a dry run with the same commit, input and secrets, unless the service instance has changed since",
+    input: { name: NAME, apply_id: APPLY_ID },
+    status: 202,
+    reply: RUN_STARTED.extend({ scenario: TEXT }),
+    async run(call, { name, apply_id }) {
+      await requireIncarnation(call, name);
+      return { incarnation: name, ...await applyCheck(call.fleet, call.actor, name, apply_id) };
     },
   }),
   operation({

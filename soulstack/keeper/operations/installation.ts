@@ -67,9 +67,10 @@ export const INSTALLATION_OPERATIONS = [
         sql,
         rest,
         sql`select audit_log.*, event as type, aid as archon_aid
-          from audit_log, lateral (select payload::text as payload_text) searched
+          from audit_log, lateral (select payload::text as payload_text,
+            replace(replace(event, 'cadence', 'schedule'), 'voyage', 'job') as plain_event) searched
           where ${filters(sql, { event, aid, source, correlation_id })}
-          and ${contains(sql, ["event", "aid", "correlation_id", "payload_text"], q)}
+          and ${contains(sql, ["event", "plain_event", "aid", "correlation_id", "payload_text"], q)}
           and payload @> ${
           json(sql, { voyage_id: rest.payload_voyage, herald: rest.payload_herald })
         }

@@ -49,9 +49,10 @@ export function directionOf(sql: Queries, direction: "asc" | "desc"): postgres.F
   return direction === "asc" ? sql`asc` : sql`desc`;
 }
 
-export const SEARCH = z.string().trim().max(128).default("").describe(
-  "Text to search for, in any letter case.",
-);
+export const SEARCH = z.string().trim().max(128, "must have at most 128 characters").default("")
+  .describe(
+    "Text to search for, in any letter case.",
+  );
 
 /** Builds an SQL condition that one of the columns contains a text. */
 export function contains(sql: Queries, columns: string[], text: string): postgres.Fragment {

@@ -25,6 +25,7 @@ import {
 import { describeContract } from "./services.ts";
 
 const PUSH = RUN.omit({
+  can_apply: true,
   kind: true,
   incarnation: true,
   service: true,

@@ -37,6 +37,7 @@ export const RUN = z.object({
   input: MASKED,
   selection: VALUES.nullable().describe("The limit and the tags that the operator gave."),
   is_partial: z.boolean().describe("Hosts or tasks were left out, so the state was not changed."),
+  can_apply: z.boolean().describe("The run is a saved dry run, and no other run has followed it."),
   drift_summary: z.record(TEXT, z.int()).nullable().describe(
     "Of a finished drift check: the number of clean, drifted, unsupported and failed hosts.",
   ),
@@ -140,6 +141,8 @@ export function selectRuns({ sql, grant }: Reader, arePushes: boolean) {
   return sql`select apply_id, kind, incarnation, r.service, scenario, r.ref, r.commit, input,
     is_dry as dry_run, r.status, waiting, error, started_by as started_by_aid, started_at,
     finished_at, options -> 'selection' as selection, is_partial,
+    coalesce(is_dry and r.status = 'success' and sealed_order is not null and former_covens is null
+      and options -> 'checkedAfter' = coalesce(to_jsonb(i.last_run), 'null'), false) as can_apply,
     case when kind = 'drift' then result end as drift_summary,
     array(select sid from run_hosts where run = apply_id and ${arePushes} order by sid)
       as inventory_sids from runs r
@@ -203,7 +206,8 @@ function selectFiltered(
     and ${filters(call.sql, { "r.status": status, "r.service": service, incarnation, kind })}
     and started_at >= ${started_after ?? "-infinity"}::text::timestamptz
     and started_at <= ${started_before ?? "infinity"}::text::timestamptz
-    and ${contains(call.sql, ["incarnation", "scenario", "r.service", "started_by"], q)}
+    and (${contains(call.sql, ["incarnation", "scenario", "r.service", "started_by"], q)}
+      or kind = 'drift' and ${"drift check".startsWith(q.toLowerCase())})
     order by ${call.sql(`r.${sort}`)} ${directionOf(call.sql, sort_dir)}, apply_id`;
 }
 

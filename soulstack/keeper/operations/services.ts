@@ -109,11 +109,17 @@ export function describeContract(contract: Contract): object {
   return Object.fromEntries([...contract].map(([name, field]) => [name, describeField(field)]));
 }
 
-export function describeScenario({ name, description, creates, input }: Scenario) {
+/** A scenario named `create` creates an incarnation if the service marks no other for that. */
+export function describeScenario(
+  { name, description, creates, input }: Scenario,
+  _index: number,
+  all: readonly Scenario[],
+) {
+  const isCreate = creates || name === "create" && !all.some((each) => each.creates);
   return {
     name,
     description,
-    kind: creates ? "create" : name === "destroy" ? name : "operation",
+    kind: isCreate ? "create" : name === "destroy" ? name : "operation",
     input_schema: describeContract(input),
   };
 }

@@ -153,7 +153,7 @@ export const VOYAGE_OPERATIONS = [
       const recipe = toRecipe(resolveAliases(fields));
       const targets = await resolveTargets(database, caller.aid, recipe);
       const action = await pinAction(fleet, recipe, input);
-      await checkAction(fleet, actor, action, targets[0]);
+      await checkAction(fleet, actor, action, targets);
       const voyage_id = await database.begin((sql) =>
         insertVoyage(sql, fleet.seal, actor, { ...action, targets, scheduleAt: schedule_at })
       );

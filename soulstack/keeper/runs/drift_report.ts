@@ -26,7 +26,7 @@ export async function readDriftReport(sql: Queries, run: string): Promise<DriftR
   const results = await sql<Task[]>`
     select sid, plan_index, name, module, status, notes, diff, error from task_results
     where run = ${run} and status not in ('ok', 'skipped') order by plan_index`;
-  const rows = await sql<RunHost[]>`
+  const rows = await sql<Pick<RunHost, "sid" | "error_summary">[]>`
     select sid, error_summary from run_hosts where run = ${run} order by sid`;
   const [bySid, errors] = [
     Map.groupBy(results, ({ sid }) => sid),
@@ -54,15 +54,20 @@ export async function markUnchecked(sql: Queries, incarnation: string): Promise<
   await sql`update incarnations set drift_check = 'unchecked' where name = ${incarnation}`;
 }
 
+/** Records that an incarnation has nothing to check: its service has no scenario `converge`. */
+export async function markUncheckable(sql: Queries, incarnation: string): Promise<void> {
+  await sql`update incarnations set drift_check = null where name = ${incarnation}`;
+}
+
 /** Stores the result in the incarnation, unless another run has used it since the check began. */
 export async function recordDrift(
   sql: Queries,
-  { apply_id, incarnation, started_by, options: { drift } }: RunRow,
+  { apply_id, incarnation, started_by, options: { drift, hasOtherInput } }: RunRow,
   hasSucceeded: boolean,
 ): Promise<void> {
   const { summary, hosts } = await readDriftReport(sql, apply_id);
   await sql`update runs set result = ${jsonb(sql, summary)} where apply_id = ${apply_id}`;
-  const isClean = hasSucceeded && summary.clean === hosts.length;
+  const isClean = hasSucceeded && !hasOtherInput && summary.clean === hosts.length;
   const result: DriftResult = summary.drifted > 0 ? "drifted" : isClean ? "clean" : "unchecked";
   const [row] = await sql`
     update incarnations set drift_check = ${result}, drift = case ${result}::text

@@ -11,13 +11,15 @@ import type { JsonObject } from "@bufbuild/protobuf";
 import { newUlid } from "../../../lib/base/ulid.ts";
 import type { ValueMap } from "../../../lib/lang/template/values.ts";
 import { formatFinding } from "../../destiny/finding.ts";
+import { changedFields, storedInputAfter } from "../../destiny/input/stored.ts";
 import type { Secrets } from "../../destiny/secrets.ts";
 import { toJson } from "../../destiny/value.ts";
+import { storedInputOf, valuesOf } from "./input.ts";
 import { readErrandResult } from "./errand_result.ts";
 import { markUnchecked, recordDrift } from "./drift_report.ts";
 import { writeAudit } from "../store/audit.ts";
 import type { Database, Queries } from "../store/database.ts";
-import { conceal, releaseIncarnation } from "../store/incarnations.ts";
+import { ANY_STATUS, conceal, getIncarnation, releaseIncarnation } from "../store/incarnations.ts";
 import { forgetSecrets, markSecretsComplete } from "../store/known_secrets.ts";
 import { jsonb, storableText } from "../store/records.ts";
 import { underLease } from "../store/run_ledger.ts";
@@ -29,6 +31,7 @@ import type { StoredRunSpec } from "./run_spec.ts";
 export type Ending = RunOutcome | { readonly kind: "fault"; readonly reason: string };
 
 const MAX_NAMED_HOSTS = 20;
+const SAVED_CHECKS = 10;
 const UNHARMED = ["success", "no_match", "skipped"];
 const EVENTS: Partial<Record<RunRow["kind"], string>> = {
   push: "push.completed",
@@ -60,7 +63,8 @@ export async function commitState(
       from incarnations where name = ${run.incarnation} and last_run = ${run.apply_id}
       returning incarnation, state_after)
     update incarnations set state = state_after, sealed_state = ${sealed}, commit = ${run.commit},
-      drift = case when ${isMigration} then '{}' else drift end
+      drift = case when ${isMigration} then '{}' else drift end,
+      drift_check = case when not ${isMigration} then drift_check end
     from noted where name = incarnation`;
   await releaseIncarnation(sql, run.incarnation ?? "");
 }
@@ -83,40 +87,77 @@ async function reasonOf(
   return `Task "${first?.name}" failed on ${first?.sid}${others}: ${first?.error}`;
 }
 
-/** Releases the incarnation after a run that left out hosts, tasks or open work. Keeps its state. */
-async function endPartialRun(sql: Queries, { apply_id, incarnation, scenario, options }: RunRow) {
-  const details = { apply_id, scenario, reason: "The run left out hosts or tasks" };
-  await sql`update runs set is_partial = true where apply_id = ${apply_id}`;
-  if (options.statusIfPartial !== "ready") {
-    // With drift of several causes, no single scenario but a converging one repairs all of it.
-    await sql`
-      update incarnations set drift = case when drift is null or drift ->> 'scenario' = ${scenario}
-        then ${jsonb(sql, details)} else drift - 'scenario' end
-      where name = ${incarnation}`;
-  }
-  await releaseIncarnation(sql, incarnation ?? "");
-}
-
-/** Ends the drift that a complete run has repaired, and keeps the input for later checks. */
-async function recordConvergence(sql: Queries, seal: Seal, row: RunRow, secrets: Secrets) {
-  const { apply_id, incarnation, scenario, options: { converges = false, keepsInput } } = row;
+/** Notes that a run has brought only some hosts or tasks into a new state. */
+async function markDrift(
+  sql: Queries,
+  { apply_id, incarnation, scenario }: RunRow,
+  reason: string,
+) {
+  // With drift of several causes, no single scenario but a converging one repairs all of it.
   await sql`
-    update incarnations set drift = null, drift_check = nullif(drift_check, 'drifted')
-    where name = ${incarnation} and (${converges} or drift ->> 'scenario' = ${scenario})`;
-  if (converges) await markSecretsComplete(sql, row);
-  if (!keepsInput) return;
-  const { input } = seal.openJson<StoredRunSpec>(`${apply_id} order`, row.sealed_order);
-  const { shown, sealed } = conceal(seal, `${incarnation} applied input`, input, secrets);
-  await sql`
-    update incarnations set applied_input = ${jsonb(sql, shown)}, sealed_input = ${sealed}
+    update incarnations set drift = case when drift is null or drift ->> 'scenario' = ${scenario}
+      then ${jsonb(sql, { apply_id, scenario, reason })} else drift - 'scenario' end
     where name = ${incarnation}`;
 }
 
-/** An earlier clean check does not hold while the journal has open entries. */
-async function resetCheckIfOpen(sql: Queries, name: string): Promise<void> {
+/** Releases the incarnation after a run that left out hosts, tasks or open work. Keeps its state. */
+async function endPartialRun(sql: Queries, row: RunRow) {
+  await sql`update runs set is_partial = true where apply_id = ${row.apply_id}`;
+  if (row.options.statusIfPartial !== "ready") {
+    await markDrift(sql, row, "The run left out hosts or tasks");
+  }
+  await releaseIncarnation(sql, row.incarnation ?? "");
+}
+
+/** Ends the drift that a complete run has repaired, and keeps its input for later runs. */
+async function recordCompleteRun(
+  sql: Queries,
+  seal: Seal,
+  row: RunRow,
+  state: ValueMap,
+  secrets: Secrets,
+): Promise<void> {
+  const { apply_id, scenario, options: { converges = false, keepsInput, inputFields } } = row;
+  const before = await getIncarnation(sql, seal, row.incarnation ?? "", ANY_STATUS);
+  const changed = changedFields(valuesOf(before.state), valuesOf(toJson(state) as JsonObject));
+  const run = keepsInput
+    ? {
+      input: valuesOf(seal.openJson<StoredRunSpec>(`${apply_id} order`, row.sealed_order).input),
+      fields: inputFields ?? Object.keys(before.appliedInput),
+    }
+    : undefined;
+  const { applied, newerState } = storedInputAfter(storedInputOf(before), changed, run);
+  const { shown, sealed } = conceal(
+    seal,
+    `${before.name} applied input`,
+    toJson(applied) as JsonObject,
+    secrets,
+  );
   await sql`
-    update incarnations set drift_check = nullif(drift_check, 'clean')
-    where name = ${name} and exists (select from pending_tasks where incarnation = name)`;
+    update incarnations set applied_input = ${jsonb(sql, shown)}, sealed_input = ${sealed},
+      newer_state = ${[...newerState]},
+      drift = case when ${converges} or drift ->> 'scenario' = ${scenario} then null else drift end,
+      drift_check = case when not ${converges || changed.length > 0} then drift_check end
+    where name = ${before.name}`;
+  if (converges) await markSecretsComplete(sql, row);
+}
+
+/** Deletes the oldest saved checks, which a schedule would otherwise pile up. */
+async function limitSavedChecks(sql: Queries, { incarnation, kind }: RunRow): Promise<void> {
+  await sql`
+    update runs set sealed_order = null, sealed_secrets = null where apply_id in (
+      select apply_id from runs
+      where incarnation = ${incarnation} and sealed_order is not null and is_dry and kind = ${kind}
+        and status <> 'applying'
+      order by started_at desc offset ${SAVED_CHECKS})`;
+}
+
+/** A drift result does not hold after a run that reached a host, or left open journal entries. */
+async function outdateDriftCheck(sql: Queries, name: string, hasReached: boolean): Promise<void> {
+  await sql`
+    update incarnations set drift_check = null
+    where name = ${name} and drift_check is not null and (${hasReached}
+      or drift_check = 'clean' and exists (select from pending_tasks where incarnation = name))`;
 }
 
 async function canStayUnlocked(sql: Queries, { apply_id, options }: RunRow): Promise<boolean> {
@@ -156,6 +197,7 @@ export function endRun(
       ? row.options.wasFree === true
       : ending.kind === "fault" && await canStayUnlocked(sql, row);
     const hosts = await closeRunHosts(sql, run, failure);
+    const hasReached = journal !== "refused" && hosts.some(({ was_reached }) => was_reached);
     const failed = hosts.filter(({ status }) => !UNHARMED.includes(status));
     const cause = await reasonOf(sql, run, ending, failed);
     const reason = cause === null ? null : result?.error_message ?? cause;
@@ -163,20 +205,29 @@ export function endRun(
     const isPartial = kind === "push" && failure === "failed" && hasApplied;
     const status = reason === null ? "success" : isPartial ? "partial_failed" : failure;
     const holds = incarnation !== null && !row.is_dry;
-    const locks = holds && reason !== null && !isUntouched && journal !== "open";
+    const staysFree = isUntouched || journal === "open" && row.options.wasFree && !hasReached;
+    const locks = holds && reason !== null && !staysFree;
+    const isSaved = row.is_dry && incarnation !== null && reason === null;
     await sql`
       update runs set status = ${status}, error = ${reason && storableText(reason)}, waiting = null,
-        finished_at = now(), sealed_secrets = null, result = ${result ? jsonb(sql, result) : null},
-        sealed_order = case when ${locks} then sealed_order end
+        finished_at = now(), result = ${result ? jsonb(sql, result) : null},
+        sealed_secrets = case when ${isSaved} then sealed_secrets end,
+        sealed_order = case when ${locks || isSaved} then sealed_order end
       where apply_id = ${run}`;
-    if (holds) await resetCheckIfOpen(sql, incarnation);
+    if (isSaved) await limitSavedChecks(sql, row);
+    if (holds) await outdateDriftCheck(sql, incarnation, hasReached);
+    const { statusIfPartial, keepsInput, wasFree } = row.options;
+    // After a failed creation, the hosts are not in the desired state even if none was reached.
+    if (locks && (hasReached || !wasFree) && (statusIfPartial !== "ready" || keepsInput)) {
+      await markDrift(sql, row, "The run failed, and may have changed only some hosts");
+    }
     if (locks) await lockIncarnation(sql, row, reason, failed);
     else if (isUntouched) await releaseIncarnation(sql, incarnation ?? "");
     else if (kind === "destroy" && reason === null) {
       await sql`delete from incarnations where name = ${incarnation} and last_run = ${run}`;
       await forgetSecrets(sql, row);
     } else if (ending.kind === "commit" && ending.state !== undefined) {
-      await recordConvergence(sql, seal, row, ending.secrets);
+      await recordCompleteRun(sql, seal, row, ending.state, ending.secrets);
       await commitState(sql, seal, row, ending.state, ending.secrets);
     } else if (holds) await endPartialRun(sql, row);
     else if (kind === "drift") {

@@ -13,11 +13,12 @@ import { findSelectorFault } from "../../destiny/plan/journal_entry.ts";
 import { outlineOf } from "../../destiny/plan/outline.ts";
 import { validateRunSpec } from "../../destiny/plan/run.ts";
 import type { Secrets } from "../../destiny/secrets.ts";
+import type { Json } from "../../destiny/value.ts";
 import type { Fleet } from "../fleet.ts";
 import { problem } from "../problem.ts";
 import { type Actor, writeAudit } from "../store/audit.ts";
 import type { Queries } from "../store/database.ts";
-import { maskedCopy } from "../store/incarnations.ts";
+import { shownInput } from "../store/incarnations.ts";
 import { entriesOf, type JournalRow, readJournal } from "../store/journal.ts";
 import { jsonb } from "../store/records.ts";
 import { addRunHosts, failRunHosts, type RunOptions, type RunRow } from "../store/runs.ts";
@@ -34,6 +35,7 @@ export async function validateStoredRunSpec(
   actor: Actor,
   order: StoredRunSpec,
   isInputOnly: boolean,
+  savedSecrets: Record<string, Json> = {},
 ): Promise<{ secrets: Secrets; pinned: PinnedSecrets }> {
   const { unit, orderWith } = await loadRunSpec(fleet.catalogue, order);
   const findings = new Findings();
@@ -47,7 +49,7 @@ export async function validateStoredRunSpec(
     }
   }
   findings.throwErrors();
-  const pinned = new PinnedSecrets((path) => fetchSecret(fleet, path));
+  const pinned = new PinnedSecrets((path) => fetchSecret(fleet, path), savedSecrets);
   const references = new Map<string, boolean>();
   try {
     return await pinned.settle((secrets) => {
@@ -84,7 +86,7 @@ export type Alongside = (sql: Queries, run: string) => Promise<unknown>;
 
 /**
  * Stores a new run and returns its ID. `alongside` runs in the same transaction, and may throw to
- * reject the run.
+ * reject the run. `savedSecrets` are the Vault values of the check that the run applies.
  */
 export async function startRun(
   fleet: Fleet,
@@ -93,6 +95,7 @@ export async function startRun(
   order: StoredRunSpec,
   alongside: (sql: Queries, run: string, secrets: Secrets) => Promise<unknown>,
   options: RunOptions = {},
+  savedSecrets?: Record<string, Json>,
 ): Promise<string> {
   const { pin, operation, errand, selection, input, hosts, isDry } = order;
   const omitted = new Set(order.omitted).difference(new Set(order.offline));
@@ -101,6 +104,7 @@ export async function startRun(
     actor,
     { ...order, pending: [], stopsAtFailures: true },
     hosts.some(({ facts }) => facts === null),
+    savedSecrets,
   );
   const [run, { seal }] = [newUlid(), fleet];
   await fleet.sql.begin(async (sql) => {
@@ -113,7 +117,7 @@ export async function startRun(
       values (${run}, ${kind}, ${operation?.name ?? null}, ${pin.name}, ${
       operation?.scenario ?? errand?.module ?? ""
     },
-        ${pin.ref}, ${pin.commit}, ${isDry}, ${jsonb(sql, maskedCopy(input, secrets))},
+        ${pin.ref}, ${pin.commit}, ${isDry}, ${jsonb(sql, shownInput(input, secrets))},
         ${seal.closeJson(`${run} order`, { ...order, pending, stopsAtFailures: true })}, ${
       seal.closeJson(`${run} secrets`, pinned.values)
     },

@@ -29,9 +29,6 @@ export const DRIFT_RESULTS = ["clean", "drifted", "unchecked"] as const;
 
 export type DriftResult = (typeof DRIFT_RESULTS)[number];
 
-/** The scenario that brings the hosts into the stored state, and whose dry run checks for drift. */
-export const CONVERGE = "converge";
-
 /** The statuses from which a run may begin. */
 export const FREE: readonly IncarnationStatus[] = ["ready", "drift"];
 
@@ -62,11 +59,14 @@ export interface Incarnation {
   readonly state: JsonObject;
   /** The input of the last run that converged the hosts. */
   readonly appliedInput: JsonObject;
+  /** The fields of the state that other runs have changed since. */
+  readonly newerState: readonly string[];
   /** The secrets that occur in `spec`, `state` and `appliedInput`. */
   readonly hidden: string[];
 }
 
-type Row = Omit<Incarnation, "appliedInput" | "hidden"> & {
+type Row = Omit<Incarnation, "appliedInput" | "newerState" | "hidden"> & {
+  readonly newer_state: string[] | null;
   readonly applied_input: JsonObject | null;
 } & Record<`sealed_${"spec" | "state" | "input"}`, string | null>;
 
@@ -76,6 +76,12 @@ type Concealed = { value: JsonObject; hidden: string[] };
 export function maskedCopy(value: JsonObject, secrets: Secrets): JsonObject {
   const masked = mapTexts(value, (text) => storableText(secrets.mask(text)));
   return toJson(secrets.maskValue(fromJson(masked))) as JsonObject;
+}
+
+/** Returns an input as it is shown: masked, and without the fields that were reset. */
+export function shownInput(input: JsonObject, secrets: Secrets): JsonObject {
+  const given = Object.entries(input).filter(([, value]) => value !== null);
+  return maskedCopy(Object.fromEntries(given), secrets);
 }
 
 /** Returns the masked and the encrypted column of a value. Without secrets, `sealed` is `null`. */
@@ -125,13 +131,14 @@ export async function getIncarnation(
     sealed === null ? { value, hidden: [] } : seal.openJson(`${name} ${key}`, sealed);
   const spec = reveal("spec", row.spec, row.sealed_spec);
   const state = reveal("state", row.state, row.sealed_state);
-  const shownInput = row.applied_input ?? (spec.value.input ?? {}) as JsonObject;
-  const input = reveal("applied input", shownInput, row.sealed_input);
+  const masked = row.applied_input ?? (spec.value.input ?? {}) as JsonObject;
+  const input = reveal("applied input", masked, row.sealed_input);
   return {
     ...row,
     spec: spec.value,
     state: state.value,
     appliedInput: input.value,
+    newerState: row.newer_state ?? Object.keys(state.value),
     hidden: [...spec.hidden, ...state.hidden, ...input.hidden],
   };
 }
@@ -150,7 +157,10 @@ export async function releaseIncarnation(sql: Queries, name: string): Promise<In
   return row?.status;
 }
 
-/** Assigns the incarnation to a run, unless another run has used it since it was read. */
+/**
+ * Assigns the incarnation to a run, unless another run has used it since it was read. Its saved
+ * checks can then no longer be applied, and are deleted.
+ */
 export async function takeIncarnation(
   sql: Queries,
   seal: Seal,
@@ -169,6 +179,9 @@ export async function takeIncarnation(
     );
   }
   await sql`
+    with outdated as (
+      update runs set sealed_order = null, sealed_secrets = null
+      where incarnation = ${name} and sealed_order is not null and is_dry and status <> 'applying')
     update incarnations
     set status = ${status}, status_details = null, last_run = ${run}, updated_at = now()
     where name = ${name}`;

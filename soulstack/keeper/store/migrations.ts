@@ -21,6 +21,7 @@ import pendingTasks from "./011_pending_tasks.sql" with { type: "text" };
 import checkedHosts from "./012_checked_hosts.sql" with { type: "text" };
 import taskProgress from "./013_task_progress.sql" with { type: "text" };
 import knownSecrets from "./014_known_secrets.sql" with { type: "text" };
+import savedChecks from "./015_saved_checks.sql" with { type: "text" };
 import type { Database, Queries } from "./database.ts";
 
 /** The migrations in order. Schema version N is the result of the first N. */
@@ -39,6 +40,7 @@ export const MIGRATIONS: readonly string[] = [
   checkedHosts,
   taskProgress,
   knownSecrets,
+  savedChecks,
 ];
 
 /** Returns the schema version, or 0 for an empty database. Throws if it is newer than `known`. */

@@ -49,10 +49,16 @@ export interface RunOptions {
   readonly converges?: boolean;
   /** Whether later drift checks use the input of a complete run. */
   readonly keepsInput?: boolean;
+  /** The input fields that the scenario declares, if the incarnation keeps the input. */
+  readonly inputFields?: readonly string[];
+  /** Of a dry run: the incarnation's last run at its start. Any later run outdates the result. */
+  readonly checkedAfter?: string | null;
   /** Whether the incarnation was unlocked, and so stays unlocked if the run reaches no host. */
   readonly wasFree?: boolean;
   /** The runs whose journal entries this run has taken over. */
   readonly inheritsFrom?: readonly string[];
+  /** Of a drift check: its input is not that of `converge`, so it cannot show that all is clean. */
+  readonly hasOtherInput?: boolean;
   /** Of a drift check: who asked for it, and the incarnation's last run at that time. */
   readonly drift?: { readonly source: Actor["source"]; readonly lastRun: string | null };
 }
@@ -77,6 +83,8 @@ export interface RunHost {
   readonly sid: string;
   readonly status: "success" | "failed" | "cancelled" | "orphaned" | "no_match" | "skipped";
   readonly error_summary: string | null;
+  /** Whether a request of the run was sent to the host. */
+  readonly was_reached: boolean;
 }
 
 /**
@@ -148,5 +156,6 @@ export async function closeRunHosts(
     where run = ${run} and status = 'applying'`;
   await sql`delete from run_requests where run = ${run}`;
   return await sql<RunHost[]>`
-    select sid, status, error_summary from run_hosts where run = ${run} order by sid`;
+    select sid, status, error_summary, coalesce(passage + attempt > 0, false) as was_reached
+    from run_hosts where run = ${run} order by sid`;
 }

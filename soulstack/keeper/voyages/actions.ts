@@ -3,12 +3,15 @@
 /** Validates the action of a voyage, and starts its run for one host or incarnation. @module */
 
 import type { JsonObject } from "@bufbuild/protobuf";
+import { CONVERGE } from "../../destiny/input/stored.ts";
+import type { Secrets } from "../../destiny/secrets.ts";
 import { checkErrand, type Errand } from "../errands/errand.ts";
 import { startErrand } from "../runs/start_errand.ts";
 import type { Fleet } from "../fleet.ts";
 import { chooseMembers, listOffline } from "../hosts/members.ts";
-import { buildDriftSpec, startDriftCheck } from "../incarnations/drift.ts";
-import { buildRunSpec, runScenario } from "../incarnations/operate.ts";
+import { startDriftCheck } from "../incarnations/drift.ts";
+import { buildRequestedSpec, runScenario } from "../incarnations/operate.ts";
+import { problem } from "../problem.ts";
 import type { StoredRunSpec } from "../runs/run_spec.ts";
 import { type Alongside, startRun, validateStoredRunSpec } from "../runs/start.ts";
 import type { Pin } from "../sources/catalogue.ts";
@@ -50,21 +53,42 @@ export async function pinAction(fleet: Fleet, recipe: Recipe, input: JsonObject)
   return { recipe, input, pin: name ? await fleet.catalogue.pinDestiny(name, ref) : null };
 }
 
-/** Validates the action and its input for one target, so that mistakes are refused at once. */
+/** Whether the service of an incarnation has the scenario that a drift check runs. */
+async function isCheckable({ sql, catalogue }: Fleet, name: string): Promise<boolean> {
+  const [row] = await sql`select service, ref from incarnations where name = ${name}`;
+  if (row === undefined) throw problem("not-found", `There is no incarnation "${name}"`);
+  const service = await catalogue.service(await catalogue.pinService(row.service, row.ref));
+  return service.scenarios.has(CONVERGE);
+}
+
+async function findCheckable(fleet: Fleet, names: readonly string[]): Promise<string | undefined> {
+  const versions = await fleet.sql`
+    select min(name) as name from incarnations where name = any(${[...names]})
+    group by service, ref order by 1`;
+  for (const { name } of versions) if (await isCheckable(fleet, name)) return name;
+  return undefined;
+}
+
+/**
+ * Validates the action and its input for one target, so that mistakes are refused at once. Returns
+ * the secrets in the input, or `undefined` for a command, which declares none.
+ */
 export async function checkAction(
   fleet: Fleet,
   actor: Actor,
   action: Action,
-  target: string,
-): Promise<void> {
-  const { recipe: { kind, scenario_name = "" }, input, pin } = action;
-  if (kind === "command") return checkErrand(errandOf(action));
-  if (pin) return void await validateStoredRunSpec(fleet, actor, pushOf(action, pin, []), true);
-  const incarnation = await getIncarnation(fleet.sql, fleet.seal, target, ANY_STATUS);
-  const order = kind === "drift"
-    ? await buildDriftSpec(fleet, incarnation, input)
-    : await buildRunSpec(fleet, incarnation, scenario_name, input);
-  await validateStoredRunSpec(fleet, actor, order, true);
+  targets: readonly [string, ...string[]],
+): Promise<Secrets | undefined> {
+  const { recipe: { kind, scenario_name = CONVERGE }, input, pin } = action;
+  if (kind === "command") return void checkErrand(errandOf(action));
+  const specOf = async (name: string) => {
+    const incarnation = await getIncarnation(fleet.sql, fleet.seal, name, ANY_STATUS);
+    return await buildRequestedSpec(fleet, incarnation, scenario_name, { input });
+  };
+  const order = pin
+    ? pushOf(action, pin, [])
+    : await specOf(kind === "drift" && await findCheckable(fleet, targets) || targets[0]);
+  return (await validateStoredRunSpec(fleet, actor, order, true)).secrets;
 }
 
 /**
@@ -80,7 +104,10 @@ async function isAway(fleet: Fleet, host: MemberRow): Promise<boolean> {
   return seen === undefined || Date.now() - seen.atMs > graceMs;
 }
 
-/** Starts the run of one target. Returns `undefined` if the target is a host that is offline. */
+/**
+ * Starts the run of one target. Returns `undefined` for a host that is offline, and for a drift
+ * check of a service that has none.
+ */
 export async function startAction(
   fleet: Fleet,
   actor: Actor,
@@ -90,7 +117,12 @@ export async function startAction(
 ): Promise<string | undefined> {
   const { recipe, input, pin } = action;
   const { kind, destiny, scenario_name = "", dry_run = false, tags, skip_tags } = recipe;
-  if (kind === "drift") return await startDriftCheck(fleet, actor, target, input, alongside);
+  if (kind === "drift") {
+    return await startDriftCheck(fleet, actor, target, input, alongside).catch(async (error) => {
+      if (await isCheckable(fleet, target)) throw error;
+      return undefined;
+    });
+  }
   if (kind === "scenario") {
     const options = { input, dry_run, tags, skip_tags, skip_offline: recipe.require_alive };
     return await runScenario(fleet, actor, target, scenario_name, options, alongside);

@@ -12,7 +12,7 @@
 import { CodedError } from "../../../lib/base/errors.ts";
 import { CHANNELS } from "../cluster/channels.ts";
 import type { Fleet } from "../fleet.ts";
-import { markUnchecked } from "../runs/drift_report.ts";
+import { markUncheckable, markUnchecked } from "../runs/drift_report.ts";
 import { writeAudit } from "../store/audit.ts";
 import type { Queries } from "../store/database.ts";
 import type { DriftResult } from "../store/incarnations.ts";
@@ -95,10 +95,10 @@ async function startTarget(fleet: Fleet, voyage: Voyage, position: number, name:
   const { voyage_id, recipe, pin, started_by: aid } = voyage;
   const isPending = fleet
     .sql`voyage = ${voyage_id} and position = ${position} and status = 'pending'`;
-  const end = (status: string, message: string) =>
+  const end = (status: string, message: string, drift = driftWithoutRun(recipe)) =>
     fleet
       .sql`update voyage_targets set status = ${status}, message = ${message}, finished_at = now(),
-        drift = ${driftWithoutRun(recipe)}
+        drift = ${drift}
       where ${isPending}`;
   try {
     // The operator's permissions may have changed since the voyage was created.
@@ -111,7 +111,11 @@ async function startTarget(fleet: Fleet, voyage: Voyage, position: number, name:
         await sql`update voyage_targets set status = 'running', run = ${run} where ${isPending}`;
       if (count === 0) throw new CodedError("conflict", `Target "${name}" is no longer pending`);
     });
-    if (!run) await end(recipe.require_alive ? "skipped" : "failed", "The agent is offline");
+    if (run) return;
+    if (recipe.kind === "drift") {
+      await end("skipped", 'The service has no scenario "converge" to check', null);
+      await markUncheckable(fleet.sql, name);
+    } else await end(recipe.require_alive ? "skipped" : "failed", "The agent is offline");
   } catch (error) {
     const { count } = await end("failed", describeRefusal(fleet, error));
     if (count > 0 && recipe.kind === "drift") await markUnchecked(fleet.sql, name);

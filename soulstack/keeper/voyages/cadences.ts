@@ -25,6 +25,8 @@ export interface Cadence extends Timing {
   readonly overlap_policy: "skip" | "queue" | "parallel";
   readonly recipe: Recipe;
   readonly sealed_input: string;
+  /** The input with its secrets masked; `null` if they cannot be told from the rest. */
+  readonly input: Action["input"] | null;
   readonly next_run_at: Date;
   readonly revision: number;
   /** The operator whose current permissions apply. */
@@ -37,11 +39,8 @@ export interface Cadence extends Timing {
 const MAX_PARALLEL = 10;
 
 /** Returns the voyage to start, or the reason why this due time starts none. */
-async function prepare(fleet: Fleet, cadence: Cadence, active: number) {
-  const { cadence_id, recipe, run_as, overlap_policy } = cadence;
-  if (active >= (overlap_policy === "parallel" ? MAX_PARALLEL : 1)) {
-    return "Skipped: the previous batch job is still running";
-  }
+async function prepare(fleet: Fleet, cadence: Cadence) {
+  const { cadence_id, recipe, run_as } = cadence;
   try {
     const targets = await resolveTargets(fleet.sql, run_as, recipe);
     const input = fleet.seal.openJson<Action["input"]>(`${cadence_id} input`, cadence.sealed_input);
@@ -57,12 +56,15 @@ export async function startIfDue(fleet: Fleet, id: string): Promise<void> {
       (select count(*)::int from voyages where cadence_id = ${id} and finished_at is null) as active
     from cadences where cadence_id = ${id} and enabled and next_run_at <= now()`;
   if (cadence === undefined || cadence.active > 0 && cadence.overlap_policy === "queue") return;
-  const voyage = await prepare(fleet, cadence, cadence.active);
+  const isSkipped = cadence.active >= (cadence.overlap_policy === "parallel" ? MAX_PARALLEL : 1);
+  const voyage = isSkipped
+    ? "Skipped: the previous batch job is still running"
+    : await prepare(fleet, cadence);
   const reason = typeof voyage === "string" ? voyage : null;
   const actor = { aid: cadence.run_as, source: "keeper_internal" } as const;
   await fleet.sql.begin(async (sql) => {
     const { count } = await sql`
-      update cadences set revision = revision + 1, last_error = ${reason},
+      update cadences set revision = revision + 1, last_error = ${reason}, last_skipped = ${isSkipped},
         next_run_at = ${nextDue(cadence, cadence.next_run_at, cadence.now)},
         last_run_at = case when ${reason === null} then now() else last_run_at end
       where cadence_id = ${id} and revision = ${cadence.revision}`;
