@@ -73,7 +73,7 @@ export async function signsIn({ page, token }: Site): Promise<void> {
 export async function readsAuditLog({ page }: Site): Promise<void> {
   await page.goto("/ui/audit");
   const rows = page.getByRole("grid", { name: "Audit events" }).getByRole("row");
-  await shows(rows, "cadence.deleted");
+  await shows(rows, "schedule.deleted");
   await page.keyboard.type("/ONERROR");
   await rows.filter({ hasText: "incarnation.run_completed" }).first().waitFor({
     state: "detached",

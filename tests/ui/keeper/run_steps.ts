@@ -92,7 +92,6 @@ export async function checksAndApplies({ page, folder }: Site): Promise<void> {
   await shows(region(page, "Write a page [0]"), "+home");
   await rejects(Deno.stat(notice), Deno.errors.NotFound);
   await button(page, "Apply these changes").click();
-  await button(page, "Run").click();
   await button(page, "Changed 3").waitFor();
   strictEqual(Deno.readTextFileSync(notice), `Sale ${HOSTILE}\n`);
 }
@@ -195,12 +194,6 @@ export async function fillsEveryInput({ page, folder, admin }: Site): Promise<vo
   await hostRow(page, SIDS[0]).getByRole("gridcell").click();
   await shows(region(page, "Write the word"), "the diff contains a secret");
   ok(!(await page.content()).includes(word));
-  await button(page, "Run again").click();
-  await page.getByText("Secrets are not copied").waitFor();
-  const values = await Promise.all(
-    ["admin_word", "email"].map((label) => field(page, label).inputValue()),
-  );
-  deepStrictEqual(values, ["", "ann@example.org"]);
 }
 
 export async function followsAndUnlocks({ page, folder }: Site): Promise<void> {
@@ -224,7 +217,7 @@ export async function followsAndUnlocks({ page, folder }: Site): Promise<void> {
   await shows(stream("output"), `disk full ${SHOWN}`);
   await button(page, "Unlock").waitFor();
   await inspect(page, "run-failed");
-  await button(page, "Run again").click();
+  await page.goto("/ui/incarnations/shop/run");
   await button(page, "Run").and(page.getByTitle("shop is locked")).waitFor();
   await page.getByRole("link", { name: "shop", exact: true }).click();
   await page.getByText("A failed run has locked this incarnation").waitFor();

@@ -8,6 +8,7 @@
  */
 
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { createHash, X509Certificate } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import type { Locator, Page } from "playwright-core";
 import { SoulprintFactsSchema } from "../../../proto/gen/soul/keeper_pb.ts";
@@ -99,16 +100,28 @@ function shopFiles(folder: string): Record<string, string> {
   }, { name: "shop", state_schema: { type: "object", properties: { root: TEXT, text: TEXT } } });
 }
 
+function trustFlagOf(certFile: string): string {
+  const { publicKey } = new X509Certificate(Deno.readTextFileSync(certFile));
+  const key = publicKey.export({ type: "spki", format: "der" });
+  return `--ignore-certificate-errors-spki-list=${
+    createHash("sha256").update(key).digest("base64")
+  }`;
+}
+
 export type Site = Awaited<ReturnType<typeof openKeeperPage>>;
 
-/** Starts a Keeper without hosts or services, and opens its sign-in page. */
-export async function openKeeperPage(stack: Stack) {
+/**
+ * Starts a Keeper without hosts or services, and opens its sign-in page. With `tls`, the browser
+ * accepts that certificate, and no other.
+ */
+export async function openKeeperPage(stack: Stack, tls?: { cert: string; key: string }) {
   const files = sourceOf(async () =>
     compress(new Map([...await buildKeeperPage(), ...await buildManual()]))
   );
   const openUi = () => createKeeperUi(files, stack.log);
-  const { url, fleet } = await stack.startKeeper("keeper-1", TIMINGS, openUi);
-  const browser = await launchBrowser();
+  const overrides = { ...TIMINGS, ...tls && { listen: { openapi: { tls } } } };
+  const { url, fleet } = await stack.startKeeper("keeper-1", overrides, openUi);
+  const browser = await launchBrowser(tls && [trustFlagOf(tls.cert)]);
   stack.defer(() => browser.close());
   const context = await browser.newContext({
     baseURL: url,

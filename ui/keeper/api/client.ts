@@ -8,6 +8,7 @@
 
 import { CodedError, detailOf, type ErrorCode } from "../../../lib/base/errors.ts";
 import { type Cell, createCell } from "../../core/connection/store.ts";
+import { capitalize } from "../../core/text/format.ts";
 
 /** One violation in a refused request. */
 export interface Fault {
@@ -58,6 +59,24 @@ export function faultsOf(error: unknown): readonly Fault[] {
   return detailOf(error, "faults") as Fault[] | undefined ?? [];
 }
 
+/** Describes a violation of an input, of a request field such as `covens.0`, or in a source file. */
+export function describeFault({ path, message, input }: Fault): string {
+  if (input) return `${input.path.slice(2)} ${input.rule}`;
+  if (/:\d+:\d+$/.test(path)) return `${message.replace(/^\w+: /, "")} (${path})`;
+  const field = path === "q" ? "filter" : path.replace(/^\$\.|\.\d+$/g, "").replaceAll("_", " ");
+  return `${capitalize(field)}: ${message}`;
+}
+
+/** Whether the Keeper may have carried out a change, although its reply has not arrived. */
+export function isInDoubt(error: unknown): boolean {
+  return detailOf(error, "isInDoubt") === true;
+}
+
+function unanswered({ method }: RequestInit, cause: unknown): CodedError {
+  const details = { isInDoubt: method !== undefined };
+  return new CodedError("unavailable", "The Keeper does not answer", { cause, details });
+}
+
 /** Creates a client. `onRejected` is called when the Keeper does not accept the token. */
 export function createClient(token: string, onRejected: (reason: string) => void): Client {
   const call = async <T>(path: string, init: RequestInit): Promise<T> => {
@@ -70,16 +89,18 @@ export function createClient(token: string, onRejected: (reason: string) => void
         ...init.signal ? [init.signal] : [],
       ]),
     }).catch((cause) => {
-      throw new CodedError("unavailable", "The Keeper does not answer", { cause });
+      throw unanswered(init, cause);
     });
     if (response.status === 204) return undefined as T;
-    if (response.ok) return await response.json();
+    if (response.ok) {
+      return await response.json().catch((cause) => Promise.reject(unanswered(init, cause)));
+    }
     // A proxy in front of the Keeper may answer with a page instead of JSON.
-    const { detail = `The HTTP status is ${response.status}`, errors } = await response.json()
+    const { detail = `The HTTP status is ${response.status}`, errors, type } = await response.json()
       .catch(() => ({}));
     if (response.status === 401) onRejected(detail);
     throw new CodedError(CODES[response.status] ?? "unavailable", detail, {
-      details: { faults: errors },
+      details: { faults: errors, isInDoubt: init.method && !type && response.status >= 500 },
     });
   };
   const changes = createCell(0);

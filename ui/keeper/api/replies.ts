@@ -129,6 +129,7 @@ export interface Run {
   readonly input: JsonObject;
   readonly selection: Selection | null;
   readonly is_partial: boolean;
+  readonly can_apply: boolean;
   readonly drift_summary: Record<"clean" | "drifted" | "unsupported" | "failed", number> | null;
   readonly status: string;
   readonly error: string | null;
@@ -217,6 +218,8 @@ export interface Cadence extends Timing {
   readonly last_status?: string;
   readonly last_drift?: string;
   readonly last_error?: string;
+  readonly last_skipped: boolean;
+  readonly input?: JsonObject;
   readonly run_as_aid: string;
 }
 

@@ -35,16 +35,21 @@ const SOURCES: Readonly<Record<string, string>> = {
   signal: "Signal",
 };
 
+/** Names schedules and jobs as the other pages do. */
+function inPlainWords(name: string): string {
+  return name.replace("cadence", "schedule").replace("voyage", "job");
+}
+
 /** The fields that name the object of an event come first. */
 function summarize({ incarnation = null, sid = null, name = null, ...rest }: JsonObject): string {
   return Object.entries({ incarnation, sid, name, ...rest }).filter(([, value]) => value !== null)
-    .map(([key, value]) => `${key}=${formatValue(value)}`).join("  ").slice(0, 300);
+    .map(([key, value]) => `${inPlainWords(key)}=${formatValue(value)}`).join("  ").slice(0, 300);
 }
 
 const COLUMNS: readonly Column<AuditEvent>[] = [
   { title: "Time", width: 100, grow: 0, cell: (event) => <When time={event.created_at} /> },
-  { title: "Event", width: 230, cell: ({ type }) => type },
-  { title: "Operator", isSpare: true, grow: 0, cell: (event) => event.archon_aid },
+  { title: "Event", width: 130, grow: 2, cell: ({ type }) => inPlainWords(type) },
+  { title: "Operator", width: 88, cell: (event) => event.archon_aid },
   {
     title: "Details",
     width: 200,
@@ -105,7 +110,7 @@ export function AuditScreen() {
 function EventPanel({ event, onClose }: { event: AuditEvent; onClose(): void }) {
   const { correlation_id: id, payload: { incarnation } } = event;
   return (
-    <Panel title={event.type} onClose={onClose}>
+    <Panel title={inPlainWords(event.type)} onClose={onClose}>
       <Facts
         items={[
           ["Time", new Date(event.created_at).toLocaleString()],

@@ -7,29 +7,29 @@ import { Card } from "../../core/parts/card.tsx";
 import { Link, Text } from "../../core/parts/text.tsx";
 import { count, formatNumber } from "../../core/text/format.ts";
 import { withQuery } from "../api/client.ts";
-import type { Listing, Run, TaskResult } from "../api/replies.ts";
+import type { Incarnation, Listing, Run, TaskResult } from "../api/replies.ts";
 import { useQuery } from "../api/session.ts";
 import { Fetched } from "../parts/fetched.tsx";
 import { When } from "../parts/values.tsx";
 import { ResultDetails } from "../runs/result.tsx";
-import { runPath } from "../runs/runs_table.tsx";
+import { convergePath, runPath } from "../runs/runs_table.tsx";
 
 const MAX_SHOWN = 5;
 
 /** `runDenial` says why the operator cannot start a run now. */
 export function DriftCard(
-  { route, isRepaired, runDenial }: {
+  { route, incarnation, runDenial }: {
     route: string;
-    isRepaired: boolean;
+    incarnation: Incarnation;
     runDenial: string | undefined;
   },
 ) {
   const { navigate } = useShell();
   const checks = useQuery<Listing<Run>>(withQuery(`${route}/runs`, { kind: "drift", limit: 1 }));
   const [check] = checks.value?.items ?? [];
-  const isOutdated = isRepaired && Boolean(check?.drift_summary?.drifted);
+  const isOutdated = check !== undefined && !holds(check, incarnation);
   const hasDrift = !isOutdated && Boolean(check?.drift_summary?.drifted);
-  const fix = () => navigate(withQuery(`${route}/run`, { from: check?.apply_id }));
+  const fix = () => navigate(convergePath(incarnation.name));
   return (
     <Card
       title="Drift"
@@ -53,6 +53,13 @@ export function DriftCard(
       </Fetched>
     </Card>
   );
+}
+
+/** Whether the incarnation still has the result of a check. A run or a new member ends it. */
+function holds({ drift_summary: summary }: Run, { drift_check }: Incarnation): boolean {
+  if (summary === null) return true;
+  const isClean = summary.drifted + summary.unsupported + summary.failed === 0;
+  return isClean ? drift_check === "clean" : drift_check !== null;
 }
 
 function describeCheck({ status, error, drift_summary: summary }: Run): string {
@@ -81,7 +88,7 @@ function Report(
       <p>
         <Text
           value={isOutdated
-            ? "A run has changed the hosts since the last check."
+            ? "The last check is outdated: the hosts may have changed since."
             : describeCheck(check)}
         />{" "}
         <Link to={route}>Open the check</Link>

@@ -88,7 +88,7 @@ export function IncarnationScreen({ params: [name = ""] }: { params: readonly st
                 <DriftCard
                   key={incarnation.status}
                   route={route}
-                  isRepaired={incarnation.drift_check === null}
+                  incarnation={incarnation}
                   runDenial={runDenial}
                 />
               )}

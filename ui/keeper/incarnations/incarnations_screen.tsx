@@ -56,7 +56,8 @@ const COLUMNS: readonly Column<Incarnation>[] = [
 ];
 
 function filterOf(status: string): Record<string, string> {
-  return status === "unchecked" ? { drift_check: status } : { status };
+  if (status === "unchecked") return { status: "ready", drift_check: status };
+  return status === "ready" ? { status, exclude_drift_check: "unchecked" } : { status };
 }
 
 /** Lists incarnations with their status. */

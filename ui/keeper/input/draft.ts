@@ -72,11 +72,11 @@ export function blankOf(field: Field): Draft {
   return field.type === "array" ? [] : toObjectDraft(field, {});
 }
 
-/** Returns the draft of a value, or else of the default. Secrets are left empty. */
+/** Returns the draft of a value, or else of the default. A mask asks the Keeper to keep a secret. */
 export function toDraft(field: Field, given: Json | undefined): Draft {
   const value = given ?? field.default;
-  if (value === undefined || field.secret) return field.required ? blankOf(field) : undefined;
-  if (isSingle(field)) return isMasked(value) ? undefined : textOf(field, value);
+  if (value === undefined) return field.required ? blankOf(field) : undefined;
+  if (isSingle(field)) return isMasked(value) ? REDACTED : textOf(field, value);
   if (field.type === "object") return toObjectDraft(field, isObject(value) ? value : {});
   const items = field.items ?? ANY;
   return Array.isArray(value) ? value.map((item) => toDraft(items, item) ?? blankOf(items)) : [];
@@ -96,14 +96,18 @@ function toObjectDraft(field: Field, value: JsonObject, state: JsonObject = {}):
   };
 }
 
-function prefillOf({ prefill_from_state: path }: Field, state: JsonObject): Json | undefined {
-  return path?.split(".").slice(1).reduce<Json | undefined>(
+function prefillOf(
+  { prefill_from_state: path, secret }: Field,
+  state: JsonObject,
+): Json | undefined {
+  const found = path?.split(".").slice(1).reduce<Json | undefined>(
     (value, key) => isObject(value) ? propertyOf(value, key) : undefined,
     state,
   );
+  return found === undefined || secret || isMasked(found) ? undefined : found;
 }
 
-function toValue(field: Field, draft: Draft): Json | undefined {
+function toValue(field: Field, draft: Draft, isChange: boolean): Json | undefined {
   if (draft === undefined) return undefined;
   if (typeof draft === "string") {
     if (field.type === "string") return draft === "" && !field.allow_empty ? undefined : draft;
@@ -111,24 +115,30 @@ function toValue(field: Field, draft: Draft): Json | undefined {
   }
   // An empty item is sent too, so that the positions in the Keeper's errors match the form.
   if (!("properties" in draft)) {
-    return draft.map((item) => toValue(field.items ?? ANY, item) ?? "");
+    return draft.map((item) => toValue(field.items ?? ANY, item, isChange) ?? "");
   }
-  return toObject(field, draft);
+  return toObject(field, draft, isChange);
 }
 
-function toObject(field: Field, { properties, entries }: ObjectDraft): JsonObject {
+function toObject(
+  field: Field,
+  { properties, entries }: ObjectDraft,
+  isChange = false,
+): JsonObject {
   const other = entryFieldOf(field) ?? ANY;
   return Object.fromEntries([
     ...entries.filter(([key, item]) => key.trim() !== "" || item).map((
       [key, item],
-    ) => [key.trim(), toValue(other, item) ?? ""]),
+    ) => [key.trim(), toValue(other, item, isChange) ?? ""]),
     ...Object.entries(field.properties ?? {}).flatMap(([name, each]) => {
       const draft = propertyOf(properties, name);
       // The Keeper applies the default itself: it may be a Vault reference that only authors may use.
       const isDefault = each.default !== undefined &&
         JSON.stringify(draft) === JSON.stringify(toDraft(each, undefined));
-      const value = isDefault ? undefined : toValue(each, draft);
-      return value === undefined ? [] : [[name, value]];
+      const value = isDefault ? undefined : toValue(each, draft, isChange);
+      if (value !== undefined) return [[name, value]];
+      // The Keeper keeps a secret that is left out, also in an item of a list.
+      return isChange && each.secret ? [[name, null]] : [];
     }),
   ]);
 }
@@ -147,19 +157,22 @@ export function inputOf(contract: Contract, draft: ObjectDraft): JsonObject {
   return toObject({ type: "object", properties: contract }, draft);
 }
 
-/**
- * Returns the input of a run that reuses earlier values. A field that still shows its earlier value
- * is left out, which keeps its secrets. Null asks for the default in place of the earlier value.
- */
-export function inputOver(contract: Contract, draft: ObjectDraft, reused: JsonObject): JsonObject {
-  const [input, earlier] = [inputOf(contract, draft), draftOf(contract, reused)];
-  const shown = (of: ObjectDraft, name: string) =>
-    JSON.stringify(propertyOf(of.properties, name) ?? "");
+/** Returns what the form changes in the input that the Keeper has, as a JSON merge patch. */
+export function changesOf(contract: Contract, draft: ObjectDraft, current: JsonObject): JsonObject {
+  const field = { type: "object", properties: contract };
+  const shown = toObject(field, draftOf(contract, current), true);
+  return patchOf(current, shown, toObject(field, draft, true));
+}
+
+function patchOf(current: JsonObject, shown: JsonObject, next: JsonObject): JsonObject {
   return Object.fromEntries(
-    Object.keys(contract).flatMap((name) => {
-      const value = propertyOf(input, name);
-      if (!Object.hasOwn(reused, name)) return value === undefined ? [] : [[name, value]];
-      return shown(draft, name) === shown(earlier, name) ? [] : [[name, value ?? null]];
+    Object.keys({ ...shown, ...next }).flatMap((key) => {
+      const [stored, before, after = null] = [current, shown, next].map((of) =>
+        propertyOf(of, key)
+      );
+      if (JSON.stringify(before ?? null) === JSON.stringify(after)) return [];
+      if (!isObject(stored) || !isObject(after)) return [[key, after]];
+      return [[key, patchOf(stored, isObject(before) ? before : stored, after)]];
     }),
   );
 }

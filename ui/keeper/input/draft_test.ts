@@ -2,9 +2,10 @@
 
 import { deepStrictEqual } from "node:assert/strict";
 import type { Contract } from "../api/replies.ts";
-import { draftOf, inputOf, inputOver } from "./draft.ts";
+import { changesOf, draftOf, inputOf } from "./draft.ts";
 
 const TEXT = { type: "string" };
+const SECRET = { type: "string", secret: true };
 const CONTRACT: Contract = {
   constructor: TEXT,
   motto: { type: "string", allow_empty: true, default: "hello" },
@@ -14,7 +15,8 @@ const CONTRACT: Contract = {
   password: { type: "string", secret: true, prefill_from_state: "state.password" },
   license: { type: "string", default: "vault:secret/app#license" },
   pair: { type: "array", items: TEXT, enum: [["a", "b"]] },
-  users: { type: "array", items: { type: "object", properties: { name: TEXT, key: TEXT } } },
+  users: { type: "array", items: { type: "object", properties: { name: TEXT, key: SECRET } } },
+  db: { type: "object", properties: { host: TEXT, key: SECRET } },
   labels: { type: "object", additional_properties: true },
   limits: { type: "object", properties: { files: { type: "integer", default: 1024 } } },
 };
@@ -37,11 +39,8 @@ Deno.test("a form sends the values that it was filled with, and no defaults", ()
 
 Deno.test("a form starts with the state, but never with a secret or a masked value", () => {
   const state = { web: { port: 8080 }, password: "plain" };
-  const earlier = { users: [{ name: "ann", key: "ssh REDACTED" }] };
-  deepStrictEqual(inputOf(CONTRACT, draftOf(CONTRACT, earlier, state)), {
-    port: 8080,
-    users: [{ name: "ann" }],
-  });
+  deepStrictEqual(inputOf(CONTRACT, draftOf(CONTRACT, {}, state)), { port: 8080 });
+  deepStrictEqual(inputOf(CONTRACT, draftOf(CONTRACT, {}, { web: { port: "REDACTED" } })), {});
 });
 
 Deno.test("text that is no decimal number is sent as text, for the Keeper to refuse", () => {
@@ -55,14 +54,28 @@ Deno.test("text that is no decimal number is sent as text, for the Keeper to ref
   }
 });
 
-Deno.test("a form that reuses earlier values sends only what was changed", () => {
-  const reused = { port: 8443, password: "REDACTED", users: [{ name: "a", key: "REDACTED" }] };
-  const draft = draftOf(CONTRACT, reused);
-  deepStrictEqual(inputOver(CONTRACT, draft, reused), {});
-  const properties = { ...draft.properties, port: "80", password: "new", ratio: "2" };
-  deepStrictEqual(inputOver(CONTRACT, { ...draft, properties }, reused), {
+Deno.test("a form for converge sends only what was changed, at any depth", () => {
+  const current = {
+    port: 8443,
+    password: "REDACTED",
+    db: { host: "a", key: "REDACTED" },
+    labels: { a: 1, b: 2 },
+    users: [{ name: "a", key: "ssh REDACTED" }, { name: "b", key: "REDACTED" }],
+  };
+  deepStrictEqual(changesOf(CONTRACT, draftOf(CONTRACT, current), current), {});
+  const edited = draftOf(CONTRACT, {
+    port: 80,
+    ratio: 2,
+    db: { host: "b", key: "REDACTED" },
+    labels: { b: 2 },
+    users: [{ name: "a", key: "REDACTED" }, { name: "b" }],
+  });
+  deepStrictEqual(changesOf(CONTRACT, edited, current), {
     port: null,
     ratio: 2,
-    password: "new",
+    password: null,
+    db: { host: "b" },
+    labels: { a: null },
+    users: [{ name: "a", key: "REDACTED" }, { name: "b", key: null }],
   });
 });

@@ -3,6 +3,7 @@
 /** Generates the fields of a form from an input contract. @module */
 
 import { type ReactNode, useState } from "react";
+import { REDACTED } from "../../../lib/base/redact.ts";
 import { Button } from "../../core/parts/button.tsx";
 import { Checkbox, Select, TextArea, TextField } from "../../core/parts/form.tsx";
 import { Text } from "../../core/parts/text.tsx";
@@ -188,6 +189,9 @@ function Properties({ field, path, label, draft, onChange, submission }: EditorP
 function Single({ field, path, label, draft, onChange, submission }: EditorProps<string>) {
   const [hasLines, setHasLines] = useState(false);
   if (!hasLines && draft.includes("\n")) setHasLines(true);
+  const [isStored, setStored] = useState(false);
+  // An item of a list can take the place of another.
+  if (draft === REDACTED ? !isStored : draft === "" && isStored) setStored(!isStored);
   const props = { label, hint: hintOf(field), error: submission.errorAt(path) };
   if (field.type === "boolean" && field.default !== undefined && !field.enum && draft !== "") {
     return <Checkbox {...props} value={draft === "true"} onChange={(is) => onChange(String(is))} />;
@@ -200,10 +204,16 @@ function Single({ field, path, label, draft, onChange, submission }: EditorProps
     } else if (!field.required && !field.has_default) options.push({ value: "", label: "Not set" });
     return <Select {...props} options={options} value={draft} onChange={onChange} />;
   }
+  // The mask of a stored secret is not text to edit: an empty control keeps the secret.
+  const text = {
+    ...isStored && { placeholder: "Unchanged" },
+    value: draft === REDACTED ? "" : draft,
+    onChange: (typed: string) => onChange(typed === "" && isStored ? REDACTED : typed),
+  };
   if (hasLines || draft.includes("\n")) {
     return (
       <div className={field.secret ? "input-secret" : undefined} spellcheck={false}>
-        <TextArea {...props} value={draft} onChange={onChange} />
+        <TextArea {...props} {...text} />
       </div>
     );
   }
@@ -213,10 +223,10 @@ function Single({ field, path, label, draft, onChange, submission }: EditorProps
       className="input-line"
       onPaste={(event) => {
         // A single-line field would drop the line breaks of a certificate or a file.
-        const text = event.clipboardData?.getData("text").replaceAll("\r\n", "\n") ?? "";
-        if (!takesLines || !text.trim().includes("\n")) return;
+        const pasted = event.clipboardData?.getData("text").replaceAll("\r\n", "\n") ?? "";
+        if (!takesLines || !pasted.trim().includes("\n")) return;
         event.preventDefault();
-        onChange(text);
+        onChange(pasted);
       }}
     >
       <TextField
@@ -224,9 +234,18 @@ function Single({ field, path, label, draft, onChange, submission }: EditorProps
         type={field.secret ? "password" : "text"}
         // Browsers ignore "off" in a password field, and would fill in the operator's saved token.
         autoComplete={field.secret ? "new-password" : "off"}
-        value={draft}
-        onChange={onChange}
+        {...text}
       />
+      {isStored && !field.required && (
+        <button
+          type="button"
+          className="button quiet"
+          aria-label={visible(`Clear ${label}`)}
+          onClick={() => onChange("")}
+        >
+          Clear
+        </button>
+      )}
       {takesLines && field.pattern === undefined && (
         <button
           type="button"

@@ -8,13 +8,12 @@ import { path } from "../../core/hooks/shell.ts";
 import { withQuery } from "../api/client.ts";
 import type { Contract, JsonObject, Listing, Scenario } from "../api/replies.ts";
 import { useQuery } from "../api/session.ts";
-import { draftOf, inputOf, inputOver, type ObjectDraft } from "./draft.ts";
+import { changesOf, draftOf, inputOf, type ObjectDraft } from "./draft.ts";
 
 /** The properties of `InputFields`, and the input that they currently give. */
 interface InputState {
   readonly fields: { contract: Contract; draft: ObjectDraft; onChange(draft: ObjectDraft): void };
-  /** With `reused`, the input for a run with `reuse_input`. */
-  value(reused?: JsonObject): JsonObject;
+  value(): JsonObject;
 }
 
 /** `reusable_input` has the values of an incarnation for `converge`. */
@@ -41,12 +40,17 @@ export function chooseScenario(all: readonly Scenario[], wanted: string): Scenar
     all.find(({ kind }) => kind === "operation") ?? all[0];
 }
 
-export function useInput(contract = NO_FIELDS, given?: JsonObject, state?: JsonObject): InputState {
+/** With `current`, the input that the Keeper has, the form gives only the changes to it. */
+export function useInput(
+  contract = NO_FIELDS,
+  current?: JsonObject,
+  state?: JsonObject,
+): InputState {
   const [edited, setEdited] = useState(new Map<Contract, ObjectDraft>());
-  const initial = useMemo(() => draftOf(contract, given, state), [contract]);
+  const initial = useMemo(() => draftOf(contract, current, state), [contract]);
   const draft = edited.get(contract) ?? initial;
   return {
     fields: { contract, draft, onChange: (next) => setEdited(new Map(edited).set(contract, next)) },
-    value: (reused) => reused ? inputOver(contract, draft, reused) : inputOf(contract, draft),
+    value: () => current ? changesOf(contract, draft, current) : inputOf(contract, draft),
   };
 }

@@ -9,7 +9,7 @@ import { Button } from "../../core/parts/button.tsx";
 import { Empty, Load } from "../../core/parts/load.tsx";
 import { type Column, Table } from "../../core/parts/table.tsx";
 import { formatNumber } from "../../core/text/format.ts";
-import { withQuery } from "../api/client.ts";
+import { describeFault, faultsOf, withQuery } from "../api/client.ts";
 import type { Listing } from "../api/replies.ts";
 import { useQuery } from "../api/session.ts";
 
@@ -84,25 +84,34 @@ export function PagedTable<R>(
   // The previous rows stay while the next ones load, so that typing in a filter does not flicker.
   const shown = useRef(page.value);
   if (page.status !== "loading") shown.current = page.value;
+  const faults = faultsOf(page.error);
   const needsFilters = useRef(false);
   if (isFiltered || page.value?.total) needsFilters.current = true;
   return (
     <>
       {needsFilters.current && page.status !== "forbidden" && filters}
-      <Fetched of={{ ...page, value: shown.current }} what={table.label.toLowerCase()}>
-        {({ items, total, offset: first }) =>
-          total === 0 ? empty : (
-            <>
-              <Table {...table} rows={items} />
-              <Pager
-                offset={first}
-                limit={limit}
-                total={total}
-                onChange={(offset) => setPosition({ path, offset })}
-              />
-            </>
-          )}
-      </Fetched>
+      {isFiltered && faults.length > 0
+        ? (
+          <Empty icon="search" title="The filter is not valid">
+            {faults.map(describeFault).join("; ")}
+          </Empty>
+        )
+        : (
+          <Fetched of={{ ...page, value: shown.current }} what={table.label.toLowerCase()}>
+            {({ items, total, offset: first }) =>
+              total === 0 ? empty : (
+                <>
+                  <Table {...table} rows={items} />
+                  <Pager
+                    offset={first}
+                    limit={limit}
+                    total={total}
+                    onChange={(offset) => setPosition({ path, offset })}
+                  />
+                </>
+              )}
+          </Fetched>
+        )}
     </>
   );
 }

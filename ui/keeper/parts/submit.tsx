@@ -8,7 +8,7 @@ import { Dialog } from "../../core/parts/dialog.tsx";
 import { Form } from "../../core/parts/form.tsx";
 import { Text } from "../../core/parts/text.tsx";
 import { capitalize } from "../../core/text/format.ts";
-import { type Client, faultsOf } from "../api/client.ts";
+import { type Client, describeFault, faultsOf, isInDoubt } from "../api/client.ts";
 import { useClient } from "../api/session.ts";
 
 /** The state of a form's request. */
@@ -61,6 +61,15 @@ export function Refusal({ what, error }: { what: string; error: unknown }) {
     else box.current?.scrollIntoView({ block: "nearest" });
   }, [error]);
   if (error === undefined) return null;
+  if (isInDoubt(error)) {
+    return (
+      <div className="notice attention" role="alert" ref={box}>
+        <strong>No reply has arrived</strong>
+        The Keeper may have carried out the request. Before you {what}{" "}
+        again, look at the runs or the audit log.
+      </div>
+    );
+  }
   const faults = faultsOf(error);
   const isInput = faults.length > 0 && faults.every(({ input }) => input);
   return (
@@ -69,11 +78,9 @@ export function Refusal({ what, error }: { what: string; error: unknown }) {
       <Text lines value={isInput ? "The input is not valid" : formatError(error)} />
       {faults.length > 0 && (
         <ul>
-          {faults.map(({ path, message, input }, index) => (
+          {faults.map((fault, index) => (
             <li key={index}>
-              <Text
-                value={input ? `${input.path.slice(2)} ${input.rule}` : `${path}: ${message}`}
-              />
+              <Text value={describeFault(fault)} />
             </li>
           ))}
         </ul>

@@ -27,7 +27,8 @@ const TEXTS = {
   unlock: {
     label: "Unlock",
     effect: "Unlocking allows new runs. It changes no host, and rolls nothing back: " +
-      "inspect the hosts that failed first.",
+      "inspect the hosts that failed first. The input of the failed run, such as a new " +
+      "password, is discarded.",
   },
   "rerun-last": {
     label: "Retry failed run",
@@ -50,7 +51,7 @@ export function useRecovery(
   return {
     actions: names.map((name) => ({
       label: TEXTS[name].label,
-      kind: name === "unlock" ? "primary" : undefined,
+      kind: name === names.at(-1) ? "primary" : undefined,
       disabled: denial(`incarnation.${name}`),
       run: () => setOpen(name),
     })),

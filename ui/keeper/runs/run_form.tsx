@@ -15,19 +15,17 @@ import {
   type Contract,
   type IncarnationWithHosts,
   type JsonObject,
-  type Run,
   type RunStarted,
   type Scenario,
 } from "../api/replies.ts";
 import { useDenial, useQuery } from "../api/session.ts";
-import { isMasked } from "../input/draft.ts";
 import { InputFields } from "../input/fields.tsx";
 import { chooseScenario, useInput, useScenarios } from "../input/scenarios.ts";
 import { Fetched } from "../parts/fetched.tsx";
 import { Refusal, useSubmission } from "../parts/submit.tsx";
 import { parseList } from "../parts/values.tsx";
 import { findBlocker } from "./recovery.tsx";
-import { runPath, useShowRun } from "./runs_table.tsx";
+import { useShowRun } from "./runs_table.tsx";
 
 const OPTIONS = [
   ["limit_hosts", "Limit to hosts", "Names, covens or roles, such as web-*, !canary"],
@@ -38,7 +36,7 @@ const OPTIONS = [
 ] as const;
 
 function RunPage({ name, isDrift }: { name: string; isDrift: boolean }) {
-  const [home, [from]] = [path`/incarnations/${name}`, useParam("from")];
+  const home = path`/incarnations/${name}`;
   const incarnation = useQuery<IncarnationWithHosts>(home);
   const { service, service_version: ref, hosts = [] } = incarnation.value ?? {};
   // An operator who may only check for drift may not list the scenarios of the incarnation.
@@ -47,7 +45,6 @@ function RunPage({ name, isDrift }: { name: string; isDrift: boolean }) {
     ? ["services", service, ref]
     : ["incarnations", name];
   const scenarios = useScenarios(...source);
-  const earlier = useQuery<Run>(from ? runPath(name, from) : undefined, false);
   return (
     <Page
       title={isDrift ? "Check drift" : "Run a scenario"}
@@ -64,12 +61,7 @@ function RunPage({ name, isDrift }: { name: string; isDrift: boolean }) {
           };
           if (isDrift) return <DriftForm {...props} />;
           if (items.length === 0) return <Empty title="This service has no scenario to run" />;
-          if (!from) return <RunForm {...props} />;
-          return (
-            <Fetched of={earlier} what="the earlier run">
-              {(run) => <RunForm {...props} earlier={run} />}
-            </Fetched>
-          );
+          return <RunForm {...props} />;
         }}
       </Fetched>
     </Page>
@@ -89,34 +81,26 @@ interface FormProps {
   scenarios: readonly Scenario[];
   /** The values that the Keeper has for the input of `converge`. */
   reusable: JsonObject;
-  /** The run whose scenario, input and options the form starts with. */
-  earlier?: Run;
 }
 
-function RunForm({ incarnation, scenarios, reusable, earlier }: FormProps) {
+function RunForm({ incarnation, scenarios, reusable }: FormProps) {
   const { name } = incarnation;
   const [denial, submission] = [useDenial(name), useSubmission()];
   const showRun = useShowRun(name, denial);
-  const [wanted, setWanted] = useParam("scenario", earlier?.scenario);
+  const [wanted, setWanted] = useParam("scenario");
   const [check, setCheck] = useParam("check");
   const scenario = chooseScenario(scenarios, wanted);
-  const given = earlier && earlier.scenario === scenario?.name ? earlier.input : undefined;
-  const reused = scenario?.name === "converge" ? reusable : undefined;
-  // A field that the earlier run left out had its default, not the value of the state.
-  const input = useInput(scenario?.input_schema, given ?? reused, given ? {} : incarnation.state);
-  const selection = earlier?.selection ?? {};
-  const [skipsOffline, setSkipsOffline] = useState(selection.skip_offline ?? false);
-  const [options, setOptions] = useState<Record<string, string>>(
-    Object.fromEntries(OPTIONS.map(([key]) => [key, [selection[key] ?? []].flat().join(", ")])),
-  );
+  const current = scenario?.name === "converge" ? reusable : undefined;
+  const input = useInput(scenario?.input_schema, current, incarnation.state);
+  const [skipsOffline, setSkipsOffline] = useState(false);
+  const [options, setOptions] = useState<Record<string, string>>({});
   const isDry = check !== "";
   const blocker = denial("incarnation.run") ?? findBlocker(incarnation, isDry);
   const start = (): void =>
     submission.send(async (client) => {
       const route = path`/incarnations/${name}/scenarios/${scenario?.name ?? ""}`;
       const { apply_id = "" } = await client.send<RunStarted>("POST", route, {
-        input: input.value(reused),
-        reuse_input: reused && true,
+        input: input.value(),
         dry_run: isDry,
         skip_offline: skipsOffline || undefined,
         ...Object.fromEntries(
@@ -167,15 +151,6 @@ function RunForm({ incarnation, scenarios, reusable, earlier }: FormProps) {
           />
         </Card>
         <Card title="Input">
-          {reused && isMasked(reused)
-            ? (
-              <Notice>
-                A field with secrets that you leave as it is keeps its last applied value.
-              </Notice>
-            )
-            : given && isMasked(given) && (
-              <Notice>Secrets are not copied from the earlier run: enter them again.</Notice>
-            )}
           <InputFields key={scenario?.name} {...input.fields} submission={submission} />
         </Card>
       </Columns>
@@ -194,7 +169,7 @@ function DriftForm({ incarnation, scenarios, reusable }: FormProps) {
     Object.fromEntries(
       Object.entries(converge?.input_schema ?? {}).filter(([key]) => !Object.hasOwn(reusable, key)),
     ), [converge]);
-  const input = useInput(missing, {}, state);
+  const input = useInput(missing, undefined, state);
   if (converge === undefined) {
     return (
       <Empty title="This service cannot be checked for drift">

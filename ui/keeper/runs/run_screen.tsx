@@ -11,18 +11,17 @@ import { Card, Grid } from "../../core/parts/card.tsx";
 import { Facts, Page } from "../../core/parts/page.tsx";
 import { Link, Text } from "../../core/parts/text.tsx";
 import { capitalize } from "../../core/text/format.ts";
-import { withQuery } from "../api/client.ts";
-import type { Incarnation, Run } from "../api/replies.ts";
+import type { Incarnation, Run, RunStarted } from "../api/replies.ts";
 import { useDenial, useQuery } from "../api/session.ts";
 import { Fetched } from "../parts/fetched.tsx";
 import { Status } from "../parts/status.tsx";
-import { RequestDialog } from "../parts/submit.tsx";
+import { Refusal, RequestDialog, useSubmission } from "../parts/submit.tsx";
 import { Values, When } from "../parts/values.tsx";
 import { useProgress, useRun } from "./follow.ts";
-import { useRecovery } from "./recovery.tsx";
+import { findBlocker, useRecovery } from "./recovery.tsx";
 import { ResultPanel } from "./result.tsx";
 import { ResultsView, rowsOf } from "./results_view.tsx";
-import { durationOf, runPath, statusOf, titleOf } from "./runs_table.tsx";
+import { convergePath, durationOf, runPath, statusOf, titleOf, useShowRun } from "./runs_table.tsx";
 
 export function RunScreen({ params: [name = "", id = ""] }: { params: readonly string[] }) {
   const { navigate } = useShell();
@@ -35,6 +34,8 @@ export function RunScreen({ params: [name = "", id = ""] }: { params: readonly s
   const [run, results] = [remote.value, progress.value?.results];
   const denial = useDenial(owner.value?.name);
   const recovery = useRecovery(owner.value?.last_run === id ? owner.value : undefined, denial);
+  const [applying, showRun] = [useSubmission(), useShowRun(name, denial)];
+  const runDenial = denial("incarnation.run") ?? (owner.value && findBlocker(owner.value, false));
   const [isCanceling, setCanceling] = useState(false);
   const [[sid, setSid], [task, setTask]] = [useParam("host"), useParam("task")];
   const rows = useMemo(() => run && results ? rowsOf(run, results) : [], [run, progress.value]);
@@ -48,16 +49,23 @@ export function RunScreen({ params: [name = "", id = ""] }: { params: readonly s
   if (run?.status === "applying") {
     const disabled = denial("incarnation.run");
     actions.push({ label: "Cancel run", kind: "danger", disabled, run: () => setCanceling(true) });
-  } else if (run && (run.kind === "scenario" || statusOf(run) === "drift")) {
-    const isChecked = run.dry_run && run.status === "success";
+  } else if (run?.can_apply && run.kind === "scenario") {
     actions.push({
-      label: run.kind === "drift" ? "Fix drift" : isChecked ? "Apply these changes" : "Run again",
-      kind: isChecked && !recovery.actions.length ? "primary" : undefined,
-      disabled: denial("incarnation.run"),
+      label: "Apply these changes",
+      kind: recovery.actions.length ? undefined : "primary",
+      disabled: applying.busy || runDenial,
       run: () =>
-        navigate(
-          withQuery(`${home}/run`, { from: id, check: run.dry_run && !isChecked || undefined }),
-        ),
+        applying.send(async (client) => {
+          const { apply_id = "" } = await client.send<RunStarted>("POST", `${route}/apply`);
+          showRun(apply_id);
+        }),
+    });
+  } else if (run?.can_apply && statusOf(run) === "drift") {
+    actions.push({
+      label: "Fix drift",
+      kind: "primary",
+      disabled: runDenial,
+      run: () => navigate(convergePath(name)),
     });
   }
   const failure = rows.find(({ outcome }) => outcome === "failed" || outcome === "orphaned");
@@ -89,6 +97,7 @@ export function RunScreen({ params: [name = "", id = ""] }: { params: readonly s
         />
       )}
     >
+      <Refusal what="apply these changes" error={applying.error} />
       <Fetched of={both(remote, progress)} what="this run">
         {([run, { results }]) => (
           <>
@@ -101,6 +110,9 @@ export function RunScreen({ params: [name = "", id = ""] }: { params: readonly s
                   {failure && <Button label="Show failure" run={showFailure} />}
                 </div>
               </Notice>
+            )}
+            {run.dry_run && run.status === "success" && !run.can_apply && (
+              <Notice>This check is outdated. Check again to see the current changes.</Notice>
             )}
             {run.is_partial && (
               <Notice>The run left out hosts or tasks, so it did not change the state.</Notice>

@@ -16,6 +16,11 @@ export function runPath(incarnation: string, id: string): string {
   return path`/incarnations/${incarnation}/runs/${id}`;
 }
 
+/** The form for `converge`, which starts from the incarnation's current input. */
+export function convergePath(incarnation: string): string {
+  return path`/incarnations/${incarnation}/run?scenario=converge`;
+}
+
 /** Returns a function that opens a new run, or its incarnation if the operator may not see runs. */
 export function useShowRun(
   incarnation: string,

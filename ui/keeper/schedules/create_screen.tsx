@@ -2,7 +2,7 @@
 
 /** The form that creates a schedule for a drift check, a scenario, a command or a destiny. @module */
 
-import { useState } from "react";
+import { useMemo, useState } from "react";
 import { useDebounced } from "../../core/hooks/debounced.ts";
 import { path, useShell } from "../../core/hooks/shell.ts";
 import { Card, Columns } from "../../core/parts/card.tsx";
@@ -50,6 +50,18 @@ function targetOf({ kind, service, names, covens }: Choices): object {
   return Object.values(target).some(Boolean) ? target : { all: true };
 }
 
+/** A field of `converge` that stays empty keeps the value of each incarnation, not a default. */
+function asChanges(contract: Contract): Contract {
+  return Object.fromEntries(
+    Object.entries(contract).map(([name, { default: _, properties, ...field }]) => [name, {
+      ...field,
+      required: false,
+      has_default: false,
+      ...properties && { properties: asChanges(properties) },
+    }]),
+  );
+}
+
 /** Loads the contract of the chosen scenario or destiny. */
 function useAction({ kind, service, names, scenario: wanted, destiny }: Choices) {
   const incarnations = useQuery<Listing<Incarnation>>(
@@ -67,6 +79,10 @@ function useAction({ kind, service, names, scenario: wanted, destiny }: Choices)
     kind === "push" && name && ref ? path`/destinies/${name}?ref=${ref}` : undefined,
     false,
   );
+  const ofScenario = useMemo(
+    () => scenario?.name === "converge" ? asChanges(scenario.input_schema) : scenario?.input_schema,
+    [scenario],
+  );
   return {
     services: [...new Set(all.map((each) => each.service))].sort(),
     scenarios: scenarios.value?.items ?? [],
@@ -74,7 +90,9 @@ function useAction({ kind, service, names, scenario: wanted, destiny }: Choices)
     failure: [scenarios, described].find(({ error }) => error !== undefined),
     contract: kind === "command"
       ? COMMAND
-      : (kind === "push" ? described.value : scenario)?.input_schema,
+      : kind === "push"
+      ? described.value?.input_schema
+      : ofScenario,
   };
 }
 
@@ -153,6 +171,9 @@ export function CreateScheduleScreen() {
             )}
             {failure && (
               <Fetched<unknown> of={failure} what="the input fields">{() => null}</Fetched>
+            )}
+            {scenario?.name === "converge" && (
+              <p className="muted">An empty field keeps the value that each incarnation has.</p>
             )}
             {contract && <InputFields {...input.fields} submission={submission} />}
             {(kind === "scenario" || kind === "push") && (

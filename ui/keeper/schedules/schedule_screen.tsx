@@ -17,10 +17,11 @@ import { useDenial, useQuery } from "../api/session.ts";
 import { Fetched, PagedTable, Pager } from "../parts/fetched.tsx";
 import { jobStatusOf, Status } from "../parts/status.tsx";
 import { Refusal, RequestDialog, useSubmission } from "../parts/submit.tsx";
-import { When } from "../parts/values.tsx";
+import { Values, When } from "../parts/values.tsx";
 import { runPath } from "../runs/runs_table.tsx";
 import { describeAction, describeTarget, describeTiming } from "./describe.ts";
-import { OVERLAP, useTiming } from "./timing_fields.tsx";
+import { EditDialog } from "./edit_dialog.tsx";
+import { OVERLAP } from "./timing_fields.tsx";
 
 interface Job {
   readonly voyage_id: string;
@@ -90,7 +91,10 @@ export function ScheduleScreen({ params: [id = ""] }: { params: readonly string[
       panel={job && <JobPanel key={job} id={job} onClose={() => setJob("")} />}
     >
       <Refusal what="change the schedule" error={toggle.error} />
-      {cadence?.last_error && (
+      {cadence?.last_skipped && (
+        <Notice>The last time was skipped, because the previous job was still running.</Notice>
+      )}
+      {cadence?.last_error && !cadence.last_skipped && (
         <Notice tone="attention" title="The last job could not start">
           <Text lines value={cadence.last_error} />
         </Notice>
@@ -132,37 +136,26 @@ export function ScheduleScreen({ params: [id = ""] }: { params: readonly string[
 
 function Settings({ cadence }: { cadence: Cadence }) {
   return (
-    <Card title="Details">
-      <Facts
-        items={[
-          ["Action", describeAction(cadence)],
-          ["Input", cadence.kind !== "drift" && "Stored encrypted, and never shown"],
-          ["Targets", describeTarget(cadence)],
-          ["Next job", cadence.enabled && <When key="next" time={cadence.next_run_at} />],
-          ["On overlap", OVERLAP[cadence.overlap_policy]],
-          ["Batch size", cadence.batch],
-          ["Maximum failures", cadence.max_failures],
-          ["Runs as", cadence.run_as_aid],
-        ]}
-      />
-    </Card>
-  );
-}
-
-function EditDialog(
-  { route, cadence, onClose }: { route: string; cadence: Cadence; onClose(): void },
-) {
-  const { fields, value } = useTiming(cadence);
-  return (
-    <RequestDialog
-      title="Edit schedule"
-      submit="Save"
-      request={(client) => client.send("PATCH", route, value)}
-      onClose={onClose}
-    >
-      {fields}
-      <p className="muted">After you save, the jobs run with your permissions.</p>
-    </RequestDialog>
+    <>
+      <Card title="Details">
+        <Facts
+          items={[
+            ["Action", describeAction(cadence)],
+            ["Targets", describeTarget(cadence)],
+            ["Next job", cadence.enabled && <When key="next" time={cadence.next_run_at} />],
+            ["On overlap", OVERLAP[cadence.overlap_policy]],
+            ["Batch size", cadence.batch],
+            ["Maximum failures", cadence.max_failures],
+            ["Runs as", cadence.run_as_aid],
+          ]}
+        />
+      </Card>
+      <Card title="Input">
+        {cadence.input
+          ? <Values value={cadence.input} label="Input" none="No input is given." />
+          : <p className="muted">It may have secrets, so it is not shown.</p>}
+      </Card>
+    </>
   );
 }
 

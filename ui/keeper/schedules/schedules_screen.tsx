@@ -28,9 +28,11 @@ const COLUMNS: readonly Column<Cadence>[] = [
   {
     title: "Last job",
     width: 112,
-    cell: ({ last_error, last_status: status = "", last_drift: drift }) =>
-      last_error || status
-        ? <Status value={last_error ? "failed" : jobStatusOf({ status, drift })} />
+    cell: ({ last_error, last_skipped, last_status: status, last_drift: drift }) =>
+      last_error && !last_skipped
+        ? <Status value="failed" />
+        : status
+        ? <Status value={jobStatusOf({ status, drift })} />
         : <When time={null} />,
   },
   { title: "Action", width: 160, grow: 2, isSpare: true, cell: describeAction },
