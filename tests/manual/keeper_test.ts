@@ -43,7 +43,7 @@ Deno.test("the pages on the Keeper show its real output (needs PostgreSQL, Redis
   const notice = join(root, "web-3.lab.test", "notice.txt");
   await Deno.writeTextFile(notice, "Edited\n");
   await follow("drift", "check-drift demo", "failure");
-  await follow("drift", "--reuse-input");
+  await follow("drift", "converge --wait");
 
   await Deno.remove(notice);
   await Deno.mkdir(notice);
