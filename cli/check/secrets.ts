@@ -8,37 +8,23 @@ import { mapStrings, maskValues } from "../../lib/lang/secret_references.ts";
 import { credentialsAt } from "../../talos/config/adoption/credentials.ts";
 import { encodeConfig, loadConfig } from "../../talos/config/config_load.ts";
 import { type ConfigDocument } from "../../talos/config/documents.ts";
+import { maskDocument } from "../../talos/config/mask.ts";
 import { redactModel } from "../../talos/config/redact.ts";
 import { REDACTED_VALUE } from "../../talos/config/schema/scalars.ts";
 import { insertedSecretsOf } from "../../talos/config/secret_values.ts";
 
-/** The fields whose free text can hold a credential in any form. */
-const FREE_TEXT = [
-  "content",
-  "contents",
-  "manifest",
-  "env",
-  "environment",
-  "variables",
-  "extraManifestHeaders",
-  "headers",
-  "pod",
-  "pods",
-];
-
 /** Masking a shorter value everywhere would garble ordinary words. Diffs also hide it by its place. */
 const SHORTEST_MASKED = 6;
 
-/** A configuration for a diff: without its secrets, its free text, and the given values. */
+/** A configuration for `diffMasked`, which also lacks the given values. */
 export function concealedConfig(config: string, secrets: readonly string[]): string {
   return encodeConfig(
     redactModel(loadConfig(config)).map((document) => {
-      const value = mapStrings(document.value, (text, path) => {
-        const isFreeText = text !== "" && path.some((step) => FREE_TEXT.includes(step));
-        const hasCredential = credentialsAt(document.value, document.kind, path, text).length > 0;
-        return isFreeText || hasCredential || secrets.includes(text) ? REDACTED_VALUE : text;
-      });
-      return { ...document, value: value as typeof document.value };
+      const value = mapStrings(
+        document.value,
+        (text) => secrets.includes(text) ? REDACTED_VALUE : text,
+      );
+      return { ...document, value: maskDocument(value, document.kind) as typeof document.value };
     }),
   );
 }

@@ -75,17 +75,23 @@ export function redactUnknownSettings(text: string, key: string): string {
   }
 }
 
+function withoutFreeText(document: unknown): unknown {
+  return redactTree(document, { text: (each) => each, names: FREE_TEXT });
+}
+
 /** Redacts YAML by its keys and drops comments. Output ends before the first invalid document. */
-export function redactDocuments(text: string): string {
+export function redactDocuments(text: string, redact = withoutFreeText): string {
   try {
     return parseValues(text).map((each) => withoutUnknownValues(each)).map((document) =>
-      stringify(redactTree(document, { text: (each) => each, names: FREE_TEXT }), { lineWidth: 0 })
+      stringify(redact(document), { lineWidth: 0 })
     ).join("---\n");
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
     const lines = text.split("\n", Number(error.details.line ?? 0));
     const start = lines.findLastIndex((line) => /^---(?:\s|$)/.test(line));
-    const valid = start > 0 ? `${redactDocuments(lines.slice(0, start).join("\n"))}---\n` : "";
+    const valid = start > 0
+      ? `${redactDocuments(lines.slice(0, start).join("\n"), redact)}---\n`
+      : "";
     return `${valid}# Left out: invalid YAML.\n`;
   }
 }

@@ -222,7 +222,8 @@ Deno.test("a change waits for an earlier deletion, also when the set is repeated
 Deno.test("a plan shows diffs without passwords, and warns about patches that select nothing", async () => {
   await using site = await start("Admin");
   await site.apply(FIRST);
-  const auth = "machine: {registries: {config: {r.test: {auth: {username: u, password: x7}}}}}";
+  const auth =
+    "machine: {registries: {config: {r.test: {auth: {username: u, password: x7}}}}, env: {TZ: UTC, DSN: x7}}";
   const { resources, preview } = await site.plan([
     patch("p", auth, { [SET]: "a-one" }),
     patch("typo", undefined, { [CLUSTER]: "prdo" }),
@@ -234,6 +235,7 @@ Deno.test("a plan shows diffs without passwords, and warns about patches that se
     /^\+ +omni.sidero.dev\/machine-set: a-one$[^]*^\+ +registries:$/m,
   );
   doesNotMatch(resources[0]?.diff ?? "", /x7/);
+  match(resources[0]?.diff ?? "", /TZ: UTC$[^]*DSN: REDACTED$/m);
   deepStrictEqual(preview?.actions.map(({ text }) => text), [
     'Config patch "typo" selects no machine: cluster "prdo" does not exist.',
     'Config patch "set" selects no machine: cluster "a" has no machine set "a-none".',

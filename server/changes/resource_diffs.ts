@@ -1,18 +1,20 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Computes the diffs of the resources in a plan. Plans are posted to pull requests, so passwords in
- * patches and manifests are redacted as in a support bundle, and credentials are not shown at all.
+ * Computes the diffs of the resources in a plan. Plans are posted to pull requests, so patches and
+ * manifests are masked like machine configurations, and credentials are not shown at all.
  *
  * @module
  */
 
 import { fromBinary, toJson } from "@bufbuild/protobuf";
 import { stringify } from "yaml";
-import { REDACTED, redactUrlPasswords } from "../../lib/base/redact.ts";
+import { REDACTED } from "../../lib/base/redact.ts";
+import { redactTree } from "../../lib/base/redact_tree.ts";
 import type { ResourceDraft } from "../../lib/cosi/state/state.ts";
+import { mapStrings } from "../../lib/lang/secret_references.ts";
 import type { ChangePlan } from "../../proto/gen/batuta/change_set_pb.ts";
-import { diffTexts } from "../../talos/config/diff.ts";
+import { diffMasked, maskCredentials, maskDocument } from "../../talos/config/mask.ts";
 import type { Decompressor } from "../api/compression/dictionary.ts";
 import { KEPT_TYPES } from "./history/recording.ts";
 import { redactDocuments, redactText } from "../api/redaction.ts";
@@ -38,8 +40,7 @@ export async function addResourceDiffs(
     if (resource === undefined || draft === undefined || length > MAX_TOTAL_LENGTH) continue;
     await context.pause();
     const before = replaced === undefined ? "" : textOf(replaced, decompressor);
-    resource.diff = redactUrlPasswords(diffTexts(before, textOf(draft, decompressor))) ||
-      ONLY_HIDDEN;
+    resource.diff = diffMasked(before, textOf(draft, decompressor)) || ONLY_HIDDEN;
     length += resource.diff.length;
   }
 }
@@ -52,18 +53,23 @@ function textOf(draft: ResourceDraft, decompressor: Decompress): string {
   return redactText(stringify(shown, { lineWidth: 0, sortMapEntries: true }), []);
 }
 
+/** A patch is not redacted by its schema as a configuration is, so its keys are judged too. */
+function mask(document: unknown): unknown {
+  return redactTree(maskDocument(document), { text: (each) => each });
+}
+
 function specOf({ metadata, protoSpec }: ResourceDraft, { decompress }: Decompress): unknown {
   const schema = KEPT_TYPES.get(metadata.type)?.schema;
   if (schema === undefined) return REDACTED;
   try {
     const spec = toJson(schema, fromBinary(schema, protoSpec));
-    if (!Object.hasOwn(schema.field, "compressedData")) return spec;
+    if (!Object.hasOwn(schema.field, "compressedData")) return mapStrings(spec, maskCredentials);
     const { data = "", compressedData, ...rest } = spec as Record<string, string | undefined>;
     const text = compressedData === undefined
       ? data
       : new TextDecoder().decode(decompress(Uint8Array.fromBase64(compressedData)));
     const isLong = text.length > MAX_TEXT_LENGTH;
-    return { ...rest, data: isLong ? `(${text.length} characters)` : redactDocuments(text) };
+    return { ...rest, data: isLong ? `(${text.length} characters)` : redactDocuments(text, mask) };
   } catch {
     // Some protobuf values have no JSON form, and a stored field may need a missing dictionary.
     return REDACTED;

@@ -13,7 +13,7 @@ import {
 import { type LiveCluster } from "../live_cluster.ts";
 import { type CheckLine, type NodeDiff, onEachNode } from "../report.ts";
 import { concealedConfig, writeOnlyValuesOf } from "../secrets.ts";
-import { diffTexts } from "../../../talos/config/diff.ts";
+import { diffMasked } from "../../../talos/config/mask.ts";
 
 export interface ProposalPreview {
   readonly lines: readonly CheckLine[];
@@ -30,7 +30,7 @@ function listDiffs(nodes: readonly PatchedNode[], { kubernetes, secrets }: Propo
     const final = kubernetes === undefined ? wanted : withKubernetesVersion(wanted, kubernetes);
     if (final === config) continue;
     const hidden = [...secrets, ...writeOnlyValuesOf(config)];
-    const diff = diffTexts(concealedConfig(config, hidden), concealedConfig(final, hidden)) ||
+    const diff = diffMasked(concealedConfig(config, hidden), concealedConfig(final, hidden)) ||
       ONLY_HIDDEN;
     const key = diff.match(/^[+-].*/gm)?.join("\n") ?? diff;
     groups.set(key, { diff, nodes: [...groups.get(key)?.nodes ?? [], name] });

@@ -25,6 +25,7 @@ import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { trialMsOf } from "../../../resources/maintenance/timings.ts";
 import { diffTexts } from "../../../talos/config/diff.ts";
+import { diffMasked, maskConfig } from "../../../talos/config/mask.ts";
 import {
   changedSettings,
   onTalos,
@@ -47,7 +48,6 @@ import {
 import { digestOf } from "./input_digest.ts";
 import { listLeftByTalos } from "./left_by_talos.ts";
 import type { PredictedRisk } from "./risks.ts";
-import { redactUrlPasswords } from "../../../lib/base/redact.ts";
 
 /** Members of one cluster with equal changed lines, or with the same error. */
 export interface Difference {
@@ -63,9 +63,11 @@ export interface Difference {
   readonly settings?: readonly SettingChange[];
 }
 
-/** The result for one machine. Warnings parse both configurations, so they are found once per group. */
-interface Comparison extends Pick<Difference, "diff" | "error"> {
-  readonly analyze?: () => Pick<Difference, "warnings" | "settings">;
+/** The result for one machine. Masks and warnings parse both configurations, so that is done once per group. */
+interface Comparison extends Pick<Difference, "error"> {
+  /** The changed lines, which identify the group. They are not masked. */
+  readonly lines?: readonly string[] | null;
+  readonly analyze?: () => Pick<Difference, "diff" | "warnings" | "settings">;
 }
 
 /** The result that the members with the same inputs share. */
@@ -119,13 +121,13 @@ export async function findDifferences(
 /** Whether a change reboots depends on the version of Talos, so each version has its own group. */
 function groupOf(
   groups: Map<string, Difference>,
-  { analyze, ...found }: Comparison,
+  { analyze, lines, ...found }: Comparison,
   cause: Pick<Difference, "cluster" | "change">,
   talos: string | undefined,
 ): Difference {
-  const key = JSON.stringify([cause.cluster, talos, found.error, found.diff.match(/^[+-].*/gm)]);
+  const key = JSON.stringify([cause.cluster, talos, found.error, lines]);
   const group = groups.get(key) ??
-    { ...found, ...analyze?.() ?? { warnings: [] }, ...cause, members: [] };
+    { ...found, ...analyze?.() ?? { diff: "", warnings: [] }, ...cause, members: [] };
   groups.set(key, group);
   return group;
 }
@@ -191,7 +193,7 @@ async function compare(
     // A machine may lack an input for reasons of its own, which must not refuse the change.
     const isOld = Boolean(stored?.generationError) || "waiting" in made && (stored === undefined ||
           "waiting" in await configs.generate(createOverlay(context.before), id));
-    return { diff: "", error: { text, isOld, isWait: "waiting" in made } };
+    return { error: { text, isOld, isWait: "waiting" in made } };
   }
   const lagging = findLagging(context, id);
   if (stored !== undefined && isSameBytes(stored.data, made.data)) return undefined;
@@ -208,7 +210,8 @@ async function compare(
     const warnings = [...listTryModeWarnings(changes, hasTrial), ...listUntestedWarnings(settings)];
     const origin = peekResource(context.after, ClusterMachineConfig, id)?.spec.origin;
     if (stored?.origin?.isOutdated && !origin?.isOutdated) warnings.push(HAS_CORRECTIONS);
-    return { warnings: [...warnings, ...listLeftByTalos(before, after)], settings };
+    const diff = diffMasked(maskConfig(before), maskConfig(after)) || ONLY_SECRETS;
+    return { diff, warnings: [...warnings, ...listLeftByTalos(before, after)], settings };
   };
-  return { diff: redactUrlPasswords(diffTexts(before, after)) || ONLY_SECRETS, analyze };
+  return { lines: diffTexts(before, after).match(/^[+-].*/gm), analyze };
 }

@@ -14,3 +14,14 @@ Deno.test("the configuration of a machine is shown without the password of its p
     doesNotMatch(output, /hush/);
   }
 });
+
+Deno.test("a plan shows its own harmless change, and no secret of another patch", async () => {
+  await using fixture = await startFixture({ controlPlanes: 1, workers: 1, spares: 0 });
+  await fixture.patch("by-hand", "machine: {env: {DSN: hush, UPSTREAM: hush}}", "--wait");
+  const output = await fixture.ctl(
+    "patch create zone --cluster one --file FILE --dry-run",
+    "machine: {env: {TZ: Europe/Berlin}}",
+  );
+  match(output, /DSN: REDACTED\n +\+ +TZ: Europe\/Berlin/);
+  doesNotMatch(output, /hush/);
+});

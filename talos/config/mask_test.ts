@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
+import { diffMasked, maskConfig, maskDocument } from "./mask.ts";
+
+function configOf(machine: object, ...documents: object[]): string {
+  return [{ version: "v1alpha1", machine }, ...documents].map((each) => JSON.stringify(each))
+    .join("\n---\n");
+}
+
+function diffOf(before: string, after: string): string {
+  return diffMasked(maskConfig(before), maskConfig(after));
+}
+
+Deno.test("a diff masks the variables around a harmless change, whatever their names are", () => {
+  const env = { AWS_SECRET_ACCESS_KEY: "hush", DSN: "hush", WEBHOOK: "https://a.test/hush" };
+  const diff = diffOf(configOf({ env }), configOf({ env: { ...env, TZ: "Europe/Berlin" } }));
+  match(diff, /^ +DSN: REDACTED\n\+ +TZ: Europe\/Berlin$/m);
+  doesNotMatch(diff, /hush/);
+});
+
+Deno.test("a diff shows that a masked value changes, and nothing of it", () => {
+  const [before, after] = ["one", "two"].map((DSN) => configOf({ env: { DSN } }));
+  match(diffOf(before ?? "", after ?? ""), /^- +DSN: REDACTED\n\+ +DSN: REDACTED$/m);
+  strictEqual(diffOf(before ?? "", before ?? ""), "");
+});
+
+Deno.test("a diff masks free text and credentials, and keeps the settings between them", () => {
+  const content = [
+    '[plugins."io.containerd.cri.v1.images"]',
+    "  discard_unpacked_layers = false",
+    "  max_downloads = 10",
+    '  login = "hush"',
+    "# hush",
+    "hushAAAA==",
+    "hushAAA=",
+  ].join("\n");
+  const diff = diffOf(
+    "",
+    configOf({
+      env: { https_proxy: "http://me:hush@proxy:3128", DB_PIN: "7777", A: "$(secret:a)" },
+      files: [{ path: "/var/a", content }, { path: "/var/b", content: "hush=1" }],
+      kubelet: { extraArgs: { "max-pods": "200", "cloud-token": "hush" } },
+      install: { image: `factory.test/installer/${"ab".repeat(6)}${"7".repeat(52)}:v1.13.0` },
+      pods: [{ spec: { containers: [{ args: ["--v=2", "-p", "hush"] }] } }],
+    }, {
+      apiVersion: "v1alpha1",
+      kind: "ExtensionServiceConfig",
+      name: "vpn",
+      environment: ["LOGIN=hush", "LOG_LEVEL=debug"],
+    }),
+  );
+  doesNotMatch(diff, /hush|7777/);
+  for (
+    const shown of [
+      "discard_unpacked_layers = false",
+      "max_downloads = 10",
+      "login = REDACTED",
+      "http://me:REDACTED@proxy:3128",
+      "A: $(secret:a)",
+      "path: /var/b",
+      'max-pods: "200"',
+      "--v=2",
+      "LOGIN=REDACTED",
+      "LOG_LEVEL=debug",
+      "REDACTED:v1.13.0",
+    ]
+  ) ok(diff.includes(shown), `${shown} is missing in\n${diff}`);
+});
+
+Deno.test("no value of a Kubernetes Secret is shown, also in an inline manifest", () => {
+  const secret = { kind: "Secret", stringData: { host: "hush", port: 7777 } };
+  const contents = "kind: Secret\nstringData:\n  host: hush\n---\nkind: Pod\nimage: nginx:1\n";
+  const env = [{ name: "TZ", value: "UTC" }, { name: "DSN", value: "hush" }];
+  const documents = [secret, { kind: "List", items: [secret] }, { contents }, { env }];
+  const diff = diffMasked("", JSON.stringify(documents.map((each) => maskDocument(each))));
+  doesNotMatch(diff, /hush|7777/);
+  match(diff, /image: nginx:1.*"UTC".*"DSN"/);
+});
