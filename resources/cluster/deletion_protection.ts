@@ -27,17 +27,23 @@ export function isProtected(
   return settingsOf(cluster).deletionProtection ?? policy?.spec.deletionProtection === true;
 }
 
+/** Whether the protection is in force. Removing an imported or detached cluster wipes nothing. */
+export function protectsMachines(
+  cluster: Metadata | undefined,
+  policy: Resource<typeof RiskPolicy> | undefined,
+): boolean {
+  return cluster?.phase === "running" && !isDetaching(cluster) && isProtected(cluster, policy);
+}
+
 function unprotect(cluster: string): string {
   return `"${sh`batuta ctl cluster set ${cluster} --deletion-protection off`}"`;
 }
 
-/** Removing an imported or detached cluster wipes nothing. */
 function refuseIfProtected(name: string, subject: string, refuse: Refuse, context: Context): void {
   const policy = context.find(RiskPolicy, RISK_POLICY_ID);
-  const [now, committed] = [context.find, context.findCommitted].map((find) => {
-    const metadata = find(Cluster, name)?.metadata;
-    return metadata?.phase === "running" && !isDetaching(metadata) && isProtected(metadata, policy);
-  });
+  const [now, committed] = [context.find, context.findCommitted].map((find) =>
+    protectsMachines(find(Cluster, name)?.metadata, policy)
+  );
   if (!now && !committed) return;
   const advice = now
     ? `run ${unprotect(name)} first`

@@ -19,6 +19,7 @@ import {
   ANNOTATION_REPLACE,
   ANNOTATION_REPLACES,
   ANNOTATION_SCALED_DOWN,
+  ANNOTATION_UNPLANNED_REMOVAL,
 } from "../labels.ts";
 import { MachineSetNode } from "./machine_set.ts";
 
@@ -27,6 +28,7 @@ export const REMOVAL_ANNOTATIONS = [
   ANNOTATION_SCALED_DOWN,
   ANNOTATION_MAY_DRAIN,
   ANNOTATION_MAY_LEAVE,
+  ANNOTATION_UNPLANNED_REMOVAL,
 ];
 
 /** Whether the removal of a MachineSetNode has left the queue of its machine set. */
@@ -43,6 +45,31 @@ export function isBeingRemoved(machine: Metadata, node: Metadata | undefined): b
 export function isRemovalCancelable(node: Metadata | undefined): boolean {
   return node?.type === MachineSetNode.type && node.phase === "tearingDown" &&
     !(ANNOTATION_MAY_LEAVE in node.annotations);
+}
+
+/** What deletion protection has decided about a removal that no plan has shown. */
+export type UnplannedStage = "pending" | "allowed" | "held";
+
+/** The stage of an unplanned removal that can still be canceled; absent for any other node. */
+export function unplannedStageOf(node: Metadata): UnplannedStage | undefined {
+  const stage = node.annotations[ANNOTATION_UNPLANNED_REMOVAL];
+  if (stage === undefined || !isRemovalCancelable(node)) return undefined;
+  return stage === "allowed" || stage === "held" ? stage : "pending";
+}
+
+/** Whether deletion protection keeps a removal from starting. */
+export function waitsForProtection(node: Metadata): boolean {
+  const stage = unplannedStageOf(node);
+  return stage === "pending" || stage === "held";
+}
+
+/** The metadata of the update that sets the stage. A hold also ends a drain that has begun. */
+export function withUnplannedStage(node: Metadata, stage: UnplannedStage | undefined): Metadata {
+  const annotations = { ...node.annotations };
+  if (stage === undefined) delete annotations[ANNOTATION_UNPLANNED_REMOVAL];
+  else annotations[ANNOTATION_UNPLANNED_REMOVAL] = stage;
+  if (stage === "held") delete annotations[ANNOTATION_MAY_DRAIN];
+  return { ...node, annotations };
 }
 
 /** Whether an update cancels the removal of a machine. No other deletion can be undone. */

@@ -81,6 +81,10 @@ export const RiskReason = defineReasons({
     "The cluster's endpoint is the address of a control plane that is being removed or replaced.",
     "Change the endpoint first. If another machine takes over the address, approve the risk.",
   ),
+  DeletionProtected: risk(
+    "A client without a plan, such as Terraform or omnictl, deletes machines of a cluster with deletion protection: a whole machine set, half of the control planes, or ten machines at once.",
+    "Stop the client, and keep each machine with `batuta ctl machine wipe --cancel`. To wipe the machines, approve the risk.",
+  ),
   EndpointUnreachable: risk(
     "Nothing shows that the new control plane endpoint leads to the cluster's API.",
     "Correct the URL. If only the nodes can reach it, approve the risk.",

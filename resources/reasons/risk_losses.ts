@@ -16,6 +16,7 @@ const RISK_LOSSES = new Map<string, Loss>([
     loss: "data",
     loses: "the deleted Kubernetes objects, and their data",
   }],
+  [RiskReason.DeletionProtected.code, { loss: "disk", loses: "the data on the removed machines" }],
   [RiskReason.ConfigDrift.code, {
     loss: "protection",
     loses: "the configuration change that was made outside this server",

@@ -21,7 +21,10 @@ export function createChangeSetService(
     plan: ({ changes, now }, call) =>
       changeSets.plan(changes, { ...requesterOf(call), isDryRun: true, isUrgent: now }),
     owners: ({ changes }, call) => ({ warnings: changeSets.owners(changes, requesterOf(call)) }),
-    apply: (request, call) => changeSets.apply(request.changes, requesterOf(call), request),
+    apply(request, call) {
+      const requester = { ...requesterOf(call), isUnplanned: request.fingerprint === "" };
+      return changeSets.apply(request.changes, requester, request);
+    },
     run: (request, call) =>
       run(request, { ...requesterOf(call), isDryRun: request.dryRun, isUrgent: request.now }),
   }, { maxItems: { plan: MAX_CHANGES, apply: MAX_CHANGES } });

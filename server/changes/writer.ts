@@ -29,6 +29,7 @@ import { isDecryptedSecret, writeSecret } from "./secret_steps.ts";
 import type { SecretRecords } from "./secrets.ts";
 import { cancelsRemoval } from "../../resources/cluster/node_removal.ts";
 import { writeResize } from "./resizes.ts";
+import { checkUnplannedRemoval, tearDownUnplanned } from "./unplanned_removals.ts";
 
 export interface WriterOptions extends SecretRecords {
   readonly state: StateCore;
@@ -224,6 +225,7 @@ function submit(run: Run, step: Step): Promise<void> {
   if (isStale(stored, step)) throw changedMeanwhile(ref);
   run.policy.check("teardown", ref, run.caller);
   run.policy.check("destroy", ref, run.caller);
+  if (run.isUnplanned) checkUnplannedRemoval(run.state, ref);
   return remove(run, ref);
 }
 
@@ -266,12 +268,16 @@ function submitWrite(
 }
 
 /** Starts a deletion. The engine destroys the resource once its finalizers are removed. */
-async function remove({ state, policy, caller, signal }: Run, ref: Ref): Promise<void> {
+async function remove(
+  { state, policy, caller, signal, isUnplanned }: Run,
+  ref: Ref,
+): Promise<void> {
   const [begun, finished] = (["teardown", "destroy"] as const).map((verb) =>
     policy.record?.(verb, ref, caller)
   );
   const removal = createRemovals(state)(ref);
-  const isReady = await (removal?.begin() ?? state.teardown(ref));
+  const isReady = await (removal?.begin() ??
+    (isUnplanned ? tearDownUnplanned(state, ref) : state.teardown(ref)));
   begun?.();
   if (!isReady) return;
   try {

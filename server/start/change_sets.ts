@@ -18,6 +18,7 @@ import { createYamlSpecOf } from "../api/yaml.ts";
 import { createChangePort } from "../changes/port.ts";
 import { withBackupChecks } from "../services/backups/write_checks.ts";
 import { createChangeSets } from "../changes/change_sets.ts";
+import { withDeletionProtection } from "../changes/unplanned_removals.ts";
 import { withWriteRisks } from "../changes/write_risks.ts";
 import type { ConfigSources } from "../view/preview/configs.ts";
 import { archivesOf } from "./backups.ts";
@@ -57,7 +58,7 @@ export function openWritePath(
   const declared = new Set(CATALOGUE.map(({ type }) => type));
   const service = createStateService(state, {
     policy: withWriteRisks(
-      policy,
+      withDeletionProtection(policy, state),
       state,
       (change, caller) => changeSets.preview([change], { caller, signal: context.signal }),
     ),

@@ -5,6 +5,7 @@
 import process from "node:process";
 import { type Clock, systemClock } from "../../lib/base/clock.ts";
 import { startBalancers } from "./balancers.ts";
+import { unplannedRemovalReconciler } from "../../controllers/clusters/allocation/unplanned_removals.ts";
 import { assignmentReconciler } from "../../controllers/config/generate/assignments.ts";
 import type { Reconciler } from "../../lib/cosi/engine/reconciler.ts";
 import { rolloutTaintReconciler } from "../../controllers/kubernetes/rollout_taint.ts";
@@ -134,6 +135,7 @@ function reconcilersOf(
 ): Reconciler[] {
   return [
     assignmentReconciler(state),
+    unplannedRemovalReconciler(state, { nodes: createNodePort(state), clock }),
     rolloutTaintReconciler(state, { kubernetes, watches, clock }),
   ];
 }

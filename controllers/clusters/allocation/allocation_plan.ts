@@ -12,7 +12,7 @@
 import { messageOf, type Reason, withContext } from "../../../lib/base/reason.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import type { Plan } from "../../../lib/cosi/plan.ts";
-import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
+import { instantMs, type Metadata, type Resource } from "../../../lib/cosi/resource.ts";
 import { sameRecord } from "../../../lib/cosi/state/same_record.ts";
 import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import type { MachineSetAllocation } from "../../../resources/cluster/machine_set_statuses.ts";
@@ -47,6 +47,7 @@ import {
   REMOVAL_ANNOTATIONS,
   scaledDown,
   withoutRemoval,
+  withUnplannedStage,
 } from "../../../resources/cluster/node_removal.ts";
 import { planResize, type Resize, type ResizeFacts } from "./resize.ts";
 
@@ -60,6 +61,10 @@ export interface AllocationFacts extends DepartureFacts, ResizeFacts {
   readonly current: Resource<typeof MachineSetAllocation> | undefined;
   /** Why the cluster must not be changed: a lock or an etcd restore. */
   readonly lock: Reason | undefined;
+  /** The cluster has deletion protection. */
+  readonly isProtected?: boolean;
+  /** Why deletion protection keeps removals from starting. */
+  readonly protection?: Reason | undefined;
   readonly supply: Supply;
   /** The removals that have started, and are not marked as irreversible yet. */
   readonly removals: ReadonlyMap<string, RemovalStage>;
@@ -89,6 +94,14 @@ function annotating({ id, node }: SetMember, ...keys: readonly string[]): NodeCh
   return { id, annotations: { ...node.metadata.annotations, ...added } };
 }
 
+/** A listed machine is surplus only if a write without a plan has just given its set a class. */
+function removing(node: Metadata, set: SetResource, { isProtected }: AllocationFacts): Metadata {
+  const next = scaledDown(node, sizeOf(set));
+  return isProtected && !(LABEL_FROM_CLASS in node.labels)
+    ? withUnplannedStage(next, "pending")
+    : next;
+}
+
 /** A lock refuses a deletion, but not a smaller size, whose removals therefore wait here. */
 function admitting(admitted: readonly SetMember[], facts: AllocationFacts): NodeChange[] {
   return [
@@ -109,7 +122,7 @@ export function planAllocation(
   const resize = planResize(set, facts);
   const departures = planDepartures(set, facts);
   const changes = [
-    nodesOf(resize.leaving).map((node) => scaledDown(node, sizeOf(set))),
+    nodesOf(resize.leaving).map((node) => removing(node, set, facts)),
     nodesOf(resize.returning).map(withoutRemoval),
     members.flatMap(relabellingOf(set, facts)),
   ].find(({ length }) => length > 0) ?? [
@@ -117,7 +130,8 @@ export function planAllocation(
     ...lock === undefined ? [...replacing(set, facts), ...growing(set, facts)] : [],
   ];
   const sizing = reasonOf(set, facts, resize);
-  const departing = departures.reason ?? (departures.admitted.length > 0 ? lock : undefined);
+  const departing = facts.protection ?? departures.reason ??
+    (departures.admitted.length > 0 ? lock : undefined);
   const spec = {
     ...specOf(set, facts),
     unnamedSurplus: resize.unnamedSurplus,
@@ -125,7 +139,7 @@ export function planAllocation(
     departureReason: messageOf(departing),
     departureReasonCode: departing?.code ?? "",
   };
-  const waiting = sizing ?? departing;
+  const waiting = facts.protection ?? sizing ?? departing;
   const isDone = waiting === undefined && changes.length + removals.size + unsettledMs === 0;
   if (isDone && allocationOf(set) === undefined) {
     return { kind: "destroy", reason: "users name the set's machines" };
@@ -167,7 +181,7 @@ function specOf(set: SetResource, facts: AllocationFacts) {
 
 function reasonOf(
   set: SetResource,
-  { members, lock, hold, supply }: AllocationFacts,
+  { members, lock, protection, hold, supply }: AllocationFacts,
   { unnamedSurplus }: Resize,
 ): Reason | undefined {
   const [size, holders] = [sizeOf(set), countedMembers(members)];
@@ -182,7 +196,7 @@ function reasonOf(
   if (holders.length < size && size !== Infinity) {
     return withContext(
       count,
-      lock ?? shortage ?? OperationReason.MachineSetScaling("adding machines"),
+      lock ?? protection ?? shortage ?? OperationReason.MachineSetScaling("adding machines"),
     );
   }
   const [replacement] = replacementsOf(members);

@@ -16,6 +16,7 @@ import { listedNames } from "../../../lib/base/words.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
+import { waitsForProtection } from "../../../resources/cluster/node_removal.ts";
 import { type Hold, isPause } from "../../../resources/maintenance/hold.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
@@ -62,7 +63,9 @@ export function planDepartures(
   const { members } = facts;
   const removed = inLeavingOrder(
     set,
-    members.filter(({ membership }) => membership === "removed"),
+    members.filter(({ membership, node }) =>
+      membership === "removed" && !waitsForProtection(node.metadata)
+    ),
   );
   // A client that deletes a cluster resource by resource, as Terraform does, names every machine.
   const isEmptied = allocationOf(set) === undefined && facts.hold === undefined &&

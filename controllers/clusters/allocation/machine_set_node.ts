@@ -32,6 +32,7 @@ import {
 } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetAllocation } from "../../../resources/cluster/machine_set_statuses.ts";
 import {
+  ANNOTATION_SCALED_DOWN,
   LABEL_CLUSTER,
   LABEL_FROM_CLASS,
   LABEL_MACHINE_REQUEST_SET,
@@ -58,7 +59,10 @@ import { HEALTH_SOURCES, type HealthPorts, inspect } from "../../rollout/gate/ga
 import { withHealth } from "./member_health.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { wasConfigured } from "../../config/install/installation_plan.ts";
-import { isRemovalCancelable } from "../../../resources/cluster/node_removal.ts";
+import {
+  isRemovalCancelable,
+  waitsForProtection,
+} from "../../../resources/cluster/node_removal.ts";
 import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
 import { BackupReason } from "../../../resources/reasons/backup.ts";
@@ -67,6 +71,11 @@ import {
   readEndpointRemovals,
 } from "../../safety/risk/endpoint_removal.ts";
 import { ACCEPTANCE, findRiskHold } from "../../safety/risk_decision.ts";
+import { findHeldRemovals } from "../../safety/risk/unplanned_removals.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { protectsMachines } from "../../../resources/cluster/deletion_protection.ts";
+import { OperationReason } from "../../../resources/reasons/operation.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { HOLDS } from "../../shared/holds.ts";
 import { createStabilityCheck } from "../../rollout/gate/preflight.ts";
 
@@ -154,7 +163,10 @@ async function gatherAllocationFacts(
   );
   const lock = findAllocationHold(set, inputs.holds);
   const demand = await findDemand(set, reader);
-  const count = lock === undefined ? countMissing(set, members) : 0;
+  const waiting = nodesOf(members).filter(waitsForProtection);
+  // A machine that may still stay keeps its place.
+  const kept = waiting.filter(({ annotations }) => !(ANNOTATION_SCALED_DOWN in annotations));
+  const count = lock === undefined ? countMissing(set, members) - kept.length : 0;
   const writtenMs = await lastWrittenMs(set, members, reader);
   const nowMs = clock.nowMs();
   // The absolute value keeps a clock that was set back from blocking allocation.
@@ -176,6 +188,11 @@ async function gatherAllocationFacts(
     unnamedSurplus: current?.spec.unnamedSurplus ?? 0,
     cancelable: port.listCancelable(nodesOf(members)),
     lock,
+    isProtected: protectsMachines(
+      (await reader.find(Cluster, inputs.acceptance.cluster))?.metadata,
+      await reader.find(RiskPolicy, RISK_POLICY_ID),
+    ),
+    protection: waiting.length > 0 ? await readProtection(inputs, reader) : undefined,
     supply,
     taken,
     unsettledMs,
@@ -185,6 +202,19 @@ async function gatherAllocationFacts(
     hasEtcd: bootstrap?.spec.bootstrapped === true,
     starter: bootstrap?.spec.bootstrapped === false ? bootstrap.spec.etcdMachines[0] : undefined,
   };
+}
+
+/** Why the unplanned removals of the cluster have not started. */
+async function readProtection(
+  { acceptance }: FactsOf<typeof INPUTS>,
+  reader: ReaderOf<typeof INPUTS>,
+): Promise<Reason> {
+  const labels = { [LABEL_CLUSTER]: acceptance.cluster };
+  const nodes = (await reader.list(MachineSetNode, { labels })).map(({ metadata }) => metadata);
+  return findRiskHold(findHeldRemovals(nodes).map(({ risk }) => risk), acceptance) ??
+    OperationReason.MachineSetScaling(
+      "deletion protection waits briefly for further deletions before a machine leaves",
+    );
 }
 
 /** A vacancy in a restored state may belong to a machine that has joined since the backup. */

@@ -21,6 +21,7 @@ import {
   ANNOTATION_MAY_LEAVE,
   ANNOTATION_REPLACE,
   ANNOTATION_SCALED_DOWN,
+  ANNOTATION_UNPLANNED_REMOVAL,
   LABEL_CONNECTED,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
@@ -108,6 +109,27 @@ Deno.test("a set of a locked cluster adds no machine, and only records a removal
   deepStrictEqual(await annotationsOf(harness, "m2"), [ANNOTATION_SCALED_DOWN]);
   await harness.update(MachineSet, "w", sized(3));
   deepStrictEqual(await idsOf(harness), ["m1", "m2"]);
+});
+
+Deno.test("a machine that deletion protection holds is neither drained nor replaced", async () => {
+  await using harness = await prepare(["m1", "m2"]);
+  await harness.create(MachineSet, "w", sized(1), { labels: WORKERS });
+  await run(harness);
+  await bringUp(harness, "m1");
+  const mark = (stage: string) =>
+    harness.update(MachineSetNode, "m1", {}, {
+      finalizers: ["test"],
+      phase: "tearingDown",
+      annotations: { [ANNOTATION_UNPLANNED_REMOVAL]: stage },
+    });
+  for (const stage of ["pending", "held"]) {
+    await mark(stage);
+    deepStrictEqual(await annotationsOf(harness, "m1"), [ANNOTATION_UNPLANNED_REMOVAL]);
+    deepStrictEqual(await idsOf(harness), []);
+  }
+  await mark("allowed");
+  ok((await annotationsOf(harness, "m1")).includes(ANNOTATION_MAY_DRAIN));
+  deepStrictEqual(await idsOf(harness), ["m2"]);
 });
 
 /** The class-based set `w` after a scale-down from two machines, whose machine `m2` is draining. */

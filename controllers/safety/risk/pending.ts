@@ -21,6 +21,7 @@ import { PENDING_UNTESTED_UPGRADES } from "./untested_upgrades.ts";
 import type { LocatedRisk } from "../risk_decision.ts";
 import { PENDING_DISK_RISKS } from "./install_disk.ts";
 import { PENDING_ENDPOINT_REMOVALS } from "./endpoint_removal.ts";
+import { PENDING_HELD_REMOVALS } from "./unplanned_removals.ts";
 
 /** What the checks need besides the state. */
 export interface PendingPorts {
@@ -39,6 +40,7 @@ export function pendingRisks(
     config: PENDING_CONFIG_RISKS,
     disks: PENDING_DISK_RISKS,
     endpoint: PENDING_ENDPOINT_REMOVALS,
+    removals: PENDING_HELD_REMOVALS,
     taints: PENDING_TAINTS,
     images: PENDING_IMAGE_RISKS,
     downgrades: PENDING_DOWNGRADES,

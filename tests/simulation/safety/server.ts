@@ -27,6 +27,7 @@ import { type Api, createApi } from "./api.ts";
 import type { Service } from "../../../lib/rpc/grpc/service.ts";
 import { ENGINE_STATUS_TYPES } from "../../../server/start/engine_status.ts";
 import { Adapters } from "./adapters.ts";
+import { unplannedRemovalReconciler } from "../../../controllers/clusters/allocation/unplanned_removals.ts";
 import { createPorts } from "./ports.ts";
 import { CLUSTER, type World } from "./world.ts";
 import { controllersOf } from "./controllers.ts";
@@ -97,6 +98,7 @@ export class Server {
       controllers: [...listControllers(state, ports, this.api, network), this.#syncGit()],
       reconcilers: [
         this.adapters.admission.claimants,
+        unplannedRemovalReconciler(world.state, { nodes: this.api.nodePort, clock }),
         restoreCheckReconciler({ ...ports, state: world.state, log }),
       ],
       ...world.publishesWaits && { shows: ENGINE_STATUS_TYPES },

@@ -7,6 +7,7 @@ import { silentLogger } from "../../../lib/base/log.ts";
 import { createStateService } from "../../../lib/cosi/remote/service.ts";
 import type { Service } from "../../../lib/rpc/grpc/service.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
+import { withDeletionProtection } from "../../../server/changes/unplanned_removals.ts";
 import { createRemovals } from "../../../server/api/removals.ts";
 import { createYamlSpecOf } from "../../../server/api/yaml.ts";
 import type { ChangeHistory } from "../../../server/changes/history/change_history.ts";
@@ -46,7 +47,11 @@ export function createCliServices(parts: ServiceParts): Service[] {
   const yamlSpecOf = createYamlSpecOf(CATALOGUE, decompress);
   const events = new EventPages(state, clock, RETENTION_MS);
   return [
-    createStateService(state, { policy, yamlSpecOf, removalOf: createRemovals(state) }),
+    createStateService(state, {
+      policy: withDeletionProtection(policy, state),
+      yamlSpecOf,
+      removalOf: createRemovals(state),
+    }),
     createHistoryService({
       ...parts,
       events,

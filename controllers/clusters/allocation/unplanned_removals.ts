@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/**
+ * Decides whether the unplanned removals of a protected cluster are a scale-down, or need an approval.
+ *
+ * Clients such as Terraform delete a cluster node by node, and each deletion alone looks like a
+ * scale-down. So a removal starts only when no further one has arrived for a while. The decision is
+ * stored on the nodes, and a hold lasts also if the removals no longer meet its condition: canceling
+ * one of them must not start the others.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../../lib/base/clock.ts";
+import { allFinished } from "../../../lib/base/awaitable.ts";
+import { listenedMs, type Moment, momentOf } from "../../../lib/base/listening.ts";
+import type { Reconciler, Watch } from "../../../lib/cosi/engine/reconciler.ts";
+import { instantMs, type Metadata } from "../../../lib/cosi/resource.ts";
+import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
+import { protectsMachines } from "../../../resources/cluster/deletion_protection.ts";
+import {
+  MachineSet,
+  MachineSetNode,
+  NodeForceDestroyRequest,
+} from "../../../resources/cluster/machine_set.ts";
+import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
+import {
+  type UnplannedStage,
+  unplannedStageOf,
+  withUnplannedStage,
+} from "../../../resources/cluster/node_removal.ts";
+import { LABEL_CLUSTER, LABEL_FROM_CLASS, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import { RISK_POLICY_ID, RiskAcknowledgement, RiskPolicy } from "../../../resources/risk/risk.ts";
+import { findHeldRemovals } from "../../safety/risk/unplanned_removals.ts";
+import { riskIdOf } from "../../safety/risk_decision.ts";
+import type { NodePort } from "./node_port.ts";
+
+/** In a protected cluster, a removal without a plan waits this long for further ones. @limit Rollouts */
+const QUIET_MS = 30_000;
+
+/** Terraform runs ten deletions at once and waits for them, so it may have more in its queue. */
+const MANY = 10;
+
+/** A sync that has written a machine set deletes its former nodes within this time, in ms. */
+const SYNC_MS = 600_000;
+
+/** The state of one cluster. */
+export interface RemovalFacts extends Moment {
+  readonly cluster: string;
+  readonly isProtected: boolean;
+  readonly sets: readonly Metadata[];
+  readonly nodes: readonly Metadata[];
+  /** The machines that a user has released. */
+  readonly released: ReadonlySet<string>;
+  /** The IDs of the approved risks. */
+  readonly approved: readonly string[];
+}
+
+/** The next stage of each unplanned removal. One without a stage goes on like a planned one. */
+export interface RemovalDecision {
+  readonly stages: ReadonlyMap<string, UnplannedStage | undefined>;
+  readonly retryAfterMs?: number;
+}
+
+/** Decides on all unplanned removals of a cluster together. */
+export function planUnplannedRemovals(facts: RemovalFacts): RemovalDecision {
+  const { cluster, isProtected, sets, nodes, released, approved } = facts;
+  const isApproved = findHeldRemovals(nodes).some(({ risk }) =>
+    approved.includes(riskIdOf(cluster, risk))
+  );
+  const lasting = new Set(sets.filter(({ phase }) => phase === "running").map(({ id }) => id));
+  const unplanned = nodes.filter((node) => unplannedStageOf(node) !== undefined);
+  const open = unplanned.filter((node) =>
+    isProtected && lasting.has(node.labels[LABEL_MACHINE_SET] ?? "") && !released.has(node.id) &&
+    !(isApproved && unplannedStageOf(node) === "held")
+  );
+  const stages = new Map<string, UnplannedStage | undefined>(
+    unplanned.map(({ id }) => [id, undefined]),
+  );
+  const isHeld = open.some((node) => unplannedStageOf(node) === "held") || open.length >= MANY ||
+    sets.some((set) => isLost(set, open, facts));
+  const leftMs = open.filter((node) => unplannedStageOf(node) === "pending").reduce(
+    (most, { updated }) =>
+      // The absolute value keeps a clock that was set back from blocking the removal.
+      Math.max(most, QUIET_MS - Math.abs(listenedMs(facts, instantMs(updated)))),
+    0,
+  );
+  for (const node of open) {
+    stages.set(node.id, isHeld ? "held" : leftMs > 0 ? unplannedStageOf(node) : "allowed");
+  }
+  return { stages, ...!isHeld && leftMs > 0 && { retryAfterMs: leftMs } };
+}
+
+/** Whether the removals take all machines of a set, or at least half of the control planes. */
+function isLost(set: Metadata, open: readonly Metadata[], { nodes, nowMs }: RemovalFacts): boolean {
+  const isMember = ({ labels }: Metadata): boolean => labels[LABEL_MACHINE_SET] === set.id;
+  const leaving = open.filter(isMember);
+  if (leaving.length === 0) return false;
+  const writtenMs = instantMs(set.updated);
+  const isOlder = ({ created }: Metadata): boolean => instantMs(created) < writtenMs;
+  // A sync that trades listed machines for a class may get new ones before it deletes the old ones.
+  const isTraded = nowMs - writtenMs < SYNC_MS && leaving.every(isOlder);
+  const staying = nodes.filter((node) =>
+    isMember(node) && node.phase === "running" &&
+    (!isTraded || isOlder(node) || !(LABEL_FROM_CLASS in node.labels))
+  );
+  return staying.length <= (isControlPlane(set) ? leaving.length : 0);
+}
+
+function readFacts(state: StateView, cluster: string, clock: Clock): RemovalFacts {
+  const labels = { [LABEL_CLUSTER]: cluster };
+  const nodes = listResources(state, MachineSetNode, labels).map(({ metadata }) => metadata);
+  return {
+    ...momentOf(clock),
+    cluster,
+    isProtected: protectsMachines(
+      peekResource(state, Cluster, cluster)?.metadata,
+      peekResource(state, RiskPolicy, RISK_POLICY_ID),
+    ),
+    sets: listResources(state, MachineSet, labels).map(({ metadata }) => metadata),
+    nodes,
+    released: new Set(
+      nodes.map(({ id }) => id).filter((id) => peekResource(state, NodeForceDestroyRequest, id)),
+    ),
+    approved: listResources(state, RiskAcknowledgement, labels)
+      .flatMap(({ metadata: { id, phase } }) => phase === "running" ? id : []),
+  };
+}
+
+/** Creates the reconciler. Its keys are the names of clusters. */
+export function unplannedRemovalReconciler(
+  state: StateView,
+  { nodes, clock }: { readonly nodes: NodePort; readonly clock: Clock },
+): Reconciler {
+  /** The clusters with unplanned removals. Events of all others cost nothing. */
+  const busy = new Set<string>();
+  const ifBusy = (cluster = ""): string[] => busy.has(cluster) ? [cluster] : [];
+  const ofCluster: Watch[1] = ({ labels }) => ifBusy(labels[LABEL_CLUSTER]);
+  return {
+    name: "cluster.UnplannedRemovals",
+    watches: [
+      [MachineSetNode, (node) => {
+        const cluster = node.labels[LABEL_CLUSTER] ?? "";
+        return unplannedStageOf(node) === undefined ? ifBusy(cluster) : [cluster];
+      }],
+      [Cluster, ({ id }) => ifBusy(id)],
+      [MachineSet, ofCluster],
+      [RiskAcknowledgement, ofCluster],
+      [RiskPolicy, () => busy],
+      [NodeForceDestroyRequest, () => busy],
+    ],
+    async reconcile(cluster) {
+      const { stages, retryAfterMs } = planUnplannedRemovals(readFacts(state, cluster, clock));
+      if (stages.size > 0) busy.add(cluster);
+      else busy.delete(cluster);
+      // The writes of one tick share a commit, so an approval reaches all of its machines or none.
+      await allFinished([...stages].flatMap(([id, stage]) => {
+        const node = peekResource(state, MachineSetNode, id);
+        if (node === undefined || unplannedStageOf(node.metadata) === stage) return [];
+        const { annotations } = withUnplannedStage(node.metadata, stage);
+        return nodes.edit(node, { annotations });
+      }));
+      return retryAfterMs;
+    },
+  };
+}

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import type { Metadata } from "../../../lib/cosi/resource.ts";
+import { fakeResource } from "../../../lib/cosi/testing.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import {
+  ANNOTATION_UNPLANNED_REMOVAL,
+  LABEL_FROM_CLASS,
+  LABEL_MACHINE_SET,
+} from "../../../resources/labels.ts";
+import { findHeldRemovals } from "../../safety/risk/unplanned_removals.ts";
+import { riskIdOf } from "../../safety/risk_decision.ts";
+import { fakeSet } from "./testing.ts";
+import { planUnplannedRemovals, type RemovalFacts } from "./unplanned_removals.ts";
+
+const NOW_MS = 100_000_000;
+const STAGES: Readonly<Record<string, string>> = { p: "pending", a: "allowed", h: "held" };
+
+/** One letter for each node: `s` stays, `n` is new from a class, `x` has a plan, and the stages. */
+function nodesOf(set: string, letters: string): Metadata[] {
+  return [...letters].map((letter, at) => {
+    const stage = STAGES[letter];
+    const { metadata } = fakeResource(MachineSetNode, `${set}-${at}`, {}, {
+      phase: "sn".includes(letter) ? "running" : "tearingDown",
+      labels: { [LABEL_MACHINE_SET]: set, ...letter === "n" && { [LABEL_FROM_CLASS]: "" } },
+      annotations: stage ? { [ANNOTATION_UNPLANNED_REMOVAL]: stage } : {},
+    });
+    const created = timestampFromMs(letter === "n" ? NOW_MS - 61_000 : 1);
+    return { ...metadata, created, updated: timestampFromMs(NOW_MS - 60_000) };
+  });
+}
+
+/** The letters of the next stages; `-` for a removal that goes on like a planned one. */
+function decide(planes: string, workers: string, facts: Partial<RemovalFacts> = {}): string {
+  const updated = timestampFromMs(NOW_MS - 62_000);
+  const { stages } = planUnplannedRemovals({
+    cluster: "c",
+    isProtected: true,
+    sets: ["planes", "workers"].map((id) => ({ ...fakeSet(undefined, id).metadata, updated })),
+    nodes: [...nodesOf("planes", planes), ...nodesOf("workers", workers)],
+    released: new Set(),
+    approved: [],
+    nowMs: NOW_MS,
+    ...facts,
+  });
+  return [...stages.values()].map((stage) => stage?.[0] ?? "-").join("");
+}
+
+Deno.test("only removals that take a set, half of the control planes or ten machines are held", () => {
+  for (
+    const [planes, workers, expected] of [
+      ["sss", "pps", "aa"],
+      ["pss", "pss", "aa"],
+      ["ppsss", "", "aa"],
+      ["sss", "xxx", ""],
+      ["sss", "ppppppppps", "aaaaaaaaa"],
+      ["sss", "ppp", "hhh"],
+      ["sss", "aap", "hhh"],
+      ["sss", "xp", "h"],
+      ["pps", "pss", "hhh"],
+      ["ps", "", "h"],
+      ["pss", "ppppppppps", "hhhhhhhhhh"],
+      ["sss", "ppnn", "hh"],
+      ["sss", "hps", "hh"],
+    ] as const
+  ) strictEqual(decide(planes, workers), expected, `${planes} ${workers}`);
+  strictEqual(decide("sss", "ppnn", { nowMs: NOW_MS + 3_600_000 }), "aa");
+});
+
+Deno.test("a removal waits 30 seconds for further ones, while the server can hear them", () => {
+  const after = (ms: number) => decide("sss", "aps", { nowMs: NOW_MS - 60_000 + ms });
+  deepStrictEqual([0, 29_000, 30_000, -3_600_000].map(after), ["ap", "ap", "aa", "aa"]);
+  const listening = { startMs: NOW_MS - 5_000, stalls: [], offsetMs: 0 };
+  strictEqual(decide("sss", "pss", { listening }), "p");
+});
+
+Deno.test("an approval covers exactly the machines that were held", () => {
+  const approved = findHeldRemovals(nodesOf("workers", "hh")).map(({ risk }) =>
+    riskIdOf("c", risk)
+  );
+  strictEqual(decide("sss", "hh", { approved }), "--");
+  strictEqual(decide("sss", "hhp", { approved }), "--h");
+  strictEqual(decide("sss", "hhh", { approved }), "hhh");
+});
+
+Deno.test("a release and the end of the protection end a hold", () => {
+  strictEqual(decide("sss", "hh", { released: new Set(["workers-0"]) }), "-h");
+  strictEqual(decide("sss", "hp", { isProtected: false }), "--");
+});

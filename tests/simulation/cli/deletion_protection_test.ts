@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Deletes the resources of a protected cluster through the state API, as Terraform and `omnictl` do. @module */
+
+import { deepStrictEqual, match, ok, rejects } from "node:assert/strict";
+import { nextTick } from "../../../lib/base/tick.ts";
+import { createRemoteState } from "../../../lib/cosi/remote/client.ts";
+import { refOf } from "../../../lib/cosi/resource.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { draftOf } from "../../../lib/cosi/typed.ts";
+import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
+import { MachineClass } from "../../../resources/machine/machine.ts";
+import { deleteChange } from "../../../cli/ctl/plan/change_set.ts";
+import { type Fixture, startFixture } from "../drills/fixture.ts";
+import { labelsOf } from "../safety/user.ts";
+import { openLocalChannel } from "./local_channel.ts";
+
+const WORKERS = ["worker-1", "worker-2", "worker-3"];
+const WORKER_SET = labelsOf(false)[LABEL_MACHINE_SET] ?? "";
+
+/** Any wipe of a machine that a test has not allowed fails it. */
+function start(): Promise<Fixture> {
+  return startFixture({ spares: 0 });
+}
+
+async function send(fixture: Fixture, call: (state: State) => Promise<unknown>): Promise<void> {
+  const { services } = await fixture.site.user.client.connect();
+  const channel = openLocalChannel(services, new AbortController().signal);
+  await call(createRemoteState(channel)).finally(() => channel.close());
+  await nextTick();
+}
+
+function tearDown(fixture: Fixture, ...names: string[]): Promise<void> {
+  const refs = names.map((name) => refOf(MachineSetNode, fixture.machine(name).id));
+  return send(fixture, (state) => Promise.all(refs.map((ref) => state.teardown(ref))));
+}
+
+function allowWipes(fixture: Fixture, names: readonly string[]): () => Promise<void> {
+  const ids = names.map((name) => fixture.machine(name).id);
+  for (const id of ids) fixture.losses.erasable.add(id);
+  return () =>
+    fixture.site.until(
+      `${names} are wiped`,
+      () => ids.every((id) => fixture.machine(id).config === undefined),
+    );
+}
+
+/** Waits, and returns the command that `explain` gives to a person. */
+async function expectHold(fixture: Fixture, count: number): Promise<string> {
+  await fixture.wait(3);
+  fixture.site.expect("nothing is wiped", true);
+  const { output } = await fixture.run(["explain", "cluster", "one"]);
+  match(output, new RegExp(`deletion protection.* would wipe ${count} machine`, "s"));
+  const [command = ""] = /rollout approve one-\w+/.exec(output) ?? [];
+  ok(command, output);
+  return command;
+}
+
+Deno.test("parallel deletions of all machines wipe nothing, and can be canceled one by one", async () => {
+  await using fixture = await start();
+  const names = [...WORKERS, "cp-1", "cp-2"];
+  await tearDown(fixture, ...names);
+  await rejects(tearDown(fixture, "cp-3"), /last control plane/);
+  await expectHold(fixture, 5);
+  match((await fixture.run(["rollout", "approve", "one"])).output, /data would be lost/);
+  for (const name of names) {
+    await fixture.ctl(`machine wipe ${name} --cancel`);
+    await fixture.wait(1);
+  }
+  deepStrictEqual(fixture.site.calls.all.map(({ action }) => action), []);
+  ok(fixture.site.list(MachineSetNode).every(({ metadata }) => metadata.phase === "running"));
+  match(await fixture.ctl("risk list"), /^(?![^]*DeletionProtected)/);
+});
+
+Deno.test("deletions that are seconds and a restart apart wait together for one approval", async () => {
+  await using fixture = await start();
+  await tearDown(fixture, "worker-1");
+  await fixture.wait(1 / 3);
+  // An older client starts a deletion with an update.
+  const { metadata } = fixture.world.get(MachineSetNode, fixture.machine("worker-2").id);
+  const draft = draftOf(MachineSetNode, { ...metadata, phase: "tearingDown" }, { spec: {} });
+  await send(fixture, (state) => state.update(draft));
+  await fixture.wait(1 / 3);
+  await fixture.restartServer();
+  const { id } = fixture.machine("worker-3");
+  await fixture.site.user.client.insist(({ changeSets }) =>
+    changeSets.apply({ changes: [deleteChange(refOf(MachineSetNode, id))] })
+  );
+  const approval = await expectHold(fixture, 3);
+  await fixture.restartServer();
+  deepStrictEqual(await expectHold(fixture, 3), approval);
+  const untilWiped = allowWipes(fixture, WORKERS);
+  await fixture.ctl(approval);
+  await untilWiped();
+});
+
+Deno.test("a hold ends a drain that has begun", async () => {
+  await using fixture = await start();
+  const { id } = fixture.machine("worker-1");
+  const isCordoned = () => fixture.world.nodes.get(id)?.isCordoned === true;
+  fixture.blockDrain("worker-1");
+  await tearDown(fixture, "worker-1");
+  await fixture.site.until("the drain begins", isCordoned);
+  await tearDown(fixture, "worker-2", "worker-3");
+  await expectHold(fixture, 3);
+  ok(!isCordoned(), fixture.site.timeline);
+});
+
+Deno.test("a scale-down needs nobody, and a client that waits for each deletion stops at the last worker", async () => {
+  await using fixture = await start();
+  const untilWiped = allowWipes(fixture, ["worker-1", "worker-2"]);
+  await tearDown(fixture, "worker-1", "worker-2");
+  await untilWiped();
+  await fixture.wait(1);
+  await tearDown(fixture, "worker-3");
+  await expectHold(fixture, 1);
+  const untilLastWiped = allowWipes(fixture, ["worker-3"]);
+  await fixture.ctl("cluster set one --deletion-protection off");
+  await untilLastWiped();
+});
+
+Deno.test("a removal with a plan empties a set without a further approval", async () => {
+  await using fixture = await start();
+  const untilWiped = allowWipes(fixture, WORKERS);
+  await fixture.ctl(`cluster scale one --remove ${WORKERS} --no-wait`);
+  await untilWiped();
+});
+
+for (const machineCount of [1, 3]) {
+  Deno.test(`a sync that trades 3 listed machines for ${machineCount} of a class wipes nothing`, async () => {
+    await using fixture = await start();
+    await fixture.site.user.put(MachineClass, "any", { spec: { matchLabels: ["!none"] } });
+    const machineAllocation = { name: "any", machineCount };
+    await fixture.site.user.edit(MachineSet, WORKER_SET, { machineAllocation });
+    await fixture.wait(1 / 3);
+    await tearDown(fixture, ...WORKERS);
+    await expectHold(fixture, 3);
+  });
+}
+
+Deno.test("a machine set with machines is deleted only after an approval", async () => {
+  await using fixture = await start();
+  const deleteSet = () => send(fixture, (state) => state.teardown(refOf(MachineSet, WORKER_SET)));
+  const refusal = await deleteSet().then(() => "", String);
+  match(refusal, /would wipe 3 machines/);
+  await fixture.ctl(/rollout approve one-\w+/.exec(refusal)?.[0] ?? "");
+  await fixture.wait(1);
+  const untilWiped = allowWipes(fixture, WORKERS);
+  fixture.losses.acceptsOutage = true;
+  await deleteSet();
+  await untilWiped();
+});
