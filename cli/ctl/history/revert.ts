@@ -2,6 +2,7 @@
 
 /** `batuta ctl rollout undo change/NUMBER`: undoes a change by writing the previous content of its resource. @module */
 
+import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { HistoryService } from "../../../proto/gen/batuta/history_pb.ts";
 import { ConfigSecret } from "../../../resources/config/config_secret.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -14,7 +15,7 @@ import { subjectsOf } from "../rollout/subjects.ts";
 import { reviewAndApply, type ReviewOptions } from "../plan/review.ts";
 import { shortNameOf } from "../resource/type_names.ts";
 import { revertSecretChange } from "../secret/write.ts";
-import { diffOf, readChangeNumber, shownIdOf } from "./history.ts";
+import { readChangeNumber, shownIdOf } from "./history.ts";
 
 /** Reverts the change with this number. */
 export async function runRevert(word: string, options: ReviewOptions): Promise<void> {
@@ -31,21 +32,24 @@ export async function runRevert(word: string, options: ReviewOptions): Promise<v
     subjectsOf(state).clusters.add(change.cluster);
     subjectsOf(state).addLabels(after?.labels);
     const title = `${shortNameOf(change)}/${shownIdOf(change, await readHostNames(state))}`;
-    writeOutput(
-      `# revert of change ${number}: ${title} ${change.verb}\n${await diffOf(after, before)}`,
-      () => {},
-    );
+    const onPlan = ({ resources }: ChangePlan): void =>
+      writeOutput(
+        `# revert of change ${number}: ${title} ${change.verb}\n` +
+          resources.map(({ diff }) => diff).join(""),
+        () => {},
+      );
     const confirmation = {
       question: before === undefined ? `Delete ${title}?` : `Revert ${title}?`,
       name: before === undefined && change.type === Cluster.type ? change.id : undefined,
       alwaysAsks: true,
+      needsConsent: true,
     };
     if (
       await reviewAndApply(
         channel,
         { case: "revert", value: { change: number } },
         confirmation,
-        options,
+        { ...options, onPlan },
       )
     ) {
       console.log(`change ${number} of ${title} reverted`);

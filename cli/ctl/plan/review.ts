@@ -29,11 +29,17 @@ import {
   refusalOf,
   type ServerOperation,
 } from "./change_set.ts";
+import {
+  checkCanConsent,
+  type ConsentOptions,
+  losesData,
+  warnOfMissingConsent,
+} from "./consent.ts";
 import { formatEffects } from "./print.ts";
 import { checkDryRun, type RiskOptions } from "./risks.ts";
 
 /** The options `--dry-run`, `--yes` and `--accept-risk`. */
-export interface ReviewOptions extends ConnectOptions, RiskOptions, NowOption {
+export interface ReviewOptions extends ConnectOptions, RiskOptions, ConsentOptions, NowOption {
   readonly dryRun?: boolean;
 }
 
@@ -53,7 +59,8 @@ export function creationOf<T extends ResourceType>(
 
 /**
  * Shows the effects of the changes, and applies exactly the plan that was shown. Asks first if
- * `alwaysAsks` is set, or if a machine reboots or data is lost.
+ * `alwaysAsks` is set, or if a machine reboots or data is lost. `needsConsent` is for a command whose
+ * line does not tell that data is lost.
  *
  * @returns False for a dry run, and if nothing has to change.
  * @throws CodedError if the server refuses the changes or the user cancels.
@@ -61,7 +68,7 @@ export function creationOf<T extends ResourceType>(
 export async function reviewAndApply(
   channel: Channel,
   work: readonly Change[] | ServerOperation,
-  confirmation: Confirmation & { readonly alwaysAsks?: boolean },
+  confirmation: Confirmation & { readonly alwaysAsks?: boolean; readonly needsConsent?: boolean },
   options: ReviewOptions & { readonly onPlan?: (plan: ChangePlan) => void },
 ): Promise<boolean> {
   const plan = "length" in work
@@ -81,10 +88,12 @@ export async function reviewAndApply(
   if (effects !== "" && asks) showBeforeQuestion(effects, options);
   else if (effects !== "") writeOutput(`${effects}\n`, () => {});
   if (options.dryRun) {
+    if (confirmation.needsConsent) warnOfMissingConsent(plan, options);
     checkDryRun(plan, options);
     console.log("Dry run: nothing was changed");
     return false;
   }
+  if (confirmation.needsConsent && losesData(plan)) checkCanConsent(options);
   if (asks) await confirm(confirmation, options);
   else checkNotDeclined(options);
   await applyChanges(channel, work, {

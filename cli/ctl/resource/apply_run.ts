@@ -2,7 +2,7 @@
 
 /** `batuta ctl apply` and `batuta ctl diff`: send the files to the server as one change set. @module */
 
-import { CodedError, codeOf, detailOf } from "../../../lib/base/errors.ts";
+import { CodedError, detailOf } from "../../../lib/base/errors.ts";
 import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
 import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
@@ -10,12 +10,21 @@ import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests
 import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts";
 import type { Channel } from "../../../lib/rpc/channel.ts";
 import { usageError } from "../../usage.ts";
-import { confirmChanges, confirmDisruption } from "../plan/ask.ts";
+import { confirm } from "../confirm.ts";
+import {
+  checkCanConsent,
+  type ConsentOptions,
+  losesData,
+  obtainConsent,
+  warnOfMissingConsent,
+  whileOutdated,
+} from "../plan/consent.ts";
 import {
   acknowledgementsOf,
   applyChange,
   applyChanges,
   canForce,
+  lacksChangeSets,
   MAX_CHANGES,
   planChanges,
   refusalOf,
@@ -29,10 +38,9 @@ import type { Format } from "../output/formats.ts";
 import { isWriteRisk } from "../../../resources/reasons/risk.ts";
 import { unacknowledgedOf } from "../../../resources/risk/risk.ts";
 
-interface ApplyOptions extends FileOptions, RiskOptions {
+interface ApplyOptions extends FileOptions, RiskOptions, ConsentOptions {
   readonly dryRun?: boolean;
   readonly force?: boolean;
-  readonly allowWipe?: boolean;
   readonly output?: Format;
 }
 
@@ -58,7 +66,10 @@ export async function runApply(options: ApplyOptions): Promise<void> {
         `batuta: more than ${MAX_CHANGES} resources or ${MAX_PLANNED_MIB} MiB are applied without a plan`,
       );
       const question = "Apply the files, although they may reboot or wipe machines?";
-      if (!dryRun) await confirmDisruption({ question }, options);
+      if (!dryRun) {
+        checkCanConsent(options, "have no plan, and may wipe machines or delete data");
+        await confirm({ question }, options);
+      }
     } else {
       try {
         return await (dryRun ? planFiles : applyFiles)(channel, changes, options);
@@ -86,12 +97,6 @@ export function runDiff(options: FileOptions & { readonly output: Format }): Pro
   );
 }
 
-/** An older server lacks the service, and providers may not call it. A refusal has a plan. */
-function lacksChangeSets(error: unknown): boolean {
-  return (codeOf(error) === "unimplemented" || codeOf(error) === "permissionDenied") &&
-    detailOf(error, "plan") === undefined;
-}
-
 function printOutcomes(resources: ChangePlan["resources"], suffix = ""): void {
   for (const { ref, outcome } of resources) {
     if (outcome !== "refused") console.log(`${ref?.type}/${ref?.id} ${outcome}${suffix}`);
@@ -107,8 +112,9 @@ function withForceHint(refusal: CodedError, plan: ChangePlan): CodedError {
 async function planFiles(
   channel: Channel,
   changes: readonly Change[],
-  { output, force = false, acceptRisk }: ApplyOptions,
+  options: ApplyOptions,
 ): Promise<void> {
+  const { output, force = false, acceptRisk } = options;
   const plan = await planChanges(channel, [...changes, ...acknowledgementsOf({ acceptRisk })]);
   if (output === undefined) {
     // Scripts read one line per resource from standard output.
@@ -117,26 +123,44 @@ async function planFiles(
     const effects = formatEffects(plan);
     if (effects !== "") console.error(`\n${effects}`);
   } else printPlan(plan, output);
+  warnOfMissingConsent(plan, options);
   const refusal = refusalOf(plan);
   if (refusal === undefined) return checkDryRun(plan, { acceptRisk, force });
   if (!force || !canForce(plan)) throw withForceHint(refusal, plan);
   for (const { text } of plan.preview?.problems ?? []) console.error(`batuta: forced: ${text}`);
 }
 
+/** Writes exactly the plan that has the user's consent. */
+async function writeFiles(
+  channel: Channel,
+  changes: readonly Change[],
+  approved: Set<string>,
+  options: ApplyOptions,
+): Promise<ChangePlan> {
+  const { force = false, acceptRisk, yes } = options;
+  const plan = await planChanges(channel, changes);
+  const refusal = refusalOf(plan);
+  if (refusal !== undefined && !(force && canForce(plan))) throw withForceHint(refusal, plan);
+  await obtainConsent(plan, { question: "Apply the files?", approved }, options);
+  // Without a fingerprint, the server also stores a forced change whose machines wait for a risk.
+  const fingerprint = force && !losesData(plan) ? undefined : plan.fingerprint;
+  return await applyChanges(channel, changes, { force, acceptRisk, yes, fingerprint })
+    .catch((error) => {
+      const stopped = detailOf(error, "plan") as ChangePlan | undefined;
+      if (stopped === undefined) throw error;
+      const written = new Set(detailOf(error, "written") as number[]);
+      printOutcomes(stopped.resources.filter((_, index) => written.has(index)));
+      throw refusalOf(stopped) === undefined ? error : withForceHint(error, stopped);
+    });
+}
+
 async function applyFiles(
   channel: Channel,
   changes: readonly Change[],
-  { force = false, acceptRisk, yes }: ApplyOptions,
+  options: ApplyOptions,
 ): Promise<void> {
-  const fingerprint = await confirmChanges(channel, changes, "Apply the files?", { force, yes });
-  const options = { force, acceptRisk, yes, fingerprint };
-  const plan = await applyChanges(channel, changes, options).catch((error) => {
-    const stopped = detailOf(error, "plan") as ChangePlan | undefined;
-    if (stopped === undefined) throw error;
-    const written = new Set(detailOf(error, "written") as number[]);
-    printOutcomes(stopped.resources.filter((_, index) => written.has(index)));
-    throw refusalOf(stopped) === undefined ? error : withForceHint(error, stopped);
-  });
+  const approved = new Set<string>();
+  const plan = await whileOutdated(() => writeFiles(channel, changes, approved, options));
   printOutcomes(plan.resources);
   warnOfRisks(plan);
   for (const { ref, text, isWarning } of plan.preview?.actions ?? []) {

@@ -8,6 +8,7 @@
 
 import { systemClock } from "../../../lib/base/clock.ts";
 import { codeOf, formatError } from "../../../lib/base/errors.ts";
+import { sh } from "../../../lib/base/shell.ts";
 import { instantMs, type Ref } from "../../../lib/cosi/resource.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -175,7 +176,8 @@ async function explainDelay(state: State, ref: Ref): Promise<void> {
   try {
     const { metadata } = await state.get(ref);
     console.error(
-      `${ref.type}/${ref.id} waits for ${metadata.finalizers.join(", ") || "the server"}`,
+      `${ref.type}/${ref.id} waits for ${metadata.finalizers.join(", ") || "the server"}; ` +
+        `"${sh`batuta ctl explain ${ref.type} ${ref.id}`}" says why`,
     );
   } catch (error) {
     // Either the resource is gone, or the deletion reports the error itself.

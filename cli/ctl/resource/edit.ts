@@ -8,11 +8,20 @@
 
 import { CodedError } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
-import type { ConfirmOptions } from "../confirm.ts";
+import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
+import type { ResourceDraft, State } from "../../../lib/cosi/state/state.ts";
+import type { Channel } from "../../../lib/rpc/channel.ts";
 import { editText } from "../editor.ts";
-import { confirmChanges } from "../plan/ask.ts";
-import { applyChange, warnOfOwners } from "../plan/change_set.ts";
-import { applyDraft } from "./apply.ts";
+import { type ConsentOptions, losesData, obtainConsent } from "../plan/consent.ts";
+import {
+  applyChange,
+  applyChanges,
+  canForce,
+  lacksChangeSets,
+  planChanges,
+  refusalOf,
+} from "../plan/change_set.ts";
+import { applyDraft, type Outcome } from "./apply.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
 import { findReadOnlyChanges, readDocuments } from "../../../resources/text/document.ts";
 import { resolveType } from "./type_names.ts";
@@ -21,11 +30,33 @@ import { resolveIds } from "../machine/name.ts";
 import { subjectsOf } from "../rollout/subjects.ts";
 import { type DryRunOptions, planDryRun } from "../plan/dry_run.ts";
 
+/** After a plain write of a size, the server would choose the leaving machines again. */
+async function writeEdit(
+  state: State,
+  channel: Channel,
+  draft: ResourceDraft,
+  stored: RawResource,
+  options: ConsentOptions,
+): Promise<Outcome> {
+  const { version } = stored.metadata;
+  const changes = [applyChange({ ...draft, metadata: { ...draft.metadata, version } })];
+  const plan = await planChanges(channel, changes).catch((error) => {
+    if (!lacksChangeSets(error)) throw error;
+  });
+  if (plan) {
+    if (!canForce(plan)) throw refusalOf(plan);
+    await obtainConsent(plan, { question: "Apply the edit?", approved: new Set() }, options);
+  }
+  if (!plan || !losesData(plan)) return await applyDraft(state, draft, { expected: stored });
+  await applyChanges(channel, changes, { yes: options.yes, fingerprint: plan.fingerprint });
+  return "updated";
+}
+
 /** Edits one resource; if the edit is refused, the error names the file that keeps it. */
 export async function runEdit(
   word: string,
   name: string,
-  options: ConnectOptions & ConfirmOptions & DryRunOptions & { readonly namespace?: string },
+  options: ConnectOptions & ConsentOptions & DryRunOptions & { readonly namespace?: string },
 ): Promise<void> {
   await withState(options, async (state, channel) => {
     const { type, namespace } = await resolveType(state, word);
@@ -65,9 +96,7 @@ export async function runEdit(
       if (options.dryRun) {
         return await planDryRun(channel, [applyChange(draft)], `apply the edit of ${type}/${id}`);
       }
-      await warnOfOwners(channel, [applyChange(draft)]);
-      await confirmChanges(channel, [applyChange(draft)], "Apply the edit?", options);
-      const outcome = await applyDraft(state, draft, { expected: stored });
+      const outcome = await writeEdit(state, channel, draft, stored, options);
       console.log(`${type}/${id} ${outcome}`);
     });
   });

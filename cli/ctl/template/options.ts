@@ -14,8 +14,3 @@ export function allowedDirOption() {
     "directory that a template may read files from, relative to the template (default: the template's directory)",
   );
 }
-
-/** The option `--allow-wipe`. */
-export function allowWipeOption() {
-  return new Option("--allow-wipe", "let a template wipe machines without a confirmation");
-}
