@@ -1,6 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Deletion protection: refuses every write that would wipe a cluster's whole control plane. @module */
+/**
+ * Deletion protection: refuses every write that would wipe a cluster's whole control plane.
+ * `controllers/clusters/allocation/unplanned_removals.ts` protects the other machines.
+ *
+ * @module
+ */
 
 import { sh } from "../../lib/base/shell.ts";
 import type { Metadata, Refuse, Resource } from "../../lib/cosi/resource.ts";

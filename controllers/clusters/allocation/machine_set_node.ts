@@ -92,6 +92,7 @@ const INPUTS = {
   removals: lookup(ClusterMachineConfigStatus, NodeForceDestroyRequest),
   endpoint: ENDPOINT_REMOVAL_SOURCES,
   acceptance: ACCEPTANCE,
+  policy: lookup(RiskPolicy),
   health: HEALTH_SOURCES,
   observed: OBSERVED_SOURCES,
   current: one(MachineSetAllocation),
