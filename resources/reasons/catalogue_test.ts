@@ -96,7 +96,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     TaintNotInEffect PodRestartStalled UnknownConfigDocument TalosNewerThanServer
     FirewallBlocksCluster ImmutableSettingChanged UnusableConfigValue VolumeLockout InstallDiskHasData
     WireGuardKeyRevoked ConfigDrift EndpointUnreachable VirtualIpWithoutLink BootableDiskRemains
-    BackupLocationMissing BackupOnStateDisk CredentialExpiring DeletionProtectionOff
+    BackupLocationMissing BackupOnStateDisk CredentialExpiring DeletionProtected DeletionProtectionOff
     EtcdBackupOutdated EvenControlPlaneCount NotificationTargetMissing
     RecommendedSettingOff ServerBackupFailed ServerBackupOutdated VersionUnsupported
     SettingIgnored SettingRemoved QuorumInOneDomain

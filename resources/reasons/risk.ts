@@ -83,7 +83,7 @@ export const RiskReason = defineReasons({
   ),
   DeletionProtected: risk(
     "A client without a plan, such as Terraform or omnictl, deletes machines of a cluster with deletion protection: a whole machine set, half of the control planes, or ten machines at once.",
-    "Stop the client, and keep each machine with `batuta ctl machine wipe --cancel`. To wipe the machines, approve the risk.",
+    "Stop the client, and cancel the removal of each machine. If the machines are to leave, approve the risk.",
   ),
   EndpointUnreachable: risk(
     "Nothing shows that the new control plane endpoint leads to the cluster's API.",

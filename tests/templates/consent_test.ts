@@ -3,12 +3,11 @@
 
 // No omnictl sync, file, edit or undo wipes a machine of a real server without a person's consent.
 
-import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ClusterRiskStatus } from "../../resources/risk/risk.ts";
 import { DEADLINE_MS, untilInventoried } from "../support/emulated_cluster.ts";
 import { buildGoProgram } from "../support/go_program.ts";
-import { runProgram } from "../support/run_program.ts";
 import { batutaCommand } from "../support/program.ts";
 import { listResources, TALOS_VERSION, within } from "../support/server_process.ts";
 import { makeHome } from "../support/sign_in_server.ts";
@@ -45,7 +44,7 @@ Deno.test("a wipe needs consent", { ignore: reason !== undefined }, async (t) =>
     strictEqual(code, expected, `${line}\n${output}`);
     return output;
   };
-  const sync = async (set: object): Promise<string> => {
+  const sync = async (set: object): Promise<Deno.ChildProcess> => {
     const versions = {
       talos: { version: `v${TALOS_VERSION}` },
       kubernetes: { version: "v1.34.1" },
@@ -58,30 +57,31 @@ Deno.test("a wipe needs consent", { ignore: reason !== undefined }, async (t) =>
     const path = `${home}/one.yaml`;
     await Deno.writeTextFile(path, documents.map((each) => JSON.stringify(each)).join("\n---\n"));
     const env = { OMNI_ENDPOINT: endpoint, OMNICONFIG: `${home}/config`, HOME: home };
-    return await runProgram(program, ["cluster", "template", "sync", "-f", path], { env });
+    const args = ["cluster", "template", "sync", "-f", path];
+    return new Deno.Command(program, { args, env, stdin: "null", stdout: "null" }).spawn();
   };
   const countStaying = async (): Promise<number> =>
     (await listResources(server.state, MachineSetNode))
       .filter(({ metadata }) => metadata.phase === "running").length;
   await ctl(`apply -f ${file}`, 0, CLASS);
-  await sync({ machines: workers });
-  await ctl("cluster status one --wait");
+  ok((await (await sync({ machines: workers })).status).success);
+  await ctl("cluster status one --wait --timeout 1m");
   const boots = machines.map(({ bootId }) => bootId);
 
   await t.step(
     "a sync that drops the listed machines for a class waits, also after a restart",
     async () => {
-      const interrupted = rejects(sync({ machineClass: { name: "any", size: 2 } }));
-      await within(DEADLINE_MS, "both removals to be held", async () => {
+      await using omnictl = await sync({ machineClass: { name: "any", size: 2 } });
+      await within(60_000, "both removals to be held", async () => {
         const [status] = await listResources(server.state, ClusterRiskStatus);
         return status?.spec.risks[0]?.count === 2;
       });
+      omnictl.kill();
       await server.end("SIGTERM");
-      await interrupted;
       await server.start();
       match(await ctl("explain cluster one"), /would wipe 2 machines[^]*rollout approve one-/);
       for (const id of workers) await ctl(`machine wipe ${id} --cancel`);
-      await ctl("cluster status one --wait");
+      await ctl("cluster status one --wait --timeout 1m");
     },
   );
 
