@@ -20,7 +20,7 @@ import { REDACTED_VALUE } from "./schema/scalars.ts";
 import { MAIN_KIND } from "./schema/schema.ts";
 
 const FREE_TEXT =
-  /^(?:contents?|env|environment|variables|auth|value|(?:string|binary)?data|manifest|args|command|\w*headers|embedded\w+)$/i;
+  /^(?:contents?|env|environment|variables|auth|value|(?:string|binary)?data|manifest|pods?|args|command|\w*headers|embedded\w+)$/i;
 
 /** The last word of a setting whose value is no secret. */
 const HARMLESS_NAME =

@@ -58,6 +58,7 @@ import { faultTolerance } from "../../../controllers/safety/etcd/quorum.ts";
 import { findMainAddress } from "../../../resources/machine/machine_names.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { predictForcedRemovals } from "./forced_removals.ts";
+import { predictUnprotectedRemovals } from "./unprotected.ts";
 import { predictMoves } from "./moves.ts";
 import { disruptionOf } from "./disruptions.ts";
 import { describeDisk } from "../../../resources/machine/disks.ts";
@@ -84,7 +85,12 @@ export async function predictMembershipEffects(
   const relabelled = await relabel(context);
   const moves = predictMoves(context);
   const moved = new Set(moves.flatMap(({ machines = [] }) => machines));
-  const predicted = [...moves, ...relabelled.predicted, ...predictForcedRemovals(context)];
+  const predicted = [
+    ...moves,
+    ...relabelled.predicted,
+    ...predictForcedRemovals(context),
+    ...predictUnprotectedRemovals(context),
+  ];
   for (const set of changedSets(context, relabelled.sets)) {
     await context.pause();
     const ref = refOf(Cluster, set.metadata.labels[LABEL_CLUSTER] ?? "");

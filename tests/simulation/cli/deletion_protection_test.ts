@@ -116,7 +116,7 @@ Deno.test("a scale-down needs nobody, and a client that waits for each deletion 
   await tearDown(fixture, "worker-3");
   await expectHold(fixture, 1);
   const untilLastWiped = allowWipes(fixture, ["worker-3"]);
-  await fixture.ctl("cluster set one --deletion-protection off");
+  match(await fixture.ctl("cluster set one --deletion-protection off"), /DATA LOSS.*worker-3/);
   await untilLastWiped();
 });
 
