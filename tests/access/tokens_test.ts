@@ -56,7 +56,10 @@ spec:
   match(await ctl(admin, "apply -f -", rules), /gitlab.*created/);
   match(await ctl(admin, "apply -f -", rules), /gitlab.*unchanged/);
   const idToken = await issuer.sign({ ...GITLAB_CLAIMS, aud: server.endpoint });
-  match(await ctl({ BATUTA_ID_TOKEN: idToken }, "token exchange"), /^batuta_sa_\w+\n$/);
+  match(
+    await ctl({ BATUTA_ID_TOKEN: idToken }, "serviceaccount token exchange"),
+    /^batuta_sa_\w+\n$/,
+  );
   const reply = await fetch(`${server.endpoint}/api/v1/rpc/batuta.TokenService/Exchange`, {
     method: "POST",
     headers: { "content-type": "application/json" },
@@ -76,7 +79,7 @@ spec:
   const token = await ctl({
     ACTIONS_ID_TOKEN_REQUEST_URL: `http://127.0.0.1:${runner.addr.port}/token?api-version=2.0`,
     ACTIONS_ID_TOKEN_REQUEST_TOKEN: "of-the-job",
-  }, "token exchange");
+  }, "serviceaccount token exchange");
   match(await ctl({ BATUTA_TOKEN: token }, "whoami"), /ci.*Operator/s);
 
   equal(

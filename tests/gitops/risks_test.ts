@@ -79,7 +79,7 @@ async function replacePassphrase(site: Site): Promise<void> {
   equal(verdict, RiskVerdict.REFUSED);
   match(
     (await site.ctl(`rollout approve ${id}`)).errors,
-    /it is certain: EPHEMERAL would keep none/,
+    /the harm is certain: EPHEMERAL would keep none/,
   );
   doesNotMatch(`${plane.config}${worker.config}`, /second-passphrase/);
   await setSecret(site, "first-passphrase");
