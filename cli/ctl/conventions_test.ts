@@ -182,6 +182,14 @@ Deno.test("list, watch and infraprovider work, although the help leads to get an
   assertParses("infraprovider key a", { name: "key", args: "a" });
 });
 
+Deno.test("the status commands also take the --wait DURATION of omnictl", () => {
+  assertParses("cluster status --wait 5m", { wait: true, timeout: "5m", args: "" });
+  assertParses("cluster status --wait=5m a", { wait: true, timeout: "5m", args: "a" });
+  assertParses("cluster status a --wait 0", { wait: true, timeout: "0", args: "a" });
+  assertParses("cluster status -- --wait", { wait: undefined, args: "--wait" });
+  assertParses("template status --wait 1m -f t", { wait: true, timeout: "1m", file: "t" });
+});
+
 Deno.test("the help is grouped by task", () => {
   const ctl = ctlCommand();
   for (const group of [ctl, ...ctl.commands]) {
