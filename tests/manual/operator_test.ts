@@ -126,7 +126,7 @@ Deno.test("the pages for a server's operator show its real output", async (t) =>
   await t.step("a public certificate", () => initializeWithAcme(site));
   await t.step(
     "a member",
-    () => followExample(site.shell, "docs/access/users-and-sso.md", "user create"),
+    () => followExample(site.shell, "docs/access/users-and-sso.md", "user create bob"),
   );
   await t.step("site settings", () => changeSiteSettings(site));
   await t.step("a new address", () => changeAddress(site));
