@@ -64,8 +64,8 @@ async function runBlock(shell: Shell, block: Block, names?: HostNames): Promise<
 }
 
 /**
- * A script is faster than a reader, so a dry run that follows a change in its block may come before
- * the controllers. Repeats that dry run until the output is complete, and returns all the output.
+ * A script is faster than a reader, so a dry run or a status that follows a change in its block may
+ * come before the controllers. Repeats it until the output is complete, and returns all the output.
  */
 async function completeOutput(
   shell: Shell,
@@ -75,7 +75,7 @@ async function completeOutput(
 ): Promise<string> {
   const lines = block.text.trim().split("\n");
   const last = lines.at(-1) ?? "";
-  if (lines.length < 2 || !/^batuta .* --dry-run$/.test(last)) return printed;
+  if (lines.length < 2 || !/^batuta (?:.* --dry-run|ctl \w+ status .*)$/.test(last)) return printed;
   let output = printed;
   const deadlineMs = Date.now() + CATCH_UP_MS;
   while (findUnprinted(expected, output) && Date.now() < deadlineMs) {
