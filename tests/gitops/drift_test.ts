@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // @tier full
 
-// Another tool reconfigures an adopted worker, on a server that requires no acknowledgements.
+// Another tool reconfigures an adopted worker.
 
 import { doesNotMatch, equal, match, ok } from "node:assert/strict";
 import { peekResource, putResource } from "../../lib/cosi/typed.ts";
@@ -20,7 +20,7 @@ import { CLUSTER } from "../support/emulated_cluster.ts";
 import { TALOS_VERSION } from "../support/server_process.ts";
 import { startPipeline } from "./site.ts";
 
-Deno.test("drift stops no change of a user, and nothing else undoes it", async (t) => {
+Deno.test("only a change whose risk is accepted undoes drift", async (t) => {
   await using cleanup = new AsyncDisposableStack();
   const talosVersions = [{ version: TALOS_VERSION, kubernetes: ["1.34.1", "1.34.2"] }];
   const site = await startPipeline(cleanup, { talosVersions });
@@ -29,6 +29,13 @@ Deno.test("drift stops no change of a user, and nothing else undoes it", async (
     const { code, out, errors } = await site.ctl(args, input);
     equal(code, 0, out + errors);
     return out + errors;
+  };
+  /** Runs a command that is refused for the drift, and again with the risk accepted. */
+  const accept = async (args: string, input?: string) => {
+    const { code, out, errors } = await site.ctl(args, input);
+    equal(code, 1, out + errors);
+    match(out + errors, /drift in machine.nodeLabels/);
+    await run(`${args} ${/--accept-risk[ =][\w,-]+/.exec(out + errors)?.[0]}`, input);
   };
   const { machines: [, worker], addresses: [, address = ""], talosconfig } = cleanup.use(
     await startStandaloneCluster({ workers: 1, kubernetesVersion: "1.34.1" }),
@@ -54,30 +61,33 @@ Deno.test("drift stops no change of a user, and nothing else undoes it", async (
     doesNotMatch(worker.config ?? "", /by: hand/);
   };
 
-  await t.step("a reboot keeps the drift, and a patch undoes it with a warning", async () => {
-    await drift();
-    const { bootId } = worker;
-    worker.reboot();
-    await until("the worker is back", () => worker.bootId !== bootId && worker.view().isReady);
-    await site.settle();
-    match(worker.config ?? "", /by: hand/);
-    const labels = { [LABEL_CLUSTER]: CLUSTER, [LABEL_CLUSTER_MACHINE]: worker.uuid };
-    const metadata = { type: ConfigPatch.type, id: "rack", labels };
-    const file = JSON.stringify({
-      metadata,
-      spec: { data: "machine: {nodeLabels: {rack: east}}" },
-    });
-    match(await run("apply -f -", file), /drift in machine.nodeLabels/);
-    await untilUndone("rack: east");
-  });
+  await t.step(
+    "a reboot keeps the drift, and a patch undoes it once that is accepted",
+    async () => {
+      await drift();
+      const { bootId } = worker;
+      worker.reboot();
+      await until("the worker is back", () => worker.bootId !== bootId && worker.view().isReady);
+      await site.settle();
+      match(worker.config ?? "", /by: hand/);
+      const labels = { [LABEL_CLUSTER]: CLUSTER, [LABEL_CLUSTER_MACHINE]: worker.uuid };
+      const metadata = { type: ConfigPatch.type, id: "rack", labels };
+      const file = JSON.stringify({
+        metadata,
+        spec: { data: "machine: {nodeLabels: {rack: east}}" },
+      });
+      await accept("apply -f -", file);
+      await untilUndone("rack: east");
+    },
+  );
 
   await t.step("the plan of an upgrade names the drift, and the upgrade ends", async () => {
     await drift();
-    match(await run(`cluster upgrade ${CLUSTER} --kubernetes 1.34.2 --yes`), /drift in machine/);
+    await accept(`cluster upgrade ${CLUSTER} --kubernetes 1.34.2 --yes`);
     await untilUndone("kubelet:v1.34.2");
   });
 
-  await t.step("a git source keeps the drift until a commit changes the machine", async () => {
+  await t.step("a git source keeps the drift until its commit is approved", async () => {
     await drift();
     await using repository = await createRepository();
     await using git = await serveHttps(repository);
@@ -99,6 +109,9 @@ Deno.test("drift stops no change of a user, and nothing else undoes it", async (
     await site.settle();
     ok(statusOf()?.drift);
     await repository.commit({ "fleet/one.yaml": template.replace("east", "west") });
+    const held = JSON.stringify((await client.sync({ name: "fleet" })).status?.errors);
+    match(worker.config ?? "", /by: hand/);
+    await run(`${/rollout approve [\w-]+/.exec(held)?.[0]} --yes`);
     equal((await client.sync({ name: "fleet" })).status?.code, "");
     await untilUndone("rack: west");
   });

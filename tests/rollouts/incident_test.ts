@@ -57,15 +57,20 @@ Deno.test("a bad patch is reported with its error", async (t) => {
     ok(report);
     return report;
   };
+  /** Pauses as soon as a machine has the patch, because a rollback would heal it. */
+  const breakAndPause = async (text: string, ...patch: Parameters<typeof site.patch>) => {
+    await site.patch(...patch);
+    await within(DEADLINE_MS, "a machine has the patch", () => all.some(has(text)));
+    await site.setPaused(true);
+  };
   await healed("max-podz");
 
   await t.step(
     "explain has the kubelet's error, and a revert that changes one machine",
     async () => {
-      await site.patch("500-pods", BAD_KUBELET, "workers");
+      await breakAndPause("max-podz", "500-pods", BAD_KUBELET, "workers");
       const { sinceMs, machine, patches } = await reported();
       await site.patch("600-unrelated", "machine: {nodeLabels: {unrelated: x}}\n", "workers");
-      await within(DEADLINE_MS, "the broken machine gets more", () => all.some(has("unrelated")));
       await server.end("SIGKILL");
       await server.start();
       strictEqual((await reported()).sinceMs, sinceMs);
@@ -77,7 +82,6 @@ Deno.test("a bad patch is reported with its error", async (t) => {
       match(text, /Remedy 1: +Undo .*"500-pods"\.\n +batuta ctl rollout undo one\//);
       doesNotMatch(text, /Undo .*600-unrelated/);
       await site.revert("600-unrelated");
-      await within(DEADLINE_MS, "only the bad patch is left", () => !all.some(has("unrelated")));
       await reported();
       const [code, plan] = await ctl(server, "rollout", "undo", `change/${change}`, "--yes");
       strictEqual(code, 0, plan);
@@ -86,6 +90,7 @@ Deno.test("a bad patch is reported with its error", async (t) => {
       );
       match(plan, new RegExp(broken ?? ""));
       doesNotMatch(plan, new RegExp(spared ?? ""));
+      await site.setPaused(false);
       await healed("max-podz");
       deepStrictEqual(await listResources(state, HealthGateFailure), []);
     },
@@ -100,12 +105,15 @@ Deno.test("a bad patch is reported with its error", async (t) => {
   ] as const;
   for (const [component, patch, error] of cases) {
     await t.step(`the log of ${component} is read`, async () => {
-      await site.patch("500-bad", patch, component === "cri" ? undefined : "control-planes");
+      const [text, set] = component === "cri"
+        ? ["SystemdCgroup", undefined] as const : [component === "kubelet" ? "/var/lib/a" : "oops", "control-planes"] as const;
+      await breakAndPause(text, "500-bad", patch, set);
       const failure = await reported();
       deepStrictEqual([failure.component, failure.patches[0]?.id], [component, "500-bad"]);
       match(failure.errorLine, error);
       await site.revert("500-bad");
-      await healed(component === "cri" ? "SystemdCgroup" : "oops");
+      await site.setPaused(false);
+await healed(text);
     });
   }
 

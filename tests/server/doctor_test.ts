@@ -33,6 +33,7 @@ import {
 } from "../support/server_process.ts";
 import { batutaIn, makeHome } from "../support/sign_in_server.ts";
 import { startSite } from "../support/site.ts";
+import { approveRisk } from "../support/approve_risk.ts";
 
 interface Finding {
   readonly code: string;
@@ -51,9 +52,9 @@ Deno.test(
     const { server, state, machines } = await startSite(cleanup, 3, {
       versions: { [TALOS_VERSION]: ["1.34.1"], "1.13.9": ["1.34.1"], "1.14.0": ["1.34.1"] },
       settings: {
-        etcdBackup: { folder: `${home}/backups` },
-        // A fix turns on the discovery of releases, which must not leave this host.
-        kubernetesReleases: { registryUrl: bucket.endpoint },
+        // The doctor reports what these site policies leave to each cluster.
+        etcdBackup: { folder: `${home}/backups`, defaultInterval: "0s" },
+        risks: { deletionProtection: false, bootWithoutServer: false },
       },
     });
     const ids = machines.map(({ uuid }) => uuid);
@@ -85,6 +86,7 @@ Deno.test(
       labels: { [LABEL_CLUSTER]: CLUSTER },
       spec: { data },
     });
+    await approveRisk(server);
     await untilTypos(2);
     const name = (await findResource(state, JoinToken, JOIN_TOKEN))?.spec.name ?? "";
     const expirationTime = timestampFromMs(Date.now() + 86_400_000);
@@ -125,12 +127,11 @@ Deno.test(
         "NotificationTargetMissing",
       ],
       ...[
-        "RecommendedSettingOff",
         "UnusableConfigValue",
         "BootWaitsForTime",
         "EvenControlPlaneCount",
       ],
-      ...["DeletionProtectionOff", "DisruptionBudgetMissing", "VersionUnsupported"],
+      ...["DeletionProtectionOff", "VersionUnsupported"],
     ]);
     const lines = [...new Set(findings.flatMap(({ commands }) => commands))];
     const isLocal = (line: string): boolean => line.startsWith("batuta configure");

@@ -33,6 +33,7 @@ import {
   within,
 } from "../support/server_process.ts";
 import { ClusterRiskStatus } from "../../resources/risk/risk.ts";
+import { approveRisk } from "../support/approve_risk.ts";
 
 const [OLD, NEW, BAD] = ["1.34.1", "1.35.0", "1.35.1"];
 const MIRROR_PATCH = `machine: {kubelet: {image: "mirror.example:5000/kubelet:v${OLD}-slim"}}`;
@@ -119,12 +120,7 @@ Deno.test("an upgrade of Kubernetes", async (t) => {
     await until(state, Phase.Upgrading, /kube-scheduler, .* on .*CrashLoopBackOff/);
     match((await ctl(server, "cluster", "manifests", CLUSTER, "--apply"))[1], /must first finish/);
     await want(OLD);
-    let risk = "";
-    await within(DEADLINE_MS, "the downgrade waits for an approval", async () => {
-      risk = (await findResource(state, ClusterRiskStatus, CLUSTER))?.spec.risks[0]?.id ?? "";
-      return risk !== "";
-    });
-    strictEqual((await ctl(server, "rollout", "approve", risk, "--yes"))[0], 0);
+    await approveRisk(server);
     await until(state, Phase.Done, /^1.34.1/);
     deepStrictEqual(versionsOf(cluster), [OLD]);
   });

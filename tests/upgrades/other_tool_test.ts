@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // @tier full
 
-// Another tool upgrades an adopted machine, on a server that requires no acknowledgements.
+// Another tool upgrades an adopted machine.
 
 import { doesNotMatch, equal, match, ok } from "node:assert/strict";
 import { startStandaloneCluster } from "../../lab/standalone.ts";

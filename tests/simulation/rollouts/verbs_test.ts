@@ -9,6 +9,7 @@ import { CLUSTER } from "../safety/world.ts";
 import { Cell, GATE_MS, itemAt, NEXT_MS, startCell, STARTING_MS, STOPPED_MS } from "./cell.ts";
 import { hasOtherPatch, OTHER_PATCH } from "./interruptions.ts";
 import { NEXT } from "./operations.ts";
+import { AppliedPatches } from "../../../resources/config/config_rollback.ts";
 
 const SMALL = { controlPlanes: 1, workers: 3 };
 
@@ -205,13 +206,14 @@ Deno.test("an undo withdraws the remaining reboots", async () => {
 });
 
 Deno.test("--now is refused if another patch cannot be left out", async () => {
-  await using cell = await startCell("plain patch", {
-    ...SMALL,
-    risks: { automaticRollback: false },
-  });
+  await using cell = await startCell("plain patch", SMALL);
   const { site, site: { user } } = cell;
   await user.openWindow(1);
   await user.patch("other", OTHER_PATCH);
+  await site.pass(STARTING_MS);
+  // As in the state of a release that did not record which patches a machine has.
+  await site.stopServer();
+  await site.world.restore(site.backUp().filter(({ metadata }) => metadata.type !== AppliedPatches.type));
   await cell.start();
   await site.pass(STARTING_MS);
   match(

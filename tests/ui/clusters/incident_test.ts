@@ -6,11 +6,12 @@
 
 import { doesNotMatch, match, ok, strictEqual } from "node:assert";
 import type { Locator, Page } from "playwright-core";
-import { peekResource } from "../../../lib/cosi/typed.ts";
+import { peekResource, putResource } from "../../../lib/cosi/typed.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { assertAccessible } from "../browser.ts";
 import { uiTest } from "../harness.ts";
 import { button, preview, region, untilReady } from "./page_actions.ts";
+import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 
 const PICTURES = Deno.env.get("BATUTA_UI_PICTURES");
 const ERROR = "failed to parse kubelet flag: unknown flag: --max-podz";
@@ -40,15 +41,16 @@ uiTest("a bad patch is reverted from the Fleet page", {
   machines: 3,
   cluster: true,
   secured: true,
-  // A rollback would heal the machine before the user reverts the patch.
-  config: { risks: { automaticRollback: false } },
 }, async (ui, t) => {
   const page = await ui.open("/ui/", { role: "Operator" });
   const [code, output] = await ui.shell(PATCH);
   strictEqual(code, 0, output);
+  const findBroken = () => ui.fleet.machines.filter(({ config }) => config?.includes("max-podz"));
+  await ui.until("the canary has the patch", () => findBroken().length > 0);
+  // Otherwise a rollback would heal the machine before the user reverts the patch.
+  await putResource(ui.state, ClusterMaintenance, { id: "one", spec: { pause: {} } });
   const problem = region(page, "Action required").getByText("kubelet keeps exiting");
   await problem.waitFor({ timeout: 180_000 });
-  const findBroken = () => ui.fleet.machines.filter(({ config }) => config?.includes("max-podz"));
   const [broken, another] = findBroken();
   ok(broken && !another);
   const { hostname } = broken.view();
@@ -97,6 +99,7 @@ uiTest("a bad patch is reverted from the Fleet page", {
     await ui.until("no machine has the patch", () => findBroken().length === 0);
     await untilReady(ui, 3);
     strictEqual(peekResource(ui.state, ConfigPatch, "500-pods"), undefined);
+    await putResource(ui.state, ClusterMaintenance, { id: "one", spec: {} });
     await page.goto("/ui/");
     await page.getByText("No action required.").waitFor();
   });

@@ -6,6 +6,9 @@ import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { inspect } from "../controls/fixture.ts";
 import { uiTest } from "../harness.ts";
 import { button, confirmPreview, preview } from "./page_actions.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { ANNOTATION_MACHINE_LOCKED } from "../../../resources/labels.ts";
+import { edit } from "../../support/edit.ts";
 
 /** The part of a phone's screen that its browser leaves to the page. */
 const PHONE = { width: 390, height: 700 };
@@ -14,11 +17,11 @@ uiTest("pauses and an undo in the browser", {
   machines: 2,
   cluster: true,
   secured: true,
-  // A rollback would heal the machine before the user pauses.
-  config: { risks: { automaticRollback: false } },
 }, async (ui, t) => {
   const page = await ui.open("/ui/clusters", { role: "Operator" });
   const having = (text: string) => ui.fleet.machines.filter(({ config }) => config?.includes(text));
+  const annotateCanary = (annotations: Record<string, string>) =>
+    edit(ui.state, MachineSetNode, having("max-podz")[0]?.uuid ?? "", { annotations });
   const run = async (script: string): Promise<string> => {
     const [code, output] = await ui.shell(`${script} 2>&1`);
     strictEqual(code, 0, output);
@@ -56,6 +59,8 @@ uiTest("pauses and an undo in the browser", {
     await inspect(page, "global-resume");
     await confirmPreview(page);
     await ui.until("the canary has the patch", () => having("max-podz").length === 1);
+    // Otherwise a rollback would heal the machine before the user pauses.
+    await annotateCanary({ [ANNOTATION_MACHINE_LOCKED]: "" });
   });
 
   await t.step(
@@ -63,6 +68,7 @@ uiTest("pauses and an undo in the browser", {
     async () => {
       await page.goto("/ui/clusters?selected=one");
       await pause("Pause", "canary");
+      await annotateCanary({});
       await page.goto("/ui/clusters/one");
       await page.getByText(/^Patch pods has failed on/).waitFor();
       await inspect(page, "paused-failure");
