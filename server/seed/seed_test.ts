@@ -16,6 +16,7 @@ import {
 import { DefaultJoinToken, JoinToken } from "../../resources/link/join_token.ts";
 import { InfraProvider } from "../../resources/provider/infra_provider.ts";
 import { MachineRequest } from "../../resources/provider/machine_request.ts";
+import { RISK_POLICY_ID, RiskPolicy } from "../../resources/risk/risk.ts";
 import { FeaturesConfig, SysVersion } from "../../resources/system/server.ts";
 import { OfferedTalosVersion } from "../../resources/talos/talos_version.ts";
 import { parseConfig } from "../config/parse_config.ts";
@@ -68,6 +69,17 @@ Deno.test("seedState() keeps keys, tokens and versions of resources over a secon
     deepStrictEqual(await specOf(state, ProviderJoinConfig, "proxmox"), secret);
     const again = await findResource(state, ServerIdentity, "siderolink-config");
     strictEqual(again?.metadata.version, identity?.metadata.version);
+  }));
+
+Deno.test("seedState() tells ctl 0.6.0 to ask before reboots, whatever the file says", () =>
+  withState(async (state) => {
+    await seed(state, "defaults: none\nrisks: { confirmDisruptions: false, keepReplicas: false }");
+    const policy = await specOf(state, RiskPolicy, RISK_POLICY_ID);
+    deepStrictEqual(
+      [policy?.confirmDisruptions, policy?.requireAcknowledgement, policy?.defaults],
+      [true, true, "0.6"],
+    );
+    deepStrictEqual([policy?.keepReplicas, policy?.canaryDrains], [false, true]);
   }));
 
 Deno.test("seedState() makes a configured token the default and keeps earlier ones valid", () =>

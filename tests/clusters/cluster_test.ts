@@ -175,6 +175,9 @@ fullTest("the kernel log of a machine can be read, without the join token", asyn
     return text.includes("jointoken=REDACTED");
   });
   strictEqual(text.includes(JOIN_TOKEN), false);
+  await server.end("SIGTERM");
+  const stored = await Deno.readTextFile(server.configPath.replace(/[^/]+$/, "machines.sqlite"));
+  strictEqual(stored.includes("jointoken="), false, "the stored log is encrypted");
 });
 
 Deno.test("a server stops cleanly on SIGTERM while machines are connected", async () => {

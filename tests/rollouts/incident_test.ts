@@ -106,14 +106,15 @@ Deno.test("a bad patch is reported with its error", async (t) => {
   for (const [component, patch, error] of cases) {
     await t.step(`the log of ${component} is read`, async () => {
       const [text, set] = component === "cri"
-        ? ["SystemdCgroup", undefined] as const : [component === "kubelet" ? "/var/lib/a" : "oops", "control-planes"] as const;
+        ? ["SystemdCgroup", undefined] as const
+        : [component === "kubelet" ? "/var/lib/a" : "oops", "control-planes"] as const;
       await breakAndPause(text, "500-bad", patch, set);
       const failure = await reported();
       deepStrictEqual([failure.component, failure.patches[0]?.id], [component, "500-bad"]);
       match(failure.errorLine, error);
       await site.revert("500-bad");
       await site.setPaused(false);
-await healed(text);
+      await healed(text);
     });
   }
 

@@ -12,7 +12,9 @@ import { ctl, listResources, type ServerProcess, within } from "./server_process
 export async function approveRisk(server: ServerProcess): Promise<void> {
   let id = "";
   await within(DEADLINE_MS, "a change waits for an approval", async () => {
-    const risks = (await listResources(server.state, ClusterRiskStatus)).flatMap(({ spec }) => spec.risks);
+    const risks = (await listResources(server.state, ClusterRiskStatus)).flatMap(({ spec }) =>
+      spec.risks
+    );
     id = risks.find(({ verdict }) => verdict === RiskVerdict.UNACKNOWLEDGED)?.id ?? "";
     return id !== "";
   });

@@ -2,7 +2,7 @@
 
 // Tests Kubernetes upgrades, failures and reverts on emulated machines, with a server kill.
 
-import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, rejects } from "node:assert/strict";
 import { minorOf } from "../../controllers/kubernetes/upgrade/order.ts";
 import type { State } from "../../lib/cosi/state/state.ts";
 import { findResource } from "../../lib/cosi/typed.ts";
@@ -32,7 +32,6 @@ import {
   TALOS_VERSION,
   within,
 } from "../support/server_process.ts";
-import { ClusterRiskStatus } from "../../resources/risk/risk.ts";
 import { approveRisk } from "../support/approve_risk.ts";
 
 const [OLD, NEW, BAD] = ["1.34.1", "1.35.0", "1.35.1"];

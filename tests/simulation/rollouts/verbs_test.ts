@@ -213,7 +213,9 @@ Deno.test("--now is refused if another patch cannot be left out", async () => {
   await site.pass(STARTING_MS);
   // As in the state of a release that did not record which patches a machine has.
   await site.stopServer();
-  await site.world.restore(site.backUp().filter(({ metadata }) => metadata.type !== AppliedPatches.type));
+  await site.world.restore(
+    site.backUp().filter(({ metadata }) => metadata.type !== AppliedPatches.type),
+  );
   await cell.start();
   await site.pass(STARTING_MS);
   match(
