@@ -282,7 +282,7 @@ Deno.test("batuta ctl apply keeps the lock of a cluster until it is unlocked", (
     equal(await ctl("apply -f -", CLUSTER("1.34.2")), 1, "");
     const unlocked = await ctl("cluster unlock one");
     equal(unlocked, 0, "cluster one is unlocked\n");
-    match(unlocked.errors, /releases are unknown: .*the server is older/);
+    match(unlocked.errors, /releases are unknown: unknown service/);
     equal(await ctl("apply -f -", CLUSTER("1.34.2")), 0, "Clusters.omni.sidero.dev/one updated\n");
   }));
 

@@ -15,6 +15,12 @@ machineClass: {name: small, size: 1}
 `;
 }
 
+/** A cluster that a commit may delete. */
+export function unprotectedTemplate(name: string): string {
+  const annotations = 'annotations: {batuta.altlinux.org/deletion-protection: "false"}';
+  return template(name).replace("talos:", `${annotations}\ntalos:`);
+}
+
 export function machineClass(id: string, label = "small"): string {
   return `metadata: {type: MachineClasses.omni.sidero.dev, id: ${id}}\nspec: {matchlabels: [${label}]}\n`;
 }

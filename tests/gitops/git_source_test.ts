@@ -36,7 +36,7 @@ import { planSync } from "../../resources/templates/change_set.ts";
 import { readExisting } from "../../resources/templates/existing.ts";
 import { loadTemplate } from "../../resources/templates/load.ts";
 import { within } from "../support/server_process.ts";
-import { machineClass, template } from "./definitions.ts";
+import { machineClass, template, unprotectedTemplate } from "./definitions.ts";
 import {
   errorsOf,
   type Files,
@@ -159,8 +159,10 @@ Deno.test("an empty, broken or unreachable checkout changes nothing", async () =
 
 Deno.test("a cluster's deletion needs a confirmation of the exact commit, or the source's permission", async () => {
   await using site = await startSourceSite();
-  await site.repository.commit({ "fleet/b.yaml": template("b") });
+  await site.repository.commit({ "fleet/b.yaml": unprotectedTemplate("b") });
   await site.add();
+  match(errorsOf(await site.push({ "fleet/a.yaml": null })), /has deletion protection/);
+  await site.push({ "fleet/a.yaml": unprotectedTemplate("a") });
   const first = await site.push({ "fleet/a.yaml": null, "fleet/x.yaml": machineClass("x") });
   deepEqual([first.code, first.destructive[0]], [
     "GitConfirmationRequired",
@@ -189,7 +191,9 @@ Deno.test("a refusal or a pending confirmation holds back only its own cluster",
   await using site = await startSourceSite();
   const { state } = site.server;
   await site.repository.commit(
-    Object.fromEntries(["b", "c", "d", "e"].map((id) => [`fleet/${id}.yaml`, template(id)])),
+    Object.fromEntries(
+      ["b", "c", "d", "e"].map((id) => [`fleet/${id}.yaml`, unprotectedTemplate(id)]),
+    ),
   );
   const { appliedCommit } = await site.add();
   const status = await site.push({
@@ -234,7 +238,10 @@ Deno.test("an edit of a source neither chooses its stored account nor redirects 
 
 Deno.test("one commit can delete a cluster and its class, but not a class that stays in use", async () => {
   await using site = await startSourceSite();
-  await site.repository.commit({ "fleet/x.yaml": machineClass("x") });
+  await site.repository.commit({
+    "fleet/a.yaml": unprotectedTemplate("a"),
+    "fleet/x.yaml": machineClass("x"),
+  });
   await site.add();
   match(errorsOf(await site.push({ "fleet/classes.yml": null })), /is used by a-control-planes/);
   const { code, confirmation } = await site.push({ "fleet/a.yaml": null });

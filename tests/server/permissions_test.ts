@@ -100,7 +100,7 @@ Deno.test("a server connects only to allowed hosts, and still answers its client
   const notification = (...args: string[]) =>
     batuta("ctl", "--endpoint", `http://${base.api.bindAddress}`, "notification", ...args).ended;
   for (const [name, url] of Object.entries(urls)) {
-    const added = await notification("add", name, "--type", "webhook", "--url", url);
+    const added = await notification("create", name, "--type", "webhook", "--url", url);
     strictEqual(added.code, 0, added.errors);
   }
   strictEqual((await notification("test", "allowed")).code, 0);
