@@ -5,9 +5,9 @@ import { peekResource } from "../../lib/cosi/typed.ts";
 import { ClusterRepairStatus } from "../../resources/maintenance/cluster_repair_status.ts";
 import { createCluster } from "./safety/cluster.ts";
 import { waitUntil } from "./safety/commands.ts";
-import type { Machine } from "./safety/machine.ts";
+import type { Machine } from "./world/machine.ts";
 import { Site } from "./safety/site.ts";
-import { CLUSTER } from "./safety/world.ts";
+import { CLUSTER } from "./world/world.ts";
 
 const MINUTE_MS = 60_000;
 

@@ -10,10 +10,10 @@ import {
   applicationObjects,
   REPLICATED,
 } from "../../support/applications/manifests.ts";
-import { LAYOUT } from "../rollouts/cluster.ts";
-import { MINUTE_MS, type RolloutSite } from "../rollouts/site.ts";
-import { observeCluster } from "../rollouts/watches.ts";
-import { CLUSTER } from "../safety/world.ts";
+import { LAYOUT } from "../world/cluster.ts";
+import { MINUTE_MS, type RolloutSite } from "../world/site.ts";
+import { observeCluster } from "../world/server/watches.ts";
+import { CLUSTER } from "../world/world.ts";
 import { taintCalls, withApplications } from "./api.ts";
 import { Workloads } from "./workloads.ts";
 import { KubernetesSession } from "../../../resources/kubernetes/session.ts";

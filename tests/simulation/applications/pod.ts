@@ -12,7 +12,7 @@ import {
 } from "../../../adapters/kubernetes/objects.ts";
 import { NAMESPACE } from "../../support/applications/manifests.ts";
 import { SERVER } from "../../support/applications/programs.ts";
-import type { Machine } from "../safety/machine.ts";
+import type { Machine } from "../world/machine.ts";
 
 /** From the scheduling of a pod to the start of its container. */
 const CREATION_MS = 2_000;

@@ -3,7 +3,7 @@
 /** The parts of kube-scheduler that the applications use. It shares no code with the server. @module */
 
 import { asTree, type Tree } from "../../../adapters/kubernetes/objects.ts";
-import type { Node } from "../safety/nodes.ts";
+import type { Node } from "../world/nodes.ts";
 import type { Pod } from "./pod.ts";
 
 /** The default weights of the score plugins. */

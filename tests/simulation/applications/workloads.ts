@@ -4,8 +4,8 @@
 
 import type { Eviction } from "../../../adapters/kubernetes/api.ts";
 import { asText, asTree, type Tree, valueAt } from "../../../adapters/kubernetes/objects.ts";
-import type { Machine } from "../safety/machine.ts";
-import type { World } from "../safety/world.ts";
+import type { Machine } from "../world/machine.ts";
+import type { World } from "../world/world.ts";
 import { type Owner, Pod } from "./pod.ts";
 import { admits, type Candidate, chooseNode } from "./scheduler.ts";
 

@@ -12,7 +12,7 @@ import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_s
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { MachineClass } from "../../../resources/machine/machine.ts";
 import { deleteChange } from "../../../cli/ctl/plan/change_set.ts";
-import { type Fixture, startFixture } from "../drills/fixture.ts";
+import { type Fixture, startFixture } from "../world/fixture.ts";
 import { labelsOf } from "../safety/user.ts";
 import { openLocalChannel } from "./local_channel.ts";
 

@@ -11,12 +11,12 @@ import { ManagementService } from "../../../proto/gen/omni/management_pb.ts";
 import { InfraMachineConfigSpec_AcceptanceStatus as Acceptance } from "../../../proto/gen/omni/specs_pb.ts";
 import { MachineService } from "../../../proto/gen/talos/machine_pb.ts";
 import { CATALOGUE } from "../../../resources/catalogue.ts";
-import { type Fixture, startFixture } from "../drills/fixture.ts";
+import { type Fixture, startFixture } from "../world/fixture.ts";
 import { NEXT } from "../rollouts/operations.ts";
 import { type CtlResult, runCtl } from "./ctl.ts";
 import { InfraMachine, InfraMachineConfig } from "../../../resources/provider/infra_machine.ts";
 import { InfraProvider } from "../../../resources/provider/infra_provider.ts";
-import { Disks } from "../safety/disks.ts";
+import { Disks } from "../world/disks.ts";
 
 /** Command lines, each with a part of its output. */
 const ACCEPTED: Readonly<Record<string, RegExp>> = {

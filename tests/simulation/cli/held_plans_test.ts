@@ -5,7 +5,7 @@
 /** Checks through the real CLI that a plan says what waits, and that the machines then do so. @module */
 
 import { doesNotMatch, match, ok } from "node:assert/strict";
-import { startFixture } from "../drills/fixture.ts";
+import { startFixture } from "../world/fixture.ts";
 
 const SMALL = { controlPlanes: 1, workers: 1, spares: 2 };
 

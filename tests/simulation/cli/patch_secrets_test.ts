@@ -6,8 +6,8 @@ import { peekResource, putResource } from "../../../lib/cosi/typed.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { ConfigSecret, secretId } from "../../../resources/config/config_secret.ts";
 import { ANNOTATION_SECRETS } from "../../../resources/labels.ts";
-import { startFixture } from "../drills/fixture.ts";
-import { IN_CLUSTER } from "../rollouts/user.ts";
+import { startFixture } from "../world/fixture.ts";
+import { IN_CLUSTER } from "../world/user.ts";
 
 const patchWith = (secret: string): string =>
   `machine: {registries: {config: {example.org: {auth: {username: a, password: "$(secret:${secret})"}}}}}`;

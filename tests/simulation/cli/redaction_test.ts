@@ -2,7 +2,7 @@
 // @tier full
 
 import { doesNotMatch, match } from "node:assert/strict";
-import { startFixture } from "../drills/fixture.ts";
+import { startFixture } from "../world/fixture.ts";
 
 Deno.test("the configuration of a machine is shown without the password of its proxy", async () => {
   await using fixture = await startFixture({ controlPlanes: 1, workers: 1, spares: 0 });

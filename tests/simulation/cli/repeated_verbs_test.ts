@@ -3,7 +3,7 @@
 // Runs the rollout verbs after each other, with the real CLI in virtual time.
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import { startFixture } from "../drills/fixture.ts";
+import { startFixture } from "../world/fixture.ts";
 
 const SMALL = { controlPlanes: 1, workers: 2, spares: 0 };
 

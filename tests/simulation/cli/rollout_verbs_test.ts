@@ -4,10 +4,10 @@
 /** Runs `--now` and the verbs on staged upgrades through the real CLI, and judges by the machines. @module */
 
 import { doesNotMatch, match } from "node:assert/strict";
-import { type Fixture, startFixture } from "../drills/fixture.ts";
+import { type Fixture, startFixture } from "../world/fixture.ts";
 import { hasOtherPatch, OTHER_PATCH } from "../rollouts/interruptions.ts";
 import { NEXT } from "../rollouts/operations.ts";
-import type { Machine } from "../safety/machine.ts";
+import type { Machine } from "../world/machine.ts";
 
 const URGENT = 'machine: {sysctls: {a: "1"}}';
 const BAD_KUBELET = "machine: {kubelet: {extraArgs: {no-such-flag: x}}}";

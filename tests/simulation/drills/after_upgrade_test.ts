@@ -6,10 +6,10 @@ import assert from "node:assert/strict";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { Rollout } from "../../../resources/rollout/rollout.ts";
-import { MINUTE_MS } from "../rollouts/site.ts";
-import { CLUSTER } from "../safety/world.ts";
+import { MINUTE_MS } from "../world/site.ts";
+import { CLUSTER } from "../world/world.ts";
 import { drill } from "./drill.ts";
-import type { Fixture } from "./fixture.ts";
+import type { Fixture } from "../world/fixture.ts";
 
 const SMALL = { controlPlanes: 1, workers: 1, spares: 0, maxSteps: 1 };
 

@@ -2,9 +2,9 @@
 // @tier full
 // Drills in which a change is bad, or is held.
 
-import { CRASHING, REFUSED, UNHEALTHY } from "../safety/versions.ts";
+import { CRASHING, REFUSED, UNHEALTHY } from "../world/versions.ts";
 import { drill } from "./drill.ts";
-import type { Fixture } from "./fixture.ts";
+import type { Fixture } from "../world/fixture.ts";
 
 const BAD_KUBELET = "machine: {kubelet: {extraArgs: {no-such-flag: x}}}";
 

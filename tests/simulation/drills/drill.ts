@@ -4,13 +4,13 @@
 
 import type { Remedy } from "../../../resources/reasons/remedy.ts";
 import { splitWords } from "../../../soulstack/hosts/ini.ts";
-import { MINUTE_MS } from "../rollouts/site.ts";
-import { CLUSTER } from "../safety/world.ts";
-import { listFaults } from "./health.ts";
-import { readProtections } from "./losses.ts";
+import { MINUTE_MS } from "../world/site.ts";
+import { CLUSTER } from "../world/world.ts";
+import { listFaults } from "../world/health.ts";
+import { readProtections } from "../world/losses.ts";
 import { expectInManual } from "./manual.ts";
-import { takeManualStep } from "./manual_steps.ts";
-import { type Fixture, type FixtureOptions, startFixture } from "./fixture.ts";
+import { takeManualStep } from "../world/manual_steps.ts";
+import { type Fixture, type FixtureOptions, startFixture } from "../world/fixture.ts";
 
 /** The output of `explain -o json`. */
 interface Explanation {

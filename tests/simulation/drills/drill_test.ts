@@ -3,7 +3,7 @@
 
 import { rejects } from "node:assert/strict";
 import { followAdvice, type Staging } from "./drill.ts";
-import { startFixture } from "./fixture.ts";
+import { startFixture } from "../world/fixture.ts";
 
 function failsIf(name: string, error: RegExp, stage: Staging): void {
   Deno.test(`a drill fails if ${name}`, async () => {

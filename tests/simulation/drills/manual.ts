@@ -3,8 +3,8 @@
 /** Compares the output in the manual's page on incidents with that of a drill. @module */
 
 import { readExample } from "../../support/manual_pages.ts";
-import { withShortIds } from "../safety/machine.ts";
-import type { Fixture } from "./fixture.ts";
+import { withShortIds } from "../world/machine.ts";
+import type { Fixture } from "../world/fixture.ts";
 
 const PAGE = "docs/operate/incidents.md";
 

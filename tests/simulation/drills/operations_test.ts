@@ -4,7 +4,7 @@
 
 import { OPERATIONS } from "../rollouts/operations.ts";
 import { drill } from "./drill.ts";
-import type { Fixture } from "./fixture.ts";
+import type { Fixture } from "../world/fixture.ts";
 
 for (const [name, { start, action }] of Object.entries(OPERATIONS)) {
   drill(`${name}: a worker dies`, async (fixture) => {

@@ -5,7 +5,7 @@
 import { type ApplicationName, REPLICATED } from "../../support/applications/manifests.ts";
 import { deployApplications, type SimulatedApplications } from "../applications/deployment.ts";
 import { type Cell, NEXT_MS, STOPPED_MS } from "./cell.ts";
-import { MINUTE_MS } from "./site.ts";
+import { MINUTE_MS } from "../world/site.ts";
 
 /** A rollout that has made no call for this long has reached its verdict. */
 const VERDICT_MS = 7 * MINUTE_MS;

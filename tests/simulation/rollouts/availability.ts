@@ -2,9 +2,9 @@
 
 /** The invariants of every rollout: few machines are down or broken, and each is drained first. @module */
 
-import type { Machine } from "../safety/machine.ts";
-import type { Call } from "./calls.ts";
-import type { RolloutSite } from "./site.ts";
+import type { Machine } from "../world/machine.ts";
+import type { Call } from "../world/calls.ts";
+import type { RolloutSite } from "../world/site.ts";
 
 /** Whether one of a machine's components does not work. */
 export function isDown({ components }: Machine): boolean {

@@ -10,7 +10,7 @@
 import { fullTest } from "../../support/full_tier.ts";
 import { deployApplications } from "../applications/deployment.ts";
 import { type Cell, itemAt, startCell } from "./cell.ts";
-import { MINUTE_MS } from "./site.ts";
+import { MINUTE_MS } from "../world/site.ts";
 
 const PATCH = 'machine: {sysctls: {a: "1"}, network: {nameservers: [192.0.2.53]}}';
 

@@ -2,13 +2,13 @@
 
 /** One operation in one cluster, and the expectations that the cells of the table share. @module */
 
-import type { Config } from "../safety/configs.ts";
-import type { Machine } from "../safety/machine.ts";
+import type { Config } from "../world/configs.ts";
+import type { Machine } from "../world/machine.ts";
 import { limitUnavailable, requireDrains } from "./availability.ts";
-import type { Call } from "./calls.ts";
-import { type ClusterOptions, startCluster } from "./cluster.ts";
+import type { Call } from "../world/calls.ts";
+import { type ClusterOptions, startCluster } from "../world/cluster.ts";
 import { type Operation, type OperationName, OPERATIONS } from "./operations.ts";
-import { MINUTE_MS, type RolloutSite } from "./site.ts";
+import { MINUTE_MS, type RolloutSite } from "../world/site.ts";
 
 /** A rollout that starts no machine for this long has stopped: no machine takes as long. */
 export const STOPPED_MS = 3 * MINUTE_MS;

@@ -8,7 +8,7 @@ import { LABEL_CLUSTER_MACHINE } from "../../../resources/labels.ts";
 import { deployApplications } from "../applications/deployment.ts";
 import { type Cell, itemAt, startCell } from "./cell.ts";
 import { OPERATIONS } from "./operations.ts";
-import { MINUTE_MS } from "./site.ts";
+import { MINUTE_MS } from "../world/site.ts";
 
 const SIZE = { controlPlanes: 1, workers: 2 };
 

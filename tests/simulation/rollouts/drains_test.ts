@@ -6,7 +6,7 @@
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { deployApplications, type SimulatedApplications } from "../applications/deployment.ts";
 import { type Cell, itemAt, startCell } from "./cell.ts";
-import { MINUTE_MS } from "./site.ts";
+import { MINUTE_MS } from "../world/site.ts";
 
 const TARGETS = {
   "Talos upgrade": "talos",

@@ -2,9 +2,9 @@
 
 /** The columns of the table in which a changed machine fails. The quotes are from the manual. @module */
 
-import type { Machine } from "../safety/machine.ts";
+import type { Machine } from "../world/machine.ts";
 import { type Cell, NEXT_MS, STARTING_MS, STOPPED_MS } from "./cell.ts";
-import { MINUTE_MS } from "./site.ts";
+import { MINUTE_MS } from "../world/site.ts";
 
 /** A kubelet that fails now and then is unhealthy at the end of each period. */
 export const FLAPPING = { periodMs: 90_000, unhealthyMs: 15_000 } as const;

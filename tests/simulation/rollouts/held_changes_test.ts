@@ -3,13 +3,13 @@
 // A hold is on a change: other changes pass it, and it changes no machine itself.
 
 import { deepStrictEqual, match } from "node:assert/strict";
-import type { Machine } from "../safety/machine.ts";
-import { CLUSTER } from "../safety/world.ts";
-import { planWork } from "../safety/client.ts";
-import { startCluster } from "./cluster.ts";
+import type { Machine } from "../world/machine.ts";
+import { CLUSTER } from "../world/world.ts";
+import { planWork } from "../world/server/client.ts";
+import { startCluster } from "../world/cluster.ts";
 import { NEXT, OPERATIONS } from "./operations.ts";
-import { MINUTE_MS, type RolloutSite } from "./site.ts";
-import { IN_CLUSTER } from "./user.ts";
+import { MINUTE_MS, type RolloutSite } from "../world/site.ts";
+import { IN_CLUSTER } from "../world/user.ts";
 import { draftOf, newMetadata } from "../../../lib/cosi/typed.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { StagedStop } from "../../../resources/staged_upgrades/staged_upgrade.ts";

@@ -2,9 +2,9 @@
 
 /** The columns of the table in which the user holds a rollout. The quotes are from the manual. @module */
 
-import type { Machine } from "../safety/machine.ts";
+import type { Machine } from "../world/machine.ts";
 import { type Cell, GATE_MS, itemAt, STOPPED_MS } from "./cell.ts";
-import { MINUTE_MS } from "./site.ts";
+import { MINUTE_MS } from "../world/site.ts";
 import { CONTROL_PLANES_FIRST } from "./operations.ts";
 
 /** "A pause stops it before its next step." */

@@ -8,12 +8,12 @@ import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterHookStatus } from "../../../resources/maintenance/disruption.ts";
-import type { Machine } from "../safety/machine.ts";
-import { CLUSTER } from "../safety/world.ts";
-import { type ClusterOptions, startCluster } from "./cluster.ts";
-import { HookJobs, HOOKS } from "./hook_jobs.ts";
+import type { Machine } from "../world/machine.ts";
+import { CLUSTER } from "../world/world.ts";
+import { type ClusterOptions, startCluster } from "../world/cluster.ts";
+import { HookJobs, HOOKS } from "../world/hook_jobs.ts";
 import { OPERATIONS } from "./operations.ts";
-import { MINUTE_MS, type RolloutSite } from "./site.ts";
+import { MINUTE_MS, type RolloutSite } from "../world/site.ts";
 
 interface Fixture {
   readonly site: RolloutSite;

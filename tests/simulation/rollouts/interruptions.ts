@@ -4,11 +4,11 @@
 
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
-import type { Machine } from "../safety/machine.ts";
-import type { Call } from "./calls.ts";
+import type { Machine } from "../world/machine.ts";
+import type { Call } from "../world/calls.ts";
 import { type Cell, GATE_MS, NEXT_MS, STOPPED_MS } from "./cell.ts";
-import { plugIn } from "./cluster.ts";
-import type { RolloutSite } from "./site.ts";
+import { plugIn } from "../world/cluster.ts";
+import type { RolloutSite } from "../world/site.ts";
 
 /** A patch that has nothing to do with any operation of the table. */
 export const OTHER_PATCH = 'machine: {sysctls: {other: "1"}}';

@@ -18,13 +18,13 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { KubernetesRollout } from "../../../resources/kubernetes/upgrade.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { FIRST_VERSION, type Machine } from "../safety/machine.ts";
-import { BAD_RELEASES } from "../safety/versions.ts";
-import { CLUSTER, type World } from "../safety/world.ts";
+import { FIRST_VERSION, type Machine } from "../world/machine.ts";
+import { BAD_RELEASES } from "../world/versions.ts";
+import { CLUSTER, type World } from "../world/world.ts";
 import type { SimulationResult } from "../simulation.ts";
 import { isDown, limitUnavailable } from "./availability.ts";
-import { plugIn, startCluster } from "./cluster.ts";
-import { MINUTE_MS, type RolloutSite } from "./site.ts";
+import { plugIn, startCluster } from "../world/cluster.ts";
+import { MINUTE_MS, type RolloutSite } from "../world/site.ts";
 
 const FIRST = "1.30.0";
 const RELEASES = [".0", ".0", ".1", ".1", ...Object.values(BAD_RELEASES)] as const;

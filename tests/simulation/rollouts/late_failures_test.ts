@@ -15,12 +15,12 @@ import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
-import { type Machine, withShortIds } from "../safety/machine.ts";
-import { CLUSTER, setOf } from "../safety/world.ts";
+import { type Machine, withShortIds } from "../world/machine.ts";
+import { CLUSTER, setOf } from "../world/world.ts";
 import { itemAt } from "./cell.ts";
-import { startCluster } from "./cluster.ts";
-import { MINUTE_MS, type RolloutSite } from "./site.ts";
-import { IN_CLUSTER } from "./user.ts";
+import { startCluster } from "../world/cluster.ts";
+import { MINUTE_MS, type RolloutSite } from "../world/site.ts";
+import { IN_CLUSTER } from "../world/user.ts";
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 
 const MARK = "4711";

@@ -21,12 +21,12 @@ import { ClusterMachineConfigStatus } from "../../../resources/config/machine_co
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
-import { FIRST_VERSION, type Machine } from "../safety/machine.ts";
-import { CLUSTER, setOf, STEP_MS } from "../safety/world.ts";
+import { FIRST_VERSION, type Machine } from "../world/machine.ts";
+import { CLUSTER, setOf, STEP_MS } from "../world/world.ts";
 import { isDown, limitBadFlags, limitUnavailable, requireTurns } from "./availability.ts";
 import { itemAt } from "./cell.ts";
-import { startCluster } from "./cluster.ts";
-import { MINUTE_MS, type RolloutSite } from "./site.ts";
+import { startCluster } from "../world/cluster.ts";
+import { MINUTE_MS, type RolloutSite } from "../world/site.ts";
 
 /** The worker set of a run. Without an option, it has a `maxParallelism` of 1 or 2. */
 export interface WorkerOptions {

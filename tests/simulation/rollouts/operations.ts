@@ -5,12 +5,12 @@
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { RotateKubernetesCA } from "../../../resources/rotation/rotation.ts";
 import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts";
-import type { Config } from "../safety/configs.ts";
-import { CLUSTER } from "../safety/world.ts";
-import type { Call } from "./calls.ts";
-import { EXTENSION } from "./controllers.ts";
-import type { RolloutSite } from "./site.ts";
-import { IN_CLUSTER } from "./user.ts";
+import type { Config } from "../world/configs.ts";
+import { CLUSTER } from "../world/world.ts";
+import type { Call } from "../world/calls.ts";
+import { EXTENSION } from "../world/server/controllers.ts";
+import type { RolloutSite } from "../world/site.ts";
+import { IN_CLUSTER } from "../world/user.ts";
 
 /** One kind of change. */
 export interface Operation {

@@ -10,9 +10,9 @@ import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ConfigRollback } from "../../../resources/config/config_rollback.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import { CLUSTER, setOf } from "../safety/world.ts";
-import { startCluster } from "./cluster.ts";
-import { MINUTE_MS } from "./site.ts";
+import { CLUSTER, setOf } from "../world/world.ts";
+import { startCluster } from "../world/cluster.ts";
+import { MINUTE_MS } from "../world/site.ts";
 
 const PATCHES = {
   label: (mark: string) => `machine: {nodeLabels: {mark-${mark}: "${mark}"}}`,

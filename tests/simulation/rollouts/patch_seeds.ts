@@ -5,10 +5,10 @@
 import { HEALTHY_KUBERNETES, HEALTHY_TALOS } from "../../../controllers/safety/evidence/testing.ts";
 import { PROBE_KINDS } from "../../../lib/lang/probe_kinds.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { CLUSTER } from "../safety/world.ts";
+import { CLUSTER } from "../world/world.ts";
 import type { SimulationResult } from "../simulation.ts";
 import { startLife, type WorkerOptions } from "./life.ts";
-import type { RolloutSite } from "./site.ts";
+import type { RolloutSite } from "../world/site.ts";
 
 /** Every fourth seed has waves. Only a set of 20 has waves of changes that are not inert. */
 function wavesOf(seed: number): WorkerOptions {

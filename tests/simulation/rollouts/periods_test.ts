@@ -5,9 +5,9 @@
 import { strictEqual } from "node:assert/strict";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { CLUSTER } from "../safety/world.ts";
-import { startCluster } from "./cluster.ts";
-import type { RolloutSite } from "./site.ts";
+import { CLUSTER } from "../world/world.ts";
+import { startCluster } from "../world/cluster.ts";
+import type { RolloutSite } from "../world/site.ts";
 
 const LABEL = 'machine: {nodeLabels: {a: "1"}}';
 const KUBELET = 'machine: {kubelet: {extraArgs: {v: "1"}}}';

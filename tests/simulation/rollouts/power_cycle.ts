@@ -27,12 +27,12 @@ import { LABEL_CLUSTER, LABEL_CLUSTER_MACHINE } from "../../../resources/labels.
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterRiskStatus, RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import type { SimulationResult } from "../simulation.ts";
-import { FATAL_PARAMETER } from "../safety/config_effects.ts";
+import { FATAL_PARAMETER } from "../world/config_effects.ts";
 import { type PatchName, Writers } from "./writers.ts";
-import type { Ports } from "../safety/ports.ts";
-import { CLUSTER, setOf, type World } from "../safety/world.ts";
+import type { Ports } from "../world/server/ports.ts";
+import { CLUSTER, setOf, type World } from "../world/world.ts";
 import { itemAt } from "./cell.ts";
-import { RolloutSite } from "./site.ts";
+import { RolloutSite } from "../world/site.ts";
 
 /** A protection that a run can switch off, to show that the invariant depends on it. */
 export type Guard = "probes" | "canary reboots" | "rendering check";

@@ -6,13 +6,13 @@
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { LABEL_CLUSTER_MACHINE, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import type { Machine } from "../safety/machine.ts";
-import { setOf } from "../safety/world.ts";
+import type { Machine } from "../world/machine.ts";
+import { setOf } from "../world/world.ts";
 import { Cell, itemAt, NEXT_MS, startCell, STARTING_MS, STOPPED_MS } from "./cell.ts";
-import { plugIn, startCluster } from "./cluster.ts";
+import { plugIn, startCluster } from "../world/cluster.ts";
 import { FLAPPING, isInBadPhase } from "./failures.ts";
 import { hasOtherPatch, OTHER_PATCH } from "./interruptions.ts";
-import type { RolloutSite } from "./site.ts";
+import type { RolloutSite } from "../world/site.ts";
 
 /** Each waits until the machine has got the remedy. */
 const REMEDIES = {

@@ -11,8 +11,8 @@
 import * as failures from "./failures.ts";
 import * as holds from "./holds.ts";
 import * as interruptions from "./interruptions.ts";
-import type { Machine } from "../safety/machine.ts";
-import type { Call } from "./calls.ts";
+import type { Machine } from "../world/machine.ts";
+import type { Call } from "../world/calls.ts";
 import { type Cell, GATE_MS, itemAt, NEXT_MS, startCell, STARTING_MS, STOPPED_MS } from "./cell.ts";
 import { CONTROL_PLANES_FIRST, type OperationName, OPERATIONS } from "./operations.ts";
 

@@ -7,7 +7,7 @@ import { match, strictEqual } from "node:assert/strict";
 import { KubernetesUpgradeStatus } from "../../../resources/kubernetes/upgrade.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { GATE_MS, itemAt, NEXT_MS, startCell, STOPPED_MS } from "./cell.ts";
-import { CLUSTER } from "../safety/world.ts";
+import { CLUSTER } from "../world/world.ts";
 
 Deno.test("the status of a Talos upgrade explains an exempt worker, and a stop", async () => {
   await using cell = await startCell("Talos upgrade", { controlPlanes: 1 });

@@ -5,7 +5,7 @@
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { doesNotMatch, match } from "node:assert/strict";
-import { CLUSTER } from "../safety/world.ts";
+import { CLUSTER } from "../world/world.ts";
 import { Cell, GATE_MS, itemAt, NEXT_MS, startCell, STARTING_MS, STOPPED_MS } from "./cell.ts";
 import { hasOtherPatch, OTHER_PATCH } from "./interruptions.ts";
 import { NEXT } from "./operations.ts";

@@ -8,9 +8,9 @@ import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { fullTest } from "../../support/full_tier.ts";
-import { setOf } from "../safety/world.ts";
+import { setOf } from "../world/world.ts";
 import { limitBadFlags, limitUnavailable } from "./availability.ts";
-import { startCluster } from "./cluster.ts";
+import { startCluster } from "../world/cluster.ts";
 import { setUnplugged } from "./life.ts";
 
 const LABEL = 'machine: {nodeLabels: {a: "1"}}';

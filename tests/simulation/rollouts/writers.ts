@@ -18,12 +18,12 @@ import { SiderolinkAPIConfig } from "../../../resources/link/join_config.ts";
 import { ClusterSite, SiteRevision } from "../../../resources/site/site.ts";
 import type { Content } from "../../../lib/cosi/typed.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
-import { FATAL_PARAMETER } from "../safety/config_effects.ts";
-import { parseConfig } from "../safety/configs.ts";
-import { CLUSTER, setOf, type World } from "../safety/world.ts";
-import { addMember, createResources, LAYOUT, type Layout, plugIn } from "./cluster.ts";
-import { MINUTE_MS, type RolloutSite } from "./site.ts";
-import { IN_CLUSTER } from "./user.ts";
+import { FATAL_PARAMETER } from "../world/config_effects.ts";
+import { parseConfig } from "../world/configs.ts";
+import { CLUSTER, setOf, type World } from "../world/world.ts";
+import { addMember, createResources, LAYOUT, type Layout, plugIn } from "../world/cluster.ts";
+import { MINUTE_MS, type RolloutSite } from "../world/site.ts";
+import { IN_CLUSTER } from "../world/user.ts";
 
 const SETS = [setOf(true), setOf(false)];
 const FIRST: Layout = { ...LAYOUT, workers: 2, talos: "1.14.0" };

@@ -38,22 +38,22 @@ import { ProviderJoinConfig, SiderolinkAPIConfig } from "../../../resources/link
 import { AUTOSCALER_PREFIX } from "../../../resources/provider/autoscaling.ts";
 import { MachineRequest, MachineRequestSet } from "../../../resources/provider/machine_request.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
-import { CRASHING, REFUSED, UNHEALTHY } from "./versions.ts";
+import { CRASHING, REFUSED, UNHEALTHY } from "../world/versions.ts";
 import { startRuntime } from "../../../lib/cosi/engine/runtime.ts";
 import { redactedText } from "../../../controllers/config/config_text.ts";
 import { DefaultJoinToken } from "../../../resources/link/join_token.ts";
 import { EtcdBackupEncryption } from "../../../resources/backup/etcd_backups.ts";
 import { EtcdBackupStoreStatus } from "../../../resources/backup/backup_store.ts";
 import { PROVIDER, provision } from "./provider.ts";
-import { Disks } from "./disks.ts";
-import { FIRST_VERSION, type Machine } from "./machine.ts";
-import { DEFAULT_POLICY } from "./profile.ts";
+import { Disks } from "../world/disks.ts";
+import { FIRST_VERSION, type Machine } from "../world/machine.ts";
+import { DEFAULT_POLICY } from "../world/profile.ts";
 import { GOOD_VERSIONS, labelsOf, type User } from "./user.ts";
-import { Volume } from "./volumes.ts";
-import { CLUSTER, setOf, STEP_MS, type World } from "./world.ts";
-import { Adapters } from "./adapters.ts";
+import { Volume } from "../world/volumes.ts";
+import { CLUSTER, setOf, STEP_MS, type World } from "../world/world.ts";
+import { Adapters } from "../world/server/adapters.ts";
 import { configControllers } from "./controllers.ts";
-import { parseConfig } from "./configs.ts";
+import { parseConfig } from "../world/configs.ts";
 
 /** The Kubernetes version, which never changes. */
 export const KUBERNETES = "1.34.1";

@@ -9,9 +9,9 @@ import {
 } from "../../../controllers/safety/guards/guards.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
-import type { Action, Machine } from "./machine.ts";
+import type { Action, Machine } from "../world/machine.ts";
 import type { User } from "./user.ts";
-import type { World } from "./world.ts";
+import type { World } from "../world/world.ts";
 
 function eventOf(row: string): string {
   return `guards: ${row}`;

@@ -2,7 +2,7 @@
 
 /** The user's own list of the disks that may be overwritten. @module */
 
-import type { Disk } from "./disks.ts";
+import type { Disk } from "../world/disks.ts";
 
 /** The named disks of a run. */
 export class DiskLedger {

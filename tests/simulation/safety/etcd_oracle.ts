@@ -4,11 +4,11 @@
 
 import type { Member } from "../clusters/etcd.ts";
 import { countRow } from "./coverage.ts";
-import { QUOTA_BYTES } from "./databases.ts";
-import type { Machine } from "./machine.ts";
-import type { EtcdJudge } from "./network.ts";
+import { QUOTA_BYTES } from "../world/databases.ts";
+import type { Machine } from "../world/machine.ts";
+import type { EtcdJudge } from "../world/server/network.ts";
 import type { User } from "./user.ts";
-import { UNSEEN_MS, type World } from "./world.ts";
+import { UNSEEN_MS, type World } from "../world/world.ts";
 
 /** The invariants of etcd's maintenance. */
 export class EtcdOracle implements EtcdJudge {

@@ -3,11 +3,11 @@
 /** The random commands and faults of a run. @module */
 
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
-import { CRASHING, REFUSED, UNHEALTHY } from "./versions.ts";
-import type { Machine } from "./machine.ts";
+import { CRASHING, REFUSED, UNHEALTHY } from "../world/versions.ts";
+import type { Machine } from "../world/machine.ts";
 import type { Site } from "./site.ts";
 import { GOOD_VERSIONS } from "./user.ts";
-import type { World } from "./world.ts";
+import type { World } from "../world/world.ts";
 
 /** Starts an operation that removes no machine. */
 export async function startOperation(site: Site): Promise<void> {

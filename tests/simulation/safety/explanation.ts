@@ -14,7 +14,7 @@ import { ControllerWait } from "../../../resources/system/controller_wait.ts";
 import { createOverlay } from "../../../server/api/overlay.ts";
 import { ENGINE_STATUS_TYPES } from "../../../server/start/engine_status.ts";
 import { explainCluster } from "../../../server/view/explain/cluster.ts";
-import { CLUSTER, type World } from "./world.ts";
+import { CLUSTER, type World } from "../world/world.ts";
 
 /** The problems of the cluster, and of each resource that has a wait. */
 export async function explain(

@@ -8,13 +8,13 @@ import "../../../controllers/fleet/git_sources/repository.ts";
 import { requestsOf } from "../../../controllers/fleet/git_sources/sync_requests.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
-import type { Outcome } from "./client.ts";
+import type { Outcome } from "../world/server/client.ts";
 import { KUBERNETES } from "./cluster.ts";
-import { idsIn } from "./machine.ts";
+import { idsIn } from "../world/machine.ts";
 import { PROVIDER } from "./provider.ts";
 import type { Site } from "./site.ts";
 import type { User } from "./user.ts";
-import { CLUSTER, setOf } from "./world.ts";
+import { CLUSTER, setOf } from "../world/world.ts";
 
 /** `source sync` waits until the sync has ended, and here for at least this many steps. */
 const SYNC_STEPS = 5;

@@ -8,7 +8,7 @@ import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { nameOfBackup } from "../../../adapters/backups/archive.ts";
 import { waitUntil } from "./commands.ts";
 import type { Site } from "./site.ts";
-import { CLUSTER } from "./world.ts";
+import { CLUSTER } from "../world/world.ts";
 
 const LIMIT_MS = 20 * 60_000;
 

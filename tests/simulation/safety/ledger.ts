@@ -18,9 +18,9 @@ import {
   ANNOTATION_REPLACES,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
-import type { Outcome } from "./client.ts";
+import type { Outcome } from "../world/server/client.ts";
 import { DiskLedger } from "./disk_ledger.ts";
-import type { World } from "./world.ts";
+import type { World } from "../world/world.ts";
 
 /** Why a machine is named. A larger size may undo only a `scale-down`. */
 export type Cause = "scale-down" | "removal" | "replacement" | "repair";

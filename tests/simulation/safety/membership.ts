@@ -20,7 +20,7 @@ import { LABEL_MACHINE } from "../../../resources/labels.ts";
 import { put } from "../../../server/changes/testing.ts";
 import { DiskContent_Kind as Kind } from "../../../proto/gen/batuta/disk_pb.ts";
 import { unacknowledgedOf } from "../../../resources/risk/risk.ts";
-import type { Api } from "./api.ts";
+import type { Api } from "../world/server/api.ts";
 import {
   applyPlan,
   type Client,
@@ -28,12 +28,12 @@ import {
   type Outcome,
   planWork,
   type Work,
-} from "./client.ts";
-import type { Content, Disk } from "./disks.ts";
+} from "../world/server/client.ts";
+import type { Content, Disk } from "../world/disks.ts";
 import type { Cause, Ledger } from "./ledger.ts";
-import { idsIn, type Machine } from "./machine.ts";
+import { idsIn, type Machine } from "../world/machine.ts";
 import { labelsOf, type User } from "./user.ts";
-import { CLUSTER, setOf } from "./world.ts";
+import { CLUSTER, setOf } from "../world/world.ts";
 
 interface Parties extends Endpoint {
   readonly client: Client;

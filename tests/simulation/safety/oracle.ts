@@ -11,12 +11,12 @@
  */
 
 import type { Member } from "../clusters/etcd.ts";
-import type { Disk } from "./disks.ts";
+import type { Disk } from "../world/disks.ts";
 import type { Ledger } from "./ledger.ts";
-import type { Action, Machine } from "./machine.ts";
+import type { Action, Machine } from "../world/machine.ts";
 import type { User } from "./user.ts";
-import { UNSEEN_MS, type World } from "./world.ts";
-import type { Config } from "./configs.ts";
+import { UNSEEN_MS, type World } from "../world/world.ts";
+import type { Config } from "../world/configs.ts";
 import { countRow, rowOf } from "./coverage.ts";
 import { EtcdOracle } from "./etcd_oracle.ts";
 import { UndoOracle } from "./undo_oracle.ts";

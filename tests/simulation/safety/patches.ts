@@ -7,10 +7,10 @@ import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { put } from "../../../server/changes/testing.ts";
 import { INITIAL_SETTINGS, type Settings } from "../config.ts";
-import type { Client } from "./client.ts";
-import { renderPatches, VERBOSE_FLAG } from "./configs.ts";
-import type { Machine } from "./machine.ts";
-import { CLUSTER, setOf, UNSEEN_MS, type World } from "./world.ts";
+import type { Client } from "../world/server/client.ts";
+import { renderPatches, VERBOSE_FLAG } from "../world/configs.ts";
+import type { Machine } from "../world/machine.ts";
+import { CLUSTER, setOf, UNSEEN_MS, type World } from "../world/world.ts";
 
 /** A flag that breaks a component, on top of the good settings. */
 interface Mistake {

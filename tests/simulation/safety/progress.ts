@@ -12,10 +12,10 @@ import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disrupti
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { ANNOTATION_REPLACE } from "../../../resources/labels.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
-import { UNHEALTHY } from "./versions.ts";
-import type { Machine } from "./machine.ts";
+import { UNHEALTHY } from "../world/versions.ts";
+import type { Machine } from "../world/machine.ts";
 import type { Site } from "./site.ts";
-import { setOf } from "./world.ts";
+import { setOf } from "../world/world.ts";
 
 /** The machines that are broken by a change that the user has taken back. */
 export function listUnreverted({ world, user }: Site): Machine[] {

@@ -14,9 +14,9 @@ import {
   MachineRequest,
   MachineRequestStatus,
 } from "../../../resources/provider/machine_request.ts";
-import type { Machine } from "./machine.ts";
+import type { Machine } from "../world/machine.ts";
 import type { Oracle } from "./oracle.ts";
-import type { World } from "./world.ts";
+import type { World } from "../world/world.ts";
 
 /** The ID of the provider, and its finalizer. */
 export const PROVIDER = "cloud";

@@ -17,11 +17,11 @@ import { KubernetesHealthCheck } from "../../../resources/kubernetes/health_chec
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { createCluster, JOB, KUBERNETES } from "./cluster.ts";
-import { FIRST_VERSION, type Machine } from "./machine.ts";
+import { FIRST_VERSION, type Machine } from "../world/machine.ts";
 import { Site } from "./site.ts";
 import { labelsOf, type User } from "./user.ts";
-import { CLUSTER, type World } from "./world.ts";
-import { type Profile, SET_SIZE } from "./profile.ts";
+import { CLUSTER, type World } from "../world/world.ts";
+import { type Profile, SET_SIZE } from "../world/profile.ts";
 
 interface Operation {
   start(site: Site, workers: readonly Machine[]): Promise<unknown>;

@@ -13,12 +13,12 @@
 import { acknowledgementsOf } from "../../../cli/ctl/plan/change_set.ts";
 import type { Obstacle, Remedy } from "../../../proto/gen/batuta/view_pb.ts";
 import type { ManualStep } from "../../../resources/reasons/remedy.ts";
-import { applyPlan } from "./client.ts";
+import { applyPlan } from "../world/server/client.ts";
 import { finishHardwareWork } from "./events.ts";
-import type { Machine } from "./machine.ts";
-import { SET_SIZE } from "./profile.ts";
+import type { Machine } from "../world/machine.ts";
+import { SET_SIZE } from "../world/profile.ts";
 import type { Site } from "./site.ts";
-import { CLUSTER } from "./world.ts";
+import { CLUSTER } from "../world/world.ts";
 
 /** A remedy, as the user reads it. */
 interface Reading {

@@ -8,11 +8,11 @@
  */
 
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
-import type { Outcome } from "./client.ts";
-import { SET_SIZE } from "./profile.ts";
+import type { Outcome } from "../world/server/client.ts";
+import { SET_SIZE } from "../world/profile.ts";
 import { isExpendable } from "./events.ts";
 import { pushSize } from "./git.ts";
-import type { Machine } from "./machine.ts";
+import type { Machine } from "../world/machine.ts";
 import type { Commands } from "./commands.ts";
 import type { Site } from "./site.ts";
 

@@ -9,10 +9,10 @@ import type { RestoreCheckSpec } from "../../../proto/gen/batuta/durability_pb.t
 import { LABEL_MACHINE_REQUEST } from "../../../resources/labels.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { MachineRequest } from "../../../resources/provider/machine_request.ts";
-import { idsIn, type Machine } from "./machine.ts";
-import { CLUSTER } from "./world.ts";
+import { idsIn, type Machine } from "../world/machine.ts";
+import { CLUSTER } from "../world/world.ts";
 import { waitUntil } from "./commands.ts";
-import type { Client, Endpoint, Outcome } from "./client.ts";
+import type { Client, Endpoint, Outcome } from "../world/server/client.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Membership } from "./membership.ts";
 import type { User } from "./user.ts";

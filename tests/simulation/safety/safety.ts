@@ -21,7 +21,7 @@ import { disturb, endFaults, finishHardwareWork, startOperation, undoSomething }
 import { listUnfinished, listUnreverted } from "./progress.ts";
 
 import { EndlessRun, Site } from "./site.ts";
-import { STEP_MS } from "./world.ts";
+import { STEP_MS } from "../world/world.ts";
 import type { Commands } from "./commands.ts";
 import { drawScenario } from "./scenarios.ts";
 import { ROW_EVENTS } from "./coverage.ts";

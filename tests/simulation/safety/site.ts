@@ -8,17 +8,17 @@ import { peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { beginRestoreChecks } from "../../../server/restore/restore_checks.ts";
 import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
-import { Client } from "./client.ts";
+import { Client } from "../world/server/client.ts";
 import { Ledger } from "./ledger.ts";
-import { type Machine, mediaFor } from "./machine.ts";
+import { type Machine, mediaFor } from "../world/machine.ts";
 import { Membership } from "./membership.ts";
 import { Oracle } from "./oracle.ts";
 import { runProvider } from "./provider.ts";
-import { Server } from "./server.ts";
+import { Server } from "../world/server/server.ts";
 import { User } from "./user.ts";
-import { STEP_MS, World } from "./world.ts";
+import { STEP_MS, World } from "../world/world.ts";
 import { Backups } from "./restore.ts";
-import type { Profile } from "./profile.ts";
+import type { Profile } from "../world/profile.ts";
 
 /** A run has used up its steps. */
 export class EndlessRun extends Error {}

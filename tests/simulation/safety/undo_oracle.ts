@@ -2,9 +2,9 @@
 
 /** Decides on which machines an undo may pass a pause or a maintenance window. @module */
 
-import type { Machine } from "./machine.ts";
+import type { Machine } from "../world/machine.ts";
 import type { User } from "./user.ts";
-import { UNSEEN_MS, type World } from "./world.ts";
+import { UNSEEN_MS, type World } from "../world/world.ts";
 
 /** A machine that is unchanged and sound for this long has passed its health gate, or has recovered. */
 const GATE_MS = 120_000;

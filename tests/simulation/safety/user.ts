@@ -16,13 +16,13 @@ import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maint
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { put } from "../../../server/changes/testing.ts";
 import { EtcdDefragmentation } from "../../../resources/cluster/etcd_database.ts";
-import type { Client } from "./client.ts";
+import type { Client } from "../world/server/client.ts";
 import { isLowerVersion } from "../../../lib/lang/version.ts";
-import { type Action, FIRST_VERSION, type Machine } from "./machine.ts";
-import { CLUSTER, setOf, UNSEEN_MS, type World } from "./world.ts";
+import { type Action, FIRST_VERSION, type Machine } from "../world/machine.ts";
+import { CLUSTER, setOf, UNSEEN_MS, type World } from "../world/world.ts";
 import { OutOfService } from "./out_of_service.ts";
 import { Patches } from "./patches.ts";
-import type { Profile } from "./profile.ts";
+import type { Profile } from "../world/profile.ts";
 
 /** The Talos versions that work. */
 export const GOOD_VERSIONS = [FIRST_VERSION, "1.12.12", "1.13.9"] as const;

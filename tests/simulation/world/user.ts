@@ -29,10 +29,10 @@ import {
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import { requestedDowngradeId } from "../../../controllers/safety/risk/downgrade.ts";
-import { applyPlan, type Client, planWork } from "../safety/client.ts";
-import type { Machine } from "../safety/machine.ts";
+import { applyPlan, type Client, planWork } from "./server/client.ts";
+import type { Machine } from "./machine.ts";
 import { labelsOf } from "../safety/user.ts";
-import { CLUSTER, setOf, type World } from "../safety/world.ts";
+import { CLUSTER, setOf, type World } from "./world.ts";
 
 /** The labels of a resource for the whole cluster. */
 export const IN_CLUSTER = { [LABEL_CLUSTER]: CLUSTER };

@@ -2,10 +2,10 @@
 
 /** Records the calls that change a machine or its Node. Tests judge a rollout by them. @module */
 
-import type { Config } from "../safety/configs.ts";
-import type { Action, Machine } from "../safety/machine.ts";
-import type { EtcdJudge, Judge } from "../safety/network.ts";
-import type { World } from "../safety/world.ts";
+import type { Config } from "./configs.ts";
+import type { Action, Machine } from "./machine.ts";
+import type { EtcdJudge, Judge } from "./server/network.ts";
+import type { World } from "./world.ts";
 
 /** A call that has arrived. */
 export interface Call {

@@ -19,11 +19,11 @@ import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maint
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { clusterSecrets } from "../evidence_ports.ts";
-import { Disks } from "../safety/disks.ts";
-import type { Machine } from "../safety/machine.ts";
+import { Disks } from "./disks.ts";
+import type { Machine } from "./machine.ts";
 import { labelsOf } from "../safety/user.ts";
-import { DEFAULT_POLICY } from "../safety/profile.ts";
-import { CLUSTER, STEP_MS, type World } from "../safety/world.ts";
+import { DEFAULT_POLICY } from "./profile.ts";
+import { CLUSTER, STEP_MS, type World } from "./world.ts";
 import { MINUTE_MS, RolloutSite } from "./site.ts";
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import type { Member } from "../clusters/etcd.ts";

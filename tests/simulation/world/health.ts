@@ -2,7 +2,7 @@
 
 /** Judges the health of a cluster by its machines. It reads nothing from the server. @module */
 
-import type { Machine } from "../safety/machine.ts";
+import type { Machine } from "./machine.ts";
 import type { Fixture } from "./fixture.ts";
 
 /** The properties in which the machines of a cluster agree once no rollout is half done. */

@@ -3,12 +3,12 @@
 /** Judges that a drill erases and unprotects nothing but what its advice, or its staging, has named. @module */
 
 import { listResources } from "../../../lib/cosi/typed.ts";
-import type { CallLog } from "../rollouts/calls.ts";
-import type { Config } from "../safety/configs.ts";
-import type { Disk } from "../safety/disks.ts";
-import type { Action, Machine } from "../safety/machine.ts";
-import type { EtcdJudge, Judge } from "../safety/network.ts";
-import type { World } from "../safety/world.ts";
+import type { CallLog } from "./calls.ts";
+import type { Config } from "./configs.ts";
+import type { Disk } from "./disks.ts";
+import type { Action, Machine } from "./machine.ts";
+import type { EtcdJudge, Judge } from "./server/network.ts";
+import type { World } from "./world.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";

@@ -3,7 +3,7 @@
 /** The remedies that the operator of a drill carries out by hand. @module */
 
 import type { ManualStep } from "../../../resources/reasons/remedy.ts";
-import type { Machine } from "../safety/machine.ts";
+import type { Machine } from "./machine.ts";
 import type { Fixture } from "./fixture.ts";
 
 /** Returns whether the step is possible. One that finds nothing to repair is not. */

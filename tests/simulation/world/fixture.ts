@@ -15,17 +15,17 @@ import type { ManualStep } from "../../../resources/reasons/remedy.ts";
 import { FeaturesConfig } from "../../../resources/system/server.ts";
 import { deployApplications, type SimulatedApplications } from "../applications/deployment.ts";
 import { type CtlResult, runCtl } from "../cli/ctl.ts";
-import type { Call } from "../rollouts/calls.ts";
-import { type ClusterOptions, LAYOUT, plugIn, startCluster } from "../rollouts/cluster.ts";
-import { HookJobs, HOOKS } from "../rollouts/hook_jobs.ts";
+import type { Call } from "./calls.ts";
+import { type ClusterOptions, LAYOUT, plugIn, startCluster } from "./cluster.ts";
+import { HookJobs, HOOKS } from "./hook_jobs.ts";
 import { NEXT } from "../rollouts/operations.ts";
-import { MINUTE_MS, type RolloutSite } from "../rollouts/site.ts";
-import { IN_CLUSTER } from "../rollouts/user.ts";
-import { parseConfig } from "../safety/configs.ts";
+import { MINUTE_MS, type RolloutSite } from "./site.ts";
+import { IN_CLUSTER } from "./user.ts";
+import { parseConfig } from "./configs.ts";
 import { JOB } from "../safety/cluster.ts";
-import type { Machine } from "../safety/machine.ts";
-import { BAD_RELEASES, CRASHING, REFUSED, UNHEALTHY } from "../safety/versions.ts";
-import { CLUSTER, type World } from "../safety/world.ts";
+import type { Machine } from "./machine.ts";
+import { BAD_RELEASES, CRASHING, REFUSED, UNHEALTHY } from "./versions.ts";
+import { CLUSTER, type World } from "./world.ts";
 import { Losses } from "./losses.ts";
 
 /** The cluster with which a drill starts. */
