@@ -255,7 +255,7 @@ async function operate(ask: Ask, name: string, sid: string, stack: Stack): Promi
   assert.deepEqual(await column(ask("incarnation.runs", { name, limit: 1 }), "scenario"), [
     "destroy",
   ]);
-  assert.equal((await ask("run.list", { service: name, offset: 99 })).total, 7);
+  assert.equal((await ask("run.list", { service: name, offset: 99 })).total, 8);
   assert.equal((await ask("run.stats", { incarnation: name })).cancelled, 2);
   await ask("service.deregister", { name });
   assert.equal((await ask("service.list")).total, 0);

@@ -236,26 +236,28 @@ function Single({ field, path, label, draft, onChange, submission }: EditorProps
         autoComplete={field.secret ? "new-password" : "off"}
         {...text}
       />
-      {isStored && !field.required && (
-        <button
-          type="button"
-          className="button quiet"
-          aria-label={visible(`Clear ${label}`)}
-          onClick={() => onChange("")}
-        >
-          Clear
-        </button>
-      )}
-      {takesLines && field.pattern === undefined && (
-        <button
-          type="button"
-          className="button quiet"
-          aria-label={visible(`Multi-line ${label}`)}
-          onClick={() => setHasLines(true)}
-        >
-          Multi-line
-        </button>
-      )}
+      <span className="input-actions">
+        {isStored && !field.required && (
+          <button
+            type="button"
+            className="button quiet"
+            aria-label={visible(`Clear ${label}`)}
+            onClick={() => onChange("")}
+          >
+            Clear
+          </button>
+        )}
+        {takesLines && field.pattern === undefined && (
+          <button
+            type="button"
+            className="button quiet"
+            aria-label={visible(`Multi-line ${label}`)}
+            onClick={() => setHasLines(true)}
+          >
+            Multi-line
+          </button>
+        )}
+      </span>
     </div>
   );
 }
