@@ -223,7 +223,7 @@ Deno.test("a plan shows diffs without passwords, and warns about patches that se
   await using site = await start("Admin");
   await site.apply(FIRST);
   const auth =
-    "machine: {registries: {config: {r.test: {auth: {username: u, password: x7}}}}, env: {TZ: UTC, DSN: x7}}";
+    "machine: {registries: {config: {r.test: {auth: {username: u, password: x7}}}}, env: {TZ: UTC, DSN: x7x7}}";
   const { resources, preview } = await site.plan([
     patch("p", auth, { [SET]: "a-one" }),
     patch("typo", undefined, { [CLUSTER]: "prdo" }),

@@ -28,7 +28,8 @@ const HARMLESS_NAME =
 const SECRET_WORD =
   /pass|secret|token|key|credential|auth|hook|(?:^|_)(?:pwd?|pin|code|salt|seed)(?:_|$)/;
 const SWITCH = /^(?:true|false|yes|no|on|off|null|[|>][-+]?|\[\]?|\{\}?)$/i;
-const QUANTITY = /^\d{1,5}(?:\.\d{1,2})?(?:[smh%]|ms|[kMG]i?B?)?$/;
+/** A small quantity, or a text that is too short to be a secret. */
+const SHORT = /^(?:\d{1,5}(?:\.\d{1,2})?(?:[smh%]|ms|[kMG]i?B?)?|.{1,3})$/;
 const REFERENCE = /^\$\(secret:[\w.@-]+\)$/;
 
 /** A line with a name and a value. The padding of base64 is no assignment. */
@@ -68,7 +69,7 @@ function maskValue(name: string, value: string): string {
   const bare = value.trim().replace(/,$/, "").replace(/^(["'])(.*)\1$/, "$2");
   const isHarmless = SWITCH.test(bare) || REFERENCE.test(bare) ||
     name !== "" && !SECRET_WORD.test(words) && !isCredential(name, bare) &&
-      (QUANTITY.test(bare) || HARMLESS_NAME.test(words) && !/[\s?]|\/\/[^:/@]+@/.test(bare));
+      (SHORT.test(bare) || HARMLESS_NAME.test(words) && !/[\s?]|\/\/[^:/@]+@/.test(bare));
   return isHarmless ? value : maskOf(value);
 }
 

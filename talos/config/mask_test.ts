@@ -20,7 +20,7 @@ Deno.test("a diff masks the variables around a harmless change, whatever their n
 });
 
 Deno.test("a diff shows that a masked value changes, and nothing of it", () => {
-  const [before, after] = ["one", "two"].map((DSN) => configOf({ env: { DSN } }));
+  const [before, after] = ["hush1", "hush2"].map((DSN) => configOf({ env: { DSN } }));
   match(diffOf(before ?? "", after ?? ""), /^- +DSN: REDACTED\n\+ +DSN: REDACTED$/m);
   strictEqual(diffOf(before ?? "", before ?? ""), "");
 });
