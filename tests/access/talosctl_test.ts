@@ -247,8 +247,8 @@ async function removesTheTaint(fleet: Fleet): Promise<void> {
   const { ctl } = await programsOf(fleet, "Admin");
   await ctl.succeed("talosconfig one --break-glass emergency");
   ok(peekResource(fleet.server.state, ClusterTaint, "one"));
-  await ctl.succeed(`delete machinesetnode ${nameOf(fleet.machines.worker)}`);
   await ctl.succeed("cluster set one --deletion-protection off");
+  await ctl.succeed(`delete machinesetnode ${nameOf(fleet.machines.worker)}`);
   await ctl.succeed("delete cluster one");
   strictEqual(peekResource(fleet.server.state, ClusterTaint, "one"), undefined);
 }

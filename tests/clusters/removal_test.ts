@@ -52,6 +52,7 @@ async function startCluster(controlPlanes: number, workers: number, quirks: Part
   for (const { uuid } of machines) await untilInventoried(server.state, uuid, quirks);
   const ids = machines.map(({ uuid }) => uuid);
   await createCluster(server.state, ids.slice(0, controlPlanes), ids.slice(controlPlanes));
+  await unprotect(server.state, CLUSTER);
   await createResource(server.state, ClusterMaintenance, CLUSTER, { controlPlaneWatch: "0s" });
   await within(DEADLINE_MS, "the cluster is ready", () => isReady(server.state));
   const [cluster] = world.clusters().values();
@@ -157,7 +158,6 @@ fullTest(
     if (off === undefined) throw new Error("There is no machine");
     await off.powerOff();
     await untilDisconnected(state, off);
-    await unprotect(state, CLUSTER);
     await state.teardown({ namespace: Cluster.namespace, type: Cluster.type, id: CLUSTER });
     for (const machine of others) await untilGone(state, machine);
     await untilItWaits(state, off, /not connected/);

@@ -17,6 +17,7 @@ import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintena
 import { ClusterRepairStatus } from "../../resources/maintenance/cluster_repair_status.ts";
 import { ClusterDisruptions, MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import { ExtensionsConfiguration } from "../../resources/talos/extensions.ts";
+import { unprotect } from "../support/unprotect.ts";
 import { CLUSTER, isReady } from "../support/emulated_cluster.ts";
 import { hasProgram } from "../support/lab_server.ts";
 import { createResource, ctl } from "../support/server_process.ts";
@@ -93,6 +94,7 @@ async function overlapsAllOperations(site: StorageSite): Promise<void> {
   );
 
   // The removal waits for the broken worker, whose repair must not wait for the removal.
+  await unprotect(state, CLUSTER);
   await state.teardown(refOf(MachineSetNode, leaving.uuid));
   await untilReason(site, leaving, /budget is used up/);
   const repair = { after: "1s", replaceAfter: "1h", rebootOnly: true };

@@ -10,7 +10,8 @@ import { ClusterMachineStatus } from "../../resources/cluster/cluster_machine.ts
 import { MachineSetNode } from "../../resources/cluster/machine_set.ts";
 import { ANNOTATION_NOT_READY_REASON } from "../../resources/labels.ts";
 import { RECENT_TALOS_VERSION, within } from "../support/server_process.ts";
-import { DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";
+import { unprotect } from "../support/unprotect.ts";
+import { CLUSTER, DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";
 import { fullTest } from "../support/full_tier.ts";
 
 const BAD_FLAG = "no-such-flag";
@@ -117,6 +118,7 @@ fullTest("the only control plane gets its fix, and its replacement keeps the API
   for (const machine of [old, successor]) {
     machine.onChange(() => void (outages += Number(![old, successor].some(servesApi))));
   }
+  await unprotect(site.server.state, CLUSTER);
   await removeResource(site.server.state, MachineSetNode, old.uuid);
   await within(DEADLINE_MS, "the old machine is wiped", () => old.view().stage === "maintenance");
   strictEqual(outages, 0);

@@ -32,6 +32,7 @@ import {
   untilInventoried,
 } from "../support/emulated_cluster.ts";
 import { listResources, within } from "../support/server_process.ts";
+import { unprotect } from "../support/unprotect.ts";
 import { startSite } from "./refused_writes_site.ts";
 import { ViewService } from "../../proto/gen/batuta/view_pb.ts";
 
@@ -182,6 +183,7 @@ async function run(): Promise<void> {
     labels: { [LABEL_CLUSTER]: CLUSTER },
     spec: { data },
   });
+  await unprotect(state, CLUSTER);
   await state.teardown(refOf(MachineSetNode, worker.uuid));
   let newMachine: EmulatedMachine | undefined;
   await inOutage(async () => {

@@ -105,7 +105,8 @@ export const PHASES: readonly Phase[] = [
   {
     name: "shrunk",
     // Removes the machine on which etcd was bootstrapped, and one worker.
-    begin: async (state, { machines }) => {
+    begin: async (state, { name, machines }) => {
+      await unprotect(state, name);
       for (const at of [0, 3]) await removeResource(state, MachineSetNode, machines[at] ?? "");
     },
     members: [1, 2, 4],

@@ -19,7 +19,6 @@ import { hasProgram } from "../support/lab_server.ts";
 import { refOf } from "../../lib/cosi/resource.ts";
 import { EtcdBackup } from "../../resources/backup/etcd_backups.ts";
 import { ClusterUUID } from "../../resources/cluster/cluster_identity.ts";
-import { unprotect } from "../support/unprotect.ts";
 
 const NAME = "everyday";
 
@@ -64,6 +63,7 @@ async function startWorkspace() {
   await buildGo("omnictl", `${home}/omnictl`);
   const { server, world, machines } = await startSite(cleanup, 5, {
     settings: {
+      risks: { deletionProtection: false },
       etcdBackup: { folder: `${home}/backups` },
       workloadProxy: { domain: "apps.localhost", bindAddress: `127.0.0.1:${freeTcpPort()}` },
     },
@@ -209,7 +209,6 @@ const STEPS: Readonly<Record<string, (site: Site) => Promise<void>>> = {
     const { workers } = await untilReady(site);
     const [backup] = await listResources(site.state, EtcdBackup);
     const [identity] = await listResources(site.state, ClusterUUID);
-    await unprotect(site.state, NAME);
     await site.state.teardownAndDestroy(refOf(MachineSet, `${NAME}-control-planes`));
     const spec =
       `bootstrapSpec: {clusterUUID: ${identity?.spec.uuid}, snapshot: ${backup?.spec.snapshot}}`;
@@ -232,7 +231,6 @@ const STEPS: Readonly<Record<string, (site: Site) => Promise<void>>> = {
     await sync(site, ofClass(1), named(workers), CLUSTER.replace("patches:", `${EXTRAS}patches:`));
   },
   "a deleted cluster leaves no resources": async ({ run, state, machines }) => {
-    await unprotect(state, NAME);
     await run("template delete -f cluster.yaml");
     deepStrictEqual(machines.filter((machine) => machine.view().stage !== "maintenance"), []);
     for (
