@@ -37,7 +37,7 @@ import { riskIdOf } from "../../safety/risk_decision.ts";
 import type { NodePort } from "./node_port.ts";
 
 /** In a protected cluster, a removal without a plan waits this long for further ones. @limit Rollouts */
-const QUIET_MS = 30_000;
+const FURTHER_DELETIONS_MS = 30_000;
 
 /** Terraform runs ten deletions at once and waits for them, so it may have more in its queue. */
 const MANY = 10;
@@ -83,7 +83,7 @@ export function planUnplannedRemovals(facts: RemovalFacts): RemovalDecision {
   const leftMs = open.filter((node) => unplannedStageOf(node) === "pending").reduce(
     (most, { updated }) =>
       // The absolute value keeps a clock that was set back from blocking the removal.
-      Math.max(most, QUIET_MS - Math.abs(listenedMs(facts, instantMs(updated)))),
+      Math.max(most, FURTHER_DELETIONS_MS - Math.abs(listenedMs(facts, instantMs(updated)))),
     0,
   );
   for (const node of open) {
