@@ -64,7 +64,7 @@ export function withApplications(
 export function taintCalls(workloads: Workloads): NodeMetadataCalls {
   return {
     readNodeMetadata(_target, name) {
-      const found = workloads.nodes.find(({ node }) => node.machine.id === name);
+      const found = workloads.nodes.find(({ node }) => node.machine.nodeName === name);
       return Promise.resolve(found && { ...found, name, resourceVersion: "" });
     },
     patchNodeMetadata: (_target, { name, taints }) =>
@@ -85,7 +85,7 @@ function list(workloads: Workloads, path: string): Tree[] {
 function listAll(workloads: Workloads, plural: string, nodeName: string | undefined): Tree[] {
   if (plural === "pods") {
     return workloads.pods.filter(({ machine }) =>
-      nodeName === undefined || (machine?.id ?? "") === nodeName
+      nodeName === undefined || (machine?.nodeName ?? "") === nodeName
     )
       .map((pod) => pod.toObject());
   }

@@ -36,7 +36,7 @@ export async function deployApplications(site: RolloutSite): Promise<SimulatedAp
   const { world } = site;
   const environment = {
     kubernetes: LAYOUT.kubernetes,
-    pinnedNodes: site.workers.map(({ id }) => id),
+    pinnedNodes: site.workers.map(({ nodeName }) => nodeName),
     nodeSelector: WORKER_LABELS,
   };
   const workloads = new Workloads(world, applicationObjects(environment, APPLICATION_NAMES));

@@ -117,7 +117,7 @@ export class Pod {
           controller: true,
         }],
       },
-      spec: { ...this.spec, nodeName: machine?.id },
+      spec: { ...this.spec, nodeName: machine?.nodeName },
       status: machine === undefined ? UNSCHEDULABLE : this.#readStatus(),
     };
   }

@@ -37,10 +37,11 @@ export class Workloads {
   }
 
   get nodes(): Candidate[] {
-    return [...this.#world.nodes].map(([name, node]) => ({
+    return [...this.#world.nodes.values()].map((node) => ({
       node,
-      labels: { "kubernetes.io/hostname": name, ...this.labelsOf(node.machine) },
-      taints: this.taints.get(name) ?? (node.machine.isControlPlane ? [CONTROL_PLANE_TAINT] : []),
+      labels: { "kubernetes.io/hostname": node.machine.nodeName, ...this.labelsOf(node.machine) },
+      taints: this.taints.get(node.machine.nodeName) ??
+        (node.machine.isControlPlane ? [CONTROL_PLANE_TAINT] : []),
     }));
   }
 

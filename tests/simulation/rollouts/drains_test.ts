@@ -49,7 +49,7 @@ for (const operation of Object.keys(TARGETS) as (keyof typeof TARGETS)[]) {
       await site.user.rollout({ verb, target: `${cluster}/${TARGETS[operation]}` });
       const isOpen = (): boolean =>
         !site.workers.some((each) =>
-          cell.isCordoned(each) || workloads.taints.get(each.id)?.length
+          cell.isCordoned(each) || workloads.taints.get(each.nodeName)?.length
         );
       await site.until(
         "the rollout ends",

@@ -67,7 +67,7 @@ function testHooks(
     const jobs = new HookJobs(site);
     const exempt = new Set<Machine>();
     const requireHooks = (machine: Machine): void => {
-      if (exempt.has(machine) || jobs.hasNoout && jobs.silenced.has(machine.id)) return;
+      if (exempt.has(machine) || jobs.hasNoout && jobs.silenced.has(machine.nodeName)) return;
       world.violate("intent", `${machine.id} is down without its hooks`);
     };
     site.calls.listeners.push(({ action, machine }) => {
@@ -223,7 +223,7 @@ testHooks(
     await site.until("the machine is off", () => first.stage === "off");
     await site.user.reboot(second);
     await untilRebooted(site, second);
-    await site.until("its silence ends", () => !jobs.silenced.has(second.id), SOON_MS);
+    await site.until("its silence ends", () => !jobs.silenced.has(second.nodeName), SOON_MS);
     await site.pass(MINUTE_MS);
     deepStrictEqual(jobs.created.toSorted(), ["expire", "set", "silence", "silence"]);
     await site.user.returnToService(first);

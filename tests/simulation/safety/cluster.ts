@@ -95,7 +95,7 @@ export async function createCluster(world: World, user: User): Promise<void> {
   await generator.stop();
   for (const machine of machines) {
     await install(world, machine);
-    if (machine.isControlPlane) machine.member = etcd.add(machine.id, machine.address, false);
+    if (machine.isControlPlane) machine.member = etcd.add(machine.hostname, machine.address, false);
   }
   for (; world.nowMs < startMs + UPTIME_MS; world.advance()) await clock.tick(2 * STEP_MS);
   const workers = machines.slice(profile.controlPlanes).map(({ id }) => id);

@@ -55,7 +55,7 @@ export const LAYOUT: Layout = {
 
 interface Snapshot {
   readonly resources: readonly RawResource[];
-  readonly machines: readonly Pick<Machine, "id" | "config" | "boots">[];
+  readonly machines: readonly Pick<Machine, "hostname" | "config" | "boots">[];
   readonly members: readonly Member[];
   readonly takenMs: number;
 }
@@ -94,8 +94,9 @@ export function plugIn(world: World, talos = LAYOUT.talos): Machine {
 
 async function bootMachines(world: World, snapshot: Snapshot, { talos }: Layout): Promise<void> {
   await world.clock.tick(snapshot.takenMs - BOOT_MS - world.nowMs);
-  for (const { config, boots } of snapshot.machines) {
+  for (const { hostname, config, boots } of snapshot.machines) {
     const machine = plugIn(world, talos);
+    machine.hostname = hostname;
     machine.config = config;
     machine.start();
     machine.boots = boots;
@@ -106,7 +107,7 @@ async function bootMachines(world: World, snapshot: Snapshot, { talos }: Layout)
 
 /** Makes a control plane a voting member of etcd. */
 export function addMember({ etcd }: World, machine: Machine): void {
-  machine.member = etcd.add(machine.id, machine.address, false);
+  machine.member = etcd.add(machine.hostname, machine.address, false);
 }
 
 async function createSnapshot(layout: Layout): Promise<Snapshot> {
@@ -114,6 +115,10 @@ async function createSnapshot(layout: Layout): Promise<Snapshot> {
   const { world, user } = site;
   const first = plugIn(world, layout.talos);
   while (world.machines.length < layout.controlPlanes + layout.workers) plugIn(world, layout.talos);
+  for (const [at, machine] of world.machines.entries()) {
+    const worker = at + 1 - layout.controlPlanes;
+    machine.hostname = worker > 0 ? `worker-${worker}` : `cp-${at + 1}`;
+  }
   await createResources(site, layout);
   await site.until("the first control plane boots", () => first.stage === "booting");
   addMember(world, first);

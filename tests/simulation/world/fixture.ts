@@ -98,14 +98,11 @@ export class Fixture implements AsyncDisposable {
     site.extraControllers = INCIDENT_CONTROLLERS;
     world.publishesWaits = true;
     site.onStep.push(() => void site.server?.api.history.save().catch(() => {}));
-    controlPlanes.forEach((machine, at) => machine.hostname = `cp-${at + 1}`);
-    workers.forEach((machine, at) => machine.hostname = `worker-${at + 1}`);
     while (this.#spares < spares) this.addSpare();
   }
 
   machine(name: string): Machine {
-    return this.world.machines.find(({ hostname }) => hostname === name) ??
-      this.world.machine(name);
+    return this.world.machine(name);
   }
 
   /** Runs a command without adding it to the timeline. */

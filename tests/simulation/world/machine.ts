@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** A machine of the `safety` simulation: it joins, reboots, upgrades, fails and is wiped. @module */
+/** A simulated machine: it joins, reboots, upgrades, fails and is wiped. @module */
 
 import { admits } from "../../../lab/network/firewall.ts";
 import type { Chance } from "../chance.ts";
@@ -61,8 +61,9 @@ export interface Surroundings {
 /** One machine. Time passes only by {@linkcode Machine.advance}. */
 export class Machine {
   readonly id: string;
-  /** Without one, messages show the UUID. */
-  hostname = "";
+  hostname: string;
+  /** The name of its Node. It has nothing in common with the UUID or the host name. */
+  readonly nodeName: string;
   address: string;
   disks: Disks;
   stage: Stage = "maintenance";
@@ -121,6 +122,8 @@ export class Machine {
 
   constructor(number: number, around: Surroundings) {
     this.id = this.uuid = ID_PREFIX + String(number).padStart(12, "0");
+    this.hostname = `host-${number}`;
+    this.nodeName = `node-${number}`;
     this.address = `10.0.0.${number}`;
     this.#around = around;
     this.disks = new Disks(this.id, around.chance.pick(LAYOUTS));
@@ -325,7 +328,7 @@ export class Machine {
     // A machine that has left etcd joins again after its next boot.
     if (!this.isMember) this.member = undefined;
     const [flags, nowMs] = [this.#flagsOf(this.config), clock.nowMs()];
-    this.components ??= new Components(this.id, this.isControlPlane, flags, chance, nowMs);
+    this.components ??= new Components(this.nodeName, this.isControlPlane, flags, chance, nowMs);
     this.components.apply(flags, nowMs, this.config);
     this.components.startsPods = this.config.effects.podError === undefined;
     this.bootError = this.config.effects.bootError;
@@ -355,7 +358,7 @@ export class Machine {
       member.isRunning = this.isMember && isConnected && this.components?.runsEtcd === true;
       member.isLearner &&= !(member.isRunning && etcd.hasQuorum && chance.happens(0.3));
     } else if (this.stage === "booting" && !isIsolated && etcd.takesMember) {
-      this.member = etcd.add(this.id, this.address, true);
+      this.member = etcd.add(this.hostname, this.address, true);
       this.member.isRunning = false;
     }
   }

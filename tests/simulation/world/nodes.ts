@@ -54,7 +54,7 @@ export class Node {
       for (const kind of this.#kinds) {
         if (nowMs >= (this.pods.get(kind)?.endsMs ?? Infinity)) this.pods.delete(kind);
         if (this.isCordoned || this.pods.has(kind)) continue;
-        this.pods.set(kind, { uid: `${kind}-${this.machine.id}-${nowMs}`, sinceMs: nowMs });
+        this.pods.set(kind, { uid: `${kind}-${this.machine.nodeName}-${nowMs}`, sinceMs: nowMs });
       }
     }
   }
@@ -62,7 +62,7 @@ export class Node {
   toObject(): Tree {
     const status = this.components.isNodeReady ? "True" : "Unknown";
     return {
-      metadata: { name: this.machine.id },
+      metadata: { name: this.machine.nodeName },
       spec: { unschedulable: this.isCordoned },
       status: {
         conditions: [{ type: "Ready", status }, {
@@ -85,7 +85,7 @@ export class Node {
           ? { labels: { "longhorn.io/component": "instance-manager" } }
           : { ownerReferences: [{ kind: "ReplicaSet", name: kind, uid: kind, controller: true }] },
       },
-      spec: { nodeName: this.machine.id },
+      spec: { nodeName: this.machine.nodeName },
       status: {
         conditions: [{ type: "Ready", status: this.machine.isServing ? "True" : "False" }],
       },
@@ -94,7 +94,7 @@ export class Node {
 
   /** Its pod of the DaemonSet kube-proxy. */
   get proxyObject(): Tree {
-    const name = `kube-proxy-${this.machine.id}-${this.proxyRestarts}`;
+    const name = `kube-proxy-${this.machine.nodeName}-${this.proxyRestarts}`;
     const ownerReferences = [{
       kind: "DaemonSet",
       name: "kube-proxy",
@@ -103,7 +103,7 @@ export class Node {
     }];
     return {
       metadata: { namespace: "kube-system", name, uid: name, ownerReferences },
-      spec: { nodeName: this.machine.id },
+      spec: { nodeName: this.machine.nodeName },
       status: {
         conditions: [{ type: "Ready", status: this.machine.isServing ? "True" : "False" }],
       },

@@ -74,12 +74,12 @@ export class Volume {
     };
   }
 
-  listReplicas(): Tree[] {
-    return [...new Set([...this.current, ...this.#outdated])].map((nodeID) => ({
+  listReplicas(nodeNameOf: (id: string) => string): Tree[] {
+    return [...new Set([...this.current, ...this.#outdated])].map((id) => ({
       spec: {
         volumeName: this.name,
-        nodeID,
-        [this.#serving.includes(nodeID) ? "healthyAt" : "failedAt"]: "then",
+        nodeID: nodeNameOf(id),
+        [this.#serving.includes(id) ? "healthyAt" : "failedAt"]: "then",
       },
     }));
   }

@@ -49,6 +49,7 @@ export class World {
   readonly etcdBackups: StoredBackup[] = [];
   readonly probePods = new BarePodTable();
   readonly machines: Machine[] = [];
+  /** By the UUID of their machine. */
   readonly nodes = new Map<string, Node>();
   volumes: Volume[] = [];
   /** As with Longhorn's default, a PodDisruptionBudget keeps the last replica from a drain. */
@@ -105,11 +106,16 @@ export class World {
     return stored;
   }
 
-  /** A machine that must exist. */
+  /** A machine that must exist, by its UUID or its host name. */
   machine(id: string): Machine {
-    const machine = this.machines.find((each) => each.id === id);
+    const machine = this.machines.find((each) => each.id === id || each.hostname === id);
     if (machine === undefined) throw new TypeError(`There is no machine ${id}`);
     return machine;
+  }
+
+  /** The Node with this name. */
+  findNode(name: string): Node | undefined {
+    return this.nodes.values().find(({ machine }) => machine.nodeName === name);
   }
 
   /** Replaces the state. Sessions are in no backup. */
@@ -135,7 +141,7 @@ export class World {
       get address() {
         return machine.address;
       },
-      nodeName: () => machine.isServing ? machine.id : undefined,
+      nodeName: () => machine.isServing ? machine.nodeName : undefined,
       documents: () => machine.config?.documents ?? [],
       sandboxError: () => sandboxError(machine.config?.documents ?? []),
       pull: (image) => Promise.resolve(machine.config?.effects.pullError(image)),

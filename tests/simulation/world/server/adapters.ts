@@ -168,7 +168,7 @@ export class Adapters {
     });
     copy(TalosConfigHash, "v1alpha1", { sha256: hashOf(machine.config) });
     copy(TalosIdentity, "local", { nodeId: components === undefined ? "" : id });
-    copy(TalosNodename, "nodename", { nodename: id });
+    copy(TalosNodename, "nodename", { nodename: machine.nodeName });
     copy(TalosNodeAddress, "default", {
       addresses: [{ ip: Uint8Array.from(address.split("."), Number) }],
     });

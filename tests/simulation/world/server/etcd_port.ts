@@ -144,7 +144,7 @@ export function restorePorts(network: Network): BackupPorts {
         if (machine.member !== undefined) throw HAS_DATA;
         oracle.etcd.judgeRestore("recover", machine);
         etcd.members = [];
-        machine.member = etcd.add(machine.id, machine.address, false);
+        machine.member = etcd.add(machine.hostname, machine.address, false);
       }),
   };
   const versions = { talos: "", kubernetes: "", etcd: "" };

@@ -53,20 +53,21 @@ export function kubernetesPort(
       }, () => answers(target));
   const [read, write] = [call("read"), call("write")];
   const listPods: DrainPort["listLeavingPods"] = (target, name) =>
-    read(target, () => nodes.get(name)?.listPods() ?? []);
+    read(target, () => world.findNode(name)?.listPods() ?? []);
   return {
     ...probeClientOf(world.probePods, (target) => {
       network.mayFail(0.1);
       if (!answers(target) || !world.hasApi) throw NO_ANSWER;
     }),
-    readNodeAddress: (target, name) => read(target, () => nodes.get(name)?.machine.address ?? ""),
+    readNodeAddress: (target, name) =>
+      read(target, () => world.findNode(name)?.machine.address ?? ""),
     health: (target) =>
       read(target, () => ({ isReady: true, reason: "" }))
         .catch(() => ({ isReady: false, reason: "no answer" })),
     getFromService: () => Promise.reject(new Error("no simulated health check sends a request")),
     readNodeEvidence: (target, { node }) =>
       read(target, () =>
-        nodes.get(node)?.components.readNodeEvidence() ??
+        world.findNode(node)?.components.readNodeEvidence() ??
           { ready: "", reason: "", renewTime: "", pods: {} }),
     list: (target, path) => read(target, () => listObjects(world, path)),
     listNodes: (target) => read(target, () => listObjects(world, "/api/v1/nodes").map(readNode)),
@@ -81,10 +82,11 @@ export function kubernetesPort(
       }),
     readPodCa: (target) => read(target, () => reachableOf(target)[0]?.config?.issuingCa ?? ""),
     resyncApiService: (target) => write(target, () => {}),
-    deleteNode: (target, name) => write(target, () => nodes.delete(name)),
+    deleteNode: (target, name) =>
+      write(target, () => nodes.delete(world.findNode(name)?.machine.id ?? "")),
     setUnschedulable: (target, name, isCordoned) =>
       write(target, (sentMs) => {
-        const node = nodes.get(name);
+        const node = world.findNode(name);
         if (node === undefined) throw NO_NODE;
         if (node.isCordoned === isCordoned) return;
         if (isCordoned) oracle.judge("cordon", node.machine, sentMs);
@@ -94,7 +96,7 @@ export function kubernetesPort(
       }),
     evict: (target, { node: name, name: kind, uid }) =>
       write(target, (sentMs): Eviction => {
-        const node = nodes.get(name);
+        const node = world.findNode(name);
         if (node !== undefined && uid === readPod(node.proxyObject).uid) {
           oracle.judge("restart pod", node.machine, sentMs);
           node.proxyRestarts++;
@@ -102,7 +104,7 @@ export function kubernetesPort(
         const pod = node?.pods.get(kind as PodKind);
         if (node === undefined || pod?.uid !== uid) return { kind: "evicted" };
         const isBlocked = kind === "application" ? node.isProtected : world.protectsLastReplica &&
-          world.volumes.some(({ serving }) => String(serving) === name);
+          world.volumes.some(({ serving }) => String(serving) === node.machine.id);
         if (isBlocked) return { kind: "blocked", budget: kind, reason: "", retryAfterMs: 0 };
         oracle.judge("evict", node.machine, sentMs);
         pod.endsMs ??= world.nowMs + chance.below(6_000);
@@ -129,7 +131,9 @@ function listObjects(world: World, path: string): Tree[] {
     case "/apis/longhorn.io/v1beta2/volumes":
       return world.volumes.map((volume) => volume.toObject());
     case "/apis/longhorn.io/v1beta2/replicas":
-      return world.volumes.flatMap((volume) => volume.listReplicas());
+      return world.volumes.flatMap((volume) =>
+        volume.listReplicas((id) => world.machine(id).nodeName)
+      );
     default:
       return [];
   }

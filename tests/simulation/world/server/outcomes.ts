@@ -15,7 +15,7 @@ const NO_FAULTS: TalosOutcomes = {
 };
 
 /** As with the real APIs, only a call that asks for outcomes gets them. They list no pods. */
-export function withOutcomes(ports: Ports, { nodes }: World): Ports {
+export function withOutcomes(ports: Ports, world: World): Ports {
   const { talos, kubernetes } = ports;
   const readComponents: typeof talos.readComponents = async (target, isControlPlane, options) => ({
     ...await talos.readComponents(target, isControlPlane, options),
@@ -23,7 +23,7 @@ export function withOutcomes(ports: Ports, { nodes }: World): Ports {
   });
   const readNodeEvidence: typeof kubernetes.readNodeEvidence = async (target, query, options) => {
     const evidence = await kubernetes.readNodeEvidence(target, query, options);
-    const node = nodes.get(query.node)?.toObject();
+    const node = world.findNode(query.node)?.toObject();
     if (node === undefined || query.daemonSets === undefined) return evidence;
     return {
       ...evidence,

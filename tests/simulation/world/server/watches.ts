@@ -20,15 +20,15 @@ export function observeCluster(world: World): ObservedCluster | UnobservedCluste
   );
   if (!answers || world.areWatchesBroken) return { error: "the Kubernetes API is not ready" };
   return {
-    nodes: [...world.nodes].map(([name, { components, lacksNetwork }]) => ({
-      name,
+    nodes: [...world.nodes.values()].map(({ machine, components, lacksNetwork }) => ({
+      name: machine.nodeName,
       version: versionOfImage(components.postedKubeletImage) ?? "",
       isReady: components.isNodeReady,
       silentSinceMs: undefined,
       skipsAudit: false,
       ...lacksNetwork && { pressure: ["NetworkUnavailable"] },
     })),
-    pods: [...world.nodes].flatMap(([node, { components }]) =>
+    pods: [...world.nodes.values()].flatMap(({ machine: { nodeName: node }, components }) =>
       Object.entries(components.readNodeEvidence().pods).flatMap(([app, pod]) =>
         pod ? { node, app, version: versionOfImage(pod.image) ?? "", isReady: pod.isReady } : []
       )
