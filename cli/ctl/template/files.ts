@@ -64,29 +64,23 @@ function* yamlFilesBelow(directory: string): Generator<string> {
   }
 }
 
-function isUsableTemplate({ path, text }: TemplateFile, warn: (line: string) => void): boolean {
+function isUsableTemplate({ path, text }: TemplateFile): boolean {
   if (isTemplate(text)) return true;
-  if (mayHideDefinition(text)) {
-    warn(
-      `batuta: ${
-        JSON.stringify(path)
-      } is skipped: SOPS can encrypt only the files that a template names, not the template`,
-    );
-  }
-  return false;
+  if (!mayHideDefinition(text)) return false;
+  throw usageError(
+    `Cannot read ${JSON.stringify(path)}: SOPS can encrypt only the files that a template names, ` +
+      "not the template; decrypt it, or name the other templates with -f",
+  );
 }
 
 /** Reads the named files, and the templates below the named directories. */
-export function findTemplates(
-  { file: paths }: TemplateOptions,
-  warn: (line: string) => void = console.error,
-): readonly TemplateFile[] {
+export function findTemplates({ file: paths }: TemplateOptions): readonly TemplateFile[] {
   const files = paths.flatMap((named) => {
     try {
       const read = (path: string) => ({ path, text: readText(path) });
       if (isStandardInput(named)) return read("-");
       if (!Deno.statSync(named).isDirectory) return read(named);
-      return [...yamlFilesBelow(named)].map(read).filter((file) => isUsableTemplate(file, warn));
+      return [...yamlFilesBelow(named)].map(read).filter(isUsableTemplate);
     } catch (error) {
       if (error instanceof Deno.errors.NotFound) throw usageError(`file "${named}" does not exist`);
       throw codeOf(error) === undefined ? error : usageError(formatError(error));

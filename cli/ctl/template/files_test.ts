@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { fromBinary } from "@bufbuild/protobuf";
-import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, match, ok, rejects, strictEqual, throws } from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { dirname, join } from "node:path";
 import { formatObjectName, parseManifests } from "../../../lib/lang/yaml/manifests.ts";
@@ -145,16 +145,15 @@ Deno.test({
   },
 });
 
-Deno.test("an encrypted template in a directory is skipped with a warning", async () => {
+Deno.test("an encrypted template in a directory is refused, but an encrypted manifest is not", async () => {
   const value = "ENC[AES256_GCM,data:YQ==,iv:YQ==,tag:YQ==,type:str]";
   await using directory = await createDirectory({
     "a.yaml": CLUSTER + CONTROL_PLANE,
     "b.yaml": `kind: ${value}\nname: ${value}\n`,
     "secret.yaml": `apiVersion: v1\nkind: Secret\ndata: {a: "${value}"}\n`,
   });
-  const warnings: string[] = [];
-  const found = findTemplates({ file: [directory.path] }, (line) => warnings.push(line));
-  deepStrictEqual(found.map(({ path }) => path), [join(directory.path, "a.yaml")]);
-  strictEqual(warnings.length, 1);
-  match(warnings.join(), /b\.yaml" is skipped: SOPS/);
+  const find = () => findTemplates({ file: [directory.path] }).map(({ path }) => path);
+  throws(find, /b\.yaml": SOPS can encrypt only/);
+  Deno.removeSync(join(directory.path, "b.yaml"));
+  deepStrictEqual(find(), [join(directory.path, "a.yaml")]);
 });
