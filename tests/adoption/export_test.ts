@@ -10,7 +10,12 @@ import { adoptOrAbort } from "../../cli/ctl/adoption/run.ts";
 import { runClusterSet } from "../../cli/ctl/settings/cluster_set.ts";
 import { withState } from "../../cli/ctl/connect.ts";
 import { exportCluster, type ExportOptions } from "../../cli/ctl/export/export.ts";
-import { adminCredentialsOf, fetchExport, readIndex } from "../../cli/ctl/export/files.ts";
+import {
+  adminCredentialsOf,
+  fetchExport,
+  readIndex,
+  writeExport,
+} from "../../cli/ctl/export/files.ts";
 import { reachNodes } from "../../cli/ctl/export/nodes.ts";
 import type { State } from "../../lib/cosi/state/state.ts";
 import { startEtcd } from "../../lib/cosi/store/etcd/child.ts";
@@ -199,6 +204,12 @@ async function refusesWithoutChange(site: Site): Promise<void> {
     using cleanup = new DisposableStack();
     const exported = await fetchExport(channel, NAME, true);
     const credentials = await adminCredentialsOf(exported);
+    const held = [{ machines: exported.nodes.slice(1).map(({ id }) => id), count: 1 }];
+    await writeExport(`${site.folder}/held`, exported, { cluster: NAME, credentials, held });
+    assert.deepEqual(
+      readdirSync(`${site.folder}/held/machines`).map((name) => name.split(".").at(-1)).sort(),
+      ["held", "yaml"],
+    );
     const hidden = { ...exported, nodes: exported.nodes.map((node) => ({ ...node, address: "" })) };
     const reach = (addresses: readonly string[]) =>
       reachNodes(hidden, credentials, addresses, cleanup);

@@ -116,17 +116,17 @@ export async function exportCluster(
   checkDirectory(options.to, cluster);
   const exported = await fetchExport(server.channel, cluster, false);
   const credentials = await adminCredentialsOf(exported);
-  await writeExport(options.to, exported, { cluster, credentials });
+  // The files have the desired configurations, also those that the server keeps from the machines.
+  const { risks = [] } = (await findResource(server.state, ClusterRiskStatus, cluster))?.spec ?? {};
+  const held = risks.filter(({ verdict }) => verdict >= RiskVerdict.UNACKNOWLEDGED);
+  await writeExport(options.to, exported, { cluster, credentials, held });
   server.say(
     `cluster ${cluster} is exported to ${options.to}; these files give full control over it`,
   );
-  // The files have the desired configurations, also those that the server keeps from the machines.
-  const { risks = [] } = (await findResource(server.state, ClusterRiskStatus, cluster))?.spec ?? {};
-  for (const { verdict, message } of risks) {
-    if (verdict < RiskVerdict.UNACKNOWLEDGED) continue;
+  for (const { message } of held) {
     console.error(
       oneLine(
-        `warning: do not apply these files; they may have a change that is held back: ${message}`,
+        `warning: the patches and machines/*.held may have a change that is held back: ${message}`,
       ),
     );
   }

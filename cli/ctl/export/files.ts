@@ -14,6 +14,7 @@ import {
   type ExportedMachine,
 } from "../../../proto/gen/batuta/export_pb.ts";
 import type { Channel } from "../../../lib/rpc/channel.ts";
+import type { Risk } from "../../../proto/gen/batuta/risk_pb.ts";
 import { createClient } from "../../../lib/rpc/client.ts";
 import { isTunnelUrl } from "../../../talos/config/detach.ts";
 import { configFacts, parseDocuments } from "../../../talos/config/documents.ts";
@@ -149,13 +150,22 @@ async function clientFiles(exported: Exported, { ca, ...client }: AdminCredentia
 export async function writeExport(
   directory: string,
   exported: Exported,
-  { cluster, credentials }: { readonly cluster: string; readonly credentials: AdminCredentials },
+  { cluster, credentials, held = [] }: {
+    readonly cluster: string;
+    readonly credentials: AdminCredentials;
+    /** The risks for which the server keeps a configuration from its machine. */
+    readonly held?: readonly Pick<Risk, "machines" | "count">[];
+  },
 ): Promise<void> {
   const { nodes, secrets } = exported;
   checkDirectory(directory, cluster, bundleFromYaml(secrets).cluster.id);
   const files = generationFiles(exported);
-  for (const { name, config, schematic } of nodes) {
-    files.set(`machines/${name}.yaml`, config);
+  for (const { id, name, config, schematic } of nodes) {
+    // A risk lists only its first machines.
+    const isHeld = held.some(({ machines, count }) =>
+      count > machines.length || machines.includes(id)
+    );
+    files.set(`machines/${name}.yaml${isHeld ? ".held" : ""}`, config);
     if (schematic !== "") files.set(`schematics/${name}.yaml`, schematic);
   }
   const write = (path: string, text: string) => replacePrivateFile(join(directory, path), text);
