@@ -85,7 +85,7 @@ export const LABEL_SYSTEM_PATCH = "omni.sidero.dev/system-patch";
 
 /** On an ExposedService: the first part of its host name. @status */
 export const LABEL_SERVICE_ALIAS = "omni.sidero.dev/exposed-service-alias";
-/** On a ConfigPatch or KubernetesManifestGroup: the secrets that `$(secret:NAME)` may name, separated by commas. @setting */
+/** On a ConfigPatch or KubernetesManifestGroup: the secrets that `$(secret:NAME)` may name, separated by commas; empty keeps such references as text. @setting */
 export const ANNOTATION_SECRETS = "batuta.altlinux.org/secrets";
 /** On a KubernetesManifestGroup: show the diff, but apply and delete nothing. @setting */
 export const ANNOTATION_DRY_RUN = "batuta.altlinux.org/dry-run";

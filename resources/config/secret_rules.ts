@@ -24,13 +24,29 @@ interface WithText {
 
 const FIELD = `metadata.annotations["${ANNOTATION_SECRETS}"]`;
 
-/** Requires that the annotation lists every reference, and only secrets of the own cluster. */
+/**
+ * Requires that the annotation lists every reference, and only secrets of the own cluster. An empty
+ * annotation keeps the references as text.
+ */
 export function checkSecrets(
-  { metadata, spec }: WithText,
+  { metadata, spec, stored }: WithText & { readonly stored?: WithText | undefined },
   refuse: Refuse,
   context: RuleContext,
 ): void {
-  if (metadata.annotations[ANNOTATION_SECRETS] === undefined) return;
+  const listed = metadata.annotations[ANNOTATION_SECRETS];
+  if (listed === "") return;
+  if (listed === undefined) {
+    // References that are stored as text already may stay so.
+    const literal = stored && listedSecrets(stored.metadata).length === 0
+      ? referredSecrets(textOf(stored.spec, context))
+      : [];
+    const name = referredSecrets(textOf(spec, context)).find((each) => !literal.includes(each));
+    if (name === undefined) return;
+    return refuse(
+      FIELD,
+      `must list "${name}", to which spec.data refers, or be "" to keep the reference as text`,
+    );
+  }
   const cluster = clusterOfScope(metadata.labels[LABEL_CLUSTER] ?? "");
   if (!cluster || metadata.labels[LABEL_MACHINE] !== undefined) {
     const rule = `needs the label ${LABEL_CLUSTER} and no label ${LABEL_MACHINE}`;

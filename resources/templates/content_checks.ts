@@ -32,9 +32,9 @@ export function checkManifests(text: string): readonly PatchProblem[] {
   }
 }
 
-/** The errors in the references to secrets. Without the annotation, a reference is ordinary text. */
+/** The errors in the references to secrets. The server judges a text that lists none. */
 export function checkSecrets(text: string, { annotations = {} }: Described): PatchProblem[] {
-  if (annotations[ANNOTATION_SECRETS] === undefined) return [];
+  if (!annotations[ANNOTATION_SECRETS]) return [];
   const listed = listedSecrets({ annotations });
   const problems: PatchProblem[] = listed.filter((name) => !isSecretName(name))
     .map(() => ({ message: `each name in ${ANNOTATION_SECRETS} ${SECRET_NAME_RULE}` }));

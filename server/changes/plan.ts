@@ -21,14 +21,13 @@ import { MachineStatus } from "../../resources/machine/machine.ts";
 import { RiskAcknowledgement } from "../../resources/risk/risk.ts";
 import { managerOf } from "../../resources/git_sources/managed.ts";
 import type { Trial } from "../view/preview/trial.ts";
-import { findLiteralReferences } from "./literal_references.ts";
 import { findUnusedPatches } from "./unused_patches.ts";
 import { describeContent, hasNoKnownFormat } from "../../resources/machine/disks.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 
 /** Builds the plan, without the diffs of its resources. */
 export function planOf(trial: Trial, preview: PreviewReply): ChangePlan {
-  const warnings = [findUnusedPatches, findLiteralReferences].flatMap((find) => find(trial.context))
+  const warnings = findUnusedPatches(trial.context)
     .map((warning) => create(ActionSchema, { ...warning, isWarning: true }));
   const managers = new Map(
     trial.steps.map(({ index, replaced }) => [index, replaced && managerOf(replaced.metadata)]),

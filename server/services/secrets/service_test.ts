@@ -4,7 +4,7 @@ import { deepStrictEqual, doesNotMatch, rejects, strictEqual } from "node:assert
 import { create, toBinary } from "@bufbuild/protobuf";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
-import { createResource, peekResource } from "../../../lib/cosi/typed.ts";
+import { createResource, peekResource, putResource } from "../../../lib/cosi/typed.ts";
 import { ChangePlanSchema } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { type PastChange, PastChangeSchema } from "../../../proto/gen/batuta/history_pb.ts";
 import { SecretService } from "../../../proto/gen/batuta/secret_pb.ts";
@@ -102,7 +102,19 @@ Deno.test("a secret can be set and used only by the Operators of its cluster", a
   await rejects(write("mine", "mine", { [LABEL_MACHINE]: "m" }, admin), /belongs to one cluster/);
   await own.set({ cluster: "a", name: "large", value: "z".repeat(64 << 10) });
   await rejects(write("large", `${"large)$(secret:".repeat(64)}large`), /more than 4 MiB/);
+  const unlisted = {
+    labels: { [LABEL_CLUSTER]: "a" },
+    spec: { data: "machine: {env: {A: $(secret:mine)}}" },
+  };
+  await rejects(createResource(ann.state, ConfigPatch, "text", unlisted), /must list "mine"/);
+  await putResource(ann.state, ConfigPatch, {
+    id: "text",
+    ...unlisted,
+    annotations: { [ANNOTATION_SECRETS]: "" },
+  });
+  await putResource(ann.state, ConfigPatch, { id: "text", ...unlisted });
   await write(" mine, ", "mine");
+  await rejects(putResource(ann.state, ConfigPatch, { id: "p", ...unlisted }), /must list "mine"/);
   await rejects(own.delete({ cluster: "a", name: "mine" }), /used by ConfigPatches/);
   deepStrictEqual(
     server.events.filter(({ resourceId }) => resourceId === "a/mine").map(({ type }) => type),
