@@ -125,16 +125,17 @@ export async function findKeyToKeep(layout: Layout): Promise<string | undefined>
 }
 
 /** Machines keep the join URL of their image, and `--acme` alone changes its scheme. */
-function warnAboutJoinUrl(oldConfig: string, newConfig: string, layout: Layout): string[] {
+function requireSameJoinUrl(oldConfig: string, newConfig: string, layout: Layout): void {
   const [before, after] = [oldConfig, newConfig].map((text) =>
     /^machineApiAdvertisedUrl:\s*["']?([^\s"']+)/m.exec(text)?.[1]
   );
-  if (before === undefined || before === after) return [];
-  if (!exists(join(layout.data, "state.sqlite"))) return [];
-  return [
-    `Warning: machineApiAdvertisedUrl changed from ${before} to ${after}. ` +
-    "Machines that have joined still use the old URL: if there are any, restore it or add it to formerMachineApiUrls before you restart the server",
-  ];
+  if (before === undefined || before === after) return;
+  if (!exists(join(layout.data, "state.sqlite"))) return;
+  throw new CodedError(
+    "failedPrecondition",
+    `Cannot replace ${layout.config}: machines that have joined use ${before}, and would not find ` +
+      `the server at ${after}. Edit the file instead, or move it away if no machine has joined`,
+  );
 }
 
 /**
@@ -148,6 +149,7 @@ export async function writeServerFiles(settings: Settings, layout: Layout): Prom
   const recovery = await chooseRecoveryKeys(layout, oldConfig ?? "", settings.recoveryKey);
   const text = renderConfig(settings, layout, recovery.keys);
   parseConfig(text);
+  requireSameJoinUrl(oldConfig ?? "", text, layout);
   Deno.mkdirSync(layout.directory, { recursive: true, mode: layout.isSystem ? 0o755 : 0o700 });
   Deno.mkdirSync(layout.data, { recursive: true, mode: 0o700 });
   if (!exists(layout.backups)) {
@@ -186,5 +188,5 @@ export async function writeServerFiles(settings: Settings, layout: Layout): Prom
   const schema = join(layout.directory, SCHEMA_FILE);
   if (exists(schema)) Deno.removeSync(schema);
   createFile(schema, await renderSchema("server"), 0o644);
-  return [...lines, ...warnAboutJoinUrl(oldConfig ?? "", text, layout)];
+  return lines;
 }

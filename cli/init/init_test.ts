@@ -152,18 +152,21 @@ Deno.test("writeServerFiles() lets no key of etcd backups open the server's back
   }
 });
 
-Deno.test("writeServerFiles() warns if a server with a state gets another join URL", async () => {
+Deno.test("writeServerFiles() gives a server with a state no other join URL", async () => {
   const layout = layoutOf(await Deno.makeTempDir());
-  const warningOf = async (flags: Flags): Promise<string | undefined> => {
-    const settings = chooseSettings({ domain: DOMAIN, ...flags }, undefined);
-    return (await writeServerFiles(settings, layout)).find((line) => line.startsWith("Warning"));
-  };
+  const write = (flags: Flags) =>
+    writeServerFiles(chooseSettings({ domain: DOMAIN, ...flags }, undefined), layout);
   try {
-    strictEqual(await warningOf({ acme: true }), undefined);
-    strictEqual(await warningOf({}), undefined);
+    await write({ domain: "other.example.org" });
+    await write({});
     Deno.writeTextFileSync(`${layout.data}/state.sqlite`, "");
-    strictEqual(await warningOf({ distribution: "alt" }), undefined);
-    match(await warningOf({ acme: true }) ?? "", /from grpc:\S+:8090 to https:\S+:8090/);
+    await write({ distribution: "alt" });
+    const config = Deno.readTextFileSync(layout.config);
+    await rejects(
+      write({ domain: "other.example.org" }),
+      /not find the server at \S+other\.example/,
+    );
+    strictEqual(Deno.readTextFileSync(layout.config), config);
   } finally {
     await Deno.remove(layout.directory, { recursive: true });
   }
