@@ -101,7 +101,7 @@ function advance(rollout: Rollout, facts: RolloutFacts): Progress {
   const hold = facts.holdOf(move.member.id);
   // A skipped machine that waits to catch up must not block other operations.
   if (hold !== undefined && !isUnderWay) {
-    return { reason: `${move.member.name} is behind: ${hold.message}`, hold };
+    return { reason: `${move.member.id} is behind: ${hold.message}`, hold };
   }
   const preparing = rollout.isReverting ? undefined : prepare(rollout, moves, facts);
   if (preparing !== undefined) return preparing;
@@ -191,12 +191,12 @@ function whyNotNow(rollout: Rollout, move: Move, members: readonly Member[]): st
   if (!move.member.isControlPlane) return describeUnavailable(move.member);
   for (const member of members.filter(({ isControlPlane }) => isControlPlane)) {
     if (member.absence !== undefined) return describeUnavailable(member);
-    if (!member.hasConfig) return `${member.name} must first apply another configuration change`;
+    if (!member.hasConfig) return `${member.id} must first apply another configuration change`;
     // A rollback must not wait for components that the new version broke.
     if (rollout.isReverting) continue;
     const others = COMPONENTS.filter((each) => member !== move.member || each !== move.component);
     const failure = whyUnhealthy(member, others);
-    if (failure !== undefined) return `${member.name} is not healthy: ${failure}`;
+    if (failure !== undefined) return `${member.id} is not healthy: ${failure}`;
   }
 }
 
@@ -268,7 +268,7 @@ function finish(rollout: Rollout, members: readonly Member[]): Progress {
       : told;
     return version === target
       ? []
-      : `${member.name} (${version}, ${whyLeftOut(member) ?? "catching up"})`;
+      : `${member.id} (${version}, ${whyLeftOut(member) ?? "catching up"})`;
   });
   moveDefaults(rollout, [], members);
   if (behind.length === 0) rollout.components = {};

@@ -213,7 +213,7 @@ export function whyUnhealthy(
 }
 
 /** Why the upgrade waits for an absent machine; `undefined` if the machine is present. */
-export function describeUnavailable({ name, absence, isControlPlane }: Member): string | undefined {
+export function describeUnavailable({ id, absence, isControlPlane }: Member): string | undefined {
   if (absence === undefined) return undefined;
   const rule = isControlPlane
     ? "an upgrade cannot skip a control plane"
@@ -223,5 +223,5 @@ export function describeUnavailable({ name, absence, isControlPlane }: Member): 
     locked: ": unlock it",
     offline: ": bring it back or remove it from the cluster",
   };
-  return `${name} is ${absence}, and ${rule}${advice[absence]}`;
+  return `${id} is ${absence}, and ${rule}${advice[absence]}`;
 }
