@@ -40,6 +40,8 @@ export interface MachineOptions {
   readonly talosVersion?: string;
   /** ID of the schematic of the boot medium. */
   readonly schematic?: string;
+  /** The text of that schematic, which may embed a configuration. */
+  readonly schematicText?: string;
   /** System extensions of the boot medium, `name:version`. */
   readonly extensions?: readonly string[];
   /** The state shared with machines that can form a cluster. Defaults to a new `World`. */
@@ -93,7 +95,7 @@ export function createCore(options: MachineOptions): MachineCore {
     mediaVersion: ALT_RELEASES.get(media) ?? media,
     mediaName: systemNameOf(media),
     mediaSchematic: options.schematic ?? "",
-    mediaSchematicText: "",
+    mediaSchematicText: options.schematicText ?? "",
     netbootUrl: options.netbootUrl,
     extensions: options.extensions ?? [],
     world,

@@ -56,6 +56,7 @@ import { Announcements } from "./view/announcement_feed.ts";
 import { deferring } from "../lib/cosi/state/write_outage.ts";
 import { isDeferrable } from "../resources/deferrable.ts";
 import { watchDisks } from "./start/disk_space.ts";
+import { applyJoinScheme } from "./start/join_scheme.ts";
 
 /** A running server. */
 export interface Server extends Pick<ApiPort, "url" | "caPem"> {
@@ -173,12 +174,13 @@ export async function startServer(
 }
 
 async function startParts(
-  context: Context,
+  initial: Context,
   isRestored: boolean,
 ): Promise<Omit<Server, "failed" | "close"> & Pick<ApiPort, "finishCalls">> {
-  const markActive = processMetrics(context.registry);
-  const apiPort = await openApiPort(context);
-  const { state, backend, report, early } = await startState(context, apiPort, isRestored);
+  const markActive = processMetrics(initial.registry);
+  const apiPort = await openApiPort(initial);
+  const { state, backend, report, early } = await startState(initial, apiPort, isRestored);
+  const context = applyJoinScheme(initial, state);
   const { config, log } = context;
   markActive();
   // Starts after the state, which holds the last confirmed time.
@@ -214,7 +216,7 @@ async function startParts(
   });
   watchLoad(context, () => runtime.isWaitingForCpu, report);
   startFleetMetrics(context, state, machines.talos);
-  const provisionPort = openProvision(context, state, material, machines, audit);
+  const provisionPort = await openProvision(context, state, material, machines, audit);
   if (config.netboot.enabled) (await import("./start/netboot.ts")).startNetboot(context, state);
   const { adminLink } = await serveApi(context, apiPort, state, machines, gateway, runtime, writes);
   log.info("server started", {

@@ -117,7 +117,7 @@ function describeNextSteps(
     "Open these ports:",
     port(forUsers.api, "TCP", "users: API and web interface"),
     port(forUsers.kubernetes, "TCP", "users: kubectl"),
-    port(PORTS.join, "TCP", `machines: join requests, ${acme ? "with" : "without"} TLS`),
+    port(PORTS.join, "TCP", "machines: join requests"),
     port(PORTS.wireguard, "UDP", "machines: WireGuard"),
     ...acme ? [port(PORTS.acme, "TCP", "the ACME CA: validation of the DNS name")] : [],
     "",

@@ -34,7 +34,7 @@ function exists(path: string): boolean {
 }
 
 function isPackagedConfig(text: string): boolean {
-  const address = /grpc:\/\/(\S+):8090/.exec(text)?.[1] ?? "";
+  const address = /advertisedEndpoint: (\S+):50180/.exec(text)?.[1] ?? "";
   return readIfPresent(PACKAGED_CONFIG)?.replaceAll("@ADDRESS@", address) === text;
 }
 
@@ -124,11 +124,19 @@ export async function findKeyToKeep(layout: Layout): Promise<string | undefined>
   return stored.some((key) => server.includes(key)) ? layout.recoveryKey : undefined;
 }
 
-/** Machines keep the join URL of their image, and `--acme` alone changes its scheme. */
+function joinUrlIn(config: string): string | undefined {
+  return /^machineApiAdvertisedUrl:\s*["']?([^\s"']+)/m.exec(config)?.[1];
+}
+
+/** A server with a state keeps its scheme, because its machines could not join with another. */
+function joinSchemeOf(oldConfig: string, layout: Layout): string | undefined {
+  if (!exists(join(layout.data, "state.sqlite"))) return undefined;
+  return /^\w+:\/\//.exec(joinUrlIn(oldConfig) ?? "")?.[0] ?? "";
+}
+
+/** Machines keep the join URL of their image. */
 function requireSameJoinUrl(oldConfig: string, newConfig: string, layout: Layout): void {
-  const [before, after] = [oldConfig, newConfig].map((text) =>
-    /^machineApiAdvertisedUrl:\s*["']?([^\s"']+)/m.exec(text)?.[1]
-  );
+  const [before, after] = [oldConfig, newConfig].map(joinUrlIn);
   if (before === undefined || before === after) return;
   if (!exists(join(layout.data, "state.sqlite"))) return;
   throw new CodedError(
@@ -147,7 +155,7 @@ export async function writeServerFiles(settings: Settings, layout: Layout): Prom
   const { parseConfig } = await import("../../server/config/parse_config.ts");
   const oldConfig = readIfPresent(layout.config);
   const recovery = await chooseRecoveryKeys(layout, oldConfig ?? "", settings.recoveryKey);
-  const text = renderConfig(settings, layout, recovery.keys);
+  const text = renderConfig(settings, layout, recovery.keys, joinSchemeOf(oldConfig ?? "", layout));
   parseConfig(text);
   requireSameJoinUrl(oldConfig ?? "", text, layout);
   Deno.mkdirSync(layout.directory, { recursive: true, mode: layout.isSystem ? 0o755 : 0o700 });

@@ -167,6 +167,10 @@ Deno.test("writeServerFiles() gives a server with a state no other join URL", as
       /not find the server at \S+other\.example/,
     );
     strictEqual(Deno.readTextFileSync(layout.config), config);
+    match(config, /^machineApiAdvertisedUrl: https:\S+:8090$/m);
+    Deno.writeTextFileSync(layout.config, config.replace(/(?<=^machineApi\w+: )https/m, "grpc"));
+    await write({ acme: true });
+    match(Deno.readTextFileSync(layout.config), /^machineApiAdvertisedUrl: grpc:\S+:8090$/m);
   } finally {
     await Deno.remove(layout.directory, { recursive: true });
   }

@@ -723,7 +723,7 @@ export interface Schemas {
   "batuta.ChangePlan": { preview?: Schemas["batuta.view.v1.PreviewReply"]; resources: Schemas["batuta.PlannedResource"][]; hostnames: Record<string, string>; fingerprint: string };
   "batuta.CheckHealthReply": { passed: boolean; reason: string; failing: string[]; baseline?: Schemas["batuta.OutcomeBaseline"] };
   "batuta.CheckHealthRequest": { machine: string; tolerated: string[]; baseline?: Schemas["batuta.OutcomeBaseline"] };
-  "batuta.ClaimMachineReply": { problem: string; joinUrl: string };
+  "batuta.ClaimMachineReply": { problem: string; joinUrl: string; joinCa: string };
   "batuta.Claimant": { uuid: string; publicKey: string; address: string; isCopy: boolean };
   "batuta.ClusterCanariesSpec": { canaries: Schemas["batuta.Canary"][]; passed: string[]; failed: Schemas["batuta.Canary"][]; inconclusive: Schemas["batuta.Canary"][]; watched: string[]; untested: Schemas["batuta.UntestedChange"][] };
   "batuta.ClusterClockStatusSpec": { unconfirmed: Record<string, string> };
@@ -900,7 +900,7 @@ export interface Schemas {
   "batuta.MaintenanceTaskSpec": { request: string; version: string; talos: string; disk: string; boot: string; deadline?: string; installDisk?: Schemas["batuta.InstallDisk"] };
   "batuta.MaintenanceTaskStatusSpec": { request: string; step: "PREPARE" | "INSTALL" | "REBOOT" | "WAIT" | "DONE" | "FAILED"; image: string; schematic: string; error: string; failures: number; retryAt?: string; installedInBoot: string };
   "batuta.MaintenanceWindow": { cron: string; duration: string; timeZone: string };
-  "batuta.MoveMachineRequest": { cluster: string; moveId: string; machine: string; joinUrl: string };
+  "batuta.MoveMachineRequest": { cluster: string; moveId: string; machine: string; joinUrl: string; joinCa: string };
   "batuta.MoveReport": { blockers: string[]; notes: string[] };
   "batuta.MovedCluster": { name: string; move?: Schemas["batuta.ClusterMoveSpec"]; serverVersion: string; resources: Schemas["batuta.MovedResource"][]; endpoint: string; secrets: string; site: string; proxyPasswordSha256: string; factoryCredentialsSha256: string; safeguards: string[] };
   "batuta.MovedResource": { type: string; id: string; labels: Record<string, string>; annotations: Record<string, string>; spec: string; version: number };
@@ -1377,7 +1377,7 @@ export interface Schemas {
   "specs.SecurityState": { secureBoot: boolean; bootedWithUki: boolean; fipsState: "FIPS_STATE_DISABLED" | "FIPS_STATE_ENABLED" | "FIPS_STATE_STRICT" };
   "specs.ServiceAccountStatusSpec": { role: string; publicKeys: Schemas["specs.ServiceAccountStatusSpec.PgpPublicKey"][]; expiration?: string };
   "specs.ServiceAccountStatusSpec.PgpPublicKey": { id: string; armored: string; expiration?: string; created?: string; lastUsed?: string };
-  "specs.SiderolinkAPIConfigSpec": { machineApiAdvertisedUrl: string; wireguardAdvertisedEndpoint: string; enforceGrpcTunnel: boolean; eventsPort: number; logsPort: number; formerJoinUrls: string[]; servedJoinUrls: string[] };
+  "specs.SiderolinkAPIConfigSpec": { machineApiAdvertisedUrl: string; wireguardAdvertisedEndpoint: string; enforceGrpcTunnel: boolean; eventsPort: number; logsPort: number; formerJoinUrls: string[]; servedJoinUrls: string[]; joinCa: string };
   "specs.SiderolinkCounterSpec": { bytesReceived: string; bytesSent: string; lastAlive?: string };
   "specs.SiderolinkSpec": { nodeSubnet: string; nodePublicKey: string; lastEndpoint: string; connected: boolean; virtualAddrport: string; remoteAddr: string; nodeUniqueToken: string; claimants: Schemas["batuta.Claimant"][] };
   "specs.StripeSettings": { enabled: boolean; minCommit: number };

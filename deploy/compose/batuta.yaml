@@ -1,5 +1,6 @@
 # Replace batuta.example.org with the DNS name of this host. All keys: docs/reference/configuration.md
-machineApiAdvertisedUrl: grpc://batuta.example.org:8090
+# Without a scheme, a new server uses TLS and an existing one keeps its scheme. grpc:// is plain text.
+machineApiAdvertisedUrl: batuta.example.org:8090
 wireguard:
   advertisedEndpoint: batuta.example.org:50180
   mode: user # needs no capabilities

@@ -13,8 +13,8 @@ import { downloadText } from "./network_boot.ts";
 import { refusalOfNewer } from "../newer_settings.ts";
 
 /**
- * Reads the embedded configuration, the user data, `talos.config` and `talos.config.inline`. As in
- * Talos, a later source replaces an earlier one.
+ * Reads the embedded configuration, `talos.config.early`, the user data, `talos.config` and
+ * `talos.config.inline`. As in Talos, a later source replaces an earlier one.
  *
  * @throws CodedError if a source cannot be read, or has a document that this version does not know.
  */
@@ -27,12 +27,19 @@ export async function readEarlyConfig(boot: Boot): Promise<string | undefined> {
     ? valueAt(parseSimpleYaml(schematic), "customization", "embeddedMachineConfiguration")
     : undefined;
   const url = argument("talos.config") ?? "none";
-  const inline = talosMinor(version) >= 8 ? argument("talos.config.inline") : undefined;
+  // Talos joins the values of a repeated argument, and ignores an argument that it does not know.
+  const packed = (name: string, firstMinor: number): string[] => {
+    const text = kernelArgs.split(" ").filter((arg) => arg.startsWith(`${name}=`))
+      .map((arg) => arg.slice(name.length + 1)).join("");
+    if (text === "" || talosMinor(version) < firstMinor) return [];
+    return [zstdDecompressSync(Uint8Array.fromBase64(text)).toString()];
+  };
   const texts = [
     ...typeof embedded === "string" ? [embedded] : [],
+    ...packed("talos.config.early", 11),
     ...core.userData === undefined ? [] : [core.userData],
     ...url === "none" ? [] : [await downloadText(url, signal)],
-    ...inline === undefined ? [] : [zstdDecompressSync(Uint8Array.fromBase64(inline)).toString()],
+    ...packed("talos.config.inline", 8),
   ];
   for (const text of texts) {
     const error = validateConfig(text, { talosVersion: version, mode: "metal" })

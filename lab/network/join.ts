@@ -7,6 +7,7 @@
  * @module
  */
 
+import { rootCertificates } from "node:tls";
 import { CodedError } from "../../lib/base/errors.ts";
 import { backoffMs } from "../../lib/base/retry.ts";
 import { formatHostPort, type HostPort } from "../../lib/lang/host_port.ts";
@@ -138,7 +139,7 @@ function sameIdentity(a: Identity, b: Identity | undefined): boolean {
 
 async function provision(boot: Boot, identity: Identity, key: KeyPair): Promise<Provisioned> {
   const { endpoint, uuid, uniqueToken } = identity;
-  const channel = provisionChannel(endpoint);
+  const channel = provisionChannel(boot, endpoint);
   countCall(boot.core, "Provision");
   try {
     const reply = await createClient(ProvisionService, channel).provision({
@@ -164,20 +165,26 @@ async function provision(boot: Boot, identity: Identity, key: KeyPair): Promise<
   }
 }
 
-function provisionChannel(endpoint: JoinEndpoint): Channel {
+function provisionChannel(boot: Boot, endpoint: JoinEndpoint): Channel {
   return createChannel({
-    dial: (signal) => dialProvision(endpoint, signal),
+    dial: (signal) => dialProvision(boot, endpoint, signal),
     authority: formatHostPort(endpoint),
     scheme: endpoint.tls ? "https" : "http",
   });
 }
 
+/** Talos trusts the public roots and those of its active configuration, and reads them at each dial. */
 async function dialProvision(
+  { config }: Boot,
   { host, port, tls }: JoinEndpoint,
   signal: AbortSignal,
 ): Promise<ByteStream> {
   const stream = await dialTcp({ hostname: host, port, signal });
-  return tls ? await wrapTlsClient(stream, verifyHost(host)) : stream;
+  if (!tls) return stream;
+  const roots = (config?.documents ?? []).filter(({ kind }) => kind === "TrustedRootsConfig")
+    .map(({ value }) => String(value.certificates ?? ""));
+  const trust = roots.length === 0 ? {} : { ca: [...roots, ...rootCertificates].join("\n") };
+  return await wrapTlsClient(stream, { ...verifyHost(host), ...trust });
 }
 
 /** How a server's certificate is checked: against a name, or against an address. */
@@ -239,7 +246,7 @@ async function withRelay(
     boot,
     device,
     virtualEndpoint,
-    () => provisionChannel(endpoint),
+    () => provisionChannel(boot, endpoint),
     AbortSignal.any([boot.signal, stop.signal]),
   );
   try {

@@ -104,7 +104,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     EndpointIsOneControlPlane EndpointLacksControlPlanes EndpointNotVerified RunningConfigUnknown
     PodMTULowered HostFirewallEnabled UpgradeToolRunning AutoscalerRunning
     GitOpsToolRunning SurveyIncomplete
-    EndpointRemoved CoreDNSOnOneNode AccessInherited AccessOrphaned
+    EndpointRemoved CoreDNSOnOneNode AccessInherited AccessOrphaned JoinHandshakeFailed
     EtcdQuorumLost EtcdNoSpace EtcdCorrupt EtcdNearQuota
     WorkloadWithoutRoom FirewallBlocksWorkload HealthCheckIneffective
     DiskKeyNotStored ImagesNeedServer ClockUnconfirmed`,

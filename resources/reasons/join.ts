@@ -13,6 +13,14 @@ export const JoinReason = defineReasons({
     description: "The machine has no join token, or one that this server never issued.",
     nextStep: "Boot the machine with boot media or kernel arguments from this server.",
   },
+  JoinHandshakeFailed: {
+    severity: "actionRequired",
+    message: (detail: string) => detail,
+    description: "A machine reached the join port, but did not complete the TLS handshake.",
+    nextStep:
+      "Boot the machine with boot media, kernel arguments or a join configuration from this server, which have its CA. " +
+      "Talos needs version 1.8, and keeps only the last partial configuration, so user data needs the CA too.",
+  },
   JoinTokenNoLongerValid: {
     severity: "actionRequired",
     message: (detail: string) => detail,

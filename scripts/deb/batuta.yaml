@@ -3,7 +3,8 @@
 #                 systemctl restart batuta
 
 # Where machines ask to join, as they reach this host.
-machineApiAdvertisedUrl: grpc://@ADDRESS@:8090
+# Without a scheme, a new server uses TLS and an existing one keeps its scheme. grpc:// is plain text.
+machineApiAdvertisedUrl: @ADDRESS@:8090
 
 wireguard:
   # Where machines reach the tunnel (UDP).

@@ -14,7 +14,7 @@ This is a minimal configuration. [\`batuta init\`](../install/packages.md) write
 
 \`\`\`yaml
 # batuta.yaml
-machineApiAdvertisedUrl: grpc://batuta.example.org:8090
+machineApiAdvertisedUrl: https://batuta.example.org:8090
 wireguard:
   advertisedEndpoint: batuta.example.org:50180
 state:

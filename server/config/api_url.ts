@@ -11,6 +11,7 @@ import { dirname, join } from "node:path";
 import { formatHostPort } from "../../lib/lang/host_port.ts";
 import { classifyHost } from "../../lib/lang/config/address.ts";
 import type { ConfigDocument } from "./document.ts";
+import type { MachineApiUrl } from "../../lib/lang/config/values.ts";
 
 type Settings = Omit<ConfigDocument, "talosVersions" | "state" | "imageFactory">;
 
@@ -42,10 +43,20 @@ export function apiUrlOf(config: Settings, port: number): string {
   return config.api.advertisedUrl ?? URL.parse(own)?.origin ?? own;
 }
 
-/** Whether the join port uses the ACME certificate. A `grpc://` port never does. */
-export function hasAcmeJoinPort({ acme, siderolink, machineApiAdvertisedUrl }: Settings): boolean {
-  return acme.enabled && machineApiAdvertisedUrl.scheme === "https" &&
-    siderolink.tls.certificate === undefined;
+/** Where the certificate for a join URL comes from; "none" for plain text. */
+export function joinCertificateOf(
+  { acme, siderolink, machineApiAdvertisedUrl }: Settings,
+  { scheme, host }: MachineApiUrl = machineApiAdvertisedUrl,
+): "none" | "configured" | "acme" | "builtIn" {
+  if (scheme === "grpc") return "none";
+  if (siderolink.tls.certificate !== undefined) return "configured";
+  return acme.enabled && isIP(host) === 0 ? "acme" : "builtIn";
+}
+
+/** The hosts of the join URLs that the built-in join CA serves. */
+export function builtInJoinHostsOf(config: Settings): string[] {
+  return [config.machineApiAdvertisedUrl, ...config.formerMachineApiUrls]
+    .filter((url) => joinCertificateOf(config, url) === "builtIn").map(({ host }) => host);
 }
 
 /** The hosts of `api.formerUrls`. An IPv6 address has no brackets. */

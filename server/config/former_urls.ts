@@ -8,7 +8,7 @@ import { parseBrowserOrigin } from "./browser_origin.ts";
 
 /** The key `formerMachineApiUrls`. */
 export const FORMER_MACHINE_API_URLS = list(requiredKey({
-  syntax: "grpc://host:port",
+  syntax: "https://host:port, grpc://host:port",
   doc:
     "Earlier values of `machineApiAdvertisedUrl`. The server still listens on their ports, and " +
     "orders certificates for their names.",
@@ -38,32 +38,23 @@ export function formerJoinPorts(
 }
 
 type PartialUrl =
-  | { readonly scheme?: string | undefined; readonly port?: number | undefined }
+  | { readonly [Key in keyof MachineApiUrl]?: MachineApiUrl[Key] | undefined }
   | undefined;
 
 /** One port serves one scheme. */
 export function checkFormerUrls(document: {
   readonly machineApiAdvertisedUrl?: PartialUrl;
   readonly formerMachineApiUrls?: readonly PartialUrl[] | undefined;
-  readonly siderolink?:
-    | { readonly tls?: { readonly certificate?: unknown } | undefined }
-    | undefined;
-  readonly acme?: { readonly enabled?: boolean | undefined } | undefined;
 }, report: Report): void {
-  const { machineApiAdvertisedUrl: own, formerMachineApiUrls: former = [], siderolink } = document;
-  const isSecure = siderolink?.tls?.certificate !== undefined || document.acme?.enabled === true;
+  const { machineApiAdvertisedUrl: own, formerMachineApiUrls: former = [] } = document;
+  const all = own?.isSchemeImplied ? former : [own, ...former];
   for (const [index, url] of former.entries()) {
     if (url?.scheme === undefined) continue;
-    const refuse = (rule: string) =>
-      report({ path: `formerMachineApiUrls[${index}]`, value: url.scheme, rule });
-    if (
-      [own, ...former].some((other) => other?.port === url.port && other?.scheme !== url.scheme)
-    ) {
-      refuse("must not share its port with a URL of another scheme: give the new URL another port");
-    } else if (url.scheme === "https" && !isSecure) {
-      refuse(
-        'must begin with "grpc://" unless siderolink.tls names a certificate or acme is enabled',
-      );
-    }
+    if (!all.some((other) => other?.port === url.port && other?.scheme !== url.scheme)) continue;
+    report({
+      path: `formerMachineApiUrls[${index}]`,
+      value: url.scheme,
+      rule: "must not share its port with a URL of another scheme: give the new URL another port",
+    });
   }
 }

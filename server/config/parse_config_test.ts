@@ -65,7 +65,8 @@ nodeTokens: { reclaimAfter: 1m }
 const CASES: readonly (readonly [string, ...string[]])[] = [
   ["machineApiAdvertisedUrl: grpc://batuta.example.org", "machineApiAdvertisedUrl"],
   ["machineApiAdvertisedUrl: grpc://:8090", "machineApiAdvertisedUrl"],
-  ["machineApiAdvertisedUrl: https://batuta.example.org:8090", "machineApiAdvertisedUrl"],
+  ["machineApiAdvertisedUrl: https://batuta.example.org:8090"],
+  ["machineApiAdvertisedUrl: batuta.example.org:8090\nformerMachineApiUrls: [grpc://old.example.org:8090]"],
   ["machineApiAdvertisedUrl: grpc://127.0.0.1:8090", "machineApiAdvertisedUrl"],
   ["machineApiAdvertisedUrl: grpc://[::ffff:127.0.0.1]:8090", "machineApiAdvertisedUrl"],
   ["machineApiAdvertisedUrl: grpc://[fe80::1]:8090", "machineApiAdvertisedUrl"],

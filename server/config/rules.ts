@@ -3,7 +3,6 @@
 /** Validation rules of the server configuration that involve more than one key. @module */
 
 import { checkFormerUrls } from "./former_urls.ts";
-import { isIP } from "node:net";
 import { formatHostPort, type HostPort } from "../../lib/lang/host_port.ts";
 import { classifyHost, isSafeUrl } from "../../lib/lang/config/address.ts";
 import type { ConfigDocument } from "./document.ts";
@@ -190,19 +189,6 @@ function checkPair(path: string, pair: Pair | undefined, report: Report): void {
   });
 }
 
-function checkScheme(document: PartialDocument, report: Report): void {
-  const { machineApiAdvertisedUrl: url, siderolink } = document;
-  const isSecure = siderolink?.tls?.certificate !== undefined || document.acme?.enabled === true;
-  if (url?.scheme === undefined || siderolink === undefined || url.scheme !== "https" || isSecure) {
-    return;
-  }
-  report({
-    path: "machineApiAdvertisedUrl",
-    value: url.scheme,
-    rule: 'must begin with "grpc://" unless siderolink.tls names a certificate or acme is enabled',
-  });
-}
-
 function checkTls({ api, siderolink, state }: PartialDocument, report: Report): void {
   checkPair("api.tls", api?.tls, report);
   if (api?.tls?.enabled === false && api.tls.certificate !== undefined) {
@@ -245,7 +231,7 @@ function checkTunnelPorts(document: PartialDocument, report: Report): void {
 }
 
 function checkAcme(document: PartialDocument, report: Report): void {
-  const { acme, api, kubernetesProxy, siderolink, machineApiAdvertisedUrl: join } = document;
+  const { acme, api, kubernetesProxy } = document;
   if (acme?.enabled !== true) return;
   const refuse = (path: string, value: unknown, rule: string): void =>
     report({ path, value, rule: `${rule} with acme.enabled` });
@@ -262,10 +248,6 @@ function checkAcme(document: PartialDocument, report: Report): void {
   };
   for (const [path, url] of Object.entries(urls)) {
     if (url && hasIpHost(url)) refuse(path, url, "must have a DNS name");
-  }
-  const isShared = join?.scheme === "https" && siderolink?.tls?.certificate === undefined;
-  if (isShared && isIP(join.host ?? "") !== 0) {
-    refuse("machineApiAdvertisedUrl", join.host, "must have a DNS name");
   }
   const { keyId, hmacKey } = acme.externalAccount ?? {};
   if ((keyId === undefined) !== (hmacKey === undefined)) {
@@ -367,7 +349,6 @@ export function checkRules(document: PartialDocument, source: unknown, report: R
   checkEndpointGiven(source, report);
   checkAddresses(document, report);
   checkState(document, report);
-  checkScheme(document, report);
   checkFormerUrls(document, report);
   checkTls(document, report);
   checkDiscovery(document, report);

@@ -21,6 +21,8 @@ export interface JoinRefusals {
   record(machineId: string, reason: Reason, remoteAddress: string): Promise<void>;
   /** Records the refusal of a caller without any token that this server issued. */
   recordUnauthenticated(reason: Reason, remoteAddress: string): Promise<void>;
+  /** Removes such a refusal, if it has this reason. */
+  clearUnauthenticated(reason: Reason, remoteAddress: string): Promise<void>;
   /** Removes the refusal of an admitted machine. */
   clear(machineId: string): Promise<void>;
   /** Removes the refusals of machines that have stopped retrying. */
@@ -63,6 +65,10 @@ export function createJoinRefusals(state: StateCore, clock: Clock): JoinRefusals
       } finally {
         isWritingUnauthenticated = false;
       }
+    },
+    clearUnauthenticated: async ({ code }, remoteAddress) => {
+      if (peekResource(state, StrangerRefusal, remoteAddress)?.spec.code !== code) return;
+      await removeResource(state, StrangerRefusal, remoteAddress);
     },
     record: async (machineId, { code, severity, message: reason }, remoteAddress) => {
       const known = peekResource(state, JoinRefusal, machineId);

@@ -32,7 +32,7 @@ import {
 import { makeJoinConfig } from "../../talos/config/join_config.ts";
 import { formatMachineApiUrl } from "../../lib/lang/config/address.ts";
 import type { Config } from "../config/parse_config.ts";
-import { joinConfigWithSite, publicSite } from "./site_media.ts";
+import { joinCaOf, joinConfigWithSite, publicSite } from "./site_media.ts";
 import { encodeToken } from "./tokens.ts";
 import { EVENTS_PORT, LOGS_PORT } from "../config/tunnel_ports.ts";
 import { peekResource, putResource, removeResource, selectionOf } from "../../lib/cosi/typed.ts";
@@ -90,6 +90,7 @@ export async function seedJoinConfig(
   const joinToken = kept === "" ? encodeToken(random(32)) : kept;
   const join = makeJoinConfig({
     apiUrl: formatMachineApiUrl(config.machineApiAdvertisedUrl),
+    ca: joinCaOf(state),
     joinToken,
     infraProvider: id,
     eventSinkPort: EVENTS_PORT,

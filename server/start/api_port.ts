@@ -21,7 +21,7 @@ import { withLimits } from "../../lib/rpc/http2/limits.ts";
 import type { RpcServer, RpcServerOptions } from "../../lib/rpc/server.ts";
 import type { StreamListener } from "../../lib/rpc/stream/stream.ts";
 import { listenTcp, type TcpAddress } from "../../lib/rpc/stream/tcp.ts";
-import { listenTls } from "../../lib/rpc/stream/tls_listener.ts";
+import { listenTls, type TlsListenerOptions } from "../../lib/rpc/stream/tls_listener.ts";
 import { type Authorizer, createAuthorizer } from "../api/authorizer.ts";
 import { type Admitter, createAuthorizingServer } from "../api/authorizing_server.ts";
 import { headerOf } from "../api/browsers.ts";
@@ -199,7 +199,7 @@ function waitingApis({ registry, ui }: Context, reason: () => string): Apis {
 /** Opens a listener, with TLS if a certificate and key are configured. */
 export function listenConfigured(
   { log, tlsListeners }: Context,
-  at: TcpAddress & { readonly alpn?: readonly string[] },
+  at: TcpAddress & Pick<TlsListenerOptions, "alpn" | "onHandshake">,
   { certificate, key }: Config["siderolink"]["tls"],
 ): StreamListener {
   if (certificate === undefined || key === undefined) return listenTcp(at);

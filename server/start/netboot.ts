@@ -25,9 +25,10 @@ import { createBootFiles, type FactoryFiles } from "../machine_services/netboot/
 import { netbootHandler } from "../machine_services/netboot/handler.ts";
 import { tokenlessSchematic } from "../machine_services/netboot/schematic.ts";
 import { createBootTokens } from "../machine_services/netboot/tokens.ts";
-import { customizationWithSite, publicSite, talosMinorOf } from "../seed/site_media.ts";
+import { customizationWithSite, joinCaOf, publicSite, talosMinorOf } from "../seed/site_media.ts";
 import { netbootDirectoryOf } from "../config/netboot_section.ts";
 import { type Context, inBackground } from "./context.ts";
+import { withJoinCa } from "../../talos/config/join_ca.ts";
 
 /** Serves network boot if it is enabled. */
 export function startNetboot(context: Context, state: StateCore): void {
@@ -38,7 +39,10 @@ export function startNetboot(context: Context, state: StateCore): void {
   const factory = config.registry.offline ? undefined : factoryFiles(context, state, version);
   const files = createBootFiles({ version, schematic, bundles, factory, signal });
   const url = netbootScriptUrl(config);
-  const siteConfig = withSiteDocuments("", site, talosMinorOf(state, version));
+  const siteConfig = withJoinCa(
+    withSiteDocuments("", site, talosMinorOf(state, version)),
+    joinCaOf(state),
+  );
   const handler = netbootHandler({
     state,
     origin: new URL(url).origin,
@@ -90,7 +94,7 @@ function factoryFiles(
   // Without a join token, the installed image can keep this schematic.
   const upload = (): Promise<string> => {
     const customization = customizationWithSite(
-      { args: joinArgsOf(config, ""), embedded: "" },
+      { args: joinArgsOf(config, ""), embedded: "", ca: joinCaOf(state) },
       publicSite(state),
       talosMinorOf(state, version),
     );

@@ -15,7 +15,7 @@ import { CATALOGUE } from "../../resources/catalogue.ts";
 import { LABEL_VIRTUAL_ENDPOINT } from "../../resources/labels.ts";
 import { Link } from "../../resources/link/link.ts";
 import type { HttpRoutes } from "../../lib/rpc/http1/routes.ts";
-import { createRpcServer, type RpcServer } from "../../lib/rpc/server.ts";
+import { createRpcServer } from "../../lib/rpc/server.ts";
 import { servedJoinUrls } from "../services/address/machine_uses.ts";
 import { createAddressService } from "../services/address/service.ts";
 import { createBundleService } from "../services/bundles/service.ts";
@@ -25,8 +25,6 @@ import { logHandlers } from "../api/machine_logs.ts";
 import { createManagementServices, schematicHandlers } from "../api/management.ts";
 import { createDryRunService } from "../api/dry_run.ts";
 import { createChangeSetService } from "../changes/service.ts";
-import { hasAcmeJoinPort } from "../config/api_url.ts";
-import { formerJoinPorts } from "../config/former_urls.ts";
 import { createExportService } from "../services/export/service.ts";
 import { createJoinPort } from "../join/join.ts";
 import { knownTokens } from "../join/known_tokens.ts";
@@ -43,10 +41,9 @@ import { supportBundleHandlers } from "../services/management/support_bundle.ts"
 import { validationHandlers } from "../services/management/validation.ts";
 import { createSecretService } from "../services/secrets/service.ts";
 import type { ServerMaterial } from "../seed/seed.ts";
-import { acmeFilesOf } from "./acme.ts";
-import { type ApiPort, listenConfigured } from "./api_port.ts";
+import type { ApiPort } from "./api_port.ts";
 import type { WritePath } from "./change_sets.ts";
-import { closeRpc, type Context, inBackground, startReconcilers } from "./context.ts";
+import { type Context, inBackground, startReconcilers } from "./context.ts";
 import type { Gateway } from "./gateway.ts";
 import { createRunner } from "../services/operations/run.ts";
 import { kubernetesUpkeep } from "./kubernetes_upkeep.ts";
@@ -64,6 +61,9 @@ import { createWorkloadService } from "../services/workloads/service.ts";
 import { scanOf } from "./notifications.ts";
 import { createMoveService } from "../services/move/service.ts";
 import { deferring } from "../../lib/cosi/state/write_outage.ts";
+import { listenForMachines } from "./join_listeners.ts";
+import { providerSchematic } from "../join/provider_schematic.ts";
+import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 
 /** Opens the provision port and returns its number. */
 export function openProvision(
@@ -72,7 +72,7 @@ export function openProvision(
   material: ServerMaterial,
   { monitor, quarantine, answers, tunnel }: MachineChannel,
   audit: AuditLog | undefined,
-): number {
+): Promise<number> {
   const { config, log, observer, registry } = context;
   const refusals = createJoinRefusals(state, context.clock);
   startReconcilers(
@@ -127,31 +127,7 @@ export function openProvision(
     log,
     observer,
   });
-  return listenForMachines(context, server);
-}
-
-/** Listens on the join port, whose number it returns, and on the ports of former join URLs. */
-function listenForMachines(context: Context, server: RpcServer): number {
-  const { config, cleanup } = context;
-  const { host: hostname, port: wanted } = config.siderolink.bindAddress;
-  const tls = hasAcmeJoinPort(config) ? acmeFilesOf(config) : config.siderolink.tls;
-  const listener = listenConfigured(context, { hostname, port: wanted }, tls);
-  inBackground(context, server.serve(listener));
-  cleanup.defer(() => closeRpc(server, listener));
-  const secure = config.siderolink.tls.certificate === undefined
-    ? acmeFilesOf(config)
-    : config.siderolink.tls;
-  const plain = { certificate: undefined, key: undefined };
-  for (const { scheme, port } of formerJoinPorts(config)) {
-    const former = listenConfigured(
-      context,
-      { hostname, port },
-      scheme === "https" ? secure : plain,
-    );
-    inBackground(context, server.serve(former));
-    cleanup.defer(() => former.close());
-  }
-  return listener.port;
+  return listenForMachines(context, state, server, refusals);
 }
 
 /** Serves the API on its port. */
@@ -205,7 +181,7 @@ export async function serveApi(
         ...supportBundleHandlers(authorizer, { ...checks, sessions, logs, audit, config, policy }),
         ...validationHandlers(),
         ...joinTokenHandlers({ ...common, policy }),
-        ...schematicHandlers(factory),
+        ...schematicHandlers(factory, completeSchematics(state, authorizer)),
         ...talos.handlers,
         ...kubernetes.handlers,
         ...handlers,
@@ -222,6 +198,11 @@ export async function serveApi(
     },
   });
   return signIn;
+}
+
+function completeSchematics(state: StateCore, authorizer: ApiPort["authorizer"]) {
+  return (schematic: string, call: Caller): string =>
+    providerSchematic(state, schematic, authorizer.principalOf(call));
 }
 
 /** The services that need neither machines nor clusters to be reachable. */

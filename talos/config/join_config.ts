@@ -16,12 +16,15 @@ import {
   parseJoinToken,
 } from "./join_token.ts";
 import { joinDocuments, writeYaml } from "../../lib/lang/yaml/write.ts";
+import { withJoinCa } from "./join_ca.ts";
 
 /** The connection settings to give to a machine. */
 export interface JoinOptions {
   /** URL under which machines reach the provision service: scheme https or grpc, no path. */
   readonly apiUrl?: string;
   readonly joinToken?: string;
+  /** The CA of that URL, if Talos does not trust it already. Only the documents get it. */
+  readonly ca?: string;
   /** The token format when an infrastructure provider is named. Defaults to 2. */
   readonly tokenVersion?: JoinTokenVersion;
   readonly infraProvider?: string;
@@ -62,13 +65,16 @@ export function makeJoinConfig(options: JoinOptions): JoinConfig {
       `talos.events.sink=${events}`,
       `talos.logging.kernel=${logs}`,
     ],
-    config: joinDocuments([
-      ...(api === undefined ? [] : [
-        writeYaml({ apiVersion: "v1alpha1", kind: "SideroLinkConfig", apiUrl: api }),
+    config: withJoinCa(
+      joinDocuments([
+        ...(api === undefined ? [] : [
+          writeYaml({ apiVersion: "v1alpha1", kind: "SideroLinkConfig", apiUrl: api }),
+        ]),
+        writeYaml({ apiVersion: "v1alpha1", kind: "EventSinkConfig", endpoint: events }),
+        writeYaml({ apiVersion: "v1alpha1", kind: "KmsgLogConfig", name: "omni-kmsg", url: logs }),
       ]),
-      writeYaml({ apiVersion: "v1alpha1", kind: "EventSinkConfig", endpoint: events }),
-      writeYaml({ apiVersion: "v1alpha1", kind: "KmsgLogConfig", name: "omni-kmsg", url: logs }),
-    ]),
+      options.ca ?? "",
+    ),
   };
 }
 

@@ -95,6 +95,13 @@ export function embeddedConfigOf(text: string): string {
   return String(treeOf(readTree(text).customization).embeddedMachineConfiguration ?? "");
 }
 
+/** Replaces the embedded configuration. Removes the owner field. */
+export function changeEmbeddedConfig(text: string, embeddedMachineConfiguration: string): string {
+  const { owner: _, ...schematic } = readTree(text);
+  const customization = { ...treeOf(schematic.customization), embeddedMachineConfiguration };
+  return writeYaml({ ...schematic, customization } as YamlValue);
+}
+
 /** Replaces the kernel arguments and, if given, the extensions. Removes the owner field. */
 export function changeSchematic(
   text: string,

@@ -7,6 +7,8 @@ import { planAdoption } from "../../talos/config/adoption/plan.ts";
 import { assertReproduces, JOIN, machinesOf } from "../../talos/config/adoption/testing.ts";
 import { bundleFromYaml } from "../../talos/config/secrets/bundle.ts";
 import { hasProgram } from "../support/lab_server.ts";
+import { withJoinCa } from "../../talos/config/join_ca.ts";
+import { exampleCa } from "../../talos/config/testing_site.ts";
 
 const OF_ALL = `
 machine:
@@ -58,6 +60,7 @@ Deno.test({
     for (const version of ["v1.2", "v1.6"]) {
       await talosctl(folder, "gen", "secrets", "--talos-version", version, "-o", version);
     }
+    const join = withJoinCa(JOIN, await exampleCa());
     for (let minor = 0; minor <= 12; minor++) {
       const secrets = minor < 3 ? "v1.2" : "v1.6";
       await talosctl(
@@ -69,7 +72,7 @@ Deno.test({
         ...["--config-patch-worker", `machine:${bond("192.0.2.21")}`],
       );
       const configs = [read("controlplane.yaml"), read("worker.yaml")];
-      const plan = planAdoption(machinesOf(configs, "1.12.6"), JOIN);
+      const plan = planAdoption(machinesOf(configs, "1.12.6"), join);
       assertReproduces(plan);
       assert.deepEqual(plan.bundle, bundleFromYaml(read(secrets)));
       assert.match(

@@ -30,7 +30,10 @@ const ACCESS = "machine: {features: {kubernetesTalosAPIAccess: {enabled: true, "
   "allowedRoles: [os:admin, os:reader], allowedKubernetesNamespaces: [system-upgrade]}}}";
 
 Deno.test("an adopted cluster keeps its images and credentials", async (t) => {
-  await using server = await startServerProcess({ versions: { "1.13.9": ["1.34.1"] } });
+  await using server = await startServerProcess({
+    versions: { "1.13.9": ["1.34.1"] },
+    joinScheme: "https",
+  });
   const pace = paceAt(100);
   await using site = await startStandaloneCluster({
     ...{ name: "pi", workers: 1, pace, talosVersion: "v1.13.9", contract: "v1.12" },
@@ -178,7 +181,7 @@ Deno.test("an adopted cluster keeps its images and credentials", async (t) => {
       "--yes",
     );
     for (const { config = "" } of site.machines) {
-      ok(config.includes(CREDENTIAL) && !config.includes("SideroLinkConfig"));
+      ok(config.includes(CREDENTIAL) && !/SideroLinkConfig|batuta-join/.test(config));
     }
     deepStrictEqual(identityOf(plane.config ?? ""), identity);
   });

@@ -73,8 +73,11 @@ function untilAudited({ management }: Connection, step: string): Promise<void> {
 
 Deno.test("a cluster moves between servers with accounts", async (t) => {
   const common = { compression: { download: false }, ui: { enabled: false } };
-  await using east = await startSecuredSite(common);
-  await using west = await startSecuredSite({ ...common, risks: { deletionProtection: false } });
+  await using east = await startSecuredSite(common, "https");
+  await using west = await startSecuredSite(
+    { ...common, risks: { deletionProtection: false } },
+    "https",
+  );
   const { kernelArgs } = east;
   const machine = startMachine({ kernelArgs, bindAddress: "127.0.0.1", pace: paceAt(100) });
   await using _ = { [Symbol.asyncDispose]: () => machine.close() };

@@ -36,7 +36,7 @@ const ignore = Deno.uid() !== 0 || !hasProgram("apt-get") || !hasProgram("setpri
 async function quietConfig(folder: string): Promise<string> {
   const installed = await Deno.readTextFile("/etc/batuta/batuta.yaml");
   const file = `${folder}/batuta.yaml`;
-  const quiet = installed.replace(/(grpc:\/\/)\S+/, "$1127.0.0.1:8090")
+  const quiet = installed.replace(/(machineApiAdvertisedUrl: )\S+/, "$1127.0.0.1:8090")
     .replace(/(advertisedEndpoint: )\S+/, "$1127.0.0.1:50180\n  enabled: false");
   await Deno.writeTextFile(
     file,

@@ -25,7 +25,10 @@ export interface SecuredSite extends Secured {
 }
 
 /** Starts a server that machines can join. */
-export async function startSecuredSite(more: Record<string, unknown> = {}): Promise<SecuredSite> {
+export async function startSecuredSite(
+  more: Record<string, unknown> = {},
+  joinScheme: "grpc" | "https" = "grpc",
+): Promise<SecuredSite> {
   await using cleanup = new AsyncDisposableStack();
   const directory = cleanup.adopt(
     await Deno.makeTempDir(),
@@ -35,7 +38,7 @@ export async function startSecuredSite(more: Record<string, unknown> = {}): Prom
   const [provision, port] = [`127.0.0.1:${freeTcpPort()}`, freeUdpPort()];
   const server = cleanup.use(
     await startSecured({
-      machineApiAdvertisedUrl: `grpc://${provision}`,
+      machineApiAdvertisedUrl: `${joinScheme}://${provision}`,
       kubernetesReleases: { discover: false },
       siderolink: { bindAddress: provision, allowLocalAdvertised: true },
       wireguard: { mode: "user", port, advertisedEndpoint: `127.0.0.1:${port}` },

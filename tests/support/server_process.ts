@@ -14,6 +14,7 @@ import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { endChild } from "./child_process.ts";
 import { freeTcpPort, freeUdpPort } from "./ports.ts";
 import { batutaCommand, TEST_PROGRAM } from "./program.ts";
+import { ConnectionParam } from "../../resources/link/join_config.ts";
 
 const ROOT = new URL("../..", import.meta.url).pathname;
 
@@ -69,6 +70,8 @@ export interface ServerProcessOptions {
   readonly program?: string;
   /** Benchmarks pass `auto`, the default of a server; tests avoid the seconds that RSA takes. */
   readonly serviceAccountKeyType?: "auto" | "ecdsa-p256";
+  /** With `https`, the join port has the built-in join CA. */
+  readonly joinScheme?: "grpc" | "https";
   /** More variables of its environment. */
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -88,13 +91,17 @@ export async function startServerProcess(
     store = sqliteStore,
     env = {},
     versions = VERSIONS,
+    joinScheme = "grpc",
   }: ServerProcessOptions = {},
 ): Promise<ServerProcess> {
   const directory = await Deno.makeTempDir();
   const factory = await startImageFactory();
   const [apiPort, provisionPort] = [freeTcpPort(), freeTcpPort()];
   const config = `${directory}/batuta.yaml`;
-  const usual = configuration(directory, store(directory), apiPort, provisionPort) +
+  const usual = configuration(directory, store(directory), apiPort, provisionPort).replace(
+    "grpc://",
+    `${joinScheme}://`,
+  ) +
     imageConfiguration(factory.url, versions);
   await Deno.writeTextFile(config, withSettings(usual, { serviceAccountKeyType, ...settings }));
   await prepare?.(directory);
@@ -129,7 +136,9 @@ export async function startServerProcess(
     },
     configPath: config,
     stateKey: key,
-    kernelArgs: kernelArgs(provisionPort),
+    kernelArgs: joinScheme === "grpc"
+      ? kernelArgs(provisionPort)
+      : (await listResources(createRemoteState(channel), ConnectionParam))[0]?.spec.args ?? "",
     state: createRemoteState(channel),
     channel,
     logLines,

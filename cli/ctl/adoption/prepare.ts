@@ -30,6 +30,8 @@ import { type Adoption, changesOf, findStoredFiles } from "./resources.ts";
 import type { AdoptingServer, Target } from "./server.ts";
 import { deriveSettings } from "./settings.ts";
 import { readPatchFiles } from "./patch_files.ts";
+import { FIRST_TRUSTED_ROOTS, joinCaIn, TOO_OLD_FOR_CA } from "../../../talos/config/join_ca.ts";
+import { talosMinor } from "../../../lib/lang/version.ts";
 
 /** The option `--grpc-tunnel`. */
 export interface TunnelOptions {
@@ -57,6 +59,7 @@ export async function joinDocumentsOf(
   }
   return makeJoinConfig({
     apiUrl: api.spec.machineApiAdvertisedUrl,
+    ca: api.spec.joinCa,
     joinToken,
     useGrpcTunnel: grpcTunnel,
     eventSinkPort: api.spec.eventsPort,
@@ -125,6 +128,10 @@ export async function prepareAdoption(
 ): Promise<Adoption> {
   await checkNodes(found);
   const join = await joinDocumentsOf(state, "dry-run", options);
+  const isTooOld = found.nodes.some(({ talosVersion }) =>
+    talosMinor(talosVersion) < FIRST_TRUSTED_ROOTS
+  );
+  if (isTooOld && joinCaIn(join) !== "") throw refusal(target.name, TOO_OLD_FOR_CA);
   const pinned = target.cluster?.metadata.annotations[ANNOTATION_VERSION_CONTRACT];
   const files = readPatchFiles(options.patch ?? [], found.nodes);
   const keepsFiles = !options.patch?.length && isImporting(target.cluster?.metadata);

@@ -61,7 +61,9 @@ async function switchMachine(
   const request = { cluster, moveId, machine };
   let returnedAtMs: number | undefined;
   await waitUntil(to, async () => {
-    const { problem, joinUrl } = await createClient(ClusterMoveService, to.channel).claim(request);
+    const { problem, joinUrl, joinCa } = await createClient(ClusterMoveService, to.channel).claim(
+      request,
+    );
     if (problem === "") return undefined;
     if (returnedAtMs !== undefined && Date.now() > returnedAtMs) {
       throw new CodedError(
@@ -78,6 +80,7 @@ async function switchMachine(
     const reply = await createClient(ClusterMoveService, from.channel).redirect({
       ...request,
       joinUrl,
+      joinCa,
     });
     if (reply.trialMs > 0) returnedAtMs = Date.now() + reply.trialMs + MARGIN_MS;
     return `machine ${machine}: ${reply.problem || problem}`;

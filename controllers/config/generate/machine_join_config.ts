@@ -20,6 +20,7 @@ import {
 import { Machine } from "../../../resources/machine/machine.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { makeJoinConfig } from "../../../talos/config/join_config.ts";
+import { argumentsWithJoinCa } from "../image/join_ca_arguments.ts";
 
 const INPUTS = {
   // Both are singletons, so their IDs do not matter.
@@ -62,10 +63,14 @@ export function planMachineJoinConfig(
   }
   const { kernelArgs, config } = makeJoinConfig({
     apiUrl: api.spec.machineApiAdvertisedUrl,
+    ca: api.spec.joinCa,
     joinToken: (usage ?? token).spec.tokenId,
     useGrpcTunnel: tunnel?.spec.enabled ?? machine.spec.useGrpcTunnel,
     eventSinkPort: api.spec.eventsPort,
     logServerPort: api.spec.logsPort,
   });
-  return { kind: "write", spec: { config: { kernelArgs: [...kernelArgs], config } } };
+  return {
+    kind: "write",
+    spec: { config: { kernelArgs: argumentsWithJoinCa(kernelArgs, api.spec.joinCa), config } },
+  };
 }

@@ -17,6 +17,7 @@ import {
   schematicContent,
   schematicParts,
 } from "../../../talos/config/schematic_text.ts";
+import { joinCaOfArgument, schematicWithJoinCa } from "./join_ca_arguments.ts";
 
 const TOKEN_PARAMETER = /([?&])jointoken=[^&\s"'\\]*(&?)/g;
 
@@ -32,6 +33,14 @@ export function withoutJoinToken(text: string): string {
  * @returns `undefined` when the schematic needs no change.
  */
 export function rejoinSchematic(text: string, joinArgs: readonly string[]): string | undefined {
+  // The argument with the join CA would replace the schematic's own configuration.
+  const ca = joinArgs.map(joinCaOfArgument).find(Boolean) ?? "";
+  const named = withArguments(text, joinArgs.filter((arg) => joinCaOfArgument(arg) === ""));
+  const trusting = schematicWithJoinCa(named ?? text, ca);
+  return trusting === text ? named : trusting;
+}
+
+function withArguments(text: string, joinArgs: readonly string[]): string | undefined {
   const clean = withoutJoinToken(text);
   const present = schematicParts(clean).args;
   const wanted = joinArgs.map(withoutJoinToken);

@@ -121,9 +121,11 @@ export function schematicConfigurationController(
     gather: async (_machine, _reader, { inputs, signal }) => {
       const { image, site } = inputs;
       // An offline server has only the schematics of its bundles.
-      const siteArgs = schematics.whyMissing
-        ? []
-        : siteArgumentsOf(image?.cmdline ?? [], site?.settings);
+      const siteArgs = schematics.whyMissing ? [] : siteArgumentsOf(
+        image?.cmdline ?? [],
+        site?.settings,
+        inputs.joinConfig?.spec.config?.kernelArgs,
+      );
       const question = questionOf(inputs, siteArgs, templateOf(inputs));
       return {
         siteArgs,

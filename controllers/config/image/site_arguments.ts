@@ -2,7 +2,6 @@
 
 /** Renders the site settings as kernel arguments and as a partial configuration. @module */
 
-import { zstdCompressSync } from "node:zlib";
 import { contractOf } from "../../../talos/config/contract.ts";
 import { withServerDocuments } from "../../../talos/config/partial_config.ts";
 import {
@@ -17,15 +16,13 @@ import {
   isProxyArgument,
 } from "../../../resources/talos/kernel_arguments.ts";
 import { embeddedConfigOf, schematicParts } from "../../../talos/config/schematic_text.ts";
+import { argumentsWithJoinCa, INLINE, inlineArgument } from "./join_ca_arguments.ts";
 
 /** The first Talos minor version that reads `talos.config.inline`. */
 export const FIRST_INLINE = 8;
 
 /** The kernel's limit of 2,048 bytes, less the arguments of Talos and of the bootloader. */
 const MAX_ARGS_LENGTH = 1_700;
-
-/** The start of the argument with the site's documents. */
-export const INLINE = "talos.config.inline=";
 
 /**
  * Adds the documents that a Talos minor version knows to a partial configuration.
@@ -56,12 +53,13 @@ export function withJoinProxy(args: readonly string[], site: SiteSettings | unde
   return [...args, ...site?.proxy?.forServer ? proxyArguments(site) : []];
 }
 
-/** Adds the site's documents as an argument, if they fit on the command line. */
-export function withInline(args: string[], site: SiteSettings | undefined): string[] {
+/** Adds the join CA as an argument, with the site's documents if they fit on the command line. */
+export function withInline(args: string[], site: SiteSettings | undefined, ca = ""): string[] {
   const config = withSiteDocuments("", site, FIRST_INLINE);
-  if (config === "" || args.some((arg) => arg.includes(INLINE))) return args;
-  const all = [...args, INLINE + zstdCompressSync(config).toString("base64")];
-  return all.join(" ").length <= MAX_ARGS_LENGTH ? all : args;
+  const needed = argumentsWithJoinCa(args, ca);
+  if (config === "" || args.some((arg) => arg.includes(INLINE))) return needed;
+  const all = argumentsWithJoinCa([...args, inlineArgument(config)], ca);
+  return all.join(" ").length <= MAX_ARGS_LENGTH ? all : needed;
 }
 
 /**
@@ -71,11 +69,16 @@ export function withInline(args: string[], site: SiteSettings | undefined): stri
 export function siteArgumentsOf(
   cmdline: readonly string[],
   settings: SiteSettings | undefined,
+  joinArgs: readonly string[] = [],
 ): string[] {
   const site = settings && withoutPassword(settings);
   const hasConfig = cmdline.some((arg) => isInlineConfig(arg) || /^talos\.config=http/.test(arg));
   const args = cmdline.some(isProxyArgument) ? withJoinProxy([], site) : [];
-  return hasConfig ? withInline(args, site) : args;
+  const all = hasConfig ? withInline(args, site) : args;
+  // The join CA is added later, and must still fit.
+  const isTooLong = joinArgs.some(isInlineConfig) &&
+    [...joinArgs, ...all].join(" ").length > MAX_ARGS_LENGTH;
+  return isTooLong ? args : all;
 }
 
 /** The site arguments that a schematic lacks. An inline configuration would replace its own. */

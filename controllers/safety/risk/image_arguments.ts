@@ -2,7 +2,6 @@
 
 /** Checks that a new image keeps the kernel arguments with which a machine reaches the server. @module */
 
-import { zstdDecompressSync } from "node:zlib";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { isJoinDocument } from "../../../talos/config/adoption/join_documents.ts";
 import { documentsOf } from "../../config/config_text.ts";
@@ -16,6 +15,8 @@ import {
 import type { RunningImage } from "../../config/image/running_image.ts";
 import { embeddedConfigOf, schematicParts } from "../../../talos/config/schematic_text.ts";
 import type { Risk } from "../risk_decision.ts";
+import { inlineConfigOf } from "../../config/image/join_ca_arguments.ts";
+import { isJoinCaDocument } from "../../../talos/config/join_ca.ts";
 
 /** How the machine will boot with the new image. */
 export interface NextBoot {
@@ -32,26 +33,15 @@ export interface NextBoot {
   readonly servedUrls: readonly string[];
 }
 
-const MAX_INLINE_BYTES = 1 << 20;
-
 /** A machine joins without these, and then gets them from the server. */
 const UNNEEDED_KINDS = ["RegistryMirrorConfig", "TimeSyncConfig", "KmsgLogConfig"];
 
 /** Whether a partial configuration has a CA or network settings, not only the server's address. */
 function isNeededToJoin(config: string): boolean {
   return (documentsOf(config) ?? []).some((document) =>
+    isJoinCaDocument(document) ||
     !isJoinDocument(document) && !UNNEEDED_KINDS.includes(document.kind)
   );
-}
-
-function inlineConfigOf(arg: string): string {
-  try {
-    const packed = Uint8Array.fromBase64(arg.slice(arg.indexOf("=") + 1));
-    return zstdDecompressSync(packed, { maxOutputLength: MAX_INLINE_BYTES }).toString();
-  } catch {
-    // Talos could not read it either.
-    return "";
-  }
 }
 
 /** The running arguments on which the connection to the server may depend. */

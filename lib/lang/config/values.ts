@@ -79,6 +79,8 @@ export function parseEndpoint(value: unknown): Parsed<HostPort> {
 /** The address that machines dial, and whether they do it over TLS. */
 export interface MachineApiUrl extends HostPort {
   readonly scheme: "grpc" | "https";
+  /** The value had no scheme, so a server that has served plain text goes on with that. */
+  readonly isSchemeImplied?: true;
 }
 
 /** Reads the address that machines dial: `grpc://` without, `https://` with TLS. */
@@ -89,9 +91,17 @@ export function parseMachineApiUrl(value: unknown): Parsed<MachineApiUrl> {
     return { ok: { ...parsed.ok, scheme: parts?.[1] === "https" ? "https" : "grpc" } };
   }
   return {
-    rule: 'must be "grpc://<host>:<port>" with a host and an explicit port, ' +
-      "or the same with https:// where siderolink.tls is set",
+    rule: 'must be "https://<host>:<port>" with a host and an explicit port, ' +
+      "or the same with grpc:// for plain text",
   };
+}
+
+/** Like {@linkcode parseMachineApiUrl}, and also reads an address without a scheme. */
+export function parseAdvertisedUrl(value: unknown): Parsed<MachineApiUrl> {
+  const text = addressText(value);
+  if (text.includes("/")) return parseMachineApiUrl(text);
+  const parsed = parseMachineApiUrl(`https://${text}`);
+  return "ok" in parsed ? { ok: { ...parsed.ok, isSchemeImplied: true } } : parsed;
 }
 
 /** Reads an `http://` or `https://` URL; the result has no slash at its end. */

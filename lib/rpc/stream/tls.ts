@@ -206,6 +206,7 @@ async function handshake(
   timeoutMs = HANDSHAKE_TIMEOUT_MS,
 ): Promise<TlsStream> {
   await new Promise<void>((resolve, reject) => {
+    let receivedBytes = 0;
     const fail = (cause?: Error): void => {
       cancelTimeout();
       socket.destroy();
@@ -213,7 +214,7 @@ async function handshake(
       reject(
         new CodedError("unavailable", "TLS handshake failed", {
           cause,
-          details: { connectFailure: "tls" },
+          details: { connectFailure: "tls", receivedBytes },
         }),
       );
     };
@@ -222,7 +223,6 @@ async function handshake(
       timeoutMs,
     );
     const closed = (): void => fail(new Error("the peer closed the connection"));
-    let receivedBytes = 0;
     carrier.admit = (bytes) => {
       receivedBytes += bytes;
       if (receivedBytes > MAX_UNDECRYPTED_BYTES) fail(new Error("the handshake is too long"));
@@ -243,6 +243,11 @@ async function handshake(
     });
   });
   return new SecuredStream(socket, carrier, event === "secure");
+}
+
+/** Whether the peer had sent anything when a handshake failed with this error. */
+export function hasPeerSent(error: unknown): boolean {
+  return error instanceof CodedError && Number(error.details?.receivedBytes) > 0;
 }
 
 class SecuredStream implements TlsStream {

@@ -8,7 +8,7 @@ import { CodedError } from "../../base/errors.ts";
 import { MessageQueue } from "./message_queue.ts";
 import type { IncomingStream, StreamListener } from "./stream.ts";
 import { listenTcp, type TcpAddress } from "./tcp.ts";
-import { checkTlsServer, type TlsServerOptions, wrapTlsServer } from "./tls.ts";
+import { checkTlsServer, hasPeerSent, type TlsServerOptions, wrapTlsServer } from "./tls.ts";
 
 export interface TlsListenerOptions extends TcpAddress {
   /** PEM files of the certificate chain, its key, and the CAs for client certificates. */
@@ -19,7 +19,11 @@ export interface TlsListenerOptions extends TcpAddress {
   readonly alpn?: readonly string[];
   readonly handshakeTimeoutMs?: number;
   readonly log?: Logger;
+  readonly onHandshake?: HandshakeObserver | undefined;
 }
+
+/** Learns how each handshake ended, unless the peer sent nothing, as a TCP health check does. */
+export type HandshakeObserver = (remoteAddress: string, error?: unknown) => void;
 
 // Limit concurrent handshakes, because they cost CPU and memory before the peer is authenticated.
 const MAX_HANDSHAKES = 512;
@@ -34,7 +38,19 @@ export interface TlsListener extends StreamListener {
 /** Listens on TCP with TLS. Throws a `CodedError` when that or reading the files is impossible. */
 export function listenTls(options: TlsListenerOptions): TlsListener {
   const files = openFiles(options);
-  const tcp = listenTcp(options);
+  return {
+    ...acceptTls(listenTcp(options), () => files.current(), options.onHandshake),
+    certFile: options.certFile,
+    reload: () => files.reload(),
+  };
+}
+
+/** Yields the streams of a listener after their TLS handshakes. */
+export function acceptTls(
+  tcp: StreamListener,
+  current: () => TlsServerOptions,
+  onHandshake?: HandshakeObserver,
+): StreamListener {
   const ready = new MessageQueue<IncomingStream>({ onReturn: () => close() });
   let handshakes = 0;
   let closed = false;
@@ -46,11 +62,13 @@ export function listenTls(options: TlsListenerOptions): TlsListener {
   const encrypt = async (incoming: IncomingStream): Promise<void> => {
     handshakes++;
     try {
-      const stream = await wrapTlsServer(incoming.stream, files.current());
+      const stream = await wrapTlsServer(incoming.stream, current());
+      onHandshake?.(incoming.remoteAddress);
       if (closed) stream.close();
       else ready.push({ ...incoming, stream });
-    } catch {
+    } catch (error) {
       // Failed handshakes are routine on a public port; the stream is already closed.
+      if (hasPeerSent(error)) onHandshake?.(incoming.remoteAddress, error);
     } finally {
       handshakes--;
     }
@@ -64,9 +82,7 @@ export function listenTls(options: TlsListenerOptions): TlsListener {
   })();
   return {
     port: tcp.port,
-    certFile: options.certFile,
     close,
-    reload: () => files.reload(),
     [Symbol.asyncIterator]: () => ready,
   };
 }

@@ -11,7 +11,7 @@ import { X509Certificate } from "node:crypto";
 import { rootCertificates } from "node:tls";
 import { readKeyFile } from "../../../lib/base/text_file.ts";
 import { parseCaBundle } from "../../../lib/rpc/stream/client_certificate.ts";
-import { hasAcmeJoinPort } from "../../config/api_url.ts";
+import { joinCertificateOf } from "../../config/api_url.ts";
 import type { Config } from "../../config/parse_config.ts";
 
 /** The production directories of public ACME CAs. */
@@ -28,7 +28,7 @@ export function findTrustProblem(
 ): string | undefined {
   const { machineApiAdvertisedUrl, kms, acme, siderolink: { tls: { certificate } } } = config;
   if (machineApiAdvertisedUrl.scheme !== "https" || kms.assumeTrustedCertificate) return undefined;
-  const isPublic = hasAcmeJoinPort(config)
+  const isPublic = joinCertificateOf(config) === "acme"
     ? PUBLIC_ACME_HOSTS.includes(new URL(acme.directoryUrl).hostname)
     : certificate !== undefined && chainsTo(roots, readKeyFile(certificate));
   if (isPublic) return undefined;

@@ -41,7 +41,7 @@ export interface NetbootOptions {
   readonly joinArgs: (joinToken: string, useGrpcTunnel: boolean) => readonly string[];
   /** Added to the arguments of the image. */
   readonly extraArgs: readonly string[];
-  /** The site's partial configuration; empty if it has none. */
+  /** The partial configuration with the site settings and the join CA; empty without both. */
   readonly siteConfig: string;
   readonly nowMs: () => number;
   readonly log: Logger;

@@ -17,6 +17,12 @@ import { PLAIN_SCHEMATIC } from "../../../controllers/config/install/install_ima
 import type { Catalogue } from "../../../adapters/registry/catalogue.ts";
 import { isReservedKernelArgument } from "../../../resources/talos/upgrade_rules.ts";
 import type { FactoryLists, ImageFactory } from "../../api/schematics.ts";
+import {
+  inlineConfigOf,
+  joinCaOfArgument,
+  schematicWithJoinCa,
+} from "../../../controllers/config/image/join_ca_arguments.ts";
+import { withJoinCa } from "../../../talos/config/join_ca.ts";
 
 const JOIN_ARGUMENT = "siderolink.api=";
 
@@ -37,11 +43,18 @@ function settingsOf(text: string) {
   };
 }
 
+function hasOnlyJoinCa(arg: string): boolean {
+  return joinCaOfArgument(arg) !== "" && withJoinCa(inlineConfigOf(arg), "") === "";
+}
+
 /** A bundle's schematic may also bring the site's configuration, which boot media may lack. */
 function canReplace(bundled: string, wanted: string): boolean {
   const [has, wants] = [settingsOf(bundled), settingsOf(wanted)];
   return isDeepStrictEqual(has.chosen, wants.chosen) &&
-    wants.reserved.every((arg) => has.reserved.includes(arg)) &&
+    wants.reserved.every((arg) =>
+      has.reserved.includes(arg) ||
+      hasOnlyJoinCa(arg) && schematicWithJoinCa(bundled, joinCaOfArgument(arg)) === bundled
+    ) &&
     [undefined, has.embedded].includes(wants.embedded);
 }
 
@@ -50,14 +63,14 @@ function optionsFor(text: string): string {
   const { chosen, reserved, embedded } = settingsOf(withoutJoinToken(text));
   if (
     chosen.overlay || chosen.secureboot || embedded ||
-    reserved.some((a) => /^talos\.config/.test(a))
+    reserved.some((a) => /^talos\.config/.test(a) && !hasOnlyJoinCa(a))
   ) {
     return "--schematic FILE, where FILE is the schematic of the machine's boot media";
   }
   const url = reserved.find((arg) => arg.startsWith(JOIN_ARGUMENT))?.slice(JOIN_ARGUMENT.length);
   return [
     ...url === undefined ? [] : ["--join-url", url],
-    ...chosen.args.flatMap((arg) => ["--kernel-arg", arg]),
+    ...[...chosen.args, ...reserved.filter(hasOnlyJoinCa)].flatMap((arg) => ["--kernel-arg", arg]),
     ...chosen.extensions.length === 0 ? [] : ["--extensions", chosen.extensions.join(",")],
   ].map(shellWord).join(" ");
 }

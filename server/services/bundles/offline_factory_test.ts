@@ -10,6 +10,10 @@ import { formatReference } from "../../../adapters/registry/reference.ts";
 import { offersOf } from "./offers.ts";
 import { offlineFactory } from "./offline_factory.ts";
 import { parseSystemImages } from "./system_images.ts";
+import {
+  argumentsWithJoinCa,
+  inlineArgument,
+} from "../../../controllers/config/image/join_ca_arguments.ts";
 
 const JOIN = "siderolink.api=grpc://batuta.example.org:8090";
 const ID = "a".repeat(64);
@@ -17,13 +21,13 @@ const INSTALLER = `factory.talos.dev/metal-installer/${ID}:v1.13.9`;
 const [ETCD, KUBELET] = ["registry.k8s.io/etcd:v3.6.12", "ghcr.io/siderolabs/kubelet:v1.34.1"];
 
 /** The catalogue of one bundle, without the blob of the image `lost`. */
-function catalogue(lost = "") {
+function catalogue(lost = "", args = ["talos.config.early=abc"]) {
   const images = [INSTALLER, ETCD, KUBELET].map((reference) => {
     const root = { mediaType: OCI_INDEX, digest: digestOf(reference), size: 1 };
     return { ...root, reference, architectures: ["amd64"], contents: [root] };
   });
   const installers = [{ schematic: ID, platform: "metal", secureBoot: false, image: INSTALLER }];
-  const text = changeSchematic("", [JOIN, "talos.config.early=abc"]);
+  const text = changeSchematic("", [JOIN, ...args]);
   const bundle: Description = {
     format: 1,
     name: "one",
@@ -87,4 +91,13 @@ Deno.test("the system images come from release notes or a plain list, which must
   }
   throws(() => parseSystemImages(ETCD), /no image for pause/);
   throws(() => parseSystemImages('{"body": "no images"}'), /no image for etcd and pause/);
+});
+
+Deno.test("an installer needs the join CA, also beside other documents, and the refusal has its option", async () => {
+  const wanted = new TextEncoder().encode(changeSchematic("", argumentsWithJoinCa([JOIN], "CA")));
+  const own = inlineArgument("apiVersion: v1alpha1\nkind: HostnameConfig\nhostname: own\n");
+  const findIn = (args: string[]) =>
+    offlineFactory({ catalogue: catalogue("", args) }).upload(wanted, AbortSignal.abort());
+  strictEqual(await findIn(argumentsWithJoinCa([own], "CA")), ID);
+  await rejects(findIn([own]), /--join-url \S+ --kernel-arg '?talos\.config\.inline=/);
 });

@@ -136,6 +136,7 @@ export function joinConfigOf(
     token,
     ...makeJoinConfig({
       apiUrl: api.machineApiAdvertisedUrl,
+      ca: api.joinCa,
       joinToken: token,
       useGrpcTunnel,
       eventSinkPort: api.eventsPort,

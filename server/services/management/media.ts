@@ -31,7 +31,13 @@ import type { ManagementHandlers } from "../../api/management.ts";
 import type { FactoryLists, ImageFactory } from "../../api/schematics.ts";
 import type { Config } from "../../config/parse_config.ts";
 import { joinConfigOf } from "./join_tokens.ts";
-import { customizationWithSite, publicSite, talosMinorOf } from "../../seed/site_media.ts";
+import {
+  customizationWithSite,
+  joinCaOf,
+  publicSite,
+  talosMinorOf,
+} from "../../seed/site_media.ts";
+import { FIRST_TRUSTED_ROOTS, TOO_OLD_FOR_CA } from "../../../talos/config/join_ca.ts";
 
 export interface MediaOptions {
   readonly state: StateCore;
@@ -137,7 +143,9 @@ function schematicOf(
   const named = new Set(args.flatMap((arg) => arg.split(/\s+/)).map((arg) => arg.split("=")[0]));
   const quirks = peekResource(state, Quirks, talosVersion.replace(/^v/, ""))?.spec;
   const overlay = overlayOf(request, state);
+  const [ca, minor] = [joinCaOf(state), talosMinorOf(state, talosVersion)];
   refuseAll("create the schematic", [
+    ca !== "" && minor >= 0 && minor < FIRST_TRUSTED_ROOTS && TOO_OLD_FOR_CA,
     typeof overlay === "string" && overlay,
     talosVersion !== "" && !parseVersion(talosVersion) &&
     must("talos_version", "a version", talosVersion),
@@ -157,9 +165,9 @@ function schematicOf(
     ...(overlay && { overlay }),
     customization: {
       ...customizationWithSite(
-        { args: [...joinArgs, ...args], embedded: embeddedMachineConfig },
+        { args: [...joinArgs, ...args], embedded: embeddedMachineConfig, ca },
         publicSite(state),
-        talosMinorOf(state, talosVersion),
+        minor,
       ),
       ...(meta.length > 0 && { meta }),
       ...(extensions.length > 0 && { systemExtensions: { officialExtensions: extensions } }),

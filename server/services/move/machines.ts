@@ -25,6 +25,7 @@ import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import { joinUrlIn, withJoinUrl } from "../../../talos/config/adoption/join_documents.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
+import { joinCaIn, withJoinCa } from "../../../talos/config/join_ca.ts";
 
 /** The dependencies of a switch. */
 export interface SwitchPorts {
@@ -77,7 +78,9 @@ export async function redirectMachine(
   if (joinUrlIn(read.config) === request.joinUrl) return { problem: "it is trying the new URL" };
   const trialMs = trialMsOf(peekResource(ports.state, ClusterMaintenance, request.cluster)?.spec) ||
     trialMsOf(undefined);
-  const data = new TextEncoder().encode(withJoinUrl(read.config, request.joinUrl));
+  const data = new TextEncoder().encode(
+    withJoinCa(withJoinUrl(read.config, request.joinUrl), request.joinCa),
+  );
   // The reply can be lost with the tunnel.
   await ports.talos.applyConfiguration(read.target, data, { ...CALL, trialMs }).catch(problemOf);
   return { trialMs };
@@ -87,11 +90,10 @@ export async function redirectMachine(
 export async function claimMachine(
   ports: SwitchPorts,
   request: MoveMachineRequest,
-): Promise<{ joinUrl?: string; problem?: string }> {
+): Promise<{ joinUrl?: string; joinCa?: string; problem?: string }> {
   const { state, talos } = ports;
-  const joinUrl = joinUrlIn(
-    peekResource(state, MachineJoinConfig, request.machine)?.spec.config?.config ?? "",
-  );
+  const join = peekResource(state, MachineJoinConfig, request.machine)?.spec.config?.config ?? "";
+  const [joinUrl, joinCa] = [joinUrlIn(join), joinCaIn(join)];
   if (joinUrl === undefined || !peekResource(state, ClusterMachine, request.machine)) {
     return { problem: "the server is not ready for it yet" };
   }
@@ -99,7 +101,7 @@ export async function claimMachine(
     const { target, config } = await readMachine(ports, request);
     await talos.applyConfiguration(
       target,
-      new TextEncoder().encode(withJoinUrl(config, joinUrl)),
+      new TextEncoder().encode(withJoinCa(withJoinUrl(config, joinUrl), joinCa)),
       CALL,
     );
     return { joinUrl };
@@ -107,6 +109,7 @@ export async function claimMachine(
     // Talos refuses an apply during another one, such as the dry run of the import.
     return {
       joinUrl,
+      joinCa,
       problem: codeOf(error) === "failedPrecondition" ? formatError(error) : problemOf(error),
     };
   }

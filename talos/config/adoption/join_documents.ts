@@ -13,6 +13,7 @@ import { joinDocuments } from "../../../lib/lang/yaml/write.ts";
 import { parseDocuments } from "../documents.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
 import { writeYaml } from "../../../lib/lang/yaml/write.ts";
+import { isJoinCaDocument } from "../join_ca.ts";
 
 const MARKER = "# batuta-adopt replaced: ";
 const MARKER_LINE = /^# batuta-adopt replaced: ([A-Za-z0-9+/=]+)$/m;
@@ -22,7 +23,7 @@ export function isJoinDocument(
   { kind, name }: { readonly kind: string; readonly name: string | undefined },
 ): boolean {
   return kind === "SideroLinkConfig" || kind === "EventSinkConfig" ||
-    kind === "KmsgLogConfig" && name === "omni-kmsg";
+    kind === "KmsgLogConfig" && name === "omni-kmsg" || isJoinCaDocument({ kind, name });
 }
 
 function split(config: string): { join: string[]; others: string[] } {

@@ -15,7 +15,8 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 
 {{- define "batuta.defaults" -}}
 {{- $domain := required "Set domain to the DNS name of the server" .Values.domain -}}
-machineApiAdvertisedUrl: {{ printf "grpc://%s:8090" $domain | quote }}
+# Without a scheme, a new server uses TLS and an existing one keeps its scheme.
+machineApiAdvertisedUrl: {{ printf "%s:8090" $domain | quote }}
 wireguard:
   advertisedEndpoint: {{ printf "%s:50180" $domain | quote }}
   mode: user
