@@ -164,14 +164,13 @@ async function testPartialRuns(site: Site, t: Deno.TestContext): Promise<void> {
   });
 
   await t.step(
-    "a command's exit code and last lines are shown even if the task succeeds",
+    "a command's exit code and last lines are shown when it fails",
     async () => {
-      const text = await soulctl("incarnation run app migrate --skip-offline --wait");
-      assert.match(
-        text,
-        /a.test, b.test, c.test: Migrate\n.*exit code 7.*50000\n +table is locked\n +warning: the exit code 7/s,
-      );
+      const text = await soulctl("incarnation run app migrate --skip-offline --wait", 1);
+      assert.match(text, /: Migrate\n.*50000\n +table is locked\n/s);
+      assert.match(text, /exited with code 7/);
       assert.match(text, /d.test: skipped\n +The agent is offline/);
+      await admin("incarnation.unlock", { name: "app", reason: "seen" });
       assert.deepEqual(await incarnationState(site, "app"), ["ready", {}]);
     },
   );
