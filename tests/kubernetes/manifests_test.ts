@@ -24,6 +24,8 @@ import { TALOS_VERSION, within } from "../support/server_process.ts";
 import { buildGo } from "../support/go_program.ts";
 import { hasProgram } from "../support/lab_server.ts";
 import { openTerminal, type Terminal } from "../support/terminal.ts";
+import { ClusterRiskStatus, RiskAcknowledgement } from "../../resources/risk/risk.ts";
+import { RiskVerdict } from "../../proto/gen/batuta/risk_pb.ts";
 
 const PROGRAMS = findKubernetesPrograms();
 const HAS_ALL = PROGRAMS !== undefined && hasProgram("kubectl", "version", "--client");
@@ -48,6 +50,14 @@ const map = (name: string, value: string, field = "data") =>
 
 interface Fixture extends Terminal, Pick<SecuredSite, "state"> {}
 
+/** Deleting a namespace or a CRD waits for an approval. */
+async function approveLosses(state: Fixture["state"]): Promise<void> {
+  for (const { id, verdict } of peekResource(state, ClusterRiskStatus, CLUSTER)?.spec.risks ?? []) {
+    if (verdict !== RiskVerdict.UNACKNOWLEDGED) continue;
+    await putResource(state, RiskAcknowledgement, { id, labels, spec: {} });
+  }
+}
+
 /** Writes a manifest group, waits for the sync result that `how` names, and returns its objects. */
 async function put(
   { state }: Fixture,
@@ -66,7 +76,8 @@ async function put(
   const group = peekResource(state, KubernetesManifestGroup, id);
   ok(group);
   const status = () => peekResource(state, KubernetesManifestGroupStatus, id)?.spec;
-  await within(DEADLINE_MS, `${id} is ${how}`, () => {
+  await within(DEADLINE_MS, `${id} is ${how}`, async () => {
+    await approveLosses(state);
     const { sha256, error, objects = [] } = status() ?? {};
     return sha256 === digestOfGroup(group) && !error &&
       (how !== "applied" || objects.every(({ state }) => state === "applied"));
@@ -79,7 +90,10 @@ async function remove({ state }: Fixture, id: string): Promise<void> {
   await within(
     DEADLINE_MS,
     `${id} is gone`,
-    () => !peekResource(state, KubernetesManifestGroup, id),
+    async () => {
+      await approveLosses(state);
+      return !peekResource(state, KubernetesManifestGroup, id);
+    },
   );
 }
 

@@ -9,7 +9,7 @@ import type { EmulatedMachine } from "../../lab/machine.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { ClusterCanaries, ConfigVerification } from "../../resources/config/config_verification.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
-import { listResources, RECENT_TALOS_VERSION, within } from "../support/server_process.ts";
+import { ctl, listResources, RECENT_TALOS_VERSION, within } from "../support/server_process.ts";
 import { DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";
 
 /** Nothing answers at this address in the lab. */
@@ -109,8 +109,9 @@ Deno.test("a change that takes effect later is tested on one machine of the clus
 
   await t.step("a failed probe can be skipped", async () => {
     await site.patch("500-time", document(BAD_PATCHES[2][0]));
-    await within(DEADLINE_MS, "the probe fails", async () => !!await failedProbe());
+    await site.rolledBack("workers", /time/);
     await maintain(["time"]);
+    strictEqual((await ctl(site.server, "rollout", "resume", "one/config"))[0], 0);
     await settled(has(DEAD));
     await maintain([]);
     await site.revert("500-time");

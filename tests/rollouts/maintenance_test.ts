@@ -23,6 +23,7 @@ import {
   untilInventoried,
 } from "../support/emulated_cluster.ts";
 import { ctl, type ServerProcess, startServerProcess, within } from "../support/server_process.ts";
+import { ConfigRollback } from "../../resources/config/config_rollback.ts";
 
 const WORKERS = "one-workers";
 
@@ -130,15 +131,9 @@ async function cutOff(site: Site, beside = ""): Promise<void> {
     DEADLINE_MS,
     "the change is taken back",
     async () =>
-      (await findResources(site.server.state, ClusterMachineStatus)).some(({ spec }) =>
-        spec.lastConfigError
-      ),
+      (await findResources(site.server.state, ConfigRollback)).some(({ spec }) => spec.isComplete),
   );
-  await expectOutput(
-    site,
-    `machine diff ${[...hit][0]?.uuid}`,
-    /^# failed: .*rolled it back.*\+up: false/s,
-  );
+  await expectOutput(site, "explain cluster one", /try mode failed.*config patch "down"/s);
   assert.deepEqual(look(), before);
   await removeResource(site.server.state, ConfigPatch, "down");
   await settled(site);

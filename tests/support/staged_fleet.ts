@@ -34,7 +34,8 @@ export function startFleetServer(): Promise<ServerProcess> {
     prepare: (directory) =>
       Deno.writeTextFile(
         `${directory}/batuta.yaml`,
-        `etcdBackup: {folder: ${directory}/backups}\n`,
+        // Without a schedule, every backup is that of an upgrade.
+        `etcdBackup: {folder: ${directory}/backups, defaultInterval: 0s}\n`,
         {
           append: true,
         },

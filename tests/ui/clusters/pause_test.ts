@@ -79,13 +79,12 @@ uiTest("pauses and an undo in the browser", {
       await createPatch("tier", "machine: {nodeLabels: {tier: gold}}");
       await undo.click();
       await preview(page).getByText("Undoes patch pods in cluster one.").waitFor();
-      await preview(page).getByText(/also gets patch tier/).waitFor();
       await inspect(page, "undo");
       await confirmPreview(page, "Undo");
       await ui.until("no machine has the patch", () => having("max-podz").length === 0);
       await page.getByText(/^Patch tier waits: the cluster is paused by operator@example.org/)
         .waitFor();
-      ok(!ui.fleet.machines[0]?.config?.includes("tier: gold"));
+      deepStrictEqual(having("tier: gold"), []);
     },
   );
 });
