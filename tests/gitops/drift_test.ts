@@ -4,7 +4,7 @@
 // Another tool reconfigures an adopted worker.
 
 import { doesNotMatch, equal, match, ok } from "node:assert/strict";
-import { peekResource, putResource } from "../../lib/cosi/typed.ts";
+import { listResources, peekResource, putResource } from "../../lib/cosi/typed.ts";
 import { createRepository, GIT_PASSWORD, serveHttps } from "../../adapters/git/testing.ts";
 import { startStandaloneCluster } from "../../lab/standalone.ts";
 import { GitSourceService } from "../../proto/gen/batuta/git_source_pb.ts";
@@ -19,8 +19,10 @@ import { applyPatches } from "../../talos/config/patch/patch.ts";
 import { CLUSTER } from "../support/emulated_cluster.ts";
 import { TALOS_VERSION } from "../support/server_process.ts";
 import { startPipeline } from "./site.ts";
+import { ClusterRiskStatus } from "../../resources/risk/risk.ts";
+import { ControllerWait } from "../../resources/system/controller_wait.ts";
 
-Deno.test("only a change whose risk is accepted undoes drift", async (t) => {
+Deno.test("only a change whose risk is approved undoes drift", async (t) => {
   await using cleanup = new AsyncDisposableStack();
   const talosVersions = [{ version: TALOS_VERSION, kubernetes: ["1.34.1", "1.34.2"] }];
   const site = await startPipeline(cleanup, { talosVersions });
@@ -29,13 +31,6 @@ Deno.test("only a change whose risk is accepted undoes drift", async (t) => {
     const { code, out, errors } = await site.ctl(args, input);
     equal(code, 0, out + errors);
     return out + errors;
-  };
-  /** Runs a command that is refused for the drift, and again with the risk accepted. */
-  const accept = async (args: string, input?: string) => {
-    const { code, out, errors } = await site.ctl(args, input);
-    equal(code, 1, out + errors);
-    match(out + errors, /drift in machine.nodeLabels/);
-    await run(`${args} ${/--accept-risk[ =][\w,-]+/.exec(out + errors)?.[0]}`, input);
   };
   const { machines: [, worker], addresses: [, address = ""], talosconfig } = cleanup.use(
     await startStandaloneCluster({ workers: 1, kubernetesVersion: "1.34.1" }),
@@ -57,12 +52,22 @@ Deno.test("only a change whose risk is accepted undoes drift", async (t) => {
     await until("the drift is reported", () => statusOf()?.drift);
   };
   const untilUndone = async (text: string) => {
+    await until(
+      "the worker waits",
+      () =>
+        listResources(state, ControllerWait).some(({ spec }) =>
+          spec.itemId === worker.uuid && spec.code === "ConfigDrift"
+        ),
+    );
+    match(worker.config ?? "", /by: hand/);
+    const [risk] = peekResource(state, ClusterRiskStatus, CLUSTER)?.spec.risks ?? [];
+    await run(`rollout approve ${risk?.id} --yes`);
     await until(text, () => worker.config?.includes(text));
     doesNotMatch(worker.config ?? "", /by: hand/);
   };
 
   await t.step(
-    "a reboot keeps the drift, and a patch undoes it once that is accepted",
+    "a reboot keeps the drift, and a patch undoes it once that is approved",
     async () => {
       await drift();
       const { bootId } = worker;
@@ -76,14 +81,17 @@ Deno.test("only a change whose risk is accepted undoes drift", async (t) => {
         metadata,
         spec: { data: "machine: {nodeLabels: {rack: east}}" },
       });
-      await accept("apply -f -", file);
+      match(await run("apply -f -", file), /drift in machine.nodeLabels/);
       await untilUndone("rack: east");
     },
   );
 
   await t.step("the plan of an upgrade names the drift, and the upgrade ends", async () => {
     await drift();
-    await accept(`cluster upgrade ${CLUSTER} --kubernetes 1.34.2 --yes`);
+    match(
+      await run(`cluster upgrade ${CLUSTER} --kubernetes 1.34.2 --yes --no-wait`),
+      /drift in machine/,
+    );
     await untilUndone("kubelet:v1.34.2");
   });
 
@@ -109,9 +117,6 @@ Deno.test("only a change whose risk is accepted undoes drift", async (t) => {
     await site.settle();
     ok(statusOf()?.drift);
     await repository.commit({ "fleet/one.yaml": template.replace("east", "west") });
-    const held = JSON.stringify((await client.sync({ name: "fleet" })).status?.errors);
-    match(worker.config ?? "", /by: hand/);
-    await run(`${/rollout approve [\w-]+/.exec(held)?.[0]} --yes`);
     equal((await client.sync({ name: "fleet" })).status?.code, "");
     await untilUndone("rack: west");
   });

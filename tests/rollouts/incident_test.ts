@@ -68,9 +68,10 @@ Deno.test("a bad patch is reported with its error", async (t) => {
   await t.step(
     "explain has the kubelet's error, and a revert that changes one machine",
     async () => {
+      await site.patch("600-unrelated", "machine: {nodeLabels: {unrelated: x}}\n", "workers");
+      await site.settled(() => all.slice(1).every(has("unrelated")));
       await breakAndPause("max-podz", "500-pods", BAD_KUBELET, "workers");
       const { sinceMs, machine, patches } = await reported();
-      await site.patch("600-unrelated", "machine: {nodeLabels: {unrelated: x}}\n", "workers");
       await server.end("SIGKILL");
       await server.start();
       strictEqual((await reported()).sinceMs, sinceMs);
@@ -81,8 +82,6 @@ Deno.test("a bad patch is reported with its error", async (t) => {
       const change = String(patches[0]?.firstChange);
       match(text, /Remedy 1: +Undo .*"500-pods"\.\n +batuta ctl rollout undo one\//);
       doesNotMatch(text, /Undo .*600-unrelated/);
-      await site.revert("600-unrelated");
-      await reported();
       const [code, plan] = await ctl(server, "rollout", "undo", `change/${change}`, "--yes");
       strictEqual(code, 0, plan);
       const [broken, spared] = [true, false].map((isBroken) =>

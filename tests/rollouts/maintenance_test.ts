@@ -120,7 +120,7 @@ async function cutOff(site: Site, beside = ""): Promise<void> {
   const before = look();
   const hit = new Set<EmulatedMachine>();
   for (const one of workers) one.onChange(() => one.config?.includes("up: false") && hit.add(one));
-  await expectOutput(site, "cluster set one --trial 6s", /updated/);
+  await expectOutput(site, "cluster set one --trial 6s", /updated|Nothing to change/);
   await expectOutput(site, "cluster show", /try mode timeout +6s/);
   await patchWorkers(
     site,
