@@ -13,7 +13,7 @@ import {
   valueAt,
 } from "../../../adapters/kubernetes/objects.ts";
 import { NAMESPACE } from "../../support/applications/manifests.ts";
-import type { Ports } from "../world/server/ports.ts";
+import type { Ports } from "../server/ports.ts";
 import type { Workloads } from "./workloads.ts";
 
 const PATH = /^\/(?:api|apis\/[^/]+)\/[^/]+(?:\/namespaces\/([^/]+))?\/([^/]+)(?:\/([^/]+))?$/;

@@ -12,7 +12,7 @@ import {
 } from "../../support/applications/manifests.ts";
 import { LAYOUT } from "../world/cluster.ts";
 import { MINUTE_MS, type RolloutSite } from "../world/site.ts";
-import { observeCluster } from "../world/server/watches.ts";
+import { observeCluster } from "../server/watches.ts";
 import { CLUSTER } from "../world/world.ts";
 import { taintCalls, withApplications } from "./api.ts";
 import { Workloads } from "./workloads.ts";

@@ -5,7 +5,7 @@
 import { deepStrictEqual, match } from "node:assert/strict";
 import type { Machine } from "../world/machine.ts";
 import { CLUSTER } from "../world/world.ts";
-import { planWork } from "../world/server/client.ts";
+import { planWork } from "../server/client.ts";
 import { startCluster } from "../world/cluster.ts";
 import { NEXT, OPERATIONS } from "./operations.ts";
 import { MINUTE_MS, type RolloutSite } from "../world/site.ts";

@@ -8,7 +8,7 @@ import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts"
 import type { Config } from "../world/configs.ts";
 import { CLUSTER } from "../world/world.ts";
 import type { Call } from "../world/calls.ts";
-import { EXTENSION } from "../world/server/controllers.ts";
+import { EXTENSION } from "../server/controllers.ts";
 import type { RolloutSite } from "../world/site.ts";
 import { IN_CLUSTER } from "../world/user.ts";
 

@@ -29,7 +29,7 @@ import { ClusterRiskStatus, RiskAcknowledgement } from "../../../resources/risk/
 import type { SimulationResult } from "../simulation.ts";
 import { FATAL_PARAMETER } from "../world/config_effects.ts";
 import { type PatchName, Writers } from "./writers.ts";
-import type { Ports } from "../world/server/ports.ts";
+import type { Ports } from "../server/ports.ts";
 import { CLUSTER, setOf, type World } from "../world/world.ts";
 import { itemAt } from "./cell.ts";
 import { RolloutSite } from "../world/site.ts";

@@ -51,7 +51,7 @@ import { DEFAULT_POLICY } from "../world/profile.ts";
 import { GOOD_VERSIONS, labelsOf, type User } from "./user.ts";
 import { Volume } from "../world/volumes.ts";
 import { CLUSTER, setOf, STEP_MS, type World } from "../world/world.ts";
-import { Adapters } from "../world/server/adapters.ts";
+import { Adapters } from "../server/adapters.ts";
 import { configControllers } from "./controllers.ts";
 import { parseConfig } from "../world/configs.ts";
 

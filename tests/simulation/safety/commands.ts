@@ -2,7 +2,7 @@
 
 /** A scenario is a sequence of commands that belong together. @module */
 
-import type { Endpoint } from "../world/server/client.ts";
+import type { Endpoint } from "../server/client.ts";
 import { STEP_MS } from "../world/world.ts";
 
 /** Commands of the user. At each `yield`, time passes and faults strike. */

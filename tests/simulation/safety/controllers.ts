@@ -51,10 +51,10 @@ import { clusterMachineTalosVersionController } from "../../../controllers/confi
 import { machineConfigGenOptionsController } from "../../../controllers/config/generate/machine_config_gen_options.ts";
 import { clusterMachineConfigController } from "../../../controllers/config/generate/cluster_machine_config.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
-import type { Api } from "../world/server/api.ts";
-import { INSTALL_IMAGES, type Ports } from "../world/server/ports.ts";
+import type { Api } from "../server/api.ts";
+import { INSTALL_IMAGES, type Ports } from "../server/ports.ts";
 import { recordControllers } from "../../../controllers/rollout/records/controllers.ts";
-import type { Network } from "../world/server/network.ts";
+import type { Network } from "../server/network.ts";
 import { machineObservationController } from "../../../controllers/rollout/observer/machine_observation.ts";
 import { clusterDrainStatusController } from "../../../controllers/rollout/drain/cluster_drain_status.ts";
 

@@ -6,7 +6,7 @@ import type { Member } from "../clusters/etcd.ts";
 import { countRow } from "./coverage.ts";
 import { QUOTA_BYTES } from "../world/databases.ts";
 import type { Machine } from "../world/machine.ts";
-import type { EtcdJudge } from "../world/server/network.ts";
+import type { EtcdJudge } from "../server/network.ts";
 import type { User } from "./user.ts";
 import { UNSEEN_MS, type World } from "../world/world.ts";
 

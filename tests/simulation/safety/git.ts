@@ -8,7 +8,7 @@ import "../../../controllers/fleet/git_sources/repository.ts";
 import { requestsOf } from "../../../controllers/fleet/git_sources/sync_requests.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
-import type { Outcome } from "../world/server/client.ts";
+import type { Outcome } from "../server/client.ts";
 import { KUBERNETES } from "./cluster.ts";
 import { idsIn } from "../world/machine.ts";
 import { PROVIDER } from "./provider.ts";

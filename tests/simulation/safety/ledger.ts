@@ -18,7 +18,7 @@ import {
   ANNOTATION_REPLACES,
   LABEL_MACHINE_SET,
 } from "../../../resources/labels.ts";
-import type { Outcome } from "../world/server/client.ts";
+import type { Outcome } from "../server/client.ts";
 import { DiskLedger } from "./disk_ledger.ts";
 import type { World } from "../world/world.ts";
 

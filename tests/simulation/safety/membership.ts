@@ -20,7 +20,7 @@ import { LABEL_MACHINE } from "../../../resources/labels.ts";
 import { put } from "../../../server/changes/testing.ts";
 import { DiskContent_Kind as Kind } from "../../../proto/gen/batuta/disk_pb.ts";
 import { unacknowledgedOf } from "../../../resources/risk/risk.ts";
-import type { Api } from "../world/server/api.ts";
+import type { Api } from "../server/api.ts";
 import {
   applyPlan,
   type Client,
@@ -28,7 +28,7 @@ import {
   type Outcome,
   planWork,
   type Work,
-} from "../world/server/client.ts";
+} from "../server/client.ts";
 import type { Content, Disk } from "../world/disks.ts";
 import type { Cause, Ledger } from "./ledger.ts";
 import { idsIn, type Machine } from "../world/machine.ts";

@@ -2,7 +2,7 @@
 
 /** The user's own list of the machines that are out of service, and the commands that change it. @module */
 
-import type { Client } from "../world/server/client.ts";
+import type { Client } from "../server/client.ts";
 import type { Machine } from "../world/machine.ts";
 import { UNSEEN_MS, type World } from "../world/world.ts";
 

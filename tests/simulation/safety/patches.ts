@@ -7,7 +7,7 @@ import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { put } from "../../../server/changes/testing.ts";
 import { INITIAL_SETTINGS, type Settings } from "../config.ts";
-import type { Client } from "../world/server/client.ts";
+import type { Client } from "../server/client.ts";
 import { renderPatches, VERBOSE_FLAG } from "../world/configs.ts";
 import type { Machine } from "../world/machine.ts";
 import { CLUSTER, setOf, UNSEEN_MS, type World } from "../world/world.ts";

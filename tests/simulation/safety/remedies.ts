@@ -13,7 +13,7 @@
 import { acknowledgementsOf } from "../../../cli/ctl/plan/change_set.ts";
 import type { Obstacle, Remedy } from "../../../proto/gen/batuta/view_pb.ts";
 import type { ManualStep } from "../../../resources/reasons/remedy.ts";
-import { applyPlan } from "../world/server/client.ts";
+import { applyPlan } from "../server/client.ts";
 import { finishHardwareWork } from "./events.ts";
 import type { Machine } from "../world/machine.ts";
 import { SET_SIZE } from "../world/profile.ts";

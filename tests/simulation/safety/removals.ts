@@ -8,7 +8,7 @@
  */
 
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
-import type { Outcome } from "../world/server/client.ts";
+import type { Outcome } from "../server/client.ts";
 import { SET_SIZE } from "../world/profile.ts";
 import { isExpendable } from "./events.ts";
 import { pushSize } from "./git.ts";

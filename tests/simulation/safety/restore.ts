@@ -12,7 +12,7 @@ import { MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { idsIn, type Machine } from "../world/machine.ts";
 import { CLUSTER } from "../world/world.ts";
 import { waitUntil } from "./commands.ts";
-import type { Client, Endpoint, Outcome } from "../world/server/client.ts";
+import type { Client, Endpoint, Outcome } from "../server/client.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Membership } from "./membership.ts";
 import type { User } from "./user.ts";

@@ -16,7 +16,7 @@ import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maint
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { put } from "../../../server/changes/testing.ts";
 import { EtcdDefragmentation } from "../../../resources/cluster/etcd_database.ts";
-import type { Client } from "../world/server/client.ts";
+import type { Client } from "../server/client.ts";
 import { isLowerVersion } from "../../../lib/lang/version.ts";
 import { type Action, FIRST_VERSION, type Machine } from "../world/machine.ts";
 import { CLUSTER, setOf, UNSEEN_MS, type World } from "../world/world.ts";

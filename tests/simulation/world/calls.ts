@@ -4,7 +4,7 @@
 
 import type { Config } from "./configs.ts";
 import type { Action, Machine } from "./machine.ts";
-import type { EtcdJudge, Judge } from "./server/network.ts";
+import type { EtcdJudge, Judge } from "../server/network.ts";
 import type { World } from "./world.ts";
 
 /** A call that has arrived. */

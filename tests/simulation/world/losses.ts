@@ -7,7 +7,7 @@ import type { CallLog } from "./calls.ts";
 import type { Config } from "./configs.ts";
 import type { Disk } from "./disks.ts";
 import type { Action, Machine } from "./machine.ts";
-import type { EtcdJudge, Judge } from "./server/network.ts";
+import type { EtcdJudge, Judge } from "../server/network.ts";
 import type { World } from "./world.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";

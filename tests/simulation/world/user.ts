@@ -29,7 +29,7 @@ import {
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import { requestedDowngradeId } from "../../../controllers/safety/risk/downgrade.ts";
-import { applyPlan, type Client, planWork } from "./server/client.ts";
+import { applyPlan, type Client, planWork } from "../server/client.ts";
 import type { Machine } from "./machine.ts";
 import { labelsOf } from "../safety/user.ts";
 import { CLUSTER, setOf, type World } from "./world.ts";

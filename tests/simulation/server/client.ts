@@ -7,15 +7,15 @@ import {
   hasChanges,
   refusalOf,
   type ServerOperation,
-} from "../../../../cli/ctl/plan/change_set.ts";
-import { CodedError } from "../../../../lib/base/errors.ts";
-import { nextTick } from "../../../../lib/base/tick.ts";
-import type { ChangePlan } from "../../../../proto/gen/batuta/change_set_pb.ts";
-import type { Change } from "../../../../proto/gen/batuta/preview_pb.ts";
-import { unacknowledgedOf } from "../../../../resources/risk/risk.ts";
+} from "../../../cli/ctl/plan/change_set.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { nextTick } from "../../../lib/base/tick.ts";
+import type { ChangePlan } from "../../../proto/gen/batuta/change_set_pb.ts";
+import type { Change } from "../../../proto/gen/batuta/preview_pb.ts";
+import { unacknowledgedOf } from "../../../resources/risk/risk.ts";
 import type { Api } from "./api.ts";
 import { LOST, type Server } from "./server.ts";
-import type { World } from "../world.ts";
+import type { World } from "../world/world.ts";
 
 /** What a user knows after a request. One that was `interrupted` may have had any part of its effect. */
 export type Outcome = "done" | "refused" | "interrupted";

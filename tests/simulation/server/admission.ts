@@ -2,14 +2,14 @@
 
 /** Refuses new mainboards and copies of members, and records them with the server's own code. @module */
 
-import { peekResource } from "../../../../lib/cosi/typed.ts";
-import { MachineSetNode } from "../../../../resources/cluster/machine_set.ts";
-import { describeClaim, hardwareUuidOf } from "../../../../resources/link/identity.ts";
-import { Link } from "../../../../resources/link/link.ts";
-import { type Claimants, createClaimants } from "../../../../server/join/claimants.ts";
-import { createJoinRefusals, type JoinRefusals } from "../../../../server/join/refusals.ts";
-import type { Machine } from "../machine.ts";
-import type { World } from "../world.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
+import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { describeClaim, hardwareUuidOf } from "../../../resources/link/identity.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { type Claimants, createClaimants } from "../../../server/join/claimants.ts";
+import { createJoinRefusals, type JoinRefusals } from "../../../server/join/refusals.ts";
+import type { Machine } from "../world/machine.ts";
+import type { World } from "../world/world.ts";
 
 const COPY_UUID = "cccccccc-0000-4000-8000-000000000000";
 

@@ -2,22 +2,22 @@
 
 /** The services that only the CLI calls: resources, views, the history and staged upgrades. @module */
 
-import type { ChangePort } from "../../../../controllers/shared/change_port.ts";
-import { silentLogger } from "../../../../lib/base/log.ts";
-import { createStateService } from "../../../../lib/cosi/remote/service.ts";
-import type { Service } from "../../../../lib/rpc/grpc/service.ts";
-import { CATALOGUE } from "../../../../resources/catalogue.ts";
-import { withDeletionProtection } from "../../../../server/changes/unplanned_removals.ts";
-import { createRemovals } from "../../../../server/api/removals.ts";
-import { createYamlSpecOf } from "../../../../server/api/yaml.ts";
-import type { ChangeHistory } from "../../../../server/changes/history/change_history.ts";
-import { EventPages } from "../../../../server/changes/history/event_pages.ts";
-import { readableChanges } from "../../../../server/changes/history/readable.ts";
-import { createHistoryService } from "../../../../server/services/history/service.ts";
-import { createStagedUpgradeService } from "../../../../server/services/staged_upgrades/service.ts";
-import { Announcements } from "../../../../server/view/announcement_feed.ts";
-import { shareFleet } from "../../../../server/view/fleet/table.ts";
-import { createViewService, type ViewOptions } from "../../../../server/view/service.ts";
+import type { ChangePort } from "../../../controllers/shared/change_port.ts";
+import { silentLogger } from "../../../lib/base/log.ts";
+import { createStateService } from "../../../lib/cosi/remote/service.ts";
+import type { Service } from "../../../lib/rpc/grpc/service.ts";
+import { CATALOGUE } from "../../../resources/catalogue.ts";
+import { withDeletionProtection } from "../../../server/changes/unplanned_removals.ts";
+import { createRemovals } from "../../../server/api/removals.ts";
+import { createYamlSpecOf } from "../../../server/api/yaml.ts";
+import type { ChangeHistory } from "../../../server/changes/history/change_history.ts";
+import { EventPages } from "../../../server/changes/history/event_pages.ts";
+import { readableChanges } from "../../../server/changes/history/readable.ts";
+import { createHistoryService } from "../../../server/services/history/service.ts";
+import { createStagedUpgradeService } from "../../../server/services/staged_upgrades/service.ts";
+import { Announcements } from "../../../server/view/announcement_feed.ts";
+import { shareFleet } from "../../../server/view/fleet/table.ts";
+import { createViewService, type ViewOptions } from "../../../server/view/service.ts";
 
 /** The parts of one server process. */
 export interface ServiceParts extends

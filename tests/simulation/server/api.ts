@@ -3,46 +3,46 @@
 /** The real operations, change sets and validation of one server process, without a transport. @module */
 
 import type { DescService } from "@bufbuild/protobuf";
-import { nextTick } from "../../../../lib/base/tick.ts";
-import type { Ref } from "../../../../lib/cosi/resource.ts";
-import type { StateCore } from "../../../../lib/cosi/state/core.ts";
-import type { ResourceDraft } from "../../../../lib/cosi/state/state.ts";
-import type { Client } from "../../../../lib/rpc/client.ts";
-import { Metadata } from "../../../../lib/rpc/grpc/metadata.ts";
+import { nextTick } from "../../../lib/base/tick.ts";
+import type { Ref } from "../../../lib/cosi/resource.ts";
+import type { StateCore } from "../../../lib/cosi/state/core.ts";
+import type { ResourceDraft } from "../../../lib/cosi/state/state.ts";
+import type { Client } from "../../../lib/rpc/client.ts";
+import { Metadata } from "../../../lib/rpc/grpc/metadata.ts";
 import {
   type CallContext,
   decodeMessage,
   encodeMessage,
   type Service,
-} from "../../../../lib/rpc/grpc/service.ts";
+} from "../../../lib/rpc/grpc/service.ts";
 import {
   createNodePort,
   type NodePort,
-} from "../../../../controllers/clusters/allocation/node_port.ts";
-import type { ChangePort } from "../../../../controllers/shared/change_port.ts";
-import type { ChangeSetService } from "../../../../proto/gen/batuta/change_set_pb.ts";
-import type { MachineOperationService } from "../../../../proto/gen/batuta/operations_pb.ts";
-import { CATALOGUE } from "../../../../resources/catalogue.ts";
-import { createAuthorizer } from "../../../../server/api/authorizer.ts";
-import { createDecompressor } from "../../../../server/api/compression/dictionary.ts";
-import { createPolicy } from "../../../../server/api/policy.ts";
-import { createChangeSets } from "../../../../server/changes/change_sets.ts";
-import { ChangeHistory } from "../../../../server/changes/history/change_history.ts";
-import { createChangePort } from "../../../../server/changes/port.ts";
-import { createChangeSetService } from "../../../../server/changes/service.ts";
-import { writeAsClient } from "../../../../server/changes/writer.ts";
-import { createRunner } from "../../../../server/services/operations/run.ts";
-import { createOperationService } from "../../../../server/services/operations/service.ts";
-import { type ConfigSources, createConfigs } from "../../../../server/view/preview/configs.ts";
+} from "../../../controllers/clusters/allocation/node_port.ts";
+import type { ChangePort } from "../../../controllers/shared/change_port.ts";
+import type { ChangeSetService } from "../../../proto/gen/batuta/change_set_pb.ts";
+import type { MachineOperationService } from "../../../proto/gen/batuta/operations_pb.ts";
+import { CATALOGUE } from "../../../resources/catalogue.ts";
+import { createAuthorizer } from "../../../server/api/authorizer.ts";
+import { createDecompressor } from "../../../server/api/compression/dictionary.ts";
+import { createPolicy } from "../../../server/api/policy.ts";
+import { createChangeSets } from "../../../server/changes/change_sets.ts";
+import { ChangeHistory } from "../../../server/changes/history/change_history.ts";
+import { createChangePort } from "../../../server/changes/port.ts";
+import { createChangeSetService } from "../../../server/changes/service.ts";
+import { writeAsClient } from "../../../server/changes/writer.ts";
+import { createRunner } from "../../../server/services/operations/run.ts";
+import { createOperationService } from "../../../server/services/operations/service.ts";
+import { type ConfigSources, createConfigs } from "../../../server/view/preview/configs.ts";
 import {
   createRequestPort,
   type RequestPort,
-} from "../../../../controllers/rollout/disruption/request_port.ts";
+} from "../../../controllers/rollout/disruption/request_port.ts";
 import { createCliServices, RETENTION_MS, type ServiceParts } from "./services.ts";
 import type { Ports } from "./ports.ts";
 import { bootIdService, machineAccess } from "./machine_access.ts";
 import type { Network } from "./network.ts";
-import { withRecording } from "../../../../server/changes/history/recording.ts";
+import { withRecording } from "../../../server/changes/history/recording.ts";
 
 /** What clients can call. */
 export interface Api {

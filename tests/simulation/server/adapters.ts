@@ -2,43 +2,40 @@
 
 /** Writes the resources that the server's adapters would write, as late as they would. @module */
 
-import { hashText } from "../../../../controllers/config/config_hash.ts";
-import { TalosConfigHash } from "../../../../resources/talos_cache/config.ts";
-import type { Config } from "../configs.ts";
-import { blockDevice } from "../../../../controllers/machines/inventory/inventory.ts";
-import type { ResourceType } from "../../../../lib/cosi/resource.ts";
+import { hashText } from "../../../controllers/config/config_hash.ts";
+import { TalosConfigHash } from "../../../resources/talos_cache/config.ts";
+import type { Config } from "../world/configs.ts";
+import { blockDevice } from "../../../controllers/machines/inventory/inventory.ts";
+import type { ResourceType } from "../../../lib/cosi/resource.ts";
 import {
   type Content,
   peekResource,
   putResource,
   removeResource,
-} from "../../../../lib/cosi/typed.ts";
-import { RuntimeMachineStage as Stage } from "../../../../proto/gen/talos/resource/enums_pb.ts";
-import { ClusterMachine } from "../../../../resources/cluster/cluster_machine.ts";
+} from "../../../lib/cosi/typed.ts";
+import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
+import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import {
   LABEL_AVAILABLE,
   LABEL_CACHED_MACHINE,
   LABEL_CLUSTER,
   LABEL_CONNECTED,
   LABEL_READY_TO_USE,
-} from "../../../../resources/labels.ts";
-import { Link } from "../../../../resources/link/link.ts";
-import {
-  Machine as MachineResource,
-  MachineStatus,
-} from "../../../../resources/machine/machine.ts";
-import { TalosSessionStatus } from "../../../../resources/talos/talos_session.ts";
+} from "../../../resources/labels.ts";
+import { Link } from "../../../resources/link/link.ts";
+import { Machine as MachineResource, MachineStatus } from "../../../resources/machine/machine.ts";
+import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
 import {
   TalosEtcdMember,
   TalosIdentity,
   TalosNodename,
-} from "../../../../resources/talos_cache/cluster.ts";
-import { TalosNodeAddress } from "../../../../resources/talos_cache/network.ts";
-import { TalosMachineStatus, TalosService } from "../../../../resources/talos_cache/runtime.ts";
-import { PEER_SILENT_MS } from "../../../../server/join/link_monitor.ts";
-import { withHardwareUuid } from "../../../../resources/link/identity.ts";
-import type { Machine } from "../machine.ts";
-import { CLUSTER, type World } from "../world.ts";
+} from "../../../resources/talos_cache/cluster.ts";
+import { TalosNodeAddress } from "../../../resources/talos_cache/network.ts";
+import { TalosMachineStatus, TalosService } from "../../../resources/talos_cache/runtime.ts";
+import { PEER_SILENT_MS } from "../../../server/join/link_monitor.ts";
+import { withHardwareUuid } from "../../../resources/link/identity.ts";
+import type { Machine } from "../world/machine.ts";
+import { CLUSTER, type World } from "../world/world.ts";
 import { Admission } from "./admission.ts";
 
 const STAGES: Readonly<Record<Machine["stage"], Stage>> = {

@@ -2,7 +2,7 @@
 
 /** Web Crypto works on other threads. Virtual time waits for it, so that a run repeats exactly. @module */
 
-import { nextTick } from "../../../../lib/base/tick.ts";
+import { nextTick } from "../../../lib/base/tick.ts";
 
 const METHODS = ["digest", "exportKey", "generateKey", "importKey", "sign"] as const;
 

@@ -2,12 +2,12 @@
 
 /** Delivers the calls of one server process: slowly, or in vain. @module */
 
-import { CodedError } from "../../../../lib/base/errors.ts";
-import type { TalosTarget } from "../../../../talos/target.ts";
-import type { Disk } from "../disks.ts";
-import type { Action, Machine } from "../machine.ts";
-import type { World } from "../world.ts";
-import type { Config } from "../configs.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { TalosTarget } from "../../../talos/target.ts";
+import type { Disk } from "../world/disks.ts";
+import type { Action, Machine } from "../world/machine.ts";
+import type { World } from "../world/world.ts";
+import type { Config } from "../world/configs.ts";
 
 // Made once: their stack traces would take a large part of a run's time.
 /** The error of a call that nobody answers. */

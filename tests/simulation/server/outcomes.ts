@@ -2,10 +2,10 @@
 
 /** Adds the evidence of the outcome checks, so that the health gate sees the conditions of a Node. @module */
 
-import { readNodeWorkloads } from "../../../../adapters/kubernetes/node_workloads.ts";
-import type { TalosOutcomes } from "../../../../talos/outcomes.ts";
+import { readNodeWorkloads } from "../../../adapters/kubernetes/node_workloads.ts";
+import type { TalosOutcomes } from "../../../talos/outcomes.ts";
 import type { Ports } from "./ports.ts";
-import type { World } from "../world.ts";
+import type { World } from "../world/world.ts";
 
 const NO_FAULTS: TalosOutcomes = {
   diagnostics: [],

@@ -2,32 +2,32 @@
 
 /** The ports of one server process, and the Talos API of the simulated machines. @module */
 
-import { startedNow } from "../../../../lib/base/testing_clock.ts";
-import { CodedError } from "../../../../lib/base/errors.ts";
-import type { ConfigPort } from "../../../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
-import { talosMinor } from "../../../../lib/lang/version.ts";
-import type { LogCalls } from "../../../../talos/logs.ts";
-import type { TalosTarget } from "../../../../talos/target.ts";
-import type { UpgradeCallResult, UpgradeCalls } from "../../../../talos/upgrade.ts";
+import { startedNow } from "../../../lib/base/testing_clock.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { ConfigPort } from "../../../controllers/lifecycle/apply/cluster_machine_config_status.ts";
+import { talosMinor } from "../../../lib/lang/version.ts";
+import type { LogCalls } from "../../../talos/logs.ts";
+import type { TalosTarget } from "../../../talos/target.ts";
+import type { UpgradeCallResult, UpgradeCalls } from "../../../talos/upgrade.ts";
 
-import { REFUSED } from "../versions.ts";
-import type { ReadBackPorts } from "../../../../server/restore/read_back.ts";
+import { REFUSED } from "../world/versions.ts";
+import type { ReadBackPorts } from "../../../server/restore/read_back.ts";
 import {
   type InstallImageSource,
   PLAIN_SCHEMATIC,
-} from "../../../../controllers/config/install/install_image.ts";
-import type { ProcedurePorts } from "../../../../controllers/rollout/disruption/machine_disruption.ts";
-import type { ProbeCalls } from "../../../../talos/probes.ts";
-import { digestOf, PAUSE_IMAGE } from "../../../../lab/images/workload_images.ts";
-import type { BackupPorts } from "../../../../controllers/clusters/backup/backup_target.ts";
-import type { Machine } from "../machine.ts";
-import { type Config, needsReboot, parseConfig } from "../configs.ts";
+} from "../../../controllers/config/install/install_image.ts";
+import type { ProcedurePorts } from "../../../controllers/rollout/disruption/machine_disruption.ts";
+import type { ProbeCalls } from "../../../talos/probes.ts";
+import { digestOf, PAUSE_IMAGE } from "../../../lab/images/workload_images.ts";
+import type { BackupPorts } from "../../../controllers/clusters/backup/backup_target.ts";
+import type { Machine } from "../world/machine.ts";
+import { type Config, needsReboot, parseConfig } from "../world/configs.ts";
 import { type EtcdPort, etcdPort, restorePorts } from "./etcd_port.ts";
 import { kubernetesPort } from "./kubernetes_port.ts";
 import { machineCalls, type Network, NO_ANSWER, unexpected } from "./network.ts";
-import { unknownAuditField } from "../../../../lab/kubernetes/pod_files.ts";
-import { lookupError } from "../../../../lab/network/resolver.ts";
-import type { MachineComponents } from "../../../../talos/components.ts";
+import { unknownAuditField } from "../../../lab/kubernetes/pod_files.ts";
+import { lookupError } from "../../../lab/network/resolver.ts";
+import type { MachineComponents } from "../../../talos/components.ts";
 
 const NEEDS_REBOOT = new CodedError("invalidArgument", "The change cannot be applied at once");
 

@@ -3,12 +3,12 @@
 /** The Talos calls that a user's request makes at once: reboots, shutdowns and disk wipes. @module */
 
 import { fromBinary } from "@bufbuild/protobuf";
-import type { Channel } from "../../../../lib/rpc/channel.ts";
-import { MachineService } from "../../../../proto/gen/talos/machine_pb.ts";
-import { encodeMessage, implementService, type Service } from "../../../../lib/rpc/grpc/service.ts";
-import { StorageService } from "../../../../proto/gen/talos/storage_pb.ts";
-import type { MachineAccess } from "../../../../server/services/operations/destructive_calls.ts";
-import type { Machine } from "../machine.ts";
+import type { Channel } from "../../../lib/rpc/channel.ts";
+import { MachineService } from "../../../proto/gen/talos/machine_pb.ts";
+import { encodeMessage, implementService, type Service } from "../../../lib/rpc/grpc/service.ts";
+import { StorageService } from "../../../proto/gen/talos/storage_pb.ts";
+import type { MachineAccess } from "../../../server/services/operations/destructive_calls.ts";
+import type { Machine } from "../world/machine.ts";
 import { machineCalls, type Network, unexpected } from "./network.ts";
 
 /** Connects one process. */

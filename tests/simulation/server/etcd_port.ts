@@ -2,15 +2,15 @@
 
 /** The etcd calls of the Talos API. @module */
 
-import { nameOfBackup } from "../../../../adapters/backups/archive.ts";
-import { CodedError } from "../../../../lib/base/errors.ts";
-import type { BackupPorts } from "../../../../controllers/clusters/backup/backup_target.ts";
-import type { DefragmentationPorts } from "../../../../controllers/safety/etcd/defragmentation.ts";
-import type { TalosApi } from "../../../../talos/api.ts";
-import type { EtcdDiskApi, EtcdObservation } from "../../../../talos/etcd_disk.ts";
-import type { EtcdAlarm, EtcdMember } from "../../../../talos/etcd_member.ts";
-import type { Etcd, Member } from "../../clusters/etcd.ts";
-import type { Machine } from "../machine.ts";
+import { nameOfBackup } from "../../../adapters/backups/archive.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { BackupPorts } from "../../../controllers/clusters/backup/backup_target.ts";
+import type { DefragmentationPorts } from "../../../controllers/safety/etcd/defragmentation.ts";
+import type { TalosApi } from "../../../talos/api.ts";
+import type { EtcdDiskApi, EtcdObservation } from "../../../talos/etcd_disk.ts";
+import type { EtcdAlarm, EtcdMember } from "../../../talos/etcd_member.ts";
+import type { Etcd, Member } from "../clusters/etcd.ts";
+import type { Machine } from "../world/machine.ts";
 import { machineCalls, type Network, unexpected } from "./network.ts";
 
 const NO_ETCD = new CodedError("unavailable", "etcd is not running");

@@ -2,21 +2,21 @@
 
 /** The server's own catalogue of controllers, connected to the simulated world. @module */
 
-import { type Adapters, controllerCatalogue } from "../../../../controllers/catalogue.ts";
-import type { Controller } from "../../../../lib/cosi/controller.ts";
-import type { State } from "../../../../lib/cosi/state/state.ts";
+import { type Adapters, controllerCatalogue } from "../../../controllers/catalogue.ts";
+import type { Controller } from "../../../lib/cosi/controller.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
 import { createHash } from "node:crypto";
-import type { SchematicPort } from "../../../../controllers/config/image/schematic_change.ts";
-import type { Resource } from "../../../../lib/cosi/resource.ts";
-import { ConfigPatch } from "../../../../resources/config/config_patch.ts";
-import { createTeardownPort } from "../../../../server/start/teardown_port.ts";
+import type { SchematicPort } from "../../../controllers/config/image/schematic_change.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { createTeardownPort } from "../../../server/start/teardown_port.ts";
 import type { Api } from "./api.ts";
 import { machineCalls, type Network } from "./network.ts";
 import type { Ports } from "./ports.ts";
-import type { World } from "../world.ts";
+import type { World } from "../world/world.ts";
 import { observeCluster } from "./watches.ts";
-import { CodedError } from "../../../../lib/base/errors.ts";
-import { BAD_RELEASES } from "../versions.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import { BAD_RELEASES } from "../world/versions.ts";
 
 /** The beginnings of the names of the controllers that do not run. A new controller runs by default. */
 const LEFT_OUT = [

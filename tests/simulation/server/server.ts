@@ -2,39 +2,39 @@
 
 /** One process of the simulated server. @module */
 
-import { CodedError } from "../../../../lib/base/errors.ts";
-import type { Controller } from "../../../../lib/cosi/controller.ts";
-import { noMetrics } from "../../../../lib/cosi/engine/metrics.ts";
-import { type Runtime, startRuntime } from "../../../../lib/cosi/engine/runtime.ts";
-import type { ItemWait } from "../../../../lib/cosi/engine/waits.ts";
-import type { State } from "../../../../lib/cosi/state/state.ts";
-import { faultyState } from "../../../../lib/cosi/testing_faults.ts";
-import type { StateView } from "../../../../lib/cosi/typed.ts";
-import { gitSourceStatusController } from "../../../../controllers/fleet/git_sources/git_source_status.ts";
-import type { SyncRequests } from "../../../../controllers/fleet/git_sources/sync_requests.ts";
-import { GitSourceStatus } from "../../../../resources/git_sources/git_source_status.ts";
-import { type Logger, silentLogger } from "../../../../lib/base/log.ts";
-import { restoreCheckReconciler } from "../../../../server/restore/restore_checks.ts";
-import { Cluster } from "../../../../resources/cluster/cluster.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { Controller } from "../../../lib/cosi/controller.ts";
+import { noMetrics } from "../../../lib/cosi/engine/metrics.ts";
+import { type Runtime, startRuntime } from "../../../lib/cosi/engine/runtime.ts";
+import type { ItemWait } from "../../../lib/cosi/engine/waits.ts";
+import type { State } from "../../../lib/cosi/state/state.ts";
+import { faultyState } from "../../../lib/cosi/testing_faults.ts";
+import type { StateView } from "../../../lib/cosi/typed.ts";
+import { gitSourceStatusController } from "../../../controllers/fleet/git_sources/git_source_status.ts";
+import type { SyncRequests } from "../../../controllers/fleet/git_sources/sync_requests.ts";
+import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
+import { type Logger, silentLogger } from "../../../lib/base/log.ts";
+import { restoreCheckReconciler } from "../../../server/restore/restore_checks.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   MachineSet,
   MachineSetNode,
   NodeForceDestroyRequest,
-} from "../../../../resources/cluster/machine_set.ts";
-import { DisruptionRequest } from "../../../../resources/maintenance/disruption.ts";
-import { MachineRequestStatus } from "../../../../resources/provider/machine_request.ts";
+} from "../../../resources/cluster/machine_set.ts";
+import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
+import { MachineRequestStatus } from "../../../resources/provider/machine_request.ts";
 import { type Api, createApi } from "./api.ts";
-import type { Service } from "../../../../lib/rpc/grpc/service.ts";
-import { ENGINE_STATUS_TYPES } from "../../../../server/start/engine_status.ts";
+import type { Service } from "../../../lib/rpc/grpc/service.ts";
+import { ENGINE_STATUS_TYPES } from "../../../server/start/engine_status.ts";
 import { Adapters } from "./adapters.ts";
-import { unplannedRemovalReconciler } from "../../../../controllers/clusters/allocation/unplanned_removals.ts";
+import { unplannedRemovalReconciler } from "../../../controllers/clusters/allocation/unplanned_removals.ts";
 import { createPorts } from "./ports.ts";
-import { CLUSTER, type World } from "../world.ts";
-import { controllersOf } from "../../safety/controllers.ts";
+import { CLUSTER, type World } from "../world/world.ts";
+import { controllersOf } from "../safety/controllers.ts";
 import type { Judge } from "./network.ts";
-import { ConfigPatch } from "../../../../resources/config/config_patch.ts";
-import { RotateKubernetesCA } from "../../../../resources/rotation/rotation.ts";
-import { ExtensionsConfiguration } from "../../../../resources/talos/extensions.ts";
+import { ConfigPatch } from "../../../resources/config/config_patch.ts";
+import { RotateKubernetesCA } from "../../../resources/rotation/rotation.ts";
+import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts";
 
 /** The error of a call or a write whose outcome is unknown. */
 export const LOST = new CodedError("unavailable", "The message is lost");

@@ -2,25 +2,25 @@
 
 /** The Kubernetes API of the simulated cluster. Probe pods use the real client. @module */
 
-import { CodedError } from "../../../../lib/base/errors.ts";
-import type { DrainPort } from "../../../../controllers/rollout/disruption/drain.ts";
-import type { EvidencePorts } from "../../../../controllers/safety/evidence/evidence.ts";
-import type { Eviction, KubernetesApi } from "../../../../adapters/kubernetes/api.ts";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { DrainPort } from "../../../controllers/rollout/disruption/drain.ts";
+import type { EvidencePorts } from "../../../controllers/safety/evidence/evidence.ts";
+import type { Eviction, KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import {
   asText,
   readNode,
   readPod,
   type Tree,
   valueAt,
-} from "../../../../adapters/kubernetes/objects.ts";
-import type { KubernetesTarget } from "../../../../adapters/kubernetes/target.ts";
-import { endpointOf } from "../../evidence_ports.ts";
-import { probeClientOf } from "../../../support/probe_client.ts";
-import type { ProbePorts } from "../../../../controllers/safety/probes/subject.ts";
-import type { Machine } from "../machine.ts";
-import type { PodKind } from "../nodes.ts";
+} from "../../../adapters/kubernetes/objects.ts";
+import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
+import { endpointOf } from "../evidence_ports.ts";
+import { probeClientOf } from "../../support/probe_client.ts";
+import type { ProbePorts } from "../../../controllers/safety/probes/subject.ts";
+import type { Machine } from "../world/machine.ts";
+import type { PodKind } from "../world/nodes.ts";
 import { deliver, type Network, NO_ANSWER } from "./network.ts";
-import type { World } from "../world.ts";
+import type { World } from "../world/world.ts";
 
 const NO_NODE = new CodedError("notFound", "The node does not exist");
 const READ_ONLY = new CodedError("unavailable", "etcdserver: an alarm is active");

@@ -5,13 +5,13 @@
 import type {
   ObservedCluster,
   UnobservedCluster,
-} from "../../../../adapters/kubernetes/cluster_watches.ts";
-import { putResource } from "../../../../lib/cosi/typed.ts";
-import { versionOfImage } from "../../../../lib/lang/version.ts";
-import { LoadBalancerStatus } from "../../../../resources/cluster/cluster_endpoint.ts";
-import { KubernetesStatus } from "../../../../resources/kubernetes/nodes.ts";
-import { LABEL_CLUSTER } from "../../../../resources/labels.ts";
-import { CLUSTER, type World } from "../world.ts";
+} from "../../../adapters/kubernetes/cluster_watches.ts";
+import { putResource } from "../../../lib/cosi/typed.ts";
+import { versionOfImage } from "../../../lib/lang/version.ts";
+import { LoadBalancerStatus } from "../../../resources/cluster/cluster_endpoint.ts";
+import { KubernetesStatus } from "../../../resources/kubernetes/nodes.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { CLUSTER, type World } from "../world/world.ts";
 
 /** The cached objects, or the reason why there are none. */
 export function observeCluster(world: World): ObservedCluster | UnobservedCluster {
