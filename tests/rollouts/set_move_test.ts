@@ -50,7 +50,10 @@ async function start(cleanup: AsyncDisposableStack, workers: number) {
 
 Deno.test("workers move between machine sets without a wipe", async (t) => {
   await using cleanup = new AsyncDisposableStack();
-  const { server, machines: [, first, second], run, file, settled } = await start(cleanup, 2);
+  const { server, machines: [, first, second], run, file, settled, setPaused } = await start(
+    cleanup,
+    2,
+  );
   ok(first && second);
   const { state, apiPort } = server;
   const step = async (name: string, body: () => Promise<void>) => ok(await t.step(name, body));
@@ -76,12 +79,15 @@ Deno.test("workers move between machine sets without a wipe", async (t) => {
   await step("a move back heals a machine that its new set has broken", async () => {
     const bad = await file("machine: {kubelet: {extraArgs: {max-podz: '200'}}}");
     await run(`patch create bad --cluster ${CLUSTER} --set gpu -f ${bad}`);
+    await within(DEADLINE_MS, "it has the patch", () => has("max-podz")(first));
+    await setPaused(true);
     await within(
       DEADLINE_MS,
       "it fails",
       async () => await findResource(state, HealthGateFailure, first.uuid) !== undefined,
     );
     match(await run(`machine move ${first.uuid} --to workers`), /^\s*-.*max-podz/m);
+    await setPaused(false);
     await settled(() => !has("max-podz")(first) && first.view().isReady);
     await run(`patch delete bad --cluster ${CLUSTER}`);
   });
