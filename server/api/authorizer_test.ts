@@ -42,6 +42,7 @@ const HIDDEN = [
   "NodeUniqueTokens.omni.sidero.dev",
   "NotificationAlerts.batuta.altlinux.org",
   "NotificationMessages.batuta.altlinux.org",
+  "PreservedBackups.batuta.altlinux.org",
   "SecretRotations.omni.sidero.dev",
   "SignIns.batuta.altlinux.org",
   "SiteSecrets.batuta.altlinux.org",

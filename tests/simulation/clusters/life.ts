@@ -13,6 +13,7 @@
 // deno-lint-ignore batuta/no-sleep -- One turn of the loop, in which all that is ready runs.
 import { setImmediate } from "node:timers/promises";
 import { codeOf } from "../../../lib/base/errors.ts";
+import { OrphanedAccess } from "../../../resources/auth/orphaned_access.ts";
 import { allocationOf, sizeOf } from "../../../resources/cluster/set_allocation.ts";
 import type { ResourceType } from "../../../lib/cosi/resource.ts";
 import { openState } from "../../../lib/cosi/state/core.ts";
@@ -62,6 +63,7 @@ const CLUSTER_INDEPENDENT_TYPES: readonly ResourceType[] = [
   MachineStatus,
   MachineClass,
   OfferedTalosVersion,
+  OrphanedAccess,
   TalosSessionStatus,
 ];
 
