@@ -121,7 +121,7 @@ export async function runAdHoc(words: readonly string[], options: AdHocOptions):
   await using cleanup = new AsyncDisposableStack();
   const isDry = options.dryRun ?? false;
   const progress = new Progress({ isDry, isJson: options.output === "json", showsDiff: true });
-  const targets = readTargets(options);
+  const { targets } = readTargets(options);
   if (options.listHosts) return listHosts(targets, progress);
   const request = { passage: 0, dryRun: isDry, tasks: [taskOf(words, options)] };
   const hosts = targets.flatMap(({ name, settings }) => settings ? { name, settings } : []);

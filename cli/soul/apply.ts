@@ -16,6 +16,7 @@ import type { Files } from "../../soulstack/destiny/source/sources.ts";
 import { fromJson, mapOf } from "../../soulstack/destiny/value.ts";
 import { usageError } from "../usage.ts";
 import { Agent } from "./agent.ts";
+import { readSurroundings, traitWarnerOf } from "./ansible_surroundings.ts";
 import { drive, EXIT, watchInterrupts } from "./drive.ts";
 import { batchesOf } from "./host_options.ts";
 import { HostRecords, privateFolderOf } from "./host_records.ts";
@@ -26,7 +27,7 @@ import { type ApplyOptions, checkLocal, memberOf, readRunSpec } from "./local_or
 import { Progress } from "./progress.ts";
 import { type Connected, connectHosts } from "./remote_hosts.ts";
 import { inputAfter, lockState, NO_INPUT, writeState } from "./state_file.ts";
-import { listHosts, readTargets } from "./targets.ts";
+import { listHosts } from "./targets.ts";
 
 /** Advice that applies only to this command, appended to the findings with these codes. */
 const HINTS: Readonly<Record<string, string>> = {
@@ -53,10 +54,13 @@ export async function apply(
   const opened = local?.catch(() => undefined);
   cleanup.defer(async () => await (await opened)?.[Symbol.asyncDispose]());
   const isDry = options.dryRun ?? options.check ?? false;
-  const isJson = options.output === "json";
-  const progress = new Progress({ isDry, isJson, showsDiff: options.diff });
+  const progress = new Progress({
+    isDry,
+    isJson: options.output === "json",
+    showsDiff: options.diff,
+  });
   checkOptions(options);
-  const targets = local ? [] : readTargets(options);
+  const { targets, ...ofAnsible } = readSurroundings(path, options);
   if (options.listHosts) return listHosts(targets, progress);
   using _lock = options.state === undefined || isDry ? undefined : lockState(options.state);
   let [run, hosts, signal, journal]: [Run?, Connected?, AbortSignal?, JournalFile?] = [];
@@ -65,8 +69,10 @@ export async function apply(
   try {
     const { files, stored = NO_INPUT, ...spec } = readRunSpec(path, scenario, options, progress);
     [sources, storedInput] = [files, stored];
+    const { what } = spec;
     const order = {
       ...spec,
+      ...ofAnsible,
       secrets: readSecrets(options.secrets),
       tags: parseTags(options.tags, options.skipTags),
       nowMs: Date.now(),
@@ -75,7 +81,6 @@ export async function apply(
     // Invalid input is reported before any host is contacted.
     if (!local) validateRunSpec({ ...order, hosts: [] }, true);
     signal = watchInterrupts();
-    const { what } = order;
     hosts = local && describeLocal(await local, options);
     const machines = hosts?.members.map(({ sid }) => ({ name: sid })) ?? targets;
     const { file, entries } = await openJournal({
@@ -86,17 +91,12 @@ export async function apply(
     });
     journal = file;
     const records = "service" in what ? new HostRecords(what, targets, options.state) : undefined;
-    hosts ??= await connectHosts(targets, options, { progress, signal, cleanup, records });
+    const session = { progress, signal, cleanup, records, warnOfTraits: traitWarnerOf(files) };
+    hosts ??= await connectHosts(targets, options, session);
     if (hosts.refusal !== undefined) return hosts.refusal;
-    run = new Run(
-      {
-        ...order,
-        ...spreadOf(what, hosts, options),
-        journal: entries,
-        closes: options.closeEntries,
-      },
-      (report) => progress.task(report),
-    );
+    const ofJournal = { journal: entries, closes: options.closeEntries };
+    const whole = { ...order, ...spreadOf(what, hosts, options), ...ofJournal };
+    run = new Run(whole, (report) => progress.task(report));
     checkLocal(run.plan);
   } catch (error) {
     progress.findings(findingsOf(error).map(withHint));
@@ -147,7 +147,14 @@ function checkOptions(options: ApplyOptions): void {
     throw usageError("--tags must name at least one tag");
   }
   const { secrets, essence, sudoPasswordFile, inputFile = [], inventory = [] } = options;
-  const files = [secrets, essence, sudoPasswordFile, ...inputFile, ...inventory];
+  const files = [
+    secrets,
+    essence,
+    sudoPasswordFile,
+    ...inputFile,
+    ...inventory,
+    ...options.vaultPasswordFile ?? [],
+  ];
   if (files.filter((file) => file === "-").length > 1) {
     throw usageError('Standard input can be read once: give "-" to one option only');
   }

@@ -76,6 +76,11 @@ function describeApply(): Command {
       "--secrets <file>",
       'file with the secrets for "vault:" references, used instead of Vault: a map from "mount/path" to fields',
     )
+    .option(
+      "--vault-password-file <file>",
+      'file with a password of Ansible Vault, for the inventory and roles; "-" for standard input; repeatable',
+      collect,
+    )
     .option("--dry-run", "show the changes without making them")
     .option("--check", "dry run; the exit code shows whether the host is in the desired state")
     .option(

@@ -2,15 +2,19 @@
 
 /** Reads Ansible inventories from disk, with their `host_vars` and `group_vars` folders. @module */
 
-import { dirname, join } from "node:path";
-import type { ValueMap } from "../../lib/lang/template/values.ts";
+import { dirname, join, resolve } from "node:path";
+import type { Decrypt, RoleInventory } from "../../soulstack/destiny/modules/ansible_inventory.ts";
+import { textsOf } from "../../soulstack/destiny/value.ts";
 import type { Warn } from "../../soulstack/hosts/host_settings.ts";
 import { readIniInventory } from "../../soulstack/hosts/ini.ts";
 import {
+  atLine,
   ENCRYPTED,
   invalid,
   Inventory,
   type InventoryHost,
+  type ReadVars,
+  type Variable,
 } from "../../soulstack/hosts/inventory.ts";
 import { EXPORT_ADVICE, parseVars, readYamlInventory } from "../../soulstack/hosts/yaml.ts";
 import { isStandardInput, readText } from "../input_file.ts";
@@ -38,27 +42,74 @@ function listFiles(
     .flatMap((name) => listFiles(join(path, name), accepts, depth + 1));
 }
 
-function readInventoryFile(inventory: Inventory, file: string): void {
+function readInventoryFile(inventory: Inventory, file: string, decrypt: Decrypt | undefined): void {
   const text = readText(file);
   if (text.startsWith("#!")) throw invalid(`"${file}" is a script: ${EXPORT_ADVICE}`);
   if (text.startsWith(ENCRYPTED)) throw invalid(`"${file}" is encrypted: ${EXPORT_ADVICE}`);
   const first = text.split(/[\r\n]/).map((line) => line.trim()).find((line) => /^[^#;]/.test(line));
   const isYaml = YAML_NAME.test(file) || !file.endsWith(".ini") && YAML_LINE.test(first ?? "");
-  (isYaml ? readYamlInventory : readIniInventory)(inventory, file, text);
+  if (isYaml) readYamlInventory(inventory, file, text, decrypt);
+  else readIniInventory(inventory, file, text);
 }
 
-function readVars(folder: string, name: string, warn: Warn): [string, ValueMap[string]][] {
-  if (name.includes("/") || name.startsWith(".")) return [];
-  const path = ["", ".yml", ".yaml", ".json"].map((end) => join(folder, name + end)).find(
-    findEntry,
-  );
-  if (path === undefined) return [];
-  return listFiles(path, (each) => YAML_NAME.test(each) || !each.includes(".")).flatMap((file) => {
+function readEncryptedVars(file: string, text: string, decrypt: Decrypt): [string, Variable][] {
+  let plain: string;
+  try {
+    plain = new TextDecoder().decode(decrypt(text));
+  } catch (error) {
+    throw atLine(file, 1, error);
+  }
+  return [...parseVars(file, plain, decrypt)]
+    .map(([key, variable]) => [key, { ...variable, secrets: textsOf(variable.value) }]);
+}
+
+function readVars(
+  folder: string,
+  name: string,
+  warn: Warn,
+  decrypt: Decrypt | undefined,
+): ReturnType<ReadVars> {
+  const path = name.includes("/") || name.startsWith(".")
+    ? undefined
+    : ["", ".yml", ".yaml", ".json"].map((end) => join(folder, name + end)).find(findEntry);
+  const files = path ? listFiles(path, (each) => YAML_NAME.test(each) || !each.includes(".")) : [];
+  const unreadFiles: string[] = [];
+  const entries = files.flatMap((file) => {
     const text = readText(file);
-    if (!text.startsWith(ENCRYPTED)) return Object.entries(parseVars(file, text));
-    warn(`"${file}" is left out: Ansible Vault is not supported`);
+    if (!text.startsWith(ENCRYPTED)) return [...parseVars(file, text, decrypt)];
+    if (decrypt) return readEncryptedVars(file, text, decrypt);
+    warn(`"${file}" is left out, because Ansible Vault has encrypted it`);
+    unreadFiles.push(file);
     return [];
   });
+  return { variables: new Map(entries), unreadFiles };
+}
+
+export interface ReadInventory {
+  readonly hosts: InventoryHost[];
+  readonly groups: string[];
+  readonly forRoles: RoleInventory;
+}
+
+export interface InventoryOptions {
+  readonly decrypt?: Decrypt | undefined;
+  /** The folder that stands for that of a playbook, whose variables override the others. */
+  readonly projectFolder?: string | undefined;
+}
+
+export function resolveInventory(
+  inventory: Inventory,
+  folders: readonly ReadVars[] = [],
+): ReadInventory {
+  const hosts = inventory.resolve(folders);
+  return {
+    hosts,
+    groups: inventory.groupNames,
+    forRoles: {
+      hosts: new Map(hosts.map(({ name, written }) => [name, written])),
+      groups: inventory.groups,
+    },
+  };
 }
 
 /**
@@ -69,20 +120,21 @@ function readVars(folder: string, name: string, warn: Warn): [string, ValueMap[s
 export function readInventory(
   sources: readonly string[],
   warn: Warn,
-): { hosts: InventoryHost[]; groups: string[] } {
+  { decrypt, projectFolder }: InventoryOptions = {},
+): ReadInventory {
   const inventory = new Inventory();
   for (const file of sources.flatMap((path) => listFiles(path, (name) => !IGNORED.test(name)))) {
-    readInventoryFile(inventory, file);
+    readInventoryFile(inventory, file, decrypt);
   }
-  const roots = new Set(
-    sources.filter((path) => path !== "-")
-      .map((path) => findEntry(path)?.isDirectory ? path : dirname(path)),
-  );
-  const folders = (kind: string) => [...roots].map((root) => join(root, kind)).filter(findEntry);
-  const found = { host_vars: folders("host_vars"), group_vars: folders("group_vars") };
-  const hosts = inventory.resolve((kind, name) =>
-    Object.fromEntries(found[kind].flatMap((folder) => readVars(folder, name, warn)))
-  );
-  if (hosts.length === 0) throw invalid(`The inventory "${sources.join('", "')}" has no hosts`);
-  return { hosts, groups: inventory.groupNames };
+  const roots = sources.filter((path) => path !== "-")
+    .map((path) => findEntry(path)?.isDirectory ? path : dirname(path));
+  const distinct = new Map([...roots, projectFolder ?? []].flat().map((e) => [resolve(e), e]));
+  const folders = [...distinct.values()]
+    .filter((root) => ["host_vars", "group_vars"].some((kind) => findEntry(join(root, kind))))
+    .map((root): ReadVars => (kind, name) => readVars(join(root, kind), name, warn, decrypt));
+  const read = resolveInventory(inventory, folders);
+  if (read.hosts.length === 0) {
+    throw invalid(`The inventory "${sources.join('", "')}" has no hosts`);
+  }
+  return read;
 }

@@ -24,10 +24,12 @@ Deno.test("readInventory() reads a folder with host_vars and group_vars, and det
     }
     const warnings: string[] = [];
     const read = (name: string) =>
-      readInventory([join(folder, name)], (text) => warnings.push(text));
+      readInventory([join(folder, name)], (text) => warnings.push(text)).hosts.map((
+        { name, groups, vars },
+      ) => ({ name, groups, vars }));
     const a = { name: "a", groups: ["web"], vars: { zone: "eu", port: 3n } };
-    deepStrictEqual(read(".").hosts, [a, { ...a, name: "b", vars: { zone: "eu", port: 4n } }]);
-    deepStrictEqual(read("1-hosts").hosts, [a]);
+    deepStrictEqual(read("."), [a, { ...a, name: "b", vars: { zone: "eu", port: 4n } }]);
+    deepStrictEqual(read("1-hosts"), [a]);
     match(warnings[0] ?? "", /vault.yml" is left out/);
     throws(() => read(".script"), /is a script/);
   } finally {

@@ -34,6 +34,7 @@ export interface ApplyOptions extends HostOptions {
   readonly inputFile?: readonly string[];
   readonly reset?: readonly string[];
   readonly secrets?: string;
+  readonly vaultPasswordFile?: readonly string[];
   readonly essence?: string;
   readonly destiny?: readonly string[];
   readonly coven?: readonly string[];
@@ -151,7 +152,14 @@ export function memberOf(facts: ValueMap, { coven = [], role = "" }: ApplyOption
   const covens = [...new Set(coven.flatMap((list) => list.split(/[\s,]+/)).filter(Boolean))];
   const wrong = covens.find((each) => !COVEN.pattern.test(each));
   if (wrong !== undefined) throw usageError(`--coven "${wrong}" must be ${COVEN.advice}`);
-  return { sid: String(facts["sid"]), covens, role, traits: {}, facts };
+  return {
+    sid: String(facts["sid"]),
+    covens,
+    role,
+    traits: {},
+    facts,
+    connection: { kind: "local" },
+  };
 }
 
 /** Rejects tasks that cannot run locally, before anything is changed. */

@@ -6,6 +6,7 @@ import { formatError } from "../../lib/base/errors.ts";
 import { memoize } from "../../soulstack/destiny/memoize.ts";
 import type { Member } from "../../soulstack/destiny/plan/plan.ts";
 import { fromJson, mapOf } from "../../soulstack/destiny/value.ts";
+import type { Warn } from "../../soulstack/hosts/host_settings.ts";
 import { Agent } from "./agent.ts";
 import { Connector } from "./connector.ts";
 import { EXIT } from "./drive.ts";
@@ -30,6 +31,8 @@ export interface Session {
   readonly signal: AbortSignal;
   /** Absent for a destiny, which sees no other hosts. */
   readonly records: HostRecords | undefined;
+  /** Reports a variable of the inventory that is no trait. */
+  readonly warnOfTraits: Warn;
   /** Closes the connections. */
   readonly cleanup: AsyncDisposableStack;
 }
@@ -50,7 +53,7 @@ function connectLater(
 export async function connectHosts(
   targets: readonly Target[],
   options: ApplyOptions,
-  { progress, signal, cleanup, records }: Session,
+  { progress, signal, cleanup, records, warnOfTraits }: Session,
 ): Promise<Connected> {
   const { covens, role } = memberOf({}, options);
   const agents = new Map<string, Agent>();
@@ -69,13 +72,17 @@ export async function connectHosts(
     show();
   }));
   for (const [sid, { facts }] of agents) records?.storeFacts(sid, facts);
-  const members = targets.map(({ name, traits, ...own }) => ({
-    sid: name,
-    covens: [...new Set([...own.covens, ...covens])],
-    role: typeof traits["soul_role"] === "string" ? traits["soul_role"] : role,
-    traits,
-    facts: mapOf(fromJson(agents.get(name)?.facts ?? records?.readFacts(name) ?? {})),
-  }));
+  const members = targets.map(({ name, settings, ...own }): Member => {
+    const traits = own.readTraits(warnOfTraits);
+    return {
+      sid: name,
+      covens: [...new Set([...own.covens, ...covens])],
+      role: typeof traits["soul_role"] === "string" ? traits["soul_role"] : role,
+      traits,
+      facts: mapOf(fromJson(agents.get(name)?.facts ?? records?.readFacts(name) ?? {})),
+      connection: { kind: settings?.isLocal ? "local" : "ssh" },
+    };
+  });
   const connect = connectLater(targets, connector, cleanup);
   const reach = async (sid: string) => agents.get(sid) ?? await connect(sid);
   if (agents.size === selected.length || options.skipUnreachable && agents.size > 0) {

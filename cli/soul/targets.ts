@@ -4,6 +4,7 @@
 
 import { CodedError, formatError } from "../../lib/base/errors.ts";
 import type { ValueMap } from "../../lib/lang/template/values.ts";
+import type { RoleInventory } from "../../soulstack/destiny/modules/ansible_inventory.ts";
 import {
   covensOf,
   type HostSettings,
@@ -11,7 +12,7 @@ import {
   traitsOf,
   type Warn,
 } from "../../soulstack/hosts/host_settings.ts";
-import { invalid, Inventory, type InventoryHost } from "../../soulstack/hosts/inventory.ts";
+import { invalid, Inventory, variablesOf } from "../../soulstack/hosts/inventory.ts";
 import { selectHosts } from "../../soulstack/hosts/limit.ts";
 import { checkFormat, JUMP_FORMAT, USER_FORMAT } from "../../soulstack/ssh/destination.ts";
 import { readText } from "../input_file.ts";
@@ -20,13 +21,18 @@ import { EXIT } from "./drive.ts";
 import type { Progress } from "./progress.ts";
 import { findEntry } from "./folders.ts";
 import type { HostOptions } from "./host_options.ts";
-import { readInventory } from "./inventory_files.ts";
+import {
+  type InventoryOptions,
+  type ReadInventory,
+  readInventory,
+  resolveInventory,
+} from "./inventory_files.ts";
 
 /** A host of a run. */
 export interface Target {
   readonly name: string;
   readonly covens: readonly string[];
-  readonly traits: ValueMap;
+  readonly readTraits: (warn: Warn) => ValueMap;
   /** Tells the machine apart from one with the same name in another inventory. */
   readonly address: string;
   /** The SSH options by which two inventories can reach different machines at one address. */
@@ -54,21 +60,25 @@ export function asUsage<T>(read: () => T): T {
   }
 }
 
-function parseHosts(lists: readonly string[]): InventoryHost[] {
+function parseHosts(lists: readonly string[]): ReadInventory {
   const inventory = new Inventory();
   for (const word of lists.flatMap((list) => list.split(/[\s,]+/)).filter(Boolean)) {
     const at = word.lastIndexOf("@");
     const entry = word.slice(at + 1).replace(/^\[((?:[^\]]*:){2}[^\]]*)\]$/, "$1");
-    inventory.addHosts(entry, "all", at < 0 ? {} : { ansible_user: word.slice(0, at) });
+    inventory.addHosts(
+      entry,
+      "all",
+      variablesOf(at < 0 ? {} : { ansible_user: word.slice(0, at) }),
+    );
   }
-  const hosts = inventory.resolve();
+  const { hosts, forRoles } = resolveInventory(inventory);
   // Otherwise the second of "a:2201,a:2202" would be dropped silently.
   const words = new Set(lists.flatMap((list) => list.split(/[\s,]+/)).filter(Boolean));
   if (hosts.length < words.size) {
     throw invalid("--host names a host twice: give each user or port its own name in an inventory");
   }
   if (hosts.length === 0) throw invalid("--host is empty: name at least one host");
-  return hosts;
+  return { hosts, groups: [], forRoles };
 }
 
 /** Checks the options, and returns the function that applies them as defaults. */
@@ -96,13 +106,16 @@ function defaultsOf(options: HostOptions): (own: HostSettings) => HostSettings {
 }
 
 /** Returns the hosts, sorted by name. Invalid options and inventories are usage errors. */
-export function readTargets(options: HostOptions): Target[] {
+export function readTargets(
+  options: HostOptions,
+  reading: InventoryOptions = {},
+): { targets: Target[]; forRoles: RoleInventory } {
   return asUsage(() => {
     const [warn, withDefaults] = [warnOnce(), defaultsOf(options)];
     const { host = [], inventory, limit } = options;
-    const { hosts, groups } = inventory
-      ? readInventory(inventory, warn)
-      : { hosts: parseHosts(host), groups: [] };
+    const { hosts, groups, forRoles } = inventory
+      ? readInventory(inventory, warn, reading)
+      : parseHosts(host);
     const covens = covensOf(groups, warn);
     const members = inventory && host.length > 0 ? selectHosts(hosts, host, groups) : hosts;
     const limited = new Set(limit ? selectHosts(hosts, limit, groups) : hosts);
@@ -112,7 +125,7 @@ export function readTargets(options: HostOptions): Target[] {
     const targets = members.toSorted((a, b) => a.name < b.name ? -1 : 1).map((each) => ({
       name: each.name,
       covens: each.groups.flatMap((group) => covens.get(group) ?? []),
-      traits: traitsOf(each, warn),
+      readTraits: (say: Warn) => traitsOf(each, say),
       address: ["host", "port"].map((key) =>
         each.vars[`ansible_${key}`] ?? each.vars[`ansible_ssh_${key}`]
       ).join(":"),
@@ -127,7 +140,7 @@ export function readTargets(options: HostOptions): Target[] {
     if (options.sudoPasswordFile !== undefined && !targets.some(({ settings }) => settings?.sudo)) {
       warn("--sudo-password-file has no effect, because no host uses sudo: add --sudo");
     }
-    return targets;
+    return { targets, forRoles };
   });
 }
 

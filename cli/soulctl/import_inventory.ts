@@ -11,15 +11,17 @@ import { isDeepStrictEqual } from "node:util";
 import { CodedError, codeOf } from "../../lib/base/errors.ts";
 import { redactTree } from "../../lib/base/redact_tree.ts";
 import type { ValueMap } from "../../lib/lang/template/values.ts";
+import { LEFT_OUT_TRAIT } from "../../soulstack/destiny/modules/ansible_inventory.ts";
 import { fitsJson, toJson } from "../../soulstack/destiny/value.ts";
 import {
   covensOf,
+  isSetting,
   MAX_TRAIT_LENGTH,
   settingsOf,
   traitsOf,
   type Warn,
 } from "../../soulstack/hosts/host_settings.ts";
-import { invalid } from "../../soulstack/hosts/inventory.ts";
+import { invalid, type InventoryHost } from "../../soulstack/hosts/inventory.ts";
 import { selectHosts } from "../../soulstack/hosts/limit.ts";
 import { readInventory } from "../soul/inventory_files.ts";
 import { asUsage, warnOnce } from "../soul/targets.ts";
@@ -60,6 +62,13 @@ function storable(traits: ValueMap, warn: Warn): Fields {
   );
 }
 
+/** Names what is not stored, so that a role does not use its own default instead. */
+function withLeftOut(traits: Fields, { vars, written }: InventoryHost): Fields {
+  const names = Object.keys(vars).filter((key) => !isSetting(key) && !Object.hasOwn(traits, key));
+  const all = [...names, ...written?.unreadFiles.map((file) => `file ${file}`) ?? []];
+  return all.length > 0 ? { ...traits, [LEFT_OUT_TRAIT]: all } : traits;
+}
+
 /** Returns the desired hosts, and all covens that the inventory has a group for. */
 function readSouls({ inventory, host, ssh_provider }: ImportOptions): [Soul[], Set<string>] {
   const warn = warnOnce();
@@ -81,7 +90,7 @@ function readSouls({ inventory, host, ssh_provider }: ImportOptions): [Soul[], S
     souls.set(sid, {
       sid,
       covens: each.groups.flatMap((group) => covens.get(group) ?? []),
-      traits: storable(traitsOf(each, warn), warn),
+      traits: withLeftOut(storable(traitsOf(each, warn), warn), each),
       ssh_target: {
         ssh_host: own.host === each.name ? undefined : own.host,
         ssh_port: own.port,
@@ -126,7 +135,8 @@ function requestsFor(desired: Soul, current: Soul | undefined, managed: Set<stri
       const change = labels.map((label) => sign + label).join(" ");
       requests.push([change, "POST /souls/coven", { mode, labels, selector }]);
     }
-    const traits = differing(desired.traits, current.traits);
+    const cleared = current.traits[LEFT_OUT_TRAIT] === undefined ? {} : { [LEFT_OUT_TRAIT]: [] };
+    const traits = differing({ ...cleared, ...desired.traits }, current.traits);
     if (traits) {
       const change = Object.keys(traits).join(" ");
       requests.push([change, "POST /souls/traits", { mode: "merge", traits, selector }]);

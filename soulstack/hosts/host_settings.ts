@@ -78,7 +78,9 @@ export function settingsOf({ name, vars }: InventoryHost, warn: Warn): HostSetti
     if (key === undefined) return undefined;
     const [value = "", subject] = [vars[key], `"${key}" of host "${name}"`];
     if (typeof value === "object" || isUnreadable(value)) {
-      throw invalid(`${subject} must be plain text: templates and Ansible Vault are not supported`);
+      throw invalid(
+        `${subject} must be plain text: a template is not evaluated here, and Ansible Vault needs --vault-password-file`,
+      );
     }
     return format ? checkFormat(subject, String(value), format) : String(value);
   };
@@ -110,16 +112,23 @@ export function settingsOf({ name, vars }: InventoryHost, warn: Warn): HostSetti
   };
 }
 
-/** Returns the variables that are not connection settings and do not need Ansible to be read. */
-export function traitsOf({ vars }: InventoryHost, warn: Warn): ValueMap {
+/** Returns the variables that are not connection settings, templates or secrets. */
+export function traitsOf({ vars, written }: InventoryHost, warn: Warn): ValueMap {
   return Object.fromEntries(
     Object.entries(vars).filter(([key, value]) => {
-      if (key.startsWith("ansible_") || key === "soul_path") return false;
-      if (!isUnreadable(value)) return true;
-      warn(`The variable "${key}" is left out: templates and Ansible Vault are not supported`);
+      if (isSetting(key)) return false;
+      if (!isUnreadable(value) && !written?.variables.get(key)?.secrets) return true;
+      warn(
+        `The variable "${key}" is left out of the traits, because it has Jinja or Ansible Vault`,
+      );
       return false;
     }),
   );
+}
+
+/** Whether a variable says how to reach its host. */
+export function isSetting(name: string): boolean {
+  return name.startsWith("ansible_") || name === "soul_path";
 }
 
 /**

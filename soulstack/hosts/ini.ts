@@ -3,7 +3,7 @@
 /** Parses an Ansible inventory in INI format. @module */
 
 import type { Value } from "../../lib/lang/template/values.ts";
-import { atLine, invalid, type Inventory } from "./inventory.ts";
+import { atLine, invalid, type Inventory, variablesOf } from "./inventory.ts";
 import { parsePythonLiteral } from "./python_literal.ts";
 
 const MAX_LINE_LENGTH = 65_536;
@@ -37,6 +37,8 @@ class IniReader {
   /** The groups that a line refers to but that no section has declared yet, with that line. */
   readonly undeclared = new Map<string, number>();
   readonly #declared: Set<string>;
+  /** The parents of groups that are declared later. Ansible orders such children by their sections. */
+  readonly #parents = new Map<string, string[]>();
   #group = "ungrouped";
   #kind = "hosts";
 
@@ -52,6 +54,7 @@ class IniReader {
     if (group !== undefined && ["hosts", "children", "vars"].includes(kind)) {
       [this.#group, this.#kind] = [group, kind];
       this.inventory.addGroup(group);
+      for (const parent of this.#parents.get(group) ?? []) this.inventory.addChild(parent, group);
       if (kind === "vars") return this.#refer(group, number);
       this.#declared.add(group);
       this.undeclared.delete(group);
@@ -60,19 +63,20 @@ class IniReader {
     } else if (this.#kind === "vars") {
       const tidy = line.replace(/=\s*/, "=");
       const variable = parseVariable(tidy, `A line in [${this.#group}:vars] must be NAME=VALUE`);
-      this.inventory.addGroup(this.#group, Object.fromEntries([variable]));
+      this.inventory.addGroup(this.#group, variablesOf(Object.fromEntries([variable])));
     } else if (this.#kind === "children") {
       const child = /^([^:\]\s]+)\s*(?:#.*)?$/.exec(line)?.[1];
       if (child === undefined) {
         throw invalid(`A line in [${this.#group}:children] must be the name of one group`);
       }
       this.#refer(child, number);
-      this.inventory.addChild(this.#group, child);
+      if (this.inventory.hasGroup(child)) this.inventory.addChild(this.#group, child);
+      else this.#parents.set(child, [...this.#parents.get(child) ?? [], this.#group]);
     } else {
       const [entry = "", ...words] = splitWords(line);
       const rule = "Each word after a host must be NAME=VALUE: put a value with spaces in quotes";
       const vars = Object.fromEntries(words.map((word) => parseVariable(word, rule)));
-      this.inventory.addHosts(entry, this.#group, vars);
+      this.inventory.addHosts(entry, this.#group, variablesOf(vars));
     }
   }
 

@@ -8,7 +8,7 @@ import type { ValueMap } from "../../lib/lang/template/values.ts";
 import { sshArguments } from "../ssh/destination.ts";
 import { covensOf, settingsOf, traitsOf } from "./host_settings.ts";
 import { readIniInventory } from "./ini.ts";
-import { Inventory, type InventoryHost, type ReadVars } from "./inventory.ts";
+import { Inventory, type InventoryHost, type ReadVars, variablesOf } from "./inventory.ts";
 import { selectHosts } from "./limit.ts";
 import { parsePythonLiteral } from "./python_literal.ts";
 import { readYamlInventory } from "./yaml.ts";
@@ -51,10 +51,18 @@ prod:
         "[2001:db8::1]:22":
 `;
 
-function read(text: string, reader = readIniInventory, readVars?: ReadVars): InventoryHost[] {
+function read(
+  text: string,
+  reader = readIniInventory,
+  files: Record<string, ValueMap> = {},
+): InventoryHost[] {
   const inventory = new Inventory();
   reader(inventory, "hosts", text);
-  return inventory.resolve(readVars);
+  const readVars: ReadVars = (_, name) => ({
+    variables: variablesOf(files[name] ?? {}),
+    unreadFiles: [],
+  });
+  return inventory.resolve([readVars]).map(({ name, groups, vars }) => ({ name, groups, vars }));
 }
 
 function hostWith(vars: ValueMap): InventoryHost {
@@ -86,7 +94,7 @@ Deno.test("variables have Ansible's order of precedence", () => {
   };
   const text = "[x]\nh c=host d=host\n[y]\nh\n[x:vars]\na=x\ne=x\nansible_group_priority=2\n" +
     "[y:vars]\ne=y";
-  deepStrictEqual(read(text, readIniInventory, (_, name) => files[name] ?? {})[0]?.vars, {
+  deepStrictEqual(read(text, readIniInventory, files)[0]?.vars, {
     a: "all file",
     b: "x file",
     c: "host",

@@ -8,7 +8,7 @@
  */
 
 import { CodedError } from "../../lib/base/errors.ts";
-import type { Value, ValueMap } from "../../lib/lang/template/values.ts";
+import type { Value } from "../../lib/lang/template/values.ts";
 import {
   type MapEntry,
   type ScalarNode,
@@ -18,7 +18,21 @@ import {
 } from "../../lib/lang/yaml/node.ts";
 import { parseYaml } from "../../lib/lang/yaml/parse.ts";
 import { resolveScalar } from "../../lib/lang/yaml/resolve.ts";
-import { atLine, ENCRYPTED, invalid, type Inventory } from "./inventory.ts";
+import {
+  type Decrypt,
+  quote,
+  toYamlMap,
+  toYamlText,
+  VAULT_ADVICE,
+} from "../destiny/modules/ansible_inventory.ts";
+import {
+  atLine,
+  ENCRYPTED,
+  invalid,
+  type Inventory,
+  type Variable,
+  type Variables,
+} from "./inventory.ts";
 
 const MAX_DEPTH = 200;
 const TRUE = /^(?:[Yy]es|YES|[Oo]n|ON)$/;
@@ -28,7 +42,6 @@ const NO_NUMBER = /^[-+]?(?:\d+[eE].*|[\d.]+[eE]\d+|0\d*[89]\d*|0[oO].*)$|^[-+]\
 
 function scalarOf(node: ScalarNode): Value {
   const { tag, text, isPlain } = node;
-  if (tag === "!vault") return ENCRYPTED;
   if (tag === "!unsafe") return text;
   if (isPlain && tag === undefined) {
     if (TRUE.test(text) || FALSE.test(text)) return TRUE.test(text);
@@ -43,10 +56,13 @@ class YamlFile {
   readonly root: YamlNode | undefined;
   readonly #yaml: YamlText;
   readonly #budget: StepBudget;
+  readonly #text: string;
+  readonly #decrypted = new Map<YamlNode, string>();
 
-  constructor(readonly file: string, text: string) {
+  constructor(readonly file: string, text: string, readonly decrypt: Decrypt | undefined) {
+    this.#text = text.replace(/\r\n?/g, "\n");
     try {
-      this.#yaml = parseYaml(text.replace(/\r\n?/g, "\n"));
+      this.#yaml = parseYaml(this.#text);
     } catch (error) {
       const { line = 1, reason } = error instanceof CodedError ? error.details : {};
       throw atLine(file, Number(line), reason ? invalid(`Cannot read YAML: ${reason}`) : error);
@@ -70,23 +86,72 @@ class YamlFile {
     if (node === undefined) return [];
     this.#step(node, depth);
     if (node.kind === "map") return node.entries;
-    if (node.kind === "scalar" && scalarOf(node) === null) return [];
+    if (node.kind === "scalar" && node.tag !== "!vault" && scalarOf(node) === null) return [];
     return this.refuse(node.offset, `${subject} must be a map, with one "name:" per line`);
   }
 
-  varsOf(node: YamlNode | undefined, depth = 0): ValueMap {
-    return Object.fromEntries(
-      this.entriesOf(node, "The variables", depth).map((
+  varsOf(node: YamlNode | undefined): Variables {
+    return new Map(
+      this.entriesOf(node, "The variables", 0).map((
         { key, value },
-      ) => [key, this.#valueOf(value, depth + 1)]),
+      ) => [key, this.#variableOf(value)]),
     );
   }
 
-  #valueOf(node: YamlNode, depth: number): Value {
-    if (node.kind === "map") return this.varsOf(node, depth);
+  #variableOf(node: YamlNode): Variable {
+    const encrypted: ScalarNode[] = [];
+    const variable = {
+      value: this.#valueOf(node, 1, encrypted),
+      toYaml: () => this.#toYaml(node, false),
+    };
+    if (encrypted[0] === undefined) return variable;
+    if (this.decrypt) {
+      return { ...variable, secrets: encrypted.flatMap((each) => this.#decrypted.get(each) ?? []) };
+    }
+    const { line } = this.#yaml.position(encrypted[0].offset);
+    return { ...variable, fault: `${this.file}:${line} encrypts it: ${VAULT_ADVICE}` };
+  }
+
+  /** Adds the values that Ansible Vault has encrypted to `encrypted`. */
+  #valueOf(node: YamlNode, depth: number, encrypted: ScalarNode[]): Value {
     this.#step(node, depth);
-    if (node.kind === "scalar") return scalarOf(node);
-    return node.items.map((item) => this.#valueOf(item, depth + 1));
+    const inner = (each: YamlNode) => this.#valueOf(each, depth + 1, encrypted);
+    if (node.kind === "seq") return node.items.map(inner);
+    if (node.kind === "map") {
+      return Object.fromEntries(node.entries.map(({ key, value }) => [key, inner(value)]));
+    }
+    if (node.tag !== "!vault") return scalarOf(node);
+    encrypted.push(node);
+    if (this.decrypt === undefined) return ENCRYPTED;
+    try {
+      const text = this.#decrypted.get(node) ?? new TextDecoder().decode(this.decrypt(node.text));
+      this.#decrypted.set(node, text);
+      return text;
+    } catch (error) {
+      throw this.locate(node.offset, error);
+    }
+  }
+
+  /** The tag `!` makes Ansible resolve the type of a quoted scalar as if it were plain. */
+  #toYaml(node: YamlNode, isInUnsafe: boolean): string {
+    if (node.kind === "scalar") {
+      const { text, tag, isPlain } = node;
+      if (tag === "!vault") return toYamlText(this.#decrypted.get(node) ?? "");
+      if (isInUnsafe && toYamlText(text) !== quote(text)) return toYamlText(text);
+      return [tag ?? (isPlain ? "!" : []), quote(text)].flat().join(" ");
+    }
+    const { offset } = node;
+    const isUnsafe = isInUnsafe || this.#text.startsWith("!unsafe", offset) ||
+      this.#text.slice(Math.max(0, offset - MAX_DEPTH), offset).trimEnd().endsWith("!unsafe");
+    if (node.kind === "seq") {
+      return `[${node.items.map((e) => this.#toYaml(e, isUnsafe)).join(", ")}]`;
+    }
+    // In Ansible, the keys that `<<` takes from an earlier map come first.
+    const entries = node.entries.toSorted((a, b) => a.keyOffset - b.keyOffset);
+    return toYamlMap(entries.map(({ key, keyOffset, value }) => [
+      `"'`.includes(this.#text.charAt(keyOffset)) ? quote(key) : `! ${quote(key)}`,
+      this.#toYaml(value, isUnsafe),
+    ]));
   }
 
   #step({ offset }: YamlNode, depth: number): void {
@@ -128,8 +193,13 @@ function readGroup(
 }
 
 /** Adds the file's hosts and groups. @throws CodedError `invalidArgument` with file and line. */
-export function readYamlInventory(inventory: Inventory, file: string, text: string): void {
-  const yaml = new YamlFile(file, text);
+export function readYamlInventory(
+  inventory: Inventory,
+  file: string,
+  text: string,
+  decrypt?: Decrypt,
+): void {
+  const yaml = new YamlFile(file, text, decrypt);
   for (const group of yaml.entriesOf(yaml.root, "An inventory", 0)) {
     if (group.key === "plugin" && group.value.kind === "scalar") {
       yaml.refuse(group.keyOffset, `Inventory plugins are not supported: ${EXPORT_ADVICE}`);
@@ -142,7 +212,7 @@ export function readYamlInventory(inventory: Inventory, file: string, text: stri
 export const EXPORT_ADVICE = 'save the hosts with "ansible-inventory --list --yaml"';
 
 /** Parses a file of variables. @throws CodedError `invalidArgument` with file and line. */
-export function parseVars(file: string, text: string): ValueMap {
-  const yaml = new YamlFile(file, text);
+export function parseVars(file: string, text: string, decrypt?: Decrypt): Variables {
+  const yaml = new YamlFile(file, text, decrypt);
   return yaml.varsOf(yaml.root);
 }

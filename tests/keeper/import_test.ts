@@ -41,13 +41,13 @@ stackTest("an inventory is imported into a Keeper, repeatably", async (stack) =>
   const web = {
     sid: "web1",
     covens: ["web-servers"],
-    traits: { port: 80 },
+    traits: { port: 80, soul_left_out: ["db_password"] },
     ssh_target: { ...login, ssh_host: "10.0.0.1", ssh_jump: "gate" },
   };
   const db = {
     sid: "10.0.0.5",
     covens: ["db"],
-    traits: { list: [1], site: { port: 1, a: [2] } },
+    traits: { list: [1], site: { port: 1, a: [2] }, soul_left_out: ["users"] },
     ssh_target: { ...login, ssh_port: 2222 },
   };
   assert.deepEqual(await stored(), [db, web]);
@@ -56,7 +56,11 @@ stackTest("an inventory is imported into a Keeper, repeatably", async (stack) =>
   await admin("soul.coven-assign", { mode: "append", label: "own", selector: { sids: ["web1"] } });
   const moved = HOSTS.replace("[web_servers]", "[web_servers]\n[edge]").replace("=80", "=81");
   assert.equal(await load(moved), "updated,unchanged");
-  assert.deepEqual(await stored(), [db, { ...web, covens: ["edge", "own"], traits: { port: 81 } }]);
+  assert.deepEqual(await stored(), [db, {
+    ...web,
+    covens: ["edge", "own"],
+    traits: { ...web.traits, port: 81 },
+  }]);
 
   await assert.rejects(admin("soul.transport", { sid: "web1", transport: "agent" }), /domain name/);
   await assert.rejects(

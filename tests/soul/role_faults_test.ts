@@ -8,6 +8,7 @@ import { runProgram } from "../../soulstack/soul/host/programs.ts";
 import { until } from "../keeper/agents.ts";
 import { writeFiles } from "../support/write_files.ts";
 import { NEEDS_ANSIBLE, openRoleSite } from "./role_site.ts";
+import { VAULT_VALUE } from "./vault_texts.ts";
 
 const TASKS = "roles/web/tasks/main.yml";
 
@@ -98,7 +99,7 @@ Deno.test(
   no_log: true
 - debug: {msg: "{{ password | upper }}"}
   no_log: "{{ hides }}"
-- shell: cd {{ web_root }}; printf {{ playbook_dir }} >play; grep -rls 'marke[d]-{' cache /proc/$PPID/cmdline /proc/$PPID/environ >leaks; true
+- shell: cd {{ web_root }}; printf {{ playbook_dir }} >play; printf {{ inventory_dir }} >vars; grep -rls 'marke[d]-{' cache /proc/$PPID/cmdline /proc/$PPID/environ >leaks; true
 - command: ls {{ item | upper | quote }}
   loop: ["{{ password }}"]
   no_log: "{{ hides }}"
@@ -110,7 +111,7 @@ Deno.test(
     match(secret, /failed at "command"/);
     doesNotMatch(unlogged + secret, /marked/i);
     deepStrictEqual(["out", "leaks"].map(site.read), ["marked-{{ 6 * 7 }}", ""]);
-    ok(!existsSync(site.read("play")), "the folder with the variables is removed");
+    ok(!["play", "vars"].map(site.read).some(existsSync), "the folders of the play are removed");
   },
 );
 
@@ -151,5 +152,47 @@ Deno.test(
     match(await site.apply(0, {}), /ok: debug: one\n +ok: debug: two\n/);
     install("1.3.0");
     match(await site.apply(1, {}), /pinned to 1.2.0, but the Keeper or soulctl has 1.3.0/);
+  },
+);
+
+Deno.test(
+  "a difference that only the run shows fails the role, although it ignores errors (needs ansible-core)",
+  NEEDS_ANSIBLE,
+  async () => {
+    using site = openRoleSite({
+      [TASKS]: `
+- {name: read, debug: {msg: "{{ hostvars.other[key] | default('none') }}"}, ignore_errors: true, no_log: true}
+- {name: own, debug: {msg: "{{ lookup('vars', 'wo' ~ 'rd', default='none') if key == 'own' else '' }}"}}
+- shell: echo x >>{{ web_root }}/out
+`,
+    });
+    writeFiles(site.at("."), {
+      "hosts": "own\nother zone=b\n[all:vars]\nansible_connection=local",
+      "host_vars/own.yml": `word: ${VAULT_VALUE}`,
+    });
+    const apply = (code: number, key: string) =>
+      site.apply(code, { key }, "-I", "hosts", "--limit", "own");
+    match(await apply(1, "zone"), /refused at "read" \(roles.*:2\): .*name it in "hostvars"/);
+    match(await apply(1, "ansible_eth0"), /cannot read the fact or result "ansible_eth0"/);
+    match(await apply(1, "own"), /refused at "own".*own.yml:1 encrypts it/);
+    strictEqual(site.read("out"), "");
+    await apply(0, "nowhere");
+  },
+);
+
+Deno.test(
+  "a role is refused on a Python that its Ansible does not support (needs ansible-core)",
+  NEEDS_ANSIBLE,
+  async () => {
+    using site = openRoleSite({ [TASKS]: "- shell: echo x >>{{ web_root }}/out" });
+    writeFiles(site.at("packages"), {
+      "ansible/__init__.py": "",
+      "ansible/module_utils/a.py": "",
+      "ansible_core-9.0.dist-info/METADATA":
+        "Version: 9.0\nClassifier: Programming Language :: Python :: 3.98\nClassifier: Programming Language :: Python :: 3.99\n",
+    });
+    const said = await site.apply(1, {});
+    match(said, /ansible-core 9.0 needs Python 3.98 to 3.99 .* "python"/);
+    doesNotMatch(said, /entry|collection/);
   },
 );

@@ -43,6 +43,7 @@ export function openRoleSite(files: Readonly<Record<string, string>>): RoleSite 
       SOUL_PLUGIN_CACHE: folder.at("cache"),
       XDG_STATE_HOME: folder.at("state"),
       ANSIBLE_COLLECTIONS_PATH: root,
+      PYTHONPATH: [folder.at("packages"), Deno.env.get("PYTHONPATH") ?? []].flat().join(":"),
     };
     return new Deno.Command(program, {
       args,

@@ -2,14 +2,31 @@
 
 /** Declares the data that the sender and the agent exchange for an Ansible role. @module */
 
+import type { Circumstances } from "./ansible_differences.ts";
+import type { InventoryGroup } from "./ansible_inventory.ts";
+
 /** The parameter `bundle`, which the sender adds to the task. */
 export type RoleBundle = {
   /** The roles and collections from the repository, packed and in base64. */
   readonly archive: string;
   /** The pinned version of each collection that the sender has installed. */
   readonly collections: Readonly<Record<string, string>>;
+};
+
+/** The parameter `play`, which the sender adds to the task. */
+export type RolePlay = {
   readonly sid: string;
-  readonly covens: readonly string[];
+  /** The hosts of the inventory, each with the YAML of the variables that are sent. */
+  readonly hosts: readonly (readonly [name: string, variables: string])[];
+  readonly groups: readonly InventoryGroup[];
+  /** The hosts that run this task. */
+  readonly playHosts: readonly string[];
+  readonly circumstances: Circumstances;
+  /** Archives with parts of the repository's `files/`, and the paths of the other parts. */
+  readonly files: readonly string[];
+  readonly omittedFiles: readonly string[];
+  /** The role's files that had Ansible Vault, decrypted and in base64. */
+  readonly decrypted: Readonly<Record<string, string>>;
 };
 
 /** The name of the package with ansible-core and its libraries. Other packages are collections. */
@@ -26,6 +43,9 @@ export const CACHE_TAG = /^cpython-3\d\d?$/;
 export function listPackages({ collections }: RoleBundle): string[] {
   return [CORE_PACKAGE, ...Object.entries(collections).map((pin) => pin.join(":"))];
 }
+
+/** The error of a role that has failed before its first task, and so leaves no work open. */
+export const NOT_BEGUN = "not_begun";
 
 /** An item of the result's field `tasks`. */
 export type RoleTask = {

@@ -2,6 +2,7 @@
 
 /** Declares the adapter for Ansible, and the files that an agent downloads for a module. @module */
 
+import { DIFFERENCES } from "./ansible_differences.ts";
 import { matching } from "./forms.ts";
 import { type ModuleState, optional, preset, required } from "./module_state.ts";
 import { STREAMS } from "./output_streams.ts";
@@ -40,7 +41,16 @@ export const ANSIBLE_STATES = {
       tasks_from: optional("string", "The file in the role's `tasks/` to run instead of `main`.", {
         form: matching(/^\w[\w.-]*(?:\/\w[\w.-]*)*$/, 'a file name such as "install.yml"'),
       }),
+      hostvars: optional("names", "The inventory variables of other hosts that the role may read."),
+      accept_differences: optional(
+        "names",
+        "Runs the role in spite of these [differences](../soul-stack/ansible-roles.md#differences-from-ansible-playbook).",
+        { enum: DIFFERENCES },
+      ),
       python: PYTHON,
+      play: optional("object", "The role's inventory. The run sets this parameter.", {
+        secret: true,
+      }),
       bundle: optional("object", "The role's files. The run sets this parameter.", {
         secret: true,
       }),

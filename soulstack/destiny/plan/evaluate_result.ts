@@ -121,7 +121,7 @@ function explainError(task: RenderedTask, code: string, message: string): string
   const param = code.endsWith(".invalid_params") &&
     Object.keys(state.params).find((name) => message.includes(`Parameter "${name}" is unknown`));
   if (!param && !code.endsWith(".unknown_module")) return message;
-  const named = param ? `the parameter "${param}" of ${module}` : module;
+  const named = param && module !== ROLE ? `the parameter "${param}" of ${module}` : module;
   const feature = streamsOf(task).length > 0 ? `copies of more than ${MAX_INLINE_MIB} MiB` : named;
   return `The agent of this host is too old for ${feature}: upgrade and restart the agent`;
 }

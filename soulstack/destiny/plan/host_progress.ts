@@ -14,6 +14,7 @@ import {
 } from "../../../proto/gen/soul/keeper_pb.ts";
 import { sourceError } from "../finding.ts";
 import type { Contract } from "../input/field.ts";
+import { NOT_BEGUN } from "../modules/ansible_role.ts";
 import { restartsAgent } from "../modules/restart_states.ts";
 import { evaluateResult, failureOf, type SentTask } from "./evaluate_result.ts";
 import type { TaskEnd } from "./execution.ts";
@@ -181,7 +182,8 @@ export class HostProgress {
     }
     const { action, isDry } = job.sent;
     const last = evaluateResult(event, job.sent);
-    job.hasRun ||= event.status !== TaskStatus.SKIPPED;
+    job.hasRun ||= event.status !== TaskStatus.SKIPPED &&
+      event.error?.code !== `ansible.${NOT_BEGUN}`;
     // A task that was stopped cannot list its changes.
     job.isInDoubt ||= hasFailed(last) &&
       (event.changes.length > 0 || last.isStopped === true && event.error !== undefined);
@@ -367,7 +369,11 @@ export class HostProgress {
     if ("status" in gate) return gate;
     const { action, node: { place } } = entry.task;
     const ofHost = turn.delegate ? view.plan.scopeOf(turn.delegate) : turn.scope;
-    const task = renderTask(entry.task, turn.scope, ofHost);
+    const task = renderTask(entry.task, turn.scope, ofHost, {
+      plan: view.plan,
+      entry,
+      sid: turn.delegate ?? sid,
+    });
     if (task === undefined || action.kind !== "module") return { status: "ok" };
     return {
       action,

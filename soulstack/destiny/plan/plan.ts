@@ -14,6 +14,8 @@ import { evaluateCondition, placeOf } from "../expression/expression.ts";
 import { extend, lazyMap, type Scope } from "../expression/scope.ts";
 import { Findings, sourceError, type SourcePosition } from "../finding.ts";
 import { checkInput, type OnReference } from "../input/check.ts";
+import type { Circumstances } from "../modules/ansible_differences.ts";
+import type { Decrypt, RoleInventory } from "../modules/ansible_inventory.ts";
 import type { Secrets } from "../secrets.ts";
 import type { ServiceDefinition } from "../source/definition.ts";
 import type { Scenario } from "../source/scenario.ts";
@@ -33,18 +35,32 @@ export interface Member {
   readonly role: string;
   readonly traits: ValueMap;
   readonly facts: ValueMap;
+  /** How the run reaches the host, by default over SSH. A role sees `variables` as its own. */
+  readonly connection?: {
+    readonly kind: Circumstances["connection"];
+    readonly variables?: ValueMap;
+  };
+}
+
+function connectionOf(sshTarget: Value): NonNullable<Member["connection"]> {
+  if (sshTarget === null) return { kind: "agent" };
+  const variables = ["host", "port", "user"]
+    .map((key) => [`ansible_${key}`, fieldOf(sshTarget, `ssh_${key}`)])
+    .filter(([, value]) => value);
+  return { kind: "ssh", variables: Object.fromEntries(variables) };
 }
 
 /** Parses a stored or transmitted list of members. */
 export function membersOf(list: Value): Member[] {
   return (isList(list) ? list : []).map(mapOf).map((
-    { sid, covens = [], role = "", traits, facts },
+    { sid, covens = [], role = "", traits, facts, ssh_target = null },
   ) => ({
     sid: String(sid),
     covens: textsOf(covens),
     role: String(role),
     traits: mapOf(traits),
     facts: mapOf(facts),
+    connection: connectionOf(ssh_target),
   }));
 }
 
@@ -76,6 +92,10 @@ export interface RunSpec {
    * `maxFailures` hosts in total have failed.
    */
   readonly batches?: { readonly size: number; readonly maxFailures: number } | undefined;
+  /** The inventory of Ansible roles. By default it is made from the covens and traits of `hosts`. */
+  readonly inventory?: RoleInventory | undefined;
+  /** Opens the Ansible Vault texts in the files of roles. */
+  readonly decrypt?: Decrypt | undefined;
   /** The work that earlier runs did not finish. */
   readonly journal?: OpenEntries;
   /** The entries that the operator closes without their work: IDs, SIDs or `all`. */
@@ -87,7 +107,12 @@ export interface RunSpec {
 }
 
 /** A run whose input passed validation. */
-export interface Plan extends Outline, Pick<RunSpec, "what" | "secrets" | "isDry" | "isUnordered"> {
+export interface Plan extends
+  Outline,
+  Pick<
+    RunSpec,
+    "what" | "secrets" | "isDry" | "isUnordered" | "batches" | "inventory" | "decrypt"
+  > {
   /** All hosts, including those that are left out, sorted. */
   readonly members: readonly Member[];
   /** The SIDs of the hosts that get tasks, sorted. */
@@ -142,7 +167,10 @@ export function makePlan(order: RunSpec): Plan {
     acceptInput(order),
   ];
   const members = order.hosts.toSorted((a, b) => a.sid < b.sid ? -1 : 1);
-  const hosts = members.map(({ facts, ...registered }) => ({ ...facts, ...registered }));
+  const hosts = members.map(({ facts, connection: _, ...registered }) => ({
+    ...facts,
+    ...registered,
+  }));
   const scopeFor = (member: Member | undefined, soulprint: ValueMap): Scope => {
     const scope = withFileVars(unit, extend(bare, { input, soulprint }));
     return "scenario" in what ? withIncarnation(what, member, hosts.length, scope) : scope;
@@ -179,6 +207,9 @@ export function makePlan(order: RunSpec): Plan {
     ...selection,
     isPartial,
     isUnordered,
+    batches: order.batches,
+    inventory: order.inventory,
+    decrypt: order.decrypt,
     what,
     secrets,
     isDry,

@@ -82,8 +82,9 @@ function refuseActionPlugin(
 
 function preflightTask(entry: Entry, view: View, owners: Owners): void {
   for (const { sid, scope, delegate } of iterationsOf(entry, view)) {
-    const { module = "", params = {} } =
-      renderTask(entry.task, scope, delegate ? view.plan.scopeOf(delegate) : scope) ?? {};
+    const ofHost = delegate ? view.plan.scopeOf(delegate) : scope;
+    const placement = { plan: view.plan, entry, sid: delegate ?? sid };
+    const { module = "", params = {} } = renderTask(entry.task, scope, ofHost, placement) ?? {};
     if (module === ANSIBLE) refuseActionPlugin(entry, view.plan, params);
     for (const claim of claimsOf(module, params)) owners.add(claim, entry, sid, delegate ?? sid);
   }

@@ -26,7 +26,8 @@ import { storable } from "../state/paths.ts";
 import { fieldOf, mapOf, textsOf, toJson } from "../value.ts";
 import { needsServerEvaluation } from "./outline.ts";
 import { renderParams } from "./rendered_params.ts";
-import { withBundle } from "./role_params.ts";
+import { completeRole } from "./role_params.ts";
+import type { Placement } from "./role_play.ts";
 import { overHosts } from "./view.ts";
 
 /** The maximum size of a request. A single task must also fit into it. */
@@ -47,6 +48,7 @@ export function renderTask(
   { action, name, node, register = "" }: Task,
   scope: Scope,
   ofHost = scope,
+  placement?: Placement,
 ): RenderedTask | undefined {
   if (action.kind === "assert") {
     const broken = action.that.find((each) => !evaluateCondition(each, overHosts(scope)));
@@ -66,6 +68,7 @@ export function renderTask(
   if (scope.tolerate) findings.list().forEach(scope.tolerate);
   else findings.throwErrors();
   const isTemplate = action.module === RENDERED;
+  const role = action.findRole && completeRole(given, action, ofHost, node.place, placement);
   const params = isTemplate
     ? withContent(given, action, scope, node.place)
     : action.module === PRINT
@@ -74,9 +77,7 @@ export function renderTask(
     ? withSource(given, action)
     : action.module === "core.pkg.absent"
     ? withConsent(given, action)
-    : action.findRole
-    ? withBundle(given, action.findRole(String(given["name"])), ofHost, node.place)
-    : given;
+    : role?.params ?? given;
   const task = create(RenderedTaskSchema, {
     name,
     register,
@@ -84,7 +85,8 @@ export function renderTask(
     params: toJson(storable(params, node.place)) as JsonObject,
     ...action.plugin && { plugin: pluginOf(action.plugin, ofHost, node.place) },
     noLog: action.isUnlogged,
-    noDiff: action.isUnlogged || scope.secrets.areIn([given, fieldOf(params, "content") ?? null]),
+    noDiff: action.isUnlogged || role?.hasSecret ||
+      scope.secrets.areIn([given, fieldOf(params, "content") ?? null]),
     timeout: action.timeoutMs === undefined ? "" : `${action.timeoutMs}ms`,
     changedVerdict: verdictOf(action.changedWhen),
     failedVerdict: verdictOf(action.failedWhen),

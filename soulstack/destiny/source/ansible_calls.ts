@@ -7,8 +7,9 @@ import type { Cells } from "../expression/cell.ts";
 import { Findings } from "../finding.ts";
 import { memoize } from "../memoize.ts";
 import { findModuleRefusal } from "../modules/ansible_actions.ts";
+import { type Circumstances, findDifference, stagesFiles } from "../modules/ansible_differences.ts";
 import { ROLE_NAME } from "../modules/ansible_states.ts";
-import { mapOf } from "../value.ts";
+import { mapOf, textsOf } from "../value.ts";
 import type { TaskListContext } from "./task.ts";
 import { type PackedRole, packRole } from "./role_bundle.ts";
 
@@ -17,6 +18,8 @@ import { type PackedRole, packRole } from "./role_bundle.ts";
  * a run that selects the task. For other runs it is a warning, so that they keep working.
  */
 export const NEEDS_ACTION = "ansible_action_plugin";
+
+export const ROLE_DIFFERS = "ansible_role_differs";
 
 const MAX_CACHED_ROLES = 100;
 
@@ -49,27 +52,47 @@ function checkVariables(node: Node, findings: Findings): void {
   }
 }
 
+/** Warns of what a run on several hosts over SSH would refuse, once for each file and cause. */
+function warnOfDifferences(
+  { uses: { uses, computed } }: PackedRole,
+  params: Cells,
+  findings: Findings,
+): void {
+  const [accepted = [], shared = []] = ["accept_differences", "hostvars"]
+    .map((key) => textsOf(params.get(key)?.node.value ?? null));
+  const usual: Circumstances = {
+    ...{ connection: "ssh", batchSize: Infinity, playSize: Infinity },
+    ...{ shared, withheld: [], computed: [...computed], missing: {} },
+  };
+  const [hasStaged, said] = [uses.some(({ use }) => stagesFiles(use)), new Set<string>()];
+  for (const { use, place } of uses) {
+    const message = findDifference(use, usual, accepted, hasStaged);
+    if (message === undefined || said.has(place.file + message)) continue;
+    said.add(place.file + message);
+    findings.warn(place, ROLE_DIFFERS, message);
+  }
+}
+
 /** Checks a call of a role, and returns a function that packs the role with the rendered name. */
 export function readRoleCall(
   params: Cells,
   task: Node,
   { sources, templateFolders }: TaskListContext,
 ): (name: string) => PackedRole {
-  const [name, vars, bundle] = ["name", "vars", "bundle"].map((key) => params.get(key));
+  const [name, vars] = [params.get("name"), params.get("vars")];
   if (vars) checkVariables(vars.node, sources.findings);
-  if (bundle) {
-    sources.findings.error(
-      bundle.node.keyPlace,
-      "module_param_invalid",
-      'Parameter "bundle" is set by the run: remove it',
-    );
+  for (const key of ["bundle", "play"]) {
+    const place = params.get(key)?.node.keyPlace;
+    const message = `Parameter "${key}" is set by the run: remove it`;
+    if (place) sources.findings.error(place, "module_param_invalid", message);
   }
   const call = { place: (name?.node ?? task).place, runsMain: !params.has("tasks_from") };
   const pack = (role: string, findings: Findings) =>
-    packRole(sources, templateFolders.at(-1) ?? ".", { ...call, name: role }, findings);
+    packRole(sources, templateFolders, { ...call, name: role }, findings);
   const written = name?.kind === "constant" ? name.node.written : "";
   const packed = ROLE_NAME.fits(written) &&
     sources.findings.attempt(() => pack(written, sources.findings));
+  if (packed) warnOfDifferences(packed, params, sources.findings);
   if (packed) return () => packed;
   return memoize(MAX_CACHED_ROLES, (role) => {
     const findings = new Findings();

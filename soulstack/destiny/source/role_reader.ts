@@ -7,19 +7,24 @@ import { formatError } from "../../../lib/base/errors.ts";
 import { type Node, parseDocument } from "../document/node.ts";
 import { Findings, sourceError, type SourcePosition, startOf, suggest } from "../finding.ts";
 import { shortNameOf } from "../modules/ansible_actions.ts";
+import { textsOf } from "../value.ts";
 import type { Sources } from "./sources.ts";
 import { StaticFile } from "./static_files.ts";
 import { COLLECTIONS, isRoleFolder, ROLES } from "./role_folders.ts";
 import { isInRepository, readPinnedCollections } from "./role_requirements.ts";
-import { checkRoleTask, checkRoleText, hasJinja, reportUnsupported } from "./role_checks.ts";
+import { checkRoleTask, hasJinja, reportUnsupported } from "./role_checks.ts";
+import { type Keywords, keywordsOf, RoleUses } from "./role_uses.ts";
 
 const MAX_CHECKED_BYTES = 1 << 20;
+/** A filter or lookup of a collection, by its full name. */
+const PLUGIN = /(?:\| *|\b(?:lookup|query|q)\( *['"])(\w+\.\w+\.\w+)/g;
 const CONDITION_KEY = /^(?:when|loop|with_\w+)$/;
 
 /** The role whose tasks are read, and whether no condition can skip them. */
 interface Context {
   readonly folder: string;
   readonly isCertain: boolean;
+  readonly keywords?: Keywords;
 }
 
 /** @throws SourceError */
@@ -49,8 +54,11 @@ export class RoleReader {
   /** The folders of the roles that were read. */
   readonly folders = new Set<string>();
   readonly collections: Readonly<Record<string, string>>;
+  readonly uses = new RoleUses();
   /** Set if the name of a used role is known only on the host. */
   mayUseAnyRole = false;
+  /** Set if a role of an installed collection is used, whose files are not read. */
+  hasUnreadRole = false;
   /** Set after a task that can end the role early. */
   #mayHaveEnded = false;
   readonly #sources: Sources;
@@ -79,7 +87,9 @@ export class RoleReader {
     const [roles, collection] = [join(this.#root, ROLES), collectionOf(name)];
     const candidates = [join(dirname(from.folder), name), join(roles, name)];
     if (collection !== undefined) {
-      if (Object.hasOwn(this.collections, collection)) return undefined;
+      const isInstalled = Object.hasOwn(this.collections, collection);
+      this.hasUnreadRole ||= isInstalled;
+      if (isInstalled) return undefined;
       candidates.unshift(
         join(this.#root, COLLECTIONS, name.replace(".", "/").replace(".", "/roles/")),
       );
@@ -136,8 +146,8 @@ export class RoleReader {
     for (const file of filesIn("tasks", "handlers")) {
       if (/\.ya?ml$/.test(file)) this.#readTaskFile(file, { folder, isCertain: false });
     }
-    for (const file of filesIn("tasks", "handlers", "defaults", "vars", "templates")) {
-      checkRoleText(file, this.#textOf(file), this.#findings);
+    for (const file of filesIn("tasks", "handlers", "defaults", "vars", "templates", "meta")) {
+      this.uses.readText(file, this.#textOf(file));
     }
   }
 
@@ -151,7 +161,14 @@ export class RoleReader {
     const context = {
       ...outer,
       isCertain: outer.isCertain && !this.#mayHaveEnded && !isConditional(task),
+      keywords: keywordsOf(task, outer.keywords ?? new Map()),
     };
+    if (!task.get("block")) {
+      this.uses.readTask(task, context.keywords, context.isCertain);
+      for (const [, name = ""] of textsOf(task.value).join("\n").matchAll(PLUGIN)) {
+        this.#checkCollection(collectionOf(name), task, context);
+      }
+    }
     checkRoleTask(task, context.isCertain, this.#findings);
     for (const [key, node] of task.entries) {
       const action = shortNameOf(key);

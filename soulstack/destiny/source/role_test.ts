@@ -56,7 +56,11 @@ const CASES: readonly (readonly [finding: string, files: Texts, params?: string]
   [MAY_FAIL, { [MAIN]: "- {meta: end_host, when: is_current}\n- reboot:" }],
   [DIFFERS, { [MAIN]: "- {command: a, delegate_to: localhost}" }],
   [DIFFERS, { [MAIN]: "- {command: a, run_once: yes}" }],
-  [DIFFERS, { "roles/web/templates/a.j2": "{% for host in groups['all'] %}" }],
+  [DIFFERS, { "roles/web/templates/a.j2": "{{ hostvars[a].ansible_eth0 }}\n".repeat(39) }],
+  ["", { "roles/web/templates/a.j2": "{% for host in groups['all'] %}" }],
+  ["", { [MAIN]: "- {command: a, run_once: yes}" }, "name: web, accept_differences: run_once"],
+  [REFUSED, { [MAIN]: "- {debug: {msg: '{{ a | my.tools.b }}'}, no_log: true}" }],
+  ["error module_param_invalid", {}, "name: web, accept_differences: [all]"],
   ["", {
     [MAIN]: "- pause: seconds=1\n- include_role: {name: web}\n- debug: msg={{ user.groups[0] }}",
   }],
@@ -98,7 +102,7 @@ Deno.test("a host gets only the roles that its role may use", () => {
       "roles/a/tasks/main.yml": "",
       "roles/b/tasks/main.yml": "",
     });
-    const { archive } = packRole(new Sources(files), ".", {
+    const { bundle: { archive } } = packRole(new Sources(files), ["."], {
       name: "web",
       place: startOf(MAIN),
       runsMain: true,

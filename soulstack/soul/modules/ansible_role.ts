@@ -3,17 +3,17 @@
 /** Implements `core.ansible.role`: ansible-core runs a play with the role on this host. @module */
 
 import { resolve } from "node:path";
-import {
-  CONTROL_NODE,
-  describeDelegation,
-  findActionRefusal,
-} from "../../destiny/modules/ansible_actions.ts";
 import { unpack } from "../../destiny/modules/ansible_archive.ts";
-import { listPackages, type RoleBundle } from "../../destiny/modules/ansible_role.ts";
-import type { RoleRequest, StartEvent } from "../roles/events.ts";
+import {
+  listPackages,
+  type RoleBundle,
+  type RolePlay,
+} from "../../destiny/modules/ansible_role.ts";
+import type { RoleRequest } from "../roles/events.ts";
 import { obtainPackage, writeTemporaryTree } from "../roles/packages.ts";
 import { PendingHandlers } from "../roles/pending_handlers.ts";
 import { runRoleProcess } from "../roles/process.ts";
+import { Refusals } from "../roles/refusals.ts";
 import { RoleReport } from "../roles/report.ts";
 import { failure } from "../host/failure.ts";
 import { type Host, pluginFolderOf } from "../host/host.ts";
@@ -33,6 +33,7 @@ function makePrivateFolder(name: string, host: Host): string {
 /** These are the agent's own files, so a dry run gets them too. */
 async function obtainFiles(
   bundle: RoleBundle,
+  files: RolePlay["files"],
   python: string,
   host: Host,
 ): Promise<Pick<RoleRequest, "core" | "collections" | "project">> {
@@ -45,26 +46,26 @@ async function obtainFiles(
   return {
     core,
     collections,
-    project: writeTemporaryTree(cache, unpack(Uint8Array.fromBase64(bundle.archive)), host),
+    project: writeTemporaryTree(
+      cache,
+      [bundle.archive, ...files].flatMap((archive) => unpack(Uint8Array.fromBase64(archive))),
+      host,
+    ),
   };
-}
-
-function findRefusal({ action, params, delegate }: StartEvent, sid: string): string | undefined {
-  if (delegate && ![sid, ...CONTROL_NODE].includes(delegate)) return describeDelegation(delegate);
-  return findActionRefusal(action, params);
 }
 
 /** A role cannot separate its decision from its change, so this function also applies the task. */
 export async function runRole(params: Params<"core.ansible.role">, host: Host): Promise<Plan> {
   const { name: role, tasks_from: tasksFrom, vars = {}, python } = params;
   const bundle = params.bundle as RoleBundle | undefined;
-  if (bundle === undefined) {
+  if (bundle === undefined || params.play === undefined) {
     throw failure(
       "role_missing",
-      `The task has no files of the role "${role}": use it in a service or destiny`,
+      `The task has no files or no inventory for the role "${role}": use it in a service or destiny, and upgrade the Keeper to the version of this agent`,
     );
   }
-  const [{ sid, covens }, { isDryRun }] = [bundle, host];
+  const [{ files, ...play }, { isDryRun }] = [params.play as RolePlay, host];
+  const refusals = new Refusals(play, params.accept_differences ?? []);
   const file = `${makePrivateFolder("ansible-handlers", host)}/${role}.json`;
   const [handlers, report] = [new PendingHandlers(file, vars), new RoleReport(role, host)];
   const hasPendingHandlers = handlers.due.length > 0;
@@ -72,18 +73,20 @@ export async function runRole(params: Params<"core.ansible.role">, host: Host): 
     role,
     tasksFrom,
     vars,
-    sid,
-    covens,
+    play,
+    sudoUser: host.isDaemon ? undefined : Deno.env.get("SUDO_USER"),
     isDryRun,
     hasPendingHandlers,
-    ...await obtainFiles(bundle, python, host),
+    ...await obtainFiles(bundle, files, python, host),
   };
   const exit = await runRoleProcess(python, request, host, async (event) => {
     handlers.record(event);
-    await report.record(event);
+    await report.record(event, refusals.difference !== undefined);
     if (!isDryRun) await handlers.save();
     if (event.kind === "pending") return { notify: handlers.due };
-    return event.kind === "start" ? { refusal: findRefusal(event, sid) } : undefined;
+    return event.kind === "start" || event.kind === "use"
+      ? { refusal: refusals.find(event) }
+      : undefined;
   });
   if (!isDryRun) {
     if (exit.isSuccess) handlers.recordSuccess();
@@ -94,5 +97,5 @@ export async function runRole(params: Params<"core.ansible.role">, host: Host): 
       );
     }
   }
-  return report.toPlan(exit);
+  return report.toPlan(exit, refusals.difference);
 }

@@ -2,12 +2,16 @@
 
 /** Declares the messages between the agent and `runner.py`. @module */
 
+import type { TaskUse, Use } from "../../destiny/modules/ansible_differences.ts";
+import type { RolePlay } from "../../destiny/modules/ansible_role.ts";
+
 export interface RoleRequest {
   readonly role: string;
   readonly tasksFrom: string | undefined;
   readonly vars: Readonly<Record<string, unknown>>;
-  readonly sid: string;
-  readonly covens: readonly string[];
+  readonly play: Omit<RolePlay, "files">;
+  /** The user who has logged in, if `sudo` has started the agent. */
+  readonly sudoUser: string | undefined;
   readonly isDryRun: boolean;
   readonly hasPendingHandlers: boolean;
   /** The folders of ansible-core, of the installed collections, and of the repository's files. */
@@ -20,9 +24,8 @@ export interface RoleRequest {
 export interface StartEvent {
   readonly kind: "start";
   readonly name: string;
-  readonly action: string;
+  readonly use: TaskUse;
   readonly params: readonly string[];
-  readonly delegate: string | null;
   readonly notify: readonly string[];
   readonly isHandler: boolean;
   /** Newer versions of Ansible give each task its own process group. */
@@ -54,6 +57,8 @@ export interface ResultEvent {
 export type RoleEvent =
   | StartEvent
   | ResultEvent
+  /** The role reads something that may differ on a managed host, and waits for an `Answer`. */
+  | { readonly kind: "use"; readonly use: Use }
   | { readonly kind: "diff" } & FileChange
   /** Ansible begins the handler that these notifications trigger. */
   | { readonly kind: "handler"; readonly names: readonly string[] }

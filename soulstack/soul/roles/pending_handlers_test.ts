@@ -8,9 +8,15 @@ import { PendingHandlers } from "./pending_handlers.ts";
 const START: StartEvent = {
   kind: "start",
   name: "a",
-  action: "copy",
+  use: {
+    kind: "task",
+    action: "copy",
+    delegate: null,
+    runsOnce: false,
+    throttle: 0,
+    isUnprivileged: false,
+  },
   params: [],
-  delegate: null,
   notify: ["restart"],
   isHandler: false,
   group: 0,

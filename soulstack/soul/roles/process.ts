@@ -10,7 +10,16 @@ import { CapturedOutput } from "../host/output.ts";
 import { GRACE_MS, networkEnvironment, signalGroup, startProgram } from "../host/programs.ts";
 import BYTECODE_CACHE from "./bytecode_cache.py" with { type: "text" };
 import type { Answer, RoleEvent, RoleRequest } from "./events.ts";
+import DIFFERENCES from "./soul_differences.py" with { type: "text" };
+import PLAY from "./soul_play.py" with { type: "text" };
 import RUNNER from "./runner.py" with { type: "text" };
+
+const SCRIPTS = {
+  runner: RUNNER,
+  soul_play: PLAY,
+  soul_differences: DIFFERENCES,
+  bytecode_cache: BYTECODE_CACHE,
+};
 
 export interface RoleExit {
   readonly isSuccess: boolean;
@@ -44,8 +53,9 @@ export async function runRoleProcess(
   host.signal.throwIfAborted();
   const env = { ...networkEnvironment(), ...childEnvironment(/^LANG$/), LC_ALL: "C.UTF-8" };
   const script = `${request.project}/runner.py`;
-  Deno.writeTextFileSync(script, RUNNER);
-  Deno.writeTextFileSync(`${request.project}/bytecode_cache.py`, BYTECODE_CACHE);
+  for (const [name, text] of Object.entries(SCRIPTS)) {
+    Deno.writeTextFileSync(`${request.project}/${name}.py`, text);
+  }
   const child = startProgram([python, script], { env, stdin: "piped" });
   const [input, stderr] = [child.stdin.getWriter(), readTail(child.stderr)];
   // If Python has exited, its error output says more than the broken pipe.
@@ -76,7 +86,7 @@ export async function runRoleProcess(
       if (event.kind === "result") taskGroup = undefined;
       const answer = await onEvent(event);
       if (answer === undefined || host.signal.aborted) continue;
-      if (event.kind === "start" && isPackageManager(event.action)) {
+      if (event.kind === "start" && isPackageManager(event.use.action)) {
         endDelay = delayCancellation(host);
       }
       await send(answer);

@@ -2,7 +2,7 @@
 
 /** Collects the events of a role, and turns them into the result of its task. @module */
 
-import { describeRoleTask, type RoleTask } from "../../destiny/modules/ansible_role.ts";
+import { describeRoleTask, NOT_BEGUN, type RoleTask } from "../../destiny/modules/ansible_role.ts";
 import { lastLines } from "../../destiny/modules/output_streams.ts";
 import { failure, unpredictable } from "../host/failure.ts";
 import { describeDifference } from "../host/file_diff.ts";
@@ -23,6 +23,7 @@ export class RoleReport {
   readonly #host: Host;
   readonly #tasks: RoleTask[] = [];
   readonly #failures: ResultEvent[] = [];
+  #refusedAt: ResultEvent | undefined;
   #running: string | undefined;
   #diff = "";
   #outputLength = 0;
@@ -33,14 +34,17 @@ export class RoleReport {
     [this.#role, this.#host] = [role, host];
   }
 
-  async record(event: RoleEvent): Promise<void> {
+  /** `isRefused` says that the agent has stopped the role before this event. */
+  async record(event: RoleEvent, isRefused: boolean): Promise<void> {
+    if (event.kind === "result" && isRefused) this.#refusedAt ??= event;
     if (event.kind === "start") this.#running = event.name;
     if (event.kind === "diff") await this.#addDiff(event);
     if (event.kind === "result") this.#addResult(event);
     if (event.kind === "end") this.#hasEnded = true;
   }
 
-  toPlan(exit: RoleExit): Plan {
+  /** `difference` is the reason why the agent has stopped the role, if it has. */
+  toPlan(exit: RoleExit, difference: string | undefined): Plan {
     if (this.#running !== undefined) this.#tasks.push({ name: this.#running, status: "stopped" });
     const step: Step = {
       summary: `apply the role ${this.#role}`,
@@ -50,6 +54,14 @@ export class RoleReport {
     };
     const mayHaveChanged = this.#hasChanged || this.#running !== undefined;
     const plan = { steps: mayHaveChanged ? [step] : [], result: { tasks: this.#tasks } };
+    if (difference !== undefined) {
+      const where = this.#refusedAt
+        ? ` at "${this.#refusedAt.name}" (${this.#refusedAt.place})`
+        : "";
+      const hasBegun = this.#tasks.length > 0;
+      const message = `Role "${this.#role}" is refused${where}: ${difference}`;
+      return { ...plan, failure: failure(hasBegun ? "differs" : NOT_BEGUN, message) };
+    }
     if (!exit.isSuccess || !this.#hasEnded) return this.#withFailure(plan, exit);
     if (!this.#hasChanged) this.#requireAllChecked();
     return plan;
@@ -88,7 +100,11 @@ export class RoleReport {
       }
       checkFailureIsReal(host, `Role "${this.#role}" fails${where}`);
     }
-    return { ...plan, result, failure: failure("failed", fault) };
+    return {
+      ...plan,
+      result,
+      failure: failure(this.#tasks.length > 0 || host.signal.aborted ? "failed" : NOT_BEGUN, fault),
+    };
   }
 
   #statusOf({ status, isChanged, isReadOnly }: ResultEvent): RoleTask["status"] {

@@ -15,8 +15,10 @@ import sys
 import tempfile
 import warnings
 
+import soul_differences
+import soul_play
+
 SHARED_MEMORY = "/dev/shm"
-NOTIFY_PENDING = "Notify the pending handlers of an earlier run"
 HIDDEN = 'Hidden by "no_log"'
 MAX_TEXT_LENGTH = 1 << 16
 MAX_DIFF_LENGTH = 1 << 20
@@ -58,6 +60,16 @@ class Agent:
             self.stop_play()
         return json.loads(line)
 
+    def ask(self, kind, **fields):
+        """Returns the agent's answer, or raises its refusal."""
+        from ansible.errors import AnsibleError
+
+        self.send(kind, **fields)
+        answer = self.receive()
+        if "refusal" in answer:
+            raise AnsibleError(answer["refusal"])
+        return answer
+
     def stop_play(self):
         """The agent has ended, so nobody would learn of further changes."""
         os.killpg(self.group, signal.SIGTERM)
@@ -92,8 +104,12 @@ def name_of(task):
 def error_of(fields):
     if "censored" in fields:
         fields = {"msg": HIDDEN}
+    # A condition that cannot be evaluated leaves its error in place of its result.
+    causes = [fields.get(key) for key in ("changed_when_result", "failed_when_result", "msg", "reason")]
+    cause = next((each for each in causes if each and each is not True), None)
+    usual = '"failed_when" is true' if fields.get("failed_when_result") else "The task failed"
     return {
-        "message": text_of(fields.get("msg") or fields.get("reason") or "The task failed"),
+        "message": text_of(cause or usual),
         "stdout": text_of(fields.get("stdout") or ""),
         "stderr": text_of(fields.get("stderr") or fields.get("module_stderr") or ""),
     }
@@ -206,40 +222,42 @@ def with_bytecode_cache(execute):
     return execute_cached
 
 
-def ask_agent(task):
-    from ansible.errors import AnsibleError
-
-    if task.name == NOTIFY_PENDING:
-        agent.send("pending")
-        task.notify = agent.receive()["notify"]
+def ask_agent(action):
+    task = action._task
+    if task.name == soul_play.NOTIFY_PENDING:
+        task.notify = agent.ask("pending")["notify"]
         return
-    agent.send(
+    is_local = task.connection == "local" and request["play"]["circumstances"]["connection"] != "local"
+    use = {
+        "kind": "task",
+        "action": task.action,
+        "delegate": task.delegate_to or ("localhost" if is_local else None),
+        "runsOnce": bool(task.run_once),
+        "throttle": task.throttle or 0,
+        "isUnprivileged": action._connection.become is None and os.getuid() == 0,
+    }
+    agent.ask(
         "start",
         name=name_of(task),
-        action=task.action,
+        use=use,
         params=list(task.args),
-        delegate=task.delegate_to,
         notify=list_of(task.notify),
         isHandler=is_handler(task),
         group=os.getpgrp(),
     )
-    refusal = agent.receive().get("refusal")
-    if refusal:
-        raise AnsibleError(refusal)
 
 
 def watch_actions():
     """A callback cannot refuse a task, and is called before its conditions and templates."""
     from ansible.plugins.action import ActionBase
 
-    initialize, home = ActionBase.__init__, os.path.expanduser("~")
+    initialize, check_action = ActionBase.__init__, soul_differences.watch(agent, request)
 
     def initialize_and_ask(action, *args, **kwargs):
         initialize(action, *args, **kwargs)
-        # As over SSH, commands start in the home folder, and not beside the playbook.
-        if os.path.isdir(home):
-            type(action._connection).cwd = property(lambda _: home, lambda *_: None)
-        ask_agent(action._task)
+        check_action(action._task)
+        ask_agent(action)
+        soul_play.use_login(request, action, action._templar.available_variables)
         # This action passes its work on to a second one, copy.
         if not type(action).__module__.endswith(".template"):
             action.run = with_diffs(action._task, action.run)
@@ -248,73 +266,16 @@ def watch_actions():
     ActionBase._low_level_execute_command = with_bytecode_cache(ActionBase._low_level_execute_command)
 
 
-def as_text(value):
-    """Marks every string as one that Ansible must never evaluate."""
-    if isinstance(value, dict):
-        return {key: as_text(each) for key, each in value.items()}
-    if isinstance(value, list):
-        return [as_text(each) for each in value]
-    return {"__ansible_unsafe": value} if isinstance(value, str) else value
-
-
-def build_play():
-    variables = as_text(request["vars"])
-    role = {"name": request["role"]}
-    if "tasksFrom" in request:
-        role["tasks_from"] = request["tasksFrom"]
-    tasks = [{"import_role": role, "vars": variables}]
-    if request["hasPendingHandlers"]:
-        # The role comes first, because it may repair the cause of a handler's failure.
-        tasks.append({"name": NOTIFY_PENDING, "assert": {"that": True}, "changed_when": True})
-    return {"hosts": "all", "vars": variables, "tasks": tasks}
-
-
-def build_configuration(folder):
-    project = request["project"]
-    lines = [
-        "[defaults]",
-        "home = " + folder,
-        "local_tmp = " + folder,
-        "roles_path = " + project + "/roles",
-        "collections_path = " + ":".join([project + "/collections"] + request["collections"]),
-        # The collections that the host has itself are not pinned.
-        "collections_scan_sys_path = false",
-        "callback_plugins = " + folder,
-        "stdout_callback = soul",
-        "no_target_syslog = true",
-        # By default, Ansible wakes 1,000 times a second while it waits for a task.
-        "internal_poll_interval = 0.005",
-        "deprecation_warnings = false",
-        # The role may have lost a pending handler.
-        "error_on_missing_handler = " + str(not request["hasPendingHandlers"]),
-        "[inventory]",
-        "enable_plugins = yaml",
-        "unparsed_is_failed = true",
-    ]
-    if os.getuid() == 0 and not shutil.which("sudo"):
-        lines += ["[privilege_escalation]", "become_method = su", "become_flags = -s /bin/sh"]
-    return "\n".join(lines)
-
-
 def run_play(folder):
-    def write(name, content):
-        path = os.path.join(folder, name)
-        with open(path, "w", encoding="utf-8") as file:
-            file.write(content if isinstance(content, str) else json.dumps(content))
-        return path
-
+    fault = soul_play.find_python_fault(request["core"])
+    if fault:
+        agent.send("use", use={"kind": "python", "fault": fault})
+        if "refusal" in agent.receive():
+            sys.exit(1)
     user = getpass.getuser()
-    os.environ.update(USER=user, LOGNAME=user, ANSIBLE_CONFIG=write("ansible.cfg", build_configuration(folder)))
-    write("soul.py", CALLBACK_PLUGIN)
-    defaults = {"ansible_python_interpreter": sys.executable, "ansible_user": user, "ansible_pipelining": True}
-    overrides = {"ansible_connection": "local", "group_names": as_text(request["covens"])}
-    arguments = [
-        "ansible-playbook",
-        "--diff",
-        "--inventory=" + write("hosts.json", {"all": {"hosts": {request["sid"]: {}}, "vars": defaults}}),
-        "--extra-vars=@" + write("overrides.json", overrides),
-        write("play.json", [build_play()]),
-    ]
+    os.environ.update(USER=user, LOGNAME=user)
+    plugins = {"callback": CALLBACK_PLUGIN, "filter": soul_differences.FILTER_PLUGIN}
+    arguments = soul_play.write_files(request, folder, plugins)
     sys.path[0] = request["core"]
     # The warnings of libraries would hide the cause of a failure.
     warnings.simplefilter("ignore")
@@ -325,12 +286,13 @@ def run_play(folder):
         sys.exit("This version of Ansible cannot run with Python %s: %s" % (sys.version.split()[0], error))
     # Only Ansible needs these. A package, such as PostgreSQL, would adopt the locale.
     del os.environ["LC_ALL"], os.environ["ANSIBLE_CONFIG"]
+    soul_play.limit_to_this_host(request)
     watch_actions()
     # Each task is a fork, whose garbage collector would otherwise copy the imported modules.
     gc.freeze()
     gc.set_threshold(ALLOCATIONS_PER_COLLECTION)
     gc.enable()
-    main(arguments + ["--check"] if request["isDryRun"] else arguments)
+    main(arguments)
 
 
 def supervise():

@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** Selects the repository's `files/` that a host gets for a role, and decrypts Ansible Vault. @module */
+
+import { Buffer } from "node:buffer";
+import { join } from "node:path/posix";
+import { formatError } from "../../../lib/base/errors.ts";
+import { sourceError, type SourcePosition } from "../finding.ts";
+import { type ArchivedFile, packSync } from "../modules/ansible_archive.ts";
+import { type Decrypt, toYamlText } from "../modules/ansible_inventory.ts";
+import {
+  hasVault,
+  MAX_PACKED_MIB,
+  type PackedRole,
+  type SharedFile,
+} from "../source/role_bundle.ts";
+import { wordsOf } from "../source/role_uses.ts";
+
+const INLINE = /!vault +\|[-+]?\s*\n( +\$ANSIBLE_VAULT;.*(?:\n +[\da-f]+\r?(?=\n|$))+)/g;
+/** With these words, a role can find files whose names it does not have. */
+const SEARCHES = ["playbook_dir", "fileglob", "with_fileglob", "filetree", "with_filetree"];
+
+interface Packed {
+  readonly archive: string;
+  readonly encrypted: readonly ArchivedFile[];
+}
+
+const packed = new WeakMap<SharedFile, Packed | undefined>();
+
+function pack(file: SharedFile): Packed | undefined {
+  if (!packed.has(file)) {
+    const files = file.read();
+    packed.set(
+      file,
+      files && { archive: packSync(files).toBase64(), encrypted: files.filter(hasVault) },
+    );
+  }
+  return packed.get(file);
+}
+
+/** `files/` may have the keys of other hosts, so a host gets only what its role can name. */
+export function selectFiles(
+  { sharedFiles, bundle, isFullyRead }: PackedRole,
+  isNamed: (word: string) => boolean,
+): { files: string[]; omittedFiles: string[]; encrypted: ArchivedFile[] } {
+  const selected = {
+    files: [] as string[],
+    omittedFiles: [] as string[],
+    encrypted: [] as ArchivedFile[],
+  };
+  let room = (MAX_PACKED_MIB << 20) * 4 / 3 - bundle.archive.length;
+  const hasName = ({ name }: SharedFile) =>
+    wordsOf(name.replace(/(?<=.)\.[^.]*$/, "")).every(isNamed);
+  const mayFindAny = !isFullyRead || SEARCHES.some(isNamed);
+  const { named = [], others = [] } = Object.groupBy(
+    sharedFiles,
+    (e) => hasName(e) ? "named" : "others",
+  );
+  for (const file of [...named, ...others]) {
+    const found = mayFindAny || hasName(file) ? pack(file) : undefined;
+    if (found === undefined || found.archive.length > room) {
+      selected.omittedFiles.push(`files/${file.name}`);
+      continue;
+    }
+    room -= found.archive.length;
+    selected.files.push(found.archive);
+    selected.encrypted.push(...found.encrypted);
+  }
+  return selected;
+}
+
+/** Returns the place of the first encrypted text in a file. */
+export function placeOfVault({ root }: PackedRole, { path, bytes }: ArchivedFile): SourcePosition {
+  const [before = ""] = Buffer.from(bytes).toString().split("$ANSIBLE_VAULT;");
+  return { file: join(root, path), line: before.split("\n").length, column: 1 };
+}
+
+/** Returns the content in base64, and passes each secret to `hide`. Lines keep their numbers. */
+export function decryptFile(
+  role: PackedRole,
+  file: ArchivedFile,
+  decrypt: Decrypt,
+  hide: (secret: string) => void,
+): string {
+  const text = Buffer.from(file.bytes).toString();
+  try {
+    if (text.startsWith("$ANSIBLE_VAULT;")) {
+      const plain = Buffer.from(decrypt(text));
+      for (const line of plain.toString().split("\n")) {
+        hide(line.replace(/^[^:=]*[:=] *["']?|["']$/g, ""));
+      }
+      return plain.toBase64();
+    }
+    return Buffer.from(text.replace(INLINE, (all, vaultText: string) => {
+      const secret = Buffer.from(decrypt(vaultText)).toString();
+      hide(secret);
+      return toYamlText(secret) + all.replace(/[^\n]/g, "");
+    })).toBase64();
+  } catch (error) {
+    throw sourceError(placeOfVault(role, file), "secret_missing", formatError(error));
+  }
+}
