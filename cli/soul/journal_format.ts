@@ -4,6 +4,7 @@
 
 import { join } from "node:path";
 import { formatError } from "../../lib/base/errors.ts";
+import type { OpenRole } from "../../soulstack/destiny/modules/ansible_owed.ts";
 import {
   type JournalEntry,
   type OpenEntries,
@@ -38,6 +39,10 @@ function isEntry(entry: StoredEntry | null): boolean {
   if (entry === null) return false;
   const { kind = "onchanges", task = "", input = "", items = [], changed = [] } = entry;
   if (![entry.subjects, entry.conditional].every(areSubjects)) return false;
+  const { roles = [] } = entry;
+  const hasLists = (role: OpenRole) =>
+    [role?.changed, role?.notified, role?.unfinished, role?.records].every(Array.isArray);
+  if (!Array.isArray(roles) || !roles.every(hasLists)) return false;
   return WORK_KINDS.includes(kind) &&
     (entry.origin === undefined || entry.origin?.addresses instanceof Object) &&
     [entry.hosts, items, entry.targets ?? [], entry.triggers ?? [], [

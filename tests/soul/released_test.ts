@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { cpSync } from "node:fs";
+import { cpSync, existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { recordingTest } from "../../lib/base/testing_recordings.ts";
 import { runProgram } from "../../soulstack/soul/host/programs.ts";
 import { openFolder } from "../../soulstack/soul/testing.ts";
 import { BATUTA } from "../support/program.ts";
+import { writeFiles } from "../support/write_files.ts";
 
 for (const [place, state] of [["home", []], ["state file", ["--state=state.json"]]] as const) {
   recordingTest(
@@ -83,3 +84,27 @@ for (const { root, flag, place, work } of JOURNALS) {
     },
   );
 }
+
+recordingTest(
+  "the handler that 0.6.0 left pending on a host runs once for the entry of its role (needs ansible-core)",
+  "data/released/8d8cb508/keeper/without-keeper",
+  async (recording) => {
+    using folder = openFolder();
+    const [cwd, handlers] = [folder.at("copy"), "cache/ansible-handlers/site.json"];
+    cpSync(fileURLToPath(recording.url(".")), cwd, { recursive: true });
+    writeFiles(cwd, {
+      [handlers]: '[{"name":"publish","varsDigest":"ad4aac70afa96cd4da67d5287ef21682"}]',
+      "root-role/web1.site": "v2",
+      "root-role/web2.site": "v2",
+    });
+    const words = "soulctl apply app converge -I hosts.ini --state role.json -i release=v2 -i";
+    const { code, stdout, stderr } = await runProgram(
+      [...BATUTA, ...words.split(" "), `root=${cwd}/root-role`],
+      { cwd, env: { ...Deno.env.toObject(), SOUL_PLUGIN_CACHE: `${cwd}/cache` } },
+    );
+    assert.equal(code, 0, stdout + stderr);
+    assert.equal(Deno.readTextFileSync(`${cwd}/root-role/log`), "web1.publish\n");
+    assert.deepEqual(JSON.parse(Deno.readTextFileSync(`${cwd}/role.json`)).journal ?? [], []);
+    assert.ok(!existsSync(`${cwd}/${handlers}`));
+  },
+);

@@ -60,7 +60,7 @@ Deno.test(
     // At a user's first run, Ansible also warns that it has created its temporary folder.
     match(printed, /^ +stopped: script\n(?:.*remote_tmp.*\n)?.*"changes" is pending/m);
     await until("the script has ended", () => hasEnded(site.read("pid")));
-    match(await site.apply(3, {}, "--check"), /changed: Notify the pending handlers/);
+    match(await site.apply(3, {}, "--check"), /changed: handler restart/);
     Deno.writeTextFileSync(site.at("broken"), "");
     match(await site.apply(1, {}), /failed at "handler restart"/);
     Deno.removeSync(site.at("broken"));
@@ -194,5 +194,35 @@ Deno.test(
     const said = await site.apply(1, {});
     match(said, /ansible-core 9.0 needs Python 3.98 to 3.99 .* "python"/);
     doesNotMatch(said, /entry|collection/);
+  },
+);
+
+Deno.test(
+  "a repeated role shows its handlers the earlier changes, and fails if it skips begun work (needs ansible-core)",
+  NEEDS_ANSIBLE,
+  async () => {
+    using site = openRoleSite({
+      [TASKS]: `
+- {copy: {dest: "{{ web_root }}/{{ item }}", content: a}, loop: [shop], register: confs, notify: restart}
+- {stat: {path: "{{ web_root }}/version"}, register: old}
+- {include_tasks: upgrade.yml, when: upgrades and not old.stat.exists}
+`,
+      "roles/web/tasks/upgrade.yml":
+        '- {name: upgrade, shell: "touch {{ web_root }}/version; false"}',
+      "roles/web/handlers/main.yml": `
+- name: restart
+  shell: cd {{ web_root }}; [ ! -e broken ] && echo {{ item.item }} >>restarts
+  loop: "{{ confs.results }}"
+  when: item.changed
+`,
+    });
+    Deno.writeTextFileSync(site.at("broken"), "");
+    await site.apply(1, { upgrades: false });
+    Deno.removeSync(site.at("broken"));
+    await site.apply(0, { upgrades: false });
+    strictEqual(site.read("restarts"), "shop\n");
+    await site.apply(1, { upgrades: true });
+    match(await site.apply(1, { upgrades: true }), /its conditions skip "upgrade"/);
+    await site.apply(0, { upgrades: true }, "--close-entries=all");
   },
 );

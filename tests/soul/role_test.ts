@@ -32,7 +32,7 @@ Deno.test(
     match(site.read("web.conf"), /^port 82/);
     strictEqual(site.read("restarts"), "restarted\n");
     deepStrictEqual(
-      globSync(["ansible/run-*", "ansible-handlers/*"], { cwd: site.at("cache") }),
+      globSync(["ansible/run-*", "ansible-runs/*"], { cwd: site.at("cache") }),
       [],
     );
   },

@@ -48,6 +48,9 @@ export const ANSIBLE_STATES = {
         { enum: DIFFERENCES },
       ),
       python: PYTHON,
+      journal: optional("object", "The role's open work. The run sets this parameter.", {
+        secret: true,
+      }),
       play: optional("object", "The role's inventory. The run sets this parameter.", {
         secret: true,
       }),

@@ -44,18 +44,23 @@ function matchTasks(
   const triggers = compareTriggers(all, stored, tasks, owner);
   const isForeign = all.isOfOtherScenario(stored);
   const present = tasks.flatMap((each) => all.subjectsOf(each, owner));
-  const hashes = new Set(present.flatMap(({ hash, generic }) => [hash, generic ?? hash]));
+  const hashes = new Set(
+    present.flatMap(({ hash, generic = hash, base = hash }) => [hash, generic, base]),
+  );
   const texts = new Set(
     tasks.flatMap(({ leaves }) => leaves).map((e) => all.subjects.writtenOf(e)),
   );
   const mayBeEdited = !removed && !isForeign && !stored.isRemoved;
-  const isCovered = ({ hash, generic = hash, written, isPartial }: Subject) => {
+  const isCovered = ({ hash, generic = hash, base = hash, written, isPartial }: Subject) => {
     // A subject cannot be rendered before a task has generated its secret.
     const wasUnrendered = isPartial && hash === written;
     if (hashes.has(hash) || wasUnrendered && texts.has(written)) {
       return !isPartial || triggers === "all";
     }
-    const isCorrected = hashes.has(generic) || mayBeEdited && !texts.has(written);
+    // The sources of a triggered role say what it acts on. For other roles, their host decides.
+    const hasOtherVariables = !marksHost(stored) && hashes.has(base);
+    const isCorrected = hashes.has(generic) || hasOtherVariables ||
+      mayBeEdited && !texts.has(written);
     return isCorrected && triggers === "all";
   };
   const missing = subjects.filter((each) => !isCovered(each));

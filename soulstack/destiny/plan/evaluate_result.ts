@@ -19,6 +19,7 @@ import { extend, type Scope, valueIn } from "../expression/scope.ts";
 import { findingsOf, sourceError, type SourcePosition } from "../finding.ts";
 import { checkInput } from "../input/check.ts";
 import type { Contract } from "../input/field.ts";
+import { parseOutcome } from "../modules/ansible_owed.ts";
 import { describeRoleTasks } from "../modules/ansible_role.ts";
 import { ANSIBLE, outputLinesOf, ROLE } from "../modules/ansible_states.ts";
 import { MODULE_STATES } from "../modules/catalogue.ts";
@@ -129,7 +130,13 @@ function explainError(task: RenderedTask, code: string, message: string): string
 function resultOf(event: TaskEvent, { action, task, place, scope }: SentTask): Result {
   const status = STATUSES[event.status] ?? "failed";
   const reported = mapOf(fromJson(event.registerData ?? {}));
-  const fields = task.module === ANSIBLE ? { ...outputLinesOf(reported), ...reported } : reported;
+  const { journal, ...ofRole } = reported;
+  const fields = task.module === ANSIBLE
+    ? { ...outputLinesOf(reported), ...reported }
+    : task.module === ROLE
+    ? ofRole
+    : reported;
+  const role = task.module === ROLE ? parseOutcome(journal) : undefined;
   // A program can print a secret in any form.
   if (task.noDiff) {
     scope.secrets.hideDerived(
@@ -143,6 +150,7 @@ function resultOf(event: TaskEvent, { action, task, place, scope }: SentTask): R
   const { code = "cancelled", message = "The task was cancelled" } = event.error ?? {};
   return {
     status,
+    ...role && { role },
     ...(status !== "skipped" || "reason" in fields) && { fields },
     notes: [
       ...task.module === ROLE ? describeRoleTasks(fields["tasks"], task.noDiff) : event.changes,

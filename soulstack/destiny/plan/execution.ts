@@ -2,6 +2,7 @@
 
 /** Describes the execution of a task to the journal. @module */
 
+import type { RoleOutcome } from "../modules/ansible_owed.ts";
 import type { Entry } from "./outline.ts";
 import type { Iteration } from "./view.ts";
 
@@ -18,6 +19,8 @@ export interface Effect {
   readonly hasSucceeded: boolean;
   /** Whether the task itself has failed, as opposed to a cancellation or a lost connection. */
   readonly hasFailed: boolean;
+  /** What a role has reported, if its result has arrived. */
+  readonly role?: RoleOutcome | undefined;
 }
 
 /** `excluded` means that conditions skipped the task; `missed`, that it failed or was stopped. */

@@ -240,6 +240,7 @@ export class HostProgress {
         hasChanged: result.status === "changed" || isInDoubt && canChange && hasFailed(result),
         hasFailed: result.status === "timed_out" ||
           hasFailed(result) && !result.isStopped && !this.#isLost(job),
+        role: result.role,
       });
     }
     this.#ends.push({ turn, end: this.#endOf(job, result) });
@@ -375,9 +376,12 @@ export class HostProgress {
       sid: turn.delegate ?? sid,
     });
     if (task === undefined || action.kind !== "module") return { status: "ok" };
+    const ofRole = action.findRole && {
+      params: { ...task.params, journal: Object(this.#context.journal.roles.describe(job, sid)) },
+    };
     return {
       action,
-      task: { ...task, ...gate },
+      task: { ...task, ...gate, ...ofRole },
       place,
       scope: turn.scope,
       output: this.#outputOf(entry),

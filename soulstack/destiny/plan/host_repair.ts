@@ -68,11 +68,14 @@ export class HostRepair {
       .filter(({ conditional = [] }) => conditional.some(({ hash }) => skipped.has(hash)));
   }
 
-  settle({ entry, turn }: Execution, { hasRun, hasSucceeded, hasChanged }: Effect): void {
+  settle({ entry, turn }: Execution, { hasRun, hasSucceeded, hasChanged, role }: Effect): void {
     if (!hasRun || !hasSucceeded) return;
     const subjects = this.#subjects.of(entry, this.#sid);
     const subject = subjects.get(turn?.label ?? "") ?? subjects.get("");
-    if (subject && !subject.isPartial) this.#ran.add(subject.hash);
+    if (subject && !subject.isPartial) {
+      this.#ran.add(subject.hash).add(subject.base ?? subject.hash);
+    }
+    for (const hash of role?.corrected ?? []) this.#ran.add(hash);
     const isWork = hasChanged || controlsService(entry) || isHealthCheck(entry);
     this.#hasWorked ||= isWork && this.#remaining.has(entry);
   }

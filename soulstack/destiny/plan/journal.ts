@@ -24,11 +24,13 @@ import {
   selectorsOf,
   WHOLE_RUN,
 } from "./journal_entry.ts";
+import { findSuccessors, OpenRoles, withoutSubjects } from "./open_roles.ts";
 import { OpenWork } from "./open_work.ts";
 import { chainBelow, chainOf, type Entry } from "./outline.ts";
 import { placeOfUnit, type RunSpec } from "./plan.ts";
 import { KEEPER } from "./results.ts";
 import { tagsOf } from "./tags.ts";
+import { appliesRole } from "./task_effects.ts";
 import { ownerOf, type TrackedTask, TrackedTasks } from "./tracked_tasks.ts";
 import type { Iteration, View } from "./view.ts";
 
@@ -45,6 +47,7 @@ export class Journal {
   readonly stalled = new Set<string>();
   /** The entries that the operator has closed. */
   readonly closed = new Map<string, JournalEntry[]>();
+  readonly roles: OpenRoles;
   /** The other entries for which this run has no task on the host. */
   readonly #unmatched = new Map<string, JournalEntry[]>();
   readonly #view: View;
@@ -64,6 +67,7 @@ export class Journal {
     const { leaves, groups } = view.plan;
     this.rolling = new Set(batches ? leaves : groups.flatMap(({ pacer }) => pacer?.leaves ?? []));
     [this.#view, this.#tasks] = [view, new TrackedTasks(view, spec)];
+    this.roles = new OpenRoles(view, this.#tasks.subjects);
     this.#tags = tags && `${tags.only.toSorted()} -${tags.skip.toSorted()}`;
     for (const tracked of this.#tasks.all) {
       for (const source of tracked.sources) append(this.#bySource, source, tracked);
@@ -80,6 +84,7 @@ export class Journal {
           append(this.closed, owner, entry);
         } else if (!owners.has(owner) || !this.#inherit(owner, entry)) {
           append(this.#unmatched, owner, entry);
+          this.roles.inherit(owner, entry, (stored) => [stored]);
         }
       }
       this.#beginRepair(owner);
@@ -110,6 +115,7 @@ export class Journal {
   /** Records that a task is about to be sent. */
   begin(execution: Execution, sid: string): void {
     const [{ entry, turn }, time] = [execution, ++this.#time];
+    if (appliesRole(entry)) this.roles.begin(execution, sid);
     for (const work of this.#touchAll(this.#bySource.get(entry), sid)) {
       work.causes.set(execution, time);
     }
@@ -137,6 +143,13 @@ export class Journal {
     }
     for (const work of this.#workWith(entry, sid)) work.settle(execution, effect);
     this.repairs.get(sid)?.settle(execution, effect);
+    if (appliesRole(entry)) this.roles.settle(execution, sid, effect);
+    if (effect.hasSucceeded && effect.role?.corrected.length) {
+      this.#unmatched.set(
+        sid,
+        withoutSubjects(this.#unmatched.get(sid) ?? [], effect.role.corrected),
+      );
+    }
     for (const source of hasChanged ? [] : chainOf(entry)) {
       for (const work of this.#touchAll(this.#byRead.get(source), sid)) {
         work.changes.delete(execution);
@@ -231,7 +244,8 @@ export class Journal {
 
   #entriesOf(owner: string): JournalEntry[] {
     const open = [...this.#work.get(owner)?.values() ?? []].filter((work) => this.isOpen(work));
-    return [...this.#unmatchedOf(owner), ...open.map((work) => this.#describe(work))];
+    return [...this.#unmatchedOf(owner), ...open.map((work) => this.#describe(work))]
+      .map((entry) => this.roles.addTo(entry, owner));
   }
 
   #unmatchedOf(owner: string): JournalEntry[] {
@@ -303,6 +317,15 @@ export class Journal {
     const match = matchEntry(this.#tasks, entry, owner, (each) => findWork(each) !== undefined);
     if (match === undefined) return false;
     if (match.remainder) append(this.#unmatched, owner, match.remainder);
+    this.roles.inherit(
+      owner,
+      entry,
+      (stored) =>
+        match.remainder?.subjects?.includes(stored) ? [stored] : findSuccessors(
+          stored,
+          match.tasks.flatMap((each) => this.#tasks.subjectsOf(each, owner)),
+        ),
+    );
     for (const work of match.tasks.flatMap((each) => findWork(each) ?? [])) {
       work.inherit(entry, this.#tasks.describe(work.tracked, owner));
       this.#touched.add(work.owner);

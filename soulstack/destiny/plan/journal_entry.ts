@@ -3,6 +3,7 @@
 /** The stored form of the journal: the work that runs have begun or triggered, and not finished. @module */
 
 import { listedNames } from "../../../lib/base/words.ts";
+import type { OpenRole } from "../modules/ansible_owed.ts";
 import { type Fingerprint, shortHash } from "./fingerprint.ts";
 
 /** Takes the place of a SID for the entry of a `run_once` task. It is not a valid host name. */
@@ -27,6 +28,8 @@ export type Subject = {
   readonly written: string;
   /** The hash without the values that the scenario sets in the state, if it contains any. */
   readonly generic?: string;
+  /** Of a role: the hash without its variables, which is the `hash` of 0.6.0. */
+  readonly base?: string;
   /** Set if a secret, `no_log` or a task result hides a part of the subject. */
   readonly isPartial?: true;
 };
@@ -76,6 +79,8 @@ export type JournalEntry = {
   readonly isIntact?: true;
   /** Set if a rolling run with other tasks has since repaired the host. The work is still open. */
   readonly isRepaired?: true;
+  /** Of a role: the handlers and tasks that it owes. Absent in the entries of 0.6.0. */
+  readonly roles?: readonly OpenRole[];
 };
 
 /** Journal entries by SID, `KEEPER` or `WHOLE_RUN`. */

@@ -252,5 +252,15 @@ Deno.test("a role with corrected variables repairs its host first", () => {
   };
   const { journal } = run(files, { ...ONE_BY_ONE, input: { x: "8o" }, fails: "b:web" });
   const { outcome, open } = run(files, { ...ONE_BY_ONE, journal, input: { x: "80" } });
-  deepStrictEqual([outcome, open], ["b:web, a:web, c:web, commit", ""]);
+  strictEqual(outcome, "b:web, a:web, c:web, commit");
+  match(open, /remaining part of the role task/, "only the host can confirm a correction");
+  const limited = run(files, { ...ONE_BY_ONE, journal, input: { x: "80" }, omitted: ["b"] });
+  const { journal: remainder } = run(files, { ...ONE_BY_ONE, journal, input: { x: "80" } });
+  const later = run(files, {
+    ...ONE_BY_ONE,
+    journal: remainder,
+    input: { x: "81" },
+    omitted: ["b"],
+  });
+  deepStrictEqual([limited.end.kind, later.end.kind], ["lock", "lock"]);
 });

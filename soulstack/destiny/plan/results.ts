@@ -8,6 +8,7 @@
 
 import type { Value, ValueMap } from "../../../lib/lang/template/values.ts";
 import type { Finding } from "../finding.ts";
+import type { RoleOutcome } from "../modules/ansible_owed.ts";
 import type { Entry } from "./outline.ts";
 
 /** The placeholder SID for tasks with `on: keeper`. It is not a valid host name. */
@@ -30,6 +31,8 @@ export interface Result {
   readonly isBlind?: boolean;
   /** Set when a timeout or a cancellation ended the task. */
   readonly isStopped?: boolean;
+  /** What a role reports to the journal. */
+  readonly role?: RoleOutcome;
 }
 
 /** Whether a task failed or timed out. */

@@ -20,7 +20,7 @@ function keysIn(value: Value): string[] {
  * Passed as `vars`, the traits would lose their precedence, types and order. The role gets them from
  * the inventory instead.
  */
-function withoutTraits(vars: ValueMap, cell: Cell | undefined, scope: Scope): ValueMap {
+export function withoutTraits(vars: ValueMap, cell: Cell | undefined, scope: Scope): ValueMap {
   const reads = (cell?.kind === "text" ? cell.parts : [])
     .flatMap((part) => typeof part === "string" ? [] : part.parsed.reads);
   if (!reads.some(({ path }) => path.join(".") === "soulprint.self.traits")) return vars;

@@ -10,6 +10,7 @@
 import { REDACTED } from "../../../lib/base/redact.ts";
 import { isMap, type Value, type ValueMap } from "../../../lib/lang/template/values.ts";
 import { type Cell, type Cells, renderCell, renderCells } from "../expression/cell.ts";
+import type { Scope } from "../expression/scope.ts";
 import { Findings } from "../finding.ts";
 import { maskCommand } from "../mask.ts";
 import { memoize } from "../memoize.ts";
@@ -19,7 +20,8 @@ import { type Subject, WHOLE_RUN } from "./journal_entry.ts";
 import type { Entry } from "./outline.ts";
 import type { Plan } from "./plan.ts";
 import { KEEPER } from "./results.ts";
-import { moduleOf } from "./task_effects.ts";
+import { withoutTraits } from "./role_params.ts";
+import { appliesRole, moduleOf } from "./task_effects.ts";
 import { View } from "./view.ts";
 
 /** The subjects of one task, by the label of the loop item, or else by an empty string. */
@@ -28,6 +30,7 @@ export type ItemSubjects = ReadonlyMap<string, Subject>;
 const COMMAND_KEYS = ["cmd", "args", "env", "cwd", "chdir", "user", "stdin"];
 /** The first of these groups that a task has names its subject. */
 const NAMING_KEYS = [["path", "dest", "name", "tasks_from"], ["url"], ["port"]];
+const READS_RUN = /\bregisters?[.[]|\bnow\(/;
 const MAX_TEXT_LENGTH = 120;
 const MAX_CACHED_TEXTS = 10_000;
 
@@ -130,6 +133,46 @@ export class Subjects {
   }
 
   #render(leaf: Entry, owner: string, maxItems: number): [string, Subject][] {
+    const named = this.#renderNamed(leaf, owner, maxItems);
+    if (!appliesRole(leaf)) return named;
+    const [sid, byLabel] = [this.#hostOf(leaf, owner), new Map(named)];
+    const items = new Findings().attempt(() =>
+      this.#view.listAllItems(leaf, sid).slice(0, maxItems)
+    );
+    return (items ?? [{ label: "", scope: undefined }]).flatMap(({ label = "", scope }) => {
+      const subject = byLabel.get(label) ?? byLabel.get("");
+      return subject ? [[label, this.#withVariables(subject, leaf, scope, sid)]] : [];
+    });
+  }
+
+  /** The variables of a role may name what it acts on. Those that results decide count as written. */
+  #withVariables(
+    subject: Subject,
+    { task: { action } }: Entry,
+    scope: Scope | undefined,
+    sid: string,
+  ): Subject {
+    const cell = action.kind === "module" && !action.isUnlogged
+      ? action.params.get("vars")
+      : undefined;
+    const isKnown = cell && scope && !READS_RUN.test(showValue(cell.node.value));
+    const vars = isKnown &&
+      new Findings().attempt(() => withoutTraits(mapOf(renderCell(cell, scope)), cell, scope));
+    const { secrets } = this.#view.plan;
+    const identity = replaceWord(secrets.mask(showValue(secrets.maskValue(vars || {}))), sid, "\0");
+    const hash = this.#hash(subject.hash + identity);
+    const generic = this.#hash(
+      (subject.generic ?? subject.hash) + this.#withoutStateValues(identity),
+    );
+    return { ...subject, hash, base: subject.hash, ...generic !== hash && { generic } };
+  }
+
+  #withoutStateValues(identity: string): string {
+    return (this.#stateValues ??= listStateValues(this.#view.plan))
+      .reduce((text, [field, value]) => replaceWord(text, value, `\0${field}`), identity);
+  }
+
+  #renderNamed(leaf: Entry, owner: string, maxItems: number): [string, Subject][] {
     const { cells, written, fixed } = this.#namingOf(leaf);
     if (fixed) return [["", fixed]];
     // A task may have added hosts to the run.
@@ -157,11 +200,13 @@ export class Subjects {
     const { action, name, loop } = leaf.task;
     const cells = selectNaming(action.kind === "module" ? action.params : []);
     const source = Object.fromEntries([...cells].map(([key, { node }]) => [key, node.value]));
-    const written = shortHash(showValue([moduleOf(leaf), cells.size > 0 ? source : name]));
+    const isLoggedRole = appliesRole(leaf) && action.kind === "module" && !action.isUnlogged;
+    const vars = isLoggedRole ? [action.params.get("vars")?.node.value ?? null] : [];
+    const written = shortHash(showValue([moduleOf(leaf), cells.size > 0 ? source : name, ...vars]));
     const isConstant = cells.values().every(({ kind }) => kind === "constant");
     const isUnlogged = action.kind === "module" && action.isUnlogged;
     const dependsOnRun = !isConstant &&
-      /\bregisters?[.[]|\bnow\(/.test(showValue([source, loop?.items.node.value ?? null]));
+      READS_RUN.test(showValue([source, loop?.items.node.value ?? null]));
     if (isUnlogged || dependsOnRun || cells.size === 0) {
       const fixed = { text: moduleOf(leaf) || action.kind, hash: written, written };
       return { cells, written, fixed: isConstant ? fixed : { ...fixed, isPartial: true } };
@@ -188,8 +233,7 @@ export class Subjects {
     const fields = Object.keys(params).sort().map((key) => [key, params[key] ?? null]);
     // Without the host's name, the same work has one ID on all hosts.
     const identity = replaceWord(secrets.mask(showValue([module, fields])), sid, "\0");
-    const generic = (this.#stateValues ??= listStateValues(this.#view.plan))
-      .reduce((text, [field, value]) => replaceWord(text, value, `\0${field}`), identity);
+    const generic = this.#withoutStateValues(identity);
     return {
       text: this.#show(secrets.mask(textOf(module, params))),
       hash: this.#hash(identity),

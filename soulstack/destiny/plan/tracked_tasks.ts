@@ -217,11 +217,15 @@ export class TrackedTasks {
     );
   }
 
-  /** Whether any action of the run has a subject of an entry, whatever its conditions. */
+  /**
+   * Whether any action of the run has a subject of an entry, whatever its conditions. Only its host
+   * can tell whether a role's other variables are a correction, so without that host they count.
+   */
   hasSubjectOf({ subjects = [] }: JournalEntry, owner: string): boolean {
-    const stored = new Set(subjects.map(({ hash }) => hash));
+    const isLeftOut = !this.#view.plan.sids.includes(owner);
+    const stored = new Set(subjects.map(({ hash, base = hash }) => isLeftOut ? base : hash));
     return this.subjects.list(this.#view.plan.leaves.filter(isAction), owner)
-      .some(({ hash }) => stored.has(hash));
+      .some(({ hash, base = hash }) => stored.has(hash) || stored.has(base));
   }
 
   /** Whether an entry is from another scenario, as opposed to this one under a former name. */

@@ -81,7 +81,7 @@ export function readRoleCall(
 ): (name: string) => PackedRole {
   const [name, vars] = [params.get("name"), params.get("vars")];
   if (vars) checkVariables(vars.node, sources.findings);
-  for (const key of ["bundle", "play"]) {
+  for (const key of ["bundle", "play", "journal"]) {
     const place = params.get(key)?.node.keyPlace;
     const message = `Parameter "${key}" is set by the run: remove it`;
     if (place) sources.findings.error(place, "module_param_invalid", message);

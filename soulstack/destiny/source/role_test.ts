@@ -5,6 +5,7 @@ import { TaskStatus } from "../../../proto/gen/soul/keeper_pb.ts";
 import { lint } from "../lint/lint.ts";
 import { Findings, startOf } from "../finding.ts";
 import { unpack } from "../modules/ansible_archive.ts";
+import type { RoleJournal } from "../modules/ansible_owed.ts";
 import type { OpenEntries } from "../plan/journal_entry.ts";
 import { type Files, Sources } from "./sources.ts";
 import { isStaticFolder, StaticFile } from "./static_files.ts";
@@ -160,15 +161,54 @@ Deno.test("an agent without roles is reported as too old", () => {
   match(reports[0]?.faults[0]?.message ?? "", /too old for core.ansible.role: upgrade/);
 });
 
-Deno.test("a failed role leaves its host unfinished, until it succeeds with corrected variables", () => {
-  const apply = (port: number, status: TaskStatus, journal: OpenEntries) => {
-    const what = lint(filesOf({}, `name: web, vars: {port: ${port}}`)).destinies.get(".");
-    ok(what);
-    return playOrder({ ...orderOf(scenario([])), what, journal }, {
-      answer: () => ({ status, changes: ["apply the role web"] }),
-    }).journal;
-  };
-  const failed = apply(0, TaskStatus.FAILED, new Map());
-  deepStrictEqual(failed.get("a")?.map(({ kind }) => kind), ["role"]);
-  deepStrictEqual(apply(80, TaskStatus.OK, failed).get("a") ?? [], []);
+const OWED = {
+  changed: [],
+  notified: [{ task: "t", subject: "s", handler: "restart" }],
+  unfinished: [],
+};
+
+function applyRole(params: string, journal: OpenEntries, status: TaskStatus, corrects = false) {
+  const what = lint(filesOf({}, `name: web, ${params}`)).destinies.get(".");
+  ok(what);
+  let sent: RoleJournal | undefined;
+  const played = playOrder({ ...orderOf(scenario([])), what, journal }, {
+    answer({ params }) {
+      sent = Object(params?.journal);
+      const corrected = corrects ? sent?.others.map(({ subject }) => subject) : [];
+      const outcome = { owed: OWED, corrected };
+      return {
+        status,
+        registerData: status === TaskStatus.TIMED_OUT ? {} : { journal: JSON.stringify(outcome) },
+      };
+    },
+  });
+  ok(sent);
+  return { sent, journal: played.journal, entries: played.journal.get("a") ?? [] };
+}
+
+Deno.test("the journal entry of a role has its handlers, which other variables finish only if the host says so", () => {
+  const { journal, entries } = applyRole("vars: {port: 0}", new Map(), TaskStatus.FAILED);
+  deepStrictEqual(
+    entries.map(({ kind, roles }) => [kind, roles?.[0]?.notified, roles?.[0]?.records]),
+    [["role", OWED.notified, []]],
+  );
+  const same = applyRole("vars: {port: 0}", journal, TaskStatus.OK);
+  deepStrictEqual([same.sent.own[0]?.notified, same.entries], [OWED.notified, []]);
+  const other = applyRole("vars: {port: 80}", journal, TaskStatus.OK);
+  deepStrictEqual([other.sent.own, other.entries[0]?.roles?.[0]?.notified], [[], OWED.notified]);
+  deepStrictEqual(applyRole("vars: {port: 80}", journal, TaskStatus.OK, true).entries, []);
+  deepStrictEqual(applyRole("vars: {port: 0}", new Map(), TaskStatus.OK).sent.own, []);
+});
+
+Deno.test("the host's record of a role is read only after a lost result, or for an entry of 0.6.0", () => {
+  const lost = applyRole("", new Map(), TaskStatus.TIMED_OUT);
+  deepStrictEqual(applyRole("", lost.journal, TaskStatus.OK).sent.own[0]?.records, [
+    lost.sent.record,
+  ]);
+  const released = lost.entries.map(({ roles: _, subjects = [], ...entry }) => ({
+    ...entry,
+    subjects: subjects.map(({ text, base = "" }) => ({ text, hash: base, written: "0" })),
+  }));
+  const next = applyRole("vars: {a: 1}", new Map([["a", released]]), TaskStatus.OK);
+  deepStrictEqual([next.sent.own[0]?.isOnHost, next.entries], [true, []]);
 });

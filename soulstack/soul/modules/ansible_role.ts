@@ -2,22 +2,27 @@
 
 /** Implements `core.ansible.role`: ansible-core runs a play with the role on this host. @module */
 
+import { existsSync } from "node:fs";
 import { resolve } from "node:path";
+import type { RoleJournal } from "../../destiny/modules/ansible_owed.ts";
 import { unpack } from "../../destiny/modules/ansible_archive.ts";
 import {
   listPackages,
+  NOT_BEGUN,
   type RoleBundle,
   type RolePlay,
 } from "../../destiny/modules/ansible_role.ts";
 import type { RoleRequest } from "../roles/events.ts";
 import { obtainPackage, writeTemporaryTree } from "../roles/packages.ts";
-import { PendingHandlers } from "../roles/pending_handlers.ts";
+import { OwedWorkTracker } from "../roles/owed_work.ts";
+import { openRecordFiles } from "../roles/record_files.ts";
 import { runRoleProcess } from "../roles/process.ts";
 import { Refusals } from "../roles/refusals.ts";
 import { RoleReport } from "../roles/report.ts";
 import { failure } from "../host/failure.ts";
-import { type Host, pluginFolderOf } from "../host/host.ts";
+import { checkFailureIsReal, type Host, pluginFolderOf } from "../host/host.ts";
 import type { Params, Plan } from "../host/plan.ts";
+import { findProgram } from "../host/programs.ts";
 
 function makePrivateFolder(name: string, host: Host): string {
   const folder = resolve(pluginFolderOf(host), name);
@@ -54,21 +59,40 @@ async function obtainFiles(
   };
 }
 
+function trackerOf(role: string, journal: RoleJournal, host: Host): OwedWorkTracker {
+  const earlierFile = resolve(pluginFolderOf(host), "ansible-handlers", `${role}.json`);
+  if (existsSync(earlierFile) && !journal.own.some(({ isOnHost }) => isOnHost)) {
+    host.warnings.add(
+      `An earlier release has left handlers in ${earlierFile}: unless the journal has an entry for them, run them by hand and remove the file`,
+    );
+  }
+  const records = openRecordFiles(makePrivateFolder("ansible-runs", host), earlierFile);
+  return new OwedWorkTracker(journal, records, host);
+}
+
 /** A role cannot separate its decision from its change, so this function also applies the task. */
 export async function runRole(params: Params<"core.ansible.role">, host: Host): Promise<Plan> {
   const { name: role, tasks_from: tasksFrom, vars = {}, python } = params;
   const bundle = params.bundle as RoleBundle | undefined;
-  if (bundle === undefined || params.play === undefined) {
+  if (bundle === undefined || params.play === undefined || params.journal === undefined) {
     throw failure(
       "role_missing",
       `The task has no files or no inventory for the role "${role}": use it in a service or destiny, and upgrade the Keeper to the version of this agent`,
     );
   }
+  if (!findProgram(python)) {
+    checkFailureIsReal(host, `The program "${python}" is missing`);
+    throw failure(
+      NOT_BEGUN,
+      `A role needs Python, but the host has no "${python}": install it, or name another interpreter in "python"`,
+    );
+  }
   const [{ files, ...play }, { isDryRun }] = [params.play as RolePlay, host];
   const refusals = new Refusals(play, params.accept_differences ?? []);
-  const file = `${makePrivateFolder("ansible-handlers", host)}/${role}.json`;
-  const [handlers, report] = [new PendingHandlers(file, vars), new RoleReport(role, host)];
-  const hasPendingHandlers = handlers.due.length > 0;
+  const [tracker, report] = [
+    trackerOf(role, params.journal as RoleJournal, host),
+    new RoleReport(role, host),
+  ];
   const request = {
     role,
     tasksFrom,
@@ -76,26 +100,28 @@ export async function runRole(params: Params<"core.ansible.role">, host: Host): 
     play,
     sudoUser: host.isDaemon ? undefined : Deno.env.get("SUDO_USER"),
     isDryRun,
-    hasPendingHandlers,
+    hasSecret: host.hasSecret === true,
+    hasPendingHandlers: tracker.hasPendingHandlers,
     ...await obtainFiles(bundle, files, python, host),
   };
   const exit = await runRoleProcess(python, request, host, async (event) => {
-    handlers.record(event);
     await report.record(event, refusals.difference !== undefined);
-    if (!isDryRun) await handlers.save();
-    if (event.kind === "pending") return { notify: handlers.due };
-    return event.kind === "start" || event.kind === "use"
-      ? { refusal: refusals.find(event) }
+    const refusal = event.kind === "start" || event.kind === "use"
+      ? refusals.find(event)
       : undefined;
+    if (refusal !== undefined) return { refusal };
+    const answer = await tracker.record(event);
+    return ["start", "use", "pending"].includes(event.kind) ? answer : undefined;
   });
-  if (!isDryRun) {
-    if (exit.isSuccess) handlers.recordSuccess();
-    await handlers.save();
-    for (const name of handlers.remaining) {
-      host.warnings.add(
-        `The handler "${name}" is pending: the role's next run on this host runs it, unless you remove ${file}`,
-      );
-    }
+  const { outcome, fault } = tracker.finish(exit.isSuccess && refusals.difference === undefined);
+  for (const name of new Set(isDryRun ? [] : outcome.owed.notified.map(({ handler }) => handler))) {
+    host.warnings.add(`The handler "${name}" is pending, until a run of the role succeeds`);
   }
-  return report.toPlan(exit, refusals.difference);
+  const plan = report.toPlan(exit, refusals.difference);
+  return {
+    ...plan,
+    result: { ...plan.result, journal: JSON.stringify(outcome) },
+    ...fault &&
+      { failure: failure("journal_open", `Role "${role}" is incomplete, because ${fault}`) },
+  };
 }

@@ -3,6 +3,7 @@
 /** Declares the messages between the agent and `runner.py`. @module */
 
 import type { TaskUse, Use } from "../../destiny/modules/ansible_differences.ts";
+import type { RoleStep } from "../../destiny/modules/ansible_owed.ts";
 import type { RolePlay } from "../../destiny/modules/ansible_role.ts";
 
 export interface RoleRequest {
@@ -13,6 +14,7 @@ export interface RoleRequest {
   /** The user who has logged in, if `sudo` has started the agent. */
   readonly sudoUser: string | undefined;
   readonly isDryRun: boolean;
+  readonly hasSecret: boolean;
   readonly hasPendingHandlers: boolean;
   /** The folders of ansible-core, of the installed collections, and of the repository's files. */
   readonly core: string;
@@ -20,8 +22,16 @@ export interface RoleRequest {
   readonly project: string;
 }
 
+/** Identifies a task across runs, and the tasks that have included it. */
+interface OfTask {
+  readonly task: string;
+  readonly includes: readonly string[];
+  /** Whether the task has `changed_when: false`. */
+  readonly isReadOnly: boolean;
+}
+
 /** A task or loop item has passed its conditions, and waits for an `Answer` before it acts. */
-export interface StartEvent {
+export interface StartEvent extends RoleStep, OfTask {
   readonly kind: "start";
   readonly name: string;
   readonly use: TaskUse;
@@ -40,15 +50,14 @@ export interface FileChange {
   readonly mode: number;
 }
 
-export interface ResultEvent {
+export interface ResultEvent extends OfTask {
   readonly kind: "result";
+  readonly action: string;
   readonly name: string;
   readonly place: string;
   readonly status: "ok" | "skipped" | "failed" | "ignored";
   readonly isChanged: boolean;
   readonly isHandler: boolean;
-  /** Whether the task has `changed_when: false`. */
-  readonly isReadOnly: boolean;
   readonly output?: string;
   readonly error?: { readonly message: string; readonly stdout: string; readonly stderr: string };
   readonly warnings: readonly string[];
@@ -70,4 +79,6 @@ export type RoleEvent =
 export interface Answer {
   readonly refusal?: string | undefined;
   readonly notify?: readonly string[];
+  /** Makes the task report a change. */
+  readonly isChanged?: boolean;
 }

@@ -7,6 +7,7 @@ process only waits for the play, and removes that folder however the play ends.
 
 import gc
 import getpass
+import hashlib
 import json
 import os
 import shutil
@@ -20,6 +21,8 @@ import soul_play
 
 SHARED_MEMORY = "/dev/shm"
 HIDDEN = 'Hidden by "no_log"'
+NAMING_ARGUMENTS = ("path", "dest", "name", "unit", "url")
+COMMAND_ARGUMENTS = ("_raw_params", "cmd", "argv")
 MAX_TEXT_LENGTH = 1 << 16
 MAX_DIFF_LENGTH = 1 << 20
 # Ansible parses each module and its libraries, which makes many objects and little garbage.
@@ -101,6 +104,34 @@ def name_of(task):
     return "handler " + name if is_handler(task) else name
 
 
+def hash_of(*values):
+    return hashlib.sha256(json.dumps(values, default=str).encode()).hexdigest()[:10]
+
+
+def identify(task):
+    """Uses the source text, which neither other variables nor a moved line change."""
+    from ansible.playbook.task import Task
+
+    hashes, changed_when = [], task.changed_when
+    while task is not None:
+        source = getattr(task, "_ds", None)
+        if isinstance(task, Task) and isinstance(source, dict):
+            file = task.get_path().rpartition(":")[0].replace(request["project"], "")
+            hashes.append(hash_of(file, source.get("name") or source))
+        task = task._parent
+    is_read_only = changed_when is False or [str(each).lower() for each in list_of(changed_when)] == ["false"]
+    return {"task": hashes[0] if hashes else "", "includes": hashes[1:], "isReadOnly": is_read_only}
+
+
+def subject_of(task):
+    """A short secret in a command could be guessed from its hash."""
+    commands = [task.args[key] for key in COMMAND_ARGUMENTS if key in task.args]
+    if task.no_log or commands and request["hasSecret"]:
+        return "?"
+    values = commands or [task.args[key] for key in NAMING_ARGUMENTS if key in task.args]
+    return hash_of(values, task.args.get("chdir")) if values else ""
+
+
 def error_of(fields):
     if "censored" in fields:
         fields = {"msg": HIDDEN}
@@ -138,12 +169,12 @@ class Reporter:
             "result",
             name=name_of(task),
             place=task.get_path().replace(request["project"] + "/", ""),
+            action=task.action,
             status=status,
             isChanged=bool(fields.get("changed")),
             isHandler=is_handler(task),
-            isReadOnly=[str(each).lower() for each in list_of(task.changed_when)] == ["false"]
-            or task.changed_when is False,
             warnings=[text_of(each) for each in warnings],
+            **identify(task),
             **details,
         )
 
@@ -226,7 +257,7 @@ def ask_agent(action):
     task = action._task
     if task.name == soul_play.NOTIFY_PENDING:
         task.notify = agent.ask("pending")["notify"]
-        return
+        return {}
     is_local = task.connection == "local" and request["play"]["circumstances"]["connection"] != "local"
     use = {
         "kind": "task",
@@ -236,7 +267,7 @@ def ask_agent(action):
         "throttle": task.throttle or 0,
         "isUnprivileged": action._connection.become is None and os.getuid() == 0,
     }
-    agent.ask(
+    return agent.ask(
         "start",
         name=name_of(task),
         use=use,
@@ -244,7 +275,13 @@ def ask_agent(action):
         notify=list_of(task.notify),
         isHandler=is_handler(task),
         group=os.getpgrp(),
+        subject=subject_of(task),
+        **identify(task),
     )
+
+
+def as_changed(run):
+    return lambda *args, **kwargs: dict(run(*args, **kwargs), changed=True)
 
 
 def watch_actions():
@@ -256,11 +293,13 @@ def watch_actions():
     def initialize_and_ask(action, *args, **kwargs):
         initialize(action, *args, **kwargs)
         check_action(action._task)
-        ask_agent(action)
+        answer = ask_agent(action)
         soul_play.use_login(request, action, action._templar.available_variables)
         # This action passes its work on to a second one, copy.
         if not type(action).__module__.endswith(".template"):
             action.run = with_diffs(action._task, action.run)
+        if answer.get("isChanged"):
+            action.run = as_changed(action.run)
 
     ActionBase.__init__ = initialize_and_ask
     ActionBase._low_level_execute_command = with_bytecode_cache(ActionBase._low_level_execute_command)

@@ -11,6 +11,7 @@ import { RunMemory } from "../../../soulstack/soul/host/host.ts";
 import type { Plan } from "../../../soulstack/soul/host/plan.ts";
 import type { Chance } from "../chance.ts";
 import type { Hosts } from "./hosts.ts";
+import { simulateRole } from "./role.ts";
 
 export interface Fault {
   /** After a disconnect or a crash of the sender, a host still finishes the request that it has. */
@@ -74,7 +75,19 @@ export class Execution {
       request: String(passage),
       memory: new RunMemory(),
       signal,
-      findPlanner: () => Promise.resolve((params) => this.#plan(sid, Object(params))),
+      findPlanner: (module) =>
+        Promise.resolve((params, { isDryRun }) => {
+          const plan = (given: object) => this.#plan(sid, given);
+          const { records } = this.#world.hosts;
+          return module === "core.ansible.role"
+            ? simulateRole(Object(params), {
+              records,
+              request: crypto.randomUUID(),
+              isDryRun,
+              plan,
+            })
+            : plan(Object(params));
+        }),
     }, (event) => isLost() || run.record(sid, event));
     run.finish(sid, passage, isLost() ? "the connection was lost" : undefined);
   }

@@ -2,6 +2,7 @@
 
 /** Simulated hosts with files and daemons, and the oracle, which reads nothing else. @module */
 
+import type { RoleRecord } from "../../../soulstack/soul/roles/owed_work.ts";
 import type { Part } from "./service.ts";
 
 /** A daemon with this configuration exits, although the command that starts it succeeds. */
@@ -10,6 +11,8 @@ export const BAD_VERSION = "bad";
 export class Hosts {
   /** Values by `KIND SUBJECT HOST`. The kinds are file, built, running, published, pause and drain. */
   readonly facts = new Map<string, string>();
+  /** The records of roles on all hosts, whose names differ by host. */
+  readonly records = new Map<string, RoleRecord>();
   /** The most members on which a daemon was down at once. */
   readonly #mostDown = new Map<string, number>();
   readonly #down = new Set<string>();

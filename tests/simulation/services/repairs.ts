@@ -109,7 +109,7 @@ export class RepairHistory {
   /** Such a run may have to stop, but only for a rolling update or a failed health check. */
   async #digress(choice: Choice): Promise<void> {
     const hasHandler = this.#parts.some(({ load }) =>
-      !["stop first", "version test"].includes(load)
+      !["stop first", "version test"].includes(load) && !load.startsWith("role")
     );
     const requests = {
       "same update": { choice },

@@ -7,7 +7,9 @@
  * @module
  */
 
-import { MAIN, MANIFEST, type Texts } from "../../../soulstack/destiny/testing.ts";
+import { join } from "node:path/posix";
+import { StaticFile } from "../../../soulstack/destiny/source/static_files.ts";
+import { MAIN, MANIFEST, type Sources } from "../../../soulstack/destiny/testing.ts";
 import type { Chance } from "../chance.ts";
 
 type Task = Readonly<Record<string, unknown>>;
@@ -18,7 +20,14 @@ export interface Part {
   /** How the tasks are repeated for each daemon. With `input`, a run names one daemon. */
   readonly repeat: "copies" | "destiny" | "loop" | "changed items" | "input";
   /** How a daemon gets its configuration. A chain builds it first, in a handler of its own. */
-  readonly load: "restart" | "stop and start" | "chain" | "stop first" | "version test";
+  readonly load:
+    | "restart"
+    | "stop and start"
+    | "chain"
+    | "stop first"
+    | "version test"
+    | "role"
+    | "role with conditions";
   /** Whether a health check follows the load. */
   readonly hasCheck?: boolean;
   /** Blocks with `always` around the load, the innermost first. */
@@ -33,6 +42,10 @@ export interface Part {
   readonly label: string | undefined;
 }
 
+const ROLE = "daemon";
+/** The hosts simulate the role, so its only file has no tasks. */
+const ROLE_FILE = new StaticFile(2, false, () => new TextEncoder().encode("[]"));
+
 const SID = "${ soulprint.self.sid }";
 
 /** The tag of the handlers that load a configuration. The name of a part is a tag too. */
@@ -41,16 +54,25 @@ export const LOAD_TAG = "load";
 export function randomPart(chance: Chance, name: string): Part {
   const repeat = chance.pick(["copies", "destiny", "loop", "changed items"]);
   const guards = chance.pick([[], [], ["pause"], ["drain"], ["pause", "drain"]]);
-  const load = chance.pick(["restart", "restart", "stop and start", "chain", "stop first"]);
+  const load = chance.pick([
+    "restart",
+    "restart",
+    "stop and start",
+    "chain",
+    "stop first",
+    "role",
+    "role with conditions",
+  ]);
+  const isWhole = load === "stop first" || load.startsWith("role");
   return {
     name,
     daemons: Array.from({ length: 1 + chance.below(3) }, (_, index) => `${name}_${index}`),
-    repeat: load === "stop first" && repeat === "changed items" ? "loop" : repeat,
+    repeat: isWhole && repeat === "changed items" ? "loop" : repeat,
     load,
     // A destiny cannot select hosts.
     guards: guards.filter((each) => repeat !== "destiny" || each !== "drain"),
     serial: chance.pick([undefined, undefined, 1, 1, 2, "50%"]),
-    isAllSerial: chance.happens(0.5) || repeat === "destiny" || load === "stop first",
+    isAllSerial: chance.happens(0.5) || repeat === "destiny" || isWhole,
     publish: chance.pick([undefined, undefined, "run_once", "delegated", "delegated once"]),
     nesting: chance.pick(["none", "block", "include"]),
     label: chance.pick(["", ` ${name}`, ` ${name}`, undefined]),
@@ -123,6 +145,12 @@ function update(
       ];
     case "stop first":
       return guard(step("stop"), write, step("start"), ...checks);
+    case "role":
+    case "role with conditions": {
+      const vars = { daemon, version: content, hasConditions: part.load !== "role" };
+      const role = { module: "core.ansible.role", register, loop, params: { name: ROLE, vars } };
+      return [...guard(role), ...checks];
+    }
     case "version test":
       return [probe("read", daemon, { register: `${register}_old` }), {
         when: `register.${register}_old.stdout != ${content.slice("${".length, -1)}`,
@@ -175,8 +203,8 @@ function rollbackOf({ name, daemons, repeat, serial }: Part): Task {
   return { name: `Roll back ${name}`, on: ["member"], serial, block };
 }
 
-/** Returns the source files. `isStrict` makes each command end its request. */
-export function filesOf(parts: readonly Part[], isStrict: boolean): Texts {
+/** Returns the source files. With `isStrict`, each command ends its request. */
+export function filesOf(parts: readonly Part[], isStrict: boolean): Sources {
   const documents: Record<string, unknown> = {};
   const destinies = parts.filter(({ repeat }) => repeat === "destiny");
   for (const part of destinies) {
@@ -208,7 +236,12 @@ export function filesOf(parts: readonly Part[], isStrict: boolean): Texts {
     tasks: parts.map(rollbackOf),
   };
   const refs = destinies.map(({ name }) => `{name: ${name}, ref: v1}`);
+  const roles = [".", ...destinies.map(({ name }) => name)].map((folder) => [
+    join(folder, "roles", ROLE, "tasks/main.yml"),
+    ROLE_FILE,
+  ]);
   return {
+    ...Object.fromEntries(roles),
     "service.yml": `${MANIFEST}fail_on_exit_code: ${isStrict}\ndestiny: [${refs}]`,
     ...Object.fromEntries(
       Object.entries(documents).map(([path, each]) => [path, JSON.stringify(each)]),
