@@ -25,7 +25,7 @@ export function outputOption(): Option {
 }
 
 export function applyCommand(): Command {
-  return addHostOptions(describeApply()).addHelpText("after", EXIT_CODES).action(
+  return addHostOptions(addSecretOptions(describeApply())).addHelpText("after", EXIT_CODES).action(
     async (
       folder: string,
       scenario: string | undefined,
@@ -72,15 +72,6 @@ function describeApply(): Command {
       "give these input fields of converge their defaults again, such as port or db.port",
       collect,
     )
-    .option(
-      "--secrets <file>",
-      'file with the secrets for "vault:" references, used instead of Vault: a map from "mount/path" to fields',
-    )
-    .option(
-      "--vault-password-file <file>",
-      'file with a password of Ansible Vault, for the inventory and roles; "-" for standard input; repeatable',
-      collect,
-    )
     .option("--dry-run", "show the changes without making them")
     .option("--check", "dry run; the exit code shows whether the host is in the desired state")
     .option(
@@ -117,4 +108,17 @@ function describeApply(): Command {
       collect,
     )
     .addOption(outputOption());
+}
+
+function addSecretOptions(command: Command): Command {
+  return command
+    .option(
+      "--secrets <file>",
+      'file with the secrets for "vault:" references, used instead of Vault: a map from "mount/path" to fields',
+    )
+    .option(
+      "--vault-password-file <file>",
+      'file with a password of Ansible Vault, for the inventory and roles; "-" for standard input; repeatable',
+      collect,
+    );
 }

@@ -2,7 +2,7 @@
 
 /**
  * Applies the same roles with `ansible-playbook` and with `soulctl apply`, and compares the hosts.
- * Each host is a folder, which the roles get as `out`.
+ * Both reach this machine over SSH, and the roles write to the folder `out` only.
  *
  * @module
  */
@@ -14,43 +14,66 @@ import {
   notStrictEqual,
   strictEqual,
 } from "node:assert/strict";
-import { globSync } from "node:fs";
+import { existsSync, globSync } from "node:fs";
+import { homedir, userInfo } from "node:os";
+import { resolve } from "node:path";
 import { findCollection } from "../../soulstack/keeper/sources/ansible.ts";
 import { runProgram } from "../../soulstack/soul/host/programs.ts";
 import { openFolder } from "../../soulstack/soul/testing.ts";
-import { BATUTA } from "../support/program.ts";
+import { BATUTA, BATUTA_IN_SHELL } from "../support/program.ts";
 import { writeFiles } from "../support/write_files.ts";
 import { NEEDS_ANSIBLE } from "./role_site.ts";
 import { VAULT_FILE, VAULT_PASSWORD, VAULT_VALUE, VAULT_VARIABLES } from "./vault_texts.ts";
 
 type Texts = Readonly<Record<string, string>>;
 
+const SSHD = "/usr/sbin/sshd";
+const NEEDS_BOTH = { ignore: NEEDS_ANSIBLE.ignore || !existsSync(SSHD) };
+
 const INVENTORY = `
 [prod:children]
 Web_Servers
 db
 [db]
-db2 ansible_host=192.0.2.2 ratio=8.0
+db2 ansible_host=db.invalid ratio=8.0
 [Web_Servers]
-web9 ansible_port=2222 ansible_user=deploy tier=host zone=a
+web9 ansible_port=2222 tier=host zone=a
 web1 zone=b
 [all:vars]
-ansible_connection=local
+ansible_user=${userInfo().username}
+ansible_python_interpreter=/usr/bin/python3
 `;
+
+/** Each connection gets its own sshd, through a pipe, whatever its address and port. */
+async function writeSshConfig(folder: string): Promise<void> {
+  if (Deno.uid() === 0) Deno.mkdirSync("/run/sshd", { recursive: true });
+  await runProgram(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", `${folder}/key`]);
+  const cache = Deno.env.get("DENO_DIR") ??
+    `${Deno.env.get("XDG_CACHE_HOME") ?? `${homedir()}/.cache`}/deno`;
+  writeFiles(folder, {
+    "sshd_config": `HostKey ${folder}/key\nAuthorizedKeysFile ${folder}/key.pub\nStrictModes no
+SetEnv HOME=${folder} SOUL_PLUGIN_CACHE=${folder}/cache\nSubsystem sftp internal-sftp\n`,
+    "ssh_config": `ProxyCommand ${SSHD} -i -f ${folder}/sshd_config\nIdentityFile ${folder}/key
+KexAlgorithms curve25519-sha256\nStrictHostKeyChecking no\nUserKnownHostsFile /dev/null\nLogLevel ERROR\n`,
+    "batuta": `#!/bin/sh\nDENO_DIR='${cache}' exec ${BATUTA_IN_SHELL} "$@"\n`,
+  });
+  Deno.chmodSync(`${folder}/batuta`, 0o755);
+}
 
 /** Returns the exit code, the output and the files of the hosts, first of Ansible. */
 async function applyWithBoth(files: Texts, params: object = {}) {
   using folder = openFolder();
-  const [cwd, root] = [folder.at("."), findCollection("ansible.builtin")?.root ?? ""];
+  const cwd = resolve(folder.at("."));
   const outOf = (tool: string) => ({ out: folder.at(tool) });
   const task = {
     module: "core.ansible.role",
-    where: "'web-servers' in soulprint.self.covens",
+    on: ["web-servers"],
     params: { name: "app", vars: outOf("ours"), ...params },
   };
+  await writeSshConfig(cwd);
   writeFiles(cwd, {
     "password": `${VAULT_PASSWORD}\r\n`,
-    "inventory/hosts": INVENTORY,
+    "inventory/hosts": `${INVENTORY}soul_path=${cwd}/batuta`,
     "site/service.yml": "{name: site, state_schema_version: 1, state_schema: {type: object}}",
     "site/scenario/go/main.yml": JSON.stringify({ name: "go", create: true, tasks: [task] }),
     "site/play.yml": JSON.stringify([{
@@ -60,36 +83,38 @@ async function applyWithBoth(files: Texts, params: object = {}) {
     }]),
     ...files,
   });
-  const env = { HOME: cwd, LC_ALL: "C.UTF-8", SOUL_PLUGIN_CACHE: folder.at("cache") };
-  const run = async (tool: string, command: string[], more: Texts) => {
+  const run = async (tool: string, command: string[], env: Texts = {}) => {
     Deno.mkdirSync(folder.at(tool));
-    const flags = ["--inventory=inventory/hosts", "--vault-password-file=password"];
+    const flags = [
+      "--inventory=inventory/hosts",
+      "--vault-password-file=password",
+      "--limit=Web_Servers",
+    ];
     const { code, stdout, stderr } = await runProgram([...command, ...flags], {
       cwd,
-      env: { ...env, ...more },
+      env: { ...Deno.env.toObject(), ...env },
     });
     const hosts = globSync("*", { cwd: folder.at(tool) }).sort()
       .map((name) => [name, Deno.readTextFileSync(folder.at(`${tool}/${name}`))]);
     return { code, said: stdout + stderr, hosts: Object.fromEntries(hosts) };
   };
+  const apply =
+    "soulctl apply site --state=state.json --ssh-config=ssh_config --agent-executable=batuta";
   return await Promise.all([
-    run("theirs", ["python3", "-m", "ansible.cli.playbook", "site/play.yml"], {
-      ...Deno.env.toObject(),
+    run("theirs", ["ansible-playbook", "site/play.yml"], {
       ANSIBLE_HOME: folder.at("home"),
-      ANSIBLE_PYTHON_INTERPRETER: "python3",
       ANSIBLE_PIPELINING: "true",
+      ANSIBLE_REMOTE_TMP: folder.at("tmp"),
+      ANSIBLE_SSH_ARGS: `-F ${cwd}/ssh_config`,
       LC_ALL: "C.UTF-8",
-      PYTHONPATH: root,
+      PYTHONPATH: findCollection("ansible.builtin")?.root ?? "",
     }),
-    run("ours", [...BATUTA, "soulctl", "apply", "site", "--state=state.json"], {
-      ...Deno.env.toObject(),
-      SOUL_PLUGIN_CACHE: env.SOUL_PLUGIN_CACHE,
-    }),
+    run("ours", [...BATUTA, ...apply.split(" ")]),
   ]);
 }
 
 const PROBE = `
-{{ ansible_user | default("nobody") if zone == "a" else "" }} {{ ansible_port | default(22) }} {{ ansible_connection }}
+{{ ansible_user }} {{ ansible_port | default(22) }} {{ ansible_connection }}
 {{ group_names | join(",") }} {{ groups.all | join(",") }} {{ groups.prod | join(",") }} {{ groups | list | join(",") }}
 {{ ansible_play_hosts | join(",") }} {{ ansible_play_batch | join(",") }}
 {% for host in groups.prod %}{{ hostvars[host].ansible_host | default("-") }} {{ hostvars[host].zone | default("-") }} {{ hostvars[host].ratio | default("-") }} {{ hostvars[host].nowhere is defined }}
@@ -100,8 +125,8 @@ const PROBE = `
 `;
 
 Deno.test(
-  "a role sees the inventory as under ansible-playbook (needs ansible-core)",
-  NEEDS_ANSIBLE,
+  "a role sees the inventory as under ansible-playbook (needs ansible-core and sshd)",
+  NEEDS_BOTH,
   async () => {
     const [theirs, ours] = await applyWithBoth({
       "inventory/group_vars/all/main.yml": `
@@ -135,14 +160,14 @@ password: ${VAULT_VALUE}`,
     deepStrictEqual([theirs.code, ours.code], [0, 0], theirs.said + ours.said);
     deepStrictEqual(ours.hosts, theirs.hosts);
     strictEqual(ours.hosts["first.web9"], "from the repository role-key");
-    match(ours.hosts["web9.probe"], /^deploy 2222 local\n[^]*^host role inventory project web9-a/m);
+    match(ours.hosts["web9.probe"], /^\S+ 2222 ssh\n[^]*^host role inventory project web9-a/m);
     doesNotMatch(ours.said, /whole-file|inline-|role-key/);
   },
 );
 
 Deno.test(
-  "a role fails where it does under ansible-playbook, and runs no handler (needs ansible-core)",
-  NEEDS_ANSIBLE,
+  "a role fails where it does under ansible-playbook, and runs no handler (needs ansible-core and sshd)",
+  NEEDS_BOTH,
   async () => {
     const [theirs, ours] = await applyWithBoth({
       "site/roles/app/tasks/main.yml": `

@@ -56,6 +56,8 @@ def watch_lookups(ask):
 
 def check_source(ask, request, source):
     """Asks about a path of the control node, unless the host has all of it."""
+    from ansible import constants
+
     project, omitted = request["project"], request["play"]["omittedFiles"]
     path = os.path.normpath(str(source))
     if is_below(path, project):
@@ -64,7 +66,8 @@ def check_source(ask, request, source):
             ask("file", "playbook_dir" if path == "." else path)
     elif not path.startswith(("/", "~")):
         return
-    elif not any(is_below(path, each) for each in request["collections"] + ["/dev/null"]):
+    # A template is rendered into the temporary folder, and copied from there.
+    elif not any(is_below(path, each) for each in request["collections"] + [constants.DEFAULT_LOCAL_TMP, "/dev/null"]):
         ask("file", path)
 
 

@@ -31,6 +31,8 @@ class InventoryModule(BaseInventoryPlugin):
             for name in group["children"]:
                 inventory.add_child(group["name"], name)
         inventory.set_variable("all", "ansible_python_interpreter", sys.executable)
+        is_local = play["circumstances"]["connection"] == "local"
+        inventory.set_variable("all", "ansible_connection", "local" if is_local else "ssh")
 """
 
 
@@ -56,7 +58,7 @@ def build_play(request):
     play = {"hosts": "all", "vars": variables, "tasks": tasks, "remote_user": request.get("sudoUser", user)}
     if "sudoUser" in request or connection == "agent" and os.getuid() == 0:
         play.update(become=True, become_user=user)
-    return dict(play, connection="local" if connection == "local" else "ssh")
+    return play
 
 
 def build_configuration(request, folder):

@@ -34,12 +34,11 @@ class History {
   readonly #operators: Operators;
   readonly #hosts: Hosts;
   readonly #faultless: Hosts;
-  readonly #isStrict: boolean;
   /** The wanted configurations by daemon and host. There are few, so that old ones return. */
   readonly #versions = new Map<string, string>();
   readonly #readService = memoize(
     Infinity,
-    (parts) => orderOf(filesOf(JSON.parse(parts), this.#isStrict)),
+    (parts) => orderOf(filesOf(JSON.parse(parts))),
   );
   #parts: Part[] = [];
   /** The operations of recent runs, from which faults are chosen. */
@@ -50,7 +49,7 @@ class History {
     const chance = this.#chance = new Chance(seed);
     const members = ["a", "b", "m", "n"].slice(0, 2 + chance.below(3));
     [this.#hosts, this.#faultless] = [new Hosts(members), new Hosts(members)];
-    [this.#operators, this.#isStrict] = [operators, chance.happens(0.5)];
+    this.#operators = operators;
     for (let count = 1 + chance.below(2); count > 0; count--) this.#addPart();
   }
 

@@ -65,7 +65,7 @@ export class RepairHistory {
     this.#parts = ["p0", "p1"].slice(chance.below(2))
       .map((name) => variedPart(chance, name, size !== undefined));
     this.#choices = this.#parts.some(({ repeat }) => repeat === "input") ? [0, 1] : [0];
-    this.#spec = orderOf(filesOf(this.#parts, chance.happens(0.5)), {
+    this.#spec = orderOf(filesOf(this.#parts), {
       hosts: [...members.map((sid) => member(sid, "member")), member("lb")],
       batches: size === undefined ? undefined : { size, maxFailures: 0 },
     });

@@ -203,14 +203,14 @@ function rollbackOf({ name, daemons, repeat, serial }: Part): Task {
   return { name: `Roll back ${name}`, on: ["member"], serial, block };
 }
 
-/** Returns the source files. With `isStrict`, each command ends its request. */
-export function filesOf(parts: readonly Part[], isStrict: boolean): Sources {
+/** Returns the source files. */
+export function filesOf(parts: readonly Part[]): Sources {
   const documents: Record<string, unknown> = {};
   const destinies = parts.filter(({ repeat }) => repeat === "destiny");
   for (const part of destinies) {
     const [{ name }, text] = [part, { type: "string" }];
     const input = { daemon: text, version: text };
-    documents[`${name}/destiny.yml`] = { name, input, fail_on_exit_code: isStrict };
+    documents[`${name}/destiny.yml`] = { name, input };
     documents[`${name}/tasks/main.yml`] = update(
       part,
       "${ input.daemon }",
@@ -242,7 +242,7 @@ export function filesOf(parts: readonly Part[], isStrict: boolean): Sources {
   ]);
   return {
     ...Object.fromEntries(roles),
-    "service.yml": `${MANIFEST}fail_on_exit_code: ${isStrict}\ndestiny: [${refs}]`,
+    "service.yml": `${MANIFEST}destiny: [${refs}]`,
     ...Object.fromEntries(
       Object.entries(documents).map(([path, each]) => [path, JSON.stringify(each)]),
     ),
