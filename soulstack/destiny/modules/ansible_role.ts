@@ -47,6 +47,10 @@ export function listPackages({ collections }: RoleBundle): string[] {
 /** The error of a role that has failed before its first task, and so leaves no work open. */
 export const NOT_BEGUN = "not_begun";
 
+export function isNotBegun(code: string | undefined): boolean {
+  return code === `ansible.${NOT_BEGUN}`;
+}
+
 /** An item of the result's field `tasks`. */
 export type RoleTask = {
   readonly name: string;

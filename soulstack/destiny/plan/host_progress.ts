@@ -14,7 +14,7 @@ import {
 } from "../../../proto/gen/soul/keeper_pb.ts";
 import { sourceError } from "../finding.ts";
 import type { Contract } from "../input/field.ts";
-import { NOT_BEGUN } from "../modules/ansible_role.ts";
+import { isNotBegun } from "../modules/ansible_role.ts";
 import { restartsAgent } from "../modules/restart_states.ts";
 import { evaluateResult, failureOf, type SentTask } from "./evaluate_result.ts";
 import type { TaskEnd } from "./execution.ts";
@@ -182,8 +182,7 @@ export class HostProgress {
     }
     const { action, isDry } = job.sent;
     const last = evaluateResult(event, job.sent);
-    job.hasRun ||= event.status !== TaskStatus.SKIPPED &&
-      event.error?.code !== `ansible.${NOT_BEGUN}`;
+    job.hasRun ||= event.status !== TaskStatus.SKIPPED && !isNotBegun(event.error?.code);
     // A task that was stopped cannot list its changes.
     job.isInDoubt ||= hasFailed(last) &&
       (event.changes.length > 0 || last.isStopped === true && event.error !== undefined);
@@ -370,18 +369,13 @@ export class HostProgress {
     if ("status" in gate) return gate;
     const { action, node: { place } } = entry.task;
     const ofHost = turn.delegate ? view.plan.scopeOf(turn.delegate) : turn.scope;
-    const task = renderTask(entry.task, turn.scope, ofHost, {
-      plan: view.plan,
-      entry,
-      sid: turn.delegate ?? sid,
-    });
+    const placement = { plan: view.plan, entry, sid: turn.delegate ?? sid };
+    const task = renderTask(entry.task, turn.scope, ofHost, placement);
     if (task === undefined || action.kind !== "module") return { status: "ok" };
-    const ofRole = action.findRole && {
-      params: { ...task.params, journal: Object(this.#context.journal.roles.describe(job, sid)) },
-    };
+    const journal = action.findRole && Object(this.#context.journal.roles.describe(job, sid));
     return {
       action,
-      task: { ...task, ...gate, ...ofRole },
+      task: { ...task, ...gate, ...journal && { params: { ...task.params, journal } } },
       place,
       scope: turn.scope,
       output: this.#outputOf(entry),

@@ -25,7 +25,7 @@ import type { Plan } from "./plan.ts";
 import { renderTask } from "./render.ts";
 import { renderParams } from "./rendered_params.ts";
 import { KEEPER } from "./results.ts";
-import { serialOf } from "./schedule.ts";
+import { serialOf } from "./serial.ts";
 import { type Iteration, View, viewOf } from "./view.ts";
 
 /** @throws SourceError with every error that can be found before the run starts. */

@@ -23,6 +23,11 @@ const NOT_NAMED = 'it is secret, and the role does not name it: name it in "host
 const FROM_FACTS =
   "its value needs facts, which a role does not have of other hosts: write the value itself";
 
+/** Who may set a trait must not thereby choose what runs as root, as the interpreter would. */
+function isProgramSetting(name: string): boolean {
+  return name.startsWith("ansible_") && !ADDRESS_VARIABLES.includes(name);
+}
+
 function variablesOf(
   { traits: { [LEFT_OUT_TRAIT]: leftOut = [], ...traits }, connection }: Member,
 ): InventoryVariables {
@@ -30,7 +35,10 @@ function variablesOf(
     textsOf(leftOut),
     (e) => e.startsWith("file ") ? "files" : "names",
   );
-  const values: ValueMap = { ...connection?.variables, ...traits };
+  const values: ValueMap = {
+    ...connection?.variables,
+    ...Object.fromEntries(Object.entries(traits).filter(([name]) => !isProgramSetting(name))),
+  };
   return {
     variables: new Map<string, InventoryVariable>([
       ...names.map((name) => [name, { toYaml: () => "", fault: NOT_IMPORTED }] as const),

@@ -35,7 +35,7 @@ import {
   selectOwn,
   toVariablesFile,
 } from "./role_inventory.ts";
-import { serialOf } from "./schedule.ts";
+import { serialOf } from "./serial.ts";
 import { View } from "./view.ts";
 
 /** A task in a run, and the host that executes it. */

@@ -171,7 +171,10 @@ Deno.test("a role cannot fall back to a default for what an earlier role has set
 });
 
 Deno.test("without an inventory, covens are groups and traits are variables, also when passed as vars", () => {
-  const hosts = [{ ...member("a", "web-servers"), traits: { port: 80n, motd: "{{ a }}" } }];
+  const hosts = [{
+    ...member("a", "web-servers"),
+    traits: { port: 80n, motd: "{{ a }}", ansible_python_interpreter: "sh" },
+  }];
   const task = role(`vars: "\${ merge(soulprint.self.traits, {'port': 81}) }"`);
   deepStrictEqual(apply({}, { hosts }, [task]).params.at(-1)?.vars, { port: 81 });
   const sent = sentPlay({}, { hosts });

@@ -32,6 +32,10 @@ function answer({ name }: { name: string }, sid: string): ReturnType<NonNullable
   return { status, registerData: { stdout: sid, exit_code: 1 } };
 }
 
+function probe(keys = ""): string {
+  return exec("x", `register: r, failed_when: false, ${keys}`);
+}
+
 Deno.test("S47: Run selects hosts and sends tasks in batches and steps", () => {
   for (
     const [tasks, trace] of [
@@ -41,17 +45,11 @@ Deno.test("S47: Run selects hosts and sends tasks in batches and steps", () => {
       [[noop("x"), noop("y", "on: [none]"), noop("z", "where: 'true'")], "a:x,z b:x,z c:x,z"],
       [[noop("x", "on: [db], run_once: true")], "b:x"],
       [
-        [
-          exec("x", "failed_when: false, register: r"),
-          noop("y", "where: register.r.stdout != 'b'"),
-        ],
+        [probe(), noop("y", "where: register.r.stdout != 'b'")],
         "a:x b:x c:x | a:y c:y",
       ],
       [
-        [
-          exec("x", "failed_when: false, register: r, on: [db]"),
-          noop("y", "on: [db], when: register.r.stdout == 'c'"),
-        ],
+        [probe("on: [db]"), noop("y", "on: [db], when: register.r.stdout == 'c'")],
         "b:x c:x | c:y",
       ],
       [[noop("x", "serial: 34%"), noop("y")], "a:x b:x | c:x | a:y b:y c:y"],
@@ -66,15 +64,11 @@ Deno.test("S47: Run selects hosts and sends tasks in batches and steps", () => {
         "(keeper):change | a:y",
       ],
       [[
-        exec("x", "failed_when: false, register: r, on: [db]"),
+        probe("on: [db]"),
         noop("y", "run_once: true, loop: {items: '${ register.r }'}"),
       ], "b:x c:x | a:y,y"],
       [
-        [
-          exec("x", "failed_when: false, register: r"),
-          "assert: {that: [size(register.r) == 2]}",
-          noop("y"),
-        ],
+        [probe(), "assert: {that: [size(register.r) == 2]}", noop("y")],
         "a:x b:x c:x",
       ],
     ] as const
@@ -131,11 +125,7 @@ Deno.test("Run evaluates results, and ends a step only where a result is needed"
         `{onchanges: [s], block: [${after}]}`,
       ], "a:x,change; ok changed skipped; commit"],
       [
-        [
-          exec("x", "register: r, failed_when: false"),
-          noop("y", "", "a: '${ register.r.stderr }'"),
-          noop("z"),
-        ],
+        [probe(), noop("y", "", "a: '${ register.r.stderr }'"), noop("z")],
         "a:x; ok failed skipped; lock",
       ],
     ] as const

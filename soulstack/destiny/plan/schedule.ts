@@ -2,14 +2,13 @@
 
 /** Decides which hosts run which tasks together: `serial`, and the ends of steps. @module */
 
-import { renderCell } from "../expression/cell.ts";
-import { Findings, sourceError } from "../finding.ts";
-import { showValue } from "../value.ts";
+import { Findings } from "../finding.ts";
 import { type Batch, chunksOf } from "./batches.ts";
 import { type Entry, type Group, isShared, runsOnce } from "./outline.ts";
 import type { Plan } from "./plan.ts";
 import type { RepairOrder } from "./repair_order.ts";
 import { KEEPER } from "./results.ts";
+import { serialOf } from "./serial.ts";
 import type { View } from "./view.ts";
 
 type Sids = readonly string[];
@@ -20,20 +19,6 @@ export type Step = readonly [entries: readonly Entry[], sids: Sids];
 /** A host whose condition fails to evaluate is selected, so that its task reports the error. */
 export function selectedBy(view: View, entry: Entry, sids: Sids): Sids {
   return sids.filter((sid) => new Findings().attempt(() => view.isFor(entry, sid)) !== false);
-}
-
-/** Returns how many of `count` hosts run a task at a time. @throws SourceError */
-export function serialOf({ task: { serial } }: Entry, plan: Plan, count: number): number {
-  if (serial === undefined) return count;
-  const value = renderCell(serial, plan.scopeOf(KEEPER));
-  const text = typeof value === "object" ? "" : String(value).trim();
-  if (/^(?:100|[1-9]\d?) ?%$/.test(text)) return Math.ceil(count * parseInt(text) / 100);
-  if (/^[1-9]\d*$/.test(text)) return Number(text);
-  throw sourceError(
-    serial.node.place,
-    "value_out_of_range",
-    `"serial" must be a number from 1, or "1%" to "100%": it is ${showValue(value)}`,
-  );
 }
 
 function wavesOf(view: View, pacer: Entry, sids: Sids, repair: RepairOrder): Sids[] {

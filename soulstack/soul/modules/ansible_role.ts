@@ -101,7 +101,7 @@ export async function runRole(params: Params<"core.ansible.role">, host: Host): 
     sudoUser: host.isDaemon ? undefined : Deno.env.get("SUDO_USER"),
     isDryRun,
     hasSecret: host.hasSecret === true,
-    hasPendingHandlers: tracker.hasPendingHandlers,
+    hasEarlierWork: tracker.hasEarlierWork,
     ...await obtainFiles(bundle, files, python, host),
   };
   const exit = await runRoleProcess(python, request, host, async (event) => {

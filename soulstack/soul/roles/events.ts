@@ -15,7 +15,7 @@ export interface RoleRequest {
   readonly sudoUser: string | undefined;
   readonly isDryRun: boolean;
   readonly hasSecret: boolean;
-  readonly hasPendingHandlers: boolean;
+  readonly hasEarlierWork: boolean;
   /** The folders of ansible-core, of the installed collections, and of the repository's files. */
   readonly core: string;
   readonly collections: readonly string[];

@@ -57,8 +57,8 @@ export class OwedWorkTracker {
     this.#progress = new RoleProgress(mergeOwed(own), others);
   }
 
-  get hasPendingHandlers(): boolean {
-    return this.#progress.hasPendingHandlers;
+  get hasEarlierWork(): boolean {
+    return this.#progress.hasEarlierWork;
   }
 
   /** Stores the event before the task may act, and returns the journal's part of the answer. */

@@ -48,6 +48,7 @@ export class RoleProgress {
   #isRunning = false;
   #hasHandlerFailed = false;
   #hasChanged = false;
+  #hasReachedLastStep = false;
   #hasEnded = false;
 
   /** `others` has the work of other variables, by its subject. */
@@ -59,8 +60,8 @@ export class RoleProgress {
     this.#changedEarlier = new Set([...earlier.notified, ...foreign].map(keyOf));
   }
 
-  get hasPendingHandlers(): boolean {
-    return this.#changedEarlier.size > 0;
+  get hasEarlierWork(): boolean {
+    return this.#changedEarlier.size + this.#earlier.unfinished.length > 0;
   }
 
   /** The notifications of earlier runs that the role's tasks have not brought to their handlers. */
@@ -88,13 +89,18 @@ export class RoleProgress {
    * if its conditions could see the change, because the task that made it has run again.
    */
   get skipped(): OwedWork {
+    // `meta: end_host` skips the rest of the role, and also the step that notifies earlier handlers.
+    const hasEndedEarly = this.#hasEnded && !this.#hasReachedLastStep;
+    const isSkipped = (task: string) => hasEndedEarly || this.#skipped.has(task);
     return {
       changed: this.#earlier.changed,
       notified: this.#earlier.notified.filter(({ task, handler }) =>
-        !this.#begun.has(task) && this.#handled.has(handler) && !this.#served.has(handler)
+        this.#handled.has(handler)
+          ? !this.#begun.has(task) && !this.#served.has(handler)
+          : hasEndedEarly
       ),
       unfinished: this.#earlier.unfinished.filter(({ task, includes }) =>
-        !this.#begun.has(task) && [task, ...includes].some((each) => this.#skipped.has(each))
+        !this.#begun.has(task) && [task, ...includes].some(isSkipped)
       ),
     };
   }
@@ -123,6 +129,7 @@ export class RoleProgress {
     if (event.kind === "start") this.#start(event);
     if (event.kind === "result") this.#finish(event);
     if (event.kind === "pending" || event.kind === "end") this.#endFlush();
+    this.#hasReachedLastStep ||= event.kind === "pending";
     this.#hasEnded ||= event.kind === "end";
   }
 

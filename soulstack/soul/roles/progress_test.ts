@@ -101,8 +101,13 @@ Deno.test("a run that skips the failed task, or a handler that cannot see its ch
     [handler, [WRITE, step("restart", SKIPPED)], "; "],
   ];
   for (const [earlier, events, skipped] of cases) {
-    deepStrictEqual(namesOf(follow([...events, END], earlier).skipped), skipped);
+    deepStrictEqual(
+      namesOf(follow([...events, { kind: "pending" }, END], earlier).skipped),
+      skipped,
+    );
   }
+  const afterEarlyEnd = [start, handler].map((earlier) => namesOf(follow([END], earlier).skipped));
+  deepStrictEqual(afterEarlyEnd, ["; start", "restart; "]);
 });
 
 Deno.test("other variables finish the work of a role only if they act on the same things", () => {

@@ -257,7 +257,7 @@ def ask_agent(action):
     task = action._task
     if task.name == soul_play.NOTIFY_PENDING:
         task.notify = agent.ask("pending")["notify"]
-        return {}
+        return {"isChanged": bool(task.notify)}
     is_local = task.connection == "local" and request["play"]["circumstances"]["connection"] != "local"
     use = {
         "kind": "task",

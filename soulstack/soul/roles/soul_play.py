@@ -51,9 +51,9 @@ def build_play(request):
     if "tasksFrom" in request:
         role["tasks_from"] = request["tasksFrom"]
     tasks = [{"import_role": role, "vars": variables}]
-    if request["hasPendingHandlers"]:
+    if request["hasEarlierWork"]:
         # The role comes first, because it may repair the cause of a handler's failure.
-        tasks.append({"name": NOTIFY_PENDING, "assert": {"that": True}, "changed_when": True})
+        tasks.append({"name": NOTIFY_PENDING, "assert": {"that": True}})
     connection, user = request["play"]["circumstances"]["connection"], getpass.getuser()
     play = {"hosts": "all", "vars": variables, "tasks": tasks, "remote_user": request.get("sudoUser", user)}
     if "sudoUser" in request or connection == "agent" and os.getuid() == 0:
@@ -79,7 +79,7 @@ def build_configuration(request, folder):
         "deprecation_warnings = false",
         "force_valid_group_names = ignore",
         # The role may have lost a pending handler.
-        "error_on_missing_handler = " + str(not request["hasPendingHandlers"]),
+        "error_on_missing_handler = " + str(not request["hasEarlierWork"]),
         "[connection]",
         "pipelining = true",
         "[inventory]",

@@ -90,7 +90,7 @@ export async function simulateRole({ vars, journal }: RoleParams, host: RoleHost
     return isChanged;
   };
   const isWritten = await run("write", { path: `/${daemon}`, content: version });
-  const due = !failure && tracker.hasPendingHandlers
+  const due = !failure && tracker.hasEarlierWork
     ? (await tracker.record({ kind: "pending" })).notify
     : [];
   if (!failure && (isWritten || due?.includes("restart"))) {
