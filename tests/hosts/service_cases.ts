@@ -99,6 +99,18 @@ export const SERVICE_CASES: Cases = {
     await refuse(host, task("service.running", { name }), /program_failed/, "changed");
   },
 
+  async "core.service.stopped warns of a socket that can start the service again"(host) {
+    await converge(host, unitFile("ExecStart=/bin/sleep 1000"));
+    await host.sh(
+      String.raw`printf '[Socket]\nListenStream=/run/app\n' >/etc/systemd/system/app.socket
+      systemctl daemon-reload; systemctl start app.socket app`,
+    );
+    const stopped = task("service.stopped", { name });
+    match(String((await converge(host, stopped)).warnings), /"app.socket" is active/);
+    await host.sh("systemctl stop app.socket");
+    strictEqual((await expect(host, "ok", [stopped]))[0]?.warnings.join(), "");
+  },
+
   async "core.service fails for a crash loop, and accepts the repaired service"(host) {
     const [running, restarted] = [
       task("service.running", { name }),

@@ -24,6 +24,8 @@ export interface Unit {
   readonly path: string;
   /** Only systemd reports it. */
   readonly process?: UnitProcess;
+  /** The sockets and timers that can start the unit. */
+  readonly triggers?: readonly string[];
 }
 
 export type Verb =
@@ -92,6 +94,7 @@ function systemd(host: Host): InitSystem {
         boot: boot === "indirect" ? await readIndirectBoot(field("Id")) : BOOTS[boot] ?? "disabled",
         path: field("FragmentPath"),
         process: processOf(field),
+        triggers: field("TriggeredBy").match(/\S+/g) ?? [],
       };
     },
     commands: (verb, name) =>

@@ -7,7 +7,7 @@ import { findProgram } from "../host/programs.ts";
 import type { UnitProcess } from "./unit_stability.ts";
 
 const PROPERTIES =
-  "Id,ActiveState,SubState,LoadState,NeedDaemonReload,FragmentPath,NRestarts,ActiveEnterTimestamp";
+  "Id,ActiveState,SubState,LoadState,NeedDaemonReload,FragmentPath,NRestarts,ActiveEnterTimestamp,TriggeredBy";
 const LOG_LINES = 10;
 const MAX_LINE_LENGTH = 1000;
 

@@ -76,6 +76,13 @@ function reportMissingUnit(desired: DesiredUnit, host: Host): void {
   host.warnings.add(message);
 }
 
+async function warnOfTriggers(name: string, { triggers = [] }: Unit, host: Host): Promise<void> {
+  for (const trigger of triggers) {
+    if ((await getInitSystem(host).find(trigger, "never"))?.activity !== "running") continue;
+    host.warnings.add(`"${trigger}" is active, and can start "${name}" again: stop it first`);
+  }
+}
+
 async function planUnit(
   desired: DesiredUnit,
   host: Host,
@@ -93,6 +100,7 @@ async function planUnit(
   if (unit.boot === "masked" && host.memory.subjects.has(`service "${name}"`)) {
     throw unpredictable(`An earlier task would change the service "${name}"`);
   }
+  if (desired.run === "stop") await warnOfTriggers(name, unit, host);
   const steps = chooseVerbs(desired, unit).map((verb): Step => ({
     summary: `${verb} ${name}`,
     needsRoot: true,
