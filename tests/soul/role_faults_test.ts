@@ -60,7 +60,7 @@ Deno.test(
     // At a user's first run, Ansible also warns that it has created its temporary folder.
     match(printed, /^ +stopped: script\n(?:.*remote_tmp.*\n)?.*"changes" is pending/m);
     await until("the script has ended", () => hasEnded(site.read("pid")));
-    match(await site.apply(3, {}, "--check"), /changed: handler restart/);
+    match(await site.apply(3, {}, "--check"), /changed: configure\n[^]*handler restart/);
     Deno.writeTextFileSync(site.at("broken"), "");
     match(await site.apply(1, {}), /failed at "handler restart"/);
     Deno.removeSync(site.at("broken"));
