@@ -238,8 +238,8 @@ export function readHealth(machine: Member, inputs: FactsOf<typeof INPUTS>, nowM
   }
   const isPrepared = phase === Phase.VERIFYING && configSha256 === sha256;
   if (hasFailedChange || isPrepared) return { hasFailedChange };
-  // A stopped rollout gives slots only to the machines that it broke, so no canary could get one.
-  if (inputs.slotState.stoppedSlot !== undefined && !isSettling) {
+  // A changed machine that fails stops the rollout, so no other machine could get a slot as the canary.
+  if (inputs.slotState.wasChanged && !isSettling) {
     const isOwn = ({ check, item, isInconclusive }: Finding): boolean =>
       item === undefined ? check !== "talos-api" : !isInconclusive;
     return {

@@ -3,7 +3,6 @@
 import { strictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
 import { fakeResource } from "../../../lib/cosi/testing.ts";
-import { MachineSlotSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { MachineStatusSpecSchema } from "../../../proto/gen/talos/resource/runtime_pb.ts";
 import {
@@ -32,7 +31,7 @@ function hasFailedChange(failing: string[] | undefined, seconds = 60): boolean {
       stage: Stage.MACHINE_STAGE_RUNNING,
       status: { ready: true },
     }),
-    slotState: { stoppedSlot: failing && create(MachineSlotSchema) },
+    slotState: { wasChanged: failing !== undefined },
     observation: create(MachineObservation.schema, { failedChecks, failingSince: { seconds: 0n } }),
   };
   // The check reads only these parts of its arguments.

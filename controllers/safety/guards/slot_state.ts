@@ -53,8 +53,8 @@ export type SlotPurpose = typeof CONFIG_PURPOSE | "upgrade" | "repair";
 export interface SlotState {
   /** The machine's own slot; absent if it has none or has returned it. */
   readonly slot: MachineSlot | undefined;
-  /** The slot under which the machine was last changed, while the set's rollout is stopped. */
-  readonly stoppedSlot?: MachineSlot | undefined;
+  /** The present rollout of its set has changed the machine already. */
+  readonly wasChanged?: boolean;
   /** The first few other machines of the set that hold a slot. A change of them causes no reconcile. */
   readonly others: readonly string[];
   /** No other slot of the set is older than its own. */
@@ -130,17 +130,14 @@ export function slotStateOf<T extends SlotUser>(statusType: T, purpose: SlotPurp
   }, (facts, { metadata: { id, labels } }): SlotState => {
     const { holds, ofSet, node, status, bootstrap } = facts;
     const returned = status?.spec.returnedSlot;
-    const { slots = [], changed = [], reasonCode = "" } = ofSet?.spec ?? {};
+    const { slots = [], changed = [] } = ofSet?.spec ?? {};
     const isControlPlane = LABEL_CONTROL_PLANE_ROLE in labels;
     const slot = slots.find((each) =>
       each.machine === id && each.purpose === purpose && each.number !== returned
     );
-    const last = reasonCode === RolloutReason.RolloutStopped.code
-      ? changed.findLast(({ machine }) => machine === id)
-      : undefined;
     const isLeaving = hasRemovalStarted(node?.metadata);
     return {
-      ...last && { stoppedSlot: { ...last, tolerated: toleratedOf(last) } },
+      ...changed.some(({ machine }) => machine === id) && { wasChanged: true },
       joinsEtcd: isControlPlane && holds.cluster !== undefined &&
         bootstrap?.spec.bootstrapped === true,
       slot: slot && { ...slot, tolerated: toleratedOf(slot) },

@@ -58,10 +58,17 @@ Deno.test("a machine is changed only with its own unreturned slot, and without a
   }
 });
 
-Deno.test("a machine sees its former slot only in a stopped rollout, and its rank only in a wave", async () => {
-  const { stoppedSlot, isOldest, isLeaving } = await read(() => {});
-  deepStrictEqual([stoppedSlot, isOldest, isLeaving], [undefined, undefined, undefined]);
-  strictEqual((await read(waitsFor("RolloutStopped"))).stoppedSlot?.number, 1n);
+Deno.test("whether a machine was changed does not depend on the reason that its set displays", async () => {
+  for (const reasonCode of ["", "RolloutStopped", "EtcdQuorumAtRisk"]) {
+    const change = (w: World) => w.put(MachineSetSlots, "s", { changed: [SLOT], reasonCode });
+    strictEqual((await read(change)).wasChanged, true, reasonCode);
+  }
+  strictEqual((await read(waitsFor("RolloutStopped"))).wasChanged, undefined);
+});
+
+Deno.test("a machine sees its rank only in a wave", async () => {
+  const { isOldest, isLeaving } = await read(() => {});
+  deepStrictEqual([isOldest, isLeaving], [undefined, undefined]);
   strictEqual(
     (await read((w) => w.put(MachineSetSlots, "s", { slots: [{ ...SLOT, wave: {} }] }))).isOldest,
     true,
