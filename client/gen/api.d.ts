@@ -233,6 +233,7 @@ export interface Resources {
   "platformmetadatas.talos.dev": Schemas["PlatformMetadatas.talos.dev"];
   "podrestartstatuses": Schemas["PodRestartStatuses.batuta.altlinux.org"];
   "processors.hardware.talos.dev": Schemas["Processors.hardware.talos.dev"];
+  "progressdeadlinestatuses": Schemas["ProgressDeadlineStatuses.batuta.altlinux.org"];
   "providerjoinconfigs": Schemas["ProviderJoinConfigs.omni.sidero.dev"];
   "publickeylastactives": Schemas["PublicKeyLastActives.omni.sidero.dev"];
   "publickeys": Schemas["PublicKeys.omni.sidero.dev"];
@@ -640,6 +641,7 @@ export interface Schemas {
   "PlatformMetadatas.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.runtime.PlatformMetadataSpec"]; protoSpec?: string; yamlSpec?: string };
   "PodRestartStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.PodRestartStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "Processors.hardware.talos.dev": { metadata: Schemas["Metadata"]; spec: Schemas["talos.resource.definitions.hardware.ProcessorSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ProgressDeadlineStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ProgressDeadlineStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ProviderJoinConfigs.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ProviderJoinConfigSpec"]; protoSpec?: string; yamlSpec?: string };
   "PublicKeyLastActives.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.PublicKeyLastActiveSpec"]; protoSpec?: string; yamlSpec?: string };
   "PublicKeys.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.PublicKeySpec"]; protoSpec?: string; yamlSpec?: string };
@@ -919,7 +921,7 @@ export interface Schemas {
   "batuta.NotificationTargetInfo": { name: string; settings?: Schemas["batuta.NotificationSettings"]; destination: string; status?: Schemas["batuta.NotificationTargetStatusSpec"]; queued: number; isFull: boolean };
   "batuta.NotificationTargetRequest": { name: string };
   "batuta.NotificationTargetStatusSpec": { deliveredMs: number; failedMs: number; error: string; failures: number; dropped: number; queued: number; retryMs: number; revision: string; sinceMs: number; testId: string; testError: string };
-  "batuta.Operation": { kind: string; title: string; summary: string; steps: Schemas["batuta.Operation.Step"][]; machines: Schemas["batuta.Operation.Machine"][]; missing: number; startedMs: number; detail: string; isQueued: boolean; phase: string; headline: string; changes: Schemas["batuta.Operation.Change"][]; obstacle?: Schemas["batuta.view.v1.Obstacle"]; needsPerson: boolean; actions: Schemas["batuta.Operation.Action"][]; watchUntilMs: number; rollouts: string[] };
+  "batuta.Operation": { kind: string; title: string; summary: string; steps: Schemas["batuta.Operation.Step"][]; machines: Schemas["batuta.Operation.Machine"][]; missing: number; startedMs: number; detail: string; isQueued: boolean; phase: string; headline: string; changes: Schemas["batuta.Operation.Change"][]; obstacle?: Schemas["batuta.view.v1.Obstacle"]; needsPerson: boolean; actions: Schemas["batuta.Operation.Action"][]; watchUntilMs: number; rollouts: string[]; isDeadlineExceeded: boolean };
   "batuta.Operation.Action": { kind: string; label: string; targets: string[]; change: string; command: string; isRemedy: boolean; operation?: Schemas["batuta.RolloutOperation"] };
   "batuta.Operation.Change": { type: string; id: string; name: string; verb: string; number: string; author: string; timeMs: number; manager: string };
   "batuta.Operation.Check": { name: string; result: string; message: string; statement: string };
@@ -957,6 +959,8 @@ export interface Schemas {
   "batuta.PodSummary": { namespace: string; name: string; status: string; readyContainers: number; containers: number; restarts: number; node: string; ip: string; createdMs: number; healthy: boolean };
   "batuta.PowerRequest": { machine: string; dryRun: boolean; now: boolean; force: boolean; powerCycle: boolean; rolling: boolean };
   "batuta.Probe": { kind: string; target: string; isFromWorker: boolean; baseline: "PENDING" | "PASSED" | "FAILED" | "UNKNOWN"; result: "PENDING" | "PASSED" | "FAILED" | "UNKNOWN"; message: string; test: string; peer: string; healthCheck: string; status: number; image: string; wasUnready: boolean };
+  "batuta.ProgressDeadlineStatusSpec": { operations: Schemas["batuta.ProgressDeadlineStatusSpec.Operation"][] };
+  "batuta.ProgressDeadlineStatusSpec.Operation": { key: string; kind: string; rollout: string; steps: Record<string, number>; idleMs: number; counted?: string; isExceeded: boolean; attempt: string };
   "batuta.ReadChangeRequest": { number: string };
   "batuta.ReadmitAsRequest": { machine: string; dryRun: boolean; uuid: string };
   "batuta.ReadoptReply": { effects: string[]; fingerprint: string; installs: string[] };
