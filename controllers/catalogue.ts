@@ -180,6 +180,7 @@ import { clusterProbeStatusController } from "./rollout/verification/probe_statu
 import { rebootVerificationController } from "./rollout/verification/reboot_verification.ts";
 import { upgradeRolloutController } from "./lifecycle/upgrade/upgrade_rollout.ts";
 import { clusterVolumeStatusController } from "./kubernetes/volume_status.ts";
+import { progressDeadlineController } from "./rollout/deadline/progress_deadline.ts";
 import { recordControllers } from "./rollout/records/controllers.ts";
 import { machineObservationController } from "./rollout/observer/machine_observation.ts";
 import { clusterDrainStatusController } from "./rollout/drain/cluster_drain_status.ts";
@@ -333,6 +334,7 @@ function rolloutControllers(adapters: Adapters): Controller[] {
     clusterRepairStatusController(adapters),
     machineSetSlotsController(adapters),
     ...recordControllers(adapters),
+    progressDeadlineController(adapters),
     clusterDisruptionsController(adapters),
     machineDisruptionController(adapters),
     clusterDrainStatusController(adapters),

@@ -34,7 +34,7 @@ import { ClusterReleaseStatus } from "./release/cluster_release_status.ts";
 import { RISK_TYPES } from "./risk/catalogue.ts";
 import { VERIFICATION_TYPES } from "./config/config_verification.ts";
 import { AppliedPatches, ConfigRollback } from "./config/config_rollback.ts";
-import { MachineRolloutStatus, Rollout } from "./rollout/rollout.ts";
+import { MachineRolloutStatus, ProgressDeadlineStatus, Rollout } from "./rollout/rollout.ts";
 import { RolloutWatch } from "./config/rollout_watch.ts";
 import { AutoRevertStatus, HealthGateFailure } from "./config/health_gate_failure.ts";
 import { ROTATION_TYPES } from "./rotation/catalogue.ts";
@@ -255,6 +255,7 @@ export const CATALOGUE: readonly ResourceType[] = [
   RolloutWatch,
   Rollout,
   MachineRolloutStatus,
+  ProgressDeadlineStatus,
   AutoRevertStatus,
   ...MAINTENANCE_TYPES,
   ClusterTemplateRecord,

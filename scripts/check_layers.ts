@@ -83,7 +83,7 @@ const LAYERS: Readonly<Record<string, Layers>> = {
     ["gate/"],
     ["observer/"],
     ["verification/"],
-    ["records/"],
+    ["records/", "deadline/"],
     ["scheduling/", "rollback/", "drain/"],
     ["disruption/"],
     [LOOSE],

@@ -6,9 +6,9 @@ import { parseSelector } from "../../lib/cosi/state/label_selector.ts";
 import { parseDuration } from "../../lib/lang/duration.ts";
 
 /** A duration that is read in ms. */
-export function duration(fallback: string, syntax: string, maxDays = Infinity) {
+export function duration(fallback: string, syntax: string, maxDays = Infinity, minMs = 0) {
   const msOf = (text: string): number => (parseDuration(text) ?? -1) * 1000;
-  const isValid = (text: string) => msOf(text) >= 0 && msOf(text) <= maxDays * 86_400_000;
+  const isValid = (text: string) => msOf(text) >= minMs && msOf(text) <= maxDays * 86_400_000;
   const read = (text = fallback) => msOf(isValid(text) ? text : fallback);
   return { fallback, read, syntax: [syntax, isValid] } as const;
 }

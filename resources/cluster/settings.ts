@@ -324,6 +324,14 @@ export const SETTINGS = {
     isPerMachine: true,
     ...duration("5m", "a duration such as 10m"),
   },
+  progressDeadlineMs: {
+    key: "batuta.altlinux.org/progress-deadline",
+    label: "Progress deadline",
+    group: "Disruptions",
+    flag: "--progress-deadline <duration>",
+    description: "an operation in which no machine advances for this long requires action.",
+    ...duration("30m", "a duration from a minute to a week, such as 2h", 7, 60_000),
+  },
   rebootMode: {
     key: "batuta.altlinux.org/reboot-mode",
     label: "Reboot mode",

@@ -55,8 +55,7 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     StagedChangeStopped
     StagedUpgradeNotPlanned NotificationDeliveryFailed NotificationTargetInvalid
     EarlierUpgradeUnfinished ManifestsLeftToApply
-    DisruptionBudgetExhausted HealthCheckFailed HookFailed
-    CordonUnknown ReplicaNotReady
+    DisruptionBudgetExhausted HealthCheckFailed CordonUnknown
     EtcdMemberUnhealthy EtcdDiskTooFull EtcdDefragmentationFailed
     DisabledAddonsRunning PodsPredateCA
     RemovalBlocked RepairBlocked RolloutStopped UpgradeCheckFailed UpgradeWaitsForMachine
@@ -66,12 +65,12 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     NodePressure TalosDiagnostic VolumeFailed BootWaitsForService VarFillingUp
     EtcdPeerAddressChanged TalosVersionDiffers ControlPlaneOnDHCP InstallImagePinned
     PatchRolledBack RollbackProposed RollbackDidNotHeal PatchSuspected MachineSetOversized
-    UpgradeSuspected
+    UpgradeSuspected HookFailed ReplicaNotReady ProgressDeadlineExceeded
     AddressPoolExhausted HelmHookFailed MachineVariableMissing OverlayChanged
     CustomInstallerReplaced ImageArgumentsIgnored ImageLosesArguments ImageLosesExtensions
     ImageLosesOverlay JoinUrlNotServed SecureBootSignerChanged UnrequestedDowngrade
     BackupLocationUnavailable BootstrapTimedOut ConfigLost ConfigRollbackOverdue
-    ControlPlaneRemovalStalled ControlPlaneRolloutStalled DiskEncryptionUnsafe DiskKeyRefused
+    ControlPlaneRemovalStalled DiskEncryptionUnsafe DiskKeyRefused
     StateNotWritable AuditLogNotWritable DiskSpaceLow ServerOverloaded
     DrainTimedOut DrainUsesBudget ChangeBreaksWorkload RebootStalled DuplicateHostname
     DuplicateUUID EtcdBackupFailed EtcdBackupScheduleDisabled EtcdDataLost EtcdDowngradeFailed

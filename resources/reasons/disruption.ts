@@ -68,7 +68,7 @@ export const DisruptionReason = defineReasons({
     nextStep: "Batuta continues when the Job has succeeded.",
   },
   HookFailed: {
-    severity: "blocked",
+    severity: "actionRequired",
     message: (detail: string) => detail,
     description: "The Job of a hook fails, so only broken machines are taken down.",
     nextStep: "Batuta repeats the Job. Fix the cause, edit the hook, or skip it with the cluster " +
@@ -88,7 +88,7 @@ export const DisruptionReason = defineReasons({
     nextStep: "Batuta continues when the replicas are ready.",
   },
   ReplicaNotReady: {
-    severity: "blocked",
+    severity: "actionRequired",
     message: (detail: string) => detail,
     description: "A replica fails or has no room, so the rollout has stopped and the node is " +
       "uncordoned. Nothing shows that the change is the cause, so nothing is undone.",

@@ -231,12 +231,14 @@ export const RolloutReason = defineReasons({
     description: "A rollout does not disrupt the last API server while the others are broken.",
     nextStep: "Fix or remove the control planes whose API server is down.",
   },
-  ControlPlaneRolloutStalled: {
+  ProgressDeadlineExceeded: {
     severity: "actionRequired",
-    message: (reason: string) =>
-      `needs a person after 30 minutes: ${reason}; "batuta ctl machine replace" removes and replaces a ` +
-      "control plane that stays down; its disk keeps the cluster's keys until it is wiped",
-    description: "A rollout has waited for the same control plane, or for etcd, for 30 minutes.",
-    nextStep: "Bring the control plane machine back online, or replace it.",
+    message: (operations: string, deadline: string, machines: string) =>
+      `${operations} made no progress for ${deadline}${machines && `, waiting for ${machines}`}`,
+    description: "No machine has advanced in an operation within the cluster's progress " +
+      "deadline, and no pause, lock or window holds it. Batuta keeps trying, and undoes nothing.",
+    nextStep: "End the cause of the wait, or undo the change. If the operation is only slow, " +
+      "raise the cluster setting progress-deadline.",
+    command: "batuta ctl cluster status <cluster>",
   },
 });

@@ -5,9 +5,10 @@
 import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   MachineRolloutStatusSpecSchema,
+  ProgressDeadlineStatusSpecSchema,
   RolloutSpecSchema,
 } from "../../proto/gen/batuta/rollout_record_pb.ts";
-import { IN_CLUSTER, type TypePermissions } from "../permissions.ts";
+import { IN_CLUSTER, OF_CLUSTER, type TypePermissions } from "../permissions.ts";
 
 /** The Reader role sees neither the names of patches nor authors. */
 const PERMISSIONS: TypePermissions = { ...IN_CLUSTER, read: "Operator" };
@@ -29,5 +30,15 @@ export const MachineRolloutStatus = defineResource({
   schema: MachineRolloutStatusSpecSchema,
   writer: "controller",
   permissions: PERMISSIONS,
+  access: "readOnly",
+});
+
+/** How long each unfinished operation has not advanced; the ID is the cluster's name. */
+export const ProgressDeadlineStatus = defineResource({
+  type: "ProgressDeadlineStatuses.batuta.altlinux.org",
+  namespace: "default",
+  schema: ProgressDeadlineStatusSpecSchema,
+  writer: "controller",
+  permissions: { ...OF_CLUSTER, read: "Operator" },
   access: "readOnly",
 });

@@ -14,7 +14,7 @@ import { writeOutput } from "../../output_write.ts";
 import { type Server } from "../answers.ts";
 import { acrossRestarts } from "../live_view.ts";
 import { readHostNames } from "../machine/name.ts";
-import { followRollout } from "../rollout/follow.ts";
+import { checkEnding, findStalled, followRollout } from "../rollout/follow.ts";
 
 /** The end of an operation. A scaling does not wait for the sets and machines that it left alone. */
 type Goal =
@@ -78,7 +78,7 @@ export async function followProgress(
       if (needsPerson && nextStep) say(`next step: ${nextStep}`);
     }
   };
-  const { outcome } = await followRollout(server, cluster, {
+  const ending = await followRollout(server, cluster, {
     untilMs,
     isReached(view) {
       const error = findError(view, cluster, goal);
@@ -86,8 +86,10 @@ export async function followProgress(
       display(view);
       throw error;
     },
+    findStop: ({ operations }) =>
+      findStalled(operations.filter(({ kind }) => kind === "join" || kind === "leave")),
   }, display);
-  if (outcome === "reached") return;
+  if (ending.outcome !== "timedOut") return checkEnding(ending, "The operation", cluster);
   throw new CodedError(
     "deadlineExceeded",
     `Cluster "${cluster}" is not ${goal.state} yet; the server continues, see "${sh`batuta ctl explain cluster ${cluster}`}"`,

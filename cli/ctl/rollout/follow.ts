@@ -64,25 +64,28 @@ export function findStopped(operations: readonly Operation[]): Stop | undefined 
   const cause = phase === "blocked" || phase === "paused"
     ? ""
     : `: ${failed?.text || obstacle?.reason}`;
-  const message = oneLine(headline + cause);
+  const late = stopped.isDeadlineExceeded ? " (progress deadline exceeded)" : "";
+  const message = oneLine(headline + cause + late);
   return isRollout(kind) ? { message } : { message, graceMs: MEMBERSHIP_GRACE_MS };
 }
 
-/** An operation that a drain has shown to break a workload. It continues only after a command. */
-export function findBrokenWorkload(operations: readonly Operation[]): Stop | undefined {
+/** An operation that has exceeded its progress deadline, or that a drain has shown to break a workload. */
+export function findStalled(operations: readonly Operation[]): Stop | undefined {
   const { code } = DisruptionReason.ChangeBreaksWorkload;
-  return findStopped(operations.filter(({ obstacle }) => obstacle?.code === code));
+  return findStopped(
+    operations.filter((each) => each.isDeadlineExceeded || each.obstacle?.code === code),
+  );
 }
 
 /**
- * A completed rollback or a broken workload, for the commands that have always waited while a rollout
+ * A completed rollback or a stalled operation, for the commands that have always waited while a rollout
  * is paused, blocked or failing. Those states can end by themselves, and scripts rely on that.
  */
 export function findLastingStop({ operations }: ClusterProgress): Stop | undefined {
   const rolledBack = operations.filter(({ machines }) =>
     machines.some(({ phase }) => phase === "rolled-back")
   );
-  return findStopped(rolledBack) ?? findBrokenWorkload(operations);
+  return findStopped(rolledBack) ?? findStalled(operations);
 }
 
 /** Writes one line for each change, with the time of day. */

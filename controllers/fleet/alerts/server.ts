@@ -20,6 +20,7 @@ import { JoinRefusal } from "../../../resources/link/admission.ts";
 import type { Finding } from "../notifications/findings.ts";
 import { describeLastBackup, timeOf } from "./clusters.ts";
 import { type ScanFacts, withLogLine, withNames } from "./machines.ts";
+import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
 
 /** A certificate or key with an end of validity. No field contains a secret. */
@@ -58,13 +59,15 @@ export function problemFindings(facts: ScanFacts): Finding[] {
     const isFailedCall = wait?.state === "failing" && status?.kubernetesAPIReady === false &&
       !status.controlplaneReady;
     const hasReportedCause = problem.causedBy?.reason.severity === "actionRequired";
+    const isOverdue = code === RolloutReason.ProgressDeadlineExceeded.code;
+    const lead = isOverdue && problem.causedBy ? `${problem.causedBy.reason.message}; ` : "";
     const name = id === cluster ? id : `${TYPES.get(type)?.display.displayType ?? type} ${id}`;
     return {
       event: "ActionRequired",
       cluster,
       group: code,
       ...machine ? { id, name: machine.name || id } : { id: `${type}/${id}`, name },
-      message: withNames(facts, withLogLine(facts, id, reason)),
+      message: withNames(facts, lead + withLogLine(facts, id, reason)),
       problem,
       isExpected: isFailedCall || hasReportedCause,
     };

@@ -45,6 +45,8 @@ import {
 import { type Hold, listHolds, passesHold } from "../../../resources/maintenance/hold.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { GitSourceReason } from "../../../resources/reasons/git_sources.ts";
+import { codesOf } from "../../../lib/base/reason.ts";
+import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import { ClusterSecretsRotationStatus } from "../../../resources/rotation/rotation.ts";
@@ -302,6 +304,8 @@ function whyNotReady(state: StateView, cluster: string): string | undefined {
     : "the cluster is not ready";
 }
 
+const RESUMING = codesOf(DisruptionReason.HookFailed, DisruptionReason.ReplicaNotReady);
+
 function talosProgress(state: StateView, cluster: Resource<typeof Cluster>): Progress | undefined {
   const { id } = cluster.metadata;
   const status = peekResource(state, TalosUpgradeStatus, id);
@@ -316,6 +320,8 @@ function talosProgress(state: StateView, cluster: Resource<typeof Cluster>): Pro
   const text = phase === TalosPhase.Done ? "starting" : withNames(view, `${count}; ${step}`);
   const code = peekResource(state, UpgradeRollout, id)?.spec.heldByCode;
   if (code === UpgradeReason.UpgradeCheckFailed.code) return { kind: "checkFailed", text };
+  // The cluster asks for a person itself, and continues as soon as the cause has ended.
+  if (RESUMING.has(code ?? "")) return { kind: "blocked", text };
   const { severity } = storedReason(code ?? "", text);
   if (code === RolloutReason.RolloutStopped.code || severity === "actionRequired") {
     return { kind: "error", text };

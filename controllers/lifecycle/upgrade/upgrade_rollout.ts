@@ -188,5 +188,5 @@ function whyWaiting({ disruptions, machines }: RolloutFacts): Reason | undefined
   return disruptions?.spec.waits
     .filter(({ machine }) => started.some(({ metadata }) => metadata.id === machine))
     .map(({ reason, reasonCode }) => storedReason(reasonCode, reason))
-    .find(({ severity }) => severity === "blocked");
+    .find(({ severity }) => severity !== "progress");
 }

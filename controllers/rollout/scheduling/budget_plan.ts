@@ -358,7 +358,7 @@ function mayYield({ purpose, sinceMs }: Candidate, nowMs: number): boolean {
 function mustYield(candidate: Candidate, reason: Reason, nowMs: number): boolean {
   const { purpose, slotWantedBy, holds = {} } = candidate;
   const blocksPatch = slotWantedBy === "patch" && purpose === Purpose.UPGRADE &&
-    reason.severity === "blocked";
+    reason.severity !== "progress";
   const hasCause = slotWantedBy === "fix" || blocksPatch || Object.values(holds).includes(reason);
   return hasCause && mayYield(candidate, nowMs);
 }

@@ -14,7 +14,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { messageOf, type Reason } from "../../../lib/base/reason.ts";
+import { type Reason } from "../../../lib/base/reason.ts";
 import type { Write } from "../../../lib/cosi/plan.ts";
 import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import {
@@ -26,7 +26,6 @@ import type { MachineSetSlots } from "../../../resources/cluster/machine_set_sta
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
-import { OPERATOR_TIMEOUT_MS } from "../../safety/etcd/overdue.ts";
 import { describeFindings } from "../../safety/evidence/checks.ts";
 import { admitByCanary } from "./canary.ts";
 import {
@@ -69,23 +68,19 @@ const IDLE_MS = 30_000;
 
 /** Releases returned slots, and assigns free slots. */
 export function planSlots(facts: SlotFacts): SlotPlan {
-  const { current: { reason }, etcd, members, nowMs, changedMs = nowMs } = facts;
+  const { members } = facts;
   const ended = listEnded(facts);
   const reboots = assignReboots(facts);
   // A change gets a slot only after the slots of the reboots are stored.
   if (reboots.join() !== (facts.current.reboots ?? []).join()) {
     return { ...write(facts, { reboots }), retryAfterMs: 0 };
   }
-  const plan = {
+  return {
     ...(facts.current.rebooted ?? []).length > 0 && { retryAfterMs: IDLE_MS },
     ...members.some(({ isUnstarted }) => isUnstarted) && { retryAfterMs: RECHECK_MS },
     ...reboots.length < (facts.reboots?.length ?? 0) && { retryAfterMs: RECHECK_MS },
     ...ended.length === 0 ? assignSlots(facts) : releaseSlots(ended, facts),
   };
-  const isHeld = members.some(({ hold }) => hold !== undefined);
-  const isOverdue = etcd !== undefined && !isHeld && reason !== "" &&
-    messageOf(plan.waiting) === reason && nowMs - changedMs >= OPERATOR_TIMEOUT_MS;
-  return isOverdue ? { ...plan, waiting: RolloutReason.ControlPlaneRolloutStalled(reason) } : plan;
 }
 
 /** The slots that were returned, or whose machines leave the cluster. etcd is asked about one at a time. */

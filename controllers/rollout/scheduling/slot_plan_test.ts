@@ -134,11 +134,11 @@ Deno.test("planSlots() releases slots during a hold, and assigns none", () => {
   });
 });
 
-Deno.test("planSlots() asks for an operator when a control plane stays down, and assigns no slot", () => {
+Deno.test("planSlots() assigns no slot while a control plane stays down", () => {
   const { message: reason, code: reasonCode } = RolloutReason.WaitingForRolloutSlot(["a"]);
   const current = { ...FACTS.current, slots: held("a"), changed: [], reason, reasonCode };
   const members = [member("a"), member("b", WANTS)];
-  const plan = planSlots({ ...FACTS, members, current, etcd: ETCD, changedMs: 0, nowMs: 1e10 });
+  const plan = planSlots({ ...FACTS, members, current, etcd: ETCD, nowMs: 1e10 });
   deepStrictEqual(plan.kind === "write" && plan.spec, {
     ...current,
     reboots: [],
@@ -147,7 +147,7 @@ Deno.test("planSlots() asks for an operator when a control plane stays down, and
   });
   match(
     messageOf(plan.kind === "write" ? plan.waiting : undefined),
-    /^needs a person.*a must finish.*replace/,
+    /a must finish/,
   );
 });
 

@@ -93,8 +93,6 @@ export interface SlotFacts {
   readonly stoppedBy?: ReadonlyMap<string, Regression>;
   /** The machines of the cluster that are unhealthy after their reboot. They stop only reboots. */
   readonly failedReboots?: readonly Regression[];
-  /** When the slots or their reason last changed. */
-  readonly changedMs?: number | undefined;
   readonly nowMs: number;
 }
 

@@ -8,7 +8,6 @@ import {
   MachineSlotSchema,
   OutcomeBaselineSchema,
 } from "../../../proto/gen/batuta/rollout_pb.ts";
-import { OPERATOR_TIMEOUT_MS } from "../../safety/etcd/overdue.ts";
 import type { Finding } from "../../safety/evidence/checks.ts";
 import { planSlots } from "./slot_plan.ts";
 import {
@@ -135,23 +134,6 @@ Deno.test("the etcd check takes a member for down only on a conclusive report", 
   strictEqual(isReady(failing({ a: ["etcd"] })), false);
   strictEqual(isReady(failing({ a: ["etcd"] }, true)), true);
   strictEqual(isReady(failing({ a: ["kubelet"] })), true);
-});
-
-Deno.test("only control planes that wait for long with one reason are stalled", () => {
-  const late = { ...PLANES, changedMs: -OPERATOR_TIMEOUT_MS };
-  const isStalled = (
-    facts: Partial<SlotFacts>,
-    reason = "waiting for a rollout slot: b must finish first",
-  ) =>
-    plan([member("a"), member("b")], facts, { slots: [slot("b")], reason }).waiting?.code ===
-      "ControlPlaneRolloutStalled";
-  deepStrictEqual([
-    isStalled(late),
-    isStalled(PLANES),
-    isStalled(late, "another"),
-    isStalled({ ...late, etcd: undefined }),
-  ], [true, false, false, false]);
-  deepStrictEqual(plan([], late).waiting, undefined);
 });
 
 Deno.test("only the first, the last few and the canaries keep their baselines", () => {

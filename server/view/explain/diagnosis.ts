@@ -9,6 +9,7 @@ import type { Row } from "../fleet/row.ts";
 import type { Cause } from "./explanation.ts";
 import type { FindingReader } from "./findings.ts";
 import { groupProblems, type Problem, rank } from "./problems.ts";
+import { isOverdue } from "./overdue.ts";
 import { listRemedies } from "../remedies/table.ts";
 import { codesOf } from "../../../lib/base/reason.ts";
 
@@ -64,6 +65,7 @@ export async function withRemedies(
       blockers: first.wait?.blockers ?? [],
       machines: distinct(here.flatMap(({ machine }) => machine ?? [])),
       named: distinct(here.flatMap(({ named = [] }) => named)),
+      isOverdue: obstacle.symptoms.some(isOverdue),
     });
     obstacles.push({ ...obstacle, remedies: remedies.map((one) => create(RemedySchema, one)) });
   }

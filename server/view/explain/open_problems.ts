@@ -22,7 +22,7 @@ import { JoinRefusal } from "../../../resources/link/admission.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
 import { permissionsOf } from "../../../resources/permissions.ts";
 import { MachineReason } from "../../../resources/reasons/machine.ts";
-import type { ControllerWait } from "../../../resources/system/controller_wait.ts";
+import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
 import type { Row } from "../fleet/row.ts";
 import type { Fleet, Lease } from "../fleet/table.ts";
 import { findingOf, findingOfQuorum, findingOfWait, type FindingReader } from "./findings.ts";
@@ -31,6 +31,7 @@ import type { Cause } from "./explanation.ts";
 import { isFault, isSummary, rank } from "./problems.ts";
 import { describeResource } from "./render.ts";
 import { lastingFindings, listAffected, withoutSymptoms } from "./lasting.ts";
+import { findStall, isOverdue } from "./overdue.ts";
 import { linkSymptoms } from "./symptoms.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 
@@ -103,13 +104,28 @@ export async function listOpenProblems(
     lasting.push(...ofLasting(facts, id));
     return false;
   });
-  const own = [...refusals, ...withoutCopies([...ofMachines, ...ofWaits]), ...lasting];
+  const faults = withoutCopies([...ofMachines, ...ofWaits]);
+  const stalls = faults.flatMap((each) =>
+    isOverdue(each.reason) ? ofStall(facts, each, faults) : []
+  );
+  const own = [...refusals, ...faults, ...stalls, ...lasting];
   const quorums: OpenProblem[] = [];
   await inSlices([...new Set(own.map(({ cluster }) => cluster))], (cluster) => {
     quorums.push(...ofQuorum(facts, cluster));
     return false;
   });
   return linkSymptoms(withoutSymptoms([...quorums, ...own]));
+}
+
+/** A wait that is normally no fault is one if an operation has exceeded its deadline in it. */
+function ofStall(facts: Facts, overdue: OpenProblem, all: readonly OpenProblem[]): OpenProblem[] {
+  const { cluster, named = [] } = overdue;
+  const normal = [...named.map(({ id }) => id), cluster]
+    .flatMap((id) => listResources(facts.state, ControllerWait, { [LABEL_ITEM_ID]: id }))
+    .flatMap((wait) => wait.spec.severity === "progress" ? problemOfWait(facts, wait) ?? [] : [])
+    .filter((problem) => problem.cluster === cluster && !isSummary(problem));
+  const stall = findStall(overdue, [...all.filter((each) => each.cluster === cluster), ...normal]);
+  return normal.filter((problem) => problem === stall);
 }
 
 function ofQuorum(facts: Facts, cluster: string): OpenProblem[] {
@@ -149,7 +165,13 @@ function ofLasting({ state, rows }: Facts, id: string): OpenProblem[] {
   return lastingFindings(state, machine).map((finding) => ({ ...finding, ...place, ref }));
 }
 
-function ofWait(
+function ofWait(facts: Facts, wait: Resource<typeof ControllerWait>): OpenProblem | undefined {
+  const problem = problemOfWait(facts, wait);
+  const ageMs = facts.nowMs - (problem?.sinceMs ?? 0);
+  return problem && isFault(problem.reason, ageMs) ? problem : undefined;
+}
+
+function problemOfWait(
   { state, rows, nowMs }: Facts,
   { metadata: source, spec }: Resource<typeof ControllerWait>,
 ): OpenProblem | undefined {
@@ -161,7 +183,6 @@ function ofWait(
     ? ref.id
     : state.peek(ref)?.metadata.labels[LABEL_CLUSTER] ?? rows.get(ref.id)?.cluster ?? "";
   const finding = findingOfWait(readerIn({ state, rows, nowMs }, cluster), spec);
-  if (!isFault(finding.reason, nowMs - (finding.sinceMs ?? 0))) return undefined;
   return {
     ...finding,
     ref,

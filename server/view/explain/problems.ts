@@ -20,6 +20,7 @@ import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { Cause, Explanation } from "./explanation.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { withoutSymptoms } from "./lasting.ts";
+import { isOverdue } from "./overdue.ts";
 import { linkSymptoms } from "./symptoms.ts";
 import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { StagedUpgradeConfig } from "../../../resources/staged_upgrades/staged_upgrade_config.ts";
@@ -105,9 +106,13 @@ export function groupProblems(all: readonly Cause[], nowMs: number): Problem[] {
   for (const problem of problems) {
     const { causedBy } = problem.first;
     const cause = causedBy && byKey.get(ownKeyOf(causedBy))?.obstacle;
-    if (cause === undefined) continue;
+    if (causedBy === undefined || cause === undefined) continue;
     cause.isOutage ||= problem.obstacle.isOutage && problem.obstacle.isFault;
-    if (cause.symptoms.length < MAX_SYMPTOMS) cause.symptoms.push(...symptomOf(problem));
+    if (isOverdue(problem.obstacle)) {
+      Object.assign(cause, { severity: "actionRequired", needsPerson: true, isFault: true });
+      if (causedBy.reason.severity === "progress") cause.nextStep = problem.obstacle.nextStep;
+      cause.symptoms.unshift(...symptomOf(problem));
+    } else if (cause.symptoms.length < MAX_SYMPTOMS) cause.symptoms.push(...symptomOf(problem));
   }
   return problems;
 }

@@ -21,6 +21,7 @@ import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import { isConnected, type Row } from "../fleet/row.ts";
 import type { Cause } from "./explanation.ts";
+import { findStall, isOverdue } from "./overdue.ts";
 
 /** The faults that say why a machine is down. */
 const SPECIFIC_FAULTS = codesOf(
@@ -73,7 +74,6 @@ const WAITS_FOR_CONTROL_PLANE = codesOf(
   EtcdReason.EtcdMemberUnhealthy,
   EtcdReason.EtcdQuorumAtRisk,
   EtcdReason.WaitingForEtcd,
-  RolloutReason.ControlPlaneRolloutStalled,
   RolloutReason.LastHealthyApiServer,
 );
 /** These also appear when etcd takes no writes. */
@@ -114,6 +114,7 @@ const DRIFT_DELAY_MS = 60_000;
 
 /** The findings of one cluster that can have symptoms. */
 interface Candidates {
+  readonly all: readonly Cause[];
   readonly byCode: ReadonlyMap<string, Cause>;
   readonly byMachine: ReadonlyMap<string, Cause>;
   /** By code. */
@@ -151,6 +152,7 @@ function candidatesOf(causes: readonly Cause[]): Candidates {
   const faults = causes.filter((cause) => orderOf(cause) >= 0)
     .sort((a, b) => orderOf(a) - orderOf(b));
   return {
+    all: causes,
     byCode: new Map(causes.map((cause) => [cause.reason.code, cause])),
     byMachine: new Map(faults.toReversed().map((fault) => [fault.ref.id, fault])),
     ofMachines: Map.groupBy(causes.filter(({ machine }) => machine), ({ reason }) => reason.code),
@@ -165,6 +167,7 @@ function candidatesOf(causes: readonly Cause[]): Candidates {
 function findCause(finding: Cause, candidates: Candidates): Cause | undefined {
   const { reason: { code }, ref, named = [] } = finding;
   const { byCode, byMachine, ofControlPlane } = candidates;
+  if (isOverdue(finding.reason)) return findStall(finding, candidates.all);
   const quorumLoss = byCode.get(EtcdReason.EtcdQuorumLost.code);
   if (quorumLoss !== undefined && followsFromQuorumLoss(finding)) return quorumLoss;
   const drift = candidates.drifts.get(ref.id);

@@ -35,6 +35,7 @@ const UNRELATED = codesOf(
   ...Object.values(KubernetesReason),
   ...Object.values(GitSourceReason),
   DisruptionReason.MachineDrained,
+  RolloutReason.ProgressDeadlineExceeded,
   RolloutReason.PatchSuspected,
   RolloutReason.UpgradeSuspected,
   IndependenceReason.ClockUnconfirmed,

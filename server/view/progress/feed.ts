@@ -139,7 +139,7 @@ async function describeCluster(
   const causes = isIdle ? [] : causesOf(await new Explainer(reader).explain(refOf(Cluster, id)));
   const obstacles = await withRemedies(reader, groupProblems(causes, nowMs).slice(0, MAX_PROBLEMS));
   const others = assignFaults(operations, findProblems(obstacles, rows), rows);
-  for (const operation of operations) conclude(facts, operation);
+  for (const operation of operations) conclude(facts, operation, obstacles);
   const isHeld = blockers.some(({ isFailure }) => isFailure) ||
     operations.some(({ obstacle }) => obstacle !== undefined);
   const status = view(ClusterStatus).get(id)?.spec;

@@ -20,6 +20,9 @@ import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
+import { ProgressDeadlineStatus } from "../../../resources/rollout/rollout.ts";
+import { isOverdue } from "../explain/overdue.ts";
 import { rank } from "../explain/problems.ts";
 import { counted } from "../preview/context.ts";
 import { listActions } from "./actions.ts";
@@ -211,10 +214,36 @@ function headlineOf(operation: Operation): string {
   }
 }
 
-/** Completes an operation whose faults are assigned. */
-export function conclude(facts: ProgressFacts, operation: Operation): void {
+/** An operation that has exceeded its progress deadline needs a person, whatever it waits for. */
+function markOverdue(
+  { state, cluster: { metadata } }: ProgressFacts,
+  operation: Operation,
+  problems: readonly Obstacle[],
+): void {
+  const { kind, phase, rollouts } = operation;
+  const timers = peekResource(state, ProgressDeadlineStatus, metadata.id)?.spec.operations ?? [];
+  const isLate = timers.some((timer) =>
+    timer.isExceeded && timer.kind === kind &&
+    (!isRollout(kind) || rollouts.includes(timer.rollout))
+  );
+  const cause = problems.find(({ symptoms }) => symptoms.some(isOverdue)) ??
+    problems.find(isOverdue);
+  if (!isLate || cause === undefined || phase === "watching") return;
+  operation.isDeadlineExceeded = operation.needsPerson = true;
+  if (phase === "failed" || phase === "rolled-back") return;
+  operation.obstacle = phase === "blocked" ? operation.obstacle : cause;
+  operation.phase = "blocked";
+}
+
+/** Completes an operation whose faults are assigned. `problems` are all those of its cluster. */
+export function conclude(
+  facts: ProgressFacts,
+  operation: Operation,
+  problems: readonly Obstacle[] = [],
+): void {
   if (isRollout(operation.kind)) sortMachines(operation);
   Object.assign(operation, findVerdict(facts, operation));
+  markOverdue(facts, operation, problems);
   operation.detail = withHostNames(operation.detail, (id) => facts.rows.get(id)?.name);
   operation.headline = headlineOf(operation);
   operation.actions = listActions(facts, operation);

@@ -23,6 +23,8 @@ export interface Situation {
   readonly machines: readonly Row[];
   /** The other machines that its message names. */
   readonly named: readonly Row[];
+  /** It has made an operation exceed its progress deadline. */
+  readonly isOverdue?: boolean;
 }
 
 /** Lists the remedies of one kind that apply to a situation. */

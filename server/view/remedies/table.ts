@@ -57,6 +57,7 @@ import {
   undoUnfinished,
   undoWaiting,
 } from "./changes.ts";
+import { adviseOverdue } from "./overdue.ts";
 import { completeControlPlane, freeEtcdSpace, regainQuorum } from "./etcd.ts";
 import {
   confirmInstallations,
@@ -239,7 +240,6 @@ const ADVISORS: { readonly [Name in Code]?: readonly Advisor[] } = {
   EtcdMemberWithoutMachine: [liftHold],
   EtcdQuorumAtRisk: [repairControlPlanes],
   LastHealthyApiServer: [repairControlPlanes],
-  ControlPlaneRolloutStalled: [repairControlPlanes],
   KubernetesAPIDown: [repairControlPlanes],
   ClusterDiffersAfterRestore: [resolveDifferences],
   MembersNotReadopted: [readopt],
@@ -248,6 +248,7 @@ const ADVISORS: { readonly [Name in Code]?: readonly Advisor[] } = {
   WaitingForRestoreCheck: [powerOn, releaseLeaving],
 
   // Failed changes
+  ProgressDeadlineExceeded: [adviseOverdue],
   HealthGateFailed: [adviseFailedGate],
   RolloutStopped: AWAITED_MACHINE,
   ChangeFailedOnCanary: [adviseFailedCanary],
@@ -341,6 +342,9 @@ export async function listRemedies(situation: Situation): Promise<Remedy[]> {
   const remedies: Remedy[] = [];
   for (const advisor of BY_CODE.get(situation.code) ?? []) {
     remedies.push(...await advisor(situation));
+  }
+  if (remedies.length === 0 && situation.isOverdue) {
+    remedies.push(...await adviseOverdue(situation));
   }
   return remedies.length === 0 ? [] : orderByLoss(behindLock(situation, orderByLoss(remedies)));
 }

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+/** The remedies for an exceeded progress deadline, if its cause has none of its own. @module */
+
+import { peekResource } from "../../../lib/cosi/typed.ts";
+import { commandRemedy, type Loss, type Remedy } from "../../../resources/reasons/remedy.ts";
+import { ProgressDeadlineStatus } from "../../../resources/rollout/rollout.ts";
+import { undoByKeys } from "./changes.ts";
+import { repairMachines } from "./machines.ts";
+import { cancelRemovals, releaseLeaving } from "./membership.ts";
+import type { Situation } from "./situation.ts";
+
+const REBOOTS: Loss = { loss: "change", loses: "the remaining reboots" };
+
+/** Repairs the awaited machines that are down, or withdraws the operations that are late. */
+export async function adviseOverdue(situation: Situation): Promise<Remedy[]> {
+  const { reader, cluster, machines, named } = situation;
+  const timers = peekResource(reader, ProgressDeadlineStatus, cluster)?.spec.operations ?? [];
+  const late = timers.filter(({ isExceeded }) => isExceeded);
+  const isRebooting = late.some(({ kind }) => kind === "reboot");
+  const awaited = { ...situation, machines: named.length > 0 ? named : machines };
+  const leaving = {
+    ...situation,
+    machines: late.flatMap(({ kind, steps }) => kind === "leave" ? Object.keys(steps) : [])
+      .flatMap((id) => reader.findMachine(id) ?? []),
+  };
+  const cancelReboots = ["rollout", "undo", `${cluster}/reboot`];
+  return [
+    ...await repairMachines(awaited),
+    ...undoByKeys(situation, late.map(({ key }) => key)),
+    ...isRebooting ? [commandRemedy("Cancel the reboots.", cancelReboots, REBOOTS)] : [],
+    ...cancelRemovals(leaving),
+    ...await releaseLeaving(leaving),
+  ];
+}

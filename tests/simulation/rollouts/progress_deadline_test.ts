@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier ci
+
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import type { Remedy } from "../../../resources/reasons/remedy.ts";
+import { splitWords } from "../../../soulstack/hosts/ini.ts";
+import { type Fixture, startFixture } from "../world/fixture.ts";
+import { MINUTE_MS } from "../world/site.ts";
+
+const LATE = "ProgressDeadlineExceeded";
+const SYSCTL = 'machine: {sysctls: {a: "1"}}';
+const SMALL = { controlPlanes: 1, workers: 2, spares: 0 };
+
+interface Problem {
+  readonly code: string;
+  readonly severity: string;
+  readonly remedies: readonly Remedy[];
+}
+
+const isLate = ({ site }: Fixture): boolean => site.waitCodes.includes(LATE);
+
+function staysQuiet(fixture: Fixture, minutes: number): Promise<void> {
+  return fixture.site.keeps("nobody is called", () => !isLate(fixture), minutes * MINUTE_MS);
+}
+
+async function callsWithin(fixture: Fixture, minutes: number): Promise<void> {
+  await fixture.site.until("a person is called", () => isLate(fixture), minutes * MINUTE_MS);
+  await fixture.wait(0.2);
+}
+
+async function explain(fixture: Fixture): Promise<{ text: string; problems: Problem[] }> {
+  return JSON.parse((await fixture.runQuietly(["explain", "one", "-o", "json"])).output);
+}
+
+/** A cluster whose health check keeps every machine from going down. */
+async function startStuck(deadline?: string): Promise<Fixture> {
+  const fixture = await startFixture(SMALL);
+  if (deadline) await fixture.ctl(`cluster set one --progress-deadline ${deadline}`);
+  await fixture.addHealthCheck("failing");
+  await fixture.wait(1);
+  return fixture;
+}
+
+Deno.test("a stalled upgrade calls after 30 minutes, with its cause first, until it moves", async () => {
+  await using fixture = await startStuck();
+  await fixture.ctl("cluster upgrade one --talos 1.13.10 --no-wait");
+  await staysQuiet(fixture, 29);
+  await callsWithin(fixture, 3);
+  const { text, problems: [first] } = await explain(fixture);
+  match(text, /^Action required: .*storage[^]*1\.13\.10 made no progress for 30m/);
+  deepStrictEqual([first?.severity, first?.remedies[0]?.action], [
+    "actionRequired",
+    "fixHealthCheck",
+  ]);
+
+  await fixture.restartServer();
+  await callsWithin(fixture, 1);
+  ok(fixture.world.machines.every(({ version }) => version === "1.13.0"), "the check still holds");
+
+  fixture.world.isJobFailing = false;
+  await fixture.site.until("the call ends", () => !isLate(fixture), 5 * MINUTE_MS);
+  const isUpgraded = () => fixture.world.machines.every(({ version }) => version === "1.13.10");
+  await fixture.site.until("nothing was undone", isUpgraded);
+});
+
+const STALLS: Readonly<Record<string, (fixture: Fixture) => Promise<unknown>>> = {
+  "a configuration change": (fixture) =>
+    fixture.patch("udev", 'machine: {udev: {rules: ["1"]}}', "--no-wait"),
+  "the requested reboot": (fixture) => fixture.ctl("cluster reboot one --no-wait"),
+  "removing machines": (fixture) => fixture.remove("worker-1"),
+  "draining machines": (fixture) => fixture.ctl("machine drain worker-1 --no-wait"),
+  "the Kubernetes upgrade": async (fixture) => {
+    await fixture.ctl("cluster upgrade one --kubernetes 1.35.1 --no-wait");
+    fixture.powerOff("worker-1");
+  },
+  "the rotation": async (fixture) => {
+    fixture.world.isJobFailing = false;
+    await fixture.ctl("cluster rotate one talos-ca --no-wait");
+    fixture.powerOff(await fixture.nextCall("configure", "worker"));
+  },
+  "adding machines": async (fixture) => {
+    fixture.addSpare();
+    await fixture.wait(1);
+    await fixture.ctl("cluster scale one --add spare-1 --no-wait");
+    fixture.powerOff("spare-1");
+  },
+  "deleting the cluster": async (fixture) => {
+    await fixture.ctl("cluster set one --deletion-protection off");
+    fixture.powerOff("worker-1");
+    for (const { id } of fixture.world.machines) fixture.losses.erasable.add(id);
+    fixture.losses.acceptsDataLoss = fixture.losses.acceptsOutage = true;
+    await fixture.ctl("cluster delete one --no-wait");
+  },
+};
+
+for (const [operation, stall] of Object.entries(STALLS)) {
+  Deno.test(`${operation} calls for a person, who gets a remedy`, async () => {
+    await using fixture = await startStuck("3m");
+    await stall(fixture);
+    await callsWithin(fixture, 10);
+    const { text, problems: [first] } = await explain(fixture);
+    match(text, new RegExp(`^Action required: [^]*${operation}.* made no progress for 3m`));
+    ok(first?.code !== LATE && first?.remedies.length, text);
+  });
+}
+
+Deno.test("the deadline ends a command that waits", async () => {
+  await using fixture = await startStuck("2m");
+  for (const line of ["cluster reboot one", "rollout status one"]) {
+    const { outcome, output } = await fixture.run(splitWords(line));
+    strictEqual(outcome, "failed", output);
+    match(output, /needs a person: .*storage.*progress deadline exceeded/);
+  }
+});
+
+const HOLDS: Readonly<Record<string, readonly [hold: string, release: string]>> = {
+  "a pause": ["rollout pause one", "rollout resume one"],
+  "the pause of the rollout": ["rollout pause one/talos", "rollout resume one/talos"],
+  "a lock": ["cluster lock one", "cluster unlock one"],
+};
+
+Deno.test("a held operation calls nobody, and has its whole time again afterwards", async () => {
+  await using fixture = await startStuck("2m");
+  await fixture.ctl("cluster upgrade one --talos 1.13.10 --kubernetes 1.35.1 --no-wait");
+  for (const [name, [hold, release]] of Object.entries(HOLDS)) {
+    await callsWithin(fixture, 3);
+    await fixture.ctl(hold);
+    await fixture.site.until(`${name} ends the call`, () => !isLate(fixture), MINUTE_MS);
+    await staysQuiet(fixture, 3);
+    await fixture.ctl(release);
+    await staysQuiet(fixture, 1.5);
+  }
+});
+
+Deno.test("the time in which the server is down does not count", async () => {
+  await using fixture = await startStuck("5m");
+  await fixture.ctl("cluster reboot one --no-wait");
+  await fixture.wait(1);
+  await fixture.restartServer();
+  await fixture.world.clock.tick(60 * MINUTE_MS);
+  await staysQuiet(fixture, 3);
+  await callsWithin(fixture, 3);
+});
+
+Deno.test("a rollout that is slow but advances calls nobody, and neither do those behind it", async () => {
+  await using fixture = await startFixture({ ...SMALL, workers: 3 });
+  await fixture.ctl("cluster set one --progress-deadline 3m");
+  const { world, world: { nowMs: startMs } } = fixture;
+  await fixture.ctl("cluster upgrade one --talos 1.13.10 --kubernetes 1.35.1 --no-wait");
+  await fixture.patch("sysctl", SYSCTL, "--no-wait");
+  fixture.site.onStep.push(() => fixture.site.expect("nobody is called", !isLate(fixture)));
+  fixture.commandTimeoutMinutes = 60;
+  await fixture.ctl("rollout status one");
+  ok(world.nowMs - startMs > 6 * MINUTE_MS, "the rollouts outlast the deadline");
+});
+
+Deno.test("a failed hook calls at once", async () => {
+  await using fixture = await startFixture(SMALL);
+  await fixture.addFailingHook("before");
+  await fixture.ctl("cluster reboot one --no-wait");
+  await fixture.wait(2);
+  const { problems: [first] } = await explain(fixture);
+  deepStrictEqual([first?.code, first?.severity], ["HookFailed", "actionRequired"]);
+});
