@@ -64,7 +64,6 @@ import {
   MACHINE_SOURCES,
   restartKubelets,
 } from "./backup/survey.ts";
-import { OPERATOR_TIMEOUT_MS } from "../safety/etcd/overdue.ts";
 import { MachineRestoreCheck } from "../../resources/backup/restore_check.ts";
 
 const INPUTS = {
@@ -237,12 +236,6 @@ function whyNoControlPlane(sets: BootstrapFacts["sets"]): Reason {
     : ClusterReason.NoControlPlane();
 }
 
-function whyNotStarted(chosen: string, elapsedMs: number): Reason {
-  return elapsedMs < OPERATOR_TIMEOUT_MS
-    ? ClusterReason.BootstrapMachineNotReady(chosen)
-    : ClusterReason.BootstrapTimedOut(chosen, OPERATOR_TIMEOUT_MS / 60_000);
-}
-
 /** Decides whether etcd must be started, and where. */
 export function planClusterBootstrapStatus(
   cluster: Resource<typeof Cluster>,
@@ -299,8 +292,7 @@ export function planClusterBootstrapStatus(
   }
   const target = ready.find(({ machineId }) => machineId === chosen);
   if (target === undefined) {
-    const elapsedMs = nowMs - instantMs(current?.metadata.updated ?? current?.metadata.created);
-    return wait(whyNotStarted(chosen, elapsedMs), { retryAfterMs: 60_000 });
+    return wait(ClusterReason.BootstrapMachineNotReady(chosen), { retryAfterMs: 60_000 });
   }
   if (backup !== undefined) {
     return {

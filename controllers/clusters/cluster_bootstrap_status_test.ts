@@ -186,9 +186,9 @@ Deno.test("a machine that leaves before its bootstrap is confirmed is checked fo
   }
 });
 
-Deno.test("a hanging bootstrap times out sooner than an upload, and later needs an operator", async () => {
+Deno.test("a hanging bootstrap times out sooner than an upload, and then waits for its machine", async () => {
   const { harness } = startFixture(0, {
-    nowMs: () => Date.now() + 3_600_000,
+    nowMs: () => Date.now(),
     sleep: (ms, signal) => systemClock.sleep(ms / 10_000, signal),
   });
   await using _ = harness;
@@ -199,7 +199,7 @@ Deno.test("a hanging bootstrap times out sooner than an upload, and later needs 
   await harness.eventuallyWaits(
     CONTROLLER,
     "c",
-    ({ reason }) => match(reason, /^needs a person.*machine hangs/),
+    ({ reason }) => match(reason, /bootstrapped on machine hangs, which is not ready/),
   );
 });
 

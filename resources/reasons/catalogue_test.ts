@@ -69,8 +69,8 @@ const CODES_BY_SEVERITY: Readonly<Record<Severity, string>> = {
     AddressPoolExhausted HelmHookFailed MachineVariableMissing OverlayChanged
     CustomInstallerReplaced ImageArgumentsIgnored ImageLosesArguments ImageLosesExtensions
     ImageLosesOverlay JoinUrlNotServed SecureBootSignerChanged UnrequestedDowngrade
-    BackupLocationUnavailable BootstrapTimedOut ConfigLost ConfigRollbackOverdue
-    ControlPlaneRemovalStalled DiskEncryptionUnsafe DiskKeyRefused
+    BackupLocationUnavailable ConfigLost ConfigRollbackOverdue
+    DiskEncryptionUnsafe DiskKeyRefused
     StateNotWritable AuditLogNotWritable DiskSpaceLow ServerOverloaded
     DrainTimedOut DrainUsesBudget ChangeBreaksWorkload RebootStalled DuplicateHostname
     DuplicateUUID EtcdBackupFailed EtcdBackupScheduleDisabled EtcdDataLost EtcdDowngradeFailed

@@ -72,17 +72,9 @@ export const ClusterReason = defineReasons({
     message: (machine: string) =>
       `etcd may have been bootstrapped on machine ${machine}, which is not ready`,
     description: "Bootstrapping a second machine could create two separate etcd clusters.",
-    nextStep: "Bring the machine that may hold etcd back online, or remove it from the cluster.",
-  },
-  BootstrapTimedOut: {
-    severity: "actionRequired",
-    message: (machine: string, minutes: number) =>
-      `needs a person after ${minutes} minutes: etcd may have been bootstrapped on machine ` +
-      `${machine}, which is not ready`,
-    description: "The machine that was chosen to bootstrap etcd has not come back.",
     nextStep:
-      "Bring the machine that was chosen to bootstrap etcd back online, or remove it from the cluster and then force-remove it with " +
-      "`batuta ctl machine release`. A force-removed machine keeps the cluster's keys on its disk.",
+      "Bring the machine that may hold etcd back online, or remove it from the cluster and then " +
+      "force-remove it with `ctl machine release`, which leaves the cluster's keys on its disk.",
   },
   LoadBalancerPortsExhausted: {
     severity: "actionRequired",

@@ -42,14 +42,6 @@ export const OperationReason = defineReasons({
     description: "A control plane leaves only after another control plane can take over.",
     nextStep: "Batuta continues when a remaining control plane is healthy.",
   },
-  ControlPlaneRemovalStalled: {
-    severity: "actionRequired",
-    message: (detail: string) => detail,
-    description: "A safety check has blocked the removal of a control plane for 30 minutes.",
-    nextStep:
-      "Make the other control planes healthy. As a last resort, force-remove the machine that is leaving.",
-    command: "batuta ctl cluster status <cluster>",
-  },
   RepairInProgress: {
     severity: "progress",
     message: (step: string) => step,

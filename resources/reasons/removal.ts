@@ -71,11 +71,9 @@ export const RemovalReason = defineReasons({
   RemovalTimedOut: {
     severity: "actionRequired",
     message: (detail: string) => detail,
-    description: "The machine has not left etcd within 30 minutes, or does not carry out its " +
-      "reset.",
+    description: "The machine does not carry out its reset.",
     nextStep:
-      "Bring the control planes back, restart the machine that is being removed, or force-remove it with `ctl " +
-      "machine release`.",
+      "Restart the machine that is being removed, or force-remove it with `ctl machine release`.",
     command: "batuta ctl machine release <machine> --dry-run",
   },
 });

@@ -58,6 +58,7 @@ export type RemovalStage = "draining" | "drained" | "cleared";
 
 /** The inputs of the decision, besides the machine set. */
 export interface AllocationFacts extends DepartureFacts, ResizeFacts {
+  readonly nowMs: number;
   readonly current: Resource<typeof MachineSetAllocation> | undefined;
   /** Why the cluster must not be changed: a lock or an etcd restore. */
   readonly lock: Reason | undefined;

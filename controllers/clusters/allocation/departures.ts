@@ -13,7 +13,7 @@
 
 import type { Reason } from "../../../lib/base/reason.ts";
 import { listedNames } from "../../../lib/base/words.ts";
-import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
+import type { Resource } from "../../../lib/cosi/resource.ts";
 import type { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { isControlPlane } from "../../../resources/cluster/machine_set_rules.ts";
 import { waitsForProtection } from "../../../resources/cluster/node_removal.ts";
@@ -21,11 +21,6 @@ import { type Hold, isPause } from "../../../resources/maintenance/hold.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { OperationReason } from "../../../resources/reasons/operation.ts";
 import { allocationOf } from "../../../resources/cluster/set_allocation.ts";
-import {
-  describeForceRemoval,
-  OPERATOR_TIMEOUT_MS,
-  withTimeoutNotice,
-} from "../../safety/etcd/overdue.ts";
 import { inLeavingOrder, type SetMember, skipsQueue } from "./members.ts";
 import { isQuorum } from "../../safety/etcd/quorum.ts";
 
@@ -38,7 +33,6 @@ export interface DepartureFacts {
   readonly starter?: string | undefined;
   /** Set while the cluster is paused or outside its maintenance windows. */
   readonly hold?: Pick<Hold, "kind" | "blocker"> | undefined;
-  readonly nowMs: number;
 }
 
 /** The machines that may start to leave, and why the next one may not. */
@@ -85,25 +79,16 @@ export function planDepartures(
       reason ??= member.riskHold;
       continue;
     }
-    const elapsedMs = facts.nowMs - instantMs(member.node.metadata.updated);
-    const forEtcd = (why: Reason | undefined) =>
-      why === undefined || elapsedMs < OPERATOR_TIMEOUT_MS
-        ? why
-        : OperationReason.ControlPlaneRemovalStalled(
-          withTimeoutNotice(elapsedMs, why.message, describeForceRemoval(member.id)),
-        );
     const blocker = isHeld(member, facts)
       ? facts.hold?.blocker
       : member.id === facts.starter
-      ? forEtcd(
-        EtcdReason.WaitingForEtcd(
-          `etcd may have been started on ${member.id}, so the machine cannot leave until the bootstrap result is known`,
-        ),
+      ? EtcdReason.WaitingForEtcd(
+        `etcd may have been started on ${member.id}, so the machine cannot leave until the bootstrap result is known`,
       )
       : !skipsQueue(member) && busy.length > 0
       ? OperationReason.WaitingToLeave(listedNames(busy))
       : facts.hasEtcd
-      ? forEtcd(whyNeeded(member, admitted, facts))
+      ? whyNeeded(member, admitted, facts)
       : undefined;
     reason ??= blocker;
     if (blocker !== undefined) continue;

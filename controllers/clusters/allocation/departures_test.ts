@@ -40,7 +40,6 @@ Deno.test("planDepartures() admits machines by the holds, quorum and health gate
       [PLANES, "a b> c-?", "c", /^$/],
       [PLANES, "a b! c-", "", /lose its quorum without c: bring b back/],
       [PLANES, "a- b+", "", /etcd would be lost.*: b/],
-      [PLANES, "a b! c-", "", /^needs a person.*bring b back.*release c".*keys/, { nowMs: 1e10 }],
       [PLANES, "a- b+", "a", /^$/, { hasEtcd: false }],
       [PLANES, "a-+ b+", "", /may have been started on a/, { hasEtcd: false, starter: "a" }],
       [OF_CLASS, "a-? b-?", "b", /etcd would be lost/],
@@ -48,7 +47,6 @@ Deno.test("planDepartures() admits machines by the holds, quorum and health gate
       [WORKERS, "a-?", "a", /^$/, CLOSED],
       [PLANES, "a- b-", "ba", /^$/],
       [PLANES, "a~ c-", "", /c keeps serving.*a: kube-apiserver has not started/],
-      [PLANES, "a~ c-", "", /c keeps serving/, { nowMs: 601_000 }],
       [PLANES, "a~ b- c-", "", /keeps serving/],
       [PLANES, "a~ c-*", "", /c keeps serving/],
       [PLANES, "a~ b c-", "c", /^$/],
@@ -57,7 +55,7 @@ Deno.test("planDepartures() admits machines by the holds, quorum and health gate
       [PLANES, "a- b-", "", /paused/, {
         hold: { kind: "pause", blocker: RolloutReason.ClusterPaused(undefined, "") },
       }],
-      [PLANES, "a b c-", "c", /^$/, { nowMs: 1e10 }],
+      [PLANES, "a b c-", "c", /^$/],
       [
         PLANES,
         "a b! c-",
@@ -74,15 +72,9 @@ Deno.test("planDepartures() admits machines by the holds, quorum and health gate
     const { admitted, reason } = planDepartures(set, {
       members,
       hasEtcd: true,
-      nowMs: 0,
       ...change,
     });
     strictEqual(admitted.map(({ id }) => id).join(""), expected, words);
     match(messageOf(reason), why, words);
-    strictEqual(
-      reason?.code === "ControlPlaneRemovalStalled",
-      /^needs a person/.test(messageOf(reason)),
-      words,
-    );
   }
 });

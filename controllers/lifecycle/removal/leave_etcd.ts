@@ -46,11 +46,8 @@ export async function leaveEtcd(
     await withEtcdMutex(talos, action.etcd.cluster, () => removeMember(talos, action, signal));
   } catch (cause) {
     if (cause instanceof BlockedError && !(cause.reason.code in EtcdReason)) throw cause;
-    const message = `Cannot remove the machine's etcd member (${action.overdue ?? ADVICE})`;
-    const reason = action.overdue === undefined
-      ? EtcdReason.EtcdQuorumAtRisk(message)
-      : RemovalReason.RemovalTimedOut(message);
-    throw new BlockedError(reason, { cause });
+    const message = `Cannot remove the machine's etcd member (${ADVICE})`;
+    throw new BlockedError(EtcdReason.EtcdQuorumAtRisk(message), { cause });
   }
 }
 

@@ -143,7 +143,6 @@ Deno.test("leaveEtcd() lets only a reachable voter leave by itself", async () =>
 Deno.test("leaveEtcd() changes nothing in a dry run, and names the guard that refuses", async () => {
   deepStrictEqual(await callsOf("a b c", { isDryRun: true }), []);
   deepStrictEqual(await callsOf("a b c!", { isDryRun: true }), ["EtcdQuorumAtRisk"]);
-  deepStrictEqual(await callsOf("a b c!", { overdue: "late" }), ["RemovalTimedOut"]);
   const check = fakeFinalCheck(RolloutReason.ClusterLocked());
   deepStrictEqual(await callsOf("a b c", { check }), ["ClusterLocked"]);
 });

@@ -156,7 +156,6 @@ export type RemovalAction =
     readonly kind: "reset";
     readonly target: TalosTarget;
     readonly etcd?: EtcdMembership | undefined;
-    readonly overdue?: LeaveEtcd["overdue"];
     readonly powersOff?: boolean;
     readonly dataDisks?: readonly DataDisk[];
   }
@@ -170,8 +169,6 @@ export interface LeaveEtcd {
   /** The machine itself, if it is reachable. Leaving by itself disrupts etcd least. */
   readonly target: TalosTarget | undefined;
   readonly etcd: EtcdMembership;
-  /** The advice that is added to an error after the step has timed out. */
-  readonly overdue?: string | undefined;
   /** Only checks that the member could leave. */
   readonly isDryRun?: boolean;
 }

@@ -6,25 +6,10 @@ import { sh } from "../../../lib/base/shell.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import { type MachineRemoval } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import type { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
-import {
-  describeForceRemoval,
-  OPERATOR_TIMEOUT_MS,
-  withTimeoutNotice,
-} from "../../safety/etcd/overdue.ts";
 
 interface StepState {
   readonly current: Resource<typeof ClusterMachineConfigStatus>;
   readonly progress: MachineRemoval;
-  readonly elapsedMs: number;
-}
-
-/** The message of a step that has taken too long; `undefined` before that. */
-export function timeoutMessage(
-  { elapsedMs, current }: StepState,
-  reason = "bring the other control planes back",
-): string | undefined {
-  if (elapsedMs < OPERATOR_TIMEOUT_MS) return undefined;
-  return withTimeoutNotice(elapsedMs, reason, describeForceRemoval(current.metadata.id));
 }
 
 /** Advice on how to force the removal. */

@@ -43,7 +43,7 @@ import type { Reason } from "../../../lib/base/reason.ts";
 import { FINAL_CHECK_POLL_MS } from "../../rollout/disruption/final_check.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { findWorkerWait } from "./workers_behind.ts";
-import { disconnectedMessage, forceRemoveAdvice, timeoutMessage } from "./removal_messages.ts";
+import { disconnectedMessage, forceRemoveAdvice } from "./removal_messages.ts";
 
 /** The result of a step. */
 type Outcome =
@@ -225,7 +225,7 @@ function etcdStep(situation: Situation): Outcome {
   if (waiting) return { kind: "wait", waiting };
   return unlessRefused({
     kind: "act",
-    action: { kind: "leaveEtcd", target, etcd, overdue: timeoutMessage(situation) },
+    action: { kind: "leaveEtcd", target, etcd },
     waiting: RemovingMachine("the machine's member is leaving etcd"),
     endsStep: true,
   }, situation);
@@ -240,11 +240,7 @@ function waitForBootstrapResult(situation: Situation): Outcome {
 }
 
 function waitForEtcd(situation: Situation, reason: string): Outcome {
-  const overdue = timeoutMessage(situation, reason);
-  const waiting = overdue === undefined
-    ? RemovalBlocked(`${reason}, or ${forceRemoveAdvice(situation)}`)
-    : RemovalTimedOut(overdue);
-  return { kind: "wait", waiting };
+  return { kind: "wait", waiting: RemovalBlocked(`${reason}, or ${forceRemoveAdvice(situation)}`) };
 }
 
 /** Resets the machine, and waits until it has no configuration. */
@@ -327,7 +323,6 @@ function runningOutcome(situation: Situation): Outcome {
       kind: "reset",
       target,
       etcd: removal.etcd,
-      overdue: timeoutMessage(situation),
       powersOff: boots >= LAST_RESET_BOOT,
       ...removal.dataDisks?.length && { dataDisks: removal.dataDisks },
     },

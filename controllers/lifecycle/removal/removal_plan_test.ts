@@ -208,12 +208,11 @@ Deno.test("planRemoval() wipes no control plane while a start of etcd is not con
   );
 });
 
-Deno.test("planRemoval() never abandons etcd, and asks for an operator after the timeout", () => {
+Deno.test("planRemoval() never abandons etcd, and says how to force the removal", () => {
   for (const removal of [{ etcd: { ...ETCD, peers: [] } }, { starter: ID }]) {
     const after = (seconds: number) =>
       decide({ at: ["etcd", seconds], removal, facts: { isConnected: false } });
-    strictEqual(after(1_799).says.includes("person"), false);
-    match(after(1_800).says, /^needs a person.*machine release.*keys on its disk/);
+    match(after(1_800).says, /machine release/);
     strictEqual(after(1e8).next, "etcd");
   }
 });

@@ -160,14 +160,6 @@ Deno.test("planRemoval() continues at once after a step, and polls a guard more 
   ok(delayMs({ at: ["drain", 0], removal: WORKER }) < delayMs({ at: ["reset", 0], facts: AWAY }));
 });
 
-Deno.test("planRemoval() adds a timeout notice to leaving etcd only when it is overdue", () => {
-  const isOverdue = (seconds: number) => {
-    const { action } = written({ at: ["etcd", seconds], removal: { etcd: ETCD } });
-    return action?.kind === "leaveEtcd" && action.overdue !== undefined;
-  };
-  deepStrictEqual([isOverdue(1_799), isOverdue(1_800)], [false, true]);
-});
-
 Deno.test("planRemoval() forgets an ignored reset, so that the node is drained again", () => {
   const { spec } = written({ at: ["reset", 90], resetAgo: 90, removal: { node: NODE } });
   deepStrictEqual([spec.removal?.resetInBoot, spec.removal?.resetAt], ["boot-2", undefined]);

@@ -95,7 +95,6 @@ const FOLLOWS_QUORUM_LOSS: ReadonlySet<string> = new Set([
   ...codesOf(
     BackupReason.EtcdBackupFailed,
     EngineReason.RepeatedFailure,
-    OperationReason.ControlPlaneRemovalStalled,
     OperationReason.RepairBlocked,
     RemovalReason.RemovalTimedOut,
   ),

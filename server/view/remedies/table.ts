@@ -329,7 +329,6 @@ const ADVISORS: { readonly [Name in Code]?: readonly Advisor[] } = {
   MachineSetOversized: [keepSurplus],
   RemovalBlocked: [forNamed(powerOn), releaseLeaving],
   RemovalTimedOut: [powerOn, restart, releaseLeaving],
-  ControlPlaneRemovalStalled: [repairControlPlanes, releaseLeaving, forNamed(releaseLeaving)],
 };
 
 const BY_CODE: ReadonlyMap<string, readonly Advisor[]> = new Map([
