@@ -33,7 +33,7 @@ import { type Plan, wait } from "../../lib/cosi/plan.ts";
 import type { Clock } from "../../lib/base/clock.ts";
 import { CodedError } from "../../lib/base/errors.ts";
 import type { Reason } from "../../lib/base/reason.ts";
-import { instantMs, type Resource } from "../../lib/cosi/resource.ts";
+import type { Resource } from "../../lib/cosi/resource.ts";
 import { ClusterMachineStatusSpec_Stage as Stage } from "../../proto/gen/omni/specs_pb.ts";
 import { isImporting } from "../../resources/cluster/adoption.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";

@@ -27,10 +27,21 @@ export function keyOfChange(change: RolloutChange | undefined): RolloutKey {
   return `${Kind[kind]}/${subject}@${revision}`;
 }
 
+const OPERATIONS: Readonly<Record<Kind, RolloutOperation>> = {
+  [Kind.CONFIG]: "config",
+  [Kind.PATCH]: "config",
+  [Kind.SECRET]: "config",
+  [Kind.SETTINGS]: "config",
+  [Kind.KUBERNETES]: "config",
+  [Kind.ROTATION]: "config",
+  [Kind.TALOS]: "upgrade",
+  [Kind.IMAGE]: "upgrade",
+  [Kind.REBOOT]: "reboot",
+};
+
 /** The operation that carries a rollout out. */
 export function operationOf({ change }: MachineRollout): RolloutOperation {
-  if (change?.kind === Kind.REBOOT) return "reboot";
-  return change?.kind === Kind.TALOS || change?.kind === Kind.IMAGE ? "upgrade" : "config";
+  return OPERATIONS[change?.kind ?? Kind.CONFIG];
 }
 
 /** Whether the machine has got its earlier patches back, or is getting them. */

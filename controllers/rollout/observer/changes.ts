@@ -15,6 +15,7 @@ import { isUpgradeGated, LAST_CALL, type LastCall, OBSERVATION } from "./verdict
 import { upgradeIdOf } from "../../safety/guards/operation_ids.ts";
 import {
   CONFIG_PURPOSE,
+  purposeOf,
   type SlotFields,
   type SlotPurpose,
   toleratedOf,
@@ -162,7 +163,7 @@ function findEarlierChange(facts: ChangeFacts): Change | undefined {
   const returned = changed ?? own(set?.spec.rebooted) ?? asCanary;
   if (observation === undefined) {
     if (returned === undefined) return undefined;
-    const operation = OPERATIONS[returned.purpose] ?? Operation.CONFIG;
+    const operation = OPERATIONS[purposeOf(returned)];
     const change = operation === Operation.CONFIG
       ? config?.spec.clusterMachineConfigSha256 ?? ""
       : "";
@@ -180,9 +181,11 @@ function findEarlierChange(facts: ChangeFacts): Change | undefined {
 }
 
 /** The operation of a slot, by its purpose. */
-const OPERATIONS: Readonly<Record<string, Operation>> = {
+const OPERATIONS: Readonly<Record<SlotPurpose, Operation>> = {
+  [CONFIG_PURPOSE]: Operation.CONFIG,
   upgrade: Operation.UPGRADE,
   reboot: Operation.REBOOT,
+  repair: Operation.REBOOT,
 };
 
 function criteriaOf(

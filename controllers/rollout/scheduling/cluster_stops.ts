@@ -52,12 +52,13 @@ import {
   lastRollouts,
   queuedRollouts,
   type RolloutKey,
+  type RolloutOperation,
   runningRollouts,
 } from "../../../resources/rollout/machine_rollouts.ts";
 import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 import { createSkipRule } from "./slot_facts.ts";
 import { GateState } from "../../../proto/gen/batuta/controller_state_pb.ts";
-import { CONFIG_PURPOSE } from "../../safety/guards/slot_state.ts";
+import { CONFIG_PURPOSE, type SlotPurpose } from "../../safety/guards/slot_state.ts";
 
 type Records = MachineRolloutStatusSpec | undefined;
 
@@ -67,6 +68,13 @@ interface Failure {
   readonly records: Records;
   readonly rollouts: readonly RolloutKey[];
 }
+
+const OPERATIONS: Readonly<Record<SlotPurpose, RolloutOperation>> = {
+  [CONFIG_PURPOSE]: "config",
+  upgrade: "upgrade",
+  reboot: "reboot",
+  repair: "reboot",
+};
 
 /** Marks the waiting machines whose rollout has failed on a machine of another set. */
 export async function withClusterStops(
@@ -83,8 +91,8 @@ export async function withClusterStops(
   const labels = { [LABEL_CLUSTER]: set.metadata.labels[LABEL_CLUSTER] ?? "" };
   const statuses = byId(await checking.reader.list(MachineRolloutStatus, { labels }));
   const recordsOf = (machine: string): Records => statuses.get(machine)?.spec;
-  const rolloutsOf = ({ id, purpose }: SlotMember): RolloutKey[] =>
-    queuedRollouts(recordsOf(id), purpose === "upgrade" ? "upgrade" : "config");
+  const rolloutsOf = ({ id, purpose = CONFIG_PURPOSE }: SlotMember): RolloutKey[] =>
+    queuedRollouts(recordsOf(id), OPERATIONS[purpose]);
   const waiting = new Set(queue.flatMap(rolloutsOf));
   if (waiting.size === 0) return facts;
 

@@ -3,6 +3,7 @@
 /** Finds the changed machines that stop the rollout in their own set, because they are unhealthy. @module */
 
 import { describeLastChange } from "../../config/last_change.ts";
+import { CONFIG_PURPOSE, purposeOf } from "../../safety/guards/slot_state.ts";
 import { type FailedSlot, findRegressions } from "../observer/recheck.ts";
 import { byId, type Checking, findById, listLocked, type SlotInputs } from "./slot_inputs.ts";
 import {
@@ -104,15 +105,17 @@ export function regressionOf(
 }
 
 function describeChange(
-  { machine, purpose }: MachineSlot,
+  slot: MachineSlot,
   { upgrades, statuses }: SlotInputs,
 ): string {
-  switch (purpose) {
+  const { machine } = slot;
+  switch (purposeOf(slot)) {
     case "upgrade":
       return `the Talos upgrade to ${findById(upgrades, machine)?.spec.target?.version}`;
     case "reboot":
+    case "repair":
       return "its reboot";
-    default:
+    case CONFIG_PURPOSE:
       return describeLastChange(findById(statuses, machine));
   }
 }

@@ -34,7 +34,11 @@ const GUARD_OF: Record<HoldKind, keyof Holds> = {
   stagedStop: "pause",
 };
 
-const OPERATION_OF: Partial<Record<Purpose, RolloutKind>> = {
+const OPERATION_OF: Readonly<Record<Purpose, RolloutKind | undefined>> = {
+  [Purpose.UNSPECIFIED]: undefined,
+  [Purpose.REMOVAL]: undefined,
+  [Purpose.REPAIR]: undefined,
+  [Purpose.DRAIN]: undefined,
   [Purpose.CONFIG]: "config",
   [Purpose.CANARY]: "config",
   [Purpose.UPGRADE]: "talos",

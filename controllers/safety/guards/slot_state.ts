@@ -46,8 +46,17 @@ import { HOLDS } from "../../shared/holds.ts";
 /** The stored purpose of a slot for a configuration change. */
 export const CONFIG_PURPOSE = "";
 
+const PURPOSES = [CONFIG_PURPOSE, "upgrade", "reboot", "repair"] as const;
+
 /** The operation that uses a slot. Stored. */
-export type SlotPurpose = typeof CONFIG_PURPOSE | "upgrade" | "repair";
+export type SlotPurpose = (typeof PURPOSES)[number];
+
+/** The purpose of a stored slot. It throws for an unknown one, which must not pass for a patch. */
+export function purposeOf({ purpose }: Pick<MachineSlot, "purpose">): SlotPurpose {
+  const known = PURPOSES.find((each) => each === purpose);
+  if (known === undefined) throw new TypeError(`A slot has the unknown purpose "${purpose}"`);
+  return known;
+}
 
 /** The rollout slot and the locks of one machine. */
 export interface SlotState {
