@@ -71,8 +71,8 @@ export const DisruptionReason = defineReasons({
     severity: "actionRequired",
     message: (detail: string) => detail,
     description: "The Job of a hook fails, so only broken machines are taken down.",
-    nextStep: "Batuta repeats the Job. Fix the cause, edit the hook, or skip it with the cluster " +
-      "setting skip-hooks.",
+    nextStep: "Fix the cause, edit the hook, or skip it with the cluster setting skip-hooks. " +
+      "Batuta repeats the Job.",
     command: "batuta ctl cluster show <cluster>",
   },
   DrainingCanary: {

@@ -7,6 +7,7 @@ import { sh } from "../../../lib/base/shell.ts";
 import { oneLine } from "../../../lib/base/words.ts";
 import {
   type ClusterProgress,
+  type Operation,
   RolloutBlocker_Kind as Blocker,
 } from "../../../proto/gen/batuta/progress_pb.ts";
 import { ConfigReason } from "../../../resources/reasons/config.ts";
@@ -23,6 +24,11 @@ type Goal =
 
 function isAwaited(goal: Goal, id: string): boolean {
   return goal.state !== "scaled" || id !== "" && !goal.untouched.has(id);
+}
+
+function isOfGoal({ kind, machines, missing }: Operation, goal: Goal): boolean {
+  return kind === "leave" ||
+    kind === "join" && (missing > 0 || machines.some(({ id }) => isAwaited(goal, id)));
 }
 
 /** Whether each set has its machines, the new ones are ready, and none is leaving. */
@@ -87,7 +93,7 @@ export async function followProgress(
       throw error;
     },
     findStop: ({ operations }) =>
-      findStalled(operations.filter(({ kind }) => kind === "join" || kind === "leave")),
+      findStalled(operations.filter((operation) => isOfGoal(operation, goal))),
   }, display);
   if (ending.outcome !== "timedOut") return checkEnding(ending, "The operation", cluster);
   throw new CodedError(

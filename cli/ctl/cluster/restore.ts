@@ -17,6 +17,7 @@ import { listBackups } from "./backup.ts";
 import { getCluster } from "./list.ts";
 import { confirm, type ConfirmOptions, willAsk } from "../confirm.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
+import { findLateness } from "../deadline.ts";
 import { followCluster } from "./follow.ts";
 import { type HostNames, readHostNames, resolveMachine } from "../machine/name.ts";
 import { readList } from "../usage.ts";
@@ -135,7 +136,15 @@ async function follow(state: State, id: string, names: HostNames): Promise<void>
     const wait = view(ControllerWait).get(`backup.EtcdRecoveryStatusController/${id}`)?.spec;
     const reason = wait?.state === "failing" ? wait.reason : run.reason;
     say(`${wordsOf(Phase[run.phase])}${reason && `: ${names.inText(reason)}`}`);
+    const late = findLateness(view(ControllerWait).values(), EtcdRecoveryStatus, id);
+    return late && [reason, late].filter(Boolean).join("; ");
   });
+  if (typeof end === "string") {
+    throw new CodedError(
+      "failedPrecondition",
+      `The etcd restore needs a person: ${oneLine(names.inText(end))}; it continues on the server`,
+    );
+  }
   if (end.phase === Phase.ABANDONED) {
     throw new CodedError(
       "aborted",

@@ -7,9 +7,12 @@ import { sh } from "../../../lib/base/shell.ts";
 import { oneLine } from "../../../lib/base/words.ts";
 import type { SpecOf } from "../../../lib/cosi/resource.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
-import { findResource } from "../../../lib/cosi/typed.ts";
+import { findResource, findResources, selectionOf } from "../../../lib/cosi/typed.ts";
 import { MachineDisruptionSpec_Step as Step } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { DisruptionRequest, MachineDisruption } from "../../../resources/maintenance/disruption.ts";
+import { LABEL_CLUSTER } from "../../../resources/labels.ts";
+import { ControllerWait, LABEL_ITEM_ID } from "../../../resources/system/controller_wait.ts";
+import { DEADLINE_GRACE_MS, findLateness } from "../deadline.ts";
 import { systemClock } from "../../../lib/base/clock.ts";
 import type { ConnectOptions } from "../connect.ts";
 import { acrossRestarts } from "../live_view.ts";
@@ -96,10 +99,17 @@ export async function followRequests(
   const names = await readHostNames(state);
   const open = new Set(machines);
   const printed = new Set<string>();
+  const graceEndMs = Date.now() + DEADLINE_GRACE_MS;
+  const isLate = async (id: string, cluster = ""): Promise<boolean> => {
+    if (Date.now() < graceEndMs) return false;
+    const ofCluster = selectionOf({ [LABEL_ITEM_ID]: cluster });
+    const waits = await findResources(state, ControllerWait, ofCluster);
+    return findLateness(waits, DisruptionRequest, id) !== undefined;
+  };
   for (;;) {
     for (const id of open) {
       const request = await findResource(state, DisruptionRequest, id);
-      const disruption = (await findResource(state, MachineDisruption, id))?.spec;
+      const { metadata, spec: disruption } = await findResource(state, MachineDisruption, id) ?? {};
       const spec = request?.metadata.phase === "running" ? request.spec : undefined;
       if (await isDone(spec, disruption, state)) {
         open.delete(id);
@@ -109,7 +119,8 @@ export async function followRequests(
           : `${id}: ${disruption.reason}`;
         if (!printed.has(line)) console.log(`  ${oneLine(names.inText(line))}`);
         printed.add(line);
-        if (stopsForPerson && findReason(disruption.reasonCode)?.severity === "actionRequired") {
+        const needsPerson = findReason(disruption.reasonCode)?.severity === "actionRequired";
+        if (stopsForPerson && needsPerson || await isLate(id, metadata?.labels[LABEL_CLUSTER])) {
           const message = oneLine(
             names.inText(`Machine ${id} needs a person: ${disruption.reason}`),
           );

@@ -14,6 +14,7 @@ import { isRollout } from "../../../resources/cluster/operation_kinds.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { writeOutput } from "../../output_write.ts";
 import { progressFrames, type Server, SERVER_AWAY } from "../answers.ts";
+import { DEADLINE_GRACE_MS } from "../deadline.ts";
 import { firstFrame } from "../live_view.ts";
 import { createRedrawing } from "../output/redraw.ts";
 import { createRolloutLog } from "./log.ts";
@@ -66,6 +67,7 @@ export function findStopped(operations: readonly Operation[]): Stop | undefined 
     : `: ${failed?.text || obstacle?.reason}`;
   const late = stopped.isDeadlineExceeded ? " (progress deadline exceeded)" : "";
   const message = oneLine(headline + cause + late);
+  if (late && phase === "blocked") return { message, graceMs: DEADLINE_GRACE_MS };
   return isRollout(kind) ? { message } : { message, graceMs: MEMBERSHIP_GRACE_MS };
 }
 

@@ -22,7 +22,9 @@ import {
   quiet,
   unread,
 } from "../../../lib/cosi/inputs.ts";
+import { type Ref, refOf } from "../../../lib/cosi/resource.ts";
 import { printDuration } from "../../../lib/lang/duration.ts";
+import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import {
   ClusterMachine,
@@ -87,10 +89,21 @@ export function progressDeadlineController({ clock }: { readonly clock: Clock })
         kind: "write",
         spec: { operations: timers },
         retryAfterMs: POLL_MS,
-        ...late.length > 0 && { waiting: describeLate(late, deadlineMs) },
+        ...late.length > 0 && {
+          waiting: describeLate(late, deadlineMs),
+          blockers: late.flatMap((operation) => requestsOf(operation, cluster.metadata.id)),
+        },
       };
     },
   });
+}
+
+/** The resources that commands wait on, if they do not follow the cluster's progress. */
+function requestsOf({ kind, tasks }: UnfinishedOperation, cluster: string): Ref[] {
+  if (kind === "restore") return [refOf(EtcdRecoveryStatus, cluster)];
+  if (kind !== "reboot" && kind !== "drain" && kind !== "leave") return [];
+  const type = kind === "leave" ? MachineSetNode : DisruptionRequest;
+  return tasks.flatMap(({ machine }) => machine ? refOf(type, machine) : []);
 }
 
 /** Names the machines that have started, or else the queued ones. */

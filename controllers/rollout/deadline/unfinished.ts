@@ -2,7 +2,7 @@
 
 /** Lists the unfinished operations of a cluster, with the step and the hold of each machine. @module */
 
-import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
+import { instantMs, type Resource, type ResourceType } from "../../../lib/cosi/resource.ts";
 import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import { RemovalStep } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import {
@@ -224,7 +224,12 @@ function restore({ state, cluster, holds }: OperationFacts): UnfinishedOperation
     { id: "etcd", step: run.phase, hold },
     ...run.stale.map((machine) => ({ id: machine, machine, step: 0, hold })),
   ];
-  return { key: "restore", kind: "restore", name: "restoring etcd", tasks };
+  return {
+    key: `restore ${instantMs(run?.started)}`,
+    kind: "restore",
+    name: "restoring etcd",
+    tasks,
+  };
 }
 
 /** The drains that users have requested. A machine may stay drained for any time. */

@@ -63,7 +63,7 @@ Deno.test("whether a machine was changed does not depend on the reason that its 
     const change = (w: World) => w.put(MachineSetSlots, "s", { changed: [SLOT], reasonCode });
     strictEqual((await read(change)).wasChanged, true, reasonCode);
   }
-  strictEqual((await read(waitsFor("RolloutStopped"))).wasChanged, undefined);
+  strictEqual((await read(waitsFor("RolloutStopped"), "a")).wasChanged, undefined);
 });
 
 Deno.test("a machine sees its rank only in a wave", async () => {

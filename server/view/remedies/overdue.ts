@@ -6,7 +6,7 @@ import { peekResource } from "../../../lib/cosi/typed.ts";
 import { commandRemedy, type Loss, type Remedy } from "../../../resources/reasons/remedy.ts";
 import { ProgressDeadlineStatus } from "../../../resources/rollout/rollout.ts";
 import { undoByKeys } from "./changes.ts";
-import { repairMachines } from "./machines.ts";
+import { endDrains, repairMachines } from "./machines.ts";
 import { cancelRemovals, releaseLeaving } from "./membership.ts";
 import type { Situation } from "./situation.ts";
 
@@ -19,16 +19,18 @@ export async function adviseOverdue(situation: Situation): Promise<Remedy[]> {
   const late = timers.filter(({ isExceeded }) => isExceeded);
   const isRebooting = late.some(({ kind }) => kind === "reboot");
   const awaited = { ...situation, machines: named.length > 0 ? named : machines };
-  const leaving = {
+  const forMachinesOf = (wanted: string): Situation => ({
     ...situation,
-    machines: late.flatMap(({ kind, steps }) => kind === "leave" ? Object.keys(steps) : [])
+    machines: late.flatMap(({ kind, steps }) => kind === wanted ? Object.keys(steps) : [])
       .flatMap((id) => reader.findMachine(id) ?? []),
-  };
+  });
+  const leaving = forMachinesOf("leave");
   const cancelReboots = ["rollout", "undo", `${cluster}/reboot`];
   return [
     ...await repairMachines(awaited),
     ...undoByKeys(situation, late.map(({ key }) => key)),
     ...isRebooting ? [commandRemedy("Cancel the reboots.", cancelReboots, REBOOTS)] : [],
+    ...endDrains(forMachinesOf("drain")),
     ...cancelRemovals(leaving),
     ...await releaseLeaving(leaving),
   ];

@@ -76,13 +76,21 @@ const STALLS: Readonly<Record<string, (fixture: Fixture) => Promise<unknown>>> =
   "the rotation": async (fixture) => {
     fixture.world.isJobFailing = false;
     await fixture.ctl("cluster rotate one talos-ca --no-wait");
-    fixture.powerOff(await fixture.nextCall("configure", "worker"));
+    await fixture.nextCall("configure");
+    fixture.powerOff("worker-1");
   },
   "adding machines": async (fixture) => {
     fixture.addSpare();
     await fixture.wait(1);
     await fixture.ctl("cluster scale one --add spare-1 --no-wait");
     fixture.powerOff("spare-1");
+  },
+  "restoring etcd": async (fixture) => {
+    fixture.losses.acceptsDataLoss = fixture.losses.acceptsOutage = true;
+    await fixture.ctl("backup create one");
+    fixture.commandTimeoutMinutes = 0.2;
+    await fixture.run(["cluster", "restore", "one", "latest"]);
+    fixture.powerOff("cp-1");
   },
   "deleting the cluster": async (fixture) => {
     await fixture.ctl("cluster set one --deletion-protection off");
@@ -106,10 +114,18 @@ for (const [operation, stall] of Object.entries(STALLS)) {
 
 Deno.test("the deadline ends a command that waits", async () => {
   await using fixture = await startStuck("2m");
-  for (const line of ["cluster reboot one", "rollout status one"]) {
+  const drain = await fixture.run(["machine", "drain", "worker-1"]);
+  match(drain.output, /needs a person: .*storage/);
+  await fixture.ctl("machine uncordon worker-1");
+  const lines = [
+    "cluster reboot one",
+    "rollout status one",
+    "cluster scale one --remove worker-2",
+  ];
+  for (const line of lines) {
     const { outcome, output } = await fixture.run(splitWords(line));
     strictEqual(outcome, "failed", output);
-    match(output, /needs a person: .*storage.*progress deadline exceeded/);
+    match(output, /needs a person: .*storage/);
   }
 });
 
@@ -130,6 +146,18 @@ Deno.test("a held operation calls nobody, and has its whole time again afterward
     await fixture.ctl(release);
     await staysQuiet(fixture, 1.5);
   }
+});
+
+Deno.test("a closed maintenance window calls nobody", async () => {
+  await using fixture = await startStuck("2m");
+  await fixture.site.user.openWindow(1_000);
+  await fixture.wait(1);
+  await fixture.patch("sysctl", SYSCTL, "--no-wait");
+  await fixture.ctl("cluster reboot one --no-wait");
+  await fixture.remove("worker-1");
+  await staysQuiet(fixture, 5);
+  await fixture.site.user.openWindow(60 * MINUTE_MS);
+  await callsWithin(fixture, 10);
 });
 
 Deno.test("the time in which the server is down does not count", async () => {
