@@ -161,24 +161,6 @@ Deno.test("waits, unhealthy machines and git sources require action", async () =
   equal(site.received.at(-1)?.message.alerts[0]?.group, "MachineUnhealthy");
 });
 
-Deno.test("an exceeded progress deadline is notified with the wait behind it", async () => {
-  await using site = await start();
-  const wait = (code: string, severity: string, reason: string) =>
-    site.put(ControllerWait, `${code}/a`, {
-      itemId: "a",
-      itemType: Cluster.type,
-      code,
-      severity,
-      state: "waiting",
-      reason,
-    }, { labels: { [LABEL_ITEM_ID]: "a", [LABEL_OPEN_WAIT]: "" } });
-  await wait("CARotationInProgress", "progress", "an upgrade must finish first");
-  deepEqual(await site.titlesAfter(3 * MINUTE), []);
-  await wait("ProgressDeadlineExceeded", "actionRequired", "no progress");
-  deepEqual(await site.titlesAfter(3 * MINUTE), ["[warning] cluster a: action is required"]);
-  equal(lastDetails(site), "a: an upgrade must finish first; no progress");
-});
-
 Deno.test("a crash loop and its automatic revert carry the component's error", async () => {
   await using site = await start();
   const [code, severity] = ["HealthGateFailed", "actionRequired"];

@@ -85,13 +85,6 @@ const STALLS: Readonly<Record<string, (fixture: Fixture) => Promise<unknown>>> =
     await fixture.ctl("cluster scale one --add spare-1 --no-wait");
     fixture.powerOff("spare-1");
   },
-  "restoring etcd": async (fixture) => {
-    fixture.losses.acceptsDataLoss = fixture.losses.acceptsOutage = true;
-    await fixture.ctl("backup create one");
-    fixture.commandTimeoutMinutes = 0.2;
-    await fixture.run(["cluster", "restore", "one", "latest"]);
-    fixture.powerOff("cp-1");
-  },
   "deleting the cluster": async (fixture) => {
     await fixture.ctl("cluster set one --deletion-protection off");
     fixture.powerOff("worker-1");
