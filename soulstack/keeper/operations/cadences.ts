@@ -9,6 +9,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import * as z from "zod";
+import { REDACTED } from "../../../lib/base/redact.ts";
 import { newUlid } from "../../../lib/base/ulid.ts";
 import { problem } from "../problem.ts";
 import { writeAudit } from "../store/audit.ts";
@@ -81,7 +82,14 @@ async function getCadence(call: Call, key: string): Promise<Cadence> {
 }
 
 async function showCadence(call: Call, key: string): Promise<object> {
-  return flatten({ ...await getCadence(call, key) });
+  const cadence = await getCadence(call, key);
+  // A schedule of 0.6.0 or earlier has no masked copy, even of an empty input.
+  const isEmpty = () => Object.keys(openInput(call, cadence)).length === 0;
+  return flatten({ ...cadence, input: cadence.input ?? (isEmpty() ? {} : null) });
+}
+
+function openInput({ fleet }: Call, { cadence_id, sealed_input }: Cadence): Action["input"] {
+  return fleet.seal.openJson(`${cadence_id} input`, sealed_input);
 }
 
 /**
@@ -255,7 +263,13 @@ export const CADENCE_OPERATIONS = [
     async run(call, { cadence_id: key, input: given, ...fields }) {
       const [before, { seal }] = [await getCadence(call, key), call.fleet];
       const owner = `${before.cadence_id} input`;
-      const input = given ?? seal.openJson<Action["input"]>(owner, before.sealed_input);
+      if (given && [given, before.input].every((each) => JSON.stringify(each).includes(REDACTED))) {
+        throw problem(
+          "validation-failed",
+          `The input replaces that of the schedule: give each secret again in place of "${REDACTED}"`,
+        );
+      }
+      const input = given ?? openInput(call, before);
       const changes = Object.entries(resolveAliases(fields)).filter(([, value]) =>
         value !== undefined
       );
