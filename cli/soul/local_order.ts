@@ -136,7 +136,7 @@ function operationOf(
     );
   }
   const [state, storedInput] = [stored?.state ?? {}, stored?.input ?? NO_INPUT];
-  const input = scenario.name === CONVERGE
+  const input = scenario.name === CONVERGE && stored?.state !== undefined
     ? mergeInput(scenario, currentInput(scenario.input, storedInput, state), given)
     : given;
   const spec = { input, essence: mapOf(checkedValueOf(readMapFile(options.essence))) };

@@ -121,7 +121,9 @@ export function inputAfter(
 ): StoredInput {
   const keepsInput = scenario.creates || scenario.name === CONVERGE;
   const input = withoutSecrets(scenario.input, mapOf(incarnation.spec["input"]));
-  const run = keepsInput ? { input, fields: [...scenario.input.keys()] } : undefined;
+  const run = keepsInput
+    ? { scenario: scenario.name, input, fields: [...scenario.input.keys()] }
+    : undefined;
   return storedInputAfter(stored, changedFields(before, state), run);
 }
 

@@ -148,7 +148,44 @@ stackTest("checks, stored input and locks", async (stack, t) => {
       [90_000, "admin", { port: 86, word: "REDACTED" }],
     );
     await assert.rejects(update({ target: { all: true } }), /belongs to "admin"/);
+    await assert.rejects(update({ input: { ...retimed.input, port: 87 } }), /each secret again/);
     assert.equal((await update({ input: { port: 87 } })).run_as_aid, "colleague");
     assert.equal((await admin("cadence.update", { cadence_id, batch: "1" })).run_as_aid, "admin");
+  });
+
+  await t.step("a schedule of an earlier release shows that it has no input", async () => {
+    const cadence_id = "nightly";
+    const readAsStoredEarlier = async () => {
+      await stack.sql`update cadences set input = null`;
+      return (await admin("cadence.get", { cadence_id })).input;
+    };
+    assert.equal(await readAsStoredEarlier(), undefined);
+    await admin("cadence.update", { cadence_id, input: {} });
+    assert.deepEqual(await readAsStoredEarlier(), {});
+  });
+
+  await t.step("converge starts from the defaults, and not from its own result", async () => {
+    const limits = {
+      type: "object",
+      additional_properties: false,
+      default: { files: 1, tasks: 2 },
+      properties: { files: { type: "integer" }, tasks: { type: "integer", default: 9 } },
+    };
+    const content = "${ input.root } ${ input.limits.files } ${ input.limits.tasks }";
+    const converge = {
+      create: true,
+      input: { root: { type: "string", default: "/srv" }, limits },
+      state_changes: [{ set: "root", value: "${ input.root }/site" }],
+      tasks: [{ module: "core.file.present", params: { path: `${folder}/conf`, content } }],
+    };
+    await register("site", serviceFiles({ converge }, { name: "site" }));
+    await assert.rejects(
+      soulctl("incarnation create site --service site --coven nobody"),
+      /No host is selected/,
+    );
+    await soulctl("incarnation create site --service site --coven dev --wait");
+    await soulctl('incarnation run site converge -i limits={"files":3} --wait');
+    assert.equal(readPort(), "/srv 3 2");
+    await assert.rejects(soulctl("incarnation run site converge --reset limits.file"), /"files"/);
   });
 });

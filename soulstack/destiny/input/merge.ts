@@ -17,17 +17,18 @@ import type { Contract, Field } from "./field.ts";
 /** The fields that identify an item of a list. */
 const ITEM_KEYS = ["name", "id"];
 
-type Schema = Partial<Pick<Field, "properties" | "additional" | "items" | "isSecret">> | undefined;
+type Schema = Field | undefined;
 
 /** Returns the field of a key of an object. */
 export function schemaAt(schema: Schema, key: string): Field | undefined {
   const other = schema?.additional;
-  return schema?.properties?.get(key) ?? (typeof other === "object" ? other : undefined);
+  return schema?.properties.get(key) ?? (typeof other === "object" ? other : undefined);
 }
 
 /**
  * Returns the input with the changes. `REDACTED` in place of a value keeps it. A field that was
- * reset stays in the result as `null`, so that it is not filled from the state again.
+ * reset stays in the result as `null`, so that it is not filled from the state again. An object
+ * without a value starts from its default.
  *
  * @throws SourceError if a value is to be kept that is not known.
  */
@@ -56,13 +57,17 @@ export function mergeInput(
 
 function merge(schema: Schema, earlier: Value | undefined, change: Value): Value {
   if (!isMap(change)) return fillIn(schema, earlier, change, (field) => field.isSecret);
+  const before = mapOf(earlier ?? schema?.default);
   const merged = mapValues(
     change,
-    (value, key) => merge(schemaAt(schema, key), fieldOf(earlier, key), value),
+    (value, key) => merge(schemaAt(schema, key), fieldOf(before, key), value),
   );
+  // The reset of a mistyped key stays, for the validation to refuse.
+  const isUnknown = (key: string) =>
+    schema?.additional === false && !schema.properties.has(key) && !Object.hasOwn(before, key);
   return Object.fromEntries(
-    Object.entries({ ...mapOf(earlier), ...merged }).filter(([key]) =>
-      fieldOf(change, key) !== null
+    Object.entries({ ...before, ...merged }).filter(([key]) =>
+      fieldOf(change, key) !== null || isUnknown(key)
     ),
   );
 }
@@ -81,7 +86,7 @@ export function fillIn(
   }
   if (!isMap(value)) return value;
   const kept = Object.entries(mapOf(earlier)).filter(([key]) => {
-    const field = schema?.properties?.get(key);
+    const field = schema?.properties.get(key);
     return field !== undefined && keeps(field);
   });
   const given = mapValues(
@@ -90,7 +95,7 @@ export function fillIn(
   );
   return Object.fromEntries(
     Object.entries({ ...Object.fromEntries(kept), ...given }).filter(([key, item]) =>
-      item !== null || !schema?.properties?.has(key)
+      item !== null || !schema?.properties.has(key)
     ),
   );
 }

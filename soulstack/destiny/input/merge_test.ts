@@ -15,6 +15,11 @@ const CONTRACT = readContract(
     `
 port: { type: integer, default: 80, max: 9999 }
 labels: { type: object, additional_properties: { type: string } }
+limits:
+  type: object
+  additional_properties: false
+  default: { files: 1, tasks: 2 }
+  properties: { files: { type: integer }, tasks: { type: integer } }
 words: { type: array, items: { type: string, secret: true } }
 db:
   type: object
@@ -52,6 +57,10 @@ Deno.test("mergeInput() changes only what is given, at any depth", () => {
         "port: null, db: {host: h}",
       ],
       ["labels: {a: x, b: y}", "labels: {a: null, c: z}", "labels: {b: y, c: z}"],
+      ["", "limits: {files: 3}", "limits: {files: 3, tasks: 2}"],
+      ["limits: null", "limits: {files: null}", "limits: {tasks: 2}"],
+      ["limits: {files: 3}", "limits: {files: 4}", "limits: {files: 4}"],
+      ["limits: {files: 3, old: 1}", "limits: {old: null, tasks: null}", "limits: {files: 3}"],
       [NAMED, "users: [{name: b}, {name: c}]", "users: [{name: b, word: B}, {name: c}]"],
       [NAMED, "users: [{name: a}]", "users: [{name: a, word: A}]"],
       [NAMED, "users: [{name: a, word: null}]", "users: [{name: a}]"],
@@ -109,10 +118,15 @@ Deno.test("currentInput() takes the newer of the applied input and the state", (
 Deno.test("a run replaces the stored input only in the fields that its scenario declares", () => {
   const stored = { applied: values("a: 1, b: 1, c: 1"), newerState: ["a", "c"] };
   deepStrictEqual(storedInputAfter(stored, ["b"]).newerState, ["a", "c", "b"]);
-  deepStrictEqual(storedInputAfter(stored, ["b"], { input: values("a: 2"), fields: ["a", "b"] }), {
+  const run = { scenario: "create", input: values("a: 2"), fields: ["a", "b"] };
+  deepStrictEqual(storedInputAfter(stored, ["b"], run), {
     applied: values("a: 2, c: 1"),
     newerState: ["c"],
   });
+  deepStrictEqual(
+    storedInputAfter(stored, ["a", "b", "d"], { ...run, scenario: "converge" }).applied,
+    values("a: 2, b: null, c: 1"),
+  );
 });
 
 Deno.test("withoutSecrets() keeps references", () => {

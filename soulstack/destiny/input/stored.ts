@@ -62,17 +62,22 @@ export function changedFields(before: ValueMap, after: ValueMap): string[] {
 
 /**
  * Returns the stored input after a complete run. `run` is given if the incarnation keeps its input;
- * the fields that only another scenario declares stay.
+ * the fields that only another scenario declares stay. What `converge` itself writes to the state
+ * is its result, and does not become its next input.
  */
 export function storedInputAfter(
   { applied, newerState }: StoredInput,
   changed: readonly string[],
-  run?: { readonly input: ValueMap; readonly fields: readonly string[] },
+  run?: { readonly scenario: string; readonly input: ValueMap; readonly fields: readonly string[] },
 ): StoredInput {
   const isKept = (name: string) => !run?.fields.includes(name);
   const kept = Object.entries(applied).filter(([name]) => isKept(name));
+  const results = run?.scenario === CONVERGE ? changed.filter((name) => !isKept(name)) : [];
   return {
-    applied: { ...Object.fromEntries(kept), ...run?.input },
+    applied: {
+      ...Object.fromEntries([...kept, ...results.map((name) => [name, null])]),
+      ...run?.input,
+    },
     newerState: [...new Set([...newerState, ...changed])].filter(isKept),
   };
 }

@@ -122,6 +122,7 @@ async function recordCompleteRun(
   const changed = changedFields(valuesOf(before.state), valuesOf(toJson(state) as JsonObject));
   const run = keepsInput
     ? {
+      scenario,
       input: valuesOf(seal.openJson<StoredRunSpec>(`${apply_id} order`, row.sealed_order).input),
       fields: inputFields ?? Object.keys(before.appliedInput),
     }

@@ -161,18 +161,23 @@ export function inputOf(contract: Contract, draft: ObjectDraft): JsonObject {
 export function changesOf(contract: Contract, draft: ObjectDraft, current: JsonObject): JsonObject {
   const field = { type: "object", properties: contract };
   const shown = toObject(field, draftOf(contract, current), true);
-  return patchOf(current, shown, toObject(field, draft, true));
+  return patchOf(field, current, shown, toObject(field, draft, true));
 }
 
-function patchOf(current: JsonObject, shown: JsonObject, next: JsonObject): JsonObject {
+function patchOf(
+  field: Field,
+  current: JsonObject,
+  shown: JsonObject,
+  next: JsonObject,
+): JsonObject {
   return Object.fromEntries(
     Object.keys({ ...shown, ...next }).flatMap((key) => {
-      const [stored, before, after = null] = [current, shown, next].map((of) =>
-        propertyOf(of, key)
-      );
+      const each = propertyOf(field.properties ?? {}, key) ?? entryFieldOf(field) ?? ANY;
+      const stored = propertyOf(current, key) ?? each.default;
+      const [before, after = null] = [shown, next].map((of) => propertyOf(of, key));
       if (JSON.stringify(before ?? null) === JSON.stringify(after)) return [];
       if (!isObject(stored) || !isObject(after)) return [[key, after]];
-      return [[key, patchOf(stored, isObject(before) ? before : stored, after)]];
+      return [[key, patchOf(each, stored, isObject(before) ? before : stored, after)]];
     }),
   );
 }

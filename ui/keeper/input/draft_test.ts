@@ -79,3 +79,13 @@ Deno.test("a form for converge sends only what was changed, at any depth", () =>
     users: [{ name: "a", key: "REDACTED" }, { name: "b", key: null }],
   });
 });
+
+Deno.test("a form for converge removes a key of an object's default explicitly", () => {
+  const contract = {
+    sizes: { type: "object", additional_properties: true, default: { a: 1, b: 2 } },
+  };
+  deepStrictEqual(changesOf(contract, draftOf(contract), {}), {});
+  deepStrictEqual(changesOf(contract, draftOf(contract, { sizes: { b: 2, c: 3 } }), {}), {
+    sizes: { a: null, c: 3 },
+  });
+});
