@@ -4,7 +4,8 @@
 import assert from "node:assert/strict";
 import { ended, serviceFiles, shell, succeeds } from "./agents.ts";
 import { stackTest } from "./harness.ts";
-import { startKeeperPair } from "./site.ts";
+import { byRest } from "./operator.ts";
+import { startKeeperPair, TIMINGS } from "./site.ts";
 
 function filesIn(folder: string): Record<string, string> {
   const input = {
@@ -50,7 +51,9 @@ function filesIn(folder: string): Record<string, string> {
 }
 
 stackTest("checks, stored input and locks", async (stack, t) => {
-  const { admin, soulctl, folder, register, operator } = await startKeeperPair(stack);
+  const { admin, soulctl, folder, register, operator, first, second } = await startKeeperPair(
+    stack,
+  );
   const name = "app";
   const readPort = () => Deno.readTextFileSync(`${folder}/conf`).trim();
   const readStatus = async () => (await admin("incarnation.get", { name })).status;
@@ -187,5 +190,15 @@ stackTest("checks, stored input and locks", async (stack, t) => {
     await soulctl('incarnation run site converge -i limits={"files":3} --wait');
     assert.equal(readPort(), "/srv 3 2");
     await assert.rejects(soulctl("incarnation run site converge --reset limits.file"), /"files"/);
+  });
+
+  await t.step("a check outlasts a new commit and a restart of the Keepers", async () => {
+    const saved = await check("converge", { port: 90 });
+    await stack.commit(name, serviceFiles({ converge: { tasks: [] } }));
+    await Promise.all([first.close(), second.close()]);
+    const grpc = { event_stream: { addr: `127.0.0.1:${first.fleet.ports.eventStream}` } };
+    const { url } = await stack.startKeeper("a", { ...TIMINGS, listen: { grpc } });
+    await succeeds(stack, (await byRest(url, stack.token)("run.apply", saved)).apply_id);
+    assert.equal(readPort(), "90");
   });
 });

@@ -7,7 +7,7 @@
 import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
 import { createAuthority } from "../../lab/services/authority.ts";
 import { listMissingPrograms } from "../../lab/services/services.ts";
-import { ended, succeeds, until } from "../keeper/agents.ts";
+import { ended, serviceFiles, succeeds, until } from "../keeper/agents.ts";
 import { filesOf } from "../keeper/checks_model.ts";
 import { startStack } from "../keeper/harness.ts";
 import { byRest } from "../keeper/operator.ts";
@@ -167,6 +167,48 @@ Deno.test({
       await page.setViewportSize({ width: 390, height: 850 });
       await page.goto("/ui/audit?q=schedule.created");
       await shows(page.getByRole("row"), /schedule.created\s*former/);
+    });
+
+    await t.step("the forms run an unmarked create scenario, and keep the input", async () => {
+      const input = {
+        port: { type: "integer", default: 80 },
+        tls: { type: "boolean", default: true },
+        sizes: {
+          type: "object",
+          additional_properties: { type: "integer" },
+          default: { a: 1, b: 2 },
+        },
+      };
+      const content = "${ input.port } ${ input.sizes.map(key, key).join('') }";
+      const params = { path: `${folder}/shop.a.test.app`, content };
+      const create = { input, tasks: [{ module: "core.file.present", params }] };
+      await stack.register("app", serviceFiles({ create, converge: create }));
+      await page.setViewportSize({ width: 1360, height: 850 });
+      await page.goto("/ui/new-incarnation");
+      await field(page, "Service").selectOption("app");
+      await field(page, "Name").fill("app");
+      await field(page, "port").fill("81");
+      await field(page, "Covens").fill("wbe");
+      await button(page, "Create").click();
+      await shows(page.getByRole("alert"), "No host is selected");
+      await inspect(page, "create-without-hosts");
+      await field(page, "Covens").fill("web");
+      await button(page, "Create").click();
+      await hasSucceeded();
+      strictEqual(read("app"), "81 ab");
+      await page.goto("/ui/incarnations/app/run?scenario=converge");
+      await button(page, "Remove sizes entry 1").click();
+      await button(page, "Run").click();
+      await hasSucceeded();
+      strictEqual(read("app"), "81 b");
+      await page.goto("/ui/new-schedule");
+      await field(page, "Action").selectOption("scenario");
+      await field(page, "Service").selectOption("app");
+      await field(page, "Name").fill("app");
+      strictEqual(await field(page, "port").inputValue(), "");
+      await inspect(page, "schedule-of-converge");
+      await button(page, "Create").click();
+      await shows(region(page, "Input"), "No input is given");
     });
     deepStrictEqual(faults, []);
   },
