@@ -100,7 +100,7 @@ export function findInheritance(
     ...grants.length === 0 ? [] : ["let an Admin remove those rules and tokens"],
     ...secrets.length === 0
       ? []
-      : [`set each secret again or run "${sh`batuta ctl secret delete ${cluster}`} NAME"`],
+      : [`set each secret again or run "${sh`batuta ctl secret delete ${cluster} NAME`}"`],
   ];
   return {
     reason: RiskReason.AccessInherited(

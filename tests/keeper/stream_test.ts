@@ -191,7 +191,7 @@ stackTest("agents and their streams", async (stack, t) => {
       await untilOnline(fleet, sid);
       const run = await create("turn", sid);
       await began("turn", sid);
-      aheadMs = 3.6 * 86_400_000;
+      aheadMs = 15.1 * 86_400_000;
       await until(
         "the agent uses the new certificate",
         async () => await seeds(sid) === "superseded orphaned active",
