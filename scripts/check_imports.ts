@@ -23,6 +23,7 @@ import {
   reportFindings,
   ROOT,
 } from "./tree.ts";
+import { findReasonTests } from "./check_reasons.ts";
 import { findHoldEvaluations } from "./check_holds.ts";
 import { findRolloutBypasses } from "./check_rollout.ts";
 
@@ -366,6 +367,7 @@ export async function checkImports(root: string): Promise<Finding[]> {
     ...findDeepFolders(files),
     ...findBarrels(sources),
     ...findHoldEvaluations(sources),
+    ...findReasonTests(sources),
     ...findRolloutBypasses(edges),
   ];
 }
