@@ -95,11 +95,18 @@ const MISSING_CONFIG_MAP: Step = {
     deepStrictEqual(await findResources(cluster.state, ConfigRollback), []);
     expectNoOutage(cluster, `held at worker ${changed.count()}`);
 
+    match((await ending).output, /needs a person/);
+
     await applyObjects(kubectl, ORPHAN_CONFIG);
-    const { hasSucceeded, output, timing } = await ending;
+    await eventually("the patch continues", async () => {
+      doesNotMatch(await explain(cluster), /ReplicaNotReady/);
+    });
+    const { hasSucceeded, output } = await runCommand(cluster, {
+      args: ["rollout", "status", "lab"],
+    });
     ok(hasSucceeded, output);
     await applications.untilWhole();
-    expectNoOutage(cluster, `rolled out after the repair, in ${timing}`);
+    expectNoOutage(cluster, "rolled out after the repair");
     deepStrictEqual(changed.count(), WORKERS.length);
   },
 };

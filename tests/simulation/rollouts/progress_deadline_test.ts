@@ -2,6 +2,8 @@
 // @tier ci
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { EtcdRecoveryStatusSpec_Phase as Phase } from "../../../proto/gen/batuta/recovery_pb.ts";
+import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
 import type { Remedy } from "../../../resources/reasons/remedy.ts";
 import { splitWords } from "../../../soulstack/hosts/ini.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
@@ -182,4 +184,19 @@ Deno.test("a failed hook calls at once", async () => {
   await fixture.wait(2);
   const { problems: [first] } = await explain(fixture);
   deepStrictEqual([first?.code, first?.severity], ["HookFailed", "actionRequired"]);
+});
+
+Deno.test("a restore of etcd whose machine dies calls for a person", async () => {
+  await using fixture = await startFixture({ workers: 1, spares: 0 });
+  await fixture.ctl("cluster set one --progress-deadline 3m");
+  fixture.losses.acceptsDataLoss = fixture.losses.acceptsOutage = true;
+  for (const { id } of fixture.site.controlPlanes) fixture.losses.erasable.add(id);
+  fixture.kill("cp-2", "cp-3");
+  await fixture.wait(3);
+  fixture.site.onStep.push(() => {
+    const isWiping = fixture.site.list(EtcdRecoveryStatus)[0]?.spec.phase === Phase.WIPING;
+    if (isWiping && !fixture.machine("cp-1").isSwitchedOff) fixture.powerOff("cp-1");
+  });
+  const { output } = await fixture.run(splitWords("cluster recover one --without cp-2,cp-3"));
+  match(output, /needs a person: .*restoring etcd made no progress for 3m/);
 });
