@@ -31,7 +31,7 @@ export async function drainNode(
 ): Promise<Changes> {
   const id = drainRequestOf(record);
   const wait = waitsForReplicas && !record.isBroken ? findReplicaWait(replicas, id) : undefined;
-  if (wait !== undefined && needsUncordon(replicas, id)) {
+  if (wait !== undefined && needsUncordon(replicas, id) && !drain?.keepsCordon) {
     // `cordoned` stays set, because the next round cordons the node again.
     const mayBeCordoned = record.hasListedPods || record.blockerCode !== wait.code;
     if (record.cordoned && mayBeCordoned) await setCordoned(kubernetes, node, false, signal);

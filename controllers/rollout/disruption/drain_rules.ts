@@ -12,6 +12,7 @@ import { countedMs } from "../../../lib/base/listening.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import { isReplicaWait } from "../drain/decision.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
+import { isCordonRequested } from "../../safety/guards/pending_operations.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
 
@@ -20,7 +21,8 @@ export function drainRulesOf(situation: Situation): DrainRules {
   const { record, drainMode, hasChecks } = situation;
   const isRemoval = record.purpose === Purpose.REMOVAL;
   const onlyEvicts = isRemoval ? record.isBroken : isOffAfterDrain(situation);
-  return { onlyEvicts, isStrict: (drainMode !== "basic" || isRemoval && hasChecks) && !onlyEvicts };
+  const isStrict = (drainMode !== "basic" || isRemoval && hasChecks) && !onlyEvicts;
+  return { onlyEvicts, isStrict, ...isCordonRequested(situation) && { keepsCordon: true } };
 }
 
 /** The stored reason is one call older than the blocker, so they differ when a wait has just ended. */

@@ -12,6 +12,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { momentOf } from "../../../lib/base/listening.ts";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { CodedError, codeOf, formatError } from "../../../lib/base/errors.ts";
+import { findHold } from "../../../resources/maintenance/hold.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import {
   type FactsOf,
@@ -201,6 +202,7 @@ async function gatherFacts(
     ? await readConditionEvidence(ports, machine, reader, signal)
     : { live };
   const { current } = inputs;
+  const { holds } = await readInputs(HOLD_INPUTS, machine, reader);
   return {
     ...inputs,
     listening: momentOf(ports.clock).listening,
@@ -226,6 +228,7 @@ async function gatherFacts(
       ? await judgeCordon(ports, machine, { ...inputs, node }, reader, signal)
       : undefined,
     holds: await readHolds(machine, purpose, reader, inputs.nowMs),
+    isHeldByRestore: findHold(holds, "trustState", { machine: id }) !== undefined,
     reader,
   };
 }

@@ -179,7 +179,11 @@ Deno.test("a drain is strict by its mode or before a checked wipe, and a broken 
   for (const [facts, expected] of cases) {
     for (const stored of [BLOCKED, { step: Step.DRAIN }]) {
       const rules = Object.entries(written({ ...stored, ...FAILED }, facts).action?.drain ?? {});
-      strictEqual(rules.filter(([, isSet]) => isSet).map(([name]) => name).join(), expected);
+      strictEqual(
+        rules.filter(([name, isSet]) => isSet && name !== "keepsCordon").map(([name]) => name)
+          .join(),
+        expected,
+      );
     }
   }
 });

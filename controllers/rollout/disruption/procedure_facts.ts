@@ -32,6 +32,8 @@ export interface ProcedureFacts extends OperationFacts, Moment {
   /** Absent until this server has observed the machine. */
   readonly evidence: ConditionEvidence | undefined;
   readonly holds: Partial<Holds>;
+  /** The machine is held after a restore of the server's state. */
+  readonly isHeldByRestore?: boolean;
   readonly cordon: Cordon;
   /** The cordon of a requested drain, on which no call relies. Absent without such a request. */
   readonly requestedCordon?: Cordon;
@@ -54,6 +56,8 @@ export interface DrainRules {
   readonly isStrict: boolean;
   /** It ends when the evictions are accepted, although the pods still run. */
   readonly onlyEvicts: boolean;
+  /** The node stays cordoned even while a replica has stopped the drain. */
+  readonly keepsCordon?: boolean;
 }
 
 /** A call to Kubernetes or Talos, whose result updates the record. */

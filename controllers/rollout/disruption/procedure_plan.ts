@@ -16,6 +16,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { countedMs } from "../../../lib/base/listening.ts";
+import { findStoppingHold, mustGiveWay, mustReleaseRemoval } from "./held_operation.ts";
 import type { Plan, Write } from "../../../lib/cosi/plan.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import {
@@ -32,6 +33,7 @@ import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import { decideRebootSlot, planReboot } from "./requested_reboot.ts";
 import {
+  isCordonRequested,
   listPendingOperations,
   type PendingOperation,
 } from "../../safety/guards/pending_operations.ts";
@@ -44,7 +46,7 @@ import {
 } from "./out_of_service.ts";
 import { withEarlyUncordon } from "./early_uncordon.ts";
 import { CORRECTION_DRAIN_MS, NO_API_MS } from "../../safety/timers.ts";
-import { applies, asGuarded, findRefusal } from "../../safety/guards/guards.ts";
+import { applies, asGuarded } from "../../safety/guards/guards.ts";
 import { admits, isFarBack } from "../scheduling/budget_plan.ts";
 import { decideCondition, hasWorkingKubelet } from "../../safety/evidence/condition.ts";
 import {
@@ -122,7 +124,7 @@ export function planDisruption(
   // started keeps the cordon, because a new record would let it go on without a drain.
   const isWaived = record.cordoned && record.isCordonedAsBroken &&
     !operations.some(({ hasStarted }) => hasStarted);
-  if (isPending && hasRecovered && isWaived) {
+  if (isPending && hasRecovered && isWaived && !isCordonRequested(facts)) {
     return planRelease(machine, stored, facts);
   }
   if (isPending && (hasRecovered || isNewRemoval)) {
@@ -138,6 +140,7 @@ export function planDisruption(
     });
   }
   const situation = { ...found, record };
+  if (mustReleaseRemoval(machine.metadata, situation)) return beginUncordon(machine, record, facts);
   const { retryAfterMs, ...plan } = write(machine, record, STEPS[record.step](situation));
   return isOnlyQueued(situation, plan.spec.reasonCode) || retryAfterMs === undefined
     ? plan
@@ -199,7 +202,8 @@ const STEPS: Readonly<Record<Step, (situation: Situation) => Move>> = {
       return beginAfterHooks(situation, begin(situation));
     }
     // The last uncordon has failed. Without a budget slot, the budget does not count the node.
-    const isLeftOver = record.cordoned && slot === undefined && situation.hasNode;
+    const isLeftOver = record.cordoned && slot === undefined && situation.hasNode &&
+      !isCordonRequested(situation);
     return whileQueued(situation, {
       waiting,
       ...wait,
@@ -229,13 +233,12 @@ const STEPS: Readonly<Record<Step, (situation: Situation) => Move>> = {
 };
 
 /** A hold also stops a drain, and so does the budget if another machine has failed since. */
-function findWait({ id, budget, holds, record }: Situation): Move | undefined {
-  const wait = budget?.waits.find(({ machine }) => machine === id);
-  const hold = record.hasStarted
-    ? undefined
-    : findRefusal(asGuarded(record), { ...holds, window: undefined });
-  const waiting = hold ?? (wait && storedReason(wait.reasonCode, wait.reason));
-  return waiting && { changes: { mustYield: wait?.mustYield ?? false }, waiting };
+function findWait(situation: Situation): Move | undefined {
+  const wait = situation.budget?.waits.find(({ machine }) => machine === situation.id);
+  const waiting = findStoppingHold(situation) ??
+    (wait && storedReason(wait.reasonCode, wait.reason));
+  const mustYield = wait?.mustYield === true || mustGiveWay(situation);
+  return waiting && { changes: { mustYield }, waiting };
 }
 
 /** The operations that drain a broken machine for a limited time. Its pods may still serve. */
@@ -313,6 +316,17 @@ function continueDrain(situation: Situation): Move {
   return { call, drain: drainRulesOf(situation), waiting, retryAfterMs: CALL_RETRY_MS };
 }
 
+const UNCORDONING = RemovalReason.DrainingNode("uncordoning the node");
+
+function beginUncordon(
+  machine: Member,
+  record: MachineDisruptionSpec,
+  { nowMs }: Pick<ProcedureFacts, "nowMs">,
+): Plan<typeof MachineDisruption, ProcedureAction> {
+  const changes = { ...enter(Step.UNCORDON, nowMs), tickets: [], mustYield: false };
+  return write(machine, record, { changes, waiting: UNCORDONING, retryAfterMs: 0 });
+}
+
 function planRelease(
   machine: Member,
   stored: MachineDisruptionSpec,
@@ -324,23 +338,20 @@ function planRelease(
     // The removal is about to take the budget slot over.
     return write(machine, record, {});
   }
-  const isGone = isLeaving && (record.purpose === Purpose.REMOVAL || record.blocker !== "");
+  const isRemoved = record.purpose === Purpose.REMOVAL && record.step !== Step.UNCORDON;
+  const isGone = isLeaving && (isRemoved || record.blocker !== "");
   if (!record.cordoned || !hasNode || isGone) {
     // The record stays until a request to wipe disks has expired or its removal has begun.
     return request?.metadata.phase === "running"
       ? write(machine, { ...record, step: Step.UNCORDON, tickets: [], cordoned: false }, {})
       : { kind: "destroy", reason: "no operation takes the machine down" };
   }
-  const waiting = RemovalReason.DrainingNode("uncordoning the node");
-  if (record.step !== Step.UNCORDON) {
-    const changes = { ...enter(Step.UNCORDON, nowMs), tickets: [], mustYield: false };
-    return write(machine, record, { changes, waiting, retryAfterMs: 0 });
-  }
+  if (record.step !== Step.UNCORDON) return beginUncordon(machine, record, { nowMs });
   return write(machine, record, {
     call: "uncordon",
     waiting: record.blocker === ""
-      ? waiting
-      : storedReason(record.blockerCode, `${waiting.message}: ${record.blocker}`),
+      ? UNCORDONING
+      : storedReason(record.blockerCode, `${UNCORDONING.message}: ${record.blocker}`),
     retryAfterMs: record.blocker === "" ? 0 : CALL_RETRY_MS,
   });
 }

@@ -4,6 +4,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { countedMs } from "../../../lib/base/listening.ts";
+import { mustGiveWay } from "./held_operation.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import {
   DisruptionPurpose as Purpose,
@@ -16,7 +17,7 @@ import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { asGuarded, findRefusal } from "../../safety/guards/guards.ts";
 import type { PendingOperation } from "../../safety/guards/pending_operations.ts";
 import { CALL_RETRY_MS, type Move, type Situation } from "./procedure_facts.ts";
-import { LOST_MS, YIELD_MS } from "../../safety/timers.ts";
+import { CALL_IGNORED_MS, LOST_MS, YIELD_MS } from "../../safety/timers.ts";
 import { MachineUpgradeSpec_Step as UpgradeStep } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
@@ -48,11 +49,16 @@ function mustReturn(
     return isRebootOverdue(situation) || holds.lock?.code === MachineLocked.code;
   }
   if (holds.lock || step === Step.QUEUED && findRefusal(asGuarded(record), holds)) return true;
+  // The call may have succeeded although its response was lost.
+  const mayBeSent = step === Step.READY && reboot?.ticket === operationId;
+  const isOwnDrain = record.purpose === Purpose.REBOOT;
+  if (isOwnDrain && mustGiveWay(situation) && (!mayBeSent || elapsedMs > CALL_IGNORED_MS)) {
+    return true;
+  }
   const mayYield = record.rebootSlot === RebootSlot.HELD && record.purpose === Purpose.REBOOT &&
     !record.isBroken;
   if (!mayYield || !CHANGE_WAITS.includes(slots?.spec.reasonCode ?? "")) return false;
-  // The call may have succeeded although its response was lost.
-  if (step === Step.READY && reboot?.ticket === operationId) return elapsedMs > LOST_MS;
+  if (mayBeSent) return elapsedMs > LOST_MS;
   const isStalled = step === Step.QUEUED || evidence?.live === undefined ||
     storedReason(reasonCode, "").severity !== "progress";
   return isStalled && elapsedMs >= YIELD_MS;

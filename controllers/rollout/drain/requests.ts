@@ -2,6 +2,7 @@
 
 /** Finds the nodes that wait for the drain rule, in the state that each operation stores. @module */
 
+import { isCordonRequested } from "../../safety/guards/pending_operations.ts";
 import {
   derived,
   every,
@@ -37,6 +38,7 @@ import { ClusterMachineConfigStatus } from "../../../resources/config/machine_co
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import {
   ClusterDisruptions,
+  DisruptionRequest,
   MachineDisruption,
 } from "../../../resources/maintenance/disruption.ts";
 import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
@@ -236,7 +238,10 @@ async function ofDisruption(
   const { spec } = disruption;
   const { purpose, step } = spec;
   const { request, waits } = await readMachine(disruption, drainRequestOf(spec), purpose, reader);
-  const kind = purpose === Purpose.REMOVAL || purpose === Purpose.DRAIN ? "departure" : "reboot";
+  // A node that a user has drained stays cordoned after any other operation.
+  const asked = await reader.find(DisruptionRequest, disruption.metadata.id);
+  const staysCordoned = purpose === Purpose.DRAIN || isCordonRequested({ request: asked });
+  const kind = purpose === Purpose.REMOVAL || staysCordoned ? "departure" : "reboot";
   if (step === Step.READY || spec.isBroken || !waits) {
     return { ...request, kind, stage: "changing" };
   }

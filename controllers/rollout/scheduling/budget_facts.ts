@@ -68,6 +68,7 @@ import { listRebootFreeRequests } from "./reboot_free.ts";
 import { parallelismOf } from "./parallelism.ts";
 import { HOLD_INPUTS, readHolds } from "../../safety/guards/holds.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
+import { asGuarded, findRefusal, type Refusals } from "../../safety/guards/guards.ts";
 import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 import { CLUSTER_CHECK_INPUTS, findClusterChecks } from "../../safety/evidence/cluster_checks.ts";
 
@@ -204,6 +205,9 @@ async function listCandidates(
       parallelismOf(set.spec.deleteStrategy, set.spec.deleteStrategyConfig);
     const slots = await reader.find(MachineSetSlots, labels[LABEL_MACHINE_SET] ?? "");
     const turn = findSlotWait(spec, slots?.spec.stoppedSlots[id]);
+    const holds = step === Step.QUEUED
+      ? { ...await readHolds({ metadata }, purpose, reader, nowMs), turn }
+      : {};
     candidates.push({
       machine: id,
       disruption: spec.id,
@@ -214,9 +218,8 @@ async function listCandidates(
       sinceMs: instantMs(spec.since),
       isControlPlane: LABEL_CONTROL_PLANE_ROLE in labels,
       limit: limitOfSet(budget, set, purpose),
-      holds: step === Step.QUEUED
-        ? { ...await readHolds({ metadata }, purpose, reader, nowMs), turn }
-        : {},
+      holds,
+      ...isHeldUnused(spec, holds) && { isHeld: true },
       leaving: limit ? { set: set.metadata.id, limit } : undefined,
       drainBlocker: findDrainBlocker(spec),
       ...hasFailedHook(spec) && { hasFailedHook: true },
@@ -229,6 +232,12 @@ async function listCandidates(
 /** A cordoned node keeps its slot, because it still uses the budget. */
 function hasFailedHook({ blockerCode, cordoned }: MachineDisruptionSpec): boolean {
   return blockerCode === DisruptionReason.HookFailed.code && !cordoned;
+}
+
+/** A slot outlasts a maintenance window. */
+function isHeldUnused(record: MachineDisruptionSpec, holds: Partial<Refusals>): boolean {
+  const hold = findRefusal(asGuarded(record), { ...holds, window: undefined, turn: undefined });
+  return hold !== undefined && !record.cordoned && !record.hasStarted;
 }
 
 /** Why the scheduler does not let the machine go down. */

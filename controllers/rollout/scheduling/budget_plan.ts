@@ -53,6 +53,8 @@ export interface Candidate {
   readonly drainBlocker?: Reason | undefined;
   /** The blocker is a failed hook. The machine returns its slot, and is admitted again afterwards. */
   readonly hasFailedHook?: boolean;
+  /** A hold has stopped it before its cordon. It returns its slot too. */
+  readonly isHeld?: boolean;
   /** The Jobs may fail because of the version that this rollback removes. */
   readonly skipsJobs?: boolean;
   /** What waits for a rollout slot of its set. A change that needs no reboot counts as a fix. */
@@ -98,10 +100,10 @@ export function assignBudgetSlots(facts: BudgetFacts): BudgetDecision {
   const candidates = new Map(facts.candidates.map((candidate) => [candidate.machine, candidate]));
   const { kept = [], ended = [] } = Object.groupBy(current?.grants ?? [], (slot) => {
     const candidate = candidates.get(slot.machine);
-    const isHeld = candidate?.disruption === slot.disruption && !candidate.holds?.turn &&
+    const isInUse = candidate?.disruption === slot.disruption && !candidate.holds?.turn &&
       (candidate.step !== Step.UNCORDON || nowMs - candidate.sinceMs < SKIPPED_MS);
-    if (candidate?.hasFailedHook) return "unused";
-    return isHeld ? "kept" : "ended";
+    if (candidate?.hasFailedHook || candidate?.isHeld) return "unused";
+    return isInUse ? "kept" : "ended";
   });
   const slots = new Map(kept.map((slot) => {
     const { purpose = slot.purpose, step = Step.QUEUED, isBroken } = candidates.get(slot.machine) ??

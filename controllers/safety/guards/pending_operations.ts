@@ -149,6 +149,11 @@ export function isRequestFor(
     instantMs(metadata.created) >= instantMs(machine.metadata.created);
 }
 
+/** Whether a user has asked for the cordon, with a drain or by taking the machine out of service. */
+export function isCordonRequested({ request }: Pick<OperationFacts, "request">): boolean {
+  return request?.metadata.phase === "running" && request.spec.purpose === Purpose.DRAIN;
+}
+
 /** The user's request, unless it has become obsolete and is to be deleted. */
 export function findRequest(machine: Member, facts: OperationFacts): OperationFacts["request"] {
   const { request, current, config, setNode, boot } = facts;
