@@ -103,6 +103,7 @@ Deno.test("currentInput() takes the newer of the applied input and the state", (
       ["port: null", "port: 2", "", "port: null"],
       ["other: 1", "port: 2", "", "port: 2"],
       ["", "port: 10000", "", "port: 10000"],
+      ["port: null", "port: 10000", "port", "port: 10000"],
       ["", "users: [a]", "users", ""],
       [NAMED, "users: [a]", "users", NAMED],
       [NAMED, "users: [{name: b}]", "users", "users: [{name: b, word: B}]"],

@@ -43,7 +43,7 @@ export function currentInput(
       const value = fillIn(field, given, reached, () => true);
       // The only value is not silently replaced by the default because it breaks a limit.
       const counts = violationsOf(field, value, name).every(({ code }) =>
-        given === undefined && !OTHER_SHAPE.includes(code)
+        (given ?? null) === null && !OTHER_SHAPE.includes(code)
       );
       if (counts) return [[name, value] as const];
     }
