@@ -2,7 +2,7 @@
 
 /**
  * Makes a machine use its resolvers, time servers and registries, past all caches. The calls change
- * nothing. Each returns why it failed, or an empty text.
+ * nothing. Each returns why it failed, or an empty text, and throws if the machine is unreachable.
  *
  * @module
  */
@@ -109,7 +109,7 @@ async function failureOf(call: Promise<unknown>, signal: AbortSignal): Promise<u
   try {
     await call;
   } catch (error) {
-    if (signal.aborted) throw error;
+    if (signal.aborted || codeOf(error) === "unavailable") throw error;
     return error;
   }
 }

@@ -83,7 +83,12 @@ export type Endpoint =
     /** The address of a dual-stack pod in the second family. */
     readonly secondHost?: string;
   }
-  | { readonly kind: "pending" | "failed"; readonly message: string };
+  | {
+    readonly kind: "pending" | "failed";
+    readonly message: string;
+    /** Set if the API server has refused a call for the object, or has not answered it. */
+    readonly error?: unknown;
+  };
 
 /** The attempts of one pod. */
 export interface PodAttempts {
@@ -235,7 +240,11 @@ interface Place {
 function endpointOfError(error: unknown): Endpoint {
   const code = codeOf(error);
   if (code === undefined || code === "cancelled") throw error;
-  return { kind: code === "unavailable" ? "pending" : "failed", message: formatError(error) };
+  return {
+    kind: code === "unavailable" ? "pending" : "failed",
+    message: formatError(error),
+    error,
+  };
 }
 
 function markOf(object: Tree | undefined): string {

@@ -9,6 +9,7 @@ import { listNetworkProbes } from "../../controllers/safety/probes/network_tests
 import {
   describeFailure,
   describeOpen,
+  findUntested,
   isOpen,
   isUntested,
   lacksBaseline,
@@ -152,12 +153,15 @@ Deno.test("pods that a reboot has ended fail no probe, unless their status stays
   deepStrictEqual((await run("result")).filter((each) => isOpen(each) || isUntested(each)), []);
 });
 
-Deno.test("a refused pod is untested before the change, and a failure after it", async () => {
+Deno.test("a refused pod is untested, before the change and after it", async () => {
   const refused = await (await startCluster("denied by a policy")).run("result");
   deepStrictEqual([refused.every(isUntested), refused.some(isOpen)], [true, false]);
   const { pods, run } = await startCluster();
   pods.refusal = "denied by a policy";
-  match(describeFailure(await run("result")), /a pod does not start .*denied by a policy/);
+  match(describeOpen(await run("result")), /^the probes wait .*denied by a policy/);
+  const probes = await run("result", 400);
+  deepStrictEqual(probes.filter(isOpen), []);
+  match(findUntested(probes)?.message ?? "", /denied by a policy/);
 });
 
 Deno.test("an outage that other nodes have too is no failure, and no endless wait", async () => {

@@ -202,7 +202,7 @@ function isRebooting(
 }
 
 type Health =
-  & Pick<VerificationFacts, "verdict" | "hasKubelet" | "isKubeletRestarting" | "regression">
+  & Pick<VerificationFacts, "verdict" | "hasKubelet" | "mayBeRestarting" | "regression">
   & {
     readonly hasFailedChange?: boolean;
   };
@@ -216,7 +216,9 @@ export function readHealth(machine: Member, inputs: FactsOf<typeof INPUTS>, nowM
   const running = inputs.applied?.spec.clusterMachineConfigSha256;
   const hasFailedChange = isSettling &&
     (probes.some(hasFailed) || live !== undefined && inputs.failedSha256 === running);
-  if (live === undefined) return { hasFailedChange };
+  if (live === undefined) {
+    return { hasFailedChange, mayBeRestarting: inputs.failedSha256 !== running };
+  }
   if (isApplied && phase === Phase.PASSED && inputs.canaries?.spec.watched.includes(id)) {
     if (inputs.slotState.isExemptFromChecks) return {};
     const [findings, isSettled] = [
@@ -232,9 +234,9 @@ export function readHealth(machine: Member, inputs: FactsOf<typeof INPUTS>, nowM
       inputs.verdicts,
       LAST_CALL.ofConfig(applied),
     );
-    const isKubeletRestarting = hasKubelet === false && !verdict.isPassed &&
+    const mayBeRestarting = hasKubelet === false && !verdict.isPassed &&
       inputs.failedSha256 !== running;
-    return { hasFailedChange, verdict, hasKubelet: hasKubelet ?? false, isKubeletRestarting };
+    return { hasFailedChange, verdict, hasKubelet: hasKubelet ?? false, mayBeRestarting };
   }
   const isPrepared = phase === Phase.VERIFYING && configSha256 === sha256;
   if (hasFailedChange || isPrepared) return { hasFailedChange };

@@ -39,7 +39,7 @@ export function verify(
 ): VerificationPlan {
   const { boot, verdict, live, applied } = facts;
   const before = withCurrentResults(
-    facts.isKubeletRestarting ? withoutFailures(stored) : stored,
+    facts.mayBeRestarting ? withoutFailures(stored) : stored,
     verdict,
   );
   const probes = withoutSkipped(before.probes, facts.maintenance?.spec.skippedProbes).filter((

@@ -49,8 +49,8 @@ export interface VerificationFacts extends VerificationInputs {
   readonly verdict?: Verdict | undefined;
   /** The kubelet is healthy and reaches the API, although the verdict may not have passed. */
   readonly hasKubelet?: boolean;
-  /** The kubelet is down, and the change has not failed yet. */
-  readonly isKubeletRestarting?: boolean;
+  /** The kubelet is down or the machine is unreachable, and the change has not failed yet. */
+  readonly mayBeRestarting?: boolean;
   /** The health checks that a canary fails after it has passed. */
   readonly regression?: { readonly text: string; readonly isSettled: boolean } | undefined;
   /** The hash of the configuration with which the machine has failed the health gate. */

@@ -385,12 +385,12 @@ Deno.test("probes from within a stabilization period count only if that period p
 });
 
 Deno.test("a probe that failed as the kubelet restarted has no result until it runs again", () => {
-  const resultsAfter = (isKubeletRestarting: boolean): unknown[] => {
+  const resultsAfter = (mayBeRestarting: boolean): unknown[] => {
     const more = {};
     const { settle } = startMachine(more);
     settle(BASE, MIRROR);
     settle(MIRROR, MIRROR, { result: Result.FAILED });
-    Object.assign(more, { verdict: { isPassed: false, reason: "a" }, isKubeletRestarting });
+    Object.assign(more, { verdict: { isPassed: false, reason: "a" }, mayBeRestarting });
     const spec = settle(MIRROR, MIRROR);
     return [spec?.phase, ...new Set(spec?.probes.map(({ result }) => result))];
   };

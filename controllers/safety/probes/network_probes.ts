@@ -24,6 +24,7 @@ import {
   type Outcome,
   PASSED,
   PENDING,
+  withoutApi,
   WORKLOAD_PORT,
 } from "./results.ts";
 import type { ProbePorts, ProbeRun } from "./subject.ts";
@@ -126,11 +127,7 @@ async function runTests(tests: readonly Test[], round: Round): Promise<Outcomes>
   try {
     endpoints = await syncObjects(tests, round);
   } catch (error) {
-    const message = innermost(messageOf(error, round.signal));
-    // After a change, the health gate judges an API server that does not answer.
-    const mayWait = codeOf(error) === "unavailable" &&
-      (!round.isBaseline || round.elapsedMs < NO_ANSWER_MS);
-    return new Map(tests.map(({ probe }) => [probe, mayWait ? PENDING : failed(message)]));
+    return new Map(tests.map(({ probe }) => [probe, withoutApi(probe, error, round)]));
   }
   const blocked = new Map(tests.map((test) => [test, findBlocker(test, endpoints, round)]));
   // One command in each pod runs all of its tests.
@@ -181,7 +178,7 @@ function syncObjects(tests: readonly Test[], round: Round): Promise<Endpoints> {
 
 /** The outcome of a test whose pods or Service are not ready. */
 function findBlocker(
-  { from, to, through, usesSecondFamily }: Test,
+  { from, to, through, usesSecondFamily, probe }: Test,
   endpoints: Endpoints,
   round: Round,
 ): Outcome | undefined {
@@ -192,6 +189,9 @@ function findBlocker(
   const outcomes = [from, to, through].flatMap((object) => {
     const endpoint = object && endpoints.get(object.name);
     if (object === undefined || endpoint === undefined || endpoint.kind === "ready") return [];
+    if (endpoint.error !== undefined && !round.isBaseline) {
+      return withoutApi(probe, endpoint.error, round);
+    }
     if (endpoint.kind === "pending" && round.elapsedMs < limitsOf(round).startMs) return PENDING;
     const cause = innermost(endpoint.message).replaceAll(/batuta-probe-[\w-]+/g, "batuta-probe");
     if (!("node" in object)) return failed(`cannot create a Service: ${cause}`);

@@ -17,12 +17,13 @@ import { settingsOf } from "../../../talos/config/kubernetes_components.ts";
 import { hasMirror } from "../../../talos/config/site.ts";
 import type { ProbeCalls } from "../../../talos/probes.ts";
 import { hashOf } from "./deferred.ts";
-import { innermost, messageOf, type Outcome, PASSED, PENDING } from "./results.ts";
+import { innermost, messageOf, type Outcome, PASSED, PENDING, withoutApi } from "./results.ts";
 import type { ProbeNode, ProbePorts, ProbeRun } from "./subject.ts";
 
 /** What a probe pod has not shown after this time has failed, in ms. */
 const RUN_MS = 45_000;
 const MAX_REGISTRIES = 6;
+const COMPARED_PEERS = 2;
 /** A repository of each common registry. Most registries deny access to one that does not exist. */
 const PUBLIC_REPOSITORIES = [
   "registry.k8s.io/pause",
@@ -134,7 +135,7 @@ export async function runProbes(
   const [direct, byPod] = await Promise.all([
     Promise.all(
       probes.filter((probe) => !needsPod(probe)).map(async (probe) =>
-        [probe, await callTalos(ports.talos, probe, subject)] as const
+        [probe, await callTalos(ports.talos, probe, node, signal)] as const
       ),
     ),
     Promise.all(
@@ -148,14 +149,42 @@ export async function runProbes(
   );
   const isOver = outcomes.every(([, { result }]) => result !== Result.PENDING);
   // A pod's containers must stay the same until all of them have a result.
-  if (!isOver) return new Map([...direct, ...inPods.map((probe) => [probe, PENDING] as const)]);
-  if (subject.cluster !== undefined) {
+  if (isOver && subject.cluster !== undefined) {
     for (const source of sources) {
       await ports.kubernetes.deleteProbePod(subject.cluster, podName(node, source), { signal })
         .catch((error) => messageOf(error, signal));
     }
   }
-  return new Map([...direct, ...outcomes]);
+  const known = [
+    ...direct,
+    ...outcomes.map(([probe, own]) => [probe, isOver ? own : PENDING] as const),
+  ];
+  return new Map(
+    await Promise.all(
+      known.map(async ([probe, own]) =>
+        [probe, await compareWithPeers(ports.talos, probe, own, subject)] as const
+      ),
+    ),
+  );
+}
+
+/** A resolver, time server or registry that fails for other machines too is down by itself. */
+async function compareWithPeers(
+  talos: ProbeCalls,
+  probe: Probe,
+  outcome: Outcome,
+  { peers, isBaseline, signal }: ProbeRun,
+): Promise<Outcome> {
+  const isOfService = ["dns", "time", "pull"].includes(probe.kind);
+  if (outcome.result !== Result.FAILED || isBaseline || !isOfService) return outcome;
+  const asked = probe.kind === "pull" ? { ...probe, target: repositoryOf(probe.target) } : probe;
+  const controls = await Promise.all(
+    peers.slice(0, COMPARED_PEERS).map((peer) => callTalos(talos, asked, peer, signal)),
+  );
+  // They may have the change too, so the rollout does not go on without a result.
+  return controls.length > 0 && controls.every(({ result }) => result === Result.FAILED)
+    ? { ...outcome, result: Result.UNKNOWN, maxWaitMs: Infinity }
+    : outcome;
 }
 
 /** Talos itself asks for a repository without a tag or digest, such as the kubelet's. */
@@ -168,30 +197,36 @@ function needsPod({ kind, target }: Probe): boolean {
 function worstOf(outcomes: readonly Outcome[]): Outcome {
   const [worst] = [Result.FAILED, Result.PENDING, Result.PASSED, Result.UNKNOWN]
     .flatMap((wanted) => outcomes.filter(({ result }) => result === wanted));
-  if (worst === undefined) return { result: Result.UNKNOWN, message: "no other machine is ready" };
-  return worst.result === Result.UNKNOWN ? { ...worst, result: Result.FAILED } : worst;
+  return worst ?? { result: Result.UNKNOWN, message: "no other machine is ready" };
 }
 
 async function callTalos(
   talos: ProbeCalls,
   probe: Probe,
-  { node: { target }, signal }: ProbeRun,
+  { target }: ProbeNode,
+  signal: AbortSignal,
 ): Promise<Outcome> {
   const call = probe.kind === "dns"
     ? talos.probeDns(target, probe.target, { signal })
     : probe.kind === "time"
     ? talos.probeTime(target, { signal })
     : talos.probeRegistry(target, probe.target, { signal });
-  const cause = await call.catch((error) => messageOf(error, signal));
-  return cause === "" ? PASSED : { result: Result.FAILED, message: describe(probe, cause) };
+  try {
+    const cause = await call;
+    return cause === "" ? PASSED : { result: Result.FAILED, message: describe(probe, cause) };
+  } catch (error) {
+    const message = `the probe "${probe.kind}" cannot run: ${innermost(messageOf(error, signal))}`;
+    return { result: Result.UNKNOWN, message };
+  }
 }
 
 async function runPod(
   { talos, kubernetes }: ProbePorts,
   source: ProbeNode,
   probes: readonly Probe[],
-  { node, peers, cluster, group, mark, startedMs, elapsedMs, signal }: ProbeRun,
+  { node, peers, cluster, group, mark, isBaseline, startedMs, elapsedMs, signal }: ProbeRun,
 ): Promise<Map<Probe, Outcome>> {
+  /** A text says why the pod cannot be created. */
   const run = async (): Promise<readonly ContainerResult[] | string> => {
     if (cluster === undefined || source.name === "") return "the machine has no node";
     const sandbox = await findSandboxImage(talos, [source, ...peers], signal);
@@ -216,22 +251,27 @@ async function runPod(
     };
     return await kubernetes.runProbePod(cluster, pod, { signal });
   };
-  const results = await run().catch((error) => {
-    const message = messageOf(error, signal);
-    // An API server may be restarting.
-    const isTransient = codeOf(error) === "unavailable";
-    return isTransient ? probes.map(() => ({ kind: "pending", message } as const)) : message;
-  });
-  return new Map(probes.map((probe, at) => {
-    const { kind = "pending", message = "" } = typeof results === "string"
-      ? { kind: "failed", message: results }
-      : results[at] ?? {};
+  let results: readonly ContainerResult[] | string;
+  try {
+    results = await run();
+  } catch (error) {
+    // A baseline is not repeated.
+    const waitMs = isBaseline ? RUN_MS : undefined;
+    return new Map(
+      probes.map((probe) => [probe, withoutApi(probe, error, { elapsedMs, signal }, waitMs)]),
+    );
+  }
+  // The pods of all nodes need the API server of the only control plane.
+  const mayBlockSource = node.isControlPlane && !peers.some((peer) => peer.isControlPlane);
+  return new Map(probes.map((probe, at): [Probe, Outcome] => {
+    if (typeof results === "string") return [probe, { result: Result.UNKNOWN, message: results }];
+    const { kind = "pending", message = "" } = results[at] ?? {};
     if (kind === "passed") return [probe, PASSED];
     const isFinal = kind === "failed" || kind === "unconnected" || elapsedMs >= RUN_MS;
     // A pod that does not start on another node says nothing about this one.
-    const failure = source !== node && (kind === "pending" || kind === "failed")
-      ? Result.UNKNOWN
-      : Result.FAILED;
+    const isOfSource = source !== node &&
+      (kind === "failed" || kind === "pending" && !mayBlockSource);
+    const failure = isOfSource ? Result.UNKNOWN : Result.FAILED;
     const cause = source === node ? message : `${message} (from ${source.name})`;
     return [probe, { result: isFinal ? failure : Result.PENDING, message: describe(probe, cause) }];
   }));

@@ -1,12 +1,18 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { deepStrictEqual } from "node:assert/strict";
+import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
+import { CodedError } from "../../../lib/base/errors.ts";
+import type { ContainerResult } from "../../../adapters/kubernetes/probe_pod.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
-import { Probe_Result as Result, ProbeSchema } from "../../../proto/gen/batuta/verification_pb.ts";
+import {
+  type Probe,
+  Probe_Result as Result,
+  ProbeSchema,
+} from "../../../proto/gen/batuta/verification_pb.ts";
 import { documentsOf } from "../../config/config_text.ts";
 import { listProbes, runProbes } from "./probes.ts";
-import type { ProbeNode, ProbePorts } from "./subject.ts";
+import type { ProbeNode, ProbePorts, ProbeRun } from "./subject.ts";
 
 const KUBELET = "ghcr.io/siderolabs/kubelet";
 const MAIN =
@@ -69,12 +75,28 @@ Deno.test("listProbes() tests a mirror with images that exist, because a wrong p
   ]);
 });
 
+function nodeOf(name: string): ProbeNode {
+  const target = { machineId: name, address: "fdae::2", boot: "first" };
+  return { name, target, isControlPlane: name !== "worker" };
+}
+
+const RUN: ProbeRun = {
+  node: nodeOf("worker"),
+  peers: [nodeOf("control-plane")],
+  cluster: {} as KubernetesTarget,
+  mark: "1",
+  group: "g",
+  others: new Map(),
+  documents: [],
+  image: "",
+  isDrained: false,
+  isBaseline: true,
+  startedMs: 0,
+  elapsedMs: 0,
+  signal: new AbortController().signal,
+};
+
 Deno.test("runProbes() starts a container on a node that has run no pod yet", async () => {
-  const nodeOf = (name: string): ProbeNode => ({
-    name,
-    target: { machineId: name, address: "fdae::2", boot: "first" },
-    isControlPlane: name !== "worker",
-  });
   const pods: unknown[] = [];
   const ports = {
     talos: {
@@ -90,21 +112,57 @@ Deno.test("runProbes() starts a container on a node that has run no pod yet", as
     },
   };
   const probe = create(ProbeSchema, { kind: "container" });
-  const outcomes = await runProbes(ports as unknown as ProbePorts, [probe], {
-    node: nodeOf("worker"),
-    peers: [nodeOf("control-plane")],
-    cluster: {} as KubernetesTarget,
-    mark: "1",
-    group: "g",
-    others: new Map(),
-    documents: [],
-    image: "",
-    isDrained: false,
-    isBaseline: true,
-    startedMs: 0,
-    elapsedMs: 0,
-    signal: new AbortController().signal,
-  });
+  const outcomes = await runProbes(ports as unknown as ProbePorts, [probe], RUN);
   deepStrictEqual(pods, [["worker", [{ image: "registry.k8s.io/pause:3.10" }]]]);
   deepStrictEqual(outcomes.get(probe)?.result, Result.PASSED);
+});
+
+/** The result after a change, when the API gives this answer about the pod. */
+async function resultOf(
+  fields: Partial<Pick<Probe, "kind" | "target" | "isFromWorker" | "result">>,
+  answer: ContainerResult["kind"] | CodedError,
+  { peerError = "", ...run }: Partial<ProbeRun> & { peerError?: string } = {},
+): Promise<Result | undefined> {
+  const ports = {
+    talos: {
+      listPodImages: () => Promise.resolve(["registry.k8s.io/pause:3.10@sha256:1"]),
+      probeRegistry: () => Promise.resolve(peerError),
+    },
+    kubernetes: {
+      readNodeAddress: () => Promise.resolve("10.0.0.1"),
+      runProbePod: () =>
+        typeof answer === "string" ? Promise.resolve([{ kind: answer }]) : Promise.reject(answer),
+      deleteProbePod: () => Promise.resolve(),
+    },
+  };
+  const probe = create(ProbeSchema, { kind: "container", ...fields });
+  const after = { ...RUN, isBaseline: false, elapsedMs: 60_000, ...run };
+  return (await runProbes(ports as unknown as ProbePorts, [probe], after)).get(probe)?.result;
+}
+
+Deno.test("runProbes() fails a node only for a pod that the API has accepted", async () => {
+  const outage = new CodedError("unavailable", "database space exceeded");
+  strictEqual(await resultOf({}, outage), Result.UNKNOWN);
+  strictEqual(await resultOf({}, new CodedError("permissionDenied", "denied")), Result.UNKNOWN);
+  strictEqual(await resultOf({}, outage, { elapsedMs: 0 }), Result.PENDING);
+  strictEqual(await resultOf({ result: Result.FAILED }, outage, { elapsedMs: 0 }), Result.UNKNOWN);
+  strictEqual(await resultOf({}, "pending"), Result.FAILED);
+  strictEqual(await resultOf({}, "failed"), Result.FAILED);
+});
+
+Deno.test("runProbes() does not fail a node for a pod that another node does not start", async () => {
+  const probe = { kind: "connect", target: "10250" };
+  strictEqual(await resultOf(probe, "failed"), Result.UNKNOWN);
+  strictEqual(await resultOf(probe, "pending"), Result.UNKNOWN);
+  strictEqual(await resultOf(probe, "unconnected"), Result.FAILED);
+  const onlyControlPlane = { node: nodeOf("control-plane"), peers: [nodeOf("worker")] };
+  const fromWorker = { ...probe, isFromWorker: true };
+  strictEqual(await resultOf(fromWorker, "pending", onlyControlPlane), Result.FAILED);
+});
+
+Deno.test("runProbes() does not fail a node for a registry that fails for its peers too", async () => {
+  const probe = { kind: "pull", target: "a.example/app@sha256:1" };
+  strictEqual(await resultOf(probe, "failed", { peerError: "503" }), Result.UNKNOWN);
+  strictEqual(await resultOf(probe, "failed"), Result.FAILED);
+  strictEqual(await resultOf(probe, "failed", { peerError: "503", peers: [] }), Result.FAILED);
 });

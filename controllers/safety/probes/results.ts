@@ -151,3 +151,25 @@ export function messageOf(error: unknown, signal: AbortSignal): string {
   if (signal.aborted || codeOf(error) === undefined) throw error;
   return formatError(error);
 }
+
+/**
+ * The outcome of a probe whose objects the Kubernetes API has refused, or has not answered for. That
+ * says nothing about the node. An outage is awaited, and a refusal makes the probe untested.
+ */
+export function withoutApi(
+  probe: Probe,
+  error: unknown,
+  { elapsedMs, signal }: { readonly elapsedMs: number; readonly signal: AbortSignal },
+  waitMs = NO_ANSWER_MS,
+): Outcome {
+  const message = innermost(messageOf(error, signal));
+  if (!isUnanswered(error)) return { result: Result.UNKNOWN, message };
+  // An API server may be restarting. An earlier failure would count as lasting meanwhile.
+  return elapsedMs < waitMs && probe.result !== Result.FAILED
+    ? PENDING
+    : { result: Result.UNKNOWN, message, maxWaitMs: Infinity };
+}
+
+function isUnanswered(error: unknown): boolean {
+  return codeOf(error) === "unavailable" || codeOf(error) === "deadlineExceeded";
+}
