@@ -34,6 +34,8 @@ export interface AuditedMachine {
   /** When the machine was added to the cluster. */
   readonly sinceMs: number;
   readonly isConnected: boolean;
+  /** It has just answered that its etcd has no data and has not started. Read only beside a learner. */
+  readonly lacksMember: boolean;
   /** The last reported member ID, name and addresses; 0 or empty if never reported. */
   readonly memberId: bigint;
   readonly nodename: string;
@@ -140,6 +142,7 @@ function entryOf(
     entry.machine = before.machine;
     entry.machineSince = before.machineSince;
   }
+  if (entry.machine === "" && mayBeJoining(member, survey, machines)) return entry;
   const blocker = whyNotProven(member, entry, machines) ??
     (isUnknownSinceRestore(restored, id)
       ? "its machine may have joined after the server's backup"
@@ -158,6 +161,24 @@ function entryOf(
   };
 }
 
+/** A learner that is cut off from the other members cannot report its ID, and joins afterwards. */
+function mayBeJoining(
+  member: EtcdMember,
+  { alive }: Survey,
+  machines: readonly AuditedMachine[],
+): boolean {
+  const running = new Set(alive.values().map(({ machineId }) => machineId));
+  return member.isLearner &&
+    machines.some((machine) =>
+      machine.isConnected && !machine.lacksMember && !running.has(machine.id) &&
+      (machine.memberId === 0n || isNamesake(member, machine))
+    );
+}
+
+function isNamesake(member: EtcdMember, { nodename, addresses }: AuditedMachine): boolean {
+  return isMemberAt(member, addresses) || nodename !== "" && nodename === member.hostname;
+}
+
 /** Why a member that no machine reports may still belong to a machine. */
 function whyNotProven(
   member: EtcdMember,
@@ -170,9 +191,7 @@ function whyNotProven(
     );
     return isThere ? `it belonged to ${machine}, which is still in the cluster` : undefined;
   }
-  const namesake = machines.find(({ nodename, addresses }) =>
-    isMemberAt(member, addresses) || nodename !== "" && nodename === member.hostname
-  );
+  const namesake = machines.find((each) => isNamesake(member, each));
   // A learner left from before the machine was wiped has no vote and blocks every new member.
   if (member.isLearner && namesake?.isConnected) return undefined;
   if (namesake !== undefined) return `it has the name or the address of ${namesake.id}`;

@@ -20,7 +20,7 @@ async function audit(
   facts: Partial<AuditFacts> = {},
   owner = {},
 ) {
-  const usual = { sinceMs: 0, isConnected: true, nodename: "", addresses: [] };
+  const usual = { sinceMs: 0, isConnected: true, lacksMember: true, nodename: "", addresses: [] };
   return planAudit({
     machines: [
       { ...usual, id: "a", memberId: 1n },
@@ -63,6 +63,14 @@ Deno.test("a member is removed only if no present machine may own it", async () 
   for (const [third, machine, entry, expected] of cases) {
     strictEqual((await audit(third, machine, DUE, entry)).action?.id, expected);
   }
+});
+
+Deno.test("a learner stays while a machine may be starting it, however long that takes", async () => {
+  for (const machine of [{ nodename: "c" }, { nodename: "c", memberId: 9n }, {}]) {
+    const { action, waiting } = await audit("c+", { ...machine, lacksMember: false }, DUE);
+    deepStrictEqual([action, waiting], [undefined, undefined]);
+  }
+  strictEqual((await audit("c+", { memberId: 9n, lacksMember: false }, DUE)).action?.id, 3n);
 });
 
 Deno.test("the audit repeats sooner while a member is a learner or has no machine", async () => {

@@ -8,6 +8,7 @@
 
 import type { Clock } from "../../../lib/base/clock.ts";
 import { CodedError, formatError } from "../../../lib/base/errors.ts";
+import type { EtcdDiskApi } from "../../../talos/etcd_disk.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
 import {
   group,
@@ -43,7 +44,14 @@ import type { TalosTarget } from "../../../talos/target.ts";
 import { OTHER_TARGETS } from "../../shared/talos_target.ts";
 import { type AuditedMachine, type AuditFacts, planAudit } from "./audit_plan.ts";
 import { withEtcdMutex } from "./mutex.ts";
-import { findVoter, listConnected, memberName, surveyEtcd, type SurveyPort } from "./survey.ts";
+import {
+  findVoter,
+  listConnected,
+  memberName,
+  type Survey,
+  surveyEtcd,
+  type SurveyPort,
+} from "./survey.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { HOLD_INPUTS, type Holds, readHolds } from "../guards/holds.ts";
 import { findQuorumRisk } from "./quorum.ts";
@@ -69,6 +77,7 @@ const INPUTS = {
 /** The audit's dependencies. */
 export interface AuditPorts {
   readonly talos: SurveyPort & Pick<TalosApi, "etcdRemoveMember">;
+  readonly etcdDisk: Pick<EtcdDiskApi, "inspect">;
   readonly clock: Pick<Clock, "nowMs">;
 }
 
@@ -110,12 +119,15 @@ interface Audit extends AuditFacts {
 async function gatherAudit(
   set: Resource<typeof MachineSet>,
   reader: ReaderOf<typeof INPUTS>,
-  { talos, clock }: AuditPorts,
+  { talos, etcdDisk, clock }: AuditPorts,
   signal: AbortSignal,
 ): Promise<Audit> {
   const labels = { [LABEL_MACHINE_SET]: set.metadata.id };
   const targets = await listConnected(await reader.list(ClusterMachine, { labels }), reader);
   const survey = await surveyEtcd(talos, targets, signal).catch(formatError);
+  const withoutMember = typeof survey === "string"
+    ? []
+    : await listWithoutMember(etcdDisk, targets, survey, signal);
   // Read the machines after the members, so that the machine of every listed member is included.
   const { machines, identities, current } = await readInputs(AUDITED, set, reader);
   const holds = () => readHolds(set, DisruptionPurpose.REMOVAL, reader, clock.nowMs());
@@ -137,6 +149,7 @@ async function gatherAudit(
           id,
           sinceMs: instantMs(created),
           isConnected: targets.some(({ machineId }) => machineId === id),
+          lacksMember: withoutMember.includes(id),
           memberId: etcdMemberId,
           nodename,
           addresses,
@@ -144,6 +157,24 @@ async function gatherAudit(
       }),
     ),
   };
+}
+
+/** The machines that cannot be the owner of a learner that does not answer. */
+async function listWithoutMember(
+  etcdDisk: AuditPorts["etcdDisk"],
+  targets: readonly TalosTarget[],
+  { members, alive }: Survey,
+  signal: AbortSignal,
+): Promise<string[]> {
+  if (!members.some(({ id, isLearner }) => isLearner && !alive.has(id))) return [];
+  const running = new Set(alive.values().map(({ machineId }) => machineId));
+  const found = await Promise.all(
+    targets.filter(({ machineId }) => !running.has(machineId)).map(async (target) => {
+      const answer = await etcdDisk.inspect(target, signal).catch(() => signal.throwIfAborted());
+      return answer?.state === "empty" || answer?.state === "stopped" ? [target.machineId] : [];
+    }),
+  );
+  return found.flat();
 }
 
 /**

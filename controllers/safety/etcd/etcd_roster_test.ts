@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import type { EtcdObservation } from "../../../talos/etcd_disk.ts";
 import { startHarness } from "../../../lib/cosi/testing.ts";
 import { EtcdRecoveryStatusSpec_Phase as Recovery } from "../../../proto/gen/batuta/recovery_pb.ts";
 import { EtcdRecoveryStatus } from "../../../resources/backup/etcd_recovery.ts";
@@ -33,8 +34,11 @@ const labels = { [LABEL_CLUSTER]: "c", [LABEL_MACHINE_SET]: "p", [LABEL_CONTROL_
 async function startAudit(machines: string, members: string) {
   const etcd = fakeEtcd(members);
   let nowMs = 1e12;
+  const disk: { state?: EtcdObservation["state"] } = {};
+  const inspect = () =>
+    disk.state ? Promise.resolve({ state: disk.state }) : Promise.reject(new Error("No answer"));
   const harness = startHarness(
-    etcdRosterController({ talos: etcd, clock: { nowMs: () => nowMs } }),
+    etcdRosterController({ talos: etcd, etcdDisk: { inspect }, clock: { nowMs: () => nowMs } }),
     etcdAuditResultController(),
   );
   for (const id of machines) {
@@ -51,6 +55,7 @@ async function startAudit(machines: string, members: string) {
   await harness.create(MachineSet, "p", {}, { labels });
   await harness.settled();
   return Object.assign(harness, {
+    disk,
     /** Advances the clock, restarts the server, and returns the remaining members. */
     after: async (seconds: number): Promise<string> => {
       await harness.settled();
@@ -131,9 +136,14 @@ Deno.test("a machine without an identity is matched to members by its addresses"
   strictEqual(await audit.after(301), "a b");
 });
 
-Deno.test("a learner is removed if the machine with its name does not run it", async () => {
+Deno.test("a learner is removed only if the machine with its name says that it has no member", async () => {
   await using audit = await startAudit("abc", "a b z+!");
   await audit.update(ClusterMachineIdentity, "c", { nodename: "z" });
+  strictEqual(await audit.after(301), "a b z+!");
+  for (const state of ["starting", "data", "empty"] as const) {
+    audit.disk.state = state;
+    strictEqual(await audit.after(301), "a b z+!", state);
+  }
   strictEqual(await audit.after(301), "a b");
 });
 

@@ -8,6 +8,7 @@
  */
 
 import { CodedError } from "../../../lib/base/errors.ts";
+import type { EtcdDiskApi } from "../../../talos/etcd_disk.ts";
 import { machineSetNodeController } from "../../../controllers/clusters/allocation/machine_set_node.ts";
 import { createNodePort } from "../../../controllers/clusters/allocation/node_port.ts";
 import { clusterBootstrapStatusController } from "../../../controllers/clusters/cluster_bootstrap_status.ts";
@@ -144,6 +145,9 @@ function controllersOf(
     nodes: createNodePort(state),
     teardown: createClusterTeardownPort(state),
   };
+  const inspectEtcd: EtcdDiskApi["inspect"] = async (target, signal) => ({
+    state: await talos.hasEtcdData(target, { signal }) ? "data" : "empty",
+  });
   return [
     machineSetNodeController(ports),
     clusterMachineController(ports),
@@ -156,7 +160,7 @@ function controllersOf(
     clusterMachineStatusController(ports),
     machineSetStatusController(ports),
     clusterStatusController(ports),
-    etcdRosterController(ports),
+    etcdRosterController({ ...ports, etcdDisk: { inspect: inspectEtcd } }),
     etcdAuditResultController(),
     CONFIGS,
     BALANCERS,
