@@ -329,7 +329,9 @@ function move(
   { current: { events }, nowMs }: RepairFacts,
 ): Write<typeof ClusterRepairStatus, RepairAction> {
   const time = timestampFromMs(nowMs);
-  const boot = to === "rebooting" ? member?.target?.boot ?? "" : open.boot;
+  // A reboot that was withdrawn before its call is still due.
+  const sentBoot = to === "queued" || to === "watched" ? "" : open.boot;
+  const boot = to === "rebooting" ? member?.target?.boot ?? "" : sentBoot;
   const moved = to === "closed" ? [] : [{ ...open, step: to, since: time, boot, waiting: "" }];
   const told = event && { time, machine: open.machine, what: event[0], reason: event[1] };
   return {

@@ -244,3 +244,14 @@ Deno.test("planRepair() neither reboots nor replaces a machine while its reboot 
     "61 reboot c1",
   ]);
 });
+
+Deno.test("planRepair() does not count a reboot that it has withdrawn", () => {
+  const scenario = new RepairScenario().set("w1", { ...DEAD, condition: "silent" });
+  const withdrawn = { machine: "w1", step: "rebooting", boot: "first", since: { seconds: 0n } };
+  scenario.current = create(ClusterRepairStatusSpecSchema, { cases: [withdrawn] });
+  const target = targetOf("w1", "first");
+  scenario.set("w1", { condition: "failing", target, hasSlot: true }).runTo(1)
+    .set("w1", { condition: "silent", target: undefined }).runTo(40)
+    .set("w1", { ...UNHEALTHY, target });
+  assert.deepEqual(scenario.runTo(45).actions, ["41 reboot w1"]);
+});
