@@ -156,6 +156,14 @@ export function findStop({ regressions, current }: SlotFacts): Regression | unde
   return regressions?.find(({ machine }) => !current.slots.some((s) => s.machine === machine));
 }
 
+/** The same for a broken machine, which may itself be why a health check of the cluster fails. */
+export function findStopOfBroken(facts: SlotFacts): Regression | undefined {
+  const regressions = (facts.regressions ?? []).filter(({ findings }) =>
+    findings.some(({ check, isInconclusive }) => check !== "health-checks" || !isInconclusive)
+  );
+  return findStop({ ...facts, regressions });
+}
+
 /** A worker that has never been ready may have joined with the same fault, and has no pods to lose. */
 function failedToJoin({ isBroken, isNew }: SlotMember, { etcd }: SlotFacts): boolean {
   return Boolean(isBroken && isNew) && etcd === undefined;
@@ -164,8 +172,9 @@ function failedToJoin({ isBroken, isNew }: SlotMember, { etcd }: SlotFacts): boo
 /** The queue without the machines that a pause, a window or a stopped rollout holds. */
 export function allowedOf(facts: SlotFacts): SlotMember[] {
   const regressed = new Set(facts.regressions?.map(({ machine }) => machine));
-  const isSetStopped = findStop(facts) !== undefined;
-  const isStopped = ({ id }: SlotMember) => isSetStopped || facts.stoppedBy?.has(id);
+  const [stop, stopOfBroken] = [findStop(facts), findStopOfBroken(facts)];
+  const isStopped = ({ id, isBroken }: SlotMember) =>
+    (isBroken ? stopOfBroken : stop) !== undefined || facts.stoppedBy?.has(id);
   // A stopped rollout changes only the machines that it broke: the change may be their fix.
   const mayNeedFix = (member: SlotMember) =>
     regressed.has(member.id) || member.purpose === "repair" || failedToJoin(member, facts);

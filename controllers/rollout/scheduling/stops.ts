@@ -10,6 +10,7 @@ import {
   candidatesOf,
   describeRegression,
   findStop,
+  findStopOfBroken,
   listUnstarted,
   type Regression,
   type SlotFacts,
@@ -47,11 +48,11 @@ export async function withRegressions(
 
 /** Keeps the slot holders of a stopped rollout from getting a budget slot. */
 export function withStoppedSlots(facts: SlotFacts): SlotFacts {
-  const ownStop = findStop(facts);
+  const [ownStop, stopOfBroken] = [findStop(facts), findStopOfBroken(facts)];
   const regressed = new Set(facts.regressions?.map(({ machine }) => machine));
   const stoppedSlots: Record<string, string> = {};
-  for (const { id } of listUnstarted(facts)) {
-    const stop = ownStop ?? facts.stoppedBy?.get(id);
+  for (const { id, isBroken } of listUnstarted(facts)) {
+    const stop = (isBroken ? stopOfBroken : ownStop) ?? facts.stoppedBy?.get(id);
     if (stop !== undefined && !regressed.has(id)) stoppedSlots[id] = describeRegression(stop);
   }
   return { ...facts, current: { ...facts.current, stoppedSlots } };

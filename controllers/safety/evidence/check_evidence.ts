@@ -21,7 +21,13 @@ import { ClusterMachineConfigStatus } from "../../../resources/config/machine_co
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
 import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
-import { type AnsweredCheck, baselineOfChecks, changeMsOf, judgeChecks } from "./check_outcomes.ts";
+import {
+  type AnsweredCheck,
+  baselineOfChecks,
+  changeMsOf,
+  hasFailedElsewhere,
+  judgeChecks,
+} from "./check_outcomes.ts";
 import { type HealthCheck, keyOfCheck, listHealthChecks } from "./check_syntax.ts";
 import type { Evidence, Observation } from "./checks.ts";
 import { askCheck, type CheckPorts } from "./shared_checks.ts";
@@ -107,7 +113,7 @@ export async function withHealthChecks<T extends Observed>(
     nowMs: ports.clock.nowMs(),
   };
   const judged = checks.filter((check) => keys.includes(keyOfCheck(check)));
-  const answers = await ask(judged, changeMsOf(after));
+  const all = await ask(judged, changeMsOf(after));
   // A machine may have gone down while the checks ran.
   const later = (await reader.find(ClusterDisruptions, cluster))?.spec;
   const downSinceMs = new Map<string, number>();
@@ -117,10 +123,18 @@ export async function withHealthChecks<T extends Observed>(
       downSinceMs.set(drained, instantMs(member?.spec.silentSince) || after.nowMs);
     }
   }
-  const { findings, ...rest } = judgeChecks(
-    answers,
-    later?.grants.length ? { ...after, disruptions: later, downSinceMs } : after,
-  );
+  const failed = all.filter(({ result }) => result.kind !== "passed");
+  const members = failed.length === 0
+    ? []
+    : await reader.list(ClusterMachineStatus, { labels: { [LABEL_CLUSTER]: cluster } });
+  const isExplained = hasFailedElsewhere(members, { ...after, disruptions: later });
+  // The other machine may need this slot for its fix. The check then holds the unchanged machines.
+  const answers = isExplained && holdsSlot ? all.filter((each) => !failed.includes(each)) : all;
+  const { findings, ...rest } = judgeChecks(answers, {
+    ...after,
+    ...later?.grants.length ? { disruptions: later, downSinceMs } : {},
+    isExplained,
+  });
   return {
     ...observed,
     observation: { ...observation, ...rest, findings: [...observation.findings, ...findings] },

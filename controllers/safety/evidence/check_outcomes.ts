@@ -14,7 +14,9 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { sh } from "../../../lib/base/shell.ts";
-import { instantMs } from "../../../lib/cosi/resource.ts";
+import type { ClusterMachineStatus } from "../../../resources/cluster/cluster_machine.ts";
+import { ANNOTATION_WAS_READY } from "../../../resources/labels.ts";
+import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import {
   type ClusterDisruptionsSpec,
   DisruptionPurpose,
@@ -38,6 +40,9 @@ const RECOVERY_MS = 60_000;
  */
 const REBUILD_MS = 30 * 60_000;
 
+/** A check may still pass for this long after a machine has failed, in ms. */
+const UNNOTICED_MS = 2 * 60_000;
+
 /** A check with its answer. */
 export type AnsweredCheck = CheckAnswer & { readonly check: HealthCheck };
 
@@ -59,6 +64,8 @@ export interface AfterChange {
   readonly disruptions: ClusterDisruptionsSpec | undefined;
   /** Since when each machine that is out of service has been down. */
   readonly downSinceMs?: ReadonlyMap<string, number>;
+  /** By {@linkcode hasFailedElsewhere}. */
+  readonly isExplained?: boolean;
   readonly boot: string;
   readonly nowMs: number;
 }
@@ -89,6 +96,19 @@ export function changeMsOf(after: AfterChange): number {
 /** When the machine that was down last came back; 0 if the checks have passed since. */
 function returnMsOf({ disruptions }: AfterChange): number {
   return Math.max(0, instantMs(disruptions?.lastMachineUntil) - SUSPECT_MS);
+}
+
+/** Whether another machine has failed since about the baseline, without a drain or a reboot. */
+export function hasFailedElsewhere(
+  members: readonly Resource<typeof ClusterMachineStatus>[],
+  { machine, before, disruptions }: Pick<AfterChange, "machine" | "before" | "disruptions">,
+): boolean {
+  const excluded = new Set([machine, ...disruptions?.grants.map((each) => each.machine) ?? []]);
+  return members.some(({ metadata: { id, annotations }, spec }) => {
+    const since = spec.unreadySince ?? spec.silentSince;
+    return since !== undefined && instantMs(since) >= instantMs(before.time) - UNNOTICED_MS &&
+      ANNOTATION_WAS_READY in annotations && !excluded.has(id);
+  });
 }
 
 /** The findings of the checks that the baseline has, and the first check that is awaited. */
@@ -135,7 +155,9 @@ function judge(answer: AnsweredCheck, after: AfterChange): Finding | string | un
   }
   if (failsOnOldSamples(answer, after)) return waitsForSamples;
   const finding = { check: "health-checks", item: keyOfCheck(check) } as const;
-  if (result.kind === "failed" && after.before.passed.includes(finding.item)) {
+  if (
+    result.kind === "failed" && after.before.passed.includes(finding.item) && !after.isExplained
+  ) {
     return { ...finding, message: `${state}: ${result.cause}`.slice(0, MAX_MESSAGE_LENGTH) };
   }
   const cause = result.cause.slice(0, MAX_MESSAGE_LENGTH / 2);
