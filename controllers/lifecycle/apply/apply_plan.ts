@@ -58,6 +58,7 @@ import {
   newChange,
   pause,
   type PendingApply,
+  reportsDown,
 } from "./apply_steps.ts";
 import { LOST_MS } from "../../safety/timers.ts";
 import { hashText } from "../../config/config_hash.ts";
@@ -268,7 +269,7 @@ function beforeDryRun({ current, boot, disruption }: ApplyFacts, isRunning: bool
 function prepareReboot(
   machine: Resource<typeof ClusterMachine>,
   current: Status,
-  { disruption, nodeChange, boot }: ApplyFacts,
+  { disruption, nodeChange, boot, live }: ApplyFacts,
 ): Write<typeof ClusterMachineConfigStatus, ConfigAction> | undefined {
   const { disruptionTicket, isRebootUnsent } = current.spec;
   const earlier = isInPlaceChange(disruptionTicket) ? "" : disruptionTicket;
@@ -278,7 +279,9 @@ function prepareReboot(
   const waiting = findDisruptionWait(disruption, operationId);
   if (waiting) return { ...kept(machine, current, { disruptionTicket: operationId }), waiting };
   if (!isRebootUnsent || current.spec.preRebootBootId !== boot) return undefined;
-  return { ...kept(machine, current, { isRebootUnsent: false }), retryAfterMs: 0 };
+  // The drain may have taken hours.
+  const wasDown = current.spec.lastChange ? current.spec.wasDown : reportsDown(live);
+  return { ...kept(machine, current, { isRebootUnsent: false, wasDown }), retryAfterMs: 0 };
 }
 
 /** The try-mode state and the desired configuration. */

@@ -83,7 +83,9 @@ function progressOf(spec: SpecInit<typeof ClusterMachineConfigStatus>) {
 
 Deno.test("planApply() records a configuration before it applies it", () => {
   for (const current of [undefined, applied({ clusterMachineConfigSha256: "old" })]) {
-    const facts = { ...FACTS, current, boot: "boot-2", stage: Stage.MACHINE_STAGE_RUNNING };
+    const stage = Stage.MACHINE_STAGE_RUNNING;
+    const live = create(MachineStatusSpecSchema, { stage, status: { ready: true } });
+    const facts = { ...FACTS, current, boot: "boot-2", stage, live };
     const plan = planApply(MACHINE, facts);
     strictEqual(plan.kind, "write");
     if (plan.kind !== "write") return;

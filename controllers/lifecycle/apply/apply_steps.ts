@@ -3,6 +3,7 @@
 /** The status writes that permanent changes and try mode share. @module */
 
 import type { Reason } from "../../../lib/base/reason.ts";
+import { isServing } from "../../safety/evidence/condition.ts";
 import { type Wait, wait, type Write } from "../../../lib/cosi/plan.ts";
 import type { Resource } from "../../../lib/cosi/resource.ts";
 import { GateState, SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
@@ -66,8 +67,13 @@ export interface PendingApply {
   readonly isRunning: boolean;
 }
 
+/** Whether Talos says that the Node or a Kubernetes component is down. */
+export function reportsDown(live: ApplyFacts["live"]): boolean {
+  return live !== undefined && !isServing(live);
+}
+
 /** The fields that start a change, and clear those of the previous one. */
-export function newChange({ current, boot }: ApplyFacts, { isRunning }: PendingApply) {
+export function newChange({ current, boot, live }: ApplyFacts, { isRunning }: PendingApply) {
   return {
     appliedInBoot: boot,
     gate: isRunning ? GateState.PENDING : GateState.NONE,
@@ -75,6 +81,7 @@ export function newChange({ current, boot }: ApplyFacts, { isRunning }: PendingA
     slotRequest: SlotRequest.NONE,
     // The risk check runs again before the call, and excuses only a revert of this change.
     lastChange: current?.spec.gate ? current.spec.lastChange : undefined,
+    wasDown: current?.spec.gate ? current.spec.wasDown : isRunning && reportsDown(live),
     disruptionTicket: current?.spec.disruptionTicket ?? "",
     ...current?.spec.undrainedReason && { undrainedReason: current.spec.undrainedReason },
   };

@@ -323,8 +323,11 @@ function planDueUpgrade(
       : { changes };
   }
   if (!mayRequestSlot(slotState)) return { changes: statusOf(findChangeBlocker(slotState)) };
+  // Another change may keep rebooting a machine that has failed with its image.
+  const undoesFailure = record.unhealthyImage !== undefined &&
+    isSameImage(record.installed, record.unhealthyImage);
   // A machine that has just booted is not unhealthy, and is drained once it is ready.
-  if (isUnready && (!record.ill || elapsedMs(record, facts) < BROKEN_MS)) {
+  if (isUnready && !undoesFailure && (!record.ill || elapsedMs(record, facts) < BROKEN_MS)) {
     return {
       changes: { status: "waiting up to a minute for the machine to become ready" },
       retryAfterMs: REQUEUE_MS,

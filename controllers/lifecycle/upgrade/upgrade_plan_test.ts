@@ -320,7 +320,7 @@ Deno.test("planMachineUpgrade() remembers an unhealthy image while another is re
   const rollingBack = next({ step: Step.RECOVER }, { wanted: OLD });
   for (const record of [failed, rollingBack]) {
     const other = next({ ...record, step: Step.NONE }, { wanted: OLD });
-    match(decide(other, { ...unhealthy, wanted: OLD }), /^DUE/);
+    match(decide(other, { ...unhealthy, wanted: OLD }), /^UPGRADING DRAIN/);
     match(decide(other, unhealthy), /^FAILED .*not become healthy with 1.13.9/);
     match(decide(other, OFF), /^FAILED/);
     const recovered = next(next(other, {}), { health: HEALTHY });
@@ -387,4 +387,10 @@ Deno.test("the next machine pulls its image once ahead of its turn, and again in
   const pulled = recordAfter(due, facts);
   strictEqual(plan(pulled, facts).action, undefined);
   strictEqual(plan(recordAfter(pulled, {}), {}).action?.call, "pull");
+});
+
+Deno.test("only the undo of a failed image does not wait for the machine to get ready", () => {
+  const facts = { live: running(false), slotState: { ...TURN, slot: undefined } };
+  strictEqual(plan({}, facts).spec.slotRequest, SlotRequest.NONE);
+  strictEqual(plan({ unhealthyImage: OLD }, facts).spec.slotRequest, SlotRequest.UNHEALTHY);
 });

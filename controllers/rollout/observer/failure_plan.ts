@@ -14,6 +14,9 @@ import {
 import { isInGate } from "./changes.ts";
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { type AppliedPatches, changedPatches } from "../../../resources/config/config_rollback.ts";
+import { failedChecksOf } from "./verdict.ts";
+import type { SlotState } from "../../safety/guards/slot_state.ts";
 import { isFailedPhase } from "./phases.ts";
 import { type LiveStatus } from "../../shared/live_status.ts";
 import { type Found } from "../../../lib/cosi/inputs.ts";
@@ -27,12 +30,14 @@ export interface GateFailureFacts {
   readonly current: Found<typeof HealthGateFailure>;
   readonly observation: MachineObservationSpec | undefined;
   readonly live: LiveStatus | undefined;
+  readonly slotState?: Pick<SlotState, "slot">;
+  readonly patches?: Found<typeof AppliedPatches>;
   readonly nowMs: number;
 }
 
 /** Reads the component's log. For a new failure, it also finds the suspect patches. */
 export interface Diagnosis extends Pick<HealthGateFailureSpec, "component" | "evidence"> {
-  readonly isNew: boolean;
+  readonly needsSuspects: boolean;
 }
 
 /** A log that could not be read is read again after this time, in ms. */
@@ -62,11 +67,13 @@ export function planFailure(facts: GateFailureFacts): Plan<typeof HealthGateFail
   }
   const { evidence, component, summary, detail, isIntermittent, isOfCluster } = failure;
   const now = timestampFromMs(facts.nowMs);
-  const isNew = before.configSha256 !== sha256;
+  const predatesPatches = beganInEarlierChange(failure, facts) || beganBeforeChange(failure, facts);
+  const isNew = before.configSha256 !== sha256 || before.predatesPatches !== predatesPatches;
   const isSame = !isNew && before.evidence === evidence && before.component === component;
   const spec = {
     ...before,
-    ...{ evidence, component, summary, detail, isIntermittent, isOfCluster },
+    ...{ evidence, component, summary, detail, isIntermittent, isOfCluster, predatesPatches },
+    ...predatesPatches && { patches: [] },
     configSha256: sha256,
     since: before.since ?? lastChange?.time ?? now,
     ...!isSame && { detected: now, log: [], errorLine: "" },
@@ -76,9 +83,38 @@ export function planFailure(facts: GateFailureFacts): Plan<typeof HealthGateFail
   return {
     ...write,
     spec,
-    ...isDue && { action: { component, evidence, isNew } },
+    ...isDue && { action: { component, evidence, needsSuspects: isNew && !predatesPatches } },
     ...lacksLog && { retryAfterMs: LOG_RETRY_MS },
   };
+}
+
+/** Whether the failure began with a configuration that changed no patch, such as an upgrade of Kubernetes. */
+function beganInEarlierChange(
+  { component, summary }: HealthGateFailureSpec,
+  { current, patches, status }: GateFailureFacts,
+): boolean {
+  const before = current?.spec;
+  if (before?.predatesPatches === false) return false;
+  const { configSha256, passed, pending } = patches?.spec ?? {};
+  const keepsPatches = configSha256 === status?.spec.clusterMachineConfigSha256 &&
+    passed !== undefined && pending !== undefined && changedPatches(passed, pending).length === 0;
+  return keepsPatches ||
+    (component === "" ? before?.summary === summary : before?.component === component);
+}
+
+/** Whether the check already failed when the machine got its slot, or its first change in it. */
+function beganBeforeChange(
+  { evidence }: HealthGateFailureSpec,
+  { observation, slotState, status }: GateFailureFacts,
+): boolean {
+  // A probe has its own baseline.
+  if (evidence === Evidence.PROBE) return false;
+  const { inherited = [], wasWell = false } = slotState?.slot ?? {};
+  if (inherited.length === 0) return wasWell && status?.spec.wasDown === true;
+  const [check] = observation?.fault
+    ? observation.fault.split("/")
+    : failedChecksOf(observation).map(({ check }) => check);
+  return check !== undefined && inherited.includes(check);
 }
 
 /** The record of a stopped component waives the drain of the next change, so it must not outlive it. */

@@ -78,7 +78,8 @@ export function healthGateFailureController(ports: FailurePorts): Controller {
     plan: (_machine, facts) => planFailure(facts),
     act: async (_machine, diagnosis: Diagnosis, { facts, signal }) => ({
       ...await readFailureLog(ports, diagnosis, facts, signal),
-      ...diagnosis.isNew && facts.status && { patches: suspectsOf(ports, facts.status, facts) },
+      ...diagnosis.needsSuspects && facts.status &&
+        { patches: suspectsOf(ports, facts.status, facts) },
     }),
   });
 }

@@ -79,6 +79,7 @@ Deno.test("only the machine that has failed is rolled back, and none on a suspic
       "nothing",
     ],
     "edited since": [{ desired: patches({ a: "fixed" }) }, "nothing"],
+    "undone, while a hold keeps it desired": [{ written: patches({ a: "good" }) }, "nothing"],
     "retried": [{ maintenance: retried }, "nothing"],
     "automatic rollback is off": [{ applied: undefined }, "nothing"],
   };

@@ -92,7 +92,9 @@ export function planRollback(machine: Machine, facts: RollbackFacts): Plan<typeo
   const change = pinsAllPatches(last) ? undefined : findFailedChange(id, facts);
   // The failure of an upgrade or a rotation does not displace the report of a rollback.
   const isReported = change && (!last || changedPatches(change.before, change.after).length > 0);
-  if (isReported) return planNewRollback(machine, change, earlier, facts);
+  if (isReported && !isEditedSince(change, facts)) {
+    return planNewRollback(machine, change, earlier, facts);
+  }
   return keep() ?? { kind: "destroy", reason: "no patch has failed on the machine" };
 }
 
@@ -100,6 +102,12 @@ function hasEnded(rollback: ConfigRollbackSpec, facts: RollbackFacts): boolean {
   const { desired, written = desired, maintenance } = facts;
   const isEdited = written !== undefined && !isStillDesired(rollback, written);
   return isEdited || isRetried(rollback, maintenance?.spec);
+}
+
+/** A hold can keep a patch desired that a user has undone. Its rollback would end at once. */
+function isEditedSince({ before, after }: Change, { written }: RollbackFacts): boolean {
+  const rollback = create(ConfigRollback.schema, { restored: before, failed: after });
+  return before !== undefined && written !== undefined && !isStillDesired(rollback, written);
 }
 
 function planNewRollback(
@@ -196,11 +204,12 @@ function findFailure(facts: RollbackFacts): HealthGateFailureSpec | undefined {
 }
 
 function findSkipReason(
-  { before, after, isLate }: Change,
+  { before, after, isLate, failure }: Change,
   { applied, candidate }: RollbackFacts,
 ): string | undefined {
   if (!before || !candidate) return "the machine's earlier patches are not known";
   if (changedPatches(before, after).length === 0) return "no patch has changed";
+  if (failure.predatesPatches) return "the failure began before the patches were applied";
   if ("error" in candidate) return `the earlier patches are no longer valid: ${candidate.error}`;
   if (isLate && (candidate.reboots || applied?.spec.hasRebooted)) return "it needs a reboot";
   const [risk] = candidate.risks;

@@ -15,6 +15,7 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { type Reason } from "../../../lib/base/reason.ts";
+import { isUnobservable } from "../../safety/evidence/lasting_faults.ts";
 import type { Write } from "../../../lib/cosi/plan.ts";
 import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import {
@@ -26,7 +27,7 @@ import type { MachineSetSlots } from "../../../resources/cluster/machine_set_sta
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
-import { describeFindings } from "../../safety/evidence/checks.ts";
+import { describeFindings, type Finding, OUTCOME_CHECKS } from "../../safety/evidence/checks.ts";
 import { admitByCanary } from "./canary.ts";
 import {
   apiDependents,
@@ -267,18 +268,22 @@ function slotFor(
   const before = isKnown
     ? { tolerated, wasWell: tolerated.length === 0 }
     : earlier ?? { tolerated, wasWell: slotRequest === SlotRequest.HEALTHY };
-  const isRegressed = regressions?.some(({ machine }) => machine === id);
+  const regression = regressions?.find(({ machine }) => machine === id);
   // A set that has finished its upgrade lists no regression, but the fault stops the other sets.
   const followsUpgrade = earlier?.purpose === "upgrade" && purpose !== "upgrade";
   const stopsUpgrade = followsUpgrade &&
     outcomes?.get(id)?.faults.some((fault) => !earlier.baseline?.faults.includes(fault));
-  const isWorse = unsettled?.includes(id) || isRegressed || stopsUpgrade;
+  const isWorse = unsettled?.includes(id) || regression !== undefined || stopsUpgrade;
   return create(MachineSlotSchema, {
     machine: id,
     purpose,
     number,
     tolerated: before.tolerated,
     wasWell: before.wasWell,
+    inherited: listInherited(
+      [...baseline ?? [], ...regression?.findings ?? []],
+      before.tolerated,
+    ),
     baseline: isWorse && earlier?.baseline
       // The health checks may pass only when all changed machines have got the fix.
       ? { ...earlier.baseline, healthChecks: (outcomes?.get(id) ?? earlier.baseline).healthChecks }
@@ -286,6 +291,15 @@ function slotFor(
     since: timestampFromMs(nowMs),
     ...marks,
   });
+}
+
+/** The failed checks that a slot does not tolerate, and the outcome checks that they hide. */
+function listInherited(findings: readonly Finding[], tolerated: readonly string[]): string[] {
+  const failed = findings.filter(({ check, isInconclusive }) =>
+    !isInconclusive && !tolerated.includes(check)
+  );
+  const hidden = isUnobservable(failed) ? OUTCOME_CHECKS : [];
+  return [...new Set([...failed.map(({ check }) => check), ...hidden])];
 }
 
 function write(

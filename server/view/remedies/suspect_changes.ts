@@ -8,7 +8,12 @@ import {
   MachineRollout_Phase as Phase,
   RolloutChange_Kind as Kind,
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
-import { ConfigRollback, heldPatches } from "../../../resources/config/config_rollback.ts";
+import {
+  AppliedPatches,
+  changedPatches,
+  ConfigRollback,
+  heldPatches,
+} from "../../../resources/config/config_rollback.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
 import {
   isFailing,
@@ -21,8 +26,10 @@ import { MachineRolloutStatus } from "../../../resources/rollout/rollout.ts";
 export function listSuspectRollouts(state: StateView, machine: string): MachineRollout[] {
   const all = peekResource(state, MachineRolloutStatus, machine)?.spec.rollouts ?? [];
   const blamed = listBlamedPatches(state, machine);
+  const later = listLaterPatches(state, machine);
   const isCleared = ({ change }: MachineRollout): boolean =>
-    change?.kind === Kind.PATCH && blamed.length > 0 && !blamed.includes(change.subject);
+    change?.kind === Kind.PATCH &&
+    (blamed.length > 0 ? !blamed.includes(change.subject) : later.includes(change.subject));
   const desired = all.filter((each) =>
     !each.isSuperseded && !isCleared(each) && !isUndo(each, all)
   );
@@ -50,6 +57,13 @@ function listBlamedPatches(state: StateView, machine: string): string[] {
   if (rollback?.restored || rollback?.proposed) return heldPatches(rollback);
   const failure = peekResource(state, HealthGateFailure, machine)?.spec;
   return failure?.configSha256 ? failure.patches.map(({ id }) => id) : [];
+}
+
+/** The patches that a machine got only after its failure had begun. */
+function listLaterPatches(state: StateView, machine: string): string[] {
+  if (!peekResource(state, HealthGateFailure, machine)?.spec.predatesPatches) return [];
+  const { passed, pending } = peekResource(state, AppliedPatches, machine)?.spec ?? {};
+  return passed && pending ? changedPatches(passed, pending) : [];
 }
 
 function hasFailed(record: MachineRollout): boolean {
