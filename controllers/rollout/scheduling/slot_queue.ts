@@ -158,9 +158,10 @@ export function findStop({ regressions, current }: SlotFacts): Regression | unde
 
 /** The same for a broken machine, which may itself be why a health check of the cluster fails. */
 export function findStopOfBroken(facts: SlotFacts): Regression | undefined {
-  const regressions = (facts.regressions ?? []).filter(({ findings }) =>
-    findings.some(({ check, isInconclusive }) => check !== "health-checks" || !isInconclusive)
-  );
+  const isOfCluster = ({ findings }: Regression): boolean =>
+    findings.length > 0 &&
+    findings.every(({ check, isInconclusive }) => check === "health-checks" && isInconclusive);
+  const regressions = (facts.regressions ?? []).filter((each) => !isOfCluster(each));
   return findStop({ ...facts, regressions });
 }
 

@@ -7,6 +7,7 @@
  * @module
  */
 
+import { MachineDisruptionSpec_Step as Step } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { lookup, type ReaderOf } from "../../../lib/cosi/inputs.ts";
 import { instantMs, type Metadata } from "../../../lib/cosi/resource.ts";
 import type {
@@ -19,7 +20,10 @@ import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { ClusterMachineConfigStatus } from "../../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
-import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
+import {
+  ClusterDisruptions,
+  MachineDisruption,
+} from "../../../resources/maintenance/disruption.ts";
 import { findKubernetesTarget } from "../../shared/kubernetes_target.ts";
 import {
   type AnsweredCheck,
@@ -43,6 +47,7 @@ export const HEALTH_CHECK_INPUTS = {
     ClusterDisruptions,
     ClusterMachineConfigStatus,
     ClusterMachineStatus,
+    MachineDisruption,
     MachineSet,
     MachineSetSlots,
   ),
@@ -121,6 +126,11 @@ export async function withHealthChecks<T extends Observed>(
     const member = await reader.find(ClusterMachineStatus, drained);
     if (isExemptFromChecks(member)) {
       downSinceMs.set(drained, instantMs(member?.spec.silentSince) || after.nowMs);
+      continue;
+    }
+    const drain = (await reader.find(MachineDisruption, drained))?.spec;
+    if (drain) {
+      downSinceMs.set(drained, drain.step === Step.READY ? instantMs(drain.since) : after.nowMs);
     }
   }
   const failed = all.filter(({ result }) => result.kind !== "passed");

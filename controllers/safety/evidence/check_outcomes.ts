@@ -62,7 +62,7 @@ export interface AfterChange {
   /** When the machine got its last configuration; 0 if that is not known. */
   readonly configuredMs: number;
   readonly disruptions: ClusterDisruptionsSpec | undefined;
-  /** Since when each machine that is out of service has been down. */
+  /** For each requested drain: when its last pod left, or its machine went down. */
   readonly downSinceMs?: ReadonlyMap<string, number>;
   /** By {@linkcode hasFailedElsewhere}. */
   readonly isExplained?: boolean;

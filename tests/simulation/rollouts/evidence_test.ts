@@ -179,6 +179,22 @@ Deno.test("a health check that fails with another machine undoes no patch, and h
   await expectFinished(fixture);
 });
 
+Deno.test("a health check that fails at the end of an earlier drain undoes no patch", async () => {
+  await using fixture = await startFixture({ ...SMALL, workers: 3 });
+  const { site, world } = fixture;
+  const node = world.nodes.get(fixture.machine("worker-3").id);
+  await addShopCheck(fixture, () => node?.pods.has("application") === false);
+  fixture.blockDrain("worker-3");
+  await fixture.ctl("machine drain worker-3 --no-wait");
+  await fixture.wait(3);
+  await patchCanary(fixture, SYSCTL);
+  if (node) node.isProtected = false;
+  await expectNoRollback(fixture, 4);
+  site.expect("the drain has ended", node?.pods.has("application") === false);
+  await fixture.ctl("machine uncordon worker-3 --no-wait");
+  await expectFinished(fixture);
+});
+
 Deno.test("a health check that fails only with the patch undoes it", async () => {
   await using fixture = await startFixture(SMALL);
   await addShopCheck(fixture, () => fixture.site.workers.some(hasPatch));
