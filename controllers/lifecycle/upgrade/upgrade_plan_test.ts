@@ -313,14 +313,14 @@ for (const [name, [record, facts, expected]] of Object.entries(CASES)) {
 }
 
 Deno.test("planMachineUpgrade() remembers an unhealthy image while another is requested", () => {
-  const unhealthy = { ...BACK_UNHEALTHY, ...LATE, health: UNHEALTHY };
+  const unhealthy = { ...BACK_UNHEALTHY, ...LATE, health: UNHEALTHY, isAdmitted: false };
   const next = (record: Changes, facts: Partial<UpgradeFacts>) =>
     plan(record, { ...unhealthy, ...facts }).spec as Changes;
   const failed = next({ step: Step.RECOVER }, {});
   const rollingBack = next({ step: Step.RECOVER }, { wanted: OLD });
   for (const record of [failed, rollingBack]) {
     const other = next({ ...record, step: Step.NONE }, { wanted: OLD });
-    match(decide(other, { ...unhealthy, wanted: OLD }), /^UPGRADING DRAIN/);
+    match(decide(other, { ...unhealthy, wanted: OLD }), /^DUE/);
     match(decide(other, unhealthy), /^FAILED .*not become healthy with 1.13.9/);
     match(decide(other, OFF), /^FAILED/);
     const recovered = next(next(other, {}), { health: HEALTHY });
