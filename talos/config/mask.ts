@@ -36,12 +36,21 @@ const REFERENCE = /^\$\(secret:[\w.@-]+\)$/;
 const ASSIGNMENT =
   /^(\s*(?:- |export )?["']?([\w./-]{1,80})["']?(?: ?=(?!=|$) ?|:(?: +|$)))(.*?)(\r?)$/s;
 /** A blank line, brackets, a separator of documents, or the heading of a section. */
-const STRUCTURE = /^\s*(?:[[\]{},]*|---|\[{1,2}[\w."'/:* -]+\]{1,2})\s*$/;
+const STRUCTURE = /^\s*(?:[[\]{},]*|---|\[{1,2}\w[\w."'/:* -]*\]{1,2})\s*$/;
 
 /** Whoever knows a whole schematic ID can get its join token from the image factory. */
-const HIDDEN_ENDS = /(\/[0-9a-f]{12}(?=[0-9a-f]{52}\b)|\b(?:Bearer|Basic) )([\w+/=.~-]{8,})/g;
+const HIDDEN_ENDS =
+  /(\/[0-9a-f]{12}(?=[0-9a-f]{52}\b)|\b(?:Bearer|Basic) |\btalos\.config\.(?:inline|early)=)([\w+/=.~-]{8,})/g;
+/** A parameter of a URL may be its signature. */
+const URL_PARAMETER = /([?&](?!ref=|version=)[\w.-]{1,80}=)([\w%+/=.~-]{8,})/g;
+const KERNEL_VARIABLE = /(\btalos\.environment=(\w+)=)(\S+)/g;
 
 const MASK = new RegExp(`${REDACTED}[0-9a-f]{16}`, "g");
+
+/** The masked password of a URL, a mask, and the digest of an image. */
+const SAFE_PARTS = new RegExp(`:${MASK.source}@|${MASK.source}|@sha256:[0-9a-f]{64}`, "g");
+/** Further settings, a login, or a word that is long enough to be a token. */
+const MORE_THAN_A_SETTING = /[\s?&;@]|[a-z\d]{24}/i;
 
 /** The masks of different values differ until {@linkcode diffMasked} has compared them. */
 function maskOf(value: string): string {
@@ -56,7 +65,10 @@ function maskRanges(text: string, find: (text: string) => readonly Found[]): str
     result += text.slice(at, start) + maskOf(text.slice(start, end));
     at = end;
   }
-  return (result + text.slice(at)).replace(HIDDEN_ENDS, (_, start, end) => start + maskOf(end));
+  return (result + text.slice(at))
+    .replace(HIDDEN_ENDS, (_, start, end) => start + maskOf(end))
+    .replace(URL_PARAMETER, (_, start, end) => start + maskOf(end))
+    .replace(KERNEL_VARIABLE, (_, start, name, value) => start + maskValue(name, value));
 }
 
 /** Masks what looks like a credential. Show the result only through {@linkcode diffMasked}. */
@@ -69,7 +81,8 @@ function maskValue(name: string, value: string): string {
   const bare = value.trim().replace(/,$/, "").replace(/^(["'])(.*)\1$/, "$2");
   const isHarmless = SWITCH.test(bare) || REFERENCE.test(bare) ||
     name !== "" && !SECRET_WORD.test(words) && !isCredential(name, bare) &&
-      (SHORT.test(bare) || HARMLESS_NAME.test(words) && !/[\s?]|\/\/[^:/@]+@/.test(bare));
+      (SHORT.test(bare) ||
+        HARMLESS_NAME.test(words) && !MORE_THAN_A_SETTING.test(bare.replace(SAFE_PARTS, "/")));
   return isHarmless ? value : maskOf(value);
 }
 

@@ -77,3 +77,32 @@ Deno.test("no value of a Kubernetes Secret is shown, also in an inline manifest"
   doesNotMatch(diff, /hush|7777/);
   match(diff, /image: nginx:1.*"UTC".*"DSN"/);
 });
+
+Deno.test("a harmless name does not show a value that has more than a setting", () => {
+  const env = {
+    DB_HOST: "root:hush@tcp(db)/shop",
+    https_proxy: "http://me:hush/1@proxy:3128",
+    SLACK_PATH: "/services/T000/B000/hush5hush5hush5hush5hush5",
+    APP_IMAGE: `registry.test/app@sha256:${"ab".repeat(32)}`,
+  };
+  const content = 'users:\n  ["hush"]\nname=shop&sig=hush\nhost=db;login=hush\n';
+  const diff = diffOf("", configOf({ env, files: [{ path: "/var/a", content }] }));
+  doesNotMatch(diff, /hush/);
+  match(diff, /registry\.test\/app@sha256:abab/);
+});
+
+Deno.test("a diff masks the configuration and the variables in kernel arguments, and signed URLs", () => {
+  const extraKernelArgs = [
+    "talos.config.inline=KLUv/hush+hush==",
+    "talos.config.early=KLUv/hush+hush==",
+    "talos.environment=DSN=hush",
+    "talos.environment=https_proxy=http://proxy:3128",
+    "talos.config=https://a.test/config?ref=release-1.2&sig=hush%2Bhush&mac=${mac}",
+  ];
+  const diff = diffOf("", configOf({ install: { extraKernelArgs } }));
+  doesNotMatch(diff, /hush/);
+  match(
+    diff,
+    /DSN=REDACTED\n.*=http:\/\/proxy:3128\n.*ref=release-1\.2&sig=REDACTED&mac=\$\{mac\}/,
+  );
+});
