@@ -4,56 +4,42 @@
  * Adds the join CA to the schematic of an infrastructure provider, which builds its join arguments
  * and user data itself, without a CA.
  *
- * User data would replace any configuration but `talos.config.inline`, and that in turn replaces the
- * user data with the join URL. So such an image gets the provider's join arguments too.
+ * Talos keeps only the last partial configuration that it reads, so a machine cannot have both the CA
+ * and the join URL of user data. Moving that URL into the image would give its token to the image
+ * factory, and would lose the machine request that the token names.
  *
  * @module
  */
 
 import type { Principal } from "../../access/permissions/principal.ts";
-import {
-  argumentsWithJoinCa,
-  schematicWithJoinCa,
-} from "../../controllers/config/image/join_ca_arguments.ts";
-import { listResources, peekResource, type StateView } from "../../lib/cosi/typed.ts";
-import { GrpcTunnelMode } from "../../proto/gen/omni/specs_pb.ts";
-import { localPartOf } from "../../resources/auth/names.ts";
-import { LABEL_INFRA_PROVIDER_ID } from "../../resources/labels.ts";
-import { ProviderJoinConfig, SiderolinkAPIConfig } from "../../resources/link/join_config.ts";
-import { MachineRequest } from "../../resources/provider/machine_request.ts";
+import { schematicWithJoinCa } from "../../controllers/config/image/join_ca_arguments.ts";
+import { CodedError } from "../../lib/base/errors.ts";
+import { listResources, type StateView } from "../../lib/cosi/typed.ts";
+import { SiderolinkAPIConfig } from "../../resources/link/join_config.ts";
 import { joinUrlOf, plainJoinUrl } from "../../resources/talos/kernel_arguments.ts";
-import { makeJoinConfig } from "../../talos/config/join_config.ts";
-import { changeSchematic, schematicParts } from "../../talos/config/schematic_text.ts";
+import { WITHOUT_JOIN_CA } from "../../talos/config/join_ca.ts";
+import { schematicParts } from "../../talos/config/schematic_text.ts";
 
-/** Returns the text unchanged unless the server uses its built-in join CA. */
+/**
+ * Returns the text unchanged unless the server uses its built-in join CA.
+ *
+ * @throws CodedError if a provider's machines could not join with the image.
+ */
 export function providerSchematic(
   state: StateView,
   text: string,
-  { kind, identity }: Pick<Principal, "kind" | "identity">,
+  { kind }: Pick<Principal, "kind">,
 ): string {
   const api = listResources(state, SiderolinkAPIConfig)[0]?.spec;
   if (!api?.joinCa) return text;
-  const { args } = schematicParts(text);
-  const named = joinUrlOf(args);
-  if (named !== undefined) {
-    const isOwn = named === plainJoinUrl(api.machineApiAdvertisedUrl);
-    return isOwn ? schematicWithJoinCa(text, api.joinCa) : text;
+  const named = joinUrlOf(schematicParts(text).args);
+  if (named === undefined && kind === "provider") {
+    throw new CodedError(
+      "failedPrecondition",
+      "Cannot create the image: the provider gives machines their join URL in user data, so they " +
+        `cannot trust the server's built-in join CA; ${WITHOUT_JOIN_CA}`,
+    );
   }
-  const infraProvider = kind === "provider" ? localPartOf(identity) : "";
-  const secret = peekResource(state, ProviderJoinConfig, infraProvider);
-  if (secret === undefined) return text;
-  // The call names no request, and the tunnel over gRPC works for every machine.
-  const useGrpcTunnel = listResources(state, MachineRequest, {
-    [LABEL_INFRA_PROVIDER_ID]: infraProvider,
-  })
-    .some(({ spec }) => spec.grpcTunnel === GrpcTunnelMode.ENABLED);
-  const { kernelArgs } = makeJoinConfig({
-    apiUrl: api.machineApiAdvertisedUrl,
-    joinToken: secret.spec.joinToken,
-    infraProvider,
-    useGrpcTunnel,
-    eventSinkPort: api.eventsPort,
-    logServerPort: api.logsPort,
-  });
-  return changeSchematic(text, argumentsWithJoinCa([...args, ...kernelArgs], api.joinCa));
+  const isOwn = named === plainJoinUrl(api.machineApiAdvertisedUrl);
+  return isOwn ? schematicWithJoinCa(text, api.joinCa) : text;
 }

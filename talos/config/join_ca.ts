@@ -10,9 +10,14 @@ export const FIRST_TRUSTED_ROOTS = 8;
 
 const NAME = "batuta-join";
 
+/** How to serve machines that cannot trust the CA. Another scheme on the same port cuts off the others. */
+export const WITHOUT_JOIN_CA = "give the join port a public certificate with acme or " +
+  'siderolink.tls, or use a plain-text "grpc://" machineApiAdvertisedUrl (once machines have ' +
+  "joined: on a new port, with the present URL in formerMachineApiUrls)";
+
 /** Why a Talos before {@linkcode FIRST_TRUSTED_ROOTS} cannot join, and what to do. */
-export const TOO_OLD_FOR_CA = "Talos before 1.8 cannot trust the server's built-in join CA; use " +
-  'a newer Talos, a public certificate, or a "grpc://" machineApiAdvertisedUrl';
+export const TOO_OLD_FOR_CA =
+  `Talos before 1.8 cannot trust the server's built-in join CA; use a newer Talos, ${WITHOUT_JOIN_CA}`;
 
 /** Whether a document is the one with the join CA. */
 export function isJoinCaDocument(

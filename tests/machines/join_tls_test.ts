@@ -21,7 +21,12 @@ import { Link } from "../../resources/link/link.ts";
 import { MachineStatus } from "../../resources/machine/machine.ts";
 import { makeJoinConfig } from "../../talos/config/join_config.ts";
 import { schematicParts } from "../../talos/config/schematic_text.ts";
-import { CLUSTER, DEADLINE_MS, untilInventoried } from "../support/emulated_cluster.ts";
+import {
+  CLUSTER,
+  createCluster,
+  DEADLINE_MS,
+  untilInventoried,
+} from "../support/emulated_cluster.ts";
 import { freeTcpPort } from "../support/ports.ts";
 import { makeCluster, type SecuredSite, startSecuredSite } from "../support/secured_cluster.ts";
 import { TALOS_VERSION, within } from "../support/server_process.ts";
@@ -64,16 +69,23 @@ Deno.test("boot media, the join configuration, network boot and a provider's ima
   await rejects(media("1.7.7"), /Talos before 1.8 cannot trust/);
   const join = await management.getMachineJoinConfig({});
   const provider = await site.as("infra-provider:vms", "InfraProvider");
-  const { schematicYml } = await provider.management
-    .createSchematicFromRaw({ rawSchematic: new TextEncoder().encode("customization: {}\n") });
-  // A provider writes its user data itself, without a CA.
-  const { config: userData } = makeJoinConfig({
+  const request = (extraKernelArgs: readonly string[]) =>
+    provider.management.createSchematicFromRaw({
+      rawSchematic: new TextEncoder().encode(
+        JSON.stringify({ customization: { extraKernelArgs } }),
+      ),
+    });
+  // Its user data would replace the CA, and a token in the image would reach the image factory.
+  await rejects(request([]), /user data.*built-in join CA.*public certificate/);
+  // A provider writes its kernel arguments itself, without a CA.
+  const { kernelArgs } = makeJoinConfig({
     apiUrl: listResources(site.state, SiderolinkAPIConfig)[0]?.spec.machineApiAdvertisedUrl ?? "",
     joinToken: peekResource(site.state, ProviderJoinConfig, "vms")?.spec.joinToken ?? "",
     infraProvider: "vms",
     eventSinkPort: 8091,
     logServerPort: 8092,
   });
+  const { schematicYml } = await request(kernelArgs);
   const machines = [
     await media(TALOS_VERSION),
     await media("1.9.6"),
@@ -81,7 +93,7 @@ Deno.test("boot media, the join configuration, network boot and a provider's ima
     { kernelArgs: "", userData: join.config },
     { kernelArgs: "", netbootUrl: `http://${bindAddress}/boot.ipxe` },
   ].map((options) => cleanup.use(boot(options)));
-  const provided = cleanup.use(boot({ ...mediaOf(schematicYml), userData }));
+  const provided = cleanup.use(boot(mediaOf(schematicYml)));
   for (const { uuid } of machines) await untilInventoried(site.state, uuid);
   await within(
     DEADLINE_MS,
@@ -136,4 +148,14 @@ Deno.test("a machine keeps the CA in its configuration, and in its image for aft
   });
   ok(machine.config?.includes("name: batuta-join"));
   doesNotMatch(machine.config ?? "", /jointoken/);
+});
+
+Deno.test("disk encryption is refused before the cluster exists, with the ways out", async () => {
+  await using site = await startSite({ kms: { enabled: true } });
+  const { state } = await site.as("ci", "Admin");
+  await rejects(
+    createCluster(state, [], [], { diskEncryption: true }),
+    /unable to boot: .*acme.*siderolink\.tls.*formerMachineApiUrls/,
+  );
+  deepStrictEqual(listResources(site.state, Cluster), []);
 });

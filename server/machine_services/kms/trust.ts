@@ -11,6 +11,7 @@ import { X509Certificate } from "node:crypto";
 import { rootCertificates } from "node:tls";
 import { readKeyFile } from "../../../lib/base/text_file.ts";
 import { parseCaBundle } from "../../../lib/rpc/stream/client_certificate.ts";
+import { WITHOUT_JOIN_CA } from "../../../talos/config/join_ca.ts";
 import { joinCertificateOf } from "../../config/api_url.ts";
 import type { Config } from "../../config/parse_config.ts";
 
@@ -33,7 +34,7 @@ export function findTrustProblem(
     : certificate !== undefined && chainsTo(roots, readKeyFile(certificate));
   if (isPublic) return undefined;
   return "the certificate at machineApiAdvertisedUrl is not from a public CA, and Talos loads no " +
-    'private CA before it has unlocked its disk; use a "grpc://" URL or a public certificate';
+    `private CA before it has unlocked its disk; ${WITHOUT_JOIN_CA}`;
 }
 
 function chainsTo(roots: readonly string[], pem: string): boolean {

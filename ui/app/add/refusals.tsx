@@ -142,7 +142,7 @@ function UnknownTokenRefusals() {
   return (
     <div className="notice changing">
       <strong>
-        {`A wrong or missing token came from ${count(all.length, "address", "addresses")}`}
+        {`${count(all.length, "address", "addresses")} failed the token check or the TLS handshake`}
       </strong>
       {all.map(({ spec: { remoteAddress, reason, lastSeen } }) => (
         <span key={remoteAddress} className="muted">

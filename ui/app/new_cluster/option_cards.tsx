@@ -98,7 +98,7 @@ export function NetworkCard({ draft, onChange }: DraftProps) {
 export function DataCard(props: DraftProps) {
   const { draft, onChange } = props;
   const { features } = draft.cluster;
-  const lacksKms = useResources(KMSStatus).value?.length === 0;
+  const kms = useResources(KMSStatus).value;
   const store = useResources(EtcdBackupStoreStatus).value?.[0]?.spec.configurationName;
   const { defaultInterval } = useResources(FeaturesConfig).value?.[0]?.spec.etcdBackupSettings ??
     {};
@@ -111,8 +111,10 @@ export function DataCard(props: DraftProps) {
           onChange(withCluster(draft, {
             features: { ...features, diskEncryption: isOn || undefined },
           }))}
-        hint={lacksKms
+        hint={kms?.length === 0
           ? "Needs kms.enabled in the server's configuration."
+          : kms?.[0]?.spec.problem
+          ? `Not possible on this server: ${kms[0].spec.problem}.`
           : "Possible only now. The machines then need this server to boot."}
       />
       <TextField
