@@ -2,11 +2,18 @@
 
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import { enrol } from "../../access/accounts/testing.ts";
-import { createAccount, findAccount, getAccount, setRole } from "../../access/accounts/users.ts";
+import {
+  createAccount,
+  destroyAccount,
+  findAccount,
+  getAccount,
+  setRole,
+} from "../../access/accounts/users.ts";
 import { reloadPrincipal } from "../../access/permissions/principal.ts";
 import type { Assertion } from "../../access/sign_in/provider.ts";
 import type { NewUsers } from "../../access/sign_in/role_rules.ts";
 import { createResource, listResources } from "../../lib/cosi/typed.ts";
+import { ACCESS_POLICY_ID, AccessPolicy } from "../../resources/auth/access_policy.ts";
 import { PublicKey } from "../../resources/auth/accounts.ts";
 import { SamlLabelRule } from "../../resources/auth/saml_label_rule.ts";
 import { ANN } from "../support/sign_in_server.ts";
@@ -66,6 +73,19 @@ Deno.test("an account is created only for a verified address in a listed domain 
   strictEqual(await site.signIn("Bob@Example.org", ["dev"]), "None");
   const created = site.events.filter(({ type }) => type === "create");
   deepStrictEqual(created.map(({ resourceId }) => resourceId), [BOB]);
+});
+
+Deno.test("a first sign-in gets the rules for a future account, but not those of a deleted one", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const site = await startSso(cleanup, { domains: ["example.org"] });
+  const rules = [{ users: [BOB, ANN], clusters: ["prod"], role: "Operator" }];
+  await createResource(site.state, AccessPolicy, ACCESS_POLICY_ID, { spec: { rules } });
+  strictEqual(await site.signIn(BOB, []), "None");
+  await destroyAccount(site.state, BOB);
+  match(await site.signIn("Bob@Example.org", []), /a deleted account of this name: ask an Admin/);
+  strictEqual(findAccount(site.state, BOB), undefined);
+  await createAccount(site.state, { identity: BOB, role: "None", inheritAccess: true });
+  strictEqual(await site.signIn(BOB, []), "None");
 });
 
 Deno.test("each sign-in updates the role, also of earlier sessions and keys", async () => {

@@ -13,6 +13,8 @@ import {
   removeResource,
 } from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { ACCESS_POLICY_ID, AccessPolicy } from "../../../resources/auth/access_policy.ts";
+import { ORPHANED_ACCESS_ID, OrphanedAccess } from "../../../resources/auth/orphaned_access.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterConfigVersion } from "../../../resources/cluster/cluster_identity.ts";
 import { ClusterMachineIdentity } from "../../../resources/cluster/cluster_machine.ts";
@@ -47,7 +49,7 @@ import {
   DisruptionRequest,
   MachineDisruption,
 } from "../../../resources/maintenance/disruption.ts";
-import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
+import { RISK_POLICY_ID, RiskAcknowledgement, RiskPolicy } from "../../../resources/risk/risk.ts";
 import { ClusterSite, SiteRevision, SiteSecret } from "../../../resources/site/site.ts";
 import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { FeaturesConfig } from "../../../resources/system/server.ts";
@@ -246,6 +248,15 @@ Deno.test("the target names each clash", async () => {
   });
   assert.match(find(await emptyServer(), cluster, 10001).join(), /loadBalancer.portRange/);
   assert.match(find(await emptyServer(), { ...cluster, serverVersion: "0.0.1" }).join(), /upgrade/);
+  const target = await emptyServer();
+  const rules = [{ users: ["bob@example.org"], clusters: ["c"], role: "Operator" }];
+  await put(AccessPolicy, ACCESS_POLICY_ID, { spec: { rules } })(target);
+  assert.deepEqual(find(target), [], "a rule for a future cluster is no clash");
+  await put(OrphanedAccess, ORPHANED_ACCESS_ID, { spec: { clusters: [{ name: "c" }] } })(target);
+  const [, risk = ""] = /would inherit .* for bob.*approve (c-\w+)/.exec(find(target).join()) ?? [];
+  assert.ok(risk, find(target).join());
+  await put(RiskAcknowledgement, risk, { spec: {} })(target);
+  assert.deepEqual(find(target), []);
   assert.throws(() => requireOwnResources("other", arrivalsOf(cluster)), /of another one/);
 });
 
