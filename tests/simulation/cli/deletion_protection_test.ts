@@ -11,6 +11,7 @@ import { draftOf } from "../../../lib/cosi/typed.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { MachineClass } from "../../../resources/machine/machine.ts";
+import { AUTOSCALER_PREFIX } from "../../../resources/provider/autoscaling.ts";
 import { deleteChange } from "../../../cli/ctl/plan/change_set.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { labelsOf } from "../safety/user.ts";
@@ -91,7 +92,7 @@ Deno.test("deletions that are seconds and a restart apart wait together for one 
   await fixture.restartServer();
   deepStrictEqual(await expectHold(fixture, 3), approval);
   const untilWiped = allowWipes(fixture, WORKERS);
-  await fixture.ctl(approval);
+  match(await fixture.ctl(approval), /DATA LOSS.*wipes 3 machines.*worker-3/);
   await untilWiped();
 });
 
@@ -124,6 +125,25 @@ Deno.test("a removal with a plan empties a set without a further approval", asyn
   await using fixture = await start();
   const untilWiped = allowWipes(fixture, WORKERS);
   await fixture.ctl(`cluster scale one --remove ${WORKERS} --no-wait`);
+  await untilWiped();
+});
+
+Deno.test("the autoscaler empties a set without an approval", async () => {
+  await using fixture = await start();
+  const { user } = fixture.site;
+  await user.put(MachineClass, "any", { spec: { matchLabels: ["!none"] } });
+  await user.edit(MachineSet, WORKER_SET, { machineAllocation: { name: "any", machineCount: 3 } }, {
+    [`${AUTOSCALER_PREFIX}min`]: "0",
+    [`${AUTOSCALER_PREFIX}max`]: "3",
+    [`${AUTOSCALER_PREFIX}capacity`]: "cpu=4,memory=8Gi",
+  });
+  await fixture.wait(1);
+  const untilWiped = allowWipes(fixture, WORKERS);
+  const remove = WORKERS.map((name) => fixture.machine(name).id);
+  const value = { cluster: "one", set: WORKER_SET, autoscaleBy: 0, remove };
+  await user.client.insist(({ changeSets }) =>
+    changeSets.run({ operation: { case: "scale", value } })
+  );
   await untilWiped();
 });
 

@@ -6,6 +6,7 @@ import { useState } from "react";
 import { type Risk, RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterRiskStatus, RiskAcknowledgement } from "../../../resources/risk/risk.ts";
+import type { Api } from "../../core/connection/api.ts";
 import { useExisting } from "../../core/hooks/resources.ts";
 import { Notice } from "../../core/parts/badge.tsx";
 import { Button } from "../../core/parts/button.tsx";
@@ -26,8 +27,16 @@ function sentenceOf({ message, advice }: Risk): string {
   return `Risk: ${message}; ${advice}.`;
 }
 
-/** Acknowledges a risk, so that its change goes ahead. */
-export function acknowledgement(risk: Risk, comment: string): Proposal {
+/** An acknowledgement of a risk that has ended would do nothing now, and would cover its return. */
+async function findEnd(api: Api, { id, cluster }: Risk): Promise<string[]> {
+  const risks = (await api.find(ClusterRiskStatus, cluster))?.spec.risks ?? [];
+  return risks.some((each) => each.id === id)
+    ? []
+    : ["This risk has changed or ended. Close the dialog to see the present risks."];
+}
+
+/** Acknowledges a risk, so that its change goes ahead. `isStored` tells that the cluster has it. */
+export function acknowledgement(risk: Risk, comment: string, isStored = false): Proposal {
   const { id, cluster, message } = risk;
   const content = { spec: { comment }, labels: { [LABEL_CLUSTER]: cluster } };
   return {
@@ -35,6 +44,7 @@ export function acknowledgement(risk: Risk, comment: string): Proposal {
     verb: "Acknowledge",
     plan: async (api) => ({
       steps: [await put(api, RiskAcknowledgement, id, content)],
+      problems: isStored ? await findEnd(api, risk) : [],
       notes: [`The change goes ahead in ${cluster}, although ${message}.`],
       command: ctl("rollout", "approve", id, ...comment ? ["--reason", comment] : []),
       follow: [],
@@ -42,14 +52,17 @@ export function acknowledgement(risk: Risk, comment: string): Proposal {
   };
 }
 
-function RiskDialog({ risk, onClose }: { readonly risk: Risk; onClose(): void }) {
+function RiskDialog(
+  { risk, isStored, onClose }: { readonly risk: Risk; readonly isStored: boolean; onClose(): void },
+) {
   const propose = usePropose();
   const [comment, setComment] = useState("");
   return (
     <Dialog title="Acknowledge a risk" onClose={onClose}>
       <Form
         needs={clusterOperatorRole(risk.cluster)}
-        onSubmit={() => propose({ ...acknowledgement(risk, comment.trim()), onDone: onClose })}
+        onSubmit={() =>
+          propose({ ...acknowledgement(risk, comment.trim(), isStored), onDone: onClose })}
       >
         <Notice tone="attention">{sentenceOf(risk)}</Notice>
         <TextField
@@ -64,7 +77,9 @@ function RiskDialog({ risk, onClose }: { readonly risk: Risk; onClose(): void })
 }
 
 /** Renders a notice for each risk that is refused or waits for an acknowledgement. */
-export function RiskNotices({ risks }: { readonly risks: readonly Risk[] }) {
+export function RiskNotices(
+  { risks, areStored = false }: { readonly risks: readonly Risk[]; readonly areStored?: boolean },
+) {
   const [chosen, choose] = useState<Risk>();
   const waits = ({ verdict }: Risk) => verdict === RiskVerdict.UNACKNOWLEDGED;
   const refused = risks.filter(({ verdict }) => verdict === RiskVerdict.REFUSED);
@@ -96,12 +111,20 @@ export function RiskNotices({ risks }: { readonly risks: readonly Risk[] }) {
           </div>
         </Notice>
       ))}
-      {chosen && <RiskDialog risk={chosen} onClose={() => choose(undefined)} />}
+      {chosen && (
+        <RiskDialog
+          risk={chosen}
+          isStored={areStored}
+          onClose={() => choose(undefined)}
+        />
+      )}
     </>
   );
 }
 
 /** Renders the risks of a cluster's pending changes. */
 export function ClusterRisks({ id }: { readonly id: string }) {
-  return <RiskNotices risks={useExisting(ClusterRiskStatus, id).value?.spec.risks ?? []} />;
+  return (
+    <RiskNotices risks={useExisting(ClusterRiskStatus, id).value?.spec.risks ?? []} areStored />
+  );
 }
