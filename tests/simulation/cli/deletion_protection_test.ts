@@ -147,6 +147,23 @@ Deno.test("the autoscaler empties a set without an approval", async () => {
   await untilWiped();
 });
 
+Deno.test("auto-repair replaces the only machine of a set without an approval", async () => {
+  await using fixture = await startFixture({ workers: 1, spares: 1 });
+  const { site } = fixture;
+  site.extraControllers = [...site.extraControllers, "repair."];
+  await fixture.restartServer();
+  await site.user.put(MachineClass, "any", { spec: { matchLabels: ["pool"] } });
+  await site.user.edit(MachineSet, WORKER_SET, {
+    machineAllocation: { name: "any", machineCount: 1 },
+  });
+  await fixture.ctl("cluster set one --repair-after 2m");
+  const [broken, spare] = [fixture.machine("worker-1"), fixture.machine("spare-1")];
+  fixture.losses.erasable.add(broken.id).add(spare.id);
+  fixture.isolate("worker-1");
+  await site.until("the broken machine is wiped", () => broken.config === undefined);
+  ok(spare.config, site.timeline);
+});
+
 for (const machineCount of [1, 3]) {
   Deno.test(`a sync that trades 3 listed machines for ${machineCount} of a class wipes nothing`, async () => {
     await using fixture = await start();

@@ -107,6 +107,7 @@ export function listRolloutControllers(
     balancerAddresses: { address: "fdae::1", firstPort: 10_000, lastPort: 10_000 },
     changes: api.changePort,
     nodes: api.nodePort,
+    settleMs: 1_500,
     requests: api.requestPort,
     shutDown: ports.talos.shutDown,
     teardown: createTeardownPort(state),
