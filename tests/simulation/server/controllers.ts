@@ -107,7 +107,6 @@ export function listRolloutControllers(
     balancerAddresses: { address: "fdae::1", firstPort: 10_000, lastPort: 10_000 },
     changes: api.changePort,
     nodes: api.nodePort,
-    settleMs: 1_500,
     requests: api.requestPort,
     shutDown: ports.talos.shutDown,
     teardown: createTeardownPort(state),
@@ -119,7 +118,9 @@ export function listRolloutControllers(
   };
   // A controller that calls a missing adapter stops with a TypeError, which fails the run.
   const adapters = new Proxy(simulated, {
-    get: (known, name) => Reflect.get(known, name) ?? { clock: world.clock },
+    // The settle time is no adapter, and keeps its default.
+    get: (known, name) =>
+      name === "settleMs" ? undefined : Reflect.get(known, name) ?? { clock: world.clock },
   });
   return controllerCatalogue(adapters as Adapters).filter(({ name }) =>
     extra.some((start) => name.startsWith(start)) ||
