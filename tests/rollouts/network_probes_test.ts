@@ -210,6 +210,15 @@ Deno.test("without the Kubernetes API, the probes neither pass nor fail", async 
   ]);
 });
 
+Deno.test("a peer gets its whole time to recover after an outage of the API", async () => {
+  const { world, others, run } = await startCluster();
+  world.isApiDown = true;
+  await run("result", 400);
+  world.isApiDown = false;
+  others.set("b", false);
+  deepStrictEqual((await run("result", 15)).filter(isUntested), []);
+});
+
 Deno.test("a node that has passed is probed again", async () => {
   const { pods, run } = await startCluster();
   await run("result");

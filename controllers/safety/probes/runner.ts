@@ -128,7 +128,11 @@ export function createProbeRunner(
       if (!has(Result.PENDING)) {
         timers.startedMs = undefined;
         timers.endedMs = nowMs;
-        timers.outageMs = has(Result.UNKNOWN) ? timers.outageMs ?? nowMs : undefined;
+        // An outage that is awaited to its end uses up no time of the one that follows it.
+        const isCounted = outcomes.values().some(({ result, maxWaitMs }) =>
+          result === Result.UNKNOWN && maxWaitMs !== Infinity
+        );
+        timers.outageMs = isCounted ? timers.outageMs ?? nowMs : undefined;
       }
       return probes.map((probe) => ({
         ...withOutcome(probe, outcomes.get(probe), kind, waitedMs),
