@@ -579,7 +579,7 @@ export type ProgressDeadlineStatusSpec_Operation = Message<"batuta.ProgressDeadl
   key: string;
 
   /**
-   * The `kind` of the Operation in the cluster's progress, or "drain".
+   * The `kind` of the Operation in the cluster's progress, "drain" or "staged".
    *
    * @generated from field: string kind = 2;
    */
