@@ -44,6 +44,7 @@ import {
 import { PodRestartStatus } from "../../../resources/rotation/rotation.ts";
 import { CLUSTER_HOLDS } from "../../shared/holds.ts";
 import { planTimers } from "./deadline_plan.ts";
+import { WAVES } from "./staged.ts";
 import { listUnfinished, type UnfinishedOperation } from "./unfinished.ts";
 
 /** The steps of machines are polled, so that the writes do not grow with a cluster's size. */
@@ -55,7 +56,8 @@ const STARTS = {
   nodes: unread(many(MachineSetNode, LABEL_CLUSTER)),
   members: unread(narrowedMany(ClusterMachineStatus, LABEL_CLUSTER, (spec) => spec?.isRemoved)),
   disruptions: unread(narrowedMany(MachineDisruption, LABEL_CLUSTER, (spec) => spec?.purpose)),
-  size: unread(narrowed(ClusterStatus, (spec) => spec?.machines?.requested)),
+  status: unread(narrowed(ClusterStatus, (spec) => [spec?.machines?.requested, spec?.ready])),
+  waves: WAVES,
 };
 
 export function progressDeadlineController({ clock }: { readonly clock: Clock }): Controller {

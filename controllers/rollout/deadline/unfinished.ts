@@ -43,6 +43,7 @@ import {
   readRollouts,
   type RecordedRollout,
 } from "../../shared/recorded_rollouts.ts";
+import { isAwaitedByWave } from "./staged.ts";
 
 /** Work that an operation has left, usually that of one machine. A finished task is not listed. */
 export interface Task {
@@ -60,7 +61,7 @@ export interface Task {
 /** An operation with at least one task. */
 export interface UnfinishedOperation {
   readonly key: string;
-  readonly kind: RolloutKind | "join" | "leave" | "restore" | "drain";
+  readonly kind: RolloutKind | "join" | "leave" | "restore" | "drain" | "staged";
   /** For a sentence. It has no name of a patch, which the Reader role may not see. */
   readonly name: string;
   readonly rollout?: string | undefined;
@@ -99,10 +100,22 @@ export function listUnfinished(facts: OperationFacts): UnfinishedOperation[] {
   const { cluster: { metadata }, state } = facts;
   if (metadata.phase !== "running") return [deletion(facts)];
   const rollouts = readRollouts(state, metadata.id).filter(({ isOpen }) => isOpen);
-  return [
+  const own = [
     ...[restore, join, removal, drains].map((read) => read(facts)),
     ...rollouts.map((each) => rollout(each, facts)),
   ].filter(({ tasks }) => tasks.length > 0);
+  return own.length > 0 ? own : stagedUpgrade(facts);
+}
+
+/** A staged upgrade starts nothing in a cluster that is not ready, so no other operation is late. */
+function stagedUpgrade(facts: OperationFacts): UnfinishedOperation[] {
+  const { cluster: { metadata: { id } }, state, holds, nowMs } = facts;
+  if (peekResource(state, ClusterStatus, id)?.spec.ready || !isAwaitedByWave(state, id)) return [];
+  const hold = findHold(holds, "startOperation", { nowMs });
+  const machines = listOwn(facts, ClusterMachineStatus).filter(({ spec }) => !spec.ready)
+    .map(({ metadata: { id } }) => ({ id, machine: id, step: 0, hold }));
+  const tasks = [...machines, { id: "cluster", step: 0, hold }];
+  return [{ key: "staged", kind: "staged", name: "the staged upgrade", tasks }];
 }
 
 function listOwn<T extends ResourceType>({ state, cluster }: OperationFacts, type: T) {

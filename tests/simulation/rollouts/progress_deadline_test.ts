@@ -87,6 +87,11 @@ const STALLS: Readonly<Record<string, (fixture: Fixture) => Promise<unknown>>> =
     await fixture.ctl("cluster scale one --add spare-1 --no-wait");
     fixture.powerOff("spare-1");
   },
+  "the staged upgrade": async (fixture) => {
+    fixture.powerOff("worker-1");
+    await fixture.wait(3);
+    await fixture.ctl("fleet patch sysctl --cluster one --file FILE --no-wait", SYSCTL);
+  },
   "deleting the cluster": async (fixture) => {
     await fixture.ctl("cluster set one --deletion-protection off");
     fixture.powerOff("worker-1");
