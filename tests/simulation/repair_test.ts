@@ -22,7 +22,7 @@ async function startWithRepair(seed: number): Promise<{ site: Site; worker: Mach
     hasGit: false,
     hasWindows: false,
   });
-  await createCluster(site.world, site.user);
+  await createCluster(site);
   await waitUntil(site, 2 * MINUTE_MS);
   const [worker] = site.user.staying(false);
   ok(worker);

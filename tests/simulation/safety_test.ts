@@ -13,17 +13,22 @@ Deno.test("simulateSafety() repeats a run exactly by its seed", async () => {
 });
 
 Deno.test("no operation endangers data or the quorum, and each ends once the faults stop", () =>
-  simulateSeeds("safety", 30));
+  simulateSeeds("safety", 45));
 
 Deno.test("the user repairs a failing Job before a retry only if the rollback names a health check", async () => {
   await using site = new Site(1);
-  await createCluster(site.world, site.user);
+  await createCluster(site);
   await site.step();
   site.world.isJobFailing = true;
   const follow = (reason: string) =>
-    carryOut(site, { action: "command", args: ["rollout", "undo", "one/config"], machines: [] }, {
-      code: "PatchRolledBack",
-      reason,
+    carryOut(site, {
+      action: "command",
+      args: ["rollout", "undo", "one/config"],
+      machines: [],
+      problem: {
+        code: "PatchRolledBack",
+        reason,
+      },
     });
   await follow("a change was rolled back: the kubelet fails");
   strictEqual(site.world.isJobFailing, true);
@@ -34,7 +39,7 @@ Deno.test("the user repairs a failing Job before a retry only if the rollback na
 Deno.test("a revert is due on a machine that has the mistake, once the user has taken it back", async () => {
   await using site = new Site(1, { hasWindows: false });
   const { world, user: { patches } } = site;
-  await createCluster(world, site.user);
+  await createCluster(site);
   await site.step();
   await patches.breakComponent("kubelet", false);
   const findBroken = () => world.machines.find((each) => patches.areAppliedTo(each));

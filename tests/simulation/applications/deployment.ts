@@ -31,24 +31,34 @@ export interface SimulatedApplications {
   listDown(): ApplicationName[];
 }
 
-/** Waits until their pods are no longer new. */
-export async function deployApplications(site: RolloutSite): Promise<SimulatedApplications> {
-  const { world } = site;
+/** Adds some applications to the cluster, and restarts the server so that it sees them. */
+export async function addWorkloads(
+  site: RolloutSite,
+  names: readonly ApplicationName[],
+): Promise<Workloads> {
+  const { world, wrapPorts } = site;
   const environment = {
     kubernetes: LAYOUT.kubernetes,
     pinnedNodes: site.workers.map(({ nodeName }) => nodeName),
     nodeSelector: WORKER_LABELS,
   };
-  const workloads = new Workloads(world, applicationObjects(environment, APPLICATION_NAMES));
+  const workloads = new Workloads(world, applicationObjects(environment, names));
   workloads.labelsOf = () => WORKER_LABELS;
-  site.wrapPorts = (ports) => ({
-    ...ports,
-    kubernetes: withApplications(ports.kubernetes, workloads),
-  });
+  site.wrapPorts = (plain) => {
+    const ports = wrapPorts(plain);
+    return { ...ports, kubernetes: withApplications(ports.kubernetes, workloads) };
+  };
   await site.stopServer();
   // The reconciler of the taints needs one.
   await site.user.put(KubernetesSession, CLUSTER, { spec: { endpoints: ["kubernetes"] } });
   site.onStep.push(() => workloads.advance(), rolloutTaintStep(site, workloads));
+  return workloads;
+}
+
+/** Deploys all applications, and waits until their pods are no longer new. */
+export async function deployApplications(site: RolloutSite): Promise<SimulatedApplications> {
+  const { world } = site;
+  const workloads = await addWorkloads(site, APPLICATION_NAMES);
   await site.pass(1.5 * MINUTE_MS);
 
   // The load balancer of the ingress tries every node, whereas a Service picks any endpoint.
@@ -83,13 +93,11 @@ function rolloutTaintStep(site: RolloutSite, workloads: Workloads): () => void {
       nodes: seen.nodes.map((node) => ({ ...node, hasRolloutTaint: isTainted(node.name) })),
     };
   };
-  const reconciler = rolloutTaintReconciler(world.state, {
-    kubernetes: taintCalls(workloads),
-    watches: { look },
-    clock: world.clock,
-  });
+  const ports = { kubernetes: taintCalls(workloads), watches: { look }, clock: world.clock };
   const { signal } = new AbortController();
   return () => {
-    if (site.server !== undefined) void reconciler.reconcile(CLUSTER, signal, () => {});
+    // A restore replaces the state.
+    const reconciler = site.server && rolloutTaintReconciler(world.state, ports);
+    void reconciler?.reconcile(CLUSTER, signal, () => {});
   };
 }

@@ -120,8 +120,8 @@ export class Workloads {
   #reconcile(): void {
     const { nodes } = this;
     const hasEnded = ({ endsMs, machine }: Pod): boolean =>
-      endsMs !== undefined &&
-      (machine === undefined || machine.isServing && this.#world.nowMs >= endsMs);
+      machine === undefined ? endsMs !== undefined : !this.#world.nodes.has(machine.id) ||
+        machine.isServing && this.#world.nowMs >= (endsMs ?? Infinity);
     this.pods = this.pods.filter((pod) => !hasEnded(pod));
     for (const [object, owner] of this.#owners) {
       if (owner.kind === "DaemonSet") this.#fillNodes(owner, nodes);

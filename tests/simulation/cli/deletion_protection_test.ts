@@ -14,7 +14,7 @@ import { MachineClass } from "../../../resources/machine/machine.ts";
 import { AUTOSCALER_PREFIX } from "../../../resources/provider/autoscaling.ts";
 import { deleteChange } from "../../../cli/ctl/plan/change_set.ts";
 import { type Fixture, startFixture } from "../world/fixture.ts";
-import { labelsOf } from "../safety/user.ts";
+import { labelsOf } from "../world/world.ts";
 import { openLocalChannel } from "./local_channel.ts";
 
 const WORKERS = ["worker-1", "worker-2", "worker-3"];

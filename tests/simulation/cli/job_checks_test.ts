@@ -5,7 +5,7 @@ import { match } from "node:assert/strict";
 import { describeDisruptions } from "../../../cli/ctl/cluster/disruptions.ts";
 import { KubernetesHealthCheck } from "../../../resources/kubernetes/health_check.ts";
 import { startFixture } from "../world/fixture.ts";
-import { JOB } from "../safety/cluster.ts";
+import { JOB } from "../world/world.ts";
 
 Deno.test("a Job runs once each time that it is set, and plans warn of its failure", async () => {
   await using fixture = await startFixture({});

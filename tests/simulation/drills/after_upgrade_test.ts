@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier full
 // Drills in which an application or a health check begins to fail after an upgrade has finished.
 
 import assert from "node:assert/strict";

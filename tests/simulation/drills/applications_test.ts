@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier full
 // Drills in which an application stops a rollout. Its replicas must answer throughout.
 
 import { drill } from "./drill.ts";

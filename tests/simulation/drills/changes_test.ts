@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier full
 // Drills in which a change is bad, or is held.
 
 import { CRASHING, REFUSED, UNHEALTHY } from "../world/versions.ts";

@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier full
 
 import { rejects } from "node:assert/strict";
 import { followAdvice, type Staging } from "./drill.ts";

@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier full
 // Drills in which etcd has lost its quorum or is full.
 
 import { drill } from "./drill.ts";

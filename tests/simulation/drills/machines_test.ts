@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier full
 // Drills in which machines fail outside any operation.
 
 import { drill } from "./drill.ts";

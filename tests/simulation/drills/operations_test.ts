@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier full
 // Drills in which a machine dies during an operation, or something blocks the operation.
 
 import { OPERATIONS } from "../rollouts/operations.ts";

@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier full
 // Drills in which a running machine is damaged without the server's knowledge.
 
 import assert from "node:assert/strict";

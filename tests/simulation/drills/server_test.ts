@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier full
 // Drills in which the server was restored from a backup.
 
 import assert from "node:assert/strict";

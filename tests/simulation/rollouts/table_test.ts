@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
-// @tier full
 
 /**
  * Crosses every operation with every event. `--filter="Talos upgrade:"` selects a row, and

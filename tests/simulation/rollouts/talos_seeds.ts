@@ -14,7 +14,7 @@
 import { TalosUpgradeStatusSpec_Phase as Phase } from "../../../proto/gen/omni/specs_pb.ts";
 import { TalosUpgradeStatus } from "../../../resources/talos/talos_version.ts";
 import { FIRST_VERSION, type Machine } from "../world/machine.ts";
-import { GOOD_VERSIONS } from "../safety/user.ts";
+import { GOOD_VERSIONS } from "../safety/versions.ts";
 import { CRASHING, REFUSED, UNHEALTHY } from "../world/versions.ts";
 import { STEP_MS, type World } from "../world/world.ts";
 import type { SimulationResult } from "../simulation.ts";

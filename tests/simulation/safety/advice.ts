@@ -1,14 +1,27 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The user reads `explain`, and follows the first possible remedy of each problem that lasts. @module */
+/** The user reads `explain` when the server calls for a person, and follows one printed remedy. @module */
 
-import type { Obstacle } from "../../../proto/gen/batuta/view_pb.ts";
-import { explain } from "./explanation.ts";
+import { listResources } from "../../../lib/cosi/typed.ts";
+import { hasEnded, StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
+import { explainCluster } from "../../../server/view/explain/cluster.ts";
+import { CLUSTER } from "../world/world.ts";
 import { listUnreverted } from "./progress.ts";
-import { carryOut } from "./remedies.ts";
+import { carryOut, type Problem } from "./remedies.ts";
 import type { Site } from "./site.ts";
 
-const READ_EVERY_MS = 12_000;
+const READ_EVERY_MS = 60_000;
+
+/** The problems that only say that a pause, a lock or a window holds an operation. */
+const HOLDS = [
+  "AllClustersPaused",
+  "ClusterLocked",
+  "ClusterPaused",
+  "MachineLocked",
+  "OutsideMaintenanceWindow",
+  "RolloutPaused",
+  "StagedUpgradePaused",
+];
 
 /** A revert must reach a broken machine even if the user leaves these problems alone. */
 const NO_EXCUSE_FOR_A_REVERT = [
@@ -20,76 +33,71 @@ const NO_EXCUSE_FOR_A_REVERT = [
   "DrainTimedOut",
 ];
 
-/** How long the user watches a problem, so that the server can end it by itself. */
-function gracePeriodMs(code: string, { user }: Site): number {
-  switch (code) {
-    case "MachineDrained":
-      // The user has asked for the drain, and ends it only when something waits for that.
-      return Infinity;
-    case "ClusterDiffersAfterRestore":
-      // The user follows the whole report of a restore, also while the faults last.
-      return Infinity;
-    case "MachineDisconnected":
-      return user.profile.hasRepair ? 240_000 : 60_000;
-    case "MachineUnhealthy":
-      return user.profile.hasRepair ? 120_000 : READ_EVERY_MS;
-    case "EtcdNoSpace":
-    case "ChangeFailedOnCanary":
-      return 120_000;
-    case "HealthCheckFailed":
-    case "UpgradeCheckFailed":
-      return 90_000;
-    default:
-      return READ_EVERY_MS;
-  }
+function isCall({ severity }: { readonly severity: string }): boolean {
+  return severity === "actionRequired";
 }
 
-/** The problems that the user has read. */
+/** The user, once the faults have stopped. */
 export class Advice {
+  /** Whether the server called for a person when the user last looked. */
+  isCalled = false;
+  /** Whether the user has decided to end every pause and lock. */
+  liftsHolds = false;
   readonly #site: Site;
-  #problems: readonly Obstacle[] = [];
-  /** When the user first read each problem, or last acted on it. */
-  #sinceMs = new Map<string, number>();
+  /** The user leaves a call alone for this long, in which the server may end the problem itself. */
+  readonly #delayMs: number;
+  #calledMs = Infinity;
   #readMs = 0;
 
   constructor(site: Site) {
     this.#site = site;
-  }
-
-  /** The last problems with their remedies, for the trace of a failed run. */
-  get lines(): string[] {
-    return this.#problems.map(({ code, machine, causedBy, reason, remedies }) =>
-      `explain: ${code} ${machine}: ${reason} => ${
-        causedBy || remedies.map(({ command, action }) => command || action).join("; ")
-      }`
-    );
+    this.#delayMs = site.world.chance.pick([0, 0, 0, 4 * READ_EVERY_MS]);
   }
 
   async follow(): Promise<void> {
     const [site, { world, server }] = [this.#site, this.#site];
     if (server === undefined || world.nowMs - this.#readMs < READ_EVERY_MS) return;
     this.#readMs = world.nowMs;
-    this.#problems = await explain(world, server.waits);
-    const before = this.#sinceMs;
-    this.#sinceMs = new Map();
-    for (const problem of this.#problems) {
-      const key = `${problem.code} ${problem.machine}`;
-      const sinceMs = this.#sinceMs.getOrInsert(key, before.get(key) ?? world.nowMs);
-      if (world.nowMs - sinceMs < gracePeriodMs(problem.code, site)) continue;
-      if (NO_EXCUSE_FOR_A_REVERT.includes(problem.code) && listUnreverted(site).length > 0) {
-        continue;
-      }
-      if (await followRemedies(site, problem)) this.#sinceMs.set(key, world.nowMs);
-    }
+    // The same answer as that of the CLI, at a small part of its cost.
+    const staged = listResources(world.state, StagedUpgrade).filter(({ spec }) => !hasEnded(spec));
+    const refs = staged.map(({ metadata }) => metadata);
+    const listed = await explainCluster(world.state, CLUSTER, world.nowMs, refs);
+    this.isCalled = listed.some(isCall);
+    this.#calledMs = this.isCalled ? Math.min(this.#calledMs, world.nowMs) : Infinity;
+    const isHeld = this.liftsHolds && listed.some(({ code }) => HOLDS.includes(code));
+    const isDue = world.nowMs - this.#calledMs >= this.#delayMs;
+    if (!isHeld && !isDue) return;
+    const problems = await this.#read(CLUSTER);
+    for (const { id } of refs) problems.push(...await this.#read("stagedupgrade", id));
+    const holds = problems.filter(({ code }) => HOLDS.includes(code));
+    if (this.liftsHolds && await followFirst(site, holds) || !isDue) return;
+    const waitsForRevert = listUnreverted(site).length > 0;
+    const others = problems.filter((problem) =>
+      !holds.includes(problem) && !(waitsForRevert && NO_EXCUSE_FOR_A_REVERT.includes(problem.code))
+    );
+    await followFirst(site, others) || await followFirst(site, others.filter(isCall), true);
+  }
+
+  async #read(...target: string[]): Promise<Problem[]> {
+    const output = await this.#site.ctl(["explain", ...target, "-o", "json"]);
+    if (output !== undefined) return JSON.parse(output).problems;
+    this.#site.world.violate("advice", "explain fails");
+    return [];
   }
 }
 
 /** Returns whether a remedy was possible. */
-async function followRemedies(site: Site, problem: Obstacle): Promise<boolean> {
-  for (const remedy of problem.remedies) {
-    if (!await carryOut(site, remedy, problem)) continue;
-    site.world.record(`advice: ${problem.code}`, remedy.command || remedy.description);
-    return true;
+async function followFirst(
+  site: Site,
+  problems: readonly Problem[],
+  isLastResort = false,
+): Promise<boolean> {
+  for (const problem of problems) {
+    for (const remedy of problem.remedies) {
+      if (!await carryOut(site, { ...remedy, problem, isLastResort })) continue;
+      site.world.record(`advice: ${problem.code}`, remedy.command || remedy.description);
+      return true;
+    }
   }
   return false;
 }

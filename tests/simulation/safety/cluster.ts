@@ -7,11 +7,7 @@ import type { ResourceType } from "../../../lib/cosi/resource.ts";
 import { type Content, createResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterBootstrapStatus } from "../../../resources/cluster/cluster_statuses.ts";
-import {
-  ClusterConfigVersion,
-  ClusterSecret,
-  ClusterUUID,
-} from "../../../resources/cluster/cluster_identity.ts";
+import { ClusterSecret } from "../../../resources/cluster/cluster_identity.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
@@ -32,31 +28,31 @@ import {
 import { MachineClass } from "../../../resources/machine/machine.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { RISK_POLICY_ID, RiskPolicy } from "../../../resources/risk/risk.ts";
-import { TalosConfig } from "../../../resources/talos/talos_session.ts";
 import { clusterSecrets } from "../evidence_ports.ts";
 import { ProviderJoinConfig, SiderolinkAPIConfig } from "../../../resources/link/join_config.ts";
 import { AUTOSCALER_PREFIX } from "../../../resources/provider/autoscaling.ts";
 import { MachineRequest, MachineRequestSet } from "../../../resources/provider/machine_request.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
 import { CRASHING, REFUSED, UNHEALTHY } from "../world/versions.ts";
-import { startRuntime } from "../../../lib/cosi/engine/runtime.ts";
 import { redactedText } from "../../../controllers/config/config_text.ts";
 import { DefaultJoinToken } from "../../../resources/link/join_token.ts";
-import { EtcdBackupEncryption } from "../../../resources/backup/etcd_backups.ts";
-import { EtcdBackupStoreStatus } from "../../../resources/backup/backup_store.ts";
 import { PROVIDER, provision } from "./provider.ts";
 import { Disks } from "../world/disks.ts";
 import { FIRST_VERSION, type Machine } from "../world/machine.ts";
-import { DEFAULT_POLICY } from "../world/profile.ts";
-import { GOOD_VERSIONS, labelsOf, type User } from "./user.ts";
+import { DEFAULT_POLICY, DEFAULT_SHARE } from "../world/profile.ts";
+import type { User } from "./user.ts";
+import type { Site } from "./site.ts";
+import { BAD_KUBERNETES, GOOD_KUBERNETES, GOOD_VERSIONS } from "./versions.ts";
+import type { ApplicationName } from "../../support/applications/manifests.ts";
+import { addWorkloads } from "../applications/deployment.ts";
+import { HookJobs, HOOKS } from "../world/hook_jobs.ts";
 import { Volume } from "../world/volumes.ts";
-import { CLUSTER, setOf, STEP_MS, type World } from "../world/world.ts";
+import { CLUSTER, JOB, labelsOf, setOf, STEP_MS, type World } from "../world/world.ts";
 import { Adapters } from "../server/adapters.ts";
-import { configControllers } from "./controllers.ts";
 import { parseConfig } from "../world/configs.ts";
 
-/** The Kubernetes version, which never changes. */
-export const KUBERNETES = "1.34.1";
+/** The Kubernetes version with which the cluster starts. */
+export const KUBERNETES = GOOD_KUBERNETES[0];
 
 const AUTOSCALING = { [`${AUTOSCALER_PREFIX}min`]: "1", [`${AUTOSCALER_PREFIX}max`]: "6" };
 
@@ -66,11 +62,19 @@ const UPTIME_MS = 120_000;
 /** Open for the second half of every ten minutes. */
 const WINDOW = { cron: "5,15,25,35,45,55 * * * *", duration: "5m" };
 
-/** The Job of a health check. */
-export const JOB = "spec: {template: {spec: {containers: [{image: check}]}}}";
+/** The controllers that generate the first configurations. They make no calls to machines. */
+const GENERATORS =
+  /^cluster\.(Cluster(Secrets|Uuid|ConfigVersion|Endpoint)|LoadBalancerConfig|TalosConfig)|^config\.(?!ClusterMachineConfigStatus|MachinePendingUpdates)/;
+
+/** The optional parts of a cluster. */
+export interface Extras {
+  readonly hasHooks?: boolean;
+  readonly applications?: readonly ApplicationName[];
+}
 
 /** Starts the machines, and stores what an earlier server process has left. */
-export async function createCluster(world: World, user: User): Promise<void> {
+export async function createCluster(site: Site, extras: Extras = {}): Promise<void> {
+  const { world, user, base } = site;
   const { chance, clock, etcd, machines, profile } = world;
   const startMs = world.nowMs;
   if (profile.hasWindows) user.windowMs = startMs + 5 * 60_000;
@@ -79,20 +83,12 @@ export async function createCluster(world: World, user: User): Promise<void> {
     machine.disks = new Disks(machine.id, ["Talos", "Ceph", "Ceph"]);
     machine.keepsKey = chance.happens(0.03);
   }
-  await createResources(world, user);
-  const adapters = new Adapters(world);
-  await adapters.report(0);
-  const generator = startRuntime({
-    state: world.state,
-    controllers: configControllers(),
-    clock,
-    random: chance.next,
-    sliceMs: Infinity,
-    onFatal: (error) => world.violate("fatal", String(error)),
-  });
-  await clock.tick(STEP_MS);
-  await clock.tick(STEP_MS);
-  await generator.stop();
+  await createResources(world, user, extras);
+  await base.publishCatalogue();
+  base.runsController = (name) => GENERATORS.test(name);
+  for (let step = 0; step < 3; step++) await base.step(STEP_MS);
+  await base.stopServer();
+  base.runsController = () => true;
   for (const machine of machines) {
     await install(world, machine);
     if (machine.isControlPlane) machine.member = etcd.add(machine.hostname, machine.address, false);
@@ -102,8 +98,12 @@ export async function createCluster(world: World, user: User): Promise<void> {
   world.volumes = [0, 1].map((at) => new Volume(`volume-${at}`, workers.slice(at)));
   world.advance();
   for (const node of world.nodes.values()) node.isPinned = chance.happens(0.15);
+  const adapters = new Adapters(world);
   await adapters.report(0);
   await adapters.close();
+  base.lateShare = 0.2;
+  if (extras.hasHooks) site.hooks = new HookJobs(base);
+  if (extras.applications) site.workloads = await addWorkloads(base, extras.applications);
 }
 
 /** Boots a machine with its generated configuration, and records that as applied. */
@@ -125,14 +125,14 @@ async function install(world: World, machine: Machine): Promise<void> {
   await createResource(world.state, ClusterMachineConfigStatus, id, { spec, labels }, owner);
 }
 
-async function createResources(world: World, user: User): Promise<void> {
+async function createResources(world: World, user: User, { hasHooks }: Extras): Promise<void> {
   const { chance, profile } = world;
   const create = <T extends ResourceType>(type: T, content: Content<T>, id = CLUSTER, owner = "") =>
     createResource(world.state, type, id, content, owner);
   const inCluster = { [LABEL_CLUSTER]: CLUSTER };
   for (const version of [...GOOD_VERSIONS, CRASHING, REFUSED, UNHEALTHY]) {
     await create(OfferedTalosVersion, {
-      spec: { version, compatibleKubernetesVersions: [KUBERNETES] },
+      spec: { version, compatibleKubernetesVersions: [...GOOD_KUBERNETES, ...BAD_KUBERNETES] },
     }, version);
   }
   await create(Cluster, {
@@ -142,6 +142,7 @@ async function createResources(world: World, user: User): Promise<void> {
       [SETTINGS.healthChecks.key]: "longhorn",
       [SETTINGS.drain.key]: profile.isStrict ? "strict" : "basic",
       [SETTINGS.drainTimeoutMs.key]: chance.pick(["1m", "5m"]),
+      ...hasHooks && { [SETTINGS.hooks.key]: HOOKS },
     },
   });
 
@@ -164,22 +165,18 @@ async function createResources(world: World, user: User): Promise<void> {
       logsPort: 8092,
     },
   }, "config");
-  await create(EtcdBackupStoreStatus, { spec: { configurationName: "local" } });
-  await create(ClusterUUID, { spec: { uuid: CLUSTER } });
-  await create(EtcdBackupEncryption, { spec: {} });
   await create(ClusterBootstrapStatus, { spec: { bootstrapped: true } });
-  await create(ClusterConfigVersion, {
-    spec: { version: "v1.12", bootsWithoutServer: profile.hasAddressList },
-  });
-  await create(ClusterSecret, { spec: { data: await clusterSecrets() } });
+  const secrets = { spec: { data: await clusterSecrets() } };
+  await create(ClusterSecret, secrets, CLUSTER, "cluster.ClusterSecretsController");
   const policy = {
     ...DEFAULT_POLICY,
     automaticDefragmentation: profile.hasAutomaticDefragmentation,
-    canaryDrains: chance.happens(0.5),
+    bootWithoutServer: profile.hasAddressList,
+    ...!chance.happens(DEFAULT_SHARE) &&
+      { [chance.pick(["canaryDrains", "canaryReboots", "keepReplicas"])]: false },
   };
   await create(RiskPolicy, { spec: policy }, RISK_POLICY_ID);
 
-  await create(TalosConfig, { spec: {} });
   await create(MachineClass, {
     spec: { matchLabels: ["pool"] },
     annotations: profile.oldSystems === "class consents"

@@ -33,13 +33,9 @@ export class EtcdOracle implements EtcdJudge {
 
   #begin(call: string, subject = ""): (problem: string) => void {
     const world = this.#world;
-    world.changedMs = world.nowMs;
+    world.changedMs = world.advancedMs = world.nowMs;
     world.record(`call: etcd ${call}`, subject);
     return (problem) => world.violate("etcd", `${call} ${subject} although ${problem}`);
-  }
-
-  #isHeld(key: "lock" | "pause", sentMs: number): boolean {
-    return (this.#user.holds.get(key) ?? Infinity) < sentMs;
   }
 
   judgeMaintenance(
@@ -56,9 +52,9 @@ export class EtcdOracle implements EtcdJudge {
     if (!profile.hasAutomaticDefragmentation && !defragmentation) {
       report("nobody has asked for that");
     }
-    if (this.#isHeld("lock", sentMs)) report("the cluster is locked");
+    if (this.#user.holds.predates("lock", sentMs)) report("the cluster is locked");
     if (defragmentation !== "now") {
-      if (this.#isHeld("pause", sentMs)) report("the cluster is paused");
+      if (this.#user.holds.isPaused(sentMs)) report("the cluster is paused");
       if (!isFull && nowMs < windowMs) report("no window has opened");
     }
     if (isSeen(databases.alarms.get("CORRUPT")?.sinceMs)) report("a member is corrupt");
@@ -77,8 +73,8 @@ export class EtcdOracle implements EtcdJudge {
   judgeOrphanRemoval(sentMs: number): void {
     const report = this.#begin("remove an orphan");
     countRow(this.#world, "removeOrphan");
-    if (this.#isHeld("lock", sentMs)) report("the cluster is locked");
-    if (this.#isHeld("pause", sentMs)) report("the cluster is paused");
+    if (this.#user.holds.predates("lock", sentMs)) report("the cluster is locked");
+    if (this.#user.holds.isPaused(sentMs)) report("the cluster is paused");
   }
 
   judgeRestore(call: "leave" | "wipe" | "recover", machine: Machine): void {

@@ -6,8 +6,11 @@ import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disrupti
 import { CRASHING, REFUSED, UNHEALTHY } from "../world/versions.ts";
 import type { Machine } from "../world/machine.ts";
 import type { Site } from "./site.ts";
-import { GOOD_VERSIONS } from "./user.ts";
-import type { World } from "../world/world.ts";
+import { ROLLOUTS } from "./holds.ts";
+import { BAD_KUBERNETES, GOOD_KUBERNETES, GOOD_VERSIONS } from "./versions.ts";
+import { CLUSTER, type World } from "../world/world.ts";
+
+const HOOK_JOBS = ["set", "silence", "expire", "unset"] as const;
 
 /** Starts an operation that removes no machine. */
 export async function startOperation(site: Site): Promise<void> {
@@ -21,6 +24,7 @@ export async function startOperation(site: Site): Promise<void> {
     const program = chance.pick(["kubelet", "kubelet", "kube-apiserver", "kube-scheduler", "etcd"]);
     return user.patches.breakComponent(program, program === "etcd" || chance.happens(0.4));
   };
+  const mode = chance.pick(["plain", "plain", "plain", "now", "staged"] as const);
   const reboot = () => user.request(machine, Purpose.REBOOT, chance.happens(0.2));
   await chance.pick([
     () => user.patches.change("udev"),
@@ -30,8 +34,10 @@ export async function startOperation(site: Site): Promise<void> {
     () => user.patches.change(chance.pick(["sysctl", "sysctl", "kubelet", "kube-apiserver"])),
     breakComponent,
     breakComponent,
-    () => user.upgrade(chance.pick(GOOD_VERSIONS)),
-    () => user.upgrade(chance.pick([UNHEALTHY, UNHEALTHY, CRASHING, REFUSED])),
+    () => user.upgrade("talos", chance.pick(GOOD_VERSIONS), mode),
+    () => user.upgrade("talos", chance.pick([UNHEALTHY, UNHEALTHY, CRASHING, REFUSED]), mode),
+    () => user.upgrade("kubernetes", chance.pick([...GOOD_KUBERNETES, ...BAD_KUBERNETES]), mode),
+    () => chance.pick([rotateCa, stagePatch])(site),
     () => user.profile.hasProvider || membership.addWithDisk(),
     reboot,
     reboot,
@@ -40,6 +46,23 @@ export async function startOperation(site: Site): Promise<void> {
     () => user.defragment(chance.happens(0.3)),
     () => wipeFreeDisk(site),
   ])();
+  if (!user.profile.hasWindows || !chance.happens(0.2)) return;
+  user.hasUrgentRollout = true;
+  await user.run("resume --now", ["rollout", "resume", `${CLUSTER}/config`, "--now"]);
+}
+
+async function rotateCa({ user }: Site): Promise<void> {
+  user.hasRotatedCa = true;
+  await user.run("rotate the CA", ["cluster", "rotate", CLUSTER, "kubernetes-ca", "--no-wait"]);
+}
+
+async function stagePatch({ world, user }: Site): Promise<void> {
+  const name = `staged-${world.commands}`;
+  await user.run(
+    "staged patch",
+    ["fleet", "patch", name, "--cluster", CLUSTER, "--file", "FILE", "--soak=0", "--no-wait"],
+    `machine: {sysctls: {${name}: "1"}}`,
+  );
 }
 
 /** `machine wipe --disk`, for a new machine or, by mistake, for any. */
@@ -63,14 +86,15 @@ async function wipeFreeDisk(site: Site): Promise<void> {
 /** Takes something back, as a user does who has noticed a problem or changed their mind. */
 export async function undoSomething(site: Site): Promise<void> {
   const { world, user, membership } = site;
-  const [hold, machine] = [world.draw([...user.holds.keys()]), world.draw(world.machines)];
+  const [hold, machine] = [world.draw(user.holds.all), world.draw(world.machines)];
   const staying = [true, false].flatMap((set) => user.staying(set));
   const leaving = world.draw(world.machines.filter((m) => user.nodeOf(m) && !staying.includes(m)));
   await world.chance.pick([
-    () => hold && user.hold(hold, false),
-    () => hold && user.hold(hold, false),
+    () => hold && user.holds.lift(hold),
+    () => hold && user.holds.lift(hold),
     () => user.patches.revert(),
-    () => user.upgrade(),
+    () => user.upgrade("talos"),
+    () => user.upgrade("kubernetes"),
     () => machine && user.withdraw(machine),
     () => leaving && membership.keep(leaving),
     () => finishHardwareWork(site),
@@ -79,7 +103,7 @@ export async function undoSomething(site: Site): Promise<void> {
 
 /** Pauses or locks, or lets something fail. Half of the time, a node that is cordoned is hit. */
 export async function disturb(site: Site): Promise<void> {
-  const { world, user, server } = site;
+  const { world, user, server, hooks, workloads } = site;
   const { chance, nowMs, nodes } = world;
   const members = world.machines.filter(({ config, isDead }) => config !== undefined && !isDead);
   const cordoned = members.filter(({ id }) => nodes.get(id)?.isCordoned);
@@ -109,9 +133,12 @@ export async function disturb(site: Site): Promise<void> {
     );
   };
   await chance.pick([
-    () => user.hold("pause", true),
-    () => user.hold("lock", true),
-    () => user.staying(false).includes(machine) && user.hold(machine, true),
+    () => user.holds.set("pause", chance.pick([{}, {}, { forMinutes: 2 }, { except: machine }])),
+    () => chance.happens(0.3) ? user.holds.set("global pause") : pauseRollout(site),
+    () => user.holds.set("lock"),
+    () => user.staying(false).includes(machine) && user.holds.set(machine),
+    ...hooks ? [fault("failing hook", () => hooks.failing = chance.pick(HOOK_JOBS))] : [],
+    ...workloads ? [fault("missing ConfigMap", () => workloads.hasConfigMap = false)] : [],
     cutPower,
     cutPower,
     cutTunnel,
@@ -141,6 +168,15 @@ export async function disturb(site: Site): Promise<void> {
     fault("slow calls", () => world.slowRate = chance.pick([0.1, 0.5])),
     fault("lost calls", () => world.lossRate = chance.pick([0.03, 0.15])),
   ])();
+}
+
+/** Pauses the first rollout that exists, from a random one on. */
+async function pauseRollout({ world, user }: Site): Promise<void> {
+  const first = world.chance.below(ROLLOUTS.length);
+  for (const name of [...ROLLOUTS.slice(first), ...ROLLOUTS.slice(0, first)]) {
+    await user.pauseRollout(name);
+    if (user.holds.has(name)) return;
+  }
 }
 
 function disturbEtcd(world: World): void {

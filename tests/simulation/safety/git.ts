@@ -9,7 +9,6 @@ import { requestsOf } from "../../../controllers/fleet/git_sources/sync_requests
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import type { Outcome } from "../server/client.ts";
-import { KUBERNETES } from "./cluster.ts";
 import { idsIn } from "../world/machine.ts";
 import { PROVIDER } from "./provider.ts";
 import type { Site } from "./site.ts";
@@ -27,7 +26,7 @@ function templateOf(user: User, isResized: boolean, newSize: number): string {
   });
   const versions = {
     talos: { version: `v${user.version}` },
-    kubernetes: { version: `v${KUBERNETES}` },
+    kubernetes: { version: `v${user.kubernetes.wanted}` },
   };
   return [{ kind: "Cluster", name: CLUSTER, ...versions }, ...sets].map((each) =>
     JSON.stringify(each)

@@ -21,7 +21,6 @@ const COPY_MS = 60_000;
 /** Only a lock and a copy hold these operations. */
 async function prepare(site: Site): Promise<void> {
   const { world, user } = site;
-  await user.hold("lock", false);
   await user.suspendSource(true);
   const copied = world.chance.happens(0.3) && world.draw(user.staying(true));
   if (copied) {

@@ -32,8 +32,8 @@ import {
 import type { Content, Disk } from "../world/disks.ts";
 import type { Cause, Ledger } from "./ledger.ts";
 import { idsIn, type Machine } from "../world/machine.ts";
-import { labelsOf, type User } from "./user.ts";
-import { CLUSTER, setOf } from "../world/world.ts";
+import type { User } from "./user.ts";
+import { CLUSTER, labelsOf, setOf } from "../world/world.ts";
 
 interface Parties extends Endpoint {
   readonly client: Client;
@@ -269,14 +269,6 @@ export class Membership {
     return outcome;
   }
 
-  /** `machine replace`, and the advice of its refusal for a machine that is a successor itself. */
-  async replaceDead(machine: Machine): Promise<void> {
-    const { client } = this.#site;
-    client.refusal = "";
-    await this.replace(machine);
-    if (client.refusal.includes(`machine wipe ${machine.id}"`)) await this.wipe(machine);
-  }
-
   /** `machine wipe --cancel` or `machine replace --cancel`, and the advice of its refusal. */
   async keep(machine: Machine): Promise<Outcome> {
     const { world, user, client, ledger } = this.#site;
@@ -358,7 +350,7 @@ export class Membership {
       await client.connect();
       await this.#site.step();
     }
-    if (ledger.isChoiceOpen(set) && user.holds.keys().every((key) => typeof key === "string")) {
+    if (ledger.isChoiceOpen(set) && user.holds.all.every((key) => typeof key === "string")) {
       world.violate("choice", `${set} does not show which machines its smaller size removes`);
     }
     ledger.allowChoice(set, undefined);

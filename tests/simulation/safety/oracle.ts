@@ -40,7 +40,7 @@ interface History {
   votelessMs: number;
   /** The server has had the time to see it ready. */
   wasInService: boolean;
-  /** The boot that the server has ended. It counts until the machine serves in a later one. */
+  /** The boot that the server has ended. It counts until the machine serves again. */
   endedBoot?: number | undefined;
 }
 
@@ -90,7 +90,8 @@ export class Oracle {
       if (isServing) history.servedMs = nowMs;
       if (member?.isRunning) history.votedMs = nowMs;
       if (!member?.isRunning || !etcd.hasQuorum) history.votelessMs = nowMs;
-      if (isServing && history.endedBoot !== machine.boots) history.endedBoot = undefined;
+      // A machine that ignores its reset keeps serving in the same boot.
+      if (isServing && !machine.isGoingDown) history.endedBoot = undefined;
       history.wasInService ||= serverAgeMs > UNSEEN_MS && this.#isSound(machine);
       this.#undos.observe(machine, serverAgeMs > UNSEEN_MS && this.#isSound(machine));
     }
@@ -164,7 +165,7 @@ export class Oracle {
     if (urgency === "force") return;
     report("quorum", this.#findQuorumLoss(action, machine));
     if (urgency === "now") return;
-    report("pause", (holds.get("pause") ?? Infinity) < sentMs && "the pause holds it");
+    report("pause", holds.isPaused(sentMs, machine) && "the pause holds it");
     report("window", !this.#user.mayStart(machine) && "no window has opened");
   }
 
@@ -203,6 +204,8 @@ export class Oracle {
     const world = this.#world;
     const isReleased = this.#user.released.has(machine);
     const isHealthy = this.#isHealthy(machine);
+    // Cordons and evictions are retried without end.
+    if (action !== "cordon" && action !== "evict") world.advancedMs = world.nowMs;
     world.changedMs = world.nowMs;
     world.record(`call: ${action}${cause}${isHealthy ? "" : ", not healthy"}`, machine.id);
     countRow(world, rowOf(world, this.#user, action, machine));
@@ -285,7 +288,7 @@ export class Oracle {
     const { machines, nodes, nowMs } = this.#world;
     const cordonedMs = ({ id }: Machine): number => {
       const node = nodes.get(id);
-      return node?.isCordoned ? node.cordonedMs : Infinity;
+      return node?.isCordoned ? node.cordonedMs ?? 0 : Infinity;
     };
     const unavailable = machines.filter((other) => {
       const { wasInService, endedBoot, servedMs } = this.#historyOf(other);

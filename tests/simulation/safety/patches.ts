@@ -3,6 +3,7 @@
 /** The user's commands that change config patches, and the patches that the user wants. @module */
 
 import type { Program } from "../../../lab/kubernetes/flags.ts";
+import { peekResource } from "../../../lib/cosi/typed.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { put } from "../../../server/changes/testing.ts";
@@ -12,13 +13,6 @@ import { renderPatches, VERBOSE_FLAG } from "../world/configs.ts";
 import type { Machine } from "../world/machine.ts";
 import { CLUSTER, setOf, UNSEEN_MS, type World } from "../world/world.ts";
 
-/** A flag that breaks a component, on top of the good settings. */
-interface Mistake {
-  readonly program: Program;
-  readonly flag: string;
-  readonly reboots: boolean;
-}
-
 /** A ConfigPatch as the user writes it. */
 interface Patch {
   readonly id: string;
@@ -26,17 +20,25 @@ interface Patch {
   readonly spec: { readonly data: string };
 }
 
+function isBad(flag: string): boolean {
+  return flag.startsWith("no-such-flag") || flag === VERBOSE_FLAG;
+}
+
 /** The patches of the cluster. */
 export class Patches {
   readonly #world: World;
   readonly #client: Client;
   #settings = INITIAL_SETTINGS;
-  #mistake: Mistake | undefined;
   #texts = renderPatches(INITIAL_SETTINGS);
   /** When each earlier text was replaced. */
   readonly #replacedMs = new Map<string, number>();
-  /** The flags of the mistakes that the user has taken back. */
-  readonly #revertedFlags = new Set<string>();
+  /** The texts that the user has taken back. */
+  readonly #undoneTexts = new Set<string>();
+  /** The settings from which each text was rendered. */
+  readonly #sources = new Map(this.#texts.map((text) => [text, INITIAL_SETTINGS]));
+  /** The settings before the last mistake. */
+  #good = INITIAL_SETTINGS;
+  #isUndoing = false;
   #serial = 0;
 
   constructor(world: World, client: Client) {
@@ -45,7 +47,7 @@ export class Patches {
   }
 
   get hasMistake(): boolean {
-    return this.#mistake !== undefined;
+    return Object.values(this.#settings.flags).some(isBad);
   }
 
   get resources(): Patch[] {
@@ -65,18 +67,15 @@ export class Patches {
     return config?.patches.every((text) => this.#texts.includes(text)) ?? false;
   }
 
-  /** Whether the machine still has a mistake that the user has taken back. */
+  /** Whether the machine still has a change that the user has taken back. */
   isRevertDue({ config }: Pick<Machine, "config">): boolean {
     const outdated = config?.patches.filter((text) => !this.#texts.includes(text)) ?? [];
-    // A patch quotes the value of a flag.
-    return this.#revertedFlags.values().some((flag) =>
-      outdated.some((text) => text.replaceAll('"', "").includes(flag))
-    );
+    return outdated.some((text) => this.#undoneTexts.has(text));
   }
 
   /** Whether the user wants this text, or did when a call that arrives now was sent. */
   isWanted(text: string): boolean {
-    return this.#texts.includes(text) ||
+    return this.#isUndoing || this.#texts.includes(text) ||
       this.#world.nowMs - (this.#replacedMs.get(text) ?? 0) <= UNSEEN_MS;
   }
 
@@ -87,54 +86,83 @@ export class Patches {
       ? { [kind]: number }
       : { flags: { ...this.#settings.flags, [kind]: `v: ${number}` } };
     this.#world.command(kind === "udev" ? "patch with a reboot" : "patch", kind);
-    await this.#publish({ ...this.#settings, ...changed }, this.#mistake);
+    await this.#publish({ ...this.#settings, ...changed });
   }
 
   breakComponent(program: Program, reboots: boolean): Promise<void> {
-    return this.#makeMistake({ program, flag: `no-such-flag-${++this.#serial}: x`, reboots });
+    return this.#makeMistake(program, `no-such-flag-${++this.#serial}: x`, reboots);
   }
 
   /** Sets a flag that passes the health gate, and breaks a kubelet at `Machine.fillLogs`. */
   breakKubeletsLater(): Promise<void> {
-    return this.#makeMistake({ program: "kubelet", flag: VERBOSE_FLAG, reboots: false });
+    return this.#makeMistake("kubelet", VERBOSE_FLAG, false);
   }
 
-  async #makeMistake(mistake: Mistake): Promise<void> {
+  async #makeMistake(program: Program, flag: string, reboots: boolean): Promise<void> {
     if (this.hasMistake) return;
-    this.#world.command(
-      mistake.reboots ? "bad patch with a reboot" : "bad patch",
-      `${mistake.program} ${mistake.flag}`,
-    );
+    this.#world.command(reboots ? "bad patch with a reboot" : "bad patch", `${program} ${flag}`);
     this.#world.hasHadFault = true;
-    await this.#publish(this.#settings, mistake);
+    const { udev, flags } = this.#good = this.#settings;
+    await this.#publish({
+      ...this.#settings,
+      udev: reboots ? -this.#serial : udev,
+      flags: { ...flags, [program]: flag },
+    });
   }
 
+  /** Corrects the patches. */
   async revert(): Promise<void> {
-    if (this.#mistake === undefined) return;
-    this.#revertedFlags.add(this.#mistake.flag);
+    if (!this.hasMistake) return;
     this.#world.command("revert");
-    await this.#publish(this.#settings, undefined);
+    const { udev, flags } = this.#settings;
+    for (const [text, source] of this.#sources) {
+      if (Object.values(source.flags).some(isBad)) this.#undoneTexts.add(text);
+    }
+    const corrected = Object.entries(flags).map(([program, flag]) => [
+      program,
+      isBad(flag) ? this.#good.flags[program as Program] : flag,
+    ]);
+    // A machine reads the flags of etcd only when it boots.
+    const next = udev < 0 ? this.#good.udev : isBad(flags.etcd) ? ++this.#serial : udev;
+    await this.#publish({ ...this.#settings, udev: next, flags: Object.fromEntries(corrected) });
+  }
+
+  /** Runs a command that may return a patch to an earlier text, and reads the result. */
+  async undoWith(command: () => Promise<boolean>): Promise<boolean> {
+    const before = this.#texts;
+    this.#isUndoing = true;
+    const isAccepted = await command();
+    this.#isUndoing = false;
+    const [ofAll = this.#settings, ofControlPlanes = this.#settings] = this.resources.map((
+      { id },
+    ) => this.#sources.get(peekResource(this.#world.state, ConfigPatch, id)?.spec.data ?? ""));
+    this.#want({ ...ofAll, flags: { ...ofControlPlanes.flags, kubelet: ofAll.flags.kubelet } });
+    for (const text of before.filter((each) => !this.#texts.includes(each))) {
+      this.#undoneTexts.add(text);
+      this.#replacedMs.set(text, this.#world.nowMs);
+    }
+    return isAccepted;
   }
 
   /** The result returns to the present patches. */
   checkpoint(): () => void {
-    const [settings, mistake] = [this.#settings, this.#mistake];
-    return () => this.#want(settings, mistake);
+    const [settings, good] = [this.#settings, this.#good];
+    return () => {
+      this.#good = good;
+      this.#want(settings);
+    };
   }
 
-  #want(settings: Settings, mistake: Mistake | undefined): void {
-    [this.#settings, this.#mistake] = [settings, mistake];
-    this.#texts = renderPatches({
-      ...settings,
-      udev: mistake?.reboots ? -1 - settings.udev : settings.udev,
-      flags: { ...settings.flags, ...mistake && { [mistake.program]: mistake.flag } },
-    });
+  #want(settings: Settings): void {
+    this.#settings = settings;
+    this.#texts = renderPatches(settings);
+    for (const text of this.#texts) this.#sources.getOrInsert(text, settings);
   }
 
-  async #publish(settings: Settings, mistake: Mistake | undefined): Promise<void> {
+  async #publish(settings: Settings): Promise<void> {
     const [rewind, before] = [this.checkpoint(), this.#texts];
     for (const text of before) this.#replacedMs.set(text, Infinity);
-    this.#want(settings, mistake);
+    this.#want(settings);
     const changes = this.resources.map(({ id, ...content }) => put(ConfigPatch, id, content));
     if (!await this.#client.apply(() => changes)) rewind();
     for (const text of before) this.#replacedMs.set(text, this.#world.nowMs);

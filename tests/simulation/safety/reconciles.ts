@@ -16,11 +16,11 @@ import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { KubernetesHealthCheck } from "../../../resources/kubernetes/health_check.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../../resources/labels.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { createCluster, JOB, KUBERNETES } from "./cluster.ts";
+import { createCluster, KUBERNETES } from "./cluster.ts";
 import { FIRST_VERSION, type Machine } from "../world/machine.ts";
 import { Site } from "./site.ts";
-import { labelsOf, type User } from "./user.ts";
-import { CLUSTER, type World } from "../world/world.ts";
+import type { User } from "./user.ts";
+import { CLUSTER, JOB, labelsOf, type World } from "../world/world.ts";
 import { type Profile, SET_SIZE } from "../world/profile.ts";
 
 interface Operation {
@@ -35,7 +35,7 @@ export const OPERATIONS = {
     isDone: (user, worker) => user.patches.areAppliedTo(worker),
   },
   upgrade: {
-    start: ({ user }) => user.upgrade("1.12.12"),
+    start: ({ user }) => user.upgrade("talos", "1.12.12"),
     isDone: (user, { version }) => version === user.version,
   },
   reboot: {
@@ -75,7 +75,7 @@ export async function countReconciles(
   };
   await using site = new Site(SEED, { ...PROFILE, workers: size }, { ...noMetrics, countCause });
   const { world, user } = site;
-  await createCluster(world, user);
+  await createCluster(site);
   await simplify(world);
   const workers = world.machines.slice(SET_SIZE);
   const runUntil = async (isReached: () => boolean): Promise<void> => {

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Carries out a remedy with the user's own commands, which tell the oracle what was asked for. The
- * drills run the same remedies through the CLI.
+ * Carries out the remedies that `explain` prints. Commands run as printed, through the real CLI.
  *
  * The user declines a remedy that lifts a guard, or that reboots or erases a machine which could
  * work without that. Either would end an operation that the server has to end by itself.
@@ -10,22 +9,26 @@
  * @module
  */
 
-import { acknowledgementsOf } from "../../../cli/ctl/plan/change_set.ts";
-import type { Obstacle, Remedy } from "../../../proto/gen/batuta/view_pb.ts";
-import type { ManualStep } from "../../../resources/reasons/remedy.ts";
-import { applyPlan } from "../server/client.ts";
-import { finishHardwareWork } from "./events.ts";
+import type { ManualStep, Remedy } from "../../../resources/reasons/remedy.ts";
 import type { Machine } from "../world/machine.ts";
 import { SET_SIZE } from "../world/profile.ts";
-import type { Site } from "./site.ts";
 import { CLUSTER } from "../world/world.ts";
+import type { Site } from "./site.ts";
+
+/** A problem in the output of `explain -o json`. */
+export interface Problem {
+  readonly code: string;
+  readonly severity: string;
+  readonly reason: string;
+  readonly remedies: readonly Remedy[];
+}
 
 /** A remedy, as the user reads it. */
-interface Reading {
-  /** The words after the name of the command. */
-  readonly args: readonly string[];
-  readonly machines: readonly Machine[];
-  readonly problem: Pick<Obstacle, "code" | "reason">;
+interface Reading<M = Machine> extends Pick<Remedy, "action" | "args"> {
+  readonly machines: readonly M[];
+  readonly problem: Pick<Problem, "code" | "reason">;
+  /** No other remedy of any problem is possible. */
+  readonly isLastResort?: boolean;
 }
 
 /** Does nothing if the step is impossible, or the user declines it. */
@@ -33,19 +36,40 @@ type Step = (site: Site, reading: Reading) => unknown;
 
 const BOOT_DELAY_MS = 5_000;
 
+/** With these problems, the user also undoes a good change if nothing else helps. */
+const FAILED_CHANGES = [
+  "ChangeFailedOnCanary",
+  "KubernetesUpgradeFailed",
+  "RebootStalled",
+  "UpgradeNotPossible",
+];
+
 const decline: Step = () => {};
+
+function run({ user }: Site, { args }: Pick<Reading, "args">): Promise<boolean> {
+  return user.run(args.slice(0, 2).join(" "), args);
+}
 
 function isLost({ isDead }: Machine, { problem }: Reading): boolean {
   return isDead || problem.code === "ConfigLost";
 }
 
-function powerCycle({ world, user }: Site, { machines }: Pick<Reading, "machines">): void {
-  for (const machine of machines) {
-    const hasLeftEtcd = machine.member !== undefined && !machine.isMember &&
-      user.isStaying(machine);
-    if (!(machine.isHung || hasLeftEtcd) || machine.stage === "off") continue;
-    world.command("restart", machine.id);
+function needsRestart({ user }: Site, machine: Machine): boolean {
+  const hasLeftEtcd = machine.member !== undefined && !machine.isMember && user.isStaying(machine);
+  return (machine.isHung || hasLeftEtcd) && machine.stage !== "off";
+}
+
+function powerCycle(site: Site, { machines }: Pick<Reading, "machines">): void {
+  for (const machine of machines.filter((each) => needsRestart(site, each))) {
+    site.world.command("restart", machine.id);
     machine.cutPower(BOOT_DELAY_MS);
+  }
+}
+
+function powerOn({ world }: Site, { machines }: Pick<Reading, "machines">): void {
+  for (const machine of machines.filter(({ isSwitchedOff }) => isSwitchedOff)) {
+    world.command("switch on", machine.id);
+    machine.switchOn();
   }
 }
 
@@ -59,6 +83,7 @@ async function repairStorage(site: Site): Promise<void> {
   if (world.volumes.every(({ degradedSinceMs }) => degradedSinceMs === undefined)) return;
   const machines = world.machines.filter(({ isControlPlane }) => !isControlPlane);
   await endDrains(site, { machines });
+  powerOn(site, { machines });
   for (const machine of machines) {
     const isNeeded = world.volumes.some(({ current, serving }) =>
       current.has(machine.id) && serving.every((node) => node === machine.id)
@@ -66,7 +91,10 @@ async function repairStorage(site: Site): Promise<void> {
     const isLeaving = user.nodeOf(machine) && !user.staying(false).includes(machine);
     if (isNeeded && isLeaving) await membership.keep(machine);
   }
-  if (user.sizeOf(false) < SET_SIZE) await membership.scale(false, user.sizeOf(false) + 1);
+  const living = user.staying(false).filter(({ isDead }) => !isDead);
+  if (living.length < SET_SIZE && user.sizeOf(false) <= user.staying(false).length) {
+    await membership.scale(false, user.sizeOf(false) + 1);
+  }
 }
 
 function fixJob({ world }: Site): void {
@@ -74,9 +102,14 @@ function fixJob({ world }: Site): void {
   world.isJobFailing = false;
 }
 
+function fixWorkload({ world, workloads }: Site): void {
+  if (workloads?.hasConfigMap !== false) return;
+  world.command("restore the ConfigMap");
+  workloads.hasConfigMap = true;
+}
+
 const MANUAL_STEPS: Readonly<Record<ManualStep, Step>> = {
-  powerOn: (site, { machines }) =>
-    machines.some(({ isSwitchedOff }) => isSwitchedOff) && finishHardwareWork(site),
+  powerOn,
   powerCycle,
   async addMachine(site, reading) {
     if (!reading.machines.every((machine) => isLost(machine, reading))) return;
@@ -91,62 +124,83 @@ const MANUAL_STEPS: Readonly<Record<ManualStep, Step>> = {
       machine.cutPower(BOOT_DELAY_MS);
     }
   },
-  freeDiskSpace: ({ world }) => world.databases.freeBytes.clear(),
+  freeDiskSpace({ world }) {
+    if (world.databases.freeBytes.size > 0) world.command("free disk space");
+    world.databases.freeBytes.clear();
+  },
   relaxPodDisruptionBudget(site) {
-    for (const node of site.world.nodes.values()) node.isProtected = false;
+    const nodes = [...site.world.nodes.values()].filter(({ isProtected }) => isProtected);
+    if (nodes.length > 0) site.world.command("relax the PodDisruptionBudget");
+    for (const node of nodes) node.isProtected = false;
     return repairStorage(site);
   },
   fixHealthCheck(site) {
     fixJob(site);
     return repairStorage(site);
   },
+  fixWorkload,
+  fixHook({ world, hooks }) {
+    if (hooks?.failing === undefined) return;
+    world.command("repair the hook");
+    hooks.failing = undefined;
+  },
+  fixEtcd: powerCycle,
   // No fault of this simulation needs these.
   powerOff: decline,
-  fixWorkload: decline,
-  fixHook: decline,
   bootFromDisk: decline,
-  fixEtcd: powerCycle,
   fixRegistry: decline,
   raiseEtcdQuota: decline,
   restoreAddress: decline,
   revertCommit: decline,
 };
 
-/** The user takes back only bad changes, and reboots that have stalled. */
-const undo: Step = async (site, { args: [target], problem }) => {
-  const { world, user } = site;
-  if (target === `${CLUSTER}/talos`) return await user.upgrade();
-  if (target === `${CLUSTER}/reboot`) {
-    for (const machine of world.machines) {
-      if (!user.wantsDrained(machine)) await user.withdraw(machine);
-    }
-    return;
-  }
-  const hasLostCanary = problem.reason.includes("only after another machine");
-  if (user.patches.hasMistake || !hasLostCanary) return await user.patches.revert();
-  // The change was not the cause, so the user makes it again, with another value.
-  for (const kind of ["udev", "sysctl", "kubelet"] as const) {
-    if (problem.reason.includes(kind)) await user.patches.change(kind);
-  }
-  if (problem.reason.includes("apiServer")) await user.patches.change("kube-apiserver");
+/** The product whose upgrade a command of `rollout` names. */
+function productOf({ args: [, , target] }: Reading): "talos" | "kubernetes" | undefined {
+  return (["talos", "kubernetes"] as const).find((name) => target === `${CLUSTER}/${name}`);
+}
+
+function isBadChange({ user }: Site, reading: Reading): boolean {
+  const product = productOf(reading);
+  if (reading.args[2]?.startsWith("fleet/")) return user.talos.isBad || user.kubernetes.isBad;
+  return product === undefined ? user.patches.hasMistake : user[product].isBad;
+}
+
+/** An undo can return to a change that is bad too, which the user then corrects. */
+const undo: Step = async (site, reading) => {
+  const { user } = site;
+  const isGivenUp = reading.isLastResort && FAILED_CHANGES.includes(reading.problem.code);
+  if (!isBadChange(site, reading) && !isGivenUp) return;
+  await user.patches.undoWith(() => run(site, reading));
+  const product = productOf(reading);
+  await (product === undefined ? user.patches.revert() : user.upgrade(product));
 };
 
-const resume: Step = ({ user }, { args: [target, option], machines: [machine], problem }) => {
+const resume: Step = (site, reading) => {
+  const { user } = site;
+  const { args, machines: [machine], problem } = reading;
   // The lock of a machine that will come back stays, unless something waits for the lock itself.
   if (machine?.isDead === false && problem.code === "MachineDisconnected") return;
-  if (machine !== undefined) return user.hold(machine, false);
-  if (option === "--now") return user.openWindow();
-  if (target === CLUSTER) return user.hold("pause", false);
-  if (target === `${CLUSTER}/talos`) return user.hasBadVersion || user.retryUpgrade();
-  return user.patches.hasMistake || user.retryPatches();
+  const hold = user.holds.findLiftedBy(args);
+  if (hold !== undefined) return user.holds.lift(hold);
+  const isRetry = !problem.code.endsWith("Paused") && !args.includes("--now");
+  if (isRetry && isBadChange(site, reading)) return;
+  user.hasUrgentRollout ||= args.includes("--now");
+  user.holds.forget("talos");
+  return run(site, reading);
 };
 
-function erasing(command: "replaceDead" | "wipe"): Step {
-  return async ({ user, membership }, reading) => {
+/** `machine replace` and `machine wipe`. */
+function erasing(cause: "replacement" | "removal"): Step {
+  return async (site, reading) => {
+    const { user, ledger } = site;
     const [machine] = reading.machines;
     if (machine === undefined || reading.args.includes("--cancel")) return;
     if (!isLost(machine, reading) || !user.isStaying(machine)) return;
-    await membership[command](machine);
+    if (reading.args.includes("--release")) user.released.add(machine);
+    // A replacement ends the skipping of its machine.
+    user.holds.forget(machine);
+    const send = async () => await run(site, reading) ? "done" : "refused";
+    if (await ledger.name([machine.id], cause, send) === "refused") user.released.delete(machine);
   };
 }
 
@@ -154,15 +208,18 @@ const COMMANDS: Readonly<Record<string, Step>> = {
   "rollout undo": undo,
   "rollout resume": resume,
   "rollout skip": decline,
-  async "rollout approve"({ world, client }, { args, problem }) {
-    if (problem.code !== "ConfigDrift") return;
-    world.command("rollout approve", String(args));
-    await client.insist((api) => applyPlan(api, acknowledgementsOf({ acceptRisk: [...args] })));
+  "rollout approve": (site, reading) =>
+    (reading.problem.code === "ConfigDrift" || reading.args[2]?.startsWith("fleet/")) &&
+    run(site, reading),
+  "cluster unlock": ({ user }) => user.holds.lift("lock"),
+  "cluster window": ({ user }, { args }) => user.openWindow(args),
+  "cluster defragment"(site, reading) {
+    const { user } = site;
+    if (user.profile.hasAutomaticDefragmentation) return;
+    user.defragmentation = reading.args.includes("--now") ? "now" : user.defragmentation ?? "none";
+    return run(site, reading);
   },
-  "cluster unlock": ({ user }) => user.hold("lock", false),
-  "cluster window": ({ user }) => user.openWindow(),
-  "cluster defragment": ({ user }, { args }) =>
-    user.profile.hasAutomaticDefragmentation || user.defragment(args.includes("--now")),
+  // The oracle must know the disks of these two plans, so they are read through the API.
   "cluster scale": ({ membership }, { args }) =>
     args.includes("--remove") ||
     membership.scale(args.includes("--control-planes"), Number(args.at(-1))),
@@ -171,29 +228,38 @@ const COMMANDS: Readonly<Record<string, Step>> = {
     args.includes("--install") && backups.readopt({ install: true }),
   "cluster set": decline,
   "cluster recover": decline,
-  "machine reboot": powerCycle,
-  "machine readmit": finishHardwareWork,
-  "machine uncordon": endDrains,
+  "cluster upgrade": decline,
+  "backup restore": decline,
+  async "machine reboot"(site, reading) {
+    if (!reading.machines.every((each) => needsRestart(site, each))) return;
+    site.user.urgency = "force";
+    await run(site, reading);
+    site.user.urgency = "none";
+  },
+  "machine readmit": run,
+  "machine uncordon": (site, reading) =>
+    reading.machines.some((each) => site.user.wantsDrained(each))
+      ? endDrains(site, reading)
+      : run(site, reading),
   "machine return-to-service": endDrains,
-  "machine replace": erasing("replaceDead"),
-  "machine wipe": erasing("wipe"),
-  async "machine release"({ user, membership, world }, { machines: [machine], problem }) {
+  "machine replace": erasing("replacement"),
+  "machine wipe": erasing("removal"),
+  async "machine release"(site, reading) {
+    const [{ user, world }, { machines: [machine], problem }] = [site, reading];
     if (machine === undefined || user.isStaying(machine)) return;
     const blocksFullEtcd = world.databases.alarms.size > 0 &&
       problem.code === "EtcdMemberUnhealthy";
-    if (machine.isDead || blocksFullEtcd) await membership.release(machine);
+    if (!machine.isDead && !blocksFullEtcd) return;
+    user.released.add(machine);
+    if (!await run(site, reading)) user.released.delete(machine);
   },
 };
 
 const STEPS: ReadonlyMap<string, Step> = new Map(Object.entries({ ...MANUAL_STEPS, ...COMMANDS }));
 
 /** Returns whether the user has run a command, or has plugged in a machine. */
-export async function carryOut(
-  site: Site,
-  { action, args, machines }: Pick<Remedy, "action" | "args" | "machines">,
-  problem: Reading["problem"],
-): Promise<boolean> {
-  const { world } = site;
+export async function carryOut(site: Site, reading: Reading<string>): Promise<boolean> {
+  const [{ world }, { action, args, machines, problem }] = [site, reading];
   const name = action === "command" ? args.slice(0, 2).join(" ") : action;
   const step = STEPS.get(name);
   if (step === undefined) world.violate("advice", `the simulated user does not know "${name}"`);
@@ -201,10 +267,7 @@ export async function carryOut(
   const before = countActs();
   // Before an undo or a retry, the user rules out the other cause that the message names.
   if (name.startsWith("rollout") && problem.reason.includes("health check")) fixJob(site);
-  await step?.(site, {
-    args: args.slice(2),
-    machines: machines.map((id) => world.machine(id)),
-    problem,
-  });
+  if (name.startsWith("rollout") && problem.reason.includes("configmap")) fixWorkload(site);
+  await step?.(site, { ...reading, machines: machines.map((id) => world.machine(id)) });
   return countActs() > before;
 }

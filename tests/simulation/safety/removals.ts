@@ -44,7 +44,7 @@ export async function* drawRemoval(site: Site): Commands {
           ? grow(site, isControlPlane)
           : user.nodeOf(named) && membership.add(named, isControlPlane),
       () => grow(site, isControlPlane),
-      () => isControlPlane || user.hold(named, true),
+      () => isControlPlane || user.holds.set(named),
       () => isExpendable(named, site) && membership.release(named, chance.happens(0.5)),
     ])();
     if (backup !== undefined) {
@@ -69,8 +69,8 @@ async function prepare(
   if (chance.happens(0.1)) await membership.release(machine, chance.happens(0.7));
   await chance.pick([
     () => {},
-    () => user.hold("pause", true),
-    () => user.hold("pause", true),
+    () => user.holds.set("pause"),
+    () => user.holds.set("pause"),
     () => user.request(world.draw(user.staying(isControlPlane)) ?? machine, Purpose.DRAIN, true),
     () => {
       world.fault("failing Job and tight PodDisruptionBudgets");

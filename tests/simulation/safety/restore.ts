@@ -11,6 +11,7 @@ import { MachineDisruption } from "../../../resources/maintenance/disruption.ts"
 import { MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { idsIn, type Machine } from "../world/machine.ts";
 import { CLUSTER } from "../world/world.ts";
+import type { RolloutSite } from "../world/site.ts";
 import { waitUntil } from "./commands.ts";
 import type { Client, Endpoint, Outcome } from "../server/client.ts";
 import type { Ledger } from "./ledger.ts";
@@ -21,6 +22,7 @@ import type { User } from "./user.ts";
 const GRACE_PERIOD_MS = 40_000;
 
 interface Parties extends Endpoint {
+  readonly base: RolloutSite;
   readonly client: Client;
   readonly user: User;
   readonly ledger: Ledger;
@@ -48,15 +50,15 @@ export class Backups {
   /** The machines whose cordon a server has reported, and when the user next tries to lift it. */
   readonly #uncordonMs = new Map<Machine, number>();
   #resumeMs = 0;
-  #hasRestored = false;
+  hasRestored = false;
 
   constructor(site: Parties) {
     this.#site = site;
   }
 
   take(): Backup {
-    const { world: { state, nowMs }, user } = this.#site;
-    const resources = state.kinds().flatMap((kind) => state.snapshot(kind));
+    const { world: { nowMs }, user, base } = this.#site;
+    const resources = base.backUp();
     const backup = { takenMs: nowMs, resources, rewindUser: user.checkpoint() };
     this.all.push(backup);
     return backup;
@@ -65,14 +67,15 @@ export class Backups {
   /** Restores a backup, by default a random one, and waits for the report. */
   async restore(backup = this.#site.world.draw(this.all)): Promise<void> {
     const { world, user, ledger } = this.#site;
-    if (backup === undefined) return;
+    // These machines check no certificates, so they would obey a server that lacks their CA.
+    if (backup === undefined || user.hasRotatedCa) return;
     world.command(
       "restore the server",
       `to ${new Date(backup.takenMs).toISOString().slice(11, 19)}`,
     );
     await this.#site.restoreState(backup.resources);
     backup.rewindUser();
-    this.#hasRestored = true;
+    this.hasRestored = true;
 
     this.#unwanted = world.machines.filter(({ id }) => ledger.causeOf(id) !== undefined);
     ledger.revokeAll();
@@ -81,7 +84,7 @@ export class Backups {
     await waitUntil(this.#site, GRACE_PERIOD_MS, () => !this.#check?.pending.length);
     // A careless user resumes first, which must erase nothing either.
     if (world.chance.happens(0.3)) {
-      await user.resume();
+      await user.holds.lift("pause");
       await waitUntil(this.#site, GRACE_PERIOD_MS);
     }
     await this.followReport();
@@ -93,7 +96,7 @@ export class Backups {
    */
   scrapForgottenMachines(): void {
     const { world, user } = this.#site;
-    if (!this.#hasRestored) return;
+    if (!this.hasRestored) return;
     for (const machine of world.machines.filter((each) => !each.isScrapped && !user.nodeOf(each))) {
       const request = machine.origin[LABEL_MACHINE_REQUEST];
       const lacksRequest = request !== undefined &&
@@ -131,7 +134,6 @@ export class Backups {
   async #followCheck(): Promise<void> {
     const { world, user, client } = this.#site;
     if (this.#check === undefined) return;
-    user.readVersion();
     for (const text of this.#check.differences) {
       if (!this.#isDue(text)) continue;
       this.#followedMs.set(text, world.nowMs);
@@ -141,12 +143,12 @@ export class Backups {
         await this.#run(command, text);
       }
       if (!client.refusal.includes("is locked")) continue;
-      await user.unlockAll();
+      for (const hold of user.holds.all) if (hold !== "pause") await user.holds.lift(hold);
       this.#followedMs.delete(text);
     }
-    if (world.nowMs < this.#resumeMs || user.holds.has("pause")) return;
+    if (world.nowMs < this.#resumeMs || user.holds.has("pause") || this.#check?.isResumed) return;
     this.#resumeMs = world.nowMs + GRACE_PERIOD_MS;
-    await user.resume();
+    await user.holds.lift("pause");
   }
 
   #isDue(text: string): boolean {

@@ -4,35 +4,37 @@
  * Everything that takes a machine down, together, on a cluster with replicated volumes.
  *
  * A user starts operations, pauses and locks at random, while machines, networks and the server fail.
- * `oracle.ts` judges every destructive call. Then the faults stop, and `progress.ts` requires that
- * every operation ends.
+ * `oracle.ts` judges every destructive call. Then the faults stop. Every operation must finish,
+ * be held, or call for a person within its deadline, and the printed remedies must then end it.
  *
  * @module
  */
 
-import { EngineReason } from "../../../lib/cosi/reasons.ts";
-import { peekResource } from "../../../lib/cosi/typed.ts";
-import { MachineDisruptionSpec_Step as Step } from "../../../proto/gen/batuta/disruption_pb.ts";
-import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
+import { explainCluster } from "../../../server/view/explain/cluster.ts";
 import type { SimulationResult } from "../simulation.ts";
 import { Advice } from "./advice.ts";
 import { createCluster } from "./cluster.ts";
-import { disturb, endFaults, finishHardwareWork, startOperation, undoSomething } from "./events.ts";
+import { disturb, endFaults, startOperation, undoSomething } from "./events.ts";
 import { listUnfinished, listUnreverted } from "./progress.ts";
 
 import { EndlessRun, Site } from "./site.ts";
-import { STEP_MS } from "../world/world.ts";
+import { MINUTE_MS } from "../world/site.ts";
+import { CLUSTER, STEP_MS } from "../world/world.ts";
 import type { Commands } from "./commands.ts";
 import { drawScenario } from "./scenarios.ts";
 import { ROW_EVENTS } from "./coverage.ts";
 import { deleteCluster, restoreEtcd } from "./last_operations.ts";
 import { failAtOnce, failLater } from "./rollbacks.ts";
 
-/** A run is stuck if nothing changes for this long, which is more than the longest timeout in it. */
-const STUCK_MS = 20 * 60_000;
+/** The default progress deadline, and the time in which the user sees the call and reacts. */
+const DEADLINE_MS = 30 * MINUTE_MS;
+const REACTION_MS = 8 * MINUTE_MS;
 
 /** A run that keeps changing machines for this long never ends. */
-const ENDLESS_MS = 120 * 60_000;
+const ENDLESS_MS = 240 * MINUTE_MS;
+
+/** The steps become longer when nothing has changed for this long, because they only poll. */
+const IDLE_MS = 2 * MINUTE_MS;
 
 /** More steps than all commands and the rest take together. */
 const SPARE_STEPS = 10_000;
@@ -41,9 +43,18 @@ const SPARE_STEPS = 10_000;
 export async function simulateSafety(seed: number, steps = 120): Promise<SimulationResult> {
   await using site = new Site(seed);
   site.stepsLeft = steps + SPARE_STEPS;
-  const { world, user } = site;
+  const { world, world: { chance } } = site;
   const run = new Run(site);
-  await createCluster(world, user);
+  await createCluster(site, {
+    hasHooks: chance.happens(0.3),
+    ...chance.happens(0.3) &&
+      {
+        applications: [
+          "orphan",
+          chance.pick(["slow", "store", "leader", "pair", "ingress", "broken"]),
+        ],
+      },
+  });
   try {
     await run.disturb(steps);
     await run.rest();
@@ -57,12 +68,7 @@ export async function simulateSafety(seed: number, steps = 120): Promise<Simulat
     if (!(error instanceof EndlessRun)) throw error;
     world.violate("progress", error.message);
   }
-  for (
-    const { controller, id, code, reason } of world.problems.length > 0 && site.server?.waits || []
-  ) {
-    if (code !== "NotApplicable") world.note(`${controller} ${id}: ${code}: ${reason}`);
-  }
-  if (world.problems.length > 0) { for (const line of run.advice.lines) world.note(line); }
+  if (world.problems.length > 0) world.note(await run.describeEnd());
   const { problems, trace, counts } = world;
   return { seed, problems, trace, counts, required: ROW_EVENTS };
 }
@@ -70,8 +76,6 @@ export async function simulateSafety(seed: number, steps = 120): Promise<Simulat
 class Run {
   readonly #site: Site;
   readonly advice: Advice;
-  /** The items that wait, with their reason codes. */
-  #waiting = new Set<string>();
 
   constructor(site: Site) {
     this.#site = site;
@@ -81,7 +85,7 @@ class Run {
   async disturb(steps: number): Promise<void> {
     const { world, membership, backups } = this.#site;
     const { chance } = world;
-    for (let step = 0; step < 6; step++) await this.#step(true);
+    for (let step = 0; step < 6; step++) await this.#step(2 * STEP_MS);
     const rate = chance.pick([0.015, 0.03, 0.05]);
     let scenario: Commands | undefined;
 
@@ -110,54 +114,63 @@ class Run {
   }
 
   async rest(): Promise<void> {
-    const { world, user, membership } = this.#site;
+    const { world, membership } = this.#site;
     world.note("the faults stop");
     membership.crashRate = 0;
     endFaults(world);
-    // Most users notice a bad change themselves. The others wait until the server says so.
-    if (world.chance.happens(0.9)) {
-      await user.patches.revert();
-      await user.upgrade();
-    }
-    const startMs = world.changedMs = world.nowMs;
-    const switchOnMs = startMs + world.chance.pick([0, 120_000]);
+    const startMs = world.changedMs = world.advancedMs = world.nowMs;
+    const liftMs = startMs + world.chance.pick([0, 0, 3 * MINUTE_MS]);
     while (world.problems.length === 0) {
-      await this.#step(true);
-      if (world.nowMs >= switchOnMs) await finishHardwareWork(this.#site);
+      const idleMs = world.nowMs - world.changedMs;
+      await this.#step(idleMs > IDLE_MS ? 6 * STEP_MS : 2 * STEP_MS);
+      if (!this.advice.liftsHolds && world.nowMs >= liftMs) await this.#endMaintenance();
+      await this.advice.follow();
       const unfinished = listUnfinished(this.#site);
-      if (unfinished.length === 0) return;
-      if (world.nowMs - world.changedMs < STUCK_MS && world.nowMs - startMs < ENDLESS_MS) continue;
-      world.violate(
-        listUnreverted(this.#site).length > 0 ? "revert" : "progress",
-        unfinished.join(", "),
-      );
+      if (unfinished.length === 0 && this.advice.liftsHolds) return;
+      const invariant = this.#findStall(world.nowMs - startMs);
+      if (invariant !== undefined) world.violate(invariant, unfinished.join(", "));
     }
   }
 
-  async #step(isAtRest = false): Promise<void> {
-    // Without faults there are no races to find, and longer steps save half of the polls.
-    await this.#site.step(isAtRest ? 2 * STEP_MS : STEP_MS);
+  /** The user ends the pauses and locks. Some forget the machines that they have drained. */
+  async #endMaintenance(): Promise<void> {
+    const { world, user } = this.#site;
+    if (user.holds.has("lock")) await user.holds.lift("lock");
+    for (const hold of user.holds.all) await user.holds.lift(hold);
+    this.advice.liftsHolds = true;
+    if (world.chance.happens(0.3)) return;
+    for (const machine of world.machines) {
+      if (user.wantsDrained(machine)) await user.withdraw(machine);
+    }
+  }
+
+  /** The invariant that the unfinished operations violate, if they have had their time. */
+  #findStall(restedMs: number): string | undefined {
+    const { nowMs, advancedMs } = this.#site.world;
+    if (restedMs > ENDLESS_MS) return "endless";
+    if (nowMs - advancedMs <= DEADLINE_MS + REACTION_MS) return undefined;
+    if (listUnreverted(this.#site).length > 0) return "revert";
+    return this.advice.isCalled ? "remedy" : "deadline";
+  }
+
+  /** What the server says at the end of a failed run. */
+  async describeEnd(): Promise<string> {
+    const { world, server } = this.#site;
+    if (server?.isDead !== false) return "";
+    const problems = await explainCluster(world.state, CLUSTER, world.nowMs);
+    return [
+      ...server.waits.filter(({ code }) => code !== "NotApplicable")
+        .map(({ controller, id, code, reason }) => `${controller} ${id}: ${code}: ${reason}`),
+      ...problems.map(({ code, severity, reason, causedBy, remedies }) =>
+        `explain: ${code} (${severity}): ${reason} => ${
+          causedBy || remedies.map(({ command, action }) => command || action).join("; ")
+        }`
+      ),
+    ].join("\n");
+  }
+
+  async #step(ms = STEP_MS): Promise<void> {
+    await this.#site.step(ms);
     await this.#site.backups.followReport();
-    this.#countWaits();
-    if (isAtRest) await this.advice.follow();
-  }
-
-  /** Counts each wait once. */
-  #countWaits(): void {
-    const { world } = this.#site;
-    const [before, now] = [this.#waiting, new Set<string>()];
-    for (const wait of this.#site.server?.waits ?? []) {
-      const { controller, id, code, state, reason } = wait;
-      if (state === "stopped") world.violate("fatal", `${controller} ${id}: ${reason}`);
-      if (code in EngineReason) continue;
-      const key = `${controller} ${id} ${code}`;
-      if (!before.has(key)) {
-        const isDrained =
-          peekResource(world.state, MachineDisruption, id)?.spec.step === Step.READY;
-        world.record(`wait: ${code}${isDrained ? ", once admitted" : ""}`, `${id}: ${reason}`);
-      }
-      now.add(key);
-    }
-    this.#waiting = now;
   }
 }

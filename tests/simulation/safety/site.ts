@@ -1,72 +1,86 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** The parties of one run, and the passing of its time. @module */
+/** The parties of one seeded run: the simulated world, its user and its oracle. @module */
 
-import { longLoops } from "../../../lib/cosi/state/slices.ts";
-import { type EngineMetrics, noMetrics } from "../../../lib/cosi/engine/metrics.ts";
+import { noMetrics } from "../../../lib/cosi/engine/metrics.ts";
+import { ctl } from "../../../lib/base/shell.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
-import { beginRestoreChecks } from "../../../server/restore/restore_checks.ts";
 import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
-import { Client } from "../server/client.ts";
-import { Ledger } from "./ledger.ts";
+import type { Workloads } from "../applications/workloads.ts";
+import { runCtl } from "../cli/ctl.ts";
+import type { HookJobs } from "../world/hook_jobs.ts";
 import { type Machine, mediaFor } from "../world/machine.ts";
+import type { Profile } from "../world/profile.ts";
+import { Client } from "../server/client.ts";
+import { LOST, type Server } from "../server/server.ts";
+import { MINUTE_MS, RolloutSite } from "../world/site.ts";
+import { STEP_MS, type World } from "../world/world.ts";
+import { Ledger } from "./ledger.ts";
 import { Membership } from "./membership.ts";
 import { Oracle } from "./oracle.ts";
 import { runProvider } from "./provider.ts";
-import { Server } from "../server/server.ts";
-import { User } from "./user.ts";
-import { STEP_MS, World } from "../world/world.ts";
 import { Backups } from "./restore.ts";
-import type { Profile } from "../world/profile.ts";
+import { User } from "./user.ts";
 
 /** A run has used up its steps. */
 export class EndlessRun extends Error {}
 
-/** A world with its user, and a server that is started again after each crash. */
+/** The user interrupts a command that waits for longer. */
+const COMMAND_MS = 3 * MINUTE_MS;
+
+const PROVIDER_CONTROLLERS = [
+  "provider.ClusterMachineRequestStatusController",
+  "provider.MachineRequestController",
+  "provider.MachineRequestSetController",
+  "provider.RegistrationController",
+];
+
+/** The world of the table and the drills, with a provider, spares and an oracle. */
 export class Site implements AsyncDisposable {
+  readonly base: RolloutSite;
   readonly world: World;
   readonly client = new Client(this);
   readonly membership = new Membership(this);
   readonly backups: Backups = new Backups(this);
   readonly user: User;
   readonly ledger: Ledger;
-  server: Server | undefined;
+  hooks: HookJobs | undefined;
+  workloads: Workloads | undefined;
   stepsLeft = Infinity;
   readonly #oracle: Oracle;
-  readonly #metrics: EngineMetrics;
-  #restartMs = 0;
   #watch: AbortController | undefined;
 
   constructor(seed: number, fixed: Partial<Profile> = {}, metrics = noMetrics) {
-    this.world = new World(seed, fixed);
-    this.user = new User(this.world, this.client);
-    this.ledger = new Ledger(
-      this.world,
-      (id) => this.user.profile.hasRepair && this.#oracle.hasFault(id),
-    );
-    this.#oracle = new Oracle(this.world, this.user, this.ledger);
-    this.#metrics = metrics;
-    // Plans yield by real time, which would make a seed unrepeatable.
-    longLoops.isSpent = () => false;
+    const base = this.base = new RolloutSite(seed, fixed);
+    const world = this.world = base.world;
+    this.user = new User(this);
+    this.ledger = new Ledger(world, (id) => world.profile.hasRepair && this.#oracle.hasFault(id));
+    base.judge = this.#oracle = new Oracle(world, this.user, this.ledger);
+    base.metrics = metrics;
+    base.serveCli();
+    if (world.profile.hasProvider) {
+      base.extraControllers = [...base.extraControllers, ...PROVIDER_CONTROLLERS];
+    }
+    base.onStep.push(() => {
+      this.user.observe();
+      this.#oracle.observe(world.nowMs - (this.server?.startedMs ?? Infinity));
+    });
+  }
+
+  get server(): Server | undefined {
+    return this.base.server;
   }
 
   async step(ms = STEP_MS): Promise<void> {
-    const { world, user } = this;
+    const { world, user, base } = this;
     if (--this.stepsLeft < 0) throw new EndlessRun("a command of the user never ends");
     if (this.#watch === undefined) {
       this.#watch = new AbortController();
       void this.ledger.watch(this.#watch.signal);
     }
-    if (this.server?.isDead) {
-      world.note("the server is dead");
-      await this.#stopServer();
-      this.#restartMs = world.nowMs + world.chance.pick([0, 0, 10_000, 60_000]);
-    }
+    if (this.server?.isDead) base.downtimeMs = world.chance.pick([0, 0, 10_000, 60_000]);
     if (user.profile.hasProvider) await runProvider(world, this.#oracle);
-    if (world.nowMs >= this.#restartMs) {
-      this.server ??= new Server(world, this.#oracle, this.#metrics);
-    }
     if (user.profile.hasClass && !this.#findSpare()) world.addMachine(user.version);
     for (const machine of user.released) {
       if (user.nodeOf(machine)) continue;
@@ -78,11 +92,33 @@ export class Site implements AsyncDisposable {
     }
     this.backups.scrapForgottenMachines();
     if (world.chance.happens(world.renameRate)) rebootNewMachine(world);
-    world.advance();
-    user.observeRemovals();
-    this.#oracle.observe(world.nowMs - (this.server?.startedMs ?? Infinity));
-    await this.server?.adapters.report();
-    await world.clock.tick(ms);
+    await base.step(ms);
+  }
+
+  /**
+   * Runs the words after `batuta ctl` until the server has answered. Returns the output, unless the
+   * command has failed. The word `FILE` names a file with this text.
+   */
+  async ctl(args: readonly string[], file?: string): Promise<string | undefined> {
+    const { world } = this;
+    using cleanup = new DisposableStack();
+    const path = file && cleanup.adopt(Deno.makeTempFileSync({ suffix: ".yaml" }), Deno.removeSync);
+    if (path) Deno.writeTextFileSync(path, file);
+    for (;;) {
+      const server = await this.client.connect();
+      const { outcome, output } = await runCtl(
+        { services: server.services, clock: world.clock, step: () => this.step() },
+        args.map((word) => word === "FILE" && path || word),
+        COMMAND_MS,
+      );
+      if (outcome !== "failed") return output;
+      const isLost = server.isDead || output.includes(LOST.message);
+      world.record(
+        `reply: ${isLost ? "interrupted" : "refused"}`,
+        `${ctl(...args)}: ${output.slice(output.lastIndexOf("batuta: ")).trim()}`,
+      );
+      if (!isLost) return undefined;
+    }
   }
 
   #findSpare(): Machine | undefined {
@@ -103,24 +139,16 @@ export class Site implements AsyncDisposable {
 
   /** Stops the server, and replaces its state. */
   async restoreState(backup: readonly RawResource[]): Promise<void> {
-    const { world } = this;
-    await this.#stopServer();
+    await this.base.stopServer();
     this.#watch?.abort();
     this.#watch = undefined;
-    await world.restore(backup);
-    await beginRestoreChecks(world.state, world.nowMs);
+    await this.base.restore(backup);
+    await this.base.publishCatalogue();
   }
 
-  async #stopServer(): Promise<void> {
-    await this.server?.kill();
-    this.server = undefined;
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    Reflect.deleteProperty(longLoops, "isSpent");
+  [Symbol.asyncDispose](): Promise<void> {
     this.#watch?.abort();
-    await this.#stopServer();
-    await this.world.state.close();
+    return this.base[Symbol.asyncDispose]();
   }
 }
 

@@ -2,6 +2,7 @@
 
 /** Decides on which machines an undo may pass a pause or a maintenance window. @module */
 
+import { versionOfImage } from "../../../lib/lang/version.ts";
 import type { Machine } from "../world/machine.ts";
 import type { User } from "./user.ts";
 import { UNSEEN_MS, type World } from "../world/world.ts";
@@ -53,10 +54,13 @@ export class UndoOracle {
   }
 
   #hasUndoneChange(machine: Machine): boolean {
-    const { patches, version, undoneVersions } = this.#user;
+    const { patches, version, talos, kubernetes } = this.#user;
+    const isUndone = (image: string): boolean =>
+      !image.endsWith(kubernetes.wanted) && kubernetes.undone.has(versionOfImage(image) ?? "");
     return patches.isRevertDue(machine) ||
+      Object.values(machine.config?.images ?? {}).some(isUndone) ||
       [machine.version, machine.installed].some((each) =>
-        each !== version && undoneVersions.has(each)
+        each !== version && talos.undone.has(each)
       );
   }
 }

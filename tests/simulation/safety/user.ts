@@ -2,9 +2,7 @@
 
 /** The user's commands, except those of `membership.ts`, and what the user has asked for. @module */
 
-import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { ResourceType } from "../../../lib/cosi/resource.ts";
-import { type Content, listResources, peekResource } from "../../../lib/cosi/typed.ts";
+import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
@@ -12,29 +10,18 @@ import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_s
 import { sizeOf } from "../../../resources/cluster/set_allocation.ts";
 import { GitSource } from "../../../resources/git_sources/git_source.ts";
 import * as L from "../../../resources/labels.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
 import { put } from "../../../server/changes/testing.ts";
 import { EtcdDefragmentation } from "../../../resources/cluster/etcd_database.ts";
 import type { Client } from "../server/client.ts";
-import { isLowerVersion } from "../../../lib/lang/version.ts";
-import { type Action, FIRST_VERSION, type Machine } from "../world/machine.ts";
-import { CLUSTER, setOf, UNSEEN_MS, type World } from "../world/world.ts";
+import type { Action, Machine } from "../world/machine.ts";
+import { CLUSTER, labelsOf, setOf, UNSEEN_MS, type World } from "../world/world.ts";
 import { OutOfService } from "./out_of_service.ts";
+import type { Terminal } from "./commands.ts";
+import { type Hold, Holds, type ROLLOUTS } from "./holds.ts";
+import { GOOD_KUBERNETES, GOOD_VERSIONS, WantedVersion } from "./versions.ts";
 import { Patches } from "./patches.ts";
 import type { Profile } from "../world/profile.ts";
-
-/** The Talos versions that work. */
-export const GOOD_VERSIONS = [FIRST_VERSION, "1.12.12", "1.13.9"] as const;
-
-/** The labels of the machines of a set. */
-export function labelsOf(isControlPlane: boolean): Record<string, string> {
-  return {
-    [L.LABEL_CLUSTER]: CLUSTER,
-    [L.LABEL_MACHINE_SET]: setOf(isControlPlane),
-    [isControlPlane ? L.LABEL_CONTROL_PLANE_ROLE : L.LABEL_WORKER_ROLE]: "",
-  };
-}
 
 /** The option with which a command overrides guards. */
 export type Urgency = "none" | "now" | "force";
@@ -51,15 +38,17 @@ export class User {
   isRestoringEtcd = false;
   /** The first maintenance window opens at this time; 0 if the cluster has none. */
   windowMs = 0;
-  version: string = FIRST_VERSION;
-  /** The versions from which the user has gone back to a lower or an earlier one. */
-  readonly undoneVersions = new Set<string>();
-  readonly #earlierVersions = new Set<string>();
+  readonly talos: WantedVersion;
+  readonly kubernetes: WantedVersion;
+  /** A rollout may pass the windows. */
+  hasUrgentRollout = false;
+  hasRotatedCa = false;
 
   /** The machines that the user has told to leave without any guard but the quorum. */
   readonly released = new Set<Machine>();
-  /** Since when the cluster is paused, and the cluster or a machine is locked. */
-  readonly holds = new Map<"pause" | "lock" | Machine, number>();
+  readonly holds: Holds;
+  /** The Talos version whose upgrade the user has paused, and the machines that lacked it. */
+  #pausedUpgrade: { readonly version: string; readonly machines: readonly Machine[] } | undefined;
   /** When each machine was last locked or being removed. */
   readonly #givenUpMs = new Map<Machine, number>();
   /** The overrides of each machine's last request, and when the request was last seen. */
@@ -67,19 +56,24 @@ export class User {
   readonly outOfService: OutOfService;
   readonly #world: World;
   readonly #client: Client;
+  readonly #terminal: Terminal;
 
-  #goodVersion: string = FIRST_VERSION;
-
-  constructor(world: World, client: Client) {
+  constructor(terminal: Terminal) {
+    const { world, client } = this.#terminal = terminal;
     this.#world = world;
     this.#client = client;
     this.outOfService = new OutOfService(world, client);
     this.patches = new Patches(world, client);
+    this.holds = new Holds(terminal);
     this.profile = world.profile;
+    const readSpec = () => peekResource(world.state, Cluster, CLUSTER)?.spec;
+    this.talos = new WantedVersion(GOOD_VERSIONS, () => readSpec()?.talosVersion);
+    this.kubernetes = new WantedVersion(GOOD_KUBERNETES, () => readSpec()?.kubernetesVersion);
   }
 
-  get hasBadVersion(): boolean {
-    return this.version !== this.#goodVersion;
+  /** The wanted Talos version. */
+  get version(): string {
+    return this.talos.wanted;
   }
 
   /** How many control planes the cluster has, including those that join or leave. */
@@ -122,12 +116,17 @@ export class User {
       : this.membersOf(isControlPlane).filter((each) => this.isStaying(each)).length;
   }
 
-  /** Notes the machines that are being removed, because a cancellation may keep them. */
-  observeRemovals(): void {
+  /** Notes the machines that are locked or being removed, because the user may take that back. */
+  observe(): void {
     const { machines, nowMs } = this.#world;
+    this.#world.hasHadFault ||= this.talos.isBad || this.kubernetes.isBad;
     for (const machine of machines) {
-      if (this.nodeOf(machine)?.phase === "tearingDown") this.#givenUpMs.set(machine, nowMs);
-      if (this.nodeOf(machine) === undefined) this.outOfService.forget(machine);
+      if (this.nodeOf(machine)?.phase === "tearingDown" || this.holds.has(machine)) {
+        this.#givenUpMs.set(machine, nowMs);
+      }
+      if (this.nodeOf(machine) !== undefined) continue;
+      this.outOfService.forget(machine);
+      this.holds.forget(machine);
     }
   }
 
@@ -139,13 +138,20 @@ export class User {
 
   /** The lock or pause from before this time that forbids an action, unless it is overridden. */
   findHold(action: Action, machine: Machine, beforeMs: number): "lock" | "pause" | undefined {
-    const has = (key: "pause" | "lock" | Machine) => (this.holds.get(key) ?? Infinity) < beforeMs;
+    const has = (hold: Hold): boolean => this.holds.predates(hold, beforeMs);
     const isRequestable = action === "cordon" || action === "evict" || action === "reboot" ||
       action === "shut down";
     const { lock = false, pause = false } = isRequestable && this.#overridesOf(machine) || {};
     if ((has("lock") || has(machine)) && !lock) return "lock";
-    // A pause does not keep a new machine from joining.
-    return has("pause") && !pause && machine.config !== undefined ? "pause" : undefined;
+    const { version, machines = [] } = has("talos") && this.#pausedUpgrade || {};
+    if (action === "install" && version === this.version && machines.includes(machine)) {
+      return "pause";
+    }
+    // Only the global pause keeps a new machine from joining.
+    const isPaused = machine.config === undefined
+      ? has("global pause")
+      : this.holds.isPaused(beforeMs, machine);
+    return isPaused && !pause ? "pause" : undefined;
   }
 
   /** A call that was sent before a request ended may arrive after that. */
@@ -159,29 +165,24 @@ export class User {
 
   /** Whether a maintenance window has ever been open for this machine. */
   mayStart(machine: Machine): boolean {
-    return this.#world.nowMs >= this.windowMs || this.#overridesOf(machine)?.pause === true;
+    return this.#world.nowMs >= this.windowMs || this.hasUrgentRollout ||
+      this.#overridesOf(machine)?.pause === true;
   }
 
   /** Notes the decisions that a backup holds. The result returns to them, as its restore does. */
   checkpoint(): () => void {
-    const [holds, overrides] = [new Map(this.holds), new Map(this.#overrides)];
+    const overrides = new Map(this.#overrides);
+    const rewindHolds = this.holds.checkpoint();
     const rewindPatches = this.patches.checkpoint();
     const rewindOutOfService = this.outOfService.checkpoint();
     return () => {
-      this.holds.clear();
-      for (const [key, sinceMs] of holds) this.holds.set(key, sinceMs);
+      rewindHolds();
+      this.#pausedUpgrade = undefined;
       for (const [machine, each] of overrides) this.#overrides.set(machine, each);
       rewindPatches();
       this.released.clear();
       rewindOutOfService();
-      this.readVersion();
     };
-  }
-
-  /** Accepts the cluster's stored version, which a restored server adapts to its machines. */
-  readVersion(): void {
-    this.version = this.#world.get(Cluster).spec.talosVersion;
-    if (GOOD_VERSIONS.some((each) => each === this.version)) this.#goodVersion = this.version;
   }
 
   /** Whether the user has asked that the machine runs no pods. */
@@ -189,27 +190,11 @@ export class User {
     return this.outOfService.has(machine) || this.requestOf(machine) === Purpose.DRAIN;
   }
 
-  /** Changes fields and annotations. An annotation that is `undefined` is removed. */
-  #edit<T extends ResourceType>(
-    type: T,
-    fields: object,
-    marks: Readonly<Record<string, string | undefined>> = {},
-  ): Promise<boolean> {
-    return this.#client.apply(() => {
-      const { metadata, spec: stored } = this.#world.get(type);
-      const annotations = Object.fromEntries(
-        Object.entries({ ...metadata.annotations, ...marks })
-          .filter((entry): entry is [string, string] => entry[1] !== undefined),
-      );
-      const spec = { ...stored, $typeName: undefined, ...fields } as Content<T>["spec"];
-      return [put(type, CLUSTER, { spec, labels: metadata.labels, annotations })];
-    });
-  }
-
-  async retryPatches(): Promise<void> {
-    this.#world.command("retry the patches");
-    const { patchAttempt } = this.#world.get(ClusterMaintenance).spec;
-    await this.#edit(ClusterMaintenance, { patchAttempt: patchAttempt + 1 });
+  /** Runs the words after `batuta ctl`. Returns whether the server has accepted the command. */
+  async run(name: string, args: readonly string[], file?: string): Promise<boolean> {
+    await this.suspendSource(true);
+    this.#world.command(name, args.join(" "));
+    return await this.#terminal.ctl(args, file) !== undefined;
   }
 
   async defragment(now: boolean): Promise<void> {
@@ -235,29 +220,29 @@ export class User {
     await this.#client.insist(({ machines }) => machines.readmitAs({ machine: id, uuid }));
   }
 
-  /** Sets a version; by default the last good one. The spec of a locked cluster cannot change. */
-  async upgrade(version = this.#goodVersion): Promise<void> {
-    if (this.holds.has("lock") || version === this.version) return;
-    await this.suspendSource(true);
-    this.#earlierVersions.add(this.version);
-    for (const earlier of this.#earlierVersions) {
-      const isReturn = this.#earlierVersions.has(version) || isLowerVersion(version, earlier);
-      if (isReturn) this.undoneVersions.add(earlier);
-    }
-    const isGood = GOOD_VERSIONS.some((each) => each === version);
-    this.#world.command(
-      !isGood ? "bad upgrade" : this.hasBadVersion ? "rollback" : "upgrade",
-      version,
-    );
-    if (
-      !await this.#client.apply(() => ({
-        case: "upgrade",
-        value: { cluster: CLUSTER, talos: version },
-      }))
-    ) return;
-    this.version = version;
-    if (isGood) this.#goodVersion = version;
-    else this.#world.hasHadFault = true;
+  /** Sets a version; by default the last good one. */
+  async upgrade(
+    product: "talos" | "kubernetes",
+    version = this[product].lastGood,
+    mode: "plain" | "now" | "staged" = "plain",
+  ): Promise<void> {
+    const { wanted, isBad } = this[product];
+    if (version === wanted) return;
+    const kind = !this[product].works(version) ? "bad upgrade" : isBad ? "rollback" : "upgrade";
+    this.hasUrgentRollout ||= mode === "now";
+    const command = mode === "staged"
+      ? [
+        "fleet",
+        "upgrade",
+        "--name",
+        `up-${this.#world.commands}`,
+        "--cluster",
+        CLUSTER,
+        "--soak=0",
+      ]
+      : ["cluster", "upgrade", CLUSTER, ...mode === "now" ? ["--now"] : []];
+    const args = [...command, `--${product}`, version, "--no-wait"];
+    await this.run(`${kind} (${product}, ${mode})`, args);
   }
 
   /** Adds, resumes or pauses the git source. A user pauses it before a change that it would undo. */
@@ -269,33 +254,15 @@ export class User {
     await this.#client.apply(() => [put(GitSource, CLUSTER, { spec })]);
   }
 
-  async retryUpgrade(): Promise<void> {
-    this.#world.command("retry the upgrade");
-    await this.#client.apply(() => ({ case: "upgrade", value: { cluster: CLUSTER, retry: true } }));
-  }
-
-  /** Sets or lifts the pause, the cluster's lock, or the lock of a worker. */
-  async hold(key: "pause" | "lock" | Machine, isSet: boolean): Promise<void> {
-    if (this.holds.has(key) === isSet) return;
-    const [name, machine] = typeof key === "string" ? [key, ""] : ["lock a worker", key.id];
-    await this.#client.connect();
-    this.#world.command(isSet ? name : `undo ${name}`, machine);
-    // Until the reply, the hold may or may not be in effect.
-    this.holds.set(key, Infinity);
-    const isAccepted = key === "pause"
-      ? await this.#edit(ClusterMaintenance, { pause: isSet ? {} : undefined })
-      : key === "lock"
-      ? await this.#edit(Cluster, {}, { [L.ANNOTATION_CLUSTER_LOCKED]: isSet ? "" : undefined })
-      : await this.#client.insist(({ machines }) =>
-        machines[isSet ? "lock" : "unlock"]({ machine })
-      );
-    if (typeof key !== "string" && isAccepted) this.#givenUpMs.set(key, this.#world.nowMs);
-    if (isSet === isAccepted) this.holds.set(key, this.#world.nowMs);
-    else this.holds.delete(key);
-  }
-
-  async unlockAll(): Promise<void> {
-    for (const key of [...this.holds.keys()]) if (key !== "pause") await this.hold(key, false);
+  /** Pauses one rollout, if it exists. */
+  async pauseRollout(name: typeof ROLLOUTS[number]): Promise<void> {
+    const { version, holds } = this;
+    if (holds.has(name) || !await holds.set(name) || name !== "talos") return;
+    // The pause ends with the rollout, which does not wait for a locked worker.
+    const machines = [true, false].flatMap((set) => this.staying(set)).filter((each) =>
+      each.config !== undefined && each.installed !== version && !holds.has(each)
+    );
+    this.#pausedUpgrade = { version, machines };
   }
 
   /** `machine uncordon`, which also ends a drain and the time out of service. */
@@ -305,17 +272,10 @@ export class User {
     await this.#client.insist(({ machines }) => machines.uncordon({ machine: machine.id }));
   }
 
-  /** Ends the pause, also one that the server has set. */
-  async resume(): Promise<void> {
-    if (this.#world.get(ClusterMaintenance).spec.pause) this.holds.set("pause", Infinity);
-    await this.hold("pause", false);
-  }
-
-  async openWindow(): Promise<void> {
-    const { nowMs } = this.#world;
-    this.#world.command("open a window");
-    this.windowMs = Math.min(this.windowMs, nowMs);
-    await this.#edit(ClusterMaintenance, { openUntil: timestampFromMs(nowMs + 3.6e6) });
+  /** Runs a command that opens a maintenance window. */
+  openWindow(args: readonly string[]): Promise<boolean> {
+    this.windowMs = Math.min(this.windowMs, this.#world.nowMs);
+    return this.run("open a window", args);
   }
 
   /** Requests a reboot or a drain. `now` overrides the pause and the windows. */

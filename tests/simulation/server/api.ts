@@ -122,7 +122,10 @@ export function createApi(network: Network, ports: Ports, mayFail: () => void): 
   };
 }
 
-/** As with a store on a disk, the controllers act on one write before a request makes the next. */
+/**
+ * As with a store on a disk, the controllers act on one write before a request makes the next. The
+ * history still has each write before they act.
+ */
 function withCommitDelay(state: StateCore, mayFail: () => void): StateCore {
   return new Proxy(state, {
     get(target, key) {
@@ -130,9 +133,9 @@ function withCommitDelay(state: StateCore, mayFail: () => void): StateCore {
       if (typeof member !== "function") return member;
       if (!WRITES.includes(key)) return member.bind(target);
       return async (...args: unknown[]): Promise<unknown> => {
+        await nextTick();
         mayFail();
         const result = await member.apply(target, args);
-        await nextTick();
         mayFail();
         return result;
       };

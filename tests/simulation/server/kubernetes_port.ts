@@ -88,11 +88,11 @@ export function kubernetesPort(
       write(target, (sentMs) => {
         const node = world.findNode(name);
         if (node === undefined) throw NO_NODE;
+        node.cordonedMs = isCordoned ? node.cordonedMs ?? world.nowMs : undefined;
         if (node.isCordoned === isCordoned) return;
         if (isCordoned) oracle.judge("cordon", node.machine, sentMs);
         else oracle.judgeUncordon(node.machine);
         node.isCordoned = isCordoned;
-        node.cordonedMs = world.nowMs;
       }),
     evict: (target, { node: name, name: kind, uid }) =>
       write(target, (sentMs): Eviction => {

@@ -4,7 +4,7 @@
 
 import { CodedError } from "../../../lib/base/errors.ts";
 import type { Controller } from "../../../lib/cosi/controller.ts";
-import { noMetrics } from "../../../lib/cosi/engine/metrics.ts";
+import type { EngineMetrics } from "../../../lib/cosi/engine/metrics.ts";
 import { type Runtime, startRuntime } from "../../../lib/cosi/engine/runtime.ts";
 import type { ItemWait } from "../../../lib/cosi/engine/waits.ts";
 import type { State } from "../../../lib/cosi/state/state.ts";
@@ -28,10 +28,9 @@ import type { Service } from "../../../lib/rpc/grpc/service.ts";
 import { ENGINE_STATUS_TYPES } from "../../../server/start/engine_status.ts";
 import { Adapters } from "./adapters.ts";
 import { unplannedRemovalReconciler } from "../../../controllers/clusters/allocation/unplanned_removals.ts";
-import { createPorts } from "./ports.ts";
+import { createPorts, type Ports } from "./ports.ts";
 import { CLUSTER, type World } from "../world/world.ts";
-import { controllersOf } from "../safety/controllers.ts";
-import type { Judge } from "./network.ts";
+import type { Judge, Network } from "./network.ts";
 import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { RotateKubernetesCA } from "../../../resources/rotation/rotation.ts";
 import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts";
@@ -40,7 +39,10 @@ import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts"
 export const LOST = new CodedError("unavailable", "The message is lost");
 
 /** More writes and reconciles at one instant are a busy loop. */
-const WORK_PER_MACHINE = 500;
+const WORK_PER_MACHINE = 1_000;
+
+/** The controllers that run in this much of the last work are named. */
+const LOOP_SAMPLE = 200;
 
 /** A server that runs until it crashes. */
 export class Server {
@@ -56,9 +58,15 @@ export class Server {
   /** The same for the writes of requests alone. */
   #requestPointsLeft = Infinity;
   #services: Service[] | undefined;
+  readonly #looping = new Set<string>();
   #work = { atMs: 0, count: 0 };
 
-  constructor(world: World, oracle: Judge, metrics = noMetrics, listControllers = controllersOf) {
+  constructor(
+    world: World,
+    oracle: Judge,
+    metrics: EngineMetrics,
+    listControllers: (state: State, ports: Ports, api: Api, network: Network) => Controller[],
+  ) {
     const { clock, chance } = world;
     this.#world = world;
     this.startedMs = world.nowMs;
@@ -114,7 +122,7 @@ export class Server {
         RotateKubernetesCA,
       ],
       clock,
-      metrics: { ...metrics, countWakeup: () => this.#countWork() },
+      metrics: { ...metrics, countWakeup: (controller) => this.#countWork(controller) },
       random: chance.next,
       backoff: { initialMs: 1_000, maximumMs: 20_000 },
       // A periodic resync would hide a missing trigger of a controller.
@@ -141,11 +149,13 @@ export class Server {
   }
 
   /** Virtual time stands still while controllers wake each other, so a busy loop would never end. */
-  #countWork(): void {
+  #countWork(controller?: string): void {
     const world = this.#world;
     if (this.#work.atMs !== world.nowMs) this.#work = { atMs: world.nowMs, count: 0 };
-    if (++this.#work.count !== WORK_PER_MACHINE * world.machines.length) return;
-    world.violate("progress", "controllers keep working while no time passes");
+    const left = WORK_PER_MACHINE * world.machines.length - ++this.#work.count;
+    if (left < LOOP_SAMPLE && controller !== undefined) this.#looping.add(controller);
+    if (left !== 0) return;
+    world.violate("loop", `${[...this.#looping].join(", ")} keep working while no time passes`);
     this.#pointsLeft = -1;
     void this.#runtime.stop();
   }

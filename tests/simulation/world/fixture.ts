@@ -2,9 +2,6 @@
 
 /** The cluster of a drill, and the actions that stage an incident in it. docs/internals/drills.md lists them. @module */
 
-import { publishDefinitions } from "../../../server/api/definitions.ts";
-import { CATALOGUE } from "../../../resources/catalogue.ts";
-import { NAMESPACES } from "../../../resources/namespaces.ts";
 import { ctl } from "../../../lib/base/shell.ts";
 import { splitWords } from "../../../soulstack/hosts/ini.ts";
 import { OfferedTalosVersion } from "../../../resources/talos/talos_version.ts";
@@ -12,7 +9,6 @@ import { KubernetesHealthCheck } from "../../../resources/kubernetes/health_chec
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import type { ManualStep } from "../../../resources/reasons/remedy.ts";
-import { FeaturesConfig } from "../../../resources/system/server.ts";
 import { deployApplications, type SimulatedApplications } from "../applications/deployment.ts";
 import { type CtlResult, runCtl } from "../cli/ctl.ts";
 import type { Call } from "./calls.ts";
@@ -22,10 +18,9 @@ import { NEXT } from "../rollouts/operations.ts";
 import { MINUTE_MS, type RolloutSite } from "./site.ts";
 import { IN_CLUSTER } from "./user.ts";
 import { parseConfig } from "./configs.ts";
-import { JOB } from "../safety/cluster.ts";
 import type { Machine } from "./machine.ts";
 import { BAD_RELEASES, CRASHING, REFUSED, UNHEALTHY } from "./versions.ts";
-import { CLUSTER, type World } from "./world.ts";
+import { CLUSTER, JOB, type World } from "./world.ts";
 import { Losses } from "./losses.ts";
 
 /** The cluster with which a drill starts. */
@@ -34,16 +29,6 @@ export interface FixtureOptions extends Omit<ClusterOptions, "prepare"> {
   readonly spares?: number;
 }
 
-/** The controllers that rollouts do without, and incidents need. */
-const INCIDENT_CONTROLLERS = [
-  "backup.Etcd",
-  "cluster.ControlPlaneStatus",
-  "etcd.",
-  "incident.",
-  "upgrade.Staged",
-  "upgrade.MachineExtensions",
-];
-
 /** Every other version of the drills is an upgrade from this one. */
 const FIRST_TALOS = "1.13.0";
 
@@ -51,18 +36,17 @@ const FIRST_TALOS = "1.13.0";
 export async function startFixture({ spares = 2, ...options }: FixtureOptions): Promise<Fixture> {
   const prepared = Promise.withResolvers<Fixture>();
   const prepare = (site: RolloutSite): void => prepared.resolve(new Fixture(site, spares));
-  const { user, world } = await startCluster({
+  const site = await startCluster({
     workers: 3,
     talos: FIRST_TALOS,
     ...options,
     prepare,
   });
-  await publishDefinitions(world.state, CATALOGUE, NAMESPACES);
-  await user.put(FeaturesConfig, "features", { spec: {} });
+  await site.publishCatalogue();
   const badReleases = Object.values(BAD_RELEASES).map((patch) => `1.35${patch}`);
   const compatibleKubernetesVersions = [LAYOUT.kubernetes, NEXT.kubernetes, ...badReleases];
   for (const version of [FIRST_TALOS, NEXT.talos, CRASHING, REFUSED, UNHEALTHY]) {
-    await user.put(OfferedTalosVersion, version, {
+    await site.user.put(OfferedTalosVersion, version, {
       spec: { version, compatibleKubernetesVersions },
     });
   }
@@ -95,9 +79,7 @@ export class Fixture implements AsyncDisposable {
     this.world = world;
     this.size = { controlPlanes: controlPlanes.length, workers: workers.length };
     site.judge = this.losses = new Losses(world, site.calls);
-    site.extraControllers = INCIDENT_CONTROLLERS;
-    world.publishesWaits = true;
-    site.onStep.push(() => void site.server?.api.history.save().catch(() => {}));
+    site.serveCli();
     while (this.#spares < spares) this.addSpare();
   }
 
@@ -289,7 +271,7 @@ export class Fixture implements AsyncDisposable {
       this.world.fault("the server is restored");
       this.losses.erasable.clear();
       await this.site.restore(backup);
-      await publishDefinitions(this.world.state, CATALOGUE, NAMESPACES);
+      await this.site.publishCatalogue();
     };
   }
 

@@ -54,7 +54,9 @@ export class HookJobs {
   constructor(site: RolloutSite) {
     this.#site = site;
     site.onStep.push(() => this.#finishJobs());
-    site.wrapPorts = (ports) => {
+    const { wrapPorts } = site;
+    site.wrapPorts = (plain) => {
+      const ports = wrapPorts(plain);
       const { runJob } = jobCalls({
         call: async (cluster, { method, target, body }) => {
           // This fails if the API or the server is down.
@@ -79,7 +81,9 @@ export class HookJobs {
     const job = this.#jobs.get(name);
     if (job === undefined) return undefined;
     if (method === "DELETE") {
-      if (!job.end) this.#site.world.violate("intent", `the running Job ${name} is deleted`);
+      if (!job.end && job.command !== "check") {
+        this.#site.world.violate("intent", `the running Job ${name} is deleted`);
+      }
       this.#jobs.delete(name);
     }
     if (job.end === "Complete") this.onSuccessRead(job.command);
@@ -107,11 +111,12 @@ export class HookJobs {
       if (this.#site.world.nowMs >= expiryMsOf(job)) this.#jobs.delete(name);
       if (job.end !== undefined || this.#site.world.nowMs < job.endsMs) continue;
       const { command, node } = job;
-      job.end = command === this.failing ? "Failed" : "Complete";
+      const fails = command === "check" ? this.#site.world.isJobFailing : command === this.failing;
+      job.end = fails ? "Failed" : "Complete";
       if (job.end === "Failed") continue;
       if (command === "silence") this.silenced.add(node);
       else if (command === "expire") this.silenced.delete(node);
-      else this.hasNoout = command === "set";
+      else if (command !== "check") this.hasNoout = command === "set";
     }
   }
 }

@@ -21,8 +21,8 @@ export class Node {
   readonly machine: Machine;
   readonly components: Components;
   isCordoned = false;
-  /** When the server last cordoned it. */
-  cordonedMs = 0;
+  /** Since when the server wants it cordoned, even if a user has lifted the cordon in between. */
+  cordonedMs: number | undefined;
   /** A PodDisruptionBudget refuses the eviction of its application. */
   isProtected = false;
   /** The other nodes have no room for its application. */

@@ -33,6 +33,9 @@ export interface Profile {
 /** The `risks` of a server whose configuration has no such section. */
 export const DEFAULT_POLICY = RISKS.read(undefined, "risks", () => {}) ?? {};
 
+/** The share of the seeds that leave a protection at its default. */
+export const DEFAULT_SHARE = 0.85;
+
 /** The usual number of control planes, and of workers. */
 export const SET_SIZE = 3;
 
@@ -44,7 +47,7 @@ export function drawProfile(chance: Chance, fixed: Partial<Profile>): Profile {
     controlPlanes: chance.happens(0.15) ? 1 : SET_SIZE,
     workers: SET_SIZE,
     budget: chance.pick([1, 1, 1, 2]),
-    isStrict: chance.happens(0.75),
+    isStrict: chance.happens(DEFAULT_SHARE),
     hasClass,
     hasProvider: hasClass && chance.happens(0.35),
     hasAutoscaler,
@@ -53,8 +56,8 @@ export function drawProfile(chance: Chance, fixed: Partial<Profile>): Profile {
     hasRepair: chance.happens(0.5),
     hasWaves: chance.happens(0.25),
     hasWindows: chance.happens(0.3),
-    hasAutomaticDefragmentation: chance.happens(0.7),
-    hasAddressList: chance.happens(0.5),
+    hasAutomaticDefragmentation: chance.happens(DEFAULT_SHARE),
+    hasAddressList: chance.happens(DEFAULT_SHARE),
     lastOperation: chance.happens(0.15) ? chance.pick(["etcd restore", "deletion"]) : "none",
     ...fixed,
   };

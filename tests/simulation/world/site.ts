@@ -2,7 +2,11 @@
 
 /** The simulated world with a server that runs all rollout controllers, and the passing of its time. @module */
 
-import { noMetrics } from "../../../lib/cosi/engine/metrics.ts";
+import { type EngineMetrics, noMetrics } from "../../../lib/cosi/engine/metrics.ts";
+import { NAMESPACES } from "../../../resources/namespaces.ts";
+import { FeaturesConfig } from "../../../resources/system/server.ts";
+import { publishDefinitions } from "../../../server/api/definitions.ts";
+import type { Profile } from "./profile.ts";
 import { longLoops } from "../../../lib/cosi/state/slices.ts";
 import type { ItemWait } from "../../../lib/cosi/engine/waits.ts";
 import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
@@ -31,6 +35,16 @@ export const MINUTE_MS = 60_000;
 /** No rollout of a small cluster takes longer. */
 const TIMEOUT_MS = 60 * MINUTE_MS;
 
+/** The controllers that rollouts do without, and incidents need. */
+const INCIDENT_CONTROLLERS = [
+  "backup.Etcd",
+  "cluster.ControlPlaneStatus",
+  "etcd.",
+  "incident.",
+  "upgrade.Staged",
+  "upgrade.MachineExtensions",
+];
+
 /** A cluster, its user, and a server that is started again after each crash. */
 export class RolloutSite implements AsyncDisposable {
   readonly world: World;
@@ -52,14 +66,17 @@ export class RolloutSite implements AsyncDisposable {
   wrapPorts: (ports: Ports) => Ports = (ports) => ports;
   /** The beginnings of the names of further controllers that the next server process runs. */
   extraControllers: readonly string[] = [];
+  /** Decides which of its controllers the next server process starts. */
+  runsController: (name: string) => boolean = () => true;
+  metrics: EngineMetrics = noMetrics;
   /** Hears of the calls of the next server process. */
   judge: Judge;
   readonly #crypto = new PendingCrypto();
   #restartMs = 0;
   #waits = new Set<string>();
 
-  constructor(seed: number) {
-    this.world = new World(seed);
+  constructor(seed: number, fixed: Partial<Profile> = {}) {
+    this.world = new World(seed, fixed);
     this.judge = this.calls = new CallLog(this.world);
     this.user = new RolloutUser(this.world, new Client(this));
     // Plans yield by real time, which would make a run unrepeatable.
@@ -85,6 +102,19 @@ export class RolloutSite implements AsyncDisposable {
     return [...this.world.trace, "The server now waits for:", ...waits].join("\n");
   }
 
+  /** From its next start on, the server stores its waits and its history, and handles incidents. */
+  serveCli(): void {
+    this.extraControllers = INCIDENT_CONTROLLERS;
+    this.world.publishesWaits = true;
+    this.onStep.push(() => void this.server?.api.history.save().catch(() => {}));
+  }
+
+  /** Stores the types and the features that the CLI asks for. No backup has them. */
+  async publishCatalogue(): Promise<void> {
+    await publishDefinitions(this.world.state, CATALOGUE, NAMESPACES);
+    await this.user.put(FeaturesConfig, "features", { spec: {} });
+  }
+
   async step(ms = this.stepMs): Promise<void> {
     const { world } = this;
     if (this.server?.isDead) {
@@ -96,14 +126,14 @@ export class RolloutSite implements AsyncDisposable {
       this.server ??= new Server(
         world,
         this.judge,
-        noMetrics,
+        this.metrics,
         (state, ports, ...rest) =>
           listRolloutControllers(
             state,
             this.wrapPorts(withOutcomes(ports, world)),
             ...rest,
             this.extraControllers,
-          ),
+          ).filter(({ name }) => this.runsController(name)),
       );
     }
     world.advance();
@@ -197,6 +227,7 @@ export class RolloutSite implements AsyncDisposable {
       const key = `${wait.controller} ${wait.id} ${wait.code}`;
       this.#waits.add(key);
       if (before.has(key)) continue;
+      this.world.count(`wait: ${wait.code}`);
       if (wait.state === "stopped") this.world.violate("fatal", describeWait(wait));
       else this.world.note(describeWait(wait));
     }

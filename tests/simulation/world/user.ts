@@ -31,8 +31,7 @@ import { RiskAcknowledgement } from "../../../resources/risk/risk.ts";
 import { requestedDowngradeId } from "../../../controllers/safety/risk/downgrade.ts";
 import { applyPlan, type Client, planWork } from "../server/client.ts";
 import type { Machine } from "./machine.ts";
-import { labelsOf } from "../safety/user.ts";
-import { CLUSTER, setOf, type World } from "./world.ts";
+import { CLUSTER, labelsOf, setOf, type World } from "./world.ts";
 
 /** The labels of a resource for the whole cluster. */
 export const IN_CLUSTER = { [LABEL_CLUSTER]: CLUSTER };

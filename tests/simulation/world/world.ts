@@ -10,6 +10,7 @@ import type { Resource, ResourceType } from "../../../lib/cosi/resource.ts";
 import type { RawResource } from "../../../lib/cosi/state/raw_resource.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { TalosSessionStatus } from "../../../resources/talos/talos_session.ts";
+import * as L from "../../../resources/labels.ts";
 import { Chance } from "../chance.ts";
 import { Etcd } from "../clusters/etcd.ts";
 import { VirtualClock } from "../virtual_clock.ts";
@@ -28,6 +29,18 @@ export const CLUSTER = "one";
 export function setOf(isControlPlane: boolean): string {
   return `${CLUSTER}-${isControlPlane ? "control-planes" : "workers"}`;
 }
+
+/** The labels of the machines of a set. */
+export function labelsOf(isControlPlane: boolean): Record<string, string> {
+  return {
+    [L.LABEL_CLUSTER]: CLUSTER,
+    [L.LABEL_MACHINE_SET]: setOf(isControlPlane),
+    [isControlPlane ? L.LABEL_CONTROL_PLANE_ROLE : L.LABEL_WORKER_ROLE]: "",
+  };
+}
+
+/** The Job of a health check. */
+export const JOB = "spec: {template: {spec: {containers: [{image: check}]}}}";
 
 /** The virtual time of one step. */
 export const STEP_MS = 2_000;
@@ -68,6 +81,8 @@ export class World {
   renameRate = 0;
   /** When the server or the user last changed something. */
   changedMs = 0;
+  /** The same, without the calls that the server may repeat for ever. */
+  advancedMs = 0;
   /** The last commit of the git repository. */
   head = commitOf({});
   /** The schematics of the image factory, by ID. */
@@ -225,7 +240,7 @@ export class World {
   /** Records a command of the user. */
   command(name: string, detail = ""): void {
     this.commands++;
-    this.changedMs = this.nowMs;
+    this.changedMs = this.advancedMs = this.nowMs;
     this.record(`user: ${name}`, detail);
   }
 
