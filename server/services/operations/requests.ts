@@ -8,6 +8,7 @@
  */
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { codeOf } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
 import { findKubernetesTarget } from "../../../controllers/shared/kubernetes_target.ts";
 import type { NodeReference } from "../../../controllers/rollout/disruption/drain.ts";
@@ -126,7 +127,11 @@ export async function withdrawDataWipe(operation: Operation): Promise<void> {
 async function withdrawRequest(operation: Operation, purpose: Purpose): Promise<boolean> {
   const stored = findRequest(operation);
   if (stored?.spec.purpose !== purpose) return false;
-  await writeFor(operation, "teardown", draftOf(DisruptionRequest, stored.metadata, stored));
+  const draft = draftOf(DisruptionRequest, stored.metadata, stored);
+  // The controller may end the request first, because the same command has canceled its removal.
+  await writeFor(operation, "teardown", draft).catch((error) => {
+    if (codeOf(error) !== "notFound") throw error;
+  });
   return true;
 }
 
