@@ -110,6 +110,14 @@ export function resumeStagedUpgrade({ reader, cluster, ref }: Situation): Remedy
   return [commandRemedy(description, ["rollout", "resume", `fleet/${name}`], lifting("its stop"))];
 }
 
+/** Takes back the staged upgrade that has the problem. */
+export function undoStagedUpgrade({ ref }: Situation): Remedy[] {
+  return [commandRemedy(`Undo staged upgrade ${ref.id}.`, ["rollout", "undo", `fleet/${ref.id}`], {
+    loss: "change",
+    loses: "that change, in every cluster that has it",
+  })];
+}
+
 /** Approves the next wave of a staged upgrade. */
 export function approveWave({ ref }: Situation): Remedy[] {
   const args = ["rollout", "approve", `fleet/${ref.id}`];

@@ -77,6 +77,7 @@ import {
   resumeStagedUpgrade,
   skipFailedHooks,
   startRolloutsNow,
+  undoStagedUpgrade,
   unlockCluster,
 } from "./guards.ts";
 import {
@@ -298,6 +299,7 @@ const ADVISORS: { readonly [Name in Code]?: readonly Advisor[] } = {
   MachineLocked: [forNamed(resumeMachines)],
   OutsideMaintenanceWindow: [startRolloutsNow, openWindow],
   StagedChangeStopped: [resumeStagedUpgrade],
+  StagedUpgradeStopped: [resumeStagedUpgrade, undoStagedUpgrade],
   StagedUpgradePaused: [resumeStagedUpgrade],
   StagedUpgradeNeedsApproval: [approveWave],
   MachineDrained: [endDrains],
