@@ -36,7 +36,13 @@ export async function startOperation(site: Site): Promise<void> {
     breakComponent,
     () => user.upgrade("talos", chance.pick(GOOD_VERSIONS), mode),
     () => user.upgrade("talos", chance.pick([UNHEALTHY, UNHEALTHY, CRASHING, REFUSED]), mode),
-    () => user.upgrade("kubernetes", chance.pick([...GOOD_KUBERNETES, ...BAD_KUBERNETES]), mode),
+    // A staged upgrade of Kubernetes also syncs manifests, which this world lacks.
+    () =>
+      user.upgrade(
+        "kubernetes",
+        chance.pick([...GOOD_KUBERNETES, ...BAD_KUBERNETES]),
+        mode === "staged" ? "plain" : mode,
+      ),
     () => chance.pick([rotateCa, stagePatch])(site),
     () => user.profile.hasProvider || membership.addWithDisk(),
     reboot,

@@ -9,7 +9,6 @@ import { requestsOf } from "../../../controllers/fleet/git_sources/sync_requests
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import type { Outcome } from "../server/client.ts";
-import { idsIn } from "../world/machine.ts";
 import { PROVIDER } from "./provider.ts";
 import type { Site } from "./site.ts";
 import type { User } from "./user.ts";
@@ -63,7 +62,10 @@ export function pushSize(
     const outcome = await sync([]);
     const { confirmation = "", destructive = [] } = status() ?? {};
     if (confirmation === "") return outcome;
-    const named = isRepeated ? [] : [...new Set(destructive.flatMap(idsIn))];
+    const words = isRepeated ? [] : String(destructive).split(/[\s,]+/);
+    const named = world.machines.filter(({ hostname }) => words.includes(hostname)).map(({ id }) =>
+      id
+    );
     return await ledger.name(named, "scale-down", () => sync([confirmation]));
   });
 }

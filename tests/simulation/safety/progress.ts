@@ -43,6 +43,10 @@ export function listUnfinished({ world, user, ledger, hooks, backups }: Site): s
     const [entry, node] = [user.nodeOf(machine), nodes.get(id)];
     const hasVersion = machine.version === version && machine.installed === version;
     const images = Object.values(machine.config?.images ?? {});
+    // Rollouts leave out a machine that the user has switched off for its maintenance.
+    if (machine.isSwitchedOff && user.outOfService.has(machine) && entry?.phase === "running") {
+      return [];
+    }
     const problem = entry === undefined
       ? isMember && "is still in etcd" ||
         components !== undefined && !user.released.has(machine) && !machine.isScrapped &&
