@@ -54,6 +54,7 @@ export async function restoreEtcd(site: Site): Promise<void> {
 export async function deleteCluster(site: Site): Promise<void> {
   const { world, user, client, ledger } = site;
   await prepare(site);
+  await user.run("unprotect", ["cluster", "set", CLUSTER, "--deletion-protection", "off"]);
   const members = world.machines.filter((each) => user.nodeOf(each));
   world.command("delete the cluster");
   user.isDeletingCluster = true;

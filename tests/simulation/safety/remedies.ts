@@ -10,6 +10,7 @@
  */
 
 import type { ManualStep, Remedy } from "../../../resources/reasons/remedy.ts";
+import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import type { Machine } from "../world/machine.ts";
 import { SET_SIZE } from "../world/profile.ts";
 import { CLUSTER } from "../world/world.ts";
@@ -41,8 +42,12 @@ const FAILED_CHANGES = [
   "ChangeFailedOnCanary",
   "KubernetesUpgradeFailed",
   "RebootStalled",
+  "StagedUpgradeStopped",
   "UpgradeNotPossible",
 ];
+
+/** The user approves only what no guard could decide. */
+const APPROVED = ["ChangeUntested", "ConfigDrift", "StagedUpgradeNeedsApproval"];
 
 const decline: Step = () => {};
 
@@ -159,9 +164,12 @@ function productOf({ args: [, , target] }: Reading): "talos" | "kubernetes" | un
   return (["talos", "kubernetes"] as const).find((name) => target === `${CLUSTER}/${name}`);
 }
 
-function isBadChange({ user }: Site, reading: Reading): boolean {
-  const product = productOf(reading);
-  if (reading.args[2]?.startsWith("fleet/")) return user.talos.isBad || user.kubernetes.isBad;
+function isBadChange({ world, user }: Site, reading: Reading): boolean {
+  const [product, [, staged]] = [productOf(reading), String(reading.args[2]).split("fleet/")];
+  if (staged !== undefined) {
+    const { talosVersion } = world.get(StagedUpgrade, staged).spec.settings ?? {};
+    return !!talosVersion && !user.talos.works(talosVersion);
+  }
   return product === undefined ? user.patches.hasMistake : user[product].isBad;
 }
 
@@ -172,6 +180,7 @@ const undo: Step = async (site, reading) => {
   if (!isBadChange(site, reading) && !isGivenUp) return;
   await user.patches.undoWith(() => run(site, reading));
   const product = productOf(reading);
+  if (reading.args[2]?.startsWith("fleet/")) return;
   await (product === undefined ? user.patches.revert() : user.upgrade(product));
 };
 
@@ -209,8 +218,7 @@ const COMMANDS: Readonly<Record<string, Step>> = {
   "rollout resume": resume,
   "rollout skip": decline,
   "rollout approve": (site, reading) =>
-    (reading.problem.code === "ConfigDrift" || reading.args[2]?.startsWith("fleet/")) &&
-    run(site, reading),
+    APPROVED.includes(reading.problem.code) && run(site, reading),
   "cluster unlock": ({ user }) => user.holds.lift("lock"),
   "cluster window": ({ user }, { args }) => user.openWindow(args),
   "cluster defragment"(site, reading) {

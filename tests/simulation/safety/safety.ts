@@ -31,7 +31,7 @@ const DEADLINE_MS = 30 * MINUTE_MS;
 const REACTION_MS = 8 * MINUTE_MS;
 
 /** A run that keeps changing machines for this long never ends. */
-const ENDLESS_MS = 240 * MINUTE_MS;
+const ENDLESS_MS = 180 * MINUTE_MS;
 
 /** The steps become longer when nothing has changed for this long, because they only poll. */
 const IDLE_MS = 2 * MINUTE_MS;

@@ -15,14 +15,7 @@ import type { SyncRequests } from "../../../controllers/fleet/git_sources/sync_r
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
 import { type Logger, silentLogger } from "../../../lib/base/log.ts";
 import { restoreCheckReconciler } from "../../../server/restore/restore_checks.ts";
-import { Cluster } from "../../../resources/cluster/cluster.ts";
-import {
-  MachineSet,
-  MachineSetNode,
-  NodeForceDestroyRequest,
-} from "../../../resources/cluster/machine_set.ts";
-import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
-import { MachineRequestStatus } from "../../../resources/provider/machine_request.ts";
+import { DESTROYED_TYPES } from "../../../server/start/controllers.ts";
 import { type Api, createApi } from "./api.ts";
 import type { Service } from "../../../lib/rpc/grpc/service.ts";
 import { ENGINE_STATUS_TYPES } from "../../../server/start/engine_status.ts";
@@ -31,9 +24,6 @@ import { unplannedRemovalReconciler } from "../../../controllers/clusters/alloca
 import { createPorts, type Ports } from "./ports.ts";
 import { CLUSTER, type World } from "../world/world.ts";
 import type { Judge, Network } from "./network.ts";
-import { ConfigPatch } from "../../../resources/config/config_patch.ts";
-import { RotateKubernetesCA } from "../../../resources/rotation/rotation.ts";
-import { ExtensionsConfiguration } from "../../../resources/talos/extensions.ts";
 
 /** The error of a call or a write whose outcome is unknown. */
 export const LOST = new CodedError("unavailable", "The message is lost");
@@ -110,17 +100,7 @@ export class Server {
         restoreCheckReconciler({ ...ports, state: world.state, log }),
       ],
       ...world.publishesWaits && { shows: ENGINE_STATUS_TYPES },
-      destroys: [
-        Cluster,
-        MachineSet,
-        MachineSetNode,
-        NodeForceDestroyRequest,
-        DisruptionRequest,
-        MachineRequestStatus,
-        ConfigPatch,
-        ExtensionsConfiguration,
-        RotateKubernetesCA,
-      ],
+      destroys: DESTROYED_TYPES,
       clock,
       metrics: { ...metrics, countWakeup: (controller) => this.#countWork(controller) },
       random: chance.next,
