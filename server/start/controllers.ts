@@ -60,7 +60,7 @@ import { createRequestPort } from "../../controllers/rollout/disruption/request_
  * The engine finishes deletions, so a client need not wait for them. Join tokens are excluded: the
  * engine logs the IDs that it removes, and a join token's ID is the secret.
  */
-const DESTROYED_TYPES = [
+export const DESTROYED_TYPES = [
   ...CATALOGUE.filter(({ access }) => typeof access === "object"),
   Link,
   ClusterTaint,

@@ -123,6 +123,10 @@ export class Workloads {
       machine === undefined ? endsMs !== undefined : !this.#world.nodes.has(machine.id) ||
         machine.isServing && this.#world.nowMs >= (endsMs ?? Infinity);
     this.pods = this.pods.filter((pod) => !hasEnded(pod));
+    for (const pod of this.pods.filter(({ owner }) => owner.kind !== "DaemonSet")) {
+      const { nowMs, nodes } = this.#world;
+      if (nodes.get(pod.machine?.id ?? "")?.isLost(nowMs)) pod.endsMs ??= nowMs;
+    }
     for (const [object, owner] of this.#owners) {
       if (owner.kind === "DaemonSet") this.#fillNodes(owner, nodes);
       else this.#fillReplicas(owner, replicasOf(object));

@@ -16,6 +16,9 @@ interface Pod {
   endsMs?: number;
 }
 
+/** How long a pod tolerates a Node that is not ready, by default. */
+const TOLERATION_MS = 300_000;
+
 /** A Node. It outlives the wipe of its machine. */
 export class Node {
   readonly machine: Machine;
@@ -33,6 +36,7 @@ export class Node {
   proxyRestarts = 0;
   readonly pods = new Map<PodKind, Pod>();
   readonly #kinds: readonly PodKind[];
+  #readyMs = Infinity;
 
   constructor(machine: Machine, components: Components) {
     this.machine = machine;
@@ -46,8 +50,16 @@ export class Node {
     return stage === "running" && !isIsolated && components.isNodeReady && pods.has("storage");
   }
 
+  /** Whether Kubernetes evicts its pods, because it has not been ready for too long. */
+  isLost(nowMs: number): boolean {
+    return nowMs - this.#readyMs > TOLERATION_MS;
+  }
+
   /** Ends evicted pods and schedules new ones. Both need a kubelet that reaches the API. */
   advance(nowMs: number, hasApi: boolean): void {
+    if (this.components.isNodeReady || !hasApi) this.#readyMs = nowMs;
+    const application = this.pods.get("application");
+    if (application !== undefined && this.isLost(nowMs)) application.endsMs ??= nowMs;
     if (this.machine.components !== this.components) {
       this.components.advance(nowMs, { hasApi, hasQuorum: false });
     } else if (hasApi && this.machine.isServing) {
