@@ -12,6 +12,9 @@ import type { Site } from "./site.ts";
 
 const READ_EVERY_MS = 60_000;
 
+/** No run has so many problems of one kind. */
+const MAX_REMEDIES = 12;
+
 /** The problems that only say that a pause, a lock or a window holds an operation. */
 const HOLDS = [
   "AllClustersPaused",
@@ -95,7 +98,11 @@ async function followFirst(
   for (const problem of problems) {
     for (const remedy of problem.remedies) {
       if (!await carryOut(site, { ...remedy, problem, isLastResort })) continue;
-      site.world.record(`advice: ${problem.code}`, remedy.command || remedy.description);
+      const [{ world }, kind] = [site, `advice: ${problem.code}`];
+      world.record(kind, remedy.command || remedy.description);
+      if (world.counts.get(kind) === MAX_REMEDIES) {
+        world.violate("remedy", `${problem.code} keeps returning`);
+      }
       return true;
     }
   }
