@@ -25,7 +25,52 @@ export function drawScenario(site: Site): Commands {
     restoreAfterJoin,
     serviceMachine,
     serviceMachine,
+    site.user.profile.hasRepair ? loseTunnel : drawRemoval,
+    site.workloads ? stopDrain : drawRemoval,
+    troubleEtcd,
   ])(site);
+}
+
+/** A healthy machine is out of the server's reach for as long as auto-repair waits, or longer. */
+async function* loseTunnel(site: Site): Commands {
+  const { world, user } = site;
+  const machine = world.draw(user.staying(world.chance.happens(0.5)));
+  if (machine === undefined) return;
+  const ms = REPAIR_MS / 2 + world.chance.below(REPAIR_MS / 2);
+  world.fault("long tunnel cut", machine.id);
+  machine.tunnelCutUntilMs = world.nowMs + ms;
+  await waitUntil(site, ms + TIMEOUT_MS / 4);
+  yield;
+}
+
+/** A replica cannot start while the user takes its machine out of service. */
+async function* stopDrain(site: Site): Commands {
+  const { world, user, workloads } = site;
+  const machine = world.draw(workloads?.podsOf("orphan") ?? [])?.machine;
+  if (workloads === undefined || machine === undefined) return;
+  world.fault("missing ConfigMap");
+  workloads.hasConfigMap = false;
+  await user.takeOutOfService(machine, world.chance.happens(0.5), true);
+  await waitUntil(site, REPAIR_MS);
+  yield;
+}
+
+/** etcd loses a member and fills up, while a patch is on one control plane and another one follows. */
+async function* troubleEtcd(site: Site): Commands {
+  const { world, user: { holds, patches } } = site;
+  const planes = site.user.staying(true);
+  await patches.change("sysctl");
+  await waitUntil(site, REPAIR_MS, () => planes.some((each) => patches.areAppliedTo(each)));
+  await holds.set("pause");
+  const lost = planes.findLast((each) => !patches.areAppliedTo(each));
+  world.fault("partition, and a full etcd", lost?.id);
+  if (lost !== undefined) lost.isolatedUntilMs = world.nowMs + 2 * REPAIR_MS;
+  world.databases.fill(world.etcd.members, world.nowMs);
+  await waitUntil(site, TIMEOUT_MS);
+  await patches.change("kubelet");
+  await holds.lift("pause");
+  await waitUntil(site, REPAIR_MS);
+  yield;
 }
 
 /** Restores a backup from the removal of a machine that has joined again since, in any role. */
