@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import assert from "node:assert/strict";
-import { CodedError } from "../../lib/base/errors.ts";
+import { match } from "node:assert/strict";
+import { CodedError, formatError } from "../../lib/base/errors.ts";
 import { readKubernetesAccess } from "./kubeconfig.ts";
 import { concealedConfig, decryptedValuesOf } from "./secrets.ts";
 import { reportDrains } from "./sections/drains.ts";
@@ -59,4 +60,19 @@ Deno.test("a degraded database is serious, and a forbidden list is not checked",
   }, 0);
   assert.deepEqual(lines.map(({ status }) => status), ["notChecked", "serious"]);
   assert.match(lines[1]?.message ?? "", /cloudnative-pg: .*shop\/db/);
+});
+
+Deno.test("a kubeconfig that is no valid YAML is refused with the cause", async () => {
+  using cleanup = new DisposableStack();
+  const file = cleanup.adopt(Deno.makeTempFileSync(), Deno.removeSync);
+  for (
+    const [text, cause] of [
+      ["contexts:\n\t- name: a", /tab/],
+      ["contexts:\n\u00a0\u00a0- name: a", /no-break space/],
+      ["```yaml\ncontexts: []\n```", /code fence/],
+    ] as const
+  ) {
+    Deno.writeTextFileSync(file, text);
+    match(await readKubernetesAccess(file).then(() => "", formatError), cause);
+  }
 });

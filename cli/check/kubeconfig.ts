@@ -9,14 +9,23 @@ import { asText, asTree, asTrees, type Tree, valueAt } from "../../adapters/kube
 import { readText } from "../input_file.ts";
 import { type KubernetesAccess } from "../ctl/adoption/kubernetes_client.ts";
 import { readDecrypted } from "../sops.ts";
-import { documentsOf } from "../../controllers/config/config_text.ts";
-import { CodedError } from "../../lib/base/errors.ts";
+import { CodedError, codeOf } from "../../lib/base/errors.ts";
+import { parseDocuments } from "../../talos/config/documents.ts";
+
+function parseKubeconfig(text: string, file: string): Tree {
+  try {
+    return asTree(parseDocuments(text)[0]?.value);
+  } catch (cause) {
+    if (codeOf(cause) !== "invalidArgument") throw cause;
+    throw new CodedError("invalidArgument", `Cannot read the kubeconfig "${file}"`, { cause });
+  }
+}
 
 /** @throws CodedError if the context is incomplete, or needs another program. */
 export async function readKubernetesAccess(file: string): Promise<KubernetesAccess> {
   const unusable = (reason: string) =>
     new CodedError("invalidArgument", `Cannot use "${file}": ${reason}`);
-  const root = asTree(documentsOf(await readDecrypted(file))?.[0]?.value);
+  const root = parseKubeconfig(await readDecrypted(file), file);
   const entry = (kind: string, name: unknown): Tree =>
     asTree(valueAt(asTrees(root[`${kind}s`]).find((each) => each.name === name), kind));
   const readBeside = (path: unknown) => path ? readText(resolve(dirname(file), asText(path))) : "";
