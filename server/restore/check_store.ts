@@ -111,9 +111,16 @@ export async function recordDifferences(
 ): Promise<void> {
   if (differences.length === 0) return;
   const all = differences.map(({ text }) => text);
-  const first = differences.filter(({ isListedFirst }) => isListedFirst).map(({ text }) => text);
   await editCheck(state, id, (spec) => {
-    spec.differences = [...new Set([...first, ...spec.differences, ...all])];
+    spec.differences = [...new Set([...spec.differences, ...all])];
   });
   for (const { record } of differences) await record?.();
+}
+
+/** A user has confirmed the cordon of a machine, or lifted it. */
+export async function forgetCordon(state: StateCore, id: string, machine: string): Promise<void> {
+  if (!peekResource(state, RestoreCheck, id)?.spec.cordoned.includes(machine)) return;
+  await editCheck(state, id, (spec) => {
+    spec.cordoned = spec.cordoned.filter((each) => each !== machine);
+  });
 }

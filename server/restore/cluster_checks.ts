@@ -7,6 +7,13 @@ import { memberHex } from "../../controllers/safety/etcd/survey.ts";
 import { findKubernetesTarget } from "../../controllers/shared/kubernetes_target.ts";
 import { CodedError, formatError } from "../../lib/base/errors.ts";
 import { createKeyedLock } from "../../lib/base/keyed_lock.ts";
+import {
+  describeUnknownCordon,
+  findLiftedCordons,
+  hasRecordedDrain,
+  isDrainedOnRequest,
+  listCordoned,
+} from "./cordons.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
 import {
   listResources,
@@ -31,7 +38,6 @@ import { LABEL_CLUSTER, LABEL_CONTROL_PLANE_ROLE } from "../../resources/labels.
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { findHold } from "../../resources/maintenance/hold.ts";
 import { editCheck, ownPause, recordDifferences, setPause } from "./check_store.ts";
-import { findOtherCordons } from "./cordons.ts";
 import { MachineStatusSnapshot } from "../../resources/machine/machine.ts";
 import { correctStage } from "./stale_stage.ts";
 import { findDifferences } from "./differences.ts";
@@ -67,14 +73,21 @@ export async function continueClusterCheck(
     ? await Promise.all([listEtcdMembers(id, options, signal), listNodes(id, options, signal)])
     : [[], []];
   signal.throwIfAborted();
-  if (nodes !== undefined && (compared.size > 0 || !before.nodes?.isListed)) {
-    // After a resume, this server uncordons nodes itself. It records its own cordons beforehand.
-    const comparable = nodes.filter(({ isUnschedulable }) => isUnschedulable || !before.isResumed);
-    await recordDifferences(state, id, findOtherCordons(state, id, comparable));
+  const isFirstList = !before.nodes?.isListed;
+  // After a resume, this server uncordons nodes itself. It records its own cordons beforehand.
+  if (nodes !== undefined && !before.isResumed && (compared.size > 0 || isFirstList)) {
+    await recordDifferences(state, id, findLiftedCordons(state, id, nodes));
   }
   const after = await editCheck(state, id, (spec) => {
     spec.pending = listPending(state, id, spec.pending.filter((machine) => !compared.has(machine)));
     spec.errors = errors;
+    if (nodes !== undefined) {
+      spec.cordoned = listCordoned(state, id, nodes).filter((machine) =>
+        spec.cordoned.includes(machine)
+          ? !isDrainedOnRequest(state, machine)
+          : (isFirstList || compared.has(machine)) && !hasRecordedDrain(state, machine)
+      );
+    }
     const identities = listResources(state, ClusterMachineIdentity, { [LABEL_CLUSTER]: id });
     compareNames(
       spec.etcdMembers,
@@ -215,6 +228,7 @@ function updateUnresolved(
   spec.hasUnlistedEtcdMember = unlisted.some(({ spec }) => spec.etcdMemberId !== 0n);
   const recorded = new Set(spec.differences).difference(new Set(spec.unresolved));
   spec.unresolved = [
+    ...spec.cordoned.map((machine) => describeUnknownCordon(state, cluster, machine)),
     ...describeUnresolved(state, cluster, spec),
     ...describeLeftEtcd(state, cluster, members),
   ];

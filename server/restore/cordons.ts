@@ -4,8 +4,16 @@
 
 import { sh } from "../../lib/base/shell.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
-import { listResources, peekResource, replaceResource } from "../../lib/cosi/typed.ts";
-import { MachineDisruptionSpec_Step as Step } from "../../proto/gen/batuta/disruption_pb.ts";
+import {
+  listResources,
+  peekResource,
+  replaceResource,
+  type StateView,
+} from "../../lib/cosi/typed.ts";
+import {
+  DisruptionPurpose,
+  MachineDisruptionSpec_Step as Step,
+} from "../../proto/gen/batuta/disruption_pb.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
 import { settingsOf } from "../../resources/cluster/settings.ts";
@@ -17,28 +25,47 @@ import type { Difference } from "./newer_versions.ts";
 const LOST_HOOKS = '; if the server drained it, the "after" Jobs of the hooks will not run, so ' +
   'undo the effects of their "before" Jobs yourself';
 
-/** The nodes that were cordoned or uncordoned after the backup, or that a user has cordoned. */
-export function findOtherCordons(
+type Nodes = readonly { readonly name: string; readonly isUnschedulable: boolean }[];
+
+/** The machines whose nodes are cordoned. */
+export function listCordoned(state: StateView, cluster: string, nodes: Nodes): string[] {
+  const cordoned = new Set(nodes.filter((node) => node.isUnschedulable).map(({ name }) => name));
+  return listResources(state, ClusterMachineIdentity, { [LABEL_CLUSTER]: cluster })
+    .flatMap(({ metadata, spec }) => cordoned.has(spec.nodename) ? metadata.id : []);
+}
+
+/** Whether the state records a drain that explains a machine's cordon. */
+export function hasRecordedDrain(state: StateView, id: string): boolean {
+  const { step, cordoned, isDrained } = peekResource(state, MachineDisruption, id)?.spec ?? {};
+  return Boolean(cordoned || isDrained) || step === Step.DRAIN;
+}
+
+/** Whether a user's drain has taken the cordon over, with its own budget slot. */
+export function isDrainedOnRequest(state: StateView, id: string): boolean {
+  const { purpose } = peekResource(state, MachineDisruption, id)?.spec ?? {};
+  return purpose === DisruptionPurpose.DRAIN && hasRecordedDrain(state, id);
+}
+
+/** The message for a cordon that the restored state does not record. */
+export function describeUnknownCordon(state: StateView, cluster: string, id: string): string {
+  const owner = peekResource(state, Cluster, cluster)?.metadata;
+  const hooks = owner && settingsOf(owner).hooks !== undefined ? LOST_HOOKS : "";
+  return `machine ${id} is cordoned, and the restored state records no drain of it: ` +
+    `run "${sh`batuta ctl machine uncordon ${id}`}", or confirm the cordon with "machine cordon"${hooks}`;
+}
+
+/** The nodes that were uncordoned after the backup. */
+export function findLiftedCordons(
   state: StateCore,
   cluster: string,
-  nodes: readonly { readonly name: string; readonly isUnschedulable: boolean }[],
+  nodes: Nodes,
 ): Difference[] {
   const cordons = new Map(nodes.map(({ name, isUnschedulable }) => [name, isUnschedulable]));
   const identities = listResources(state, ClusterMachineIdentity, { [LABEL_CLUSTER]: cluster });
-  const owner = peekResource(state, Cluster, cluster)?.metadata;
-  const hooks = owner && settingsOf(owner).hooks !== undefined ? LOST_HOOKS : "";
   return identities.flatMap(({ metadata: { id }, spec: { nodename } }): Difference[] => {
     const stored = peekResource(state, MachineDisruption, id);
-    const { step = Step.QUEUED, cordoned = false, isDrained = false } = stored?.spec ?? {};
+    const { step = Step.QUEUED, isDrained = false } = stored?.spec ?? {};
     const uncordon = `"${sh`batuta ctl machine uncordon ${id}`}"`;
-    if (cordons.get(nodename) === true && !cordoned && step !== Step.DRAIN && !isDrained) {
-      return [{
-        text: `machine ${id} is cordoned, and the restored state records no drain of it: ` +
-          `run ${uncordon}, unless it is to stay cordoned${hooks}`,
-        // The budget does not count this node, and once its removal is repeated, the command is refused.
-        isListedFirst: true,
-      }];
-    }
     // The disruption controller may have noticed the lost cordon first, and waits to drain again.
     const wasDrained = isDrained || step === Step.INSPECT && stored?.spec.hasSeenCordon === true;
     if (cordons.get(nodename) !== false || stored === undefined || !wasDrained) return [];

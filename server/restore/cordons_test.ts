@@ -9,9 +9,7 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { ClusterMachineIdentity } from "../../resources/cluster/cluster_machine.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
-import { RestoreCheck } from "../../resources/backup/restore_check.ts";
-import { recordDifferences } from "./check_store.ts";
-import { findOtherCordons } from "./cordons.ts";
+import { describeUnknownCordon, findLiftedCordons } from "./cordons.ts";
 
 const DRAINED = { step: Step.READY, cordoned: true, isDrained: true };
 
@@ -23,7 +21,7 @@ async function compare(
   const labels = { [LABEL_CLUSTER]: "c" };
   await putResource(state, ClusterMachineIdentity, { id: "m", spec: { nodename: "n" }, labels });
   if (stored) await putResource(state, MachineDisruption, { id: "m", spec: stored, labels });
-  const found = findOtherCordons(state, "c", [{ name: "n", isUnschedulable }]);
+  const found = findLiftedCordons(state, "c", [{ name: "n", isUnschedulable }]);
   for (const { record } of found) await record?.();
   const isDrained = peekResource(state, MachineDisruption, "m")?.spec.isDrained;
   return { text: found.map(({ text }) => text).join(), isDrained };
@@ -35,34 +33,16 @@ Deno.test("a cordon that matches the restored state is no difference", async () 
   strictEqual((await compare(true, { step: Step.DRAIN })).text, "");
 });
 
-Deno.test("a node that was drained after the backup is reported", async () => {
-  match((await compare(true)).text, /machine m is cordoned.*machine uncordon m/);
-});
-
 Deno.test("an unknown cordon warns of lost hooks only in a cluster that has hooks", async () => {
   const state = createState({ store: openMemoryStore() }, []);
   const labels = { [LABEL_CLUSTER]: "c" };
   await putResource(state, ClusterMachineIdentity, { id: "m", spec: { nodename: "n" }, labels });
   const warnsWith = async (annotations: Record<string, string>): Promise<boolean> => {
     await putResource(state, Cluster, { id: "c", spec: {}, annotations });
-    return findOtherCordons(state, "c", [{ name: "n", isUnschedulable: true }])
-      .some(({ text }) => text.includes('"after" Jobs'));
+    return describeUnknownCordon(state, "c", "m").includes('"after" Jobs');
   };
   strictEqual(await warnsWith({}), false);
   strictEqual(await warnsWith({ "batuta.altlinux.org/hooks": "[{name: noout}]" }), true);
-});
-
-Deno.test("the report lists an unknown cordon before the removals to repeat", async () => {
-  const state = createState({ store: openMemoryStore() }, []);
-  const labels = { [LABEL_CLUSTER]: "c" };
-  await putResource(state, ClusterMachineIdentity, { id: "m", spec: { nodename: "n" }, labels });
-  const removal = "the removal of machine m is canceled";
-  await recordDifferences(state, "c", [{ text: removal }]);
-  const nodes = [{ name: "n", isUnschedulable: true }];
-  await recordDifferences(state, "c", findOtherCordons(state, "c", nodes));
-  const [first = "", ...others] = peekResource(state, RestoreCheck, "c")?.spec.differences ?? [];
-  match(first, /machine uncordon m/);
-  deepStrictEqual(others, [removal]);
 });
 
 Deno.test("a node that was uncordoned after the backup no longer counts as drained", async () => {

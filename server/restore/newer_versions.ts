@@ -33,8 +33,6 @@ import type { ReadBack } from "./read_back.ts";
 export interface Difference {
   /** The message for the user: the difference and the next step. */
   readonly text: string;
-  /** The report starts with it, because the next steps of other differences depend on its own. */
-  readonly isListedFirst?: boolean;
   /** Corrects the state; it may be called more than once. */
   readonly record?: () => Promise<void>;
 }

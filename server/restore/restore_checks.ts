@@ -6,11 +6,12 @@
  *
  * Every cluster is paused, and every pending erasure is canceled. Each machine is then asked where
  * it runs, and each member is compared with the state. The pause ends automatically only if nothing
- * differs.
+ * differs, and no operation was unfinished.
  *
  * @module
  */
 
+import { findUnfinished } from "./unfinished.ts";
 import type { Reconciler } from "../../lib/cosi/engine/reconciler.ts";
 import type { Metadata } from "../../lib/cosi/resource.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
@@ -86,6 +87,7 @@ export async function beginRestoreChecks(state: StateCore, nowMs: number): Promi
       for (const names of [etcdMembers, nodes]) if (names) names.isListed = false;
     });
     await recordDifferences(state, id, findErasures(state, metadata));
+    if (phase === "running") await recordDifferences(state, id, findUnfinished(state, id));
     if (mayBeCreatedTwice) await recordDifferences(state, id, [{ text: WAS_EMPTY }]);
   }
   await withdrawPermissions(state);

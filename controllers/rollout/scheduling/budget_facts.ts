@@ -68,6 +68,7 @@ import { listRebootFreeRequests } from "./reboot_free.ts";
 import { parallelismOf } from "./parallelism.ts";
 import { HOLD_INPUTS, readHolds } from "../../safety/guards/holds.ts";
 import type { Reason } from "../../../lib/base/reason.ts";
+import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { asGuarded, findRefusal, type Refusals } from "../../safety/guards/guards.ts";
 import { staysInCluster } from "../../../resources/cluster/member_state.ts";
 import { CLUSTER_CHECK_INPUTS, findClusterChecks } from "../../safety/evidence/cluster_checks.ts";
@@ -89,6 +90,7 @@ export const BUDGET_INPUTS = {
   holds: unread(quiet(group(HOLD_INPUTS))),
   // The controller polls while a machine waits.
   upgrade: quiet(one(TalosUpgradeStatus)),
+  restore: quiet(one(RestoreCheck)),
   machines: lookup(MachineSet, MachineSetNode, MachineStatus, ClusterMachineConfig),
   slotUsers: lookup(
     MachineSetSlots,
@@ -144,7 +146,11 @@ export async function gatherBudgetFacts(
 
   const statuses = await reader.list(ClusterMachineStatus, { labels: { [LABEL_CLUSTER]: id } });
   const [down, excused]: [Status[], Status[]] = [[], []];
-  for (const status of statuses.filter(isDown)) {
+  // A restored server does not know whether these were drained.
+  const cordoned = inputs.restore?.spec.cordoned ?? [];
+  const isUnavailable = (status: Status): boolean =>
+    isDown(status) || cordoned.includes(status.metadata.id);
+  for (const status of statuses.filter(isUnavailable)) {
     const node = await reader.find(MachineSetNode, status.metadata.id);
     // The removal of such a machine may be queued behind one that would wait for it.
     const isGivenUp = node?.metadata.phase === "tearingDown" || machineLockOf(node?.metadata);

@@ -10,6 +10,7 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { codeOf } from "../../../lib/base/errors.ts";
 import { sh } from "../../../lib/base/shell.ts";
+import { forgetCordon } from "../../restore/check_store.ts";
 import { findKubernetesTarget } from "../../../controllers/shared/kubernetes_target.ts";
 import type { NodeReference } from "../../../controllers/rollout/disruption/drain.ts";
 import {
@@ -176,6 +177,7 @@ async function setUnschedulable(operation: Operation, isUnschedulable: boolean):
     details: { machine: { unschedulable: isUnschedulable } },
   });
   await kubernetes.setUnschedulable(cluster, name, isUnschedulable, { signal: call.signal });
+  await forgetCordon(operation.state, operation.cluster ?? "", id);
   return name;
 }
 

@@ -17,6 +17,8 @@ export function resolveDifferences(situation: Situation): Remedy[] {
   const { reader, cluster } = situation;
   const check = peekResource(reader, RestoreCheck, cluster)?.spec;
   if (check === undefined) return [];
+  const [cordoned] = check.cordoned;
+  if (cordoned !== undefined) return decideCordon(cordoned);
   if (check.unlisted.length > 0) return readopt(situation);
   const hasUnknownNames = [check.etcdMembers, check.nodes].some((names) => names?.unknown.length);
   if (hasUnknownNames) return forgetMissing(situation);
@@ -27,6 +29,16 @@ export function resolveDifferences(situation: Situation): Remedy[] {
     ["rollout", "resume", cluster],
     { loss: "protection", loses: "the pause, so the machines return to the restored state" },
   )];
+}
+
+function decideCordon(machine: string): Remedy[] {
+  return [
+    commandRemedy("Let the node take pods again.", ["machine", "uncordon", machine], NO_LOSS),
+    commandRemedy("Keep the node cordoned.", ["machine", "cordon", machine], {
+      loss: "protection",
+      loses: "its place in the disruption budget, so another machine may go down beside it",
+    }),
+  ];
 }
 
 /** Takes back the machines that joined after the server's backup. */

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+// @tier ci
+
+/** A restored server continues nothing by itself, and counts the cordons that it finds. @module */
+
+import { doesNotMatch, match } from "node:assert/strict";
+import { type Fixture, startFixture } from "../world/fixture.ts";
+import { MINUTE_MS } from "../world/site.ts";
+
+const SMALL = { controlPlanes: 1, workers: 2, spares: 0 };
+const UPGRADE = "cluster upgrade one --talos 1.13.10 --no-wait";
+
+const OPERATIONS: Readonly<Record<string, (fixture: Fixture) => Promise<unknown>>> = {
+  "an upgrade": (fixture) => fixture.ctl(UPGRADE),
+  "a patch": (fixture) => fixture.patch("a", 'machine: {sysctls: {a: "1"}}', "--no-wait"),
+  "a reboot": (fixture) => fixture.ctl("machine reboot worker-1 --now --no-wait"),
+  "a CA rotation": (fixture) => fixture.ctl("cluster rotate one talos-ca --no-wait"),
+};
+
+for (const [name, start] of Object.entries(OPERATIONS)) {
+  Deno.test(`${name} that was unfinished in the backup waits for a person`, async () => {
+    await using fixture = await startFixture(SMALL);
+    const { site, site: { calls }, world } = fixture;
+    await fixture.addHealthCheck("failing");
+    await fixture.ctl("rollout pause --all --for 2m");
+    await start(fixture);
+    await fixture.wait(0.5);
+    await fixture.backUpServer()();
+    world.isJobFailing = false;
+    const { length } = calls.all;
+    await site.keeps("no machine is changed", () => calls.all.length === length, 8 * MINUTE_MS);
+    match(await fixture.ctl("explain one"), /unfinished in the\s+backup[^]*rollout resume one/);
+    await fixture.ctl("rollout resume one");
+    await site.until("it goes on", () => calls.all.length > length);
+  });
+}
+
+Deno.test("a rollout that has ended or has its own pause keeps no restored cluster paused", async () => {
+  await using fixture = await startFixture(SMALL);
+  await fixture.patch("a", 'machine: {sysctls: {a: "1"}}', "--wait");
+  await fixture.ctl("rollout pause one");
+  await fixture.ctl(UPGRADE);
+  await fixture.wait(0.5);
+  await fixture.ctl("rollout pause one/talos");
+  await fixture.ctl("rollout resume one");
+  await fixture.backUpServer()();
+  await fixture.wait(2);
+  doesNotMatch(await fixture.ctl("explain one"), /restored/);
+});
+
+for (const verb of ["uncordon", "cordon"]) {
+  Deno.test(`a node that was drained since the backup uses the budget until "machine ${verb}"`, async () => {
+    await using fixture = await startFixture(SMALL);
+    const [{ site }, other] = [fixture, fixture.machine("worker-2")];
+    const restore = fixture.backUpServer();
+    await fixture.ctl("machine drain worker-1 --no-wait");
+    await fixture.wait(1);
+    await restore();
+    await fixture.wait(1);
+    await fixture.ctl("rollout resume one");
+    await fixture.wait(0.5);
+    await fixture.ctl("machine reboot worker-2 --no-wait");
+    const isCordoned = (): boolean => site.calls.to(other, "cordon").length > 0;
+    await site.keeps("no second node is cordoned", () => !isCordoned(), 3 * MINUTE_MS);
+    match(await fixture.ctl("explain one"), new RegExp(`batuta ctl machine ${verb} `));
+    await fixture.ctl(`machine ${verb} worker-1`);
+    await site.until("the reboot goes on", isCordoned, 3 * MINUTE_MS);
+    doesNotMatch(await fixture.ctl("explain one"), /restored/);
+  });
+}
