@@ -31,7 +31,11 @@ import {
   machineInstallDiskConfigRules,
   machineLabelRules,
 } from "./machine/machine_rules.ts";
-import { clusterMaintenanceRules, globalPauseRules } from "./maintenance/maintenance_rules.ts";
+import {
+  clusterMaintenanceRules,
+  globalPauseRules,
+  rolloutControlRules,
+} from "./maintenance/maintenance_rules.ts";
 import { checkNames } from "./name_rules.ts";
 import { notificationRules } from "./notifications/notification_rules.ts";
 import {
@@ -63,6 +67,7 @@ const RULEBOOK: ReadonlyMap<string, TypeRules> = new Map([
   ...backupRules,
   ...rotationRules,
   clusterMaintenanceRules,
+  rolloutControlRules,
   globalPauseRules,
   clusterSiteRules,
   stagedUpgradeRules,

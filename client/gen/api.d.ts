@@ -58,6 +58,7 @@ export interface Resources {
   "clusterreleasestatuses": Schemas["ClusterReleaseStatuses.batuta.altlinux.org"];
   "clusterrepairstatuses": Schemas["ClusterRepairStatuses.batuta.altlinux.org"];
   "clusterriskstatuses": Schemas["ClusterRiskStatuses.batuta.altlinux.org"];
+  "clusterrolloutcontrols": Schemas["ClusterRolloutControls.batuta.altlinux.org"];
   "clusters": Schemas["Clusters.omni.sidero.dev"];
   "clustersecretsrotationstatuses": Schemas["ClusterSecretsRotationStatuses.omni.sidero.dev"];
   "clustersites": Schemas["ClusterSites.batuta.altlinux.org"];
@@ -464,6 +465,7 @@ export interface Schemas {
   "ClusterReleaseStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterReleaseStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterRepairStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterRepairStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterRiskStatuses.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterRiskStatusSpec"]; protoSpec?: string; yamlSpec?: string };
+  "ClusterRolloutControls.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterRolloutControlSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterSecretsRotationStatuses.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterSecretsRotationStatusSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterSites.batuta.altlinux.org": { metadata: Schemas["Metadata"]; spec: Schemas["batuta.ClusterSiteSpec"]; protoSpec?: string; yamlSpec?: string };
   "ClusterStatusMetrics.omni.sidero.dev": { metadata: Schemas["Metadata"]; spec: Schemas["specs.ClusterStatusMetricsSpec"]; protoSpec?: string; yamlSpec?: string };
@@ -744,6 +746,7 @@ export interface Schemas {
   "batuta.ClusterReleaseStatusSpec": { talos?: Schemas["batuta.ComponentReleases"]; kubernetes?: Schemas["batuta.ComponentReleases"]; outdated: boolean; channel: string; state: "OFF" | "UP_TO_DATE" | "DELAYED" | "WAITING" | "REPORT_ONLY" | "SKIPPED"; reason: string; nextUpgradeTime?: string; ignoresDiscovered: boolean };
   "batuta.ClusterRepairStatusSpec": { cases: Schemas["batuta.RepairCase"][]; events: Schemas["batuta.RepairEvent"][]; reason: string };
   "batuta.ClusterRiskStatusSpec": { risks: Schemas["batuta.Risk"][]; placementChecks: Record<string, string>; firewallChecks: Record<string, string>; restrictedPorts: string[] };
+  "batuta.ClusterRolloutControlSpec": { rollouts: Schemas["batuta.RolloutControl"][] };
   "batuta.ClusterSiteSpec": { revision: string };
   "batuta.ClusterSurveySpec": { cilium?: Schemas["batuta.ClusterSurveySpec.Cilium"]; presets: string[]; tools: Schemas["batuta.ClusterSurveySpec.Tool"][]; unchecked: Record<string, string> };
   "batuta.ClusterSurveySpec.Cilium": { mtu: number; devices: string[]; forcesDeviceDetection: boolean; replacesKubeProxy: boolean; hasHostFirewall: boolean };
@@ -978,7 +981,7 @@ export interface Schemas {
   "batuta.ReplaceRequest": { machine: string; dryRun: boolean; successor: string; fingerprint: string };
   "batuta.ReplicaFailure": { state: "COMPARING" | "RELOCATING" | "CAUSED_BY_CHANGE" | "UNEXPLAINED"; message: string; machine: string; revision: string; failedPods: string[]; otherPods: string[]; isComparable: boolean; sinceMs: number; allowedMs: number };
   "batuta.RequestedReboot": { ticket: string; boot: string; sent?: string; tolerated: string[]; baseline?: Schemas["batuta.OutcomeBaseline"] };
-  "batuta.RestoreCheckSpec": { pending: string[]; differences: string[]; ownsPause: boolean; errors: Record<string, string>; isResumed: boolean; unresolved: string[]; unlisted: string[]; hasUnlistedEtcdMember: boolean; etcdMembers?: Schemas["batuta.RestoredNames"]; nodes?: Schemas["batuta.RestoredNames"]; cluster: string };
+  "batuta.RestoreCheckSpec": { pending: string[]; differences: string[]; ownsPause: boolean; errors: Record<string, string>; isResumed: boolean; unresolved: string[]; unlisted: string[]; hasUnlistedEtcdMember: boolean; etcdMembers?: Schemas["batuta.RestoredNames"]; nodes?: Schemas["batuta.RestoredNames"]; cluster: string; cordoned: string[] };
   "batuta.RestoredNames": { known: string[]; unknown: string[]; isListed: boolean };
   "batuta.RevertOperation": { change: string };
   "batuta.RevokeKubernetesTokensRequest": { ids: string[] };

@@ -2,6 +2,7 @@
 
 /** Reads the sources of a cluster's holds, which `resources/maintenance/hold.ts` evaluates. @module */
 
+import type { RolloutControl } from "../../proto/gen/batuta/maintenance_pb.ts";
 import {
   derived,
   every,
@@ -20,6 +21,7 @@ import { Cluster } from "../../resources/cluster/cluster.ts";
 import { LABEL_CLUSTER } from "../../resources/labels.ts";
 import {
   ClusterMaintenance,
+  ClusterRolloutControl,
   GLOBAL_PAUSE_ID,
   GlobalPause,
   RolloutHoldStatus,
@@ -102,6 +104,11 @@ function toHoldState(
       change: stop.spec.changes[name],
     })),
   };
+}
+
+/** The users' decisions on the single rollouts of a cluster. */
+export function peekControls(state: StateView, cluster: string): RolloutControl[] {
+  return peekResource(state, ClusterRolloutControl, cluster)?.spec.rollouts ?? [];
 }
 
 /** The global pause, if it is in effect. */

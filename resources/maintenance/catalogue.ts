@@ -1,6 +1,11 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-import { ClusterMaintenance, GlobalPause, RolloutHoldStatus } from "./cluster_maintenance.ts";
+import {
+  ClusterMaintenance,
+  ClusterRolloutControl,
+  GlobalPause,
+  RolloutHoldStatus,
+} from "./cluster_maintenance.ts";
 import { ClusterRepairStatus } from "./cluster_repair_status.ts";
 import {
   ClusterDisruptions,
@@ -13,6 +18,7 @@ import {
 /** The resource types of holds, repairs and disruptions. */
 export const MAINTENANCE_TYPES = [
   ClusterMaintenance,
+  ClusterRolloutControl,
   GlobalPause,
   RolloutHoldStatus,
   ClusterRepairStatus,

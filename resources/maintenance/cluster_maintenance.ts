@@ -5,11 +5,12 @@
 import { defineResource } from "../../lib/cosi/resource.ts";
 import {
   ClusterMaintenanceSpecSchema,
+  ClusterRolloutControlSpecSchema,
   GlobalPauseSpecSchema,
   RolloutHoldStatusSpecSchema,
 } from "../../proto/gen/batuta/maintenance_pb.ts";
 import { writable } from "../access.ts";
-import { readBy } from "../field_policy.ts";
+import { readBy, refused } from "../field_policy.ts";
 import { OF_CLUSTER } from "../permissions.ts";
 
 const APPLY = readBy("config.ClusterMachineConfigStatusController");
@@ -31,7 +32,7 @@ export const ClusterMaintenance = defineResource({
       windows: SLOTS,
       pause: SLOTS,
       openUntil: SLOTS,
-      rollouts: readBy("rollout.RolloutHoldStatusController"),
+      rollouts: refused('is set by "batuta ctl rollout pause" and "rollout resume"; remove it'),
       networkTrial: APPLY,
       controlPlaneWatch: APPLY,
       skippedProbes: readBy("verification.ConfigVerificationController"),
@@ -39,6 +40,24 @@ export const ClusterMaintenance = defineResource({
       patchAttempt: readBy("incident.ConfigRollbackController"),
       repair: readBy("repair.ClusterRepairStatusController"),
     },
+  }),
+});
+
+const HOLD_STATUS = readBy("rollout.RolloutHoldStatusController");
+
+/**
+ * The pauses and `--now` of single rollouts, which `rollout pause` and `rollout resume` write; the ID
+ * is the cluster's name. It is separate so that a file of maintenance windows cannot end a pause.
+ */
+export const ClusterRolloutControl = defineResource({
+  type: "ClusterRolloutControls.batuta.altlinux.org",
+  namespace: "default",
+  schema: ClusterRolloutControlSpecSchema,
+  writer: "clients",
+  permissions: OF_CLUSTER,
+  access: writable(ClusterRolloutControlSpecSchema, {
+    reader: HOLD_STATUS,
+    fields: { rollouts: HOLD_STATUS },
   }),
 });
 

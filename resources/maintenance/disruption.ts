@@ -35,7 +35,8 @@ export const ClusterDrainStatus = defineResource({
   namespace: "default",
   schema: ClusterDrainStatusSpecSchema,
   writer: "controller",
-  permissions: OF_CLUSTER,
+  // It has the IDs of patches, which the Reader role does not see.
+  permissions: { ...OF_CLUSTER, read: "Operator" },
   access: "readOnly",
 });
 

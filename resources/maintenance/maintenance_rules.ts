@@ -7,6 +7,7 @@
  * @module
  */
 
+import type { DescMessage } from "@bufbuild/protobuf";
 import { type Timestamp, timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Refuse } from "../../lib/cosi/resource.ts";
 import { findCronProblem, isTimeZone } from "../../lib/lang/cron.ts";
@@ -20,7 +21,12 @@ import { Cluster } from "../cluster/cluster.ts";
 import { MachineSetNode } from "../cluster/machine_set.ts";
 import { LABEL_CLUSTER } from "../labels.ts";
 import { defineRules, onWrite, type Rule } from "../rules.ts";
-import { ClusterMaintenance, GLOBAL_PAUSE_ID, GlobalPause } from "./cluster_maintenance.ts";
+import {
+  ClusterMaintenance,
+  ClusterRolloutControl,
+  GLOBAL_PAUSE_ID,
+  GlobalPause,
+} from "./cluster_maintenance.ts";
 import { printTime } from "./pause.ts";
 
 type MaintenanceRule = Rule<typeof ClusterMaintenanceSpecSchema>;
@@ -108,16 +114,6 @@ export function checkPauseWithoutExceptions(
   if (pause?.except.length) refuse(`${field}.except`, "is allowed only in the pause of a cluster");
 }
 
-const checkPauses: MaintenanceRule = ({ spec: { pause, rollouts } }, refuse) => {
-  checkPause("spec.pause", pause, refuse);
-  if (rollouts.length > MAX_ROLLOUT_CONTROLS) {
-    return refuse("spec.rollouts", `must be at most ${MAX_ROLLOUT_CONTROLS}`, rollouts.length);
-  }
-  rollouts.forEach(({ pause }, index) =>
-    checkPauseWithoutExceptions(`spec.rollouts[${index}].pause`, pause, refuse)
-  );
-};
-
 const checkTimings: MaintenanceRule = ({ spec: { networkTrial, controlPlaneWatch } }, refuse) => {
   if (networkTrial !== "" && parseDuration(networkTrial) !== 0) {
     checkDuration("spec.networkTrial", networkTrial, ["5s", "30m"], refuse);
@@ -156,22 +152,40 @@ const checkExceptions: MaintenanceRule = ({ metadata, spec, stored }, refuse, co
   }
 };
 
-const checkCluster: MaintenanceRule = ({ verb, metadata: { id } }, refuse, context) => {
+function checkCluster<S extends DescMessage>(
+  ...[{ verb, metadata: { id } }, refuse, context]: Parameters<Rule<S>>
+): void {
   if (verb !== "create" || context.find(Cluster, id)?.metadata.phase === "running") return;
   refuse("metadata.id", "must be the name of a cluster that is not being removed", id);
-};
+}
 
 /** Rules of a ClusterMaintenance. */
 export const clusterMaintenanceRules = defineRules({
   type: ClusterMaintenance,
   form: [
     onWrite(checkWindows),
-    onWrite(checkPauses),
+    onWrite(({ spec }, refuse) => checkPause("spec.pause", spec.pause, refuse)),
     onWrite(checkTimings),
     onWrite(checkProbes),
     onWrite(checkRepair),
   ],
   meaning: [checkCluster, onWrite(checkExceptions)],
+});
+
+/** Rules of a ClusterRolloutControl. */
+export const rolloutControlRules = defineRules({
+  type: ClusterRolloutControl,
+  form: [
+    onWrite(({ spec: { rollouts } }, refuse) => {
+      if (rollouts.length > MAX_ROLLOUT_CONTROLS) {
+        return refuse("spec.rollouts", `must be at most ${MAX_ROLLOUT_CONTROLS}`, rollouts.length);
+      }
+      rollouts.forEach(({ pause }, index) =>
+        checkPauseWithoutExceptions(`spec.rollouts[${index}].pause`, pause, refuse)
+      );
+    }),
+  ],
+  meaning: [checkCluster],
 });
 
 /** Rules of the GlobalPause. */

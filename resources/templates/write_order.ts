@@ -36,7 +36,11 @@ import {
 } from "../labels.ts";
 import { MachineInstallDiskConfig } from "../machine/installation.ts";
 import { MachineClass, MachineLabel } from "../machine/machine.ts";
-import { ClusterMaintenance, GlobalPause } from "../maintenance/cluster_maintenance.ts";
+import {
+  ClusterMaintenance,
+  ClusterRolloutControl,
+  GlobalPause,
+} from "../maintenance/cluster_maintenance.ts";
 import { NotificationSilence } from "../notifications/notifications.ts";
 import { InfraProvider } from "../provider/infra_provider.ts";
 import { RiskAcknowledgement } from "../risk/risk.ts";
@@ -147,6 +151,7 @@ const ROWS: readonly Row[] = [
   [Cluster, stageOfCluster, "membership"],
   [ClusterTemplateRecord, stageOfRecord, "other"],
   [ClusterMaintenance, stageOfMaintenance, "guard removal"],
+  [ClusterRolloutControl, "guard", "guard removal"],
   [GlobalPause, "guard", "guard removal"],
   [KubernetesHealthCheck, "guard", "guard removal"],
   [NotificationSilence, "guard", "other"],

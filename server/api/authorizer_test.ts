@@ -57,6 +57,7 @@ const HIDDEN = [
 const WRITABLE = [
   "AccessPolicies.omni.sidero.dev",
   "ClusterMaintenances.batuta.altlinux.org",
+  "ClusterRolloutControls.batuta.altlinux.org",
   "ClusterSites.batuta.altlinux.org",
   "ClusterTemplateRecords.batuta.altlinux.org",
   "Clusters.omni.sidero.dev",

@@ -12,6 +12,7 @@
 import { isSameBytes } from "../../lib/base/bytes.ts";
 import type { Clock } from "../../lib/base/clock.ts";
 import { CodedError, codeOf, formatError } from "../../lib/base/errors.ts";
+import { withPauseAuthors } from "./pause_author.ts";
 import type { AccessPolicy } from "../../lib/cosi/remote/access_policy.ts";
 import { checkDraft, withNameLimits } from "../../lib/cosi/remote/request_limits.ts";
 import type { Ref } from "../../lib/cosi/resource.ts";
@@ -67,8 +68,8 @@ export interface DryRun {
   readonly lockedClusters: ReadonlySet<string>;
   /** Reads a resource as a client would. Otherwise an error could reveal whether it exists. */
   find(ref: Ref): RawResource | undefined;
-  /** The draft with the account that the server would store in it. */
-  withRunAs(draft: ResourceDraft): ResourceDraft;
+  /** The draft with the accounts that the server would store in it. */
+  withAccounts(draft: ResourceDraft): ResourceDraft;
   create(draft: ResourceDraft): Promise<"created">;
   update(draft: ResourceDraft): Promise<"updated">;
   apply(draft: ResourceDraft): Promise<"created" | "updated" | "unchanged">;
@@ -112,7 +113,10 @@ export function createDryRun(
       }
       return overlay.peek(ref);
     },
-    withRunAs: (draft) => withRunAs({ ...options, state: overlay }, draft, context),
+    withAccounts(draft) {
+      const sources = { ...options, state: overlay };
+      return withRunAs(sources, withPauseAuthors(sources, draft, context), context);
+    },
     async create(sent) {
       const draft = await accept("create", sent);
       overlay.put(decideCreate(overlay.peek(draft.metadata), draft, {}, now));
@@ -129,7 +133,7 @@ export function createDryRun(
       const draft = { metadata, protoSpec, yamlSpec };
       const stored = trial.find(metadata);
       if (stored === undefined) return await trial.create(draft);
-      if (hasSameContent(stored, trial.withRunAs(draft))) return "unchanged";
+      if (hasSameContent(stored, trial.withAccounts(draft))) return "unchanged";
       const { labels, annotations } = metadata;
       return await trial.update({
         ...draft,

@@ -8,6 +8,7 @@
  * @module
  */
 
+import { withPauseAuthors } from "./pause_author.ts";
 import { isRead } from "../../access/permissions/resource_permissions.ts";
 import type { AccessPolicy } from "../../lib/cosi/remote/access_policy.ts";
 import { refOf, type ResourceType } from "../../lib/cosi/resource.ts";
@@ -87,7 +88,11 @@ export function createPolicy(
         { authorizer, types, state },
         withOutOfServiceAuthor(
           { authorizer, state },
-          withControllerFinalizers(withLockGuard(corrected(draft)), state),
+          withPauseAuthors(
+            { authorizer, state },
+            withControllerFinalizers(withLockGuard(corrected(draft)), state),
+            caller,
+          ),
           caller,
         ),
         caller,

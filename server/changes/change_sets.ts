@@ -203,7 +203,7 @@ function tryRepeatable(dryRun: DryRun, change: DecodedChange): string | Promise<
   }
   const isKept = change.verb === "update" &&
     cancelsRemoval(stored?.metadata, change.draft.metadata);
-  if (stored && !isKept && hasSameContent(stored, dryRun.withRunAs(change.draft))) {
+  if (stored && !isKept && hasSameContent(stored, dryRun.withAccounts(change.draft))) {
     return "unchanged";
   }
   if (change.verb !== "update" || stored === undefined) return tryChange(dryRun, change);

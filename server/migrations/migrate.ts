@@ -11,6 +11,7 @@
 
 import { CodedError } from "../../lib/base/errors.ts";
 import type { Logger } from "../../lib/base/log.ts";
+import { rolloutControls } from "./rollout_controls.ts";
 import type { StateCore } from "../../lib/cosi/state/core.ts";
 import type { Config } from "../config/parse_config.ts";
 import { configOrigins } from "./config_origins.ts";
@@ -36,6 +37,7 @@ const MIGRATIONS: readonly Migration[] = [
   rebootSlots,
   namedRemovals,
   outOfServiceStatuses,
+  rolloutControls,
 ];
 
 /** Runs all steps, and returns the number of converted resources. */

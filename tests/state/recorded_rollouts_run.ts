@@ -7,8 +7,10 @@
  * @module
  */
 
-import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
 import { parse } from "yaml";
+import { HookRun_Phase } from "../../proto/gen/batuta/hook_pb.ts";
+import { ClusterHookStatus } from "../../resources/maintenance/disruption.ts";
 import { type EmulatedMachine, startMachine } from "../../lab/machine.ts";
 import { hardwareOf } from "../../lab/hardware.ts";
 import { startImageFactory } from "../../lab/images/image_factory.ts";
@@ -64,19 +66,23 @@ async function startServerOn(
   );
 }
 
+function readMemory(folder: string): ReturnType<typeof decodeMemory> {
+  return decodeMemory(Deno.readTextFileSync(`${folder}/extra/lab-machines.json`));
+}
+
 function startMachines(
   cleanup: AsyncDisposableStack,
   folder: string,
   kernelArgs: string,
-  { off, onNewHardware }: Readonly<Record<"off" | "onNewHardware", string | false>>,
+  { world, isOn, onNewHardware }: {
+    readonly world: ReturnType<typeof createWorld>;
+    readonly isOn: (id: string) => boolean;
+    readonly onNewHardware: string | false;
+  },
 ): EmulatedMachine[] {
-  const { disks, clusters } = decodeMemory(
-    Deno.readTextFileSync(`${folder}/extra/lab-machines.json`),
-  );
-  const world = createWorld();
-  for (const [id, members] of clusters) world.cluster(id).etcd.restore(members);
+  const { disks } = readMemory(folder);
   return [...disks].flatMap(([id, disk], at) => {
-    if (id === off || disk.config === undefined) return [];
+    if (!isOn(id) || disk.config === undefined) return [];
     const original = hardwareOf(DEFAULT_SEED, at + 1);
     const { uuid, mac, serialNumber } = id === onNewHardware ? hardwareOf("spare", 1) : original;
     const hardware = { ...original, uuid, mac, serialNumber };
@@ -114,12 +120,15 @@ async function main([release, folder = ""]: string[]): Promise<void> {
   const server = await startServerOn(cleanup, folder, home);
   const { state, endpoint } = server;
   const [params] = await findResources(state, ConnectionParam);
+  const world = createWorld();
+  for (const [id, members] of readMemory(folder).clusters) world.cluster(id).etcd.restore(members);
   const machines = startMachines(
     cleanup,
     folder,
     params?.spec.args ?? "",
     {
-      off: hasPausedRollout && MACHINES.switchedOff,
+      world,
+      isOn: (id) => !hasPausedRollout || id !== MACHINES.switchedOff,
       onNewHardware: release !== "0.6.0" && MACHINES.onNewHardware,
     },
   );
@@ -156,11 +165,29 @@ async function main([release, folder = ""]: string[]): Promise<void> {
   });
   if (release === "0.6.0") {
     expectConfigurations({});
-    await ctl("rollout resume --all --yes");
+    const release = await ctl("rollout resume --all --yes");
+    doesNotMatch(release, /Releases staged upgrade/);
+    match(release, /25673047 is paused by root: until Monday/);
     await ctl("rollout status fleet");
+    match(await ctl("rollout status shop", 1), /rolled back/);
+    match(await ctl("fleet status upgrade-2"), /paused by root: after the outage/);
     expectConfigurations({});
     await ctl("rollout resume edge/25673047 --yes");
     await ctl("rollout status edge");
+    const listHookRuns = async () =>
+      (await findResources(state, ClusterHookStatus)).flatMap(({ spec }) =>
+        spec.runs.map(({ hook, phase }) => `${hook} ${HookRun_Phase[phase]}`)
+      );
+    deepStrictEqual((await listHookRuns()).sort(), ["noout ACTIVE", "silence ACTIVE"]);
+    const returning = startMachines(cleanup, folder, params?.spec.args ?? "", {
+      world,
+      isOn: (id) => id === MACHINES.switchedOff,
+      onNewHardware: false,
+    });
+    await ctl(`machine return-to-service ${MACHINES.switchedOff} --yes`);
+    // A run ends only when its "after" Job has succeeded.
+    await within(DEADLINE_MS, "the hooks end", async () => (await listHookRuns()).length === 0);
+    deepStrictEqual(returning.map((each) => countChanges(each).configurations), [0]);
     return expectConfigurations({ [MACHINES.queuedWorker]: 1 });
   }
   match(await ctl("rollout status shop", 1), /rolled back/);

@@ -24,13 +24,13 @@ export function renderPlan(view: LiveView, cluster: string, wanted: ClusterSpec)
     );
 }
 
-/** The risks, and what holds for the whole cluster, which the table of machines does not show. */
+/** What the table of machines does not show: warnings, risks, and facts of the whole cluster. */
 export function renderNotes({ preview }: ChangePlan): string {
   const { actions = [], risks = [] } = preview ?? {};
   return [
-    ...actions.filter(({ count }) => count === 0).map(({ text, isWarning }) =>
-      `${isWarning ? "Warning: " : ""}${text}`
-    ),
+    ...actions.filter(({ count, isWarning }) => count === 0 || isWarning).map((
+      { text, isWarning },
+    ) => `${isWarning ? "Warning: " : ""}${text}`),
     ...risks.map((risk) =>
       `Risk ${risk.id} (${verdictWordOf(risk.verdict)}): ${describeRisk(risk)}`
     ),

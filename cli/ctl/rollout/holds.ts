@@ -56,7 +56,8 @@ export async function warnOfHolds(
     const locked = clusters.filter(({ metadata }) =>
       findLockNote(metadata.annotations[ANNOTATION_CLUSTER_LOCKED])
     );
-    if (globalPause === undefined && maintenances.length + locked.length === 0) return;
+    const held = new Set([...maintenances, ...statuses].map(({ metadata }) => metadata.id));
+    if (globalPause === undefined && held.size + locked.length === 0) return;
     // The evaluation of holds loads the cron parser, which must not delay the list.
     const { listActiveHolds } = await import("../../../resources/maintenance/active_holds.ts");
     const named = clusters.find(({ metadata }) => [options.cluster, ...args].includes(metadata.id));
@@ -67,13 +68,14 @@ export async function warnOfHolds(
       const holds = listActiveHolds(cluster.id, { cluster }, Date.now());
       lines.push(...holds.map((hold) => describeHold(hold, cluster.id)));
     }
-    for (const { metadata: { id }, spec } of maintenances) {
+    for (const id of held) {
       if (named !== undefined && named.metadata.id !== id) continue;
+      const spec = maintenances.find(({ metadata }) => metadata.id === id)?.spec;
       const rollouts = statuses.find(({ metadata }) => metadata.id === id)?.spec;
       // A closed window is the normal state of a cluster.
       const holds = listActiveHolds(
         id,
-        { maintenance: { ...spec, windows: [] }, rollouts },
+        { maintenance: spec && { ...spec, windows: [] }, rollouts },
         Date.now(),
       );
       lines.push(...holds.map((hold) => describeHold(hold, id)));

@@ -20,7 +20,10 @@ import { ConfigPatch } from "../../../resources/config/config_patch.ts";
 import { managerOf, sourceOfManager } from "../../../resources/git_sources/managed.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE } from "../../../resources/labels.ts";
 import { MachineStatus } from "../../../resources/machine/machine.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import {
+  ClusterMaintenance,
+  ClusterRolloutControl,
+} from "../../../resources/maintenance/cluster_maintenance.ts";
 import { writeOutput } from "../../output_write.ts";
 import { progressFrames, type Server } from "../answers.ts";
 import { type ConnectOptions, withState } from "../connect.ts";
@@ -39,7 +42,7 @@ const SOURCE_POLL_MS = 5_000;
 /** The cluster or the machine that a resource belongs to. A deleted one is known from the plan. */
 async function noteOwner(state: State, ref: Ref): Promise<void> {
   const subjects = subjectsOf(state);
-  if ([Cluster, ClusterMaintenance].some(({ type }) => type === ref.type)) {
+  if ([Cluster, ClusterMaintenance, ClusterRolloutControl].some(({ type }) => type === ref.type)) {
     return void subjects.clusters.add(ref.id);
   }
   const stored = await state.get(ref).catch((error) => {

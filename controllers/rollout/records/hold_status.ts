@@ -10,7 +10,7 @@
 import { create } from "@bufbuild/protobuf";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { type Controller, defineController } from "../../../lib/cosi/controller.ts";
-import { many, narrowedMany, onDemand, outside, unread } from "../../../lib/cosi/inputs.ts";
+import { many, narrowedMany, onDemand, one, outside, unread } from "../../../lib/cosi/inputs.ts";
 import { listResources, peekResource, type StateView } from "../../../lib/cosi/typed.ts";
 import {
   type RolloutControl,
@@ -26,7 +26,10 @@ import { StagedCluster_State } from "../../../proto/gen/batuta/staged_upgrade_pb
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineObservation } from "../../../resources/config/machine_observation.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
-import { RolloutHoldStatus } from "../../../resources/maintenance/cluster_maintenance.ts";
+import {
+  ClusterRolloutControl,
+  RolloutHoldStatus,
+} from "../../../resources/maintenance/cluster_maintenance.ts";
 import { findHold, type HoldState, passesHold } from "../../../resources/maintenance/hold.ts";
 import { endMsOf } from "../../../resources/maintenance/pause.ts";
 import { keyOfChange } from "../../../resources/rollout/machine_rollouts.ts";
@@ -41,7 +44,7 @@ import { MachineRolloutStatus, Rollout } from "../../../resources/rollout/rollou
 import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
 import { StagedWrites } from "../../../resources/staged_upgrades/staged_writes.ts";
 import { clustersIn } from "../../../resources/staged_upgrades/summary.ts";
-import { CLUSTER_HOLDS } from "../../shared/holds.ts";
+import { CLUSTER_HOLDS, peekControls } from "../../shared/holds.ts";
 import { isFailedPhase } from "../observer/phases.ts";
 import { undoesFailure } from "./undo.ts";
 
@@ -56,6 +59,7 @@ export function rolloutHoldStatusController(
     primary: Cluster,
     inputs: {
       holds: CLUSTER_HOLDS,
+      controls: unread(one(ClusterRolloutControl)),
       rollouts: unread(many(Rollout, LABEL_CLUSTER)),
       statuses: unread(
         narrowedMany(
@@ -68,6 +72,7 @@ export function rolloutHoldStatusController(
         narrowedMany(MachineObservation, LABEL_CLUSTER, (spec) => isFailedPhase(spec?.phase)),
       ),
       state: onDemand(
+        ClusterRolloutControl,
         Rollout,
         MachineRolloutStatus,
         MachineObservation,
@@ -94,13 +99,14 @@ export function deriveRolloutHolds(
   cluster: string,
   holds: HoldState,
   nowMs: number,
+  controls: readonly RolloutControl[] = peekControls(state, cluster),
 ): RolloutHoldStatusSpec | undefined {
-  if (holds.maintenance === undefined && holds.globalPause === undefined) return undefined;
+  if (!holds.maintenance && !holds.globalPause && controls.length === 0) return undefined;
   const rollouts = readRollouts(state, cluster).filter(({ records }) =>
     records.values().some(hasWorkLeft)
   );
   const controlOf = ({ stored }: RecordedRollout): RolloutControl | undefined =>
-    holds.maintenance?.rollouts.find(({ rollout }) => rollout === stored?.id);
+    controls.find(({ rollout }) => rollout === stored?.id);
   const paused = rollouts.flatMap((each) => {
     const { rollout = "", pause } = controlOf(each) ?? {};
     if (pause === undefined || nowMs >= endMsOf(pause)) return [];

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/maintenance.proto.
  */
 export const file_batuta_maintenance: GenFile = /*@__PURE__*/
-  fileDesc("ChhiYXR1dGEvbWFpbnRlbmFuY2UucHJvdG8SBmJhdHV0YSL8AgoWQ2x1c3Rlck1haW50ZW5hbmNlU3BlYxIqCgd3aW5kb3dzGAEgAygLMhkuYmF0dXRhLk1haW50ZW5hbmNlV2luZG93EicKBXBhdXNlGAIgASgLMhguYmF0dXRhLk1haW50ZW5hbmNlUGF1c2USLgoKb3Blbl91bnRpbBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASFQoNbmV0d29ya190cmlhbBgEIAEoCRIbChNjb250cm9sX3BsYW5lX3dhdGNoGAUgASgJEiIKBnJlcGFpchgGIAEoCzISLmJhdHV0YS5SZXBhaXJSdWxlEhYKDnNraXBwZWRfcHJvYmVzGAcgAygJEhUKDXBhdGNoX2F0dGVtcHQYDCABKA0SGgoNZHJhaW5fYXR0ZW1wdBgVIAEoDUgAiAEBEigKCHJvbGxvdXRzGA0gAygLMhYuYmF0dXRhLlJvbGxvdXRDb250cm9sQhAKDl9kcmFpbl9hdHRlbXB0IlcKDlJvbGxvdXRDb250cm9sEg8KB3JvbGxvdXQYASABKAkSJwoFcGF1c2UYAiABKAsyGC5iYXR1dGEuTWFpbnRlbmFuY2VQYXVzZRILCgNub3cYAyABKAgi4AIKFVJvbGxvdXRIb2xkU3RhdHVzU3BlYxI0CgZwYXVzZWQYASADKAsyJC5iYXR1dGEuUm9sbG91dEhvbGRTdGF0dXNTcGVjLlBhdXNlZBI7CgpleGVtcHRpb25zGAIgAygLMicuYmF0dXRhLlJvbGxvdXRIb2xkU3RhdHVzU3BlYy5FeGVtcHRpb24aZAoGUGF1c2VkEg8KB3JvbGxvdXQYASABKAkSEQoJb3BlcmF0aW9uGAIgASgJEg0KBXBhdGNoGAMgASgJEicKBXBhdXNlGAQgASgLMhguYmF0dXRhLk1haW50ZW5hbmNlUGF1c2UabgoJRXhlbXB0aW9uEg8KB21hY2hpbmUYASABKAkSEQoJb3BlcmF0aW9uGAIgASgJEg0KBXBhdGNoGAMgASgJEg8KB2lzX3VuZG8YBCABKAgSDAoEY29kZRgFIAEoCRIPCgdtZXNzYWdlGAYgASgJIjoKD0dsb2JhbFBhdXNlU3BlYxInCgVwYXVzZRgBIAEoCzIYLmJhdHV0YS5NYWludGVuYW5jZVBhdXNlIkYKEU1haW50ZW5hbmNlV2luZG93EgwKBGNyb24YASABKAkSEAoIZHVyYXRpb24YAiABKAkSEQoJdGltZV96b25lGAMgASgJIoMBChBNYWludGVuYW5jZVBhdXNlEg4KBnJlYXNvbhgBIAEoCRIpCgV1bnRpbBgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGZXhjZXB0GAMgAygJEhQKDGlzX2F1dG9tYXRpYxgEIAEoCBIOCgZhdXRob3IYBSABKAkiYAoKUmVwYWlyUnVsZRINCgVhZnRlchgBIAEoCRIVCg1yZXBsYWNlX2FmdGVyGAIgASgJEhMKC3JlYm9vdF9vbmx5GAMgASgIEhcKD291dHNpZGVfd2luZG93cxgEIAEoCCJxChdDbHVzdGVyUmVwYWlyU3RhdHVzU3BlYxIhCgVjYXNlcxgBIAMoCzISLmJhdHV0YS5SZXBhaXJDYXNlEiMKBmV2ZW50cxgCIAMoCzITLmJhdHV0YS5SZXBhaXJFdmVudBIOCgZyZWFzb24YAyABKAkidQoKUmVwYWlyQ2FzZRIPCgdtYWNoaW5lGAEgASgJEgwKBHN0ZXAYAiABKAkSKQoFc2luY2UYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEgwKBGJvb3QYBCABKAkSDwoHd2FpdGluZxgFIAEoCSJmCgtSZXBhaXJFdmVudBIoCgR0aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIPCgdtYWNoaW5lGAIgASgJEgwKBHdoYXQYAyABKAkSDgoGcmVhc29uGAQgASgJYgZwcm90bzM", [file_google_protobuf_timestamp]);
+  fileDesc("ChhiYXR1dGEvbWFpbnRlbmFuY2UucHJvdG8SBmJhdHV0YSL8AgoWQ2x1c3Rlck1haW50ZW5hbmNlU3BlYxIqCgd3aW5kb3dzGAEgAygLMhkuYmF0dXRhLk1haW50ZW5hbmNlV2luZG93EicKBXBhdXNlGAIgASgLMhguYmF0dXRhLk1haW50ZW5hbmNlUGF1c2USLgoKb3Blbl91bnRpbBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASFQoNbmV0d29ya190cmlhbBgEIAEoCRIbChNjb250cm9sX3BsYW5lX3dhdGNoGAUgASgJEiIKBnJlcGFpchgGIAEoCzISLmJhdHV0YS5SZXBhaXJSdWxlEhYKDnNraXBwZWRfcHJvYmVzGAcgAygJEhUKDXBhdGNoX2F0dGVtcHQYDCABKA0SGgoNZHJhaW5fYXR0ZW1wdBgVIAEoDUgAiAEBEigKCHJvbGxvdXRzGA0gAygLMhYuYmF0dXRhLlJvbGxvdXRDb250cm9sQhAKDl9kcmFpbl9hdHRlbXB0IkUKGUNsdXN0ZXJSb2xsb3V0Q29udHJvbFNwZWMSKAoIcm9sbG91dHMYASADKAsyFi5iYXR1dGEuUm9sbG91dENvbnRyb2wiVwoOUm9sbG91dENvbnRyb2wSDwoHcm9sbG91dBgBIAEoCRInCgVwYXVzZRgCIAEoCzIYLmJhdHV0YS5NYWludGVuYW5jZVBhdXNlEgsKA25vdxgDIAEoCCLgAgoVUm9sbG91dEhvbGRTdGF0dXNTcGVjEjQKBnBhdXNlZBgBIAMoCzIkLmJhdHV0YS5Sb2xsb3V0SG9sZFN0YXR1c1NwZWMuUGF1c2VkEjsKCmV4ZW1wdGlvbnMYAiADKAsyJy5iYXR1dGEuUm9sbG91dEhvbGRTdGF0dXNTcGVjLkV4ZW1wdGlvbhpkCgZQYXVzZWQSDwoHcm9sbG91dBgBIAEoCRIRCglvcGVyYXRpb24YAiABKAkSDQoFcGF0Y2gYAyABKAkSJwoFcGF1c2UYBCABKAsyGC5iYXR1dGEuTWFpbnRlbmFuY2VQYXVzZRpuCglFeGVtcHRpb24SDwoHbWFjaGluZRgBIAEoCRIRCglvcGVyYXRpb24YAiABKAkSDQoFcGF0Y2gYAyABKAkSDwoHaXNfdW5kbxgEIAEoCBIMCgRjb2RlGAUgASgJEg8KB21lc3NhZ2UYBiABKAkiOgoPR2xvYmFsUGF1c2VTcGVjEicKBXBhdXNlGAEgASgLMhguYmF0dXRhLk1haW50ZW5hbmNlUGF1c2UiRgoRTWFpbnRlbmFuY2VXaW5kb3cSDAoEY3JvbhgBIAEoCRIQCghkdXJhdGlvbhgCIAEoCRIRCgl0aW1lX3pvbmUYAyABKAkigwEKEE1haW50ZW5hbmNlUGF1c2USDgoGcmVhc29uGAEgASgJEikKBXVudGlsGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZleGNlcHQYAyADKAkSFAoMaXNfYXV0b21hdGljGAQgASgIEg4KBmF1dGhvchgFIAEoCSJgCgpSZXBhaXJSdWxlEg0KBWFmdGVyGAEgASgJEhUKDXJlcGxhY2VfYWZ0ZXIYAiABKAkSEwoLcmVib290X29ubHkYAyABKAgSFwoPb3V0c2lkZV93aW5kb3dzGAQgASgIInEKF0NsdXN0ZXJSZXBhaXJTdGF0dXNTcGVjEiEKBWNhc2VzGAEgAygLMhIuYmF0dXRhLlJlcGFpckNhc2USIwoGZXZlbnRzGAIgAygLMhMuYmF0dXRhLlJlcGFpckV2ZW50Eg4KBnJlYXNvbhgDIAEoCSJ1CgpSZXBhaXJDYXNlEg8KB21hY2hpbmUYASABKAkSDAoEc3RlcBgCIAEoCRIpCgVzaW5jZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDAoEYm9vdBgEIAEoCRIPCgd3YWl0aW5nGAUgASgJImYKC1JlcGFpckV2ZW50EigKBHRpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg8KB21hY2hpbmUYAiABKAkSDAoEd2hhdBgDIAEoCRIOCgZyZWFzb24YBCABKAliBnByb3RvMw", [file_google_protobuf_timestamp]);
 
 /**
  * When a cluster may be disrupted.
@@ -89,7 +89,7 @@ export type ClusterMaintenanceSpec = Message<"batuta.ClusterMaintenanceSpec"> & 
   drainAttempt?: number | undefined;
 
   /**
-   * The decisions on single rollouts. Each ends with its rollout.
+   * Only release 0.6.0 has stored them here; see ClusterRolloutControlSpec.
    *
    * @generated from field: repeated batuta.RolloutControl rollouts = 13;
    */
@@ -102,6 +102,25 @@ export type ClusterMaintenanceSpec = Message<"batuta.ClusterMaintenanceSpec"> & 
  */
 export const ClusterMaintenanceSpecSchema: GenMessage<ClusterMaintenanceSpec> = /*@__PURE__*/
   messageDesc(file_batuta_maintenance, 0);
+
+/**
+ * The decisions on the single rollouts of a cluster. Each ends with its rollout.
+ *
+ * @generated from message batuta.ClusterRolloutControlSpec
+ */
+export type ClusterRolloutControlSpec = Message<"batuta.ClusterRolloutControlSpec"> & {
+  /**
+   * @generated from field: repeated batuta.RolloutControl rollouts = 1;
+   */
+  rollouts: RolloutControl[];
+};
+
+/**
+ * Describes the message batuta.ClusterRolloutControlSpec.
+ * Use `create(ClusterRolloutControlSpecSchema)` to create a new message.
+ */
+export const ClusterRolloutControlSpecSchema: GenMessage<ClusterRolloutControlSpec> = /*@__PURE__*/
+  messageDesc(file_batuta_maintenance, 1);
 
 /**
  * A user's decision on one rollout.
@@ -134,7 +153,7 @@ export type RolloutControl = Message<"batuta.RolloutControl"> & {
  * Use `create(RolloutControlSchema)` to create a new message.
  */
 export const RolloutControlSchema: GenMessage<RolloutControl> = /*@__PURE__*/
-  messageDesc(file_batuta_maintenance, 1);
+  messageDesc(file_batuta_maintenance, 2);
 
 /**
  * The effect of the decisions on single rollouts, and of an undo, on the machines of a cluster.
@@ -159,7 +178,7 @@ export type RolloutHoldStatusSpec = Message<"batuta.RolloutHoldStatusSpec"> & {
  * Use `create(RolloutHoldStatusSpecSchema)` to create a new message.
  */
 export const RolloutHoldStatusSpecSchema: GenMessage<RolloutHoldStatusSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_maintenance, 2);
+  messageDesc(file_batuta_maintenance, 3);
 
 /**
  * @generated from message batuta.RolloutHoldStatusSpec.Paused
@@ -193,7 +212,7 @@ export type RolloutHoldStatusSpec_Paused = Message<"batuta.RolloutHoldStatusSpec
  * Use `create(RolloutHoldStatusSpec_PausedSchema)` to create a new message.
  */
 export const RolloutHoldStatusSpec_PausedSchema: GenMessage<RolloutHoldStatusSpec_Paused> = /*@__PURE__*/
-  messageDesc(file_batuta_maintenance, 2, 0);
+  messageDesc(file_batuta_maintenance, 3, 0);
 
 /**
  * A machine gets one change in spite of a hold.
@@ -241,7 +260,7 @@ export type RolloutHoldStatusSpec_Exemption = Message<"batuta.RolloutHoldStatusS
  * Use `create(RolloutHoldStatusSpec_ExemptionSchema)` to create a new message.
  */
 export const RolloutHoldStatusSpec_ExemptionSchema: GenMessage<RolloutHoldStatusSpec_Exemption> = /*@__PURE__*/
-  messageDesc(file_batuta_maintenance, 2, 1);
+  messageDesc(file_batuta_maintenance, 3, 1);
 
 /**
  * A pause of all clusters, release channels and git sources.
@@ -260,7 +279,7 @@ export type GlobalPauseSpec = Message<"batuta.GlobalPauseSpec"> & {
  * Use `create(GlobalPauseSpecSchema)` to create a new message.
  */
 export const GlobalPauseSpecSchema: GenMessage<GlobalPauseSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_maintenance, 3);
+  messageDesc(file_batuta_maintenance, 4);
 
 /**
  * A recurring maintenance window.
@@ -295,7 +314,7 @@ export type MaintenanceWindow = Message<"batuta.MaintenanceWindow"> & {
  * Use `create(MaintenanceWindowSchema)` to create a new message.
  */
 export const MaintenanceWindowSchema: GenMessage<MaintenanceWindow> = /*@__PURE__*/
-  messageDesc(file_batuta_maintenance, 4);
+  messageDesc(file_batuta_maintenance, 5);
 
 /**
  * A pause: no disruption starts, even inside a maintenance window.
@@ -332,7 +351,7 @@ export type MaintenancePause = Message<"batuta.MaintenancePause"> & {
   isAutomatic: boolean;
 
   /**
-   * The account that ran the pause command. A client that writes the resource itself chooses the text.
+   * Set by the server: the account that has paused.
    *
    * @generated from field: string author = 5;
    */
@@ -344,7 +363,7 @@ export type MaintenancePause = Message<"batuta.MaintenancePause"> & {
  * Use `create(MaintenancePauseSchema)` to create a new message.
  */
 export const MaintenancePauseSchema: GenMessage<MaintenancePause> = /*@__PURE__*/
-  messageDesc(file_batuta_maintenance, 5);
+  messageDesc(file_batuta_maintenance, 6);
 
 /**
  * The auto-repair policy for machines that stay not ready.
@@ -384,7 +403,7 @@ export type RepairRule = Message<"batuta.RepairRule"> & {
  * Use `create(RepairRuleSchema)` to create a new message.
  */
 export const RepairRuleSchema: GenMessage<RepairRule> = /*@__PURE__*/
-  messageDesc(file_batuta_maintenance, 6);
+  messageDesc(file_batuta_maintenance, 7);
 
 /**
  * The repairs of a cluster.
@@ -417,7 +436,7 @@ export type ClusterRepairStatusSpec = Message<"batuta.ClusterRepairStatusSpec"> 
  * Use `create(ClusterRepairStatusSpecSchema)` to create a new message.
  */
 export const ClusterRepairStatusSpecSchema: GenMessage<ClusterRepairStatusSpec> = /*@__PURE__*/
-  messageDesc(file_batuta_maintenance, 7);
+  messageDesc(file_batuta_maintenance, 8);
 
 /**
  * A machine that is not ready.
@@ -462,7 +481,7 @@ export type RepairCase = Message<"batuta.RepairCase"> & {
  * Use `create(RepairCaseSchema)` to create a new message.
  */
 export const RepairCaseSchema: GenMessage<RepairCase> = /*@__PURE__*/
-  messageDesc(file_batuta_maintenance, 8);
+  messageDesc(file_batuta_maintenance, 9);
 
 /**
  * A step of a repair.
@@ -496,5 +515,5 @@ export type RepairEvent = Message<"batuta.RepairEvent"> & {
  * Use `create(RepairEventSchema)` to create a new message.
  */
 export const RepairEventSchema: GenMessage<RepairEvent> = /*@__PURE__*/
-  messageDesc(file_batuta_maintenance, 9);
+  messageDesc(file_batuta_maintenance, 10);
 

@@ -36,6 +36,7 @@ import {
 import { uuidsIn, withHostNames } from "../../../resources/machine/host_names.ts";
 import {
   ClusterMaintenance,
+  ClusterRolloutControl,
   GlobalPause,
 } from "../../../resources/maintenance/cluster_maintenance.ts";
 import { DisruptionRequest } from "../../../resources/maintenance/disruption.ts";
@@ -116,11 +117,13 @@ const PHRASES: ReadonlyMap<string, Phrase> = new Map([
       return `paused the cluster${after.pause.reason && `: ${after.pause.reason}`}`;
     }
     if (before?.pause && !after?.pause) return "resumed the cluster";
-    const decision = describeRolloutControls(before?.rollouts, after?.rollouts);
-    if (decision !== undefined) return decision;
     const isRetry = (after?.patchAttempt ?? 0) > (before?.patchAttempt ?? 0);
     return isRetry ? "retried the rolled back patches" : "changed the cluster's maintenance rules";
   }),
+  phrase(
+    ClusterRolloutControl,
+    (before, after) => describeRolloutControls(before?.rollouts, after?.rollouts),
+  ),
   phrase(
     GlobalPause,
     (_, after) =>

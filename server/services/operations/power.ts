@@ -12,7 +12,7 @@ import { withEtcdMutex } from "../../../controllers/safety/etcd/mutex.ts";
 import { peekResource } from "../../../lib/cosi/typed.ts";
 import type { PowerRequest } from "../../../proto/gen/batuta/operations_pb.ts";
 import { Machine, MachineStatus } from "../../../resources/machine/machine.ts";
-import { findHold } from "../../../resources/maintenance/hold.ts";
+import { findHold, type Overrides } from "../../../resources/maintenance/hold.ts";
 import { InfraMachineConfig } from "../../../resources/provider/infra_machine.ts";
 import { switchOn } from "./provider_power.ts";
 import { clearMachine, type Operation, refusal } from "./operation.ts";
@@ -61,11 +61,22 @@ export async function reboot(
     const effect = `it ${policy.drainMode === "none" ? "" : "is drained and "}${verb}, once the ` +
       "disruption budget and the health checks allow it";
     const pinned = operation.dryRun ? await predictPinned(operation) : [];
-    return { effects: [effect, ...ofEtcd, ...ofEndpoint, ...pinned], isQueued: true };
+    const held = describeHold(operation, { now, overridesLock: !rolling });
+    return { effects: [effect, ...held, ...ofEtcd, ...ofEndpoint, ...pinned], isQueued: true };
   }
   const ofEtcd = await takeDown(operation, "reboot", request, send);
   const effect = cluster === undefined ? `it ${verb}` : `it ${verb}; it is not drained first`;
   return { effects: [effect, ...ofEtcd, ...ofEndpoint], isQueued: false };
+}
+
+/** The hold that a queued reboot will wait for. */
+function describeHold(
+  { state, clock, id, cluster = "" }: Operation,
+  overrides: Overrides,
+): string[] {
+  const subject = { nowMs: clock.nowMs(), machine: id, operation: "reboot", overrides } as const;
+  const hold = findHold(peekHolds(state, cluster), "disrupt", subject);
+  return hold === undefined ? [] : [`it will wait: ${hold.blocker.message}`];
 }
 
 /** A machine that a user has drained is down already. The queue decides what a broken one skips. */

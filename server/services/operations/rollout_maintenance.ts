@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Reads and edits the holds that the rollout verbs store in a ClusterMaintenance. @module */
+/** Reads and edits the holds that the rollout verbs store. @module */
 
 import { create, equals } from "@bufbuild/protobuf";
 import { deriveRolloutHolds } from "../../../controllers/rollout/records/hold_status.ts";
-import { peekHolds } from "../../../controllers/shared/holds.ts";
+import { peekControls, peekHolds } from "../../../controllers/shared/holds.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import { draftOf, newMetadata, peekResource } from "../../../lib/cosi/typed.ts";
 import {
@@ -15,7 +15,10 @@ import {
 import { type Change, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { listActiveHolds } from "../../../resources/maintenance/active_holds.ts";
-import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
+import {
+  ClusterMaintenance,
+  ClusterRolloutControl,
+} from "../../../resources/maintenance/cluster_maintenance.ts";
 import type { HoldState } from "../../../resources/maintenance/hold.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
@@ -59,7 +62,7 @@ export function editControls(
   chosen: readonly NamedRollout[],
   fields: Partial<RolloutControl>,
 ): RolloutControl[] {
-  const controls = readMaintenance(context, cluster).rollouts;
+  const controls = peekControls(context.state, cluster);
   return listRollouts(context.state, cluster).filter(isUnended).flatMap(({ stored: { id } }) => {
     const stored = controls.find(({ rollout }) => rollout === id);
     if (!chosen.some((each) => each.stored.id === id)) return stored ?? [];
@@ -69,17 +72,32 @@ export function editControls(
   });
 }
 
+/** No change if these decisions are stored already. */
+export function storeControls(
+  { state }: VerbContext,
+  cluster: string,
+  rollouts: RolloutControl[],
+): Change[] {
+  const stored = peekResource(state, ClusterRolloutControl, cluster);
+  const { schema } = ClusterRolloutControl;
+  const spec = create(schema, { rollouts });
+  if (equals(schema, stored?.spec ?? create(schema), spec)) return [];
+  const metadata = stored?.metadata ?? newMetadata(ClusterRolloutControl, cluster);
+  const resource = draftOf(ClusterRolloutControl, metadata, { spec });
+  return [changeMessageOf({ verb: stored ? "update" : "create", resource })];
+}
+
 /** Warns of the holds that a resume does not lift. */
 export function describeRemaining(
   { state, nowMs }: VerbContext,
   cluster: string,
-  after: HoldState,
+  { controls, ...after }: HoldState & { readonly controls?: readonly RolloutControl[] },
   shown: "all" | "pauses",
 ): Note[] {
   const holds = { ...peekHolds(state, cluster), ...after };
   return listActiveHolds(cluster, {
     ...holds,
-    rollouts: deriveRolloutHolds(state, cluster, holds, nowMs),
+    rollouts: deriveRolloutHolds(state, cluster, holds, nowMs, controls),
   }, nowMs)
     .filter(({ code }) => shown === "all" || code !== RolloutReason.OutsideMaintenanceWindow.code)
     .map(({ message, command }) => ({

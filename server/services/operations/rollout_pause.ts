@@ -5,6 +5,7 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { listedNames } from "../../../lib/base/words.ts";
+import { peekControls } from "../../../controllers/shared/holds.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import { draftOf, newMetadata, peekResource } from "../../../lib/cosi/typed.ts";
 import {
@@ -41,6 +42,7 @@ import {
   type Note,
   noteOn,
   readMaintenance,
+  storeControls,
 } from "./rollout_maintenance.ts";
 import {
   findNode,
@@ -176,7 +178,7 @@ function pauseRollouts(
     throw refuse(context, "only the pause of a cluster has exceptions", "invalidArgument");
   }
   if (rollouts.length === 0) throw refuse(context, "the rollout has ended");
-  const [longest] = readMaintenance(context, cluster).rollouts
+  const [longest] = peekControls(context.state, cluster)
     .filter(({ rollout }) => rollouts.some(({ stored }) => stored.id === rollout))
     .flatMap(({ pause }) => pause ?? []).sort((a, b) => endMsOf(b) - endMsOf(a));
   const pause = pauseOf(context, longest);
@@ -188,9 +190,7 @@ function pauseRollouts(
     );
   });
   return {
-    changes: editMaintenance(context, cluster, {
-      rollouts: editControls(context, cluster, rollouts, { pause }),
-    }),
+    changes: storeControls(context, cluster, editControls(context, cluster, rollouts, { pause })),
     notes: [...notes, ...describeInFlight(context, cluster)],
     isForced: true,
   };

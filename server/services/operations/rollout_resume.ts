@@ -4,6 +4,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { ctl } from "../../../lib/base/shell.ts";
+import { peekControls } from "../../../controllers/shared/holds.ts";
 import { refOf, type Resource } from "../../../lib/cosi/resource.ts";
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { UpgradeOperationSchema } from "../../../proto/gen/batuta/change_set_pb.ts";
@@ -28,6 +29,7 @@ import {
   editMaintenance,
   noteOn,
   readMaintenance,
+  storeControls,
 } from "./rollout_maintenance.ts";
 import { setLock } from "./rollout_skip.ts";
 import {
@@ -88,9 +90,8 @@ function resumeRollouts(
   { cluster, rollouts }: Extract<Target, { kind: "rollouts" }>,
 ): Expansion {
   const { id } = cluster.metadata;
-  const before = readMaintenance(context, id);
   const isPaused = ({ stored }: NamedRollout): boolean =>
-    before.rollouts.some(({ rollout, pause }) =>
+    peekControls(context.state, id).some(({ rollout, pause }) =>
       rollout === stored.id && pause && context.nowMs < endMsOf(pause)
     );
   const paused = rollouts.filter(isPaused);
@@ -98,15 +99,12 @@ function resumeRollouts(
     const { notes = [], ...retry } = retryRollouts(context, cluster, rollouts);
     return { ...retry, notes: [...notes, ...describeRemaining(context, id, {}, "all")] };
   }
-  const maintenance = {
-    ...before,
-    rollouts: editControls(context, id, paused, { pause: undefined }),
-  };
+  const controls = editControls(context, id, paused, { pause: undefined });
   return {
-    changes: editMaintenance(context, id, maintenance),
+    changes: storeControls(context, id, controls),
     notes: [
       ...paused.map((each) => noteOn(id, `Ends the pause of ${describeRollout(each)}.`)),
-      ...describeRemaining(context, id, { maintenance }, "all"),
+      ...describeRemaining(context, id, { controls }, "all"),
     ],
   };
 }
@@ -212,12 +210,9 @@ function startNow(context: VerbContext, target: Target): Expansion {
         }"`,
     );
   }
-  const maintenance = {
-    ...readMaintenance(context, id),
-    rollouts: editControls(context, id, named, { now: true, pause: undefined }),
-  };
+  const controls = editControls(context, id, named, { now: true, pause: undefined });
   return {
-    changes: editMaintenance(context, id, maintenance),
+    changes: storeControls(context, id, controls),
     notes: [
       noteOn(
         id,
@@ -225,7 +220,7 @@ function startNow(context: VerbContext, target: Target): Expansion {
           describeRollout(rollout)
         } run outside the maintenance windows, behind the health gate.`,
       ),
-      ...describeRemaining(context, id, { maintenance }, "pauses"),
+      ...describeRemaining(context, id, { controls }, "pauses"),
     ],
   };
 }

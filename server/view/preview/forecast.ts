@@ -259,6 +259,7 @@ async function predictConfigEffects(
     predictRollout(context, members, {
       weight,
       words,
+      operation: "config",
       hasCanary,
       changeOf: (member) => changes.get(member),
       work: weight === Weight.REBOOTS ? "reboot" : "apply",

@@ -13,7 +13,10 @@ import {
   MachineRollout_Phase,
   type RolloutChange,
 } from "../../../proto/gen/batuta/rollout_record_pb.ts";
-import { StagedCluster_State } from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
+import {
+  StagedCluster_State,
+  StagedUpgradeSpec_Phase,
+} from "../../../proto/gen/batuta/staged_upgrade_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import { isRemovalCancelable } from "../../../resources/cluster/node_removal.ts";
@@ -26,6 +29,7 @@ import { GitSourceStatus } from "../../../resources/git_sources/git_source_statu
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import {
   ClusterMaintenance,
+  ClusterRolloutControl,
   GLOBAL_PAUSE_ID,
   GlobalPause,
 } from "../../../resources/maintenance/cluster_maintenance.ts";
@@ -82,7 +86,8 @@ export async function predictReleases(context: PreviewContext): Promise<Effect[]
   const isGlobal = changesToTypes(context, GlobalPause).length > 0;
   const clusters = isGlobal
     ? context.before.snapshot(Cluster).map(({ metadata }) => metadata.id)
-    : clustersOf(context, Cluster, MachineSetNode, ClusterMaintenance).keys();
+    : clustersOf(context, Cluster, MachineSetNode, ClusterMaintenance, ClusterRolloutControl)
+      .keys();
   const effects = isGlobal ? predictSyncs(context) : [];
   for (const cluster of clusters) {
     await context.pause();
@@ -173,6 +178,7 @@ function predictOthers(
     peekResource(state, ClusterRepairStatus, cluster)?.spec.cases.map(({ machine }) => machine) ??
       [];
   const staged = listResources(state, StagedUpgrade).filter(({ spec }) =>
+    spec.phase !== StagedUpgradeSpec_Phase.PAUSED &&
     clustersIn(spec, StagedCluster_State.PENDING).some(({ name }) => name === cluster)
   );
   const waiting = listResources(state, ControllerWait).flatMap(

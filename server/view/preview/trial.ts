@@ -152,7 +152,7 @@ export async function tryChanges(
       outcomes[index] = await run(dryRun, change);
       if (draft === undefined) deletions.push(ref);
       if (outcomes[index] === "unchanged") return;
-      steps.push({ index, ref, draft: draft && dryRun.withRunAs(draft), replaced, commit });
+      steps.push({ index, ref, draft: draft && dryRun.withAccounts(draft), replaced, commit });
     });
     if (errors.get(index)?.code === "invalidArgument") invalid.set(describeRef(ref), change);
     else invalid.delete(describeRef(ref));

@@ -2,7 +2,7 @@
 
 /** The remedies for a change that a hold, a drain, a hook or a health check stops. @module */
 
-import { peekHolds } from "../../../controllers/shared/holds.ts";
+import { peekControls, peekHolds } from "../../../controllers/shared/holds.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import { listResources, peekResource } from "../../../lib/cosi/typed.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
@@ -56,7 +56,7 @@ export function resumeRollouts({ reader, cluster }: Situation): Remedy[] {
 
 /** Lets one of several waiting rollouts pass the windows, the newest first. An open window would start all. */
 export function startRolloutsNow({ reader, cluster }: Situation): Remedy[] {
-  const controls = peekHolds(reader, cluster).maintenance?.rollouts ?? [];
+  const controls = peekControls(reader, cluster);
   const open = readRollouts(reader, cluster).filter(({ isOpen }) => isOpen).reverse();
   if (open.length < 2) return [];
   return open.flatMap((each) => {
