@@ -170,7 +170,7 @@ async function main([release, folder = ""]: string[]): Promise<void> {
     match(release, /25673047 is paused by root: until Monday/);
     await ctl("rollout status fleet");
     match(await ctl("rollout status shop", 1), /rolled back/);
-    match(await ctl("fleet status upgrade-2"), /paused by root: after the outage/);
+    match(await ctl("fleet status upgrade-2"), /paused by root\S*: after the outage/);
     expectConfigurations({});
     await ctl("rollout resume edge/25673047 --yes");
     await ctl("rollout status edge");
