@@ -224,9 +224,7 @@ const STEPS: Record<
   async "removals, upgrades and restores report their impact"({ ids, state }, { preview }) {
     strictEqual(
       wordsOf(await preview(removal(MachineSetNode, ids[1]))),
-      "DATA_LOSS Drains and wipes 1 machine of one-workers.\n! A removal wipes a machine when its " +
-        'drain times out, despite any PodDisruptionBudget; "batuta ctl cluster set one ' +
-        '--drain strict" changes that.',
+      "DATA_LOSS Drains and wipes 1 machine of one-workers.",
     );
     match(
       wordsOf(await preview(removal(Cluster, "one"))),
