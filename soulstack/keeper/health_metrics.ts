@@ -37,7 +37,8 @@ async function readCounts({ sql }: Backends): Promise<ReadonlyMap<string, number
     union all select 'incarnations ' || status, count(*) from incarnations group by 1
     union all select 'drift ' || drift_check_of(i), count(*) from incarnations i group by 1
     union all select 'runs', count(*) from runs where status = 'applying'
-    union all select 'skipped', count(*) from cadences where enabled and last_error is not null
+    union all select 'skipped', count(*) from cadences
+      where enabled and last_error is not null or starts_with(last_error, 'Stopped by the upgrade')
     union all select 'expiring', count(*) from soul_seeds
       where status = 'active' and expires_at between now() and now() + interval '12 hours'`;
   return new Map(rows.map(({ key, count }) => [String(key), Number(count)]));
@@ -97,7 +98,7 @@ function countMetrics(backends: Backends): void {
   });
   const skipped: Gauge = new Gauge({
     name: "keeper_schedules_skipped",
-    help: "Enabled schedules that started no batch job when they were last due.",
+    help: "Schedules that started no batch job when they were last due, or that an upgrade paused.",
     registers,
     collect: () => report(skipped, "skipped"),
   });

@@ -2,17 +2,15 @@
 
 import assert from "node:assert/strict";
 import { parse } from "yaml";
-import { findProgram, runProgram } from "../../lab/services/daemon.ts";
+import { runProgram } from "../../lab/services/daemon.ts";
 import { listMissingPrograms } from "../../lab/services/services.ts";
-import type { RunningFleet } from "../../soulstack/keeper/start_fleet.ts";
 import { ANY_STATUS, getIncarnation } from "../../soulstack/keeper/store/incarnations.ts";
-import { parseSoulConfig } from "../../soulstack/soul/daemon/config.ts";
-import { onboard } from "../../soulstack/soul/daemon/onboard.ts";
 import { type Recording, recordingTest } from "../../lib/base/testing_recordings.ts";
-import { readFolder, soulDocument, startAgent, succeeds, untilOnline } from "./agents.ts";
-import { type Stack, startStack } from "./harness.ts";
-import { assertSameReply, project, upgradeDatabase, useEmptyDatabase } from "./old_database.ts";
+import { succeeds } from "./agents.ts";
+import { startStack } from "./harness.ts";
+import { assertSameReply, project } from "./old_database.ts";
 import { type Ask, byRest, type Reply } from "./operator.ts";
+import { openRelease, reconnect, sourcesOf } from "./recorded_release.ts";
 
 /** The recorded replies of the release, by the operation that returns them now. */
 const REPLIES = {
@@ -24,36 +22,6 @@ const REPLIES = {
   "service-list": "service.list",
   "souls-list": "soul.list",
 };
-
-/** Restores the dump and its secrets, and starts a Keeper on them. */
-async function openRelease(stack: Stack, recording: Recording) {
-  const [dsn, file] = [await useEmptyDatabase(stack), `${stack.folder}/dump.sql`];
-  // Older versions of psql do not know the command "\restrict".
-  Deno.writeTextFileSync(file, recording.read("keeper.sql").replace(/^\\(?:un)?restrict .*/gm, ""));
-  await runProgram(findProgram("psql") ?? "psql", [
-    "-Xq",
-    "-v",
-    "ON_ERROR_STOP=1",
-    "-f",
-    file,
-    dsn,
-  ]);
-  const secrets = JSON.parse(recording.read("vault.json"));
-  for (const path of Object.keys(secrets)) stack.services.vault.secrets.set(path, secrets[path]);
-  return await upgradeDatabase(stack, dsn, 50);
-}
-
-/** Starts an agent for a recorded host, with a new certificate. */
-async function reconnect(stack: Stack, admin: Ask, fleet: RunningFleet, sid: string) {
-  const document = soulDocument(stack, sid, [fleet.ports]);
-  await onboard(
-    parseSoulConfig(document),
-    sid,
-    (await admin("soul.issue-token", { sid })).bootstrap_token,
-  );
-  startAgent(stack, document);
-  await untilOnline(fleet, sid);
-}
 
 async function compareReply(
   admin: Ask,
@@ -153,21 +121,6 @@ for (const [version, commit, apply_id] of RECORDED) {
         await compareReply(admin, recording, `${kind}-list`, `${kind}.list`);
       }
     },
-  );
-}
-
-/** Returns the recorded sources with their tasks moved out of /srv, and without the plug-in. */
-async function sourcesOf({ folder }: Stack, recording: Recording, name: string, ref: string) {
-  const copy = `${folder}/${name}-sources`;
-  await runProgram("git", ["clone", "-qb", ref, recording.url(`${name}.bundle`).pathname, copy]);
-  return Object.fromEntries(
-    Object.entries(readFolder(copy)).filter(([path]) => path.endsWith(".yml")).map((
-      [path, text],
-    ) => [
-      path,
-      text.replace(/^plugins:[^]*/m, "").replace("lab.stamp.present", "core.noop.run")
-        .replace("register.stamp.length", "5").replaceAll("/srv", folder),
-    ]),
   );
 }
 

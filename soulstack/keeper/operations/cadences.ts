@@ -160,6 +160,8 @@ function switchTo(enabled: boolean, before: Cadence) {
   const isOverdue = enabled && !before.enabled && before.next_run_at <= before.now;
   return {
     enabled,
+    // An upgrade leaves the reason of its pause here.
+    ...!before.enabled && { last_error: null, last_skipped: false },
     ...isOverdue && { next_run_at: nextDue(before, before.next_run_at, before.now) },
   };
 }

@@ -22,6 +22,7 @@ import checkedHosts from "./012_checked_hosts.sql" with { type: "text" };
 import taskProgress from "./013_task_progress.sql" with { type: "text" };
 import knownSecrets from "./014_known_secrets.sql" with { type: "text" };
 import savedChecks from "./015_saved_checks.sql" with { type: "text" };
+import roleSchedules from "./016_role_schedules.sql" with { type: "text" };
 import type { Database, Queries } from "./database.ts";
 
 /** The migrations in order. Schema version N is the result of the first N. */
@@ -41,6 +42,7 @@ export const MIGRATIONS: readonly string[] = [
   taskProgress,
   knownSecrets,
   savedChecks,
+  roleSchedules,
 ];
 
 /** Returns the schema version, or 0 for an empty database. Throws if it is newer than `known`. */
