@@ -182,3 +182,31 @@ Deno.test(
     match(ours.said, /failed at "test".*'nowhere' is undefined/);
   },
 );
+
+Deno.test(
+  "tasks that ansible-playbook includes on the first host only run on no other (needs ansible-core and sshd)",
+  NEEDS_BOTH,
+  async () => {
+    const [theirs, ours] = await applyWithBoth({
+      "site/roles/app/tasks/main.yml":
+        "- {include_tasks: migrate.yml, run_once: true, when: zone is defined}",
+      "site/roles/app/tasks/migrate.yml": '- shell: "echo x >{{ out }}/{{ inventory_hostname }}"',
+    });
+    deepStrictEqual([theirs.code, Object.keys(theirs.hosts)], [0, ["web9"]], theirs.said);
+    deepStrictEqual([ours.code, ours.hosts], [1, {}], ours.said);
+    match(ours.said, /migrate.yml:1.*add run_once to/);
+  },
+);
+
+Deno.test(
+  "a setting of ansible.cfg that changes the result is refused (needs ansible-core and sshd)",
+  NEEDS_BOTH,
+  async () => {
+    const [, ours] = await applyWithBoth({
+      "site/ansible.cfg": "[defaults]\nhash_behaviour = merge",
+      "site/roles/app/tasks/main.yml": '- shell: "echo x >{{ out }}/{{ inventory_hostname }}"',
+    });
+    deepStrictEqual(ours.hosts, {});
+    match(ours.said, /site\/ansible.cfg:2:1: error ansible_role_differs/);
+  },
+);

@@ -11,6 +11,7 @@ import { CONTROL_NODE, shortNameOf } from "./ansible_actions.ts";
 
 /** The values of the parameter `accept_differences`. */
 export const DIFFERENCES = [
+  "ansible_cfg",
   "connection",
   "control_node",
   "missing_variables",
@@ -36,7 +37,7 @@ export interface TaskUse {
 /** Something that a role does. A `hostvar` is a variable of another host, or `*` for all. */
 export type Use =
   | TaskUse
-  | { readonly kind: "hostvar" | "variable" | "file"; readonly name: string }
+  | { readonly kind: "hostvar" | "variable" | "file" | "setting"; readonly name: string }
   | { readonly kind: "lookup"; readonly name: string; readonly term: string }
   | { readonly kind: "python"; readonly fault: string };
 
@@ -56,7 +57,7 @@ export type Circumstances = {
   readonly missing: Readonly<Record<string, string>>;
 };
 
-/** The variables of other hosts that every role gets. */
+/** The variables of other hosts that every role gets, unless they are encrypted. */
 export const ADDRESS_VARIABLES = ["host", "port", "user"]
   .flatMap((key) => [`ansible_${key}`, `ansible_ssh_${key}`]);
 
@@ -96,6 +97,12 @@ function judgeTask(use: TaskUse, on: Circumstances, hasStaged: boolean): Verdict
       'Each host runs the role by itself, so "run_once" would run this task on every host: use "serial: 1", or "run_once" on a task of the scenario',
     ];
   }
+  if (action === "group_by" && on.playSize > 1) {
+    return [
+      "other_hosts",
+      'Each host runs the role by itself, so the group of "group_by" would lack the other hosts: put the group into the inventory',
+    ];
+  }
   if (IN_MEMORY.test(action)) return undefined;
   if (use.throttle > 0 && use.throttle < on.batchSize) {
     return [
@@ -119,13 +126,13 @@ function judgeTask(use: TaskUse, on: Circumstances, hasStaged: boolean): Verdict
 }
 
 function judgeHostvar(name: string, { shared, withheld, computed }: Circumstances): Verdict {
-  if (shared.includes(name) || ADDRESS_VARIABLES.includes(name)) return undefined;
   if (withheld.includes(name)) {
     return [
       "other_hosts",
       `The variable "${name}" of other hosts may be secret, and is not sent: name it in "hostvars"`,
     ];
   }
+  if (shared.includes(name) || ADDRESS_VARIABLES.includes(name)) return undefined;
   if (name !== "*" && !name.startsWith("ansible_") && !computed.includes(name)) return undefined;
   const subject = name === "*" ? "all variables" : `the fact or result "${name}"`;
   return [
@@ -172,6 +179,11 @@ function judge(use: Use, on: Circumstances, hasStaged: boolean): Verdict {
       return judgeVariable(use.name, on);
     case "lookup":
       return judgeLookup(use.name, use.term, on);
+    case "setting":
+      return [
+        "ansible_cfg",
+        `The setting "${use.name}" can change the result of a role, but is not applied: make the role work without it, and remove it`,
+      ];
     case "python":
       return ["python", use.fault];
     case "file":

@@ -121,14 +121,24 @@ export function selectOwn(
   return { ...divide(variables, findFault), reached };
 }
 
-/** Of another host, a role gets the address and what its task asks for. */
-export function selectOther(other: InventoryVariables, asked: readonly string[]): Selection {
+/** Returns the variables of an address that Ansible Vault has encrypted for no host. */
+export function listOpenAddressVariables({ hosts }: RoleInventory): string[] {
+  return ADDRESS_VARIABLES.filter((name) =>
+    !hosts.values().some((host) =>
+      host.variables.has(name) &&
+      closureOf(host, (each) => each === name).values().some(({ secrets }) => secrets)
+    )
+  );
+}
+
+/** Of another host, a role gets the named variables, and those that they refer to. */
+export function selectOther(other: InventoryVariables, names: readonly string[]): Selection {
   const needsFacts = (variable: InventoryVariable) =>
     referencesOf(variable).some((word) =>
       word.startsWith("ansible_") && !other.variables.has(word) && !ADDRESS_VARIABLES.includes(word)
     );
   return divide(
-    closureOf(other, (name) => asked.includes(name) || ADDRESS_VARIABLES.includes(name)),
+    closureOf(other, (name) => names.includes(name)),
     (_, variable) => needsFacts(variable) ? FROM_FACTS : undefined,
   );
 }

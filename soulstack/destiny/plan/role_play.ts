@@ -30,6 +30,7 @@ import type { Plan } from "./plan.ts";
 import { decryptFile, placeOfVault, selectFiles } from "./role_files.ts";
 import {
   inventoryOf,
+  listOpenAddressVariables,
   type Selection,
   selectOther,
   selectOwn,
@@ -54,6 +55,8 @@ const NO_LOGIN = 'an agent has no SSH login: give it in "vars", or as a trait';
 interface Common {
   readonly inventory: RoleInventory;
   readonly names: ReadonlySet<string>;
+  /** The variables of other hosts that are sent unasked. */
+  readonly open: readonly string[];
   readonly playHosts: readonly string[];
   readonly others: Map<string, ReadonlyMap<string, Selection & { readonly file: string }>>;
 }
@@ -69,6 +72,7 @@ function commonOf({ plan, entry }: Placement): Common {
   const common = {
     inventory,
     names: new Set(inventory.hosts.values().flatMap(({ variables }) => variables.keys())),
+    open: listOpenAddressVariables(inventory),
     playHosts: plan.sids.filter((sid) => view.mayBeFor(entry, sid)),
     others: new Map(),
   };
@@ -76,11 +80,15 @@ function commonOf({ plan, entry }: Placement): Common {
   return common;
 }
 
-function selectOthers({ inventory, others }: Common, asked: readonly string[], stops: boolean) {
+function selectOthers(
+  { inventory, open, others }: Common,
+  asked: readonly string[],
+  stops: boolean,
+) {
   const key = String([stops, ...asked]);
   const selected = others.get(key) ?? new Map(
     inventory.hosts.entries().map(([name, host]) => {
-      const selection = selectOther(host, asked);
+      const selection = selectOther(host, [...open, ...asked]);
       return [name, { ...selection, file: toVariablesFile(selection, stops) }];
     }),
   );
@@ -188,17 +196,20 @@ class PlayBuilder {
     missing: Selection["missing"],
     others: readonly Selection[],
   ): Circumstances {
-    const { names } = this.#common;
+    const { names, open, playHosts, inventory } = this.#common;
     const computed = [this.role, ...listEarlierRoles(this.at)].flatMap((
       { uses },
     ) => [...uses.computed]);
-    const shared = this.#asked.filter((name) => names.has(name));
+    // Where the inventory lacks the name of a fact or result, Ansible may still have a value.
+    const isKnown = (name: string) =>
+      !name.startsWith("ansible_") && !computed.includes(name) ||
+      playHosts.every((sid) => inventory.hosts.get(sid)?.variables.has(name));
     return {
       connection: this.#connection(),
       playSize,
       batchSize: batchSizeOf(this.at, playSize),
-      shared,
-      withheld: [...names].filter((name) => !shared.includes(name)),
+      shared: this.#asked.filter((name) => names.has(name) && isKnown(name)),
+      withheld: [...names].filter((name) => !this.#asked.includes(name) && !open.includes(name)),
       computed: [...new Set(computed)],
       missing: Object.fromEntries([
         ...others.flatMap((each) => [...each.missing]).filter(([name]) =>
@@ -234,7 +245,14 @@ class PlayBuilder {
       const message = findDifference(use, on, this.#accepted, hasStaged);
       if (message) this.findings.error(place, ROLE_DIFFERS, message);
     }
-    for (const file of this.#own.unreadFiles) this.#refuseEncrypted({ file, line: 1, column: 1 });
+    const readsOthers = this.#asked.length > 0 ||
+      uses.some(({ use }) =>
+        use.kind === "hostvar" && !/^(?:ansible_|inventory_|group)/.test(use.name)
+      );
+    const read = readsOthers ? [...this.#common.inventory.hosts.values()] : [this.#own];
+    for (const file of new Set(read.flatMap(({ unreadFiles }) => unreadFiles))) {
+      this.#refuseEncrypted({ file, line: 1, column: 1 });
+    }
   }
 
   #refuseEncrypted(place: SourcePosition): void {

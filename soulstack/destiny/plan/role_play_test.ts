@@ -70,6 +70,19 @@ const REFUSED: readonly (readonly [place: string, difference: string, Texts, Pla
     { [MAIN]: "- command: a {{ hostvars[groups['db'][0]].url }}" },
     { ...TWO, inventory: inventoryWith({ url: {} }) },
   ],
+  ["main.yml:1", "other_hosts", { [MAIN]: "- group_by: {key: leaders}" }, TWO],
+  ["main.yml:1", "other_hosts", { [MAIN]: "- command: a {{ hostvars[h].ansible_user }}" }, {
+    ...TWO,
+    inventory: inventoryWith({ ansible_user: { secrets: ["hidden"] } }),
+  }],
+  ["ansible.cfg:3", "ansible_cfg", {
+    "ansible.cfg": "\ufeff[defaults]\r\nforks = 9\r\nHash_Behaviour: merge ; old\r\n",
+  }, {}],
+  ["ansible.cfg:2", "ansible_cfg", { "ansible.cfg": "[tags]\nskip=firewall" }, {}],
+  ["ansible.cfg:2", "ansible_cfg", {
+    "ansible.cfg": "[defaults]\nansible_managed = Do not edit",
+    "roles/web/templates/a.j2": "# {{ ansible_managed }}",
+  }, {}],
   ["main.yml:2", "run_once", { [MAIN]: "- run_once: true\n  block: [{command: a}]" }, TWO],
   ["main.yml:1", "throttle", { [MAIN]: "- {service: {name: a}, throttle: 1}" }, TWO],
   ["main.yml:1", "control_node", { [MAIN]: "- local_action: shell a" }, {}],
@@ -117,6 +130,11 @@ Deno.test("a role is not refused for what makes no difference, or may never run"
       TWO,
     ],
     [PEERS],
+    [{ [MAIN]: "- group_by: {key: leaders}" }],
+    [{
+      "ansible.cfg": `[defaults]\n#hash_behaviour = merge\nhash_behaviour = replace ; merge
+force_handlers = False\nansible_managed = a\ninventory = hosts\n[galaxy]\nskip = a`,
+    }],
     [{
       ...PEERS,
       "roles/web/templates/etc/a.j2": "{% if cluster %}\n{{ hostvars[h].key }}\n{% endif %}",
@@ -143,13 +161,21 @@ Deno.test("a host gets no secret that its role does not name, and of other hosts
     peer: "{{ part }}",
     part: {},
     ansible_become_password: {},
+    ansible_host: "{{ address }}",
+    address: { secrets: ["address-of-a"] },
   });
   const args: Parameters<typeof apply> = [{ [MAIN]: "- command: a {{ used }}" }, {
     ...TWO,
     inventory,
   }, [role("hostvars: peer")]];
   const sent = JSON.stringify(sentPlay(...args));
-  deepStrictEqual(sent.match(/\w+-of-\w/g), ["used-of-a", "plain-of-a", "part-of-a", "part-of-b"]);
+  deepStrictEqual(sent.match(/\w+-of-\w/g), [
+    "used-of-a",
+    "plain-of-a",
+    "part-of-a",
+    "address-of-a",
+    "part-of-b",
+  ]);
   match(sent, /'unused' \| soul_missing/);
   const { reports, requests } = apply(args[0], {
     ...args[1],
@@ -157,6 +183,26 @@ Deno.test("a host gets no secret that its role does not name, and of other hosts
   }, args[2]);
   ok(requests[0]?.tasks.at(-1)?.noDiff);
   doesNotMatch(JSON.stringify(reports), /used-of-a/);
+});
+
+Deno.test("a variable of another host is not taken as undefined if it is only unknown", () => {
+  const withPeer = (own: RoleInventory, peer: RoleInventory): Play => ({
+    ...TWO,
+    inventory: { groups: [], hosts: new Map([...peer.hosts, ...own.hosts.entries().take(1)]) },
+  });
+  const [all, none] = [inventoryWith({ key: {} }), inventoryWith({})];
+  const asks = [role("hostvars: key")];
+  strictEqual(refused(() => apply(PEERS, withPeer(all, all), asks)), "");
+  match(refused(() => apply(PEERS, withPeer(all, none), asks)), /the fact or result "key"/);
+  const encrypted = withPeer(none, inventoryWith({}, ["b/vault.yml"]));
+  const reading = (name: string) =>
+    refused(() =>
+      apply({ [MAIN]: `- command: a {{ hostvars['b'].${name} | default(1) }}` }, encrypted, [
+        role("", "on: [web-servers]"),
+      ])
+    );
+  match(reading("word"), /b\/vault.yml:1:1: error ansible_role_differs/);
+  strictEqual(reading("ansible_host"), "");
 });
 
 Deno.test("a role cannot fall back to a default for what an earlier role has set", () => {

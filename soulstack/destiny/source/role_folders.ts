@@ -2,10 +2,11 @@
 
 /** Recognizes the Ansible roles and collections in the repository of a service or destiny. @module */
 
-import { dirname, join } from "node:path/posix";
+import { basename, dirname, join } from "node:path/posix";
 
 export const ROLES = "roles";
 export const COLLECTIONS = "collections/ansible_collections";
+export const CONFIGURATION = "ansible.cfg";
 
 const ROLE_FILES = ["tasks", "meta", "defaults", "handlers"]
   .flatMap((folder) => [`${folder}/main.yml`, `${folder}/main.yaml`]);
@@ -16,9 +17,13 @@ export function isRoleFolder(folder: string, hasFile: PathTest): boolean {
   return ROLE_FILES.some((name) => hasFile(join(folder, name)));
 }
 
-/** Whether a path is directly inside a role or collection. A destiny below `roles/` is no role. */
+/**
+ * Whether a path is `ansible.cfg`, or directly inside a role or collection. A destiny below `roles/`
+ * is no role.
+ */
 export function isAnsibleContent(path: string, hasFile: PathTest, hasManifest: PathTest): boolean {
   const folder = dirname(path);
+  if (basename(path) === CONFIGURATION && hasManifest(folder)) return true;
   if (`/${dirname(dirname(folder))}`.endsWith(`/${COLLECTIONS}`)) {
     return hasManifest(join(folder, "../../../.."));
   }

@@ -10,7 +10,8 @@ import { shortNameOf } from "../modules/ansible_actions.ts";
 import { textsOf } from "../value.ts";
 import type { Sources } from "./sources.ts";
 import { StaticFile } from "./static_files.ts";
-import { COLLECTIONS, isRoleFolder, ROLES } from "./role_folders.ts";
+import { findSettings } from "./ansible_cfg.ts";
+import { COLLECTIONS, CONFIGURATION, isRoleFolder, ROLES } from "./role_folders.ts";
 import { isInRepository, readPinnedCollections } from "./role_requirements.ts";
 import { checkRoleTask, hasJinja, reportUnsupported } from "./role_checks.ts";
 import { type Keywords, keywordsOf, RoleUses } from "./role_uses.ts";
@@ -80,6 +81,8 @@ export class RoleReader {
     });
     if (folder !== undefined) this.#readRole({ folder, isCertain: runsMain });
     for (const each of this.folders) this.#readRemainingFiles(each);
+    const [file, { uses, words }] = [join(this.#root, CONFIGURATION), this.uses];
+    uses.push(...findSettings(file, this.#textOf(file), (word) => words.has(word)));
   }
 
   /** Returns no folder for a missing role, and for a role of an installed collection. */

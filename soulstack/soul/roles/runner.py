@@ -99,6 +99,14 @@ def is_handler(task):
     return task is not None and (isinstance(task, Handler) or is_handler(task._parent))
 
 
+def runs_once(task):
+    """The tasks of a dynamic include do not inherit run_once, but only the first host includes them."""
+    parent = task._parent
+    while parent is not None and (getattr(parent, "statically_loaded", True) or parent.run_once is not True):
+        parent = parent._parent
+    return bool(task.run_once) or parent is not None
+
+
 def name_of(task):
     name = text_of(task.name or task.action)
     return "handler " + name if is_handler(task) else name
@@ -263,7 +271,7 @@ def ask_agent(action):
         "kind": "task",
         "action": task.action,
         "delegate": task.delegate_to or ("localhost" if is_local else None),
-        "runsOnce": bool(task.run_once),
+        "runsOnce": runs_once(task),
         "throttle": task.throttle or 0,
         "isUnprivileged": action._connection.become is None and os.getuid() == 0,
     }
