@@ -160,6 +160,7 @@ export class Ledger {
       if (this.causeOf(id) === "repair") this.cancel(id, "done");
     } else if (!(ANNOTATION_REPLACE in before.annotations) && !this.#entries.has(id)) {
       if (this.#mayRepair(id)) this.#choose(id, "repair");
+      else this.#world.violate("intent", `replace ${id} although it has no fault`);
     }
   }
 

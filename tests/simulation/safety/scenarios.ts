@@ -62,6 +62,7 @@ async function* troubleEtcd(site: Site): Commands {
   await patches.change("sysctl");
   await waitUntil(site, REPAIR_MS, () => planes.some((each) => patches.areAppliedTo(each)));
   await holds.set("pause");
+  await waitUntil(site, TIMEOUT_MS);
   const lost = planes.findLast((each) => !patches.areAppliedTo(each));
   world.fault("partition, and a full etcd", lost?.id);
   if (lost !== undefined) lost.isolatedUntilMs = world.nowMs + 2 * REPAIR_MS;

@@ -74,7 +74,7 @@ export class Adapters {
     for (const machine of machines) await this.admission.answer(machine);
     for (const machine of machines) {
       if (machine.isReachable) this.#heardMs.set(machine, clock.nowMs());
-      if (!chance.happens(lateShare)) this.#report(machine);
+      if (!chance.happens(lateShare)) this.#report(machine, lateShare > 0);
     }
     // In one batch, so that a controller does not run once for each resource.
     await Promise.all(this.#writes.splice(0));
@@ -86,7 +86,7 @@ export class Adapters {
     for (const { id } of machines) await removeResource(state, TalosSessionStatus, id);
   }
 
-  #report(machine: Machine): void {
+  #report(machine: Machine, isSlow: boolean): void {
     const { state, clock } = this.#world;
     const { id, boot, stage, isReachable, isGoingDown, components, version, member } = machine;
     const silentMs = clock.nowMs() - (this.#heardMs.get(machine) ?? this.#startedMs);
@@ -148,11 +148,22 @@ export class Adapters {
         ...labels ?? (isFree ? { [LABEL_AVAILABLE]: "", [LABEL_READY_TO_USE]: "" } : {}),
       },
     });
-    if (isReachable) this.#reportCopies(machine);
+    const session = peekResource(state, TalosSessionStatus, id)?.spec;
+    const isReconnected = isReachable && session?.connected === false && session.boot === boot;
+    if (isSlow && isReconnected) this.#dropStatus(machine);
+    else if (isReachable) this.#reportCopies(machine);
     this.#put(TalosSessionStatus, id, {
       spec: { connected: isReachable, boot: isReachable ? boot : known ?? "" },
       labels: isReachable && components !== undefined ? { [LABEL_CLUSTER]: CLUSTER } : {},
     });
+  }
+
+  /** A new session reads the status of its machine only after it has connected. */
+  #dropStatus(machine: Machine): void {
+    const id = `${machine.id}/machine`;
+    this.#written.delete(machine);
+    this.#contents.delete(`${TalosMachineStatus.type} ${id}`);
+    this.#writes.push(removeResource(this.#world.state, TalosMachineStatus, id));
   }
 
   #reportCopies(machine: Machine): void {
