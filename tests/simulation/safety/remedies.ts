@@ -245,10 +245,8 @@ const COMMANDS: Readonly<Record<string, Step>> = {
     site.user.urgency = "none";
   },
   "machine readmit": run,
-  "machine uncordon": (site, reading) =>
-    reading.machines.some((each) => site.user.wantsDrained(each))
-      ? endDrains(site, reading)
-      : run(site, reading),
+  "machine cordon": decline,
+  "machine uncordon": ({ world, user }, { args }) => user.uncordon(world.machine(args[2] ?? "")),
   "machine return-to-service": endDrains,
   "machine replace": erasing("replacement"),
   "machine wipe": erasing("removal"),

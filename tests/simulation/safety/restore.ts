@@ -7,7 +7,6 @@ import { peekResource } from "../../../lib/cosi/typed.ts";
 import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import type { RestoreCheckSpec } from "../../../proto/gen/batuta/durability_pb.ts";
 import { LABEL_MACHINE_REQUEST } from "../../../resources/labels.ts";
-import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { MachineRequest } from "../../../resources/provider/machine_request.ts";
 import { idsIn, type Machine } from "../world/machine.ts";
 import { CLUSTER } from "../world/world.ts";
@@ -47,8 +46,6 @@ export class Backups {
   readonly #followedMs = new Map<string, number>();
   /** The machines that the user wanted to remove at the time of the last restore. */
   #unwanted: readonly Machine[] = [];
-  /** The machines whose cordon a server has reported, and when the user next tries to lift it. */
-  readonly #uncordonMs = new Map<Machine, number>();
   #resumeMs = 0;
   hasRestored = false;
 
@@ -112,26 +109,6 @@ export class Backups {
 
   /** Runs the commands that the differences print, and resumes the cluster. */
   async followReport(): Promise<void> {
-    await this.#followCheck();
-    await this.#liftReportedCordons();
-  }
-
-  /** The log outlasts a check. The command is refused during an operation, so the user tries again. */
-  async #liftReportedCordons(): Promise<void> {
-    const { world, user } = this.#site;
-    const reports = world.unreadWarnings.splice(0).filter((text) => text.includes("is cordoned"));
-    for (const id of reports.flatMap(idsIn)) this.#uncordonMs.set(world.machine(id), world.nowMs);
-    for (const [machine, dueMs] of this.#uncordonMs) {
-      const isDisrupted = peekResource(world.state, MachineDisruption, machine.id) !== undefined;
-      if (!world.nodes.get(machine.id)?.isCordoned) this.#uncordonMs.delete(machine);
-      else if (!isDisrupted && world.nowMs >= dueMs) {
-        this.#uncordonMs.set(machine, world.nowMs + GRACE_PERIOD_MS);
-        await user.uncordon(machine);
-      }
-    }
-  }
-
-  async #followCheck(): Promise<void> {
     const { world, user, client } = this.#site;
     if (this.#check === undefined) return;
     for (const text of this.#check.differences) {
@@ -178,6 +155,7 @@ export class Backups {
       }
       case "machine uncordon MACHINE":
         return await user.uncordon(world.machine(id));
+      case "machine cordon MACHINE":
       case "machine diff MACHINE":
         return;
       default:

@@ -29,6 +29,7 @@ export class EndlessRun extends Error {}
 /** The user interrupts a command that waits for longer. */
 const COMMAND_MS = 3 * MINUTE_MS;
 
+const NODE_AUDIT_CONTROLLERS = ["kubernetes.NodesController", "kubernetes.NodeAuditController"];
 const PROVIDER_CONTROLLERS = [
   "provider.ClusterMachineRequestStatusController",
   "provider.MachineRequestController",
@@ -59,9 +60,11 @@ export class Site implements AsyncDisposable {
     base.judge = this.#oracle = new Oracle(world, this.user, this.ledger);
     base.metrics = metrics;
     base.serveCli();
-    if (world.profile.hasProvider) {
-      base.extraControllers = [...base.extraControllers, ...PROVIDER_CONTROLLERS];
-    }
+    base.extraControllers = [
+      ...base.extraControllers,
+      ...NODE_AUDIT_CONTROLLERS,
+      ...world.profile.hasProvider ? PROVIDER_CONTROLLERS : [],
+    ];
     base.onStep.push(() => {
       this.user.observe();
       this.#oracle.observe(world.nowMs - (this.server?.startedMs ?? Infinity));
@@ -142,6 +145,7 @@ export class Site implements AsyncDisposable {
     await this.base.stopServer();
     this.#watch?.abort();
     this.#watch = undefined;
+    this.hooks?.forgetJobs();
     await this.base.restore(backup);
     await this.base.publishCatalogue();
   }

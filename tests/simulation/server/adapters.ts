@@ -14,7 +14,10 @@ import {
   removeResource,
 } from "../../../lib/cosi/typed.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
-import { ClusterMachine } from "../../../resources/cluster/cluster_machine.ts";
+import {
+  ClusterMachine,
+  ClusterMachineStatus,
+} from "../../../resources/cluster/cluster_machine.ts";
 import {
   LABEL_AVAILABLE,
   LABEL_CACHED_MACHINE,
@@ -50,6 +53,9 @@ const STAGES: Readonly<Record<Machine["stage"], Stage>> = {
 /** A session notices within this time that its machine has gone silent. */
 const SESSION_SILENT_MS = 30_000;
 
+/** The controllers have answered a write within this many microtasks. */
+const MAX_TURNS = 2_000;
+
 /** The adapters of one server process. */
 export class Adapters {
   readonly admission: Admission;
@@ -77,7 +83,7 @@ export class Adapters {
       if (!chance.happens(lateShare)) this.#report(machine, lateShare > 0);
     }
     // In one batch, so that a controller does not run once for each resource.
-    await Promise.all(this.#writes.splice(0));
+    while (this.#writes.length > 0) await Promise.all(this.#writes.splice(0));
   }
 
   /** Sessions end with their process. */
@@ -148,22 +154,23 @@ export class Adapters {
         ...labels ?? (isFree ? { [LABEL_AVAILABLE]: "", [LABEL_READY_TO_USE]: "" } : {}),
       },
     });
+    if (isReachable) this.#reportCopies(machine);
+    const putSession = (): void =>
+      this.#put(TalosSessionStatus, id, {
+        spec: { connected: isReachable, boot: isReachable ? boot : known ?? "" },
+        labels: isReachable && components !== undefined ? { [LABEL_CLUSTER]: CLUSTER } : {},
+      });
     const session = peekResource(state, TalosSessionStatus, id)?.spec;
     const isReconnected = isReachable && session?.connected === false && session.boot === boot;
-    if (isSlow && isReconnected) this.#dropStatus(machine);
-    else if (isReachable) this.#reportCopies(machine);
-    this.#put(TalosSessionStatus, id, {
-      spec: { connected: isReachable, boot: isReachable ? boot : known ?? "" },
-      labels: isReachable && components !== undefined ? { [LABEL_CLUSTER]: CLUSTER } : {},
-    });
+    if (isSlow && isReconnected) this.#writes.push(this.#afterStatusChange(id).then(putSession));
+    else putSession();
   }
 
-  /** A new session reads the status of its machine only after it has connected. */
-  #dropStatus(machine: Machine): void {
-    const id = `${machine.id}/machine`;
-    this.#written.delete(machine);
-    this.#contents.delete(`${TalosMachineStatus.type} ${id}`);
-    this.#writes.push(removeResource(this.#world.state, TalosMachineStatus, id));
+  /** A session follows its tunnel. At worst, it connects while controllers act on a status without it. */
+  async #afterStatusChange(id: string): Promise<void> {
+    const read = () => peekResource(this.#world.state, ClusterMachineStatus, id)?.metadata.version;
+    const before = read();
+    for (let turn = 0; turn < MAX_TURNS && read() === before; turn++) await Promise.resolve();
   }
 
   #reportCopies(machine: Machine): void {

@@ -13,7 +13,7 @@ import type { StateView } from "../../../lib/cosi/typed.ts";
 import { gitSourceStatusController } from "../../../controllers/fleet/git_sources/git_source_status.ts";
 import type { SyncRequests } from "../../../controllers/fleet/git_sources/sync_requests.ts";
 import { GitSourceStatus } from "../../../resources/git_sources/git_source_status.ts";
-import { type Logger, silentLogger } from "../../../lib/base/log.ts";
+import { silentLogger } from "../../../lib/base/log.ts";
 import { restoreCheckReconciler } from "../../../server/restore/restore_checks.ts";
 import { DESTROYED_TYPES } from "../../../server/start/controllers.ts";
 import { type Api, createApi } from "./api.ts";
@@ -87,17 +87,13 @@ export class Server {
       this.#countWork();
       mayFail(0.1, true);
     });
-    const log: Logger = {
-      ...silentLogger,
-      warn: (_message, fields) => void world.unreadWarnings.push(String(fields?.["reason"])),
-    };
     this.#runtime = startRuntime({
       state,
       controllers: [...listControllers(state, ports, this.api, network), this.#syncGit()],
       reconcilers: [
         this.adapters.admission.claimants,
         unplannedRemovalReconciler(world.state, { nodes: this.api.nodePort, clock }),
-        restoreCheckReconciler({ ...ports, state: world.state, log }),
+        restoreCheckReconciler({ ...ports, state: world.state, log: silentLogger }),
       ],
       ...world.publishesWaits && { shows: ENGINE_STATUS_TYPES },
       destroys: DESTROYED_TYPES,

@@ -20,11 +20,11 @@ export function observeCluster(world: World): ObservedCluster | UnobservedCluste
   );
   if (!answers || world.areWatchesBroken) return { error: "the Kubernetes API is not ready" };
   return {
-    nodes: [...world.nodes.values()].map(({ machine, components, lacksNetwork }) => ({
+    nodes: [...world.nodes.values()].map(({ machine, components, lacksNetwork, readyMs }) => ({
       name: machine.nodeName,
       version: versionOfImage(components.postedKubeletImage) ?? "",
       isReady: components.isNodeReady,
-      silentSinceMs: undefined,
+      silentSinceMs: components.isNodeReady ? undefined : readyMs,
       skipsAudit: false,
       ...lacksNetwork && { pressure: ["NetworkUnavailable"] },
     })),

@@ -34,9 +34,10 @@ export class Node {
   lacksNetwork = false;
   /** How often its kube-proxy has been replaced. */
   proxyRestarts = 0;
+  /** When it was last ready, or the API could not tell. */
+  readyMs = Infinity;
   readonly pods = new Map<PodKind, Pod>();
   readonly #kinds: readonly PodKind[];
-  #readyMs = Infinity;
 
   constructor(machine: Machine, components: Components) {
     this.machine = machine;
@@ -52,12 +53,12 @@ export class Node {
 
   /** Whether Kubernetes evicts its pods, because it has not been ready for too long. */
   isLost(nowMs: number): boolean {
-    return nowMs - this.#readyMs > TOLERATION_MS;
+    return nowMs - this.readyMs > TOLERATION_MS;
   }
 
   /** Ends evicted pods and schedules new ones. Both need a kubelet that reaches the API. */
   advance(nowMs: number, hasApi: boolean): void {
-    if (this.components.isNodeReady || !hasApi) this.#readyMs = nowMs;
+    if (this.components.isNodeReady || !hasApi) this.readyMs = nowMs;
     const application = this.pods.get("application");
     if (application !== undefined && this.isLost(nowMs)) application.endsMs ??= nowMs;
     if (this.machine.components !== this.components) {

@@ -93,8 +93,6 @@ export class World {
   hasHadFault = false;
 
   readonly trace: string[] = [];
-  /** The differences that restored servers have logged, until the user reads them. */
-  readonly unreadWarnings: string[] = [];
   readonly problems: string[] = [];
   readonly counts = new Map<string, number>();
 
