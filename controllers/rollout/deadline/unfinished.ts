@@ -96,7 +96,13 @@ const ROLLOUT_STEPS: Readonly<Record<Phase, number>> = {
 const JOIN_STAGES = [Stage.INSTALLING, Stage.REBOOTING, Stage.BOOTING, Stage.RUNNING];
 
 /** The operations of a cluster. Its deletion ends all others. */
-export function listUnfinished(facts: OperationFacts): UnfinishedOperation[] {
+export function listUnfinished(given: OperationFacts): UnfinishedOperation[] {
+  // Nobody has decided to wait for a machine that a restored server cannot read, so that is no hold.
+  const { holds, holds: { restore: check } } = given;
+  const facts = {
+    ...given,
+    holds: { ...holds, ...check && { restore: { ...check, pending: [] } } },
+  };
   const { cluster: { metadata }, state } = facts;
   if (metadata.phase !== "running") return [deletion(facts)];
   const rollouts = readRollouts(state, metadata.id).filter(({ isOpen }) => isOpen);

@@ -205,3 +205,15 @@ Deno.test("a restore of etcd whose machine dies calls for a person", async () =>
   const { output } = await fixture.run(splitWords("cluster recover one --without cp-2,cp-3"));
   match(output, /needs a person: .*restoring etcd made no progress for 3m/);
 });
+
+Deno.test("the removal of a machine that a restored server cannot read calls for a person", async () => {
+  await using fixture = await startFixture(SMALL);
+  await fixture.ctl("cluster set one --progress-deadline 3m");
+  const restore = fixture.backUpServer();
+  fixture.kill("worker-2");
+  await restore();
+  await fixture.wait(2);
+  await fixture.ctl("rollout resume one");
+  await fixture.remove("worker-2");
+  await callsWithin(fixture, 5);
+});
