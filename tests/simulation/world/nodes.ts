@@ -59,8 +59,8 @@ export class Node {
   /** Ends evicted pods and schedules new ones. Both need a kubelet that reaches the API. */
   advance(nowMs: number, hasApi: boolean): void {
     if (this.components.isNodeReady || !hasApi) this.readyMs = nowMs;
-    const application = this.pods.get("application");
-    if (application !== undefined && this.isLost(nowMs)) application.endsMs ??= nowMs;
+    // No other node replaces this pod, so a drain would wait for it for ever if it stayed terminating.
+    if (this.isLost(nowMs)) this.pods.delete("application");
     if (this.machine.components !== this.components) {
       this.components.advance(nowMs, { hasApi, hasQuorum: false });
     } else if (hasApi && this.machine.isServing) {
