@@ -89,7 +89,9 @@ Deno.test("a change that takes effect later is tested on one machine of the clus
   for (const [fields, expected] of BAD_PATCHES) {
     const [kind = ""] = fields.split(",");
     await t.step(kind, async () => {
-      const { failure, reached } = await tryPatch(fields, kind, failedProbe);
+      // Every machine has a TimeSyncConfig of its own.
+      const text = fields.includes(DEAD) ? DEAD : kind;
+      const { failure, reached } = await tryPatch(fields, text, failedProbe);
       match(failure, expected);
       strictEqual(reached, 1);
     });
