@@ -94,6 +94,8 @@ export interface KubernetesApi
   ): Promise<readonly KubernetesNode[]>;
   /** The objects of a collection, such as `/apis/apps/v1/deployments`. Throws `notFound`. */
   list(target: KubernetesTarget, path: string, options?: CallOptions): Promise<readonly Tree[]>;
+  /** The object at a path; absent if it does not exist. */
+  find(target: KubernetesTarget, path: string, options?: CallOptions): Promise<Tree | undefined>;
   /**
    * Yields all objects at a path that ends in `?` or `&`, then each change, until the signal
    * aborts.
@@ -145,6 +147,12 @@ export function createKubernetesApi(caller: KubernetesCaller, clock: Clock): Kub
     list: async (target, path, options) =>
       (await listObjects(caller, target, `${path}${path.includes("?") ? "&" : "?"}`, options))
         .objects,
+    find: async (target, path, options) => {
+      const reply = await caller.call(target, { method: "GET", target: path }, options);
+      if (reply.status === 404) return undefined;
+      assertSuccess(`read ${path}`, target, reply);
+      return parseTree(reply.text);
+    },
     watch: (target, path, options) => watchObjects(caller, target, path, { clock, ...options }),
     setUnschedulable: async (target, node, isUnschedulable, options) => {
       const reply = await caller.call(target, {

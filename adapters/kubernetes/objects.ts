@@ -164,7 +164,7 @@ export function readNode(object: Tree): KubernetesNode {
 /** Reads a pod. */
 export function readPod(object: Tree): KubernetesPod {
   const metadata = asTree(object.metadata);
-  const { priority, volumes, containers } = asTree(object.spec);
+  const { priority, volumes, containers, schedulingGates } = asTree(object.spec);
   return {
     namespace: asText(metadata.namespace),
     name: asText(metadata.name),
@@ -174,7 +174,8 @@ export function readPod(object: Tree): KubernetesPod {
     owners: asTrees(metadata.ownerReferences).map(({ kind }) => asText(kind)),
     controller: asText(asTrees(metadata.ownerReferences).find(({ controller }) => controller)?.uid),
     isReady: hasCondition(object.status, "Ready"),
-    isUnschedulable: hasCondition(object.status, "PodScheduled", "False"),
+    isUnschedulable: hasCondition(object.status, "PodScheduled", "False") &&
+      asTrees(schedulingGates).length === 0,
     createdMs: Date.parse(asText(metadata.creationTimestamp)) || 0,
     images: asTrees(containers).map(({ image }) => asText(image)),
     isStatic: "kubernetes.io/config.mirror" in asTree(metadata.annotations),

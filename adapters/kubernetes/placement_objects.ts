@@ -39,7 +39,9 @@ export interface PlacementPod extends KubernetesPod {
   readonly revision: string;
   /** A node must match one node selector term of each list. */
   readonly selectors: readonly (readonly Tree[])[];
-  /** The same, for the node affinity of its PersistentVolumes. */
+  /** Its claims without the generic ephemeral volumes, which a replacement gets anew. */
+  readonly lastingClaims: readonly string[];
+  /** The same as `selectors`, for the node affinity of the PersistentVolumes of those claims. */
   readonly volumes: readonly (readonly Tree[])[];
   readonly tolerations: readonly Tree[];
   /** Includes one of the resource `pods`. */
@@ -90,7 +92,7 @@ export async function readPlacement(
     nodes,
     pods: pods.map((pod) => ({
       ...pod,
-      volumes: pod.claims.map((claim) => volumes.get(`${pod.namespace}/${claim}`) ?? [])
+      volumes: pod.lastingClaims.map((claim) => volumes.get(`${pod.namespace}/${claim}`) ?? [])
         .filter(({ length }) => length > 0),
     })),
   };
@@ -135,10 +137,15 @@ export function readPlacementPod(object: Tree): PlacementPod {
   );
   return {
     ...pod,
-    workload: workloadOf(owner, pod),
+    workload: owner === undefined || pod.isStatic
+      ? `Pod ${pod.namespace}/${pod.name}`
+      : workloadOf(owner, pod.namespace, pod.labels),
     revision: [pod.namespace, owner?.name ?? pod.name, pod.labels["controller-revision-hash"]]
       .join("/"),
     selectors: [[{ matchLabels: spec.nodeSelector }], ...terms.length > 0 ? [terms] : []],
+    lastingClaims: asTrees(spec.volumes).flatMap((volume) =>
+      asText(valueAt(volume, "persistentVolumeClaim", "claimName")) || []
+    ),
     volumes: [],
     tolerations: asTrees(spec.tolerations),
     requests: { ...requestsOf(spec), pods: 1_000 },
@@ -159,11 +166,11 @@ export function readPlacementPod(object: Tree): PlacementPod {
 }
 
 /** A Deployment names each ReplicaSet after itself and the hash of the pod template. */
-function workloadOf(
-  owner: Tree | undefined,
-  { namespace, name, labels, isStatic }: KubernetesPod,
+export function workloadOf(
+  owner: Tree,
+  namespace: string,
+  labels: KubernetesPod["labels"],
 ): string {
-  if (owner === undefined || isStatic) return `Pod ${namespace}/${name}`;
   const [id, suffix] = [`${namespace}/${asText(owner.name)}`, `-${labels["pod-template-hash"]}`];
   return owner.kind === "ReplicaSet" && id.endsWith(suffix)
     ? `Deployment ${id.slice(0, -suffix.length)}`

@@ -25,7 +25,7 @@ export const CANARY_DRAIN_MS = 45_000;
 /** A replica has failed if it needs this much longer than its workload's known start time. */
 export const REPLICA_START_MS = MINUTE;
 
-/** A replica has this long to pull its images and attach its volumes, and as long to terminate. */
+/** A replica has this long to pull its images and attach its volumes, and at least as long to terminate. */
 export const CONTAINER_CREATION_MS = 7 * MINUTE;
 
 /** A replica on a changed node must stay ready for this long. */
@@ -33,9 +33,6 @@ export const STAYS_READY_MS = 5_000;
 
 /** A replica whose container has restarted must stay ready for this long. */
 export const RESTARTED_READY_MS = 30_000;
-
-/** An operator has this long to replace an evicted pod. Deployments and StatefulSets must replace it. */
-export const MISSING_REPLICA_MS = 15_000;
 
 /** An eviction without a cordon waits at most this long for the PreferNoSchedule taints. */
 export const TAINT_WAIT_MS = 10_000;

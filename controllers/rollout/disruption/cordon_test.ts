@@ -92,7 +92,10 @@ function start() {
   const run = async (seconds = 5) => {
     const procedure = machineDisruptionController(ports);
     const budget = clusterDisruptionsController(ports);
-    const drains = clusterDrainStatusController(ports);
+    const drains = clusterDrainStatusController({
+      ...ports,
+      kubernetes: { ...ports.kubernetes, find: () => Promise.resolve(undefined) },
+    });
     let record;
     for (let round = 0; round < 2 * seconds; round++, world.nowMs += 500) {
       record = (await reconcile(world, procedure, MachineDisruption, "w"))?.spec;

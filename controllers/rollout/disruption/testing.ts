@@ -37,7 +37,7 @@ export function disruptionControllers(
     requests: { update: () => Promise.reject(new TypeError("No machine is out of service")) },
     ...others,
     teardown,
-    kubernetes: { ...NOTHING_TO_DRAIN, ...kubernetes },
+    kubernetes: { ...NOTHING_TO_DRAIN, find: () => Promise.resolve(undefined), ...kubernetes },
   };
   return [
     clusterDisruptionsController(ports),

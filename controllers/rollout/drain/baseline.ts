@@ -40,15 +40,17 @@ export function takeBaseline(cluster: ClusterPods, names: Iterable<string>): Tra
   const pins = findPins(cluster, workloads);
   return workloads.flatMap((ready) => {
     const [first] = ready;
+    const startsMs = ready.map(({ startMs }) => startMs).filter((ms) => ms > 0);
     return first === undefined ? [] : create(TrackedWorkloadSchema, {
       name: first.workload,
+      apiVersion: first.apiVersion,
       revision: first.revision,
       pin: pins.get(first.workload) ?? Pin.NONE,
       isReplicated: ready.length > 1,
       isSpread: countNodes(ready) > 1,
       hasStrictBudget: whyProtected(cluster.budgets, [first]) !== undefined,
       capacity: capacityFor(first, cluster.nodes),
-      startMs: Math.min(...ready.map(({ startMs }) => startMs)),
+      startMs: startsMs.length > 0 ? Math.min(...startsMs) : 0,
     });
   });
 }

@@ -100,7 +100,7 @@ function selectState(
     return brokeWhileRunning && hasTwin ? State.CAUSED_BY_CHANGE : undefined;
   }
   const isReplacement = record.expectedReady > 0 && (!isInPlace(request) || isStateless(pod));
-  if (!isReplacement || record.wasRecreated) return undefined;
+  if (!isReplacement || record.wasRecreated || pod.reason === "SchedulingGated") return undefined;
   if (pod.node === "" || changedMs !== undefined) return State.COMPARING;
   return pending.has(pod.node) && changed.size > 0 ? State.RELOCATING : undefined;
 }

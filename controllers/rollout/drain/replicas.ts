@@ -19,9 +19,14 @@ import {
   readPlacementPod,
 } from "../../../adapters/kubernetes/placement_objects.ts";
 import { codeOf } from "../../../lib/base/errors.ts";
+import { type Desired, type ListObjects, readDesired } from "./desired_replicas.ts";
 
 /** A pod that runs until it is deleted, and that its controller then replaces. */
 export interface Replica extends PlacementPod {
+  /** The API version of its controller. */
+  readonly apiVersion: string;
+  /** The `minReadySeconds` of its controller, in ms. */
+  readonly minReadyMs: number;
   /** When it last became ready or unready, by its node's clock. */
   readonly readyChangedMs: number;
   /** How long it took to become ready, or may take according to its probes. */
@@ -33,7 +38,12 @@ export interface Replica extends PlacementPod {
   readonly hasRestarted: boolean;
   /** For how long a container ran before its last restart; infinite if that is unknown. */
   readonly lastRunMs: number;
-  /** Such as `CrashLoopBackOff`; empty if its containers run. */
+  /** When the last of its running containers started; else 0. */
+  readonly runningSinceMs: number;
+  /**
+   * Such as `CrashLoopBackOff`; empty if its containers run. It is `ContainerCreating` whenever the
+   * pod only waits for an image or a volume, also if it has init containers.
+   */
   readonly reason: string;
   /** The reason with its message. */
   readonly error: string;
@@ -47,17 +57,14 @@ export interface Replica extends PlacementPod {
 export interface ClusterPods extends Placement {
   /** By workload, without terminating pods. */
   readonly replicas: ReadonlyMap<string, readonly Replica[]>;
-  /** The workloads that have a terminating pod. */
-  readonly terminating: ReadonlySet<string>;
+  /** The workloads that have a terminating pod, with the end of the last grace period. */
+  readonly terminating: ReadonlyMap<string, number>;
   /** The nodes that have the server's PreferNoSchedule taint. */
   readonly tainted: ReadonlySet<string>;
   readonly budgets: readonly Tree[];
-  /** The `spec.replicas` of Deployments and StatefulSets. Only read while a replica is missing. */
-  readonly desired?: ReadonlyMap<string, number>;
+  /** By workload, without those whose controller does not say. */
+  readonly desired: ReadonlyMap<string, Desired>;
 }
-
-/** Returns the objects of a collection. */
-export type ListObjects = (path: string) => Promise<readonly Tree[]>;
 
 /** A pod that became ready later than this after its start has recovered from a failure, in ms. */
 export const MAX_START_MS = 10 * 60_000;
@@ -70,6 +77,7 @@ export async function readClusterPods(list: ListObjects): Promise<ClusterPods> {
   const { nodes, pods } = await readPlacement(async (path) =>
     listed.getOrInsert(path, await list(path))
   );
+  const desired = await readDesired(list, pods);
   const objectsOf = (kind: string): readonly Tree[] => listed.get(`/api/v1/${kind}`) ?? [];
   const objects = new Map(objectsOf("pods").map((pod) => [valueAt(pod, "metadata", "uid"), pod]));
   const readyNodes = new Set(nodes.filter(({ isReady }) => isReady).map(({ name }) => name));
@@ -79,6 +87,11 @@ export async function readClusterPods(list: ListObjects): Promise<ClusterPods> {
     if (object === undefined || !isReplica(pod, object)) return [];
     return {
       ...pod,
+      apiVersion: asText(
+        asTrees(valueAt(object, "metadata", "ownerReferences")).find(({ controller }) => controller)
+          ?.apiVersion,
+      ),
+      minReadyMs: desired.get(pod.workload)?.minReadyMs ?? 0,
       ...readTimes(object),
       ...readError(object),
       isReady: pod.isReady && readyNodes.has(pod.node),
@@ -86,9 +99,10 @@ export async function readClusterPods(list: ListObjects): Promise<ClusterPods> {
       sharesNode: sharing.has(pod) || hasHostAffinity(object),
     };
   });
-  const terminating = objectsOf("pods").filter((pod) =>
-    valueAt(pod, "metadata", "deletionTimestamp")
-  );
+  const terminating = objectsOf("pods").flatMap((pod) => {
+    const deadline = valueAt(pod, "metadata", "deletionTimestamp");
+    return deadline ? [[readPlacementPod(pod).workload, timeOf(deadline)] as const] : [];
+  });
   const tainted = objectsOf("nodes").filter((node) =>
     asTrees(valueAt(node, "spec", "taints")).some(isRolloutTaint)
   );
@@ -97,23 +111,10 @@ export async function readClusterPods(list: ListObjects): Promise<ClusterPods> {
     pods,
     budgets,
     replicas: Map.groupBy(replicas, ({ workload }) => workload),
-    terminating: new Set(terminating.map((pod) => readPlacementPod(pod).workload)),
+    terminating: new Map(terminating.sort(([, left], [, right]) => left - right)),
+    desired,
     tainted: new Set(tainted.map((node) => asText(valueAt(node, "metadata", "name")))),
   };
-}
-
-/** Tells a workload that was scaled down from one whose new pods are refused. */
-export async function readDesiredReplicas(list: ListObjects): Promise<Map<string, number>> {
-  const desired = new Map<string, number>();
-  for (const kind of ["Deployment", "StatefulSet"]) {
-    for (
-      const { metadata, spec } of await listOptional(list, `/apis/apps/v1/${kind.toLowerCase()}s`)
-    ) {
-      const { namespace, name } = asTree(metadata);
-      desired.set(`${kind} ${namespace}/${name}`, Number(valueAt(spec, "replicas") ?? 1));
-    }
-  }
-  return desired;
 }
 
 /** Whether a pod is a CSI controller, which detaches volumes. */
@@ -147,6 +148,10 @@ function isReplica(pod: PlacementPod, { spec }: Tree): boolean {
   return isEvictedByDrain(pod) && !pod.workload.startsWith("Pod ") && !isFinite;
 }
 
+function timeOf(value: unknown): number {
+  return Date.parse(asText(value)) || 0;
+}
+
 function conditionOf(status: unknown, type: string): Tree {
   return asTrees(valueAt(status, "conditions")).find((each) => each.type === type) ?? {};
 }
@@ -154,7 +159,6 @@ function conditionOf(status: unknown, type: string): Tree {
 function readTimes(
   { metadata, spec, status }: Tree,
 ): Pick<Replica, "readyChangedMs" | "startMs" | "declaredStartMs" | "detectionMs"> {
-  const timeOf = (value: unknown): number => Date.parse(asText(value)) || 0;
   const readyChangedMs = timeOf(conditionOf(status, "Ready").lastTransitionTime);
   const observedMs = readyChangedMs -
     timeOf(valueAt(status, "startTime") ?? valueAt(metadata, "creationTimestamp"));
@@ -188,17 +192,22 @@ function failureMsOf(probe: unknown): number {
 }
 
 function readError(
-  { status }: Tree,
-): Pick<Replica, "reason" | "error" | "hasRestarted" | "lastRunMs"> {
+  { spec, status }: Tree,
+): Pick<Replica, "reason" | "error" | "hasRestarted" | "lastRunMs" | "runningSinceMs"> {
   const containers = ["initContainerStatuses", "containerStatuses"].flatMap((key) =>
     asTrees(valueAt(status, key))
   );
-  const cause = [
+  const causes = [
     conditionOf(status, "PodScheduled"),
     ...containers.map(({ state }) => asTree(valueAt(state, "waiting"))),
     // The message of an exit is the application's own output, which may have secrets.
     ...containers.map(({ state }): Tree => ({ reason: valueAt(state, "terminated", "reason") })),
-  ].find(({ reason }) => reason && reason !== "Completed");
+  ].filter(({ reason }) => reason && reason !== "Completed");
+  // The kubelet reports PodInitializing both while it pulls, and while an init container works.
+  const cause = causes.find(({ reason }) => reason !== "PodInitializing") ??
+    (causes.length > 0 && !runsInitContainer(spec, status)
+      ? { reason: "ContainerCreating" }
+      : causes[0]);
   return {
     reason: asText(cause?.reason),
     error: [cause?.reason, cause?.message].map(asText).filter(Boolean).join(": ").slice(
@@ -207,7 +216,20 @@ function readError(
     ),
     hasRestarted: containers.some(({ restartCount }) => Number(restartCount) > 0),
     lastRunMs: Math.min(...containers.map(lastRunMsOf)),
+    runningSinceMs: Math.max(
+      0,
+      ...containers.map(({ state }) => timeOf(valueAt(state, "running", "startedAt"))),
+    ),
   };
+}
+
+/** A sidecar that has started holds up no other container. */
+function runsInitContainer(spec: unknown, status: unknown): boolean {
+  const sidecars = asTrees(valueAt(spec, "initContainers"))
+    .filter(({ restartPolicy }) => restartPolicy === "Always").map(({ name }) => name);
+  return asTrees(valueAt(status, "initContainerStatuses")).some(({ name, state, started }) =>
+    valueAt(state, "running") && !(started && sidecars.includes(name))
+  );
 }
 
 function lastRunMsOf({ lastState }: Tree): number {

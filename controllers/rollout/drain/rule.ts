@@ -3,7 +3,7 @@
 /**
  * The drain rule: decides for one workload whether it can spare a node, and which pods move first.
  *
- * 1. A workload that has had several ready replicas keeps one. It keeps one on an unchanged node
+ * 1. A workload that wants several replicas keeps a ready one. It keeps one on an unchanged node
  *    until a replica has stayed ready on a changed node.
  * 2. A node waits until the replacements of evicted pods are ready.
  * 3. A replica that does not become ready stops the rollout.
@@ -17,15 +17,16 @@ import {
   TrackedWorkload_Pin as Pin,
 } from "../../../proto/gen/batuta/drain_pb.ts";
 import type { ReserveRoom } from "./baseline.ts";
+import { findLastOfDegraded } from "./degraded.ts";
 import { type DrainRequest, isInPlace, type RolloutContext, type Workload } from "./facts.ts";
 import { isStateless, type Replica } from "./replicas.ts";
 import {
+  countReady,
   describeAwaited,
   findAwaitedPod,
   hasLostRoom,
   isOverdue,
   needsReadyReplica,
-  startLimitMs,
 } from "./tracking.ts";
 
 /** The drain of one node. */
@@ -54,7 +55,7 @@ const ALLOW: Decision = { kind: "allow" };
 export function decide(workload: Workload, drain: Drain, context: RolloutContext): Decision {
   return stopForFailure(workload) ??
     awaitReplacements(workload, drain, context) ??
-    awaitStartingTwin(workload, drain, context) ??
+    awaitSecondReplica(workload, drain, context) ??
     moveReplicas(workload, drain, context) ??
     keepLastReplica(workload, drain, context);
 }
@@ -89,23 +90,33 @@ function awaitReplacements(
   return awaitReplica(workload, drain, context);
 }
 
-/** The baseline has missed a replica that an earlier operation has just restarted. */
-function awaitStartingTwin(
+/** The rollout stops before its first node, unless that node's reboot may repair the other replica. */
+function awaitSecondReplica(
   workload: Workload,
   drain: Drain,
   context: RolloutContext,
 ): Decision | undefined {
+  if (isInPlace(drain) || drain.wasAllowed) return undefined;
   const { record, pods } = workload;
-  const isFirstToGoDown = !isInPlace(drain) && !drain.wasAllowed && context.changed.size === 0;
-  if (record.isReplicated || !isFirstToGoDown) return undefined;
-  const ready = pods.filter(({ isReady }) => isReady);
-  if (ready.length !== 1 || ready[0]?.node !== drain.node) return undefined;
-  const isStarting = ({ node, hasRestarted, createdMs, readyChangedMs }: Replica): boolean =>
-    !["", drain.node].includes(node) && !hasRestarted &&
-    Math.abs(context.nowMs - Math.max(createdMs, readyChangedMs)) < startLimitMs(record);
-  return pods.some(isStarting)
-    ? { kind: "wait", message: describeAwaited(workload, context) }
-    : undefined;
+  // A second replica that has only just become ready may yet turn out to be a standby.
+  const isSafe = ({ isReady, node }: Replica): boolean =>
+    isReady && node !== drain.node && !context.disrupted.has(node);
+  const isAtStake = pods.some(({ node }) => node === drain.node) && !pods.some(isSafe);
+  if (!record.isReplicated && countReady(pods, context) > 1 && isAtStake) {
+    return {
+      kind: "wait",
+      message: `the second replica of ${record.name} has only just become ready`,
+    };
+  }
+  const last = findLastOfDegraded(workload, context);
+  if (last === undefined) return undefined;
+  const comesLater = context.changed.size === 0 && context.pending.has(last.node) &&
+    !pods.some(({ node }) => node === drain.node);
+  if (last.node !== drain.node && !comesLater) return undefined;
+  return {
+    kind: isOverdue(workload, context) ? "stop" : "wait",
+    message: `${describeAwaited(workload, context)}, and ${last.node} has the last ready replica`,
+  };
 }
 
 function awaitReplica(workload: Workload, drain: Drain, context: RolloutContext): Decision {

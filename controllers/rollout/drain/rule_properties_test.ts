@@ -46,6 +46,9 @@ interface Scenario {
 function draw(seed: number, operations: readonly TestOperation[]): Scenario {
   const random = seededRandom(seed);
   const pick = <T>(items: readonly T[]): T => items[Math.floor(random() * items.length)] as T;
+  // A generator of its own keeps the clusters of the fixed seeds as they are.
+  const ofTraits = seededRandom(seed + 1);
+  const trait = <T>(items: readonly T[]): T => items[Math.floor(ofTraits() * items.length)] as T;
   const names = [..."abcde"].slice(0, pick([1, 2, 2, 3, 3, 4, 5]));
   const apps = Array.from({ length: pick([1, 3, 5]) }, (_, index): App => {
     const [kind, home] = [pick(KINDS), pick(names)];
@@ -58,6 +61,14 @@ function draw(seed: number, operations: readonly TestOperation[]): Scenario {
       kind,
       nodes: kind === "onePerNode" ? [...new Set(nodes)] : nodes,
       startMs: pick([2_000, 2_000, 15_000, 40_000]),
+      owner: trait(
+        kind === "volume" || kind === "localVolume"
+          ? [undefined, "scalable", "operator"] as const
+          : [undefined, "replicaSet"] as const,
+      ),
+      hasInitContainer: trait([false, true]),
+      creationMs: trait([0, 0, 0, 90_000]),
+      terminationMs: trait([6_000, 6_000, 6_000, 6_000, 30_000, 500_000]),
     };
   });
   const placed = apps.flatMap(({ nodes }) => nodes);
@@ -132,7 +143,7 @@ property("a harmless change keeps a replica, stops only for lack of room, and le
   "removal",
 ], async (scenario) => {
   const { rollout } = scenario;
-  await rollout.run(40);
+  await rollout.run(180);
   const { nodes, evicted } = rollout.cluster;
   ok(rollout.isDone || isOutOfRoom(scenario), "the rollout hangs");
   deepStrictEqual([...rollout.stops], rollout.isDone ? [] : ["ReplicaNotReady"]);
@@ -150,13 +161,13 @@ property("a harmful change stops before the last replica, with every node uncord
 ], async ({ rollout, kept, pick }) => {
   if (kept.length === 0) return;
   pick(kept).harm = rollout.isInPlace ? "allPods" : pick(["allPods", "newPods", "label"] as const);
-  await rollout.run(40, () => rollout.stop !== undefined);
+  await rollout.run(180, () => rollout.stop !== undefined);
   await rollout.run(5);
   const isOpen = () =>
     rollout.cluster.nodes.every(({ isCordoned, isTainted, changedMs }) =>
       !isCordoned && (!isTainted || changedMs)
     );
-  await rollout.run(10, () => isOpen() && rollout.stop !== undefined);
+  await rollout.run(40, () => isOpen() && rollout.stop !== undefined);
   ok(rollout.stop, "the rollout has not stopped");
   ok(isOpen(), "a cordon or a taint is left");
 });
@@ -169,10 +180,37 @@ property("a pod that starts nowhere never blames the change, and its fix ends th
   const { rollout, pick } = scenario;
   const app = pick(rollout.cluster.apps);
   app.fault = pick(["missingConfigMap", "quota"] as const);
-  await rollout.run(40, () => rollout.isDone || rollout.stop !== undefined);
+  await rollout.run(180, () => rollout.isDone || rollout.stop !== undefined);
   await rollout.run(5);
   app.fault = "none";
-  await rollout.run(40);
+  await rollout.run(180);
   ok(!rollout.stops.has("ChangeBreaksWorkload"), "the change was blamed");
   ok(rollout.isDone || isOutOfRoom(scenario), "the rollout hangs");
+});
+
+property("a workload that has one replica left keeps it, and its fix ends the wait", [
+  "reboot",
+  "removal",
+], async (scenario) => {
+  const { rollout, kept, pick, isFull } = scenario;
+  if (kept.length === 0 || isFull) return;
+  const { cluster } = rollout;
+  const app = pick(kept);
+  // Nothing says that an operator's missing pod is wanted.
+  app.fault = pick(
+    [
+      "missingConfigMap",
+      app.owner && app.kind !== "stateless" ? "missingConfigMap" : "quota",
+    ] as const,
+  );
+  const [last, ...others] = cluster.pods.filter((pod) => pod.app === app);
+  for (const { uid } of others) cluster.evict(uid);
+  cluster.advance(600_000);
+  // Replicas that share a node and cannot move go down with it.
+  if (app.kind === "localVolume" && app.nodes.lastIndexOf(last?.node?.name ?? "") > 0) return;
+  await rollout.run(180, () => rollout.isDone || rollout.stop !== undefined);
+  await rollout.run(3);
+  app.fault = "none";
+  await rollout.run(180);
+  ok(rollout.isDone, "the rollout hangs");
 });

@@ -19,6 +19,14 @@ export interface App {
     | "sharedNode"
     | "onePerNode"
     | "job";
+  /** In place of a Deployment or a StatefulSet. Only `scalable` has a scale subresource. */
+  readonly owner?: "replicaSet" | "scalable" | "operator" | undefined;
+  readonly hasInitContainer?: boolean;
+  /** How long an evicted pod takes to end, which is also its grace period. */
+  readonly terminationMs?: number;
+  /** How long a new pod has a scheduling gate. */
+  readonly gatedMs?: number;
+  readonly minReadySeconds?: number;
   readonly startMs?: number;
   /** How long a new pod is in `ContainerCreating` before that. */
   readonly creationMs?: number;
@@ -45,6 +53,8 @@ export interface TestPod {
   readonly ordinal: number;
   readonly uid: string;
   readonly createdMs: number;
+  /** It belongs to a newer release. */
+  isNewRelease?: boolean;
   node: TestNode | undefined;
   startedMs: number;
   isReady: boolean;
@@ -59,6 +69,7 @@ const TERMINATION_MS = 6_000;
 const DETECTION_MS = 30_000;
 /** A pod in a crash loop has no readiness probe. It runs for the first part of each cycle. */
 const CRASH_LOOP = { runMs: 4_000, cycleMs: 20_000 };
+const CUSTOM_API = "example.org/v1";
 const HOST = "kubernetes.io/hostname";
 
 export class TestCluster {
@@ -102,7 +113,7 @@ export class TestCluster {
     const pod = this.pods.find((each) => each.uid === uid && each.endsMs === undefined);
     if (pod === undefined) return true;
     if (pod.isReady && this.#countSpare(pod.app) <= 0) return false;
-    pod.endsMs = this.nowMs + TERMINATION_MS;
+    pod.endsMs = this.nowMs + (pod.app.terminationMs ?? TERMINATION_MS);
     this.evicted.push(pod);
     return true;
   }
@@ -112,7 +123,7 @@ export class TestCluster {
     this.pods = this.pods.filter(({ endsMs = Infinity }) => endsMs > nowMs);
     for (const app of this.apps) this.#scale(app);
     for (const pod of this.pods) {
-      if (pod.node === undefined) this.#schedule(pod);
+      if (pod.node === undefined && !isGated(pod, nowMs)) this.#schedule(pod);
       const isStandby = pod.app.kind === "leaderOnly" && !pod.app.isHandingOver &&
         this.#podsOf(pod.app).some((other) => other !== pod && other.isReady);
       const isReady = this.#works(pod, pod.isReady ? DETECTION_MS : 0) && !isStandby;
@@ -135,12 +146,38 @@ export class TestCluster {
           status: { disruptionsAllowed: Math.max(0, this.#countSpare(app)) },
         }));
       default:
-        return this.apps.filter((app) => hasVolume(app) === path.endsWith("/statefulsets"))
-          .map(({ name, nodes }) => ({
+        return this.apps.filter((app) => path.endsWith(`/${kindOf(app).toLowerCase()}s`))
+          .map(({ name, nodes, minReadySeconds }) => ({
             metadata: { namespace: "shop", name },
-            spec: { replicas: nodes.length },
+            spec: { replicas: nodes.length, minReadySeconds },
           }));
     }
+  }
+
+  /** Serves the controllers that are neither Deployments nor StatefulSets. */
+  find(path: string): Tree | undefined {
+    if (path === "/apis/apps/v1") {
+      return {
+        resources: [{ name: "replicasets", kind: "ReplicaSet" }, {
+          name: "replicasets/scale",
+          kind: "Scale",
+        }],
+      };
+    }
+    if (path === `/apis/${CUSTOM_API}`) {
+      return {
+        resources: [
+          { name: "scalables/scale", kind: "Scale" },
+          { name: "scalables", kind: "Scalable" },
+          { name: "podsets", kind: "PodSet" },
+        ],
+      };
+    }
+    const app = this.apps.find((each) => {
+      const scale = each.owner === "operator" ? "" : "/scale";
+      return path.endsWith(`/namespaces/shop/${kindOf(each).toLowerCase()}s/${each.name}${scale}`);
+    });
+    return app && { spec: app.owner === "operator" ? {} : { replicas: app.nodes.length } };
   }
 
   #podsOf(app: App): TestPod[] {
@@ -213,8 +250,26 @@ function hasVolume({ kind }: App): boolean {
   return kind === "volume" || kind === "localVolume";
 }
 
-function lacksConfigMap({ app, createdMs }: TestPod): boolean {
-  return app.fault === "missingConfigMap" && createdMs > START_MS;
+function kindOf(app: App): string {
+  const kinds = { replicaSet: "ReplicaSet", scalable: "Scalable", operator: "PodSet" };
+  if (app.kind === "job") return "Job";
+  return app.owner ? kinds[app.owner] : hasVolume(app) ? "StatefulSet" : "Deployment";
+}
+
+function ownerOf({ app, isNewRelease }: TestPod): Tree {
+  const kind = kindOf(app);
+  const apiVersion = kind === "Scalable" || kind === "PodSet" ? CUSTOM_API : "apps/v1";
+  return kind === "Deployment"
+    ? { apiVersion, kind: "ReplicaSet", name: `${app.name}-${isNewRelease ? 2 : 1}` }
+    : { apiVersion, kind, name: app.name };
+}
+
+function isGated({ app, createdMs }: TestPod, nowMs: number): boolean {
+  return nowMs < createdMs + (app.gatedMs ?? 0);
+}
+
+function lacksConfigMap({ app, createdMs, isNewRelease = false }: TestPod): boolean {
+  return isNewRelease || app.fault === "missingConfigMap" && createdMs > START_MS;
 }
 
 function nodeObject(
@@ -251,7 +306,8 @@ function waitingStateOf(pod: TestPod, nowMs: number): Tree | undefined {
     return { reason: "CreateContainerConfigError", message: 'configmap "settings" not found' };
   }
   const isCreating = nowMs < pod.startedMs + (pod.app.creationMs ?? 0);
-  return isCreating ? { reason: "ContainerCreating" } : undefined;
+  const reason = pod.app.hasInitContainer ? "PodInitializing" : "ContainerCreating";
+  return isCreating ? { reason } : undefined;
 }
 
 function isInCrashLoop({ app, node }: TestPod): boolean {
@@ -279,22 +335,21 @@ function podObject(pod: TestPod, nowMs: number): Tree {
       labelSelector: { matchLabels: { app: app.name } },
     }],
   };
-  const owner = hasVolume(app)
-    ? { kind: "StatefulSet", name: app.name }
-    : { kind: app.kind === "job" ? "Job" : "ReplicaSet", name: `${app.name}-1` };
+  const reason = isGated(pod, nowMs) ? "SchedulingGated" : "Unschedulable";
   const waiting = waitingStateOf(pod, nowMs);
   return {
     metadata: {
       namespace: "shop",
       name: uid,
       uid,
-      labels: { app: app.name, "pod-template-hash": "1" },
-      ownerReferences: [{ ...owner, uid: app.name, controller: true }],
+      labels: { app: app.name, "pod-template-hash": pod.isNewRelease ? "2" : "1" },
+      ownerReferences: [{ ...ownerOf(pod), uid: app.name, controller: true }],
       creationTimestamp: new Date(pod.createdMs).toISOString(),
       deletionTimestamp: pod.endsMs && new Date(pod.endsMs).toISOString(),
     },
     spec: {
       nodeName: node?.name,
+      schedulingGates: isGated(pod, nowMs) ? [{ name: "example.org/quota" }] : [],
       nodeSelector: app.harm === "label" ? { disk: "ssd" } : {},
       containers: [{ readinessProbe: {}, resources: { requests: { cpu: "1" } } }],
       volumes: [
@@ -315,8 +370,9 @@ function podObject(pod: TestPod, nowMs: number): Tree {
           status: pod.isReady ? "True" : "False",
           lastTransitionTime: new Date(pod.readyChangedMs).toISOString(),
         },
-        ...node ? [] : [{ type: "PodScheduled", status: "False", reason: "Unschedulable" }],
+        ...node ? [] : [{ type: "PodScheduled", status: "False", reason }],
       ],
+      initContainerStatuses: app.hasInitContainer ? [{ state: { waiting } }] : [],
       containerStatuses: [{ state: { waiting }, ...restartsOf(pod, nowMs) }],
     },
   };

@@ -94,7 +94,11 @@ export class TestRollout {
     const requests = [...this.#active.keys()].map((node) => this.#requestOf(node));
     const isWaiting = requests.some(({ stage }) => stage !== "changing");
     const pods = isWaiting
-      ? await readPodsFor(stored, (path) => Promise.resolve(cluster.list(path)))
+      ? await readPodsFor(
+        stored,
+        (path) => Promise.resolve(cluster.list(path)),
+        (path) => Promise.resolve(cluster.find(path)),
+      )
       : undefined;
     const { spec, evictions } = planDrains({
       stored,

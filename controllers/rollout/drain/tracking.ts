@@ -8,7 +8,6 @@ import {
 } from "../../../proto/gen/batuta/drain_pb.ts";
 import {
   CONTAINER_CREATION_MS,
-  MISSING_REPLICA_MS,
   REPLICA_START_MS,
   RESTARTED_READY_MS,
   STAYS_READY_MS,
@@ -23,8 +22,11 @@ const CAPACITY_TOLERANCE = 0.02;
 /** Stands for a pod that its controller has not created. */
 const MISSING = "missing";
 
-/** Stands for a pod that is created only when its predecessor is gone. */
+/** Stands for a pod that can start only when its predecessor is gone. */
 const TERMINATING = "terminating";
+
+/** The reasons of a pod that waits for others before any of its containers can start. */
+const PREPARING = ["SchedulingGated", "ContainerCreating"];
 
 /** Adds one observation to the record of a workload. */
 export function trackWorkload(
@@ -40,7 +42,7 @@ export function trackWorkload(
 /** Whether a replica is ready, and has been for long enough to rely on it. */
 export function hasStayedReady(pod: Replica, { changed, nowMs }: RolloutContext): boolean {
   // A pod without a readiness probe is ready between two crashes.
-  const periodMs = pod.hasRestarted ? RESTARTED_READY_MS : STAYS_READY_MS;
+  const periodMs = Math.max(pod.hasRestarted ? RESTARTED_READY_MS : STAYS_READY_MS, pod.minReadyMs);
   if (!pod.isReady || Math.abs(nowMs - pod.readyChangedMs) < periodMs) return false;
   // A pod that ran through the change stays ready until its probe has failed often enough.
   const changedMs = changed.get(pod.node)?.sinceMs ?? -Infinity;
@@ -48,8 +50,8 @@ export function hasStayedReady(pod: Replica, { changed, nowMs }: RolloutContext)
 }
 
 /** Whether a replica has crashed soon after its last start, and has not stayed ready since. */
-export function isCrashLooping(pod: Replica, context: RolloutContext): boolean {
-  return pod.lastRunMs < RESTARTED_READY_MS && !works(pod, context);
+export function isCrashLooping(pod: Replica, context: Pick<RolloutContext, "nowMs">): boolean {
+  return pod.lastRunMs < RESTARTED_READY_MS && !works({ ...pod, minReadyMs: 0 }, context);
 }
 
 /** The number of ready replicas, without those that are only between two crashes. */
@@ -72,11 +74,17 @@ export function startLimitMs({ startMs }: TrackedWorkload): number {
 /** Whether the awaited replica has used up its time. */
 export function isOverdue(workload: Workload, context: RolloutContext): boolean {
   const { record } = workload;
-  const isCreating = findAwaitedPod(workload, context)?.reason === "ContainerCreating";
-  const limitMs = isCreating || record.awaitedPod === TERMINATING
+  const { cluster, nowMs } = context;
+  const waitedMs = nowMs - record.awaitedSinceMs;
+  if (record.awaitedPod === TERMINATING) {
+    const deadlineMs = cluster.terminating.get(record.name) ?? 0;
+    return waitedMs >= CONTAINER_CREATION_MS && nowMs >= deadlineMs + REPLICA_START_MS;
+  }
+  const pod = findAwaitedPod(workload, context);
+  const limitMs = PREPARING.includes(pod?.reason ?? "")
     ? CONTAINER_CREATION_MS
-    : startLimitMs(record);
-  return record.awaitedPod !== "" && context.nowMs - record.awaitedSinceMs >= limitMs;
+    : startLimitMs(record) + (pod?.isReady ? pod.minReadyMs : 0);
+  return record.awaitedPod !== "" && waitedMs >= limitMs;
 }
 
 /** Whether the nodes take fewer replicas of a movable workload than before the first change. */
@@ -92,29 +100,27 @@ export function hasLostRoom(
 /** Whether a workload has had several ready replicas, and has not been scaled down to one. */
 export function needsReadyReplica(
   { record, pods }: Workload,
-  { cluster, returning }: RolloutContext,
+  { cluster }: RolloutContext,
 ): boolean {
   if (!record.isReplicated) return false;
   if (pods.length > 1 || record.expectedReady > 1) return true;
-  const desired = cluster.desired?.get(record.name);
-  // An operator may create the other pod again only when its node is back.
-  return desired === undefined
-    ? returning.size > 0 || cluster.terminating.has(record.name)
-    : desired > 1;
-}
-
-/** Whether the desired number of replicas must tell a lost pod from a scale-down. */
-export function needsDesiredReplicas(workload: Workload): boolean {
-  return hasTooFewPods(workload) || hasShrunkToOneNode(workload);
+  return (cluster.desired.get(record.name)?.replicas ?? Infinity) > 1;
 }
 
 /** Whether a workload has fewer pods than the rule relies on. */
 function lacksPods(workload: Workload, context: RolloutContext): boolean {
-  return hasTooFewPods(workload) || lacksPodOfOtherNode(workload, context);
+  const { record, pods } = workload;
+  const wantsSeveral = (context.cluster.desired.get(record.name)?.replicas ?? 0) > 1;
+  return pods.length <
+      Math.max(record.expectedReady, record.isReplicated || wantsSeveral ? 2 : 0) ||
+    lacksPodOfOtherNode(workload, context);
 }
 
-function hasTooFewPods({ record, pods }: Workload): boolean {
-  return pods.length < Math.max(record.expectedReady, record.isReplicated ? 2 : 0);
+/** Whether the desired number of replicas must tell a lost pod from a scale-down. */
+export function mayHaveShrunk(workload: Workload): boolean {
+  const { record, pods } = workload;
+  return pods.length < record.expectedReady || (record.isReplicated && pods.length === 1) ||
+    hasShrunkToOneNode(workload);
 }
 
 function hasShrunkToOneNode({ record, pods }: Workload): boolean {
@@ -122,7 +128,7 @@ function hasShrunkToOneNode({ record, pods }: Workload): boolean {
 }
 
 function lacksPodOfOtherNode(workload: Workload, { cluster }: RolloutContext): boolean {
-  const desired = cluster.desired?.get(workload.record.name) ?? 0;
+  const desired = cluster.desired.get(workload.record.name)?.replicas ?? 0;
   return hasShrunkToOneNode(workload) && workload.pods.length < desired;
 }
 
@@ -140,16 +146,18 @@ export function describeAwaited(workload: Workload, context: RolloutContext): st
   }
   const subject = `pod ${pod.namespace}/${pod.name} of ${name}`;
   if (pod.node === "") return `${subject} is Pending (${pod.error || "it has no node"})`;
+  if (pod.isReady && !pod.hasRestarted) {
+    return `${subject} has not been ready for its minReadySeconds`;
+  }
   const error = pod.error ||
     (pod.hasRestarted ? "it has restarted" : "its readiness probe has not passed");
   const node = context.changed.has(pod.node) ? `the changed node ${pod.node}` : `node ${pod.node}`;
   return `${subject} is not ready on ${node} (${error})`;
 }
 
-function works(pod: Replica, { nowMs }: RolloutContext): boolean {
-  const mayCrashAgain = pod.hasRestarted &&
-    Math.abs(nowMs - pod.readyChangedMs) < RESTARTED_READY_MS;
-  return pod.isReady && !mayCrashAgain;
+function works(pod: Replica, { nowMs }: Pick<RolloutContext, "nowMs">): boolean {
+  const periodMs = Math.max(pod.hasRestarted ? RESTARTED_READY_MS : 0, pod.minReadyMs);
+  return pod.isReady && Math.abs(nowMs - pod.readyChangedMs) >= periodMs;
 }
 
 function trackReplicas(
@@ -203,34 +211,36 @@ function startMsOf(pod: Replica, record: TrackedWorkload, { nowMs }: RolloutCont
 
 /** Empty while no time limit runs, because the replica waits for a node. */
 function identifyAwaited(workload: Workload, context: RolloutContext): string {
-  const { cluster, returning } = context;
+  const { cluster, returning, nowMs } = context;
   const pod = findAwaitedPod(workload, context);
   if (pod === undefined) {
     if (!lacksPods(workload, context)) return "";
     return cluster.terminating.has(workload.record.name) ? TERMINATING : MISSING;
   }
   const awaitsNode = pod.node === "" ? returning.size > 0 : returning.has(pod.node);
-  return awaitsNode ? "" : identify(pod);
+  if (awaitsNode) return "";
+  // Its predecessor may still have the room, the host port or the volume that it needs.
+  const awaitsPredecessor = (pod.isUnschedulable || pod.reason === "ContainerCreating") &&
+    nowMs < (cluster.terminating.get(workload.record.name) ?? 0);
+  return awaitsPredecessor ? TERMINATING : identify(pod);
 }
 
 /** The time limit starts again when a pod gets its node, and when its containers are created. */
 function identify({ uid, node, reason }: Replica): string {
-  return [uid, node, reason === "ContainerCreating"].join("/");
+  return [uid, node, PREPARING.includes(reason)].join("/");
 }
 
 function trackReplacements(workload: Workload, context: RolloutContext): Partial<TrackedWorkload> {
   const { record, pods } = workload;
-  const { cluster, changed, nowMs } = context;
+  const { cluster, changed } = context;
   if (record.expectedReady === 0) return {};
-  const desired = cluster.desired?.get(record.name);
+  const desired = cluster.desired.get(record.name)?.replicas ?? Infinity;
   const working = pods.filter((pod) => works(pod, context));
   const awaitsVerification = !record.isVerified &&
     working.some((pod) => changed.has(pod.node) && !hasStayedReady(pod, context));
-  const isRestored = working.length >= Math.min(record.expectedReady, desired ?? Infinity) &&
+  const isRestored = working.length >= Math.min(record.expectedReady, desired) &&
     !awaitsVerification;
-  const isNotReplaced = desired === undefined && record.awaitedPod === MISSING &&
-    nowMs - record.awaitedSinceMs >= MISSING_REPLICA_MS;
-  if (isRestored || isNotReplaced || awaitsStandby(workload, context)) {
+  if (isRestored || awaitsStandby(workload, context)) {
     return { expectedReady: 0, wasRecreated: false };
   }
   // The prediction leaves some constraints out. No node has changed, so the change is not the cause.

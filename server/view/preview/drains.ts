@@ -7,6 +7,7 @@ import {
   takeBaseline,
   withoutKind,
 } from "../../../controllers/rollout/drain/baseline.ts";
+import { findLastOfDegraded } from "../../../controllers/rollout/drain/degraded.ts";
 import type { DrainRequest, Workload } from "../../../controllers/rollout/drain/facts.ts";
 import { type ClusterPods, readClusterPods } from "../../../controllers/rollout/drain/replicas.ts";
 import { isMovable } from "../../../controllers/rollout/drain/rule.ts";
@@ -87,7 +88,11 @@ export async function predictDrains(
 }
 
 /** The sentences about the workloads on the drained nodes. */
-export function describeDrains(cluster: ClusterPods, drains: PlannedDrains): string[] {
+export function describeDrains(
+  cluster: ClusterPods,
+  drains: PlannedDrains,
+  nowMs: number,
+): string[] {
   const { kind, nodes, exempt } = drains;
   if (cluster.nodes.length === 1) {
     return [
@@ -109,9 +114,15 @@ export function describeDrains(cluster: ClusterPods, drains: PlannedDrains): str
   const withReasons = staying.map((workload) =>
     `${workload.record.name} (${whyStays(workload, drains)})`
   );
-  const confined = staying.filter(({ record }) => !record.isSpread).map(({ record }) =>
-    record.name
-  );
+  const degraded = workloads.map(({ record }) => record).filter((record) => {
+    const pods = cluster.replicas.get(record.name) ?? [];
+    const last = findLastOfDegraded({ record, pods }, { cluster, nowMs });
+    return drains.waitsForReplicas && last !== undefined && nodes.has(last.node);
+  }).map(({ name }) => name);
+  const confined = staying.filter(({ record }) =>
+    !record.isSpread && !degraded.includes(record.name)
+  )
+    .map(({ record }) => record.name);
   const known = new Set(cluster.replicas.keys().map(withoutKind));
   return [
     ...kind === "canary"
@@ -124,6 +135,10 @@ export function describeDrains(cluster: ClusterPods, drains: PlannedDrains): str
       : [],
     ...kind === "reboot"
       ? [
+        ...sentence(
+          "These have only one ready replica, and stop the drains until they have another or are exempt",
+          degraded,
+        ),
         ...sentence("These cannot move, and are evicted last", withReasons),
         ...sentence("These are down while their node is", confined),
       ]
@@ -200,7 +215,7 @@ function findDrains(
 }
 
 async function describeCluster(
-  { kubernetes, before }: PreviewContext,
+  { kubernetes, before, nowMs }: PreviewContext,
   id: string,
   drains: PlannedDrains,
   atOnce: number,
@@ -212,7 +227,7 @@ async function describeCluster(
     const cluster = await readClusterPods((path) => kubernetes.list(target, path, { signal }));
     const ms = drains.waitsForReplicas ? estimateReplicaWaitMs(cluster, drains, atOnce) : 0;
     const duration = { ms, isInSequence: true };
-    return describeDrains(cluster, drains).map((text, at) =>
+    return describeDrains(cluster, drains, nowMs).map((text, at) =>
       at === 0 ? { text, duration } : { text }
     );
   } catch (error) {

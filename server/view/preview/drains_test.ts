@@ -22,7 +22,7 @@ function read(apps: App[], cpus = 16): Promise<ClusterPods> {
 
 Deno.test("the plan of a reboot names the workloads that cannot move, and those that go down", async () => {
   deepStrictEqual(
-    describeDrains(await read(APPS), { ...DRAINS, kind: "reboot", exempt: ["shop/wbe"] }),
+    describeDrains(await read(APPS), { ...DRAINS, kind: "reboot", exempt: ["shop/wbe"] }, 0),
     [
       "Keeps a ready replica of each workload that has several, and stops if a replacement fails.",
       `These cannot move, and are evicted last: ${PINNED}.`,
@@ -37,9 +37,22 @@ Deno.test("the plan of a reboot names the workloads that cannot move, and those 
   );
 });
 
+Deno.test("the plan of a reboot names a workload with one replica left, but no standby", async () => {
+  const db: App = { name: "db", nodes: ["a", "b"], kind: "localVolume", fault: "missingConfigMap" };
+  const vault: App = { name: "vault", nodes: ["a", "b"], kind: "leaderOnly" };
+  const cluster = new TestCluster(["a", "b"], 8, [db, vault], () => 0);
+  cluster.evict("db-0");
+  cluster.advance(60_000);
+  const pods = await readClusterPods((path) => Promise.resolve(cluster.list(path)));
+  deepStrictEqual(describeDrains(pods, { ...DRAINS, kind: "reboot" }, cluster.nowMs).slice(1), [
+    "These have only one ready replica, and stop the drains until they have another or are exempt: StatefulSet shop/db.",
+    "These cannot move, and are evicted last: StatefulSet shop/db (local volume).",
+  ]);
+});
+
 Deno.test("the plan of a patch drains the canary beside the pods that stay", async () => {
   deepStrictEqual(
-    describeDrains(await read(APPS), { ...DRAINS, kind: "canary", waitsForReplicas: false }),
+    describeDrains(await read(APPS), { ...DRAINS, kind: "canary", waitsForReplicas: false }, 0),
     [
       "Drains the stateless replicas from the canary before the change, without a cordon.",
       `These stay on their nodes during the change: Deployment shop/spool (local data), ${PINNED}, StatefulSet shop/store (one ready replica).`,

@@ -34,7 +34,7 @@ export function kubernetesPort(
   & EvidencePorts["kubernetes"]
   & Pick<
     KubernetesApi,
-    "deleteNode" | "runJob" | "getFromService" | "readPodCa" | "resyncApiService"
+    "deleteNode" | "find" | "runJob" | "getFromService" | "readPodCa" | "resyncApiService"
   > {
   const { world, oracle } = network;
   const { nodes, chance } = world;
@@ -70,6 +70,7 @@ export function kubernetesPort(
         world.findNode(node)?.components.readNodeEvidence() ??
           { ready: "", reason: "", renewTime: "", pods: {} }),
     list: (target, path) => read(target, () => listObjects(world, path)),
+    find: (target) => read(target, () => undefined),
     listNodes: (target) => read(target, () => listObjects(world, "/api/v1/nodes").map(readNode)),
     listPods: (target, name = "") => listPods(target, name),
     listLeavingPods: listPods,
@@ -126,6 +127,14 @@ function listObjects(world: World, path: string): Tree[] {
         .filter((pod) =>
           nodeName === undefined || asText(valueAt(pod, "spec", "nodeName")) === nodeName
         );
+    case "/apis/apps/v1/replicasets": {
+      // An evicted pod returns only with its node, so each workload wants the pods that it has.
+      const pods = nodes.flatMap((node) => node.listPods()).filter((pod) => !pod.isTerminating);
+      return [...Map.groupBy(pods, ({ name }) => name)].map(([name, { length }]) => ({
+        metadata: { namespace: "default", name },
+        spec: { replicas: length },
+      }));
+    }
     case "/api/v1/namespaces/default/pods":
       return nodes.flatMap((node) => [...node.listPodObjects(), ...node.listPendingObjects()]);
     case "/apis/longhorn.io/v1beta2/volumes":

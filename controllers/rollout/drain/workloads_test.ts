@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: AGPL-3.0-or-later
+
+// The drain rule, with what the controllers and the pods of workloads state.
+
+import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import type { Tree } from "../../../adapters/kubernetes/objects.ts";
+import { takeBaseline } from "./baseline.ts";
+import { findLastOfDegraded } from "./degraded.ts";
+import { readClusterPods } from "./replicas.ts";
+import { type App, TestCluster } from "./testing_cluster.ts";
+import { type TestOperation, TestRollout } from "./testing_rollout.ts";
+
+function web(nodes: string, fields: Partial<App> = {}): App {
+  return { name: "web", nodes: [...nodes], ...fields };
+}
+
+/** The nodes a, b and c change in this order, and the scheduler takes the first that fits. */
+function start(operation: TestOperation, app: App): TestRollout {
+  return new TestRollout(new TestCluster([..."abc"], 8, [app], () => 0), operation);
+}
+
+/** Whether the rollout has ended, the codes of all its stops, and the serving replicas. */
+async function outcomeOf(rollout: TestRollout, minutes = 10): Promise<string> {
+  await rollout.run(minutes);
+  const { cluster, isDone, stops } = rollout;
+  const serving = cluster.apps.map((app) => cluster.countServing(app));
+  return [isDone ? "done" : "open", ...stops, ...serving].join(" ");
+}
+
+/** The first replica has been evicted some time before the rollout. */
+function startDegraded(operation: TestOperation, app: App): TestRollout {
+  const rollout = start(operation, app);
+  rollout.cluster.evict("web-0");
+  rollout.cluster.advance(120_000);
+  return rollout;
+}
+
+Deno.test("a missing pod is no scale-down, whatever its controller", async () => {
+  for (const owner of [undefined, "replicaSet", "scalable", "operator"] as const) {
+    const rollout = start("reboot", web("ab", { owner, fault: "quota" }));
+    strictEqual(await outcomeOf(rollout), "open ReplicaNotReady 1", owner);
+  }
+});
+
+Deno.test("a scale-down or a deletion that the controller states holds nothing", async () => {
+  for (const owner of ["replicaSet", "scalable", "operator"] as const) {
+    const app = web("ab", { owner, fault: "quota" });
+    const rollout = start("reboot", app);
+    await rollout.run(5, () => rollout.cluster.evicted.length > 0);
+    if (owner === "operator") Object.assign(rollout.cluster, { apps: [], pods: [] });
+    else app.nodes = ["b"];
+    match(await outcomeOf(rollout), /^done( 0)?$/, owner);
+  }
+});
+
+Deno.test("a slow pull stops nothing, with or without an init container", async () => {
+  for (const hasInitContainer of [false, true]) {
+    const rollout = start("patch", web("ab", { hasInitContainer, creationMs: 200_000 }));
+    strictEqual(await outcomeOf(rollout, 20), "done 2");
+  }
+});
+
+Deno.test("only a pod in which nothing works yet counts as pulling", async () => {
+  const cluster = new TestCluster(["a"], 8, [web("a")], () => 0);
+  const reasonOf = async (state: Tree, restartPolicy?: string): Promise<string | undefined> => {
+    const pod = {
+      ...cluster.list("pods")[0],
+      spec: { initContainers: [{ name: "init", restartPolicy }] },
+      status: {
+        initContainerStatuses: [{ name: "init", state, started: "running" in state }],
+        containerStatuses: [{ state: { waiting: { reason: "PodInitializing" } } }],
+      },
+    };
+    const { replicas } = await readClusterPods((path) =>
+      Promise.resolve(path.endsWith("/pods") ? [pod] : [])
+    );
+    return replicas.get("Deployment shop/web")?.[0]?.reason;
+  };
+  strictEqual(await reasonOf({ terminated: { reason: "Completed" } }), "ContainerCreating");
+  strictEqual(await reasonOf({ running: {} }, "Always"), "ContainerCreating");
+  strictEqual(await reasonOf({ running: {} }), "PodInitializing");
+  strictEqual(await reasonOf({ terminated: { reason: "Error" } }), "Error");
+});
+
+Deno.test("a pod has its whole grace period, and its node stays cordoned", async () => {
+  const rollout = start("reboot", web("ab", { kind: "volume", terminationMs: 900_000 }));
+  rollout.queue.splice(1);
+  await rollout.run(14);
+  ok(rollout.cluster.nodes[0]?.isCordoned);
+  strictEqual(await outcomeOf(rollout), "done 2");
+  strictEqual(rollout.cluster.evicted.length, 1);
+});
+
+Deno.test("a node waits for a replacement's scheduling gate and minReadySeconds", async () => {
+  for (const fields of [{ gatedMs: 200_000 }, { minReadySeconds: 200 }]) {
+    const rollout = start("reboot", web("abc", fields));
+    await rollout.run(3);
+    deepStrictEqual(rollout.cluster.nodes.filter(({ changedMs }) => changedMs), []);
+    strictEqual(await outcomeOf(rollout, 20), "done 3");
+  }
+});
+
+Deno.test("a generic ephemeral volume on local storage pins nothing", async () => {
+  const cluster = new TestCluster(["a", "b"], 8, [web("a", { kind: "localVolume" })], () => 0);
+  const pinOf = async (volume: Tree): Promise<number | undefined> => {
+    const [own] = cluster.list("pods");
+    const metadata = { ...own?.metadata as Tree, name: "web" };
+    const pod = { ...own, metadata, spec: { nodeName: "a", volumes: [{ name: "0", ...volume }] } };
+    const pods = await readClusterPods((path) =>
+      Promise.resolve(path.endsWith("/pods") ? [pod] : cluster.list(path))
+    );
+    return takeBaseline(pods, pods.replicas.keys())[0]?.pin;
+  };
+  ok(await pinOf({ persistentVolumeClaim: { claimName: "web-0" } }));
+  strictEqual(await pinOf({ ephemeral: {} }), 0);
+});
+
+Deno.test("a replica whose start time is unknown does not hide that of another", async () => {
+  const cluster = new TestCluster(["a", "b"], 8, [web("ab")], () => 0);
+  for (const pod of cluster.pods.slice(1)) pod.readyChangedMs = pod.createdMs + 95_000;
+  const pods = await readClusterPods((path) => Promise.resolve(cluster.list(path)));
+  strictEqual(takeBaseline(pods, pods.replicas.keys())[0]?.startMs, 95_000);
+});
+
+Deno.test("a workload with one replica left stops a reboot before the first node", async () => {
+  for (const fault of ["missingConfigMap", "quota"] as const) {
+    const app = web("bc", { kind: "localVolume", fault });
+    const rollout = startDegraded("reboot", app);
+    strictEqual(await outcomeOf(rollout), "open ReplicaNotReady 1");
+    match(rollout.stop?.reason ?? "", /shop\/web.*, and c has the last ready replica$/);
+    ok(rollout.cluster.nodes.every(({ changedMs, isCordoned }) => !changedMs && !isCordoned));
+    app.fault = "none";
+    match(await outcomeOf(rollout), /^done/);
+  }
+});
+
+Deno.test("the node of a failing replica reboots, and that of the last one does not", async () => {
+  const rollout = startDegraded(
+    "reboot",
+    web("ab", { kind: "localVolume", fault: "missingConfigMap" }),
+  );
+  strictEqual(await outcomeOf(rollout), "open ReplicaNotReady 1");
+  deepStrictEqual(rollout.cluster.nodes.map(({ changedMs }) => !!changedMs), [true, false, false]);
+});
+
+Deno.test("a replica whose container has just started is no standby yet", async () => {
+  const cluster = new TestCluster(["a", "b"], 8, [web("ab", { kind: "leaderOnly" })], () => 0);
+  const isKept = async (runsForMs: number): Promise<boolean> => {
+    const running = { startedAt: new Date(cluster.nowMs - runsForMs).toISOString() };
+    const objects = cluster.list("pods").map((pod) => ({
+      ...pod,
+      status: { ...pod.status as Tree, containerStatuses: [{ state: { running } }] },
+    }));
+    const pods = await readClusterPods((path) =>
+      Promise.resolve(path.endsWith("/pods") ? objects : cluster.list(path))
+    );
+    return takeBaseline(pods, pods.replicas.keys()).some((record) =>
+      findLastOfDegraded({ record, pods: pods.replicas.get(record.name) ?? [] }, {
+        cluster: pods,
+        nowMs: cluster.nowMs,
+      })
+    );
+  };
+  deepStrictEqual([await isKept(5_000), await isKept(90_000)], [true, false]);
+});
+
+Deno.test("a workload with one replica left holds no patch, and no reboot once exempt", async () => {
+  const app = web("bc", { fault: "quota" });
+  strictEqual(await outcomeOf(startDegraded("patch", app)), "done 1");
+  const rollout = startDegraded("reboot", app);
+  rollout.exempt = ["shop/web"];
+  strictEqual(await outcomeOf(rollout), "done 0");
+});
+
+Deno.test("a standby, a stuck release and a replica without room stop nothing", async () => {
+  strictEqual(await outcomeOf(start("reboot", web("ab", { kind: "leaderOnly" }))), "done 1");
+
+  const stuck = start("reboot", web("ca"));
+  stuck.onStep = () => {
+    for (const pod of stuck.cluster.pods) pod.isNewRelease = pod.ordinal === 1;
+  };
+  stuck.onStep();
+  stuck.cluster.advance(4_000);
+  strictEqual(await outcomeOf(stuck), "done 1");
+
+  // The volume of the second replica is on a node that does not exist.
+  const surplus = start("reboot", web("bz", { kind: "localVolume" }));
+  await surplus.run(10);
+  deepStrictEqual([surplus.isDone, ...surplus.stops], [true]);
+});
