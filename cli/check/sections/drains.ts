@@ -12,7 +12,7 @@ import {
   onEachNode,
   orPassed,
 } from "../report.ts";
-import { whyProtected } from "../../../controllers/rollout/drain/baseline.ts";
+import { predictRefusal } from "../../../controllers/rollout/drain/pod_budgets.ts";
 import {
   type ClusterPods,
   isStorage,
@@ -25,7 +25,11 @@ import { evaluateObjects } from "../../../controllers/safety/evidence/object_che
 import { detectPresets } from "../../../controllers/safety/presets/detection.ts";
 import { codeOf } from "../../../lib/base/errors.ts";
 import { HEALTH_CHECK_PRESETS } from "../../../resources/cluster/health_check_presets.ts";
-import { describeStrictBudgets, needsEveryPod } from "../../../server/view/preview/pod_budgets.ts";
+import {
+  describeBlockingBudgets,
+  nameOf,
+  needsEveryPod,
+} from "../../../server/view/preview/pod_budgets.ts";
 
 function workloadsOf(pods: readonly PlacementPod[]): string[] {
   return [...new Set(pods.map(({ workload }) => workload))];
@@ -49,6 +53,17 @@ function whyNoRoom(
     : undefined;
 }
 
+/** The budgets that block a drain for longer are reported for the whole cluster. */
+function whyProtected({ budgets }: ClusterPods, pods: readonly PlacementPod[]): string | undefined {
+  const names = pods.flatMap((pod) => {
+    const refusal = predictRefusal(budgets, pod);
+    return refusal?.cause === "exhausted" ? refusal.budgets : [];
+  }).filter((budget) => !needsEveryPod(budget)).map(nameOf);
+  return names.length > 0
+    ? `PodDisruptionBudget ${listedNames([...new Set(names)])} allows no eviction`
+    : undefined;
+}
+
 function checkDrain(cluster: ClusterPods, node: string): CheckLine[] {
   // The pods of a storage operator belong to their node, and its preset judges them.
   const leaving = cluster.pods.filter((pod) =>
@@ -61,9 +76,8 @@ function checkDrain(cluster: ClusterPods, node: string): CheckLine[] {
   const down = workloadsOf(
     serving.filter(({ isReady, workload }) => isReady && !elsewhere.has(workload)),
   );
-  const budgets = cluster.budgets.filter((budget) => !needsEveryPod(budget));
   return [
-    ...linesOf("warning", "DrainBlockedByPDB", whyProtected(budgets, leaving)),
+    ...linesOf("warning", "DrainBlockedByPDB", whyProtected(cluster, leaving)),
     ...linesOf("warning", "WorkloadWithoutRoom", whyNoRoom(cluster, node, serving)),
     ...down.length === 0 ? [] : linesOf(
       "warning",
@@ -82,14 +96,14 @@ async function checkPods({ list }: LiveCluster): Promise<readonly CheckLine[]> {
       "the cluster has one node, so every workload stops while it reboots",
     );
   }
-  const strict = await describeStrictBudgets((path) =>
+  const blocking = await describeBlockingBudgets((path) =>
     list(path).catch((error) => {
       if (codeOf(error) !== "notFound") throw error;
       return [];
     })
   );
   return orPassed([
-    ...linesOf("warning", "DrainBlockedByPDB", strict),
+    ...blocking.flatMap((text) => linesOf("warning", "DrainBlockedByPDB", text)),
     ...onEachNode(cluster.nodes, ({ name }) => checkDrain(cluster, name)),
   ], "no PodDisruptionBudget blocks a drain, and every workload keeps a ready pod");
 }

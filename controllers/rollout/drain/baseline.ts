@@ -8,25 +8,18 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import {
-  asText,
-  asTree,
-  matchesSelector,
-  type Tree,
-  valueAt,
-} from "../../../adapters/kubernetes/objects.ts";
 import { blockerOf } from "../../../adapters/kubernetes/placement.ts";
 import type {
   Placement,
   PlacementNode,
   PlacementPod,
 } from "../../../adapters/kubernetes/placement_objects.ts";
-import { listedNames } from "../../../lib/base/words.ts";
 import {
   type TrackedWorkload,
   TrackedWorkload_Pin as Pin,
   TrackedWorkloadSchema,
 } from "../../../proto/gen/batuta/drain_pb.ts";
+import { predictRefusal } from "./pod_budgets.ts";
 import { type ClusterPods, isStorage, type Replica } from "./replicas.ts";
 
 /** Takes the room for a pod's replacement on another node. Returns false if there is none. */
@@ -48,7 +41,7 @@ export function takeBaseline(cluster: ClusterPods, names: Iterable<string>): Tra
       pin: pins.get(first.workload) ?? Pin.NONE,
       isReplicated: ready.length > 1,
       isSpread: countNodes(ready) > 1,
-      hasStrictBudget: whyProtected(cluster.budgets, [first]) !== undefined,
+      hasStrictBudget: predictRefusal(cluster.budgets, first) !== undefined,
       capacity: capacityFor(first, cluster.nodes),
       startMs: startsMs.length > 0 ? Math.min(...startsMs) : 0,
     });
@@ -105,25 +98,6 @@ export function capacityFor(replica: PlacementPod, nodes: readonly PlacementNode
       Math.min(...requests.map(([name, amount]) => (allocatable[name] ?? amount) / amount)),
     );
   return nodes.reduce((sum, node) => sum + (blockerOf(pod, node, []) ? 0 : countOn(node)), 0);
-}
-
-/** Names the budgets that allow no eviction of these pods now. */
-export function whyProtected(
-  budgets: readonly Tree[],
-  pods: readonly PlacementPod[],
-): string | undefined {
-  const names = budgets.flatMap(({ metadata, spec, status }) => {
-    const selector = valueAt(spec, "selector");
-    const namespace = asText(valueAt(metadata, "namespace"));
-    const isBlocking = Boolean(selector) && !valueAt(status, "disruptionsAllowed") &&
-      pods.some((pod) =>
-        pod.isReady && pod.namespace === namespace && matchesSelector(asTree(selector), pod.labels)
-      );
-    return isBlocking ? `${namespace}/${asText(valueAt(metadata, "name"))}` : [];
-  });
-  return names.length > 0
-    ? `PodDisruptionBudget ${listedNames(names)} allows no eviction`
-    : undefined;
 }
 
 /** Simulates the drain of each node by itself. */

@@ -1,16 +1,36 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Warns of PodDisruptionBudgets that would block a drain for ever. @module */
+/** Warns of PodDisruptionBudgets that would block a drain until someone acts. @module */
 
 import { codeOf } from "../../../lib/base/errors.ts";
 import { listedNames } from "../../../lib/base/words.ts";
 import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
-import { asText, type Tree, valueAt } from "../../../adapters/kubernetes/objects.ts";
+import {
+  asText,
+  asTree,
+  isEvictedByDrain,
+  type Tree,
+  valueAt,
+} from "../../../adapters/kubernetes/objects.ts";
+import {
+  type PlacementPod,
+  readPlacementPod,
+} from "../../../adapters/kubernetes/placement_objects.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
+import type { ListObjects } from "../../../controllers/rollout/drain/desired_replicas.ts";
+import { predictRefusal } from "../../../controllers/rollout/drain/pod_budgets.ts";
 
-/** Longhorn and CloudNativePG lift such a budget on a cordoned node, if the data has another copy. */
-function isLiftedByOperator(budget: Tree, databases: readonly Tree[]): boolean {
-  if (valueAt(budget, "spec", "selector", "matchLabels", "longhorn.io/component")) return true;
+const LONGHORN = "/apis/longhorn.io/v1beta2";
+
+/** Longhorn's default, and the only policy under which it neither moves nor gives up a last replica. */
+const BLOCKING_POLICY = "block-if-contains-last-replica";
+
+function longhornLabelOf(budget: Tree, key: string): string {
+  return asText(valueAt(budget, "spec", "selector", "matchLabels", `longhorn.io/${key}`));
+}
+
+/** CloudNativePG switches over when the primary's node is cordoned. */
+function hasStandby(budget: Tree, databases: readonly Tree[]): boolean {
   return databases.some((each) =>
     nameOf(budget) === `${nameOf(each)}-primary` && Number(valueAt(each, "spec", "instances")) > 1
   );
@@ -22,7 +42,8 @@ export function needsEveryPod(budget: Tree): boolean {
   return expected > 0 && Number(valueAt(budget, "status", "desiredHealthy")) >= expected;
 }
 
-function nameOf({ metadata }: Tree): string {
+/** `NAMESPACE/NAME`. */
+export function nameOf({ metadata }: Tree): string {
   return ["namespace", "name"].map((key) => asText(valueAt(metadata, key))).join("/");
 }
 
@@ -37,17 +58,74 @@ export async function warnOfPodBudgets(
       if (codeOf(error) === undefined && !signal.aborted) throw error;
       return [];
     });
-  return await describeStrictBudgets(list);
+  return (await describeBlockingBudgets(list)).join(" ") || undefined;
 }
 
-/** Names the budgets that never allow an eviction. `list` returns nothing for an unknown kind. */
-export async function describeStrictBudgets(
-  list: (path: string) => Promise<readonly Tree[]>,
-): Promise<string | undefined> {
-  const strict = (await list("/apis/policy/v1/poddisruptionbudgets")).filter(needsEveryPod);
-  const databases = strict.length > 0 ? await list("/apis/postgresql.cnpg.io/v1/clusters") : [];
-  const names = strict.filter((budget) => !isLiftedByOperator(budget, databases)).map(nameOf);
-  if (names.length === 0) return undefined;
-  return `PodDisruptionBudget ${listedNames(names)} can never allow an eviction, and blocks the ` +
-    "drain of its pods' nodes; add a replica, or relax the budget.";
+/** One sentence for each cause. `list` returns nothing for an unknown kind. */
+export async function describeBlockingBudgets(list: ListObjects): Promise<string[]> {
+  const budgets = await list("/apis/policy/v1/poddisruptionbudgets");
+  if (budgets.length === 0) return [];
+  const { ofLonghorn = [], others = [] } = Object.groupBy(
+    budgets.filter(needsEveryPod),
+    (budget) => longhornLabelOf(budget, "component") ? "ofLonghorn" : "others",
+  );
+  const databases = others.length > 0 ? await list("/apis/postgresql.cnpg.io/v1/clusters") : [];
+  const strict = others.filter((budget) => !hasStandby(budget, databases)).map(nameOf);
+  return [
+    ...strict.length === 0 ? [] : [
+      `PodDisruptionBudget ${listedNames(strict)} can never allow an eviction, and blocks the ` +
+      "drain of its pods' nodes; add a replica, or relax the budget.",
+    ],
+    ...ofLonghorn.length === 0 ? [] : await describeLastReplicas(ofLonghorn, list),
+    ...describeRefusedPods(budgets, (await list("/api/v1/pods")).map(readPlacementPod)),
+  ];
+}
+
+function describeRefusedPods(budgets: readonly Tree[], pods: readonly PlacementPod[]): string[] {
+  const refused = pods.filter(isEvictedByDrain).flatMap((pod) => {
+    const refusal = predictRefusal(budgets, pod);
+    if (refusal === undefined) return [];
+    const names = refusal.budgets.map(nameOf).join(", ");
+    return { cause: refusal.cause, name: `${pod.workload} (${names})` };
+  });
+  return ([
+    [
+      "overlap",
+      "Kubernetes evicts no pod that several PodDisruptionBudgets select",
+      "let only one select each pod",
+    ],
+    [
+      "unready",
+      "A PodDisruptionBudget that lacks healthy pods protects the unready ones too",
+      'fix the pods, or set "unhealthyPodEvictionPolicy: AlwaysAllow"',
+    ],
+  ] as const).flatMap(([cause, fact, remedy]) => {
+    const names = new Set(refused.filter((each) => each.cause === cause).map(({ name }) => name));
+    return names.size === 0
+      ? []
+      : `${fact}, which blocks the drain of ${listedNames([...names])}; ${remedy}.`;
+  });
+}
+
+/** Longhorn lifts the budget of a cordoned node only if each of its volumes has another copy. */
+async function describeLastReplicas(
+  budgets: readonly Tree[],
+  list: ListObjects,
+): Promise<string[]> {
+  const policy = (await list(`${LONGHORN}/settings`))
+    .find(({ metadata }) => valueAt(metadata, "name") === "node-drain-policy");
+  if ((policy?.value || BLOCKING_POLICY) !== BLOCKING_POLICY) return [];
+  const guarded = new Set(budgets.map((budget) => longhornLabelOf(budget, "node")));
+  const healthy = (await list(`${LONGHORN}/replicas`)).map(({ spec }) => asTree(spec))
+    .filter(({ healthyAt, failedAt }) => healthyAt && !failedAt);
+  const names = [...Map.groupBy(healthy, ({ volumeName }) => asText(volumeName))].flatMap(
+    ([volume, replicas]) => {
+      const [node = "", second] = new Set(replicas.map(({ nodeID }) => asText(nodeID)));
+      return second === undefined && guarded.has(node) ? `${volume} on ${node}` : [];
+    },
+  );
+  return names.length === 0 ? [] : [
+    "Longhorn's PodDisruptionBudget blocks the drain of a node with the last healthy replica of a " +
+    `volume: ${listedNames(names)}; add a replica, or change Longhorn's node-drain-policy.`,
+  ];
 }
