@@ -59,6 +59,8 @@ export interface Placement {
   readonly pods: readonly PlacementPod[];
   /** The Deployments whose update starts no additional pod, if they have been read. */
   readonly withoutSurge?: ReadonlySet<string>;
+  /** The next pod of each workload that has none now, if they have been read. */
+  readonly templates?: readonly PlacementPod[];
 }
 
 const REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution";
@@ -163,6 +165,20 @@ export function readPlacementPod(object: Tree): PlacementPod {
         .some(({ whenUnsatisfiable }) => whenUnsatisfiable === "DoNotSchedule") ||
       (spec.schedulerName ?? "default-scheduler") !== "default-scheduler",
   };
+}
+
+/** Reads the pod that a Deployment, a StatefulSet or a CronJob would create. */
+export function readPodTemplate(kind: string, { metadata, spec }: Tree): PlacementPod {
+  const { namespace, name } = asTree(metadata);
+  const template = asTree(valueAt(valueAt(spec, "jobTemplate", "spec") ?? spec, "template"));
+  return readPlacementPod({
+    metadata: {
+      namespace,
+      labels: valueAt(template, "metadata", "labels"),
+      ownerReferences: [{ kind, name, controller: true }],
+    },
+    spec: template.spec,
+  });
 }
 
 /** A Deployment names each ReplicaSet after itself and the hash of the pod template. */

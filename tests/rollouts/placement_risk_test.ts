@@ -128,3 +128,27 @@ Deno.test("only a Deployment whose update starts an additional pod needs room fo
     strictEqual(findPlacementRisks(changes, placement).length, count);
   }
 });
+
+Deno.test("a workload without pods is judged by its template", async () => {
+  const { changes } = check("machine: {nodeLabels: {disk: hdd}}");
+  const of = (name: string, spec: Tree): Tree => ({ metadata: { namespace: "shop", name }, spec });
+  const objects: Record<string, Tree[]> = {
+    "/api/v1/nodes": [nodeOf("a"), nodeOf("b")],
+    "/apis/apps/v1/deployments": [
+      of("idle", { replicas: 0, template: { spec: SPEC } }),
+      of("anywhere", { replicas: 0, template: { spec: {} } }),
+      of("nowhere", { replicas: 0, template: { spec: { nodeSelector: { disk: "tape" } } } }),
+    ],
+    "/apis/batch/v1/cronjobs": [
+      of("backup", { jobTemplate: { spec: { template: { spec: SPEC } } } }),
+    ],
+  };
+  const placement = await readPlacementWithStrategies((path) =>
+    Promise.resolve(objects[path] ?? [])
+  );
+  const text = findPlacementRisks(changes, placement).map(({ risk }) => risk.reason.message).join();
+  deepStrictEqual(text.match(/\w+ shop\/\w+ fits on no node/g), [
+    "CronJob shop/backup fits on no node",
+    "Deployment shop/idle fits on no node",
+  ]);
+});

@@ -45,9 +45,9 @@ type PodsOn = (node: string) => readonly PlacementPod[];
  * @param judged The pods whose workloads need room, each with the node that must be able to take it.
  */
 export function findMisfits(
-  { nodes, pods, withoutSurge = new Set() }: Placement,
+  { nodes, pods, templates = [], withoutSurge = new Set() }: Placement,
   changed: readonly PlacementNode[],
-  judged: readonly PlacementPod[] = pods,
+  judged: readonly PlacementPod[] = [...pods, ...templates],
 ): Misfit[] {
   const byName = (all: readonly PlacementNode[]) => new Map(all.map((node) => [node.name, node]));
   const byNode = Map.groupBy(pods, ({ node }) => node);

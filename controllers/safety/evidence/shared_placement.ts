@@ -5,7 +5,11 @@
 import type { Clock } from "../../../lib/base/clock.ts";
 import { codeOf, formatError } from "../../../lib/base/errors.ts";
 import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
-import { type Placement, readPlacement } from "../../../adapters/kubernetes/placement_objects.ts";
+import {
+  type Placement,
+  readPlacement,
+  readPodTemplate,
+} from "../../../adapters/kubernetes/placement_objects.ts";
 import type { KubernetesTarget } from "../../../adapters/kubernetes/target.ts";
 import { asTree, type Tree, valueAt } from "../../../adapters/kubernetes/objects.ts";
 import { tryList } from "../presets/detection.ts";
@@ -52,16 +56,29 @@ export async function readSharedPlacement(
   return "listing the pods takes too long";
 }
 
-/** Also reads how Deployments update. If that fails, all count as rolling updates. */
+/**
+ * Also reads how Deployments update, and the templates of workloads without pods. If that fails, all
+ * count as rolling updates, and only pods are judged.
+ */
 export async function readPlacementWithStrategies(
   list: (path: string) => Promise<readonly Tree[]>,
 ): Promise<Placement> {
   const placement = await readPlacement(list);
-  const deployments = await tryList(list, "/apis/apps/v1/deployments");
-  if (typeof deployments === "string") return placement;
+  const running = new Set(placement.pods.map(({ workload }) => workload));
+  const listAll = async (path: string): Promise<readonly Tree[]> => {
+    const objects = await tryList(list, path);
+    return typeof objects === "string" ? [] : objects;
+  };
+  const deployments = await listAll("/apis/apps/v1/deployments");
+  const templates = Object.entries({
+    Deployment: deployments,
+    StatefulSet: await listAll("/apis/apps/v1/statefulsets"),
+    CronJob: await listAll("/apis/batch/v1/cronjobs"),
+  }).flatMap(([kind, objects]) => objects.map((each) => readPodTemplate(kind, each)))
+    .filter(({ workload }) => !running.has(workload));
   const names = deployments.filter(updatesWithoutSurge).map(({ metadata }) => asTree(metadata))
     .map(({ namespace, name }) => `Deployment ${namespace}/${name}`);
-  return { ...placement, withoutSurge: new Set(names) };
+  return { ...placement, templates, withoutSurge: new Set(names) };
 }
 
 function updatesWithoutSurge(deployment: Tree): boolean {
