@@ -82,8 +82,9 @@ export async function describeBlockingBudgets(list: ListObjects): Promise<string
 }
 
 function describeRefusedPods(budgets: readonly Tree[], pods: readonly PlacementPod[]): string[] {
+  const byNamespace = Map.groupBy(budgets, ({ metadata }) => valueAt(metadata, "namespace"));
   const refused = pods.filter(isEvictedByDrain).flatMap((pod) => {
-    const refusal = predictRefusal(budgets, pod);
+    const refusal = predictRefusal(byNamespace.get(pod.namespace) ?? [], pod);
     if (refusal === undefined) return [];
     const names = refusal.budgets.map(nameOf).join(", ");
     return { cause: refusal.cause, name: `${pod.workload} (${names})` };
