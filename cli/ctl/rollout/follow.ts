@@ -17,7 +17,7 @@ import { progressFrames, type Server, SERVER_AWAY } from "../answers.ts";
 import { DEADLINE_GRACE_MS } from "../deadline.ts";
 import { firstFrame } from "../live_view.ts";
 import { createRedrawing } from "../output/redraw.ts";
-import { createRolloutLog } from "./log.ts";
+import { createRolloutLog, LASTING_WAIT_MS } from "./log.ts";
 import { clockOf, renderOperations } from "./render.ts";
 
 /** Receives every frame that has changed, and the last one. */
@@ -94,11 +94,17 @@ export function findLastingStop({ operations }: ClusterProgress): Stop | undefin
 export function createLogDisplay(write: (text: string) => void = writeOutput): Display {
   const linesOf = createRolloutLog();
   let wasAway = false;
-  return (progress) => {
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  return function display(progress, isLast): void {
+    clearTimeout(timer);
     const isAway = progress.blockers.includes(SERVER_AWAY);
     const lines = isAway && !wasAway ? [SERVER_AWAY.message] : linesOf(progress);
     wasAway = isAway;
     if (lines.length > 0) write(lines.map((line) => `${clockOf(Date.now())} ${line}\n`).join(""));
+    // No new frame arrives while a wait lasts.
+    if (isLast || isAway) return;
+    timer = setTimeout(() => display(progress, false), LASTING_WAIT_MS);
+    Deno.unrefTimer(timer);
   };
 }
 

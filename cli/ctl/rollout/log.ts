@@ -7,11 +7,16 @@ import type { ClusterProgress, Operation } from "../../../proto/gen/batuta/progr
 import { describeChange, describeCheck, listAdvice, nameOf, phaseOf } from "./render.ts";
 import { keyOfOperation } from "../../../resources/cluster/operation_kinds.ts";
 
+/** What a machine waits for is printed once it has stayed the same for this long, in ms. */
+export const LASTING_WAIT_MS = 30_000;
+
 /** Something whose lines are printed whenever its value changes. */
 interface Entry {
   readonly key: string;
   readonly value: string;
   readonly lines: readonly string[];
+  /** Its lines are printed only once the value has lasted this long. */
+  readonly delayMs?: number;
 }
 
 function entriesOf(
@@ -51,6 +56,14 @@ function entriesOf(
         )
       ),
       { key: `${key} ${id}`, value: `${phase} ${step}`, lines: isSilent ? [] : [oneLine(line)] },
+      ...isNormal && machine.state === "active" && text !== ""
+        ? [{
+          key: `${key} ${id} wait`,
+          value: text,
+          lines: [oneLine(`${nameOf(machine)}: ${text}`)],
+          delayMs: LASTING_WAIT_MS,
+        }]
+        : [],
     ];
   });
   return [
@@ -67,8 +80,11 @@ function entriesOf(
 }
 
 /** Creates a function that returns the lines that are new in a frame. */
-export function createRolloutLog(): (progress: ClusterProgress) => string[] {
+export function createRolloutLog(
+  nowMs: () => number = Date.now,
+): (progress: ClusterProgress) => string[] {
   const values = new Map<string, string>();
+  const firstSeen = new Map<string, { readonly value: string; readonly atMs: number }>();
   return ({ operations, secondsLeft }) =>
     // The watch of an earlier patch would interrupt the lines of the present rollout.
     operations.filter(({ phase }) => phase !== "watching" || operations.length === 1)
@@ -76,8 +92,11 @@ export function createRolloutLog(): (progress: ClusterProgress) => string[] {
         const key = keyOfOperation(operation, operations);
         return entriesOf(operation, key, secondsLeft, !values.has(key));
       })
-      .flatMap(({ key, value, lines }) => {
-        if (values.get(key) === value) return [];
+      .flatMap(({ key, value, lines, delayMs = 0 }) => {
+        const earlier = firstSeen.get(key);
+        const atMs = earlier?.value === value ? earlier.atMs : nowMs();
+        firstSeen.set(key, { value, atMs });
+        if (values.get(key) === value || Math.abs(nowMs() - atMs) < delayMs) return [];
         values.set(key, value);
         return lines;
       });

@@ -68,6 +68,24 @@ Deno.test("a log has one line for each change, and none for a new detail or coun
   ]);
 });
 
+Deno.test("a log prints the reason of a wait that lasts, once", () => {
+  let nowMs = 0;
+  const linesOf = createRolloutLog(() => nowMs);
+  const at = (seconds: number, text: string): string[] => {
+    nowMs = seconds * 1_000;
+    const frame = frameOf(["done", "applying"]);
+    Object.assign(frame.operations[0]?.machines[1] ?? {}, { state: "active", text });
+    return linesOf(frame);
+  };
+  at(0, "listing the pods");
+  deepStrictEqual([10, 35, 45, 90].map((seconds) => at(seconds, "pod web-1 is Pending")), [
+    [],
+    [],
+    ["w1: pod web-1 is Pending"],
+    [],
+  ]);
+});
+
 Deno.test("a brief view of a large rollout keeps the canary and the machines in their turn", () => {
   const phases = [...Array(50).fill("done"), "verifying", ...Array(50).fill("queued")];
   deepStrictEqual(
