@@ -34,6 +34,9 @@ export const STAYS_READY_MS = 5_000;
 /** A replica whose container has restarted must stay ready for this long. */
 export const RESTARTED_READY_MS = 30_000;
 
+/** In a change of the network, a workload's last unchanged replica waits this long after its first changed one. */
+export const NETWORK_PROOF_MS = 2 * MINUTE;
+
 /** An eviction without a cordon waits at most this long for the PreferNoSchedule taints. */
 export const TAINT_WAIT_MS = 10_000;
 

@@ -69,9 +69,15 @@ export function prepareInPlace(
   const hasOtherDrain = disruption !== undefined && isDraining(disruption);
   if (inPlaceDrain === undefined || mayBeFix || hasOtherDrain) return undefined;
   if (!isInPlaceChange(ticket)) {
-    const isDue = ticket === "" && undrainedReason === "" &&
-      findChanges(config.spec.data, current).some(({ effect }) => !effect.isInert);
-    const disruptionTicket = inPlaceIdOf(current.metadata.version, inPlaceDrain === "canary");
+    const changes = ticket === "" && undrainedReason === ""
+      ? findChanges(config.spec.data, current)
+      : [];
+    const isDue = changes.some(({ effect }) => !effect.isInert);
+    const disruptionTicket = inPlaceIdOf(
+      current.metadata.version,
+      inPlaceDrain === "canary",
+      changes.some(({ effect }) => effect.isTried),
+    );
     return isDue ? { ...kept(machine, current, { disruptionTicket }), retryAfterMs: 0 } : undefined;
   }
   const waiting = findWait(ticket, facts);

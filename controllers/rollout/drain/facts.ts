@@ -24,6 +24,8 @@ export interface DrainRequest {
    * - `changing`: the operation no longer waits, so the node's pods may stop at any moment.
    */
   readonly stage: "suspended" | "uncordoned" | "draining" | "changing";
+  /** Its change concerns the network, whose loss a pod may notice late. */
+  readonly changesNetwork?: boolean;
   /** The keys of its rollout. */
   readonly keys: readonly string[];
   readonly podSelector: string | undefined;
@@ -37,6 +39,8 @@ export interface RolloutNodes {
   readonly pending: ReadonlySet<string>;
   /** A machine has got its earlier patches back. The other changed nodes keep the patch. */
   readonly isRolledBack?: boolean;
+  /** It only reboots its nodes, and so has nothing to undo. */
+  readonly isPlainReboot?: boolean;
 }
 
 /** A cluster, as one rollout sees it. */

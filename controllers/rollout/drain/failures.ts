@@ -101,6 +101,8 @@ function selectState(
   }
   const isReplacement = record.expectedReady > 0 && (!isInPlace(request) || isStateless(pod));
   if (!isReplacement || record.wasRecreated || pod.reason === "SchedulingGated") return undefined;
+  // With nothing to undo, another eviction is only worth it to bring an only replica back.
+  if (context.isPlainReboot && record.isReplicated) return undefined;
   if (pod.node === "" || changedMs !== undefined) return State.COMPARING;
   return pending.has(pod.node) && changed.size > 0 ? State.RELOCATING : undefined;
 }

@@ -57,6 +57,7 @@ import {
   isCanaryDrain,
   isDrainBlocker,
   isInPlaceChange,
+  isNetworkChange,
 } from "../../safety/guards/operation_ids.ts";
 import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
 import { SESSION } from "../observer/verdict.ts";
@@ -174,6 +175,9 @@ export async function readRolloutNodes(
   return {
     keys,
     isRolledBack: machines.some(({ records }) => records.some(isRolledBack)),
+    isPlainReboot: machines.some(({ records }) =>
+      records.every((record) => operationOf(record) === "reboot")
+    ),
     changed: new Map(changed),
     pending: new Set(pending.map(({ node }) => node)),
   };
@@ -226,6 +230,7 @@ async function ofInPlaceChange(
   return {
     ...request,
     kind,
+    changesNetwork: isNetworkChange(id),
     stage: await isHeld(status, Purpose.CONFIG, reader, nowMs) ? "suspended" : "draining",
   };
 }

@@ -16,6 +16,7 @@ import {
   ReplicaFailure_State as FailureState,
   TrackedWorkload_Pin as Pin,
 } from "../../../proto/gen/batuta/drain_pb.ts";
+import { NETWORK_PROOF_MS } from "../../safety/timers.ts";
 import type { ReserveRoom } from "./baseline.ts";
 import { findLastOfDegraded } from "./degraded.ts";
 import { type DrainRequest, isInPlace, type RolloutContext, type Workload } from "./facts.ts";
@@ -30,7 +31,7 @@ import {
 } from "./tracking.ts";
 
 /** The drain of one node. */
-export interface Drain extends Pick<DrainRequest, "node" | "kind"> {
+export interface Drain extends Pick<DrainRequest, "node" | "kind" | "changesNetwork"> {
   /** The UIDs of the pods that may be evicted. */
   readonly listed: ReadonlySet<string>;
   /** The UIDs of those whose last eviction was refused. */
@@ -57,6 +58,7 @@ export function decide(workload: Workload, drain: Drain, context: RolloutContext
     awaitReplacements(workload, drain, context) ??
     awaitSecondReplica(workload, drain, context) ??
     moveReplicas(workload, drain, context) ??
+    awaitLateFailure(workload, drain, context) ??
     keepLastReplica(workload, drain, context);
 }
 
@@ -152,6 +154,28 @@ function moveReplicas(
   if (!isLast || record.isSpread) return undefined;
   // The plan has not named this workload, and only before the first change is that decided again.
   return context.changed.size > 0 ? { kind: "stop", message } : ALLOW;
+}
+
+/** Open connections and caches can hide from a readiness probe that the network has failed. */
+function awaitLateFailure(
+  { record, pods }: Workload,
+  drain: Drain,
+  { changed, nowMs }: RolloutContext,
+): Decision | undefined {
+  if (!drain.changesNetwork || drain.wasAllowed || !record.isReplicated) return undefined;
+  const probed = pods.filter(({ isReady, detectionMs }) => isReady && detectionMs > 0);
+  const unchanged = probed.filter(({ node }) => !changed.has(node));
+  const agesMs = probed.flatMap(({ node, createdMs }) => {
+    const sinceMs = changed.get(node)?.sinceMs;
+    return sinceMs === undefined ? [] : Math.abs(nowMs - Math.max(sinceMs, createdMs));
+  });
+  const isLast = unchanged.length > 0 && unchanged.every(({ node }) => node === drain.node);
+  return isLast && agesMs.length > 0 && Math.max(...agesMs) < NETWORK_PROOF_MS
+    ? {
+      kind: "wait",
+      message: `no replica of ${record.name} has run for two minutes with the new network yet`,
+    }
+    : undefined;
 }
 
 function keepLastReplica(workload: Workload, drain: Drain, context: RolloutContext): Decision {

@@ -337,6 +337,7 @@ function podObject(pod: TestPod, nowMs: number): Tree {
   };
   const reason = isGated(pod, nowMs) ? "SchedulingGated" : "Unschedulable";
   const waiting = waitingStateOf(pod, nowMs);
+  const running = { startedAt: new Date(pod.startedMs + (app.creationMs ?? 0)).toISOString() };
   return {
     metadata: {
       namespace: "shop",
@@ -373,7 +374,10 @@ function podObject(pod: TestPod, nowMs: number): Tree {
         ...node ? [] : [{ type: "PodScheduled", status: "False", reason }],
       ],
       initContainerStatuses: app.hasInitContainer ? [{ state: { waiting } }] : [],
-      containerStatuses: [{ state: { waiting }, ...restartsOf(pod, nowMs) }],
+      containerStatuses: [{
+        state: waiting || !node ? { waiting } : { running },
+        ...restartsOf(pod, nowMs),
+      }],
     },
   };
 }

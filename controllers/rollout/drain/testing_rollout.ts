@@ -27,6 +27,8 @@ export class TestRollout {
   isPaused = false;
   waitsForReplicas = true;
   hasApi = true;
+  changesNetwork = false;
+  isPlainReboot = false;
   exempt: string[] = [];
   patchAttempt = 0;
   keys = ["change"];
@@ -139,6 +141,7 @@ export class TestRollout {
       session: "",
       keys,
       podSelector: undefined,
+      changesNetwork: this.changesNetwork,
       kind: kinds[this.operation],
       stage: this.#stageOf(node),
     };
@@ -162,6 +165,7 @@ export class TestRollout {
     );
     return [{
       keys: this.keys,
+      isPlainReboot: this.isPlainReboot,
       changed,
       pending: new Set(nodes.map(({ name }) => name)).difference(changed),
     }];

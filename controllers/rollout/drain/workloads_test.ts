@@ -188,3 +188,33 @@ Deno.test("a standby, a stuck release and a replica without room stop nothing", 
   await surplus.run(10);
   deepStrictEqual([surplus.isDone, ...surplus.stops], [true]);
 });
+
+Deno.test("a change of the network keeps the last replica from a failure that shows late", async () => {
+  const outcomes = [[true, "none", "done 2"], [
+    true,
+    "allPods",
+    "open ReplicaNotReady ChangeBreaksWorkload 1",
+  ], [
+    false,
+    "allPods",
+    "done 0",
+  ]] as const;
+  for (const [changesNetwork, harm, outcome] of outcomes) {
+    const app = web("ab", { kind: "volume" });
+    const rollout = start("patch", app);
+    rollout.changesNetwork = changesNetwork;
+    await rollout.run(1.5, () => false);
+    app.harm = harm;
+    await rollout.run(0.1, () => false);
+    strictEqual(await outcomeOf(rollout), outcome);
+  }
+});
+
+Deno.test("a plain reboot evicts a failed replacement only if it is the only replica", async () => {
+  for (const [nodes, evictions] of [["bc", 1], ["b", 2]] as const) {
+    const rollout = start("reboot", web(nodes, { harm: "newPods" }));
+    rollout.isPlainReboot = true;
+    match(await outcomeOf(rollout), /^open .* 1$/);
+    strictEqual(rollout.cluster.evicted.length, evictions);
+  }
+});

@@ -57,13 +57,18 @@ export function isNodeChange(operationId: string): boolean {
 }
 
 /** The operation ID of a change that needs no reboot, and waits for the drain rule. */
-export function inPlaceIdOf(serial: number, isCanary: boolean): string {
-  return `${isCanary ? "canary" : "in-place"}/${serial}`;
+export function inPlaceIdOf(serial: number, isCanary: boolean, changesNetwork: boolean): string {
+  return `${isCanary ? "canary" : "in-place"}/${serial}${changesNetwork ? "/network" : ""}`;
 }
 
 /** Such a change takes no machine down, so it has no MachineDisruption, and permits no reboot. */
 export function isInPlaceChange(operationId: string): boolean {
   return operationId.startsWith("in-place/") || isCanaryDrain(operationId);
+}
+
+/** Whether such a change concerns the node's network. */
+export function isNetworkChange(operationId: string): boolean {
+  return isInPlaceChange(operationId) && operationId.endsWith("/network");
 }
 
 /** Whether all stateless replicas leave the node before such a change. */
