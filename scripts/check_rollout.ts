@@ -25,6 +25,8 @@ const INTERFACE = [
   // The drain, and the check before a destructive call.
   "drain/baseline.ts",
   "drain/decision.ts",
+  "drain/degraded.ts",
+  "drain/pod_budgets.ts",
   "drain/replicas.ts",
   "drain/requests.ts",
   "drain/rule.ts",
