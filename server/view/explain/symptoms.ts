@@ -178,6 +178,9 @@ function findCause(finding: Cause, candidates: Candidates): Cause | undefined {
   if (WAITS_FOR_MACHINE.has(code)) return awaited[0];
   if (code === RolloutReason.PatchHeld.code) return awaited.find(isRollback);
   if (!GENERAL_FAULTS.has(code)) return undefined;
+  // Without a load balancer, no machine of the cluster gets a configuration.
+  const noPort = byCode.get(ClusterReason.LoadBalancerPortsExhausted.code);
+  if (noPort !== undefined && code === MachineReason.MachineUnhealthy.code) return noPort;
   // A rollback is reported for days, and the machine may fail again for another reason.
   if (own !== undefined && own.reason.code !== code && !isRollback(own)) return own;
   const restore = byCode.get(BackupReason.EtcdRestoredWithoutMachines.code);

@@ -217,3 +217,70 @@ Deno.test("the removal of a machine that a restored server cannot read calls for
   await fixture.remove("worker-2");
   await callsWithin(fixture, 5);
 });
+
+Deno.test("a stopped drain calls at once", async () => {
+  await using fixture = await startFixture(SMALL);
+  const { workloads } = await fixture.deployApplications();
+  workloads.hasConfigMap = false;
+  await fixture.ctl("cluster upgrade one --talos 1.13.10 --no-wait");
+  fixture.commandTimeoutMinutes = 10;
+  const { outcome, output } = await fixture.run(splitWords("rollout status one"));
+  strictEqual(outcome, "failed", output);
+  match(output, /needs a person: .*CreateContainerConfigError/);
+  const { problems: [first] } = await explain(fixture);
+  deepStrictEqual([first?.code, first?.severity], ["ReplicaNotReady", "actionRequired"]);
+  ok(!isLate(fixture));
+});
+
+Deno.test("the deadline ends the creation of a cluster, and names its cause", async () => {
+  await using fixture = await startFixture({ ...SMALL, workers: 0, spares: 1 });
+  await fixture.wait(0.5);
+  fixture.commandTimeoutMinutes = 33;
+  const { world, world: { nowMs: startMs } } = fixture;
+  // The first cluster has the only port of the load balancer.
+  const { outcome, output } = await fixture.run(
+    splitWords(`cluster create two --control-planes ${fixture.machine("spare-1").id} --timeout 1h`),
+  );
+  strictEqual(outcome, "failed", output);
+  match(output, /needs a person: .*progress deadline exceeded/);
+  ok(world.nowMs - startMs >= 30 * MINUTE_MS, output);
+  const { output: text } = await fixture.runQuietly(["explain", "two"]);
+  match(text, /^Action required: all load balancer ports[^]*made no progress for 30m/);
+});
+
+/** What each command needs to stall in a stuck cluster. */
+const COMMANDS: Readonly<Record<string, (fixture: Fixture) => unknown>> = {
+  "cluster upgrade one --talos 1.13.10": () => {},
+  "cluster upgrade one --kubernetes 1.35.1": (fixture) => fixture.powerOff("cp-1"),
+  "cluster rotate one talos-ca": (fixture) => {
+    fixture.world.isJobFailing = false;
+    powerOffAtFirstCall(fixture, "worker-2");
+  },
+  "cluster delete one": async (fixture) => {
+    await fixture.ctl("cluster set one --deletion-protection off");
+    fixture.powerOff("worker-1");
+    for (const { id } of fixture.world.machines) fixture.losses.erasable.add(id);
+    fixture.losses.acceptsDataLoss = fixture.losses.acceptsOutage = true;
+  },
+  "machine wipe worker-1": () => {},
+};
+
+function powerOffAtFirstCall(fixture: Fixture, name: string): void {
+  const { all, all: { length } } = fixture.site.calls;
+  fixture.site.onStep.push(() => {
+    const wasCalled = all.slice(length).some(({ action }) => action === "configure");
+    if (wasCalled && !fixture.machine(name).isSwitchedOff) fixture.powerOff(name);
+  });
+}
+
+for (const [line, prepare] of Object.entries(COMMANDS)) {
+  Deno.test(`the deadline ends "${line}"`, async () => {
+    await using fixture = await startStuck("3m");
+    await prepare(fixture);
+    fixture.commandTimeoutMinutes = 10;
+    const { outcome, output } = await fixture.run(splitWords(line));
+    strictEqual(outcome, "failed", output);
+    match(output, /batuta: .*(progress deadline exceeded|made no progress for 3m)/);
+    ok(isLate(fixture));
+  });
+}
