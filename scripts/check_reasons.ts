@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 /**
- * Checks that no further module of the controllers tests the reason code that a status displays. A
+ * Checks that no controller decides by the reason that a status displays, or by its severity. A
  * status displays one of several reasons, so a decision that reads it can undo its own cause, and loop.
  *
  * @module
@@ -9,27 +9,37 @@
 
 import { type Finding, isTest } from "./tree.ts";
 
-const TEST =
-  /\b(?:reasonCode|heldByCode) [!=]==|[!=]== [\w?.]*\b(?:reasonCode|heldByCode)\b|\.(?:includes|has)\([\w?.]*\b(?:reasonCode|heldByCode)\b/;
+const CODE = String.raw`\b(?:reasonCode|heldByCode)\b`;
+const TEST = new RegExp(
+  [
+    String.raw`${CODE} [!=]==|[!=]== [\w?.]*${CODE}`,
+    String.raw`\.(?:includes|has|hasOwn)\([\w?., ]*${CODE}`,
+    String.raw`\b(?:stored|find)Reason\(.*\.severity|severity \} = (?:stored|find)Reason\(`,
+  ].join("|"),
+);
 
-/** The number of lines on which a module does so. Add none: store the fact in a field of its own. */
-const ALLOWED: Readonly<Record<string, number>> = {
-  "controllers/kubernetes/awaiting_drain.ts": 1,
-  "controllers/lifecycle/repair/repair_facts.ts": 1,
-  "controllers/lifecycle/upgrade/machine_upgrade.ts": 2,
+/** The number of lines on which a module tests a reason, only to choose what it reports. */
+const DISPLAYS: Readonly<Record<string, number>> = {
+  "controllers/fleet/alerts/server.ts": 1,
   "controllers/lifecycle/upgrade/talos_upgrade_status.ts": 1,
   "controllers/lifecycle/upgrade/upgrade_order.ts": 1,
-  "controllers/lifecycle/upgrade/upgrade_plan.ts": 2,
-  "controllers/rollout/disruption/drain_rules.ts": 1,
-  "controllers/rollout/disruption/procedure_plan.ts": 1,
-  "controllers/rollout/disruption/requested_reboot.ts": 1,
-  "controllers/rollout/drain/decision.ts": 1,
-  "controllers/rollout/records/reboot_progress.ts": 1,
-  "controllers/rollout/scheduling/budget_plan.ts": 1,
-  "controllers/rollout/scheduling/slot_plan.ts": 2,
-  "controllers/safety/guards/operation_ids.ts": 2,
+  "controllers/lifecycle/upgrade/upgrade_plan.ts": 1,
+  "controllers/rollout/scheduling/slot_plan.ts": 1,
   "controllers/safety/guards/slot_state.ts": 1,
 };
+
+/** The same for a module that classifies the result of its own call or rule, and stores the class. */
+const CLASSIFIES: Readonly<Record<string, number>> = {
+  "controllers/rollout/disruption/drain_rules.ts": 1,
+  "controllers/rollout/drain/decision.ts": 1,
+};
+
+/** The same for a module that decides by it. Add none: store the fact in a field of its own. */
+const DECIDES: Readonly<Record<string, number>> = {
+  "controllers/fleet/staged_upgrades/observation.ts": 1,
+};
+
+const ALLOWED = { ...DISPLAYS, ...CLASSIFIES, ...DECIDES };
 
 /** Finds the modules with more such lines than they are allowed. */
 export function findReasonTests(modules: ReadonlyMap<string, string>): Finding[] {

@@ -8,6 +8,9 @@ Deno.test("a controller may store and relay a reason code, but not test it", () 
     ["controllers/a.ts", "const last = reasonCode === RolloutStopped.code;", 1],
     ["controllers/a.ts", "return WAITS.includes(slots?.spec.reasonCode);", 1],
     ["controllers/a.ts", "return Failed.code !== spec.heldByCode;", 1],
+    ["controllers/a.ts", "return Object.hasOwn(RiskReason, spec.reasonCode);", 1],
+    ["controllers/a.ts", 'return storedReason(code, "").severity !== "progress";', 1],
+    ["controllers/a.ts", "const { severity } = storedReason(code, text);", 1],
     ["controllers/a.ts", "return storedReason(spec.reasonCode, spec.reason);", 0],
     ["server/view/a.ts", "return reasonCode === RolloutStopped.code;", 0],
   ] as const;

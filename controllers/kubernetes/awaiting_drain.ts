@@ -36,8 +36,7 @@ import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
 import { ClusterDrainStatus, MachineDisruption } from "../../resources/maintenance/disruption.ts";
 import { findHold } from "../../resources/maintenance/hold.ts";
-import { storedReason } from "../../resources/reasons/catalogue.ts";
-import { RolloutReason } from "../../resources/reasons/rollout.ts";
+import { SlotWait } from "../../proto/gen/batuta/rollout_pb.ts";
 import { machineLockOf } from "../safety/guards/slot_state.ts";
 import { listRebootFreeRequests } from "../rollout/scheduling/reboot_free.ts";
 import { readMachineSettings } from "../shared/machine_settings.ts";
@@ -75,11 +74,11 @@ function isHeld(state: StateView, id: string, nowMs: number): boolean {
 }
 
 function isStopped(slots: Found<typeof MachineSetSlots>, nowMs: number): boolean {
-  if (!slots?.spec.reason) return false;
-  const { metadata: { created, updated = created }, spec: { reason, reasonCode } } = slots;
-  return reasonCode === RolloutReason.WaitingForHealthyMachine.code
+  if (slots === undefined) return false;
+  const { metadata: { created, updated = created }, spec: { wait } } = slots;
+  return wait === SlotWait.RECOVERY
     ? nowMs - instantMs(updated) > UNHEALTHY_MS
-    : storedReason(reasonCode, reason).severity !== "progress";
+    : wait === SlotWait.STOPPED || wait === SlotWait.BLOCKED;
 }
 
 /** The Nodes that get the taint: those that the drain rule names, and those that wait for their drain. */

@@ -9,6 +9,7 @@ import {
   DisruptionPurpose as Purpose,
   MachineDisruptionSpec_Step as Step,
 } from "../../proto/gen/batuta/disruption_pb.ts";
+import { SlotWait } from "../../proto/gen/batuta/rollout_pb.ts";
 import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
 import { SETTINGS } from "../../resources/cluster/settings.ts";
 import {
@@ -88,8 +89,7 @@ Deno.test("a Node has the taint until its drain begins, beside its other taints"
 
 Deno.test("no taint outlasts a pause, a lock, a stop or a failure, also after a restart", async () => {
   type Put = Awaited<ReturnType<typeof startNodes>>["put"];
-  const stopping = (reasonCode: string) => (put: Put) =>
-    put(MachineSetSlots, "w", { reason: "why", reasonCode });
+  const stopping = (wait: SlotWait) => (put: Put) => put(MachineSetSlots, "w", { wait });
   const ends: [(put: Put) => Promise<unknown>, string, number?][] = [
     [(put) => put(ClusterMaintenance, "c", { pause: {} }), ""],
     [(put) => put(Cluster, "c", {}, { [ANNOTATION_CLUSTER_LOCKED]: "" }), ""],
@@ -105,11 +105,11 @@ Deno.test("no taint outlasts a pause, a lock, a stop or a failure, also after a 
         }),
       "b",
     ],
-    [stopping("RolloutStopped"), ""],
-    [stopping("ChangeFailedOnCanary"), ""],
-    [stopping("WaitingForRolloutSlot"), "ab", 3_600_000],
-    [stopping("WaitingForHealthyMachine"), "ab"],
-    [stopping("WaitingForHealthyMachine"), "", 3_600_000],
+    [stopping(SlotWait.STOPPED), ""],
+    [stopping(SlotWait.BLOCKED), ""],
+    [stopping(SlotWait.TURN), "ab", 3_600_000],
+    [stopping(SlotWait.RECOVERY), "ab"],
+    [stopping(SlotWait.RECOVERY), "", 3_600_000],
   ];
   for (const [at, [end, left, afterMs]] of ends.entries()) {
     const { put, pass, restart } = await startNodes([..."ab"]);

@@ -19,6 +19,7 @@ import { gitSources } from "./git_sources.ts";
 import { lockGuards } from "./lock_guards.ts";
 import type { Migration } from "./migration.ts";
 import { typedFields } from "./typed_fields.ts";
+import { typedWaits } from "./typed_waits.ts";
 import { notifications } from "./notifications.ts";
 import { rebootSlots } from "./reboot_slots.ts";
 import { stagedUpgrades } from "./staged_upgrades.ts";
@@ -38,6 +39,7 @@ const MIGRATIONS: readonly Migration[] = [
   namedRemovals,
   outOfServiceStatuses,
   rolloutControls,
+  typedWaits,
 ];
 
 /** Runs all steps, and returns the number of converted resources. */

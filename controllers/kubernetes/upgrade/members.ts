@@ -37,6 +37,7 @@ import {
   LABEL_MACHINE_SET,
   LABEL_NODE_NAME,
 } from "../../../resources/labels.ts";
+import { SlotWait } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { parseDocuments } from "../../../talos/config/documents.ts";
 import {
@@ -73,6 +74,8 @@ export interface Member {
   /** When the status of its configuration last changed. */
   readonly changedMs: number;
   readonly configError: string;
+  /** A changed machine has failed, so its set assigns no rollout slot. */
+  readonly isSetStopped?: boolean;
   /** Why machines of its set wait for a rollout slot. */
   readonly queueReason: Reason | undefined;
   /** The components that its configuration disables. */
@@ -151,6 +154,7 @@ function memberOf(
     findings: failedChecksOf(facts.observation?.spec),
     externalVersions: listExternalVersions(applied?.spec),
     changedMs: applied === undefined ? 0 : writtenMs(applied.metadata),
+    ...slots?.spec.wait === SlotWait.STOPPED && { isSetStopped: true },
     queueReason: slots?.spec.reason
       ? storedReason(slots.spec.reasonCode, slots.spec.reason)
       : undefined,

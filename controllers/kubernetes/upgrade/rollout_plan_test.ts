@@ -131,7 +131,11 @@ const WORKER_STATES = {
   failing: { running: kubelet(NEW, false) },
   locked: { absence: "locked" },
   lost: { running: kubelet(NEW), absence: "offline", hasConfig: false },
-  stopped: { hasConfig: false, queueReason: RolloutReason.RolloutStopped("w0 is unhealthy") },
+  stopped: {
+    hasConfig: false,
+    isSetStopped: true,
+    queueReason: RolloutReason.RolloutStopped("w0 is unhealthy"),
+  },
 } satisfies Record<string, Partial<Member>>;
 
 /** The workers w0, w1 and so on. */

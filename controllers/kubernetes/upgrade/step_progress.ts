@@ -16,7 +16,6 @@ import type {
 } from "../../../proto/gen/batuta/kubernetes_upkeep_pb.ts";
 import { componentsOfStep, machinesOfStep } from "../../../resources/kubernetes/upgrade.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
-import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { describeFindings } from "../../safety/evidence/checks.ts";
 import type { Member } from "./members.ts";
 import { minorOf, type OrderFacts } from "./order.ts";
@@ -136,10 +135,10 @@ function followQueued(
   const blocker = describeUnavailable(member) ?? holdOf(id)?.message;
   if (blocker !== undefined) return { member, kind: "blocked", text: blocker };
   if (queueReason === undefined) return { member, kind: "progress", text: APPLYING };
-  const { code, severity, message } = queueReason;
+  const { severity, message } = queueReason;
   // A set reports its stop until the rollback has reached the failed machine.
   const isRollback = rollout.isReverting || step.isUndo;
-  if (code === RolloutReason.RolloutStopped.code && !isRollback) {
+  if (member.isSetStopped && !isRollback) {
     return { member, kind: "failed", text: `${message}; ${adviseFix(rollout)}` };
   }
   return { member, kind: severity === "progress" ? "progress" : "blocked", text: message };

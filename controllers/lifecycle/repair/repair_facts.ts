@@ -48,8 +48,11 @@ import { MACHINE_SETTINGS } from "../../shared/machine_settings.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { machineLockOf } from "../../safety/guards/slot_state.ts";
 import { findTarget, OTHER_TARGETS } from "../../shared/talos_target.ts";
-import { DisruptionPurpose } from "../../../proto/gen/batuta/disruption_pb.ts";
-import { RemovalReason } from "../../../resources/reasons/removal.ts";
+import {
+  DisruptionPurpose,
+  DrainWait,
+  MachineDisruptionSpec_Step as Step,
+} from "../../../proto/gen/batuta/disruption_pb.ts";
 import {
   FINAL_CHECK_SOURCES,
   type FinalCheck,
@@ -200,8 +203,10 @@ export async function gatherRepairFacts(
 
 async function isStalled(id: string, reader: Reader): Promise<boolean> {
   const disruption = (await reader.find(MachineDisruption, id))?.spec;
-  return disruption !== undefined && !disruption.hasStarted &&
-    disruption.reasonCode !== RemovalReason.DrainingNode.code;
+  if (disruption === undefined || disruption.hasStarted) return false;
+  const { step, drainWait, cordoned, blocker } = disruption;
+  if (step === Step.UNCORDON) return !cordoned || blocker !== "";
+  return step === Step.QUEUED || step === Step.READY || drainWait !== DrainWait.NONE;
 }
 
 async function checkReboot(status: Status, slot: MachineSlot, context: FinalCheckContext) {

@@ -37,7 +37,6 @@ import {
   MachineUpgrade,
 } from "../../../resources/machine/machine_upgrade.ts";
 import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
-import { UpgradeReason } from "../../../resources/reasons/upgrade.ts";
 import { ClusterReason } from "../../../resources/reasons/cluster.ts";
 import { talosOf } from "../../../resources/talos/compatibility.ts";
 import { SchematicConfiguration } from "../../../resources/talos/extensions.ts";
@@ -96,7 +95,7 @@ const INPUTS = {
   settings: MACHINE_SETTINGS,
   contract: quiet(parent(ClusterConfigVersion, LABEL_CLUSTER)),
   rollout: partitioned(UpgradeRollout, LABEL_CLUSTER, (spec) => ({
-    shared: spec?.heldByCode === UpgradeReason.TalosUpgradeFailed.code,
+    shared: spec?.hasFailed ?? false,
     own: [spec?.admitted ?? [], spec?.upNext ?? []].flatMap((keys, list) =>
       keys.map((key) => [machineOfKey(key), [list, key]] as const)
     ),
@@ -232,7 +231,7 @@ async function gatherFacts(
     attempt: settings.upgradeAttempt ?? "",
     disruption: inputs.disruption?.spec,
     baselineWait: inputs.probes.baselineWait,
-    hasFailedElsewhere: inputs.rollout?.spec.heldByCode === UpgradeReason.TalosUpgradeFailed.code,
+    hasFailedElsewhere: inputs.rollout?.spec.hasFailed ?? false,
     drainTimeoutMs: settings.drainTimeoutMs,
     isPowerCycle: settings.rebootMode === "powercycle",
     hasPinnedEtcd: () => pinsEtcdImage(config()),

@@ -46,6 +46,7 @@ export interface OrderFacts extends UpgradeLimits {
 export interface Order {
   readonly next: readonly Upgrade[];
   readonly reason?: Reason;
+  readonly hasFailed?: boolean;
 }
 
 /** Whether a machine is a control plane. */
@@ -87,7 +88,10 @@ export function orderUpgrades(facts: OrderFacts): Order {
   // A machine that is DUE and has an error failed to pull its image, and keeps retrying.
   const pulling = inPhase(stopped, UpgradeState.DUE);
   if (pulling.length < stopped.length) {
-    return held(UpgradeReason.TalosUpgradeFailed(`the upgrade has stopped at ${listed(stopped)}`));
+    const reason = UpgradeReason.TalosUpgradeFailed(
+      `the upgrade has stopped at ${listed(stopped)}`,
+    );
+    return { ...held(reason), hasFailed: true };
   }
   const controlPlanes = pending.filter(hasEtcd);
   const isMoving = controlPlanes.some(({ spec }) =>

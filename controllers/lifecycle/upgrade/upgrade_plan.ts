@@ -135,6 +135,8 @@ function whileIdle(before: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDeci
     obstacle: "",
     reasonCode: "",
     ill: false,
+    isPulling: false,
+    isHeldByRisk: false,
     ...move.changes,
   };
   if (!needsCleanUp(record, facts) || move.call !== undefined || changes.step !== undefined) {
@@ -277,7 +279,11 @@ function planIdleMachine(record: MachineUpgradeSpec, facts: UpgradeFacts): Upgra
   const { image, hold } = isChecked ? {} : facts.findRisks();
   const risks = image === undefined ? {} : { imageRisks: image.map(storedRisk) };
   if (hold !== undefined) {
-    const held = enterPhase(UpgradeState.UNFIT, hold, { ...risks, error: hold.message });
+    const held = enterPhase(UpgradeState.UNFIT, hold, {
+      ...risks,
+      error: hold.message,
+      isHeldByRisk: true,
+    });
     return { ...held, retryAfterMs: READ_AGAIN_MS };
   }
   const isUnready = !isTalosReady(facts.live);
@@ -344,11 +350,10 @@ function planDueUpgrade(
     const { obstacle, retryAt } = record;
     const error = record.obstacle && `${PULL_FAILED}: ${record.obstacle}`;
     const pulling = UpgradeReason.TalosUpgradeInProgress("the image is being pulled");
-    const changes = { ...statusOf(pulling), obstacle, error };
+    const changes = { ...statusOf(pulling), obstacle, error, isPulling: true };
     // A pull can take minutes, so its status is stored first.
-    const isShown = record.standing === UpgradeState.DUE && record.reasonCode === pulling.code;
     const leftMs = obstacle === "" || retryAt === undefined ? 0 : timestampMs(retryAt) - nowMs;
-    return leftMs > 0 || !isShown
+    return leftMs > 0 || !record.isPulling
       ? { changes, retryAfterMs: Math.max(leftMs, 0) }
       : { changes, call: "pull", retryAfterMs: 0 };
   }

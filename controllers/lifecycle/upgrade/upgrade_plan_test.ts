@@ -23,6 +23,7 @@ import type { LiveStatus } from "../../shared/live_status.ts";
 import { type Changes, imageToInstall, type UpgradeFacts } from "./upgrade_facts.ts";
 import { planMachineUpgrade } from "./upgrade_plan.ts";
 import {
+  DrainWait,
   MachineDisruptionSpec_Step as DisruptionStep,
   MachineDisruptionSpecSchema,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
@@ -196,7 +197,12 @@ const CASES: Readonly<Record<string, readonly [Changes, Partial<UpgradeFacts>, R
   }, /^DUE/],
   "reports a drain that has timed out": [
     BLOCKED,
-    disruption({ step: DisruptionStep.DRAIN, reason: "a/b", reasonCode: "DrainTimedOut" }),
+    disruption({
+      step: DisruptionStep.DRAIN,
+      reason: "a/b",
+      reasonCode: "DrainTimedOut",
+      drainWait: DrainWait.TIMED_OUT,
+    }),
     /DRAIN: a\/b \[DrainTimedOut/,
   ],
   "installs nothing before its disruption is ready": [BLOCKED, {}, /DRAIN: .*disruption budget/],

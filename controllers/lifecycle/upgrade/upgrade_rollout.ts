@@ -138,6 +138,7 @@ function planUpgradeRollout(
       machineSetsUpgradeQuota: Object.fromEntries(quotas),
       admitted: admitted.map(admissionKeyOf),
       upNext: blocker ? [] : listUpNext({ ...facts, version: talosVersion }).map(admissionKeyOf),
+      hasFailed: order.hasFailed ?? false,
       heldBy: messageOf(reason),
       heldByCode: reason?.code ?? "",
     },

@@ -11,7 +11,10 @@
 
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { countedMs, listenedMs } from "../../../lib/base/listening.ts";
-import { MachineDisruptionSpec_Step as DisruptionStep } from "../../../proto/gen/batuta/disruption_pb.ts";
+import {
+  DrainWait,
+  MachineDisruptionSpec_Step as DisruptionStep,
+} from "../../../proto/gen/batuta/disruption_pb.ts";
 import {
   type MachineUpgradeSpec,
   MachineUpgradeSpec_Standing as UpgradeState,
@@ -19,7 +22,6 @@ import {
 } from "../../../proto/gen/batuta/upgrade_pb.ts";
 import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/enums_pb.ts";
 import { changesEtcd, etcdDowngradeFor } from "../../../resources/talos/compatibility.ts";
-import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import {
   findDisruptionWait,
   findYield,
@@ -141,7 +143,9 @@ function drain(record: MachineUpgradeSpec, facts: UpgradeFacts): UpgradeDecision
   if (findYield(disruption, operationId) !== undefined || isQueued && facts.hasFailedElsewhere) {
     return advance(record, "canceled", facts, { retryAt: timestampFromMs(nowMs + YIELDED_MS) });
   }
-  const error = wait.code === RemovalReason.DrainTimedOut.code ? wait.message : "";
+  const hasTimedOut = disruption?.drainWait === DrainWait.TIMED_OUT &&
+    disruption.tickets.includes(operationId);
+  const error = hasTimedOut ? wait.message : "";
   return {
     changes: { status: wait.message, reasonCode: wait.code, obstacle: "", error },
     retryAfterMs: REQUEUE_MS,

@@ -4,6 +4,7 @@ import { deepStrictEqual } from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
 import {
   DisruptionPurpose as Purpose,
+  DrainWait,
   MachineDisruptionSpec_Step as Step,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { BLOCKED, planFor } from "./testing_procedure.ts";
@@ -51,21 +52,22 @@ function configWith(field: string) {
 
 Deno.test("only a blocked drain yields, and only to a change that needs no reboot", async () => {
   const cases = [
-    ["DrainBlockedByPDB", "DrainBlockedByPDB", LABEL, [true]],
-    ["DrainBlockedByPDB", "DrainBlockedByPDB", UDEV, []],
-    ["DrainTimedOut", "DrainingNode", LABEL, [true]],
-    ["DrainingNode", "DrainingNode", LABEL, []],
+    [DrainWait.BLOCKED, LABEL, [true]],
+    [DrainWait.BLOCKED, UDEV, []],
+    [DrainWait.TIMED_OUT, LABEL, [true]],
+    [DrainWait.NONE, LABEL, []],
+    [DrainWait.TRANSIENT, LABEL, []],
     // The record still repeats a pause that has ended.
-    ["ClusterPaused", "DrainingNode", LABEL, []],
+    [DrainWait.HELD, LABEL, []],
   ] as const;
-  for (const [reasonCode, blockerCode, field, expected] of cases) {
+  for (const [drainWait, field, expected] of cases) {
     const { put, drain, ports, reader } = createWorld();
     drain("w");
     put(MachineDisruption, "w", {
       purpose: Purpose.CONFIG,
       step: Step.DRAIN,
-      reasonCode,
-      blockerCode,
+      drainWait,
+      reasonCode: "DrainBlockedByPDB",
     });
     put(ClusterMachineConfigStatus, "x", WAITING);
     put(ClusterMachineConfig, "x", configWith(field));
@@ -88,24 +90,28 @@ Deno.test("only a blocked drain yields, and only to a change that needs no reboo
 Deno.test("a drain that is asked to yield keeps evicting, so it sees its blocker end", () => {
   const blocked = { ...BLOCKED, blockerCode: "DrainBlockedByPDB" };
   const cases = [
-    ["DrainBlockedByPDB", "drain"],
-    ["DrainTimedOut", "drain"],
-    ["DisruptionBudgetExhausted", undefined],
+    [true, "drain", DrainWait.BLOCKED],
+    [false, undefined, DrainWait.HELD],
   ] as const;
-  for (const [reasonCode, call] of cases) {
-    const waits = [{ machine: "m", reasonCode, mustYield: true }];
+  for (const [isDrainBlocker, call, drainWait] of cases) {
+    const waits = [{
+      machine: "m",
+      reasonCode: "DrainBlockedByPDB",
+      isDrainBlocker,
+      mustYield: true,
+    }];
     const plan = planFor(blocked, { budget: create(ClusterDisruptions.schema, { waits }) });
-    deepStrictEqual(plan.kind === "write" && [plan.action?.call, plan.spec.mustYield], [
-      call,
-      true,
-    ]);
+    deepStrictEqual(
+      plan.kind === "write" && [plan.action?.call, plan.spec.mustYield, plan.spec.drainWait],
+      [call, true, drainWait],
+    );
   }
 });
 
 Deno.test("a blocked drain yields to the fix of a machine that was never ready", async () => {
   const { put, drain, ports, reader } = createWorld();
   drain("w");
-  const blocked = { reasonCode: "DrainBlockedByPDB", blockerCode: "DrainBlockedByPDB" };
+  const blocked = { drainWait: DrainWait.BLOCKED };
   put(MachineDisruption, "w", { purpose: Purpose.CONFIG, step: Step.DRAIN, ...blocked });
   put(ClusterMachineStatus, "x", { ready: false });
   put(ClusterMachineConfigStatus, "x", { ...WAITING, slotRequest: SlotRequest.UNHEALTHY });
@@ -114,7 +120,8 @@ Deno.test("a blocked drain yields to the fix of a machine that was never ready",
   const inputs = await readInputs(BUDGET_INPUTS, cluster, reader);
   const { signal } = new AbortController();
   const facts = await gatherBudgetFacts(ports, cluster, inputs, reader, signal);
-  deepStrictEqual(assignBudgetSlots(facts).spec.waits.map(({ mustYield }) => mustYield), [true]);
+  const { waits } = assignBudgetSlots(facts).spec;
+  deepStrictEqual(waits.map((wait) => [wait.mustYield, wait.isDrainBlocker]), [[true, true]]);
 });
 
 Deno.test("the slot that a drain has yielded goes to the change that needs no reboot", async () => {

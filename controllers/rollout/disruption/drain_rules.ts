@@ -6,7 +6,10 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { isOffAfterDrain } from "./out_of_service.ts";
 import { type Changes, type DrainRules, type Situation } from "./procedure_facts.ts";
 import { sh } from "../../../lib/base/shell.ts";
-import { DisruptionPurpose as Purpose } from "../../../proto/gen/batuta/disruption_pb.ts";
+import {
+  DisruptionPurpose as Purpose,
+  DrainWait,
+} from "../../../proto/gen/batuta/disruption_pb.ts";
 import { SETTINGS } from "../../../resources/cluster/settings.ts";
 import { countedMs } from "../../../lib/base/listening.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
@@ -25,22 +28,33 @@ export function drainRulesOf(situation: Situation): DrainRules {
   return { onlyEvicts, isStrict, ...isCordonRequested(situation) && { keepsCordon: true } };
 }
 
-/** The stored reason is one call older than the blocker, so they differ when a wait has just ended. */
+/** Records when the last call has ended a wait for a replica. */
 export function observeReplicaWait(
-  { reasonCode, blockerCode }: Situation["record"],
+  { waitedForReplica, blockerCode }: Situation["record"],
   nowMs: number,
 ): Changes {
-  const hasEnded = isReplicaWait(reasonCode) && !isReplicaWait(blockerCode);
-  return hasEnded ? { replicaWaitEnded: timestampFromMs(nowMs) } : {};
+  const waits = isReplicaWait(blockerCode);
+  return {
+    waitedForReplica: waits,
+    ...waitedForReplica && !waits && { replicaWaitEnded: timestampFromMs(nowMs) },
+  };
 }
 
 /** Only a wait for an eviction or a call times out. */
 export function isDrainLate(situation: Situation): boolean {
-  const { since, replicaWaitEnded = since, blockerCode, reasonCode } = situation.record;
+  const { since, replicaWaitEnded = since, blockerCode, drainWait } = situation.record;
   if (isReplicaWait(blockerCode)) return false;
   const startMs = Math.max(instantMs(since), instantMs(replicaWaitEnded));
-  const hasTimedOut = reasonCode === RemovalReason.DrainTimedOut.code;
+  const hasTimedOut = drainWait === DrainWait.TIMED_OUT;
   return countedMs(situation, startMs, hasTimedOut) > situation.settings.drainTimeoutMs;
+}
+
+/** Classifies the result of a drain's last call. */
+export function drainWaitOf({ blockerCode }: Situation["record"], isLate: boolean): DrainWait {
+  if (isLate) return DrainWait.TIMED_OUT;
+  if (blockerCode === RemovalReason.DrainingNode.code) return DrainWait.NONE;
+  const { severity } = storedReason(blockerCode, "");
+  return severity === "progress" ? DrainWait.TRANSIENT : DrainWait.BLOCKED;
 }
 
 /** The reason of a drain that waits. */

@@ -21,20 +21,20 @@ import { HookRun_Phase as Phase } from "../../../proto/gen/batuta/hook_pb.ts";
 import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { ClusterHookStatus } from "../../../resources/maintenance/disruption.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
-import { RemovalReason } from "../../../resources/reasons/removal.ts";
+import { findStoppingHold } from "./held_operation.ts";
 import { isHookWait } from "../../safety/guards/operation_ids.ts";
 import {
   CALL_RETRY_MS,
   type Changes,
   enter,
+  findBudgetWait,
   type Move,
   type Situation,
 } from "./procedure_facts.ts";
 import { describeJob, findClusterWait } from "./hook_plan.ts";
 import { readHooks } from "../../safety/guards/hook_syntax.ts";
 
-const { HookFailed, WaitingForDisruptionBudget, WaitingForHealthChecks, WaitingForHook } =
-  DisruptionReason;
+const { HookFailed, WaitingForDisruptionBudget, WaitingForHook } = DisruptionReason;
 
 /** A run wakes only its own machines. The others poll while they wait. */
 export const HOOK_STATUS = partitioned(ClusterHookStatus, LABEL_CLUSTER, (spec) => ({
@@ -42,15 +42,6 @@ export const HOOK_STATUS = partitioned(ClusterHookStatus, LABEL_CLUSTER, (spec) 
     machines.map(({ id, request }) => [id, { request, phase, failure }] as const)
   ),
 }));
-
-/** A machine keeps its request during these waits. Any other, such as a pause, may last for days. */
-const KEEPS_REQUEST: readonly string[] = [
-  HookFailed.code,
-  WaitingForHook.code,
-  WaitingForDisruptionBudget.code,
-  WaitingForHealthChecks.code,
-  RemovalReason.WaitingForReconnect.code,
-];
 
 /** Requests the hooks for a machine that has its slots, and makes the move once they have run. */
 export function beginAfterHooks(situation: Situation, begin: Move): Move {
@@ -66,7 +57,8 @@ export function beginAfterHooks(situation: Situation, begin: Move): Move {
 /** Updates the request and the blocker of a machine that waits for the budget or a hold. */
 export function whileQueued(situation: Situation, move: Move): Move {
   const { record } = situation;
-  const keepsRequest = record.cordoned || KEEPS_REQUEST.includes(move.waiting?.code ?? "");
+  const mayLast = findStoppingHold(situation) !== undefined || findBudgetWait(situation)?.mayLast;
+  const keepsRequest = record.cordoned || !mayLast;
   const changes: Changes = {
     ...move.changes,
     ...isHookWait(record.blockerCode) && blockerOf(findHookWait(situation)),

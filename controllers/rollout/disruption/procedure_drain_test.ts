@@ -259,7 +259,7 @@ Deno.test("the drain timeout neither ends nor counts a wait for replicas", () =>
     const replicaWaitEnded = timestampFromMs(LATE.nowMs);
     const resumed = { ...BLOCKED, blockerCode: "DrainingNode", replicaWaitEnded };
     strictEqual(decide(resumed, facts), "DRAIN drain DrainingNode");
-    const justResumed = { ...BLOCKED, blockerCode: "DrainingNode", reasonCode: "ReplicaNotReady" };
+    const justResumed = { ...BLOCKED, blockerCode: "DrainingNode", waitedForReplica: true };
     strictEqual(decide(justResumed, facts), "DRAIN drain DrainingNode");
     match(decide(resumed, { ...facts, nowMs: 2 * LATE.nowMs }), /^READY|DrainTimedOut/);
   }

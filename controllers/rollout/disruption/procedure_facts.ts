@@ -8,6 +8,8 @@ import type { Reason } from "../../../lib/base/reason.ts";
 import {
   type ClusterDisruptionsSpec,
   type DisruptionRequestSpec,
+  type DisruptionWait,
+  DrainWait,
   type MachineDisruptionSpec,
   MachineDisruptionSpec_Step as Step,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
@@ -88,7 +90,7 @@ export function enter(step: Step, nowMs: number): Changes {
     ? {}
     : { isDrained: false, hadNoNode: false, isUncordonedEarly: false, servingSince: undefined };
   const cleared = { blocker: "", blockerCode: "", pods: [], hasListedPods: false };
-  return { step, since: timestampFromMs(nowMs), ...drain, ...cleared };
+  return { step, since: timestampFromMs(nowMs), drainWait: DrainWait.NONE, ...drain, ...cleared };
 }
 
 /** The maximum length of a stored error, in characters. */
@@ -107,6 +109,7 @@ export interface Move {
   readonly drain?: DrainRules;
   readonly request?: DisruptionRequestSpec;
   readonly waiting?: Reason;
+  readonly drainWait?: DrainWait;
   readonly retryAfterMs?: number;
 }
 
@@ -115,4 +118,9 @@ export interface Situation extends ProcedureFacts {
   readonly id: string;
   readonly record: MachineDisruptionSpec;
   readonly operations: readonly PendingOperation[];
+}
+
+/** Why the disruption budget makes the machine wait. */
+export function findBudgetWait({ budget, id }: Situation): DisruptionWait | undefined {
+  return budget?.waits.find(({ machine }) => machine === id);
 }

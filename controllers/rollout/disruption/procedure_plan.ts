@@ -21,6 +21,7 @@ import type { Plan, Write } from "../../../lib/cosi/plan.ts";
 import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import {
   DisruptionPurpose as Purpose,
+  DrainWait,
   type MachineDisruptionSpec,
   MachineDisruptionSpec_Step as Step,
   MachineDisruptionSpecSchema,
@@ -47,27 +48,25 @@ import {
 import { withEarlyUncordon } from "./early_uncordon.ts";
 import { CORRECTION_DRAIN_MS, NO_API_MS } from "../../safety/timers.ts";
 import { applies, asGuarded } from "../../safety/guards/guards.ts";
-import { admits, isFarBack } from "../scheduling/budget_plan.ts";
+import { admits } from "../scheduling/budget_plan.ts";
 import { decideCondition, hasWorkingKubelet } from "../../safety/evidence/condition.ts";
 import {
   CALL_RETRY_MS,
   type Changes,
   enter,
+  findBudgetWait,
   type Move,
   type ProcedureAction,
   type ProcedureFacts,
   type Situation,
 } from "./procedure_facts.ts";
-import {
-  isDrainBlocker,
-  isNodeChange,
-  lacksRolloutSlot,
-} from "../../safety/guards/operation_ids.ts";
+import { isNodeChange, lacksRolloutSlot } from "../../safety/guards/operation_ids.ts";
 import { isBeingRemoved } from "../../../resources/cluster/node_removal.ts";
 import { beginAfterHooks, requeueForHooks, whileQueued, withoutHookRequest } from "./hook_step.ts";
 import {
   describeBlocker,
   drainRulesOf,
+  drainWaitOf,
   endOfDrain,
   isDrainLate,
   observeReplicaWait,
@@ -142,15 +141,14 @@ export function planDisruption(
   const situation = { ...found, record };
   if (mustReleaseRemoval(machine.metadata, situation)) return beginUncordon(machine, record, facts);
   const { retryAfterMs, ...plan } = write(machine, record, STEPS[record.step](situation));
-  return isOnlyQueued(situation, plan.spec.reasonCode) || retryAfterMs === undefined
-    ? plan
-    : { ...plan, retryAfterMs };
+  return isOnlyQueued(situation) || retryAfterMs === undefined ? plan : { ...plan, retryAfterMs };
 }
 
 /** No timer runs for a ready worker in a long queue. Its status or its place in the queue wakes it. */
-function isOnlyQueued({ id, record, budget, evidence }: Situation, reasonCode = ""): boolean {
-  const place = budget?.waits.findIndex(({ machine }) => machine === id) ?? -1;
-  return record.step === Step.QUEUED && !record.cordoned && isFarBack(place, reasonCode) &&
+function isOnlyQueued(situation: Situation): boolean {
+  const { record, evidence } = situation;
+  const isFarBack = findBudgetWait(situation)?.isFarBack === true && !findStoppingHold(situation);
+  return record.step === Step.QUEUED && !record.cordoned && isFarBack &&
     evidence?.live !== undefined && evidence.controlPlane === undefined &&
     record.unreadySince === undefined && record.rebootSlot !== RebootSlot.HELD;
 }
@@ -234,7 +232,7 @@ const STEPS: Readonly<Record<Step, (situation: Situation) => Move>> = {
 
 /** A hold also stops a drain, and so does the budget if another machine has failed since. */
 function findWait(situation: Situation): Move | undefined {
-  const wait = situation.budget?.waits.find(({ machine }) => machine === situation.id);
+  const wait = findBudgetWait(situation);
   const waiting = findStoppingHold(situation) ??
     (wait && storedReason(wait.reasonCode, wait.reason));
   const mustYield = wait?.mustYield === true || mustGiveWay(situation);
@@ -283,9 +281,10 @@ function skipDrain({ record, hasNode, nowMs }: Situation): Move {
 }
 
 function drain(situation: Situation): Move {
-  const { record } = situation;
   const wait = findWait(situation);
-  if (wait?.waiting && !isDrainBlocker(wait.waiting.code, record)) return wait;
+  if (wait && (findStoppingHold(situation) || !findBudgetWait(situation)?.isDrainBlocker)) {
+    return { ...wait, drainWait: DrainWait.HELD };
+  }
   // The budget repeats a blocker to ask for the rollout slot, which an operation that has started
   // cannot return. Only another eviction shows that the blocker has ended.
   const move = continueDrain(situation);
@@ -295,7 +294,7 @@ function drain(situation: Situation): Move {
 function continueDrain(situation: Situation): Move {
   const { record } = situation;
   const call = record.step === Step.INSPECT ? "inspect" : "drain";
-  const hasTimedOut = record.reasonCode === RemovalReason.DrainTimedOut.code;
+  const hasTimedOut = record.drainWait === DrainWait.TIMED_OUT;
   const elapsedMs = countedMs(situation, instantMs(record.since), hasTimedOut);
   // The correction may be what brings the Kubernetes API back.
   const isGivenUp = isCorrection(record) &&
@@ -313,7 +312,8 @@ function continueDrain(situation: Situation): Move {
     return skipDrain(situation);
   }
   const waiting = describeBlocker(record, isLate, advice);
-  return { call, drain: drainRulesOf(situation), waiting, retryAfterMs: CALL_RETRY_MS };
+  const drainWait = drainWaitOf(record, isLate);
+  return { call, drain: drainRulesOf(situation), waiting, drainWait, retryAfterMs: CALL_RETRY_MS };
 }
 
 const UNCORDONING = RemovalReason.DrainingNode("uncordoning the node");
@@ -359,10 +359,11 @@ function planRelease(
 function write(
   { metadata: { labels } }: Member,
   before: MachineDisruptionSpec,
-  { changes, call, drain, request, waiting, retryAfterMs = REQUEUE_MS }: Move,
+  { changes, call, drain, request, waiting, drainWait = DrainWait.NONE, retryAfterMs = REQUEUE_MS }:
+    Move,
 ): Write<typeof MachineDisruption, ProcedureAction> {
   const { message: reason = "", code: reasonCode = "" } = waiting ?? {};
-  const record = { ...before, ...changes, reason, reasonCode };
+  const record = { ...before, ...changes, drainWait, reason, reasonCode };
   const isReported = REPORTED.includes(record.purpose) || record.step === Step.UNCORDON;
   return {
     kind: "write",

@@ -8,10 +8,12 @@ import { mustGiveWay } from "./held_operation.ts";
 import { instantMs } from "../../../lib/cosi/resource.ts";
 import {
   DisruptionPurpose as Purpose,
+  DrainWait,
   MachineDisruptionSpec_Step as Step,
   RebootSlot,
   RequestedRebootSchema,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
+import { SlotWait } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { asGuarded, findRefusal } from "../../safety/guards/guards.ts";
@@ -23,9 +25,10 @@ import { RuntimeMachineStage as Stage } from "../../../proto/gen/talos/resource/
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { HEALTH_POLL_MS } from "../gate/gate.ts";
 
-const { MachineLocked, WaitingForHealthyMachine, WaitingForRolloutSlot } = RolloutReason;
-/** The reasons of a machine set in which a change waits for a slot. */
-const CHANGE_WAITS: readonly string[] = [WaitingForRolloutSlot.code, WaitingForHealthyMachine.code];
+const { MachineLocked, WaitingForRolloutSlot } = RolloutReason;
+/** The waits of a change that a returned slot may end. */
+const CHANGE_WAITS = [SlotWait.TURN, SlotWait.RECOVERY];
+const STALLED_DRAINS = [DrainWait.HELD, DrainWait.BLOCKED, DrainWait.TIMED_OUT];
 
 /** A returned slot is not used again, because the set may be assigning it to another machine. */
 export function decideRebootSlot(situation: Situation): RebootSlot {
@@ -43,7 +46,7 @@ function mustReturn(
   situation: Situation,
 ): boolean {
   const { record, holds, slots, evidence, nowMs } = situation;
-  const { step, reboot, reasonCode } = record;
+  const { step, reboot, drainWait } = record;
   const elapsedMs = nowMs - instantMs(isSent && reboot?.sent || record.since);
   if (isSent && step === Step.READY) {
     return isRebootOverdue(situation) || holds.lock?.code === MachineLocked.code;
@@ -57,10 +60,10 @@ function mustReturn(
   }
   const mayYield = record.rebootSlot === RebootSlot.HELD && record.purpose === Purpose.REBOOT &&
     !record.isBroken;
-  if (!mayYield || !CHANGE_WAITS.includes(slots?.spec.reasonCode ?? "")) return false;
+  if (!mayYield || !CHANGE_WAITS.includes(slots?.spec.wait ?? SlotWait.NONE)) return false;
   if (mayBeSent) return elapsedMs > LOST_MS;
   const isStalled = step === Step.QUEUED || evidence?.live === undefined ||
-    storedReason(reasonCode, "").severity !== "progress";
+    STALLED_DRAINS.includes(drainWait);
   return isStalled && elapsedMs >= YIELD_MS;
 }
 
@@ -117,7 +120,9 @@ export function planReboot(situation: Situation): Move {
     situation.evidence?.live?.stage === Stage.MACHINE_STAGE_MAINTENANCE;
   if (verdict?.isPassed || isUnconfigured) return { call: "deleteRequest", retryAfterMs: 0 };
   const finding = verdict?.reason ?? "the machine is rebooting";
-  return isRebootOverdue(situation)
-    ? { waiting: RebootStalled(finding) }
-    : { waiting: RebootInProgress(finding), retryAfterMs: HEALTH_POLL_MS };
+  const isStalled = isRebootOverdue(situation);
+  const changes = { reboot: { ...progress, isStalled } };
+  return isStalled
+    ? { changes, waiting: RebootStalled(finding) }
+    : { changes, waiting: RebootInProgress(finding), retryAfterMs: HEALTH_POLL_MS };
 }

@@ -4,6 +4,7 @@ import { ok, strictEqual } from "node:assert/strict";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { fakeResource } from "../../../lib/cosi/testing.ts";
 import {
+  DrainWait,
   MachineDisruptionSpec_Step as Step,
   RebootSlot,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
@@ -20,6 +21,7 @@ import {
   UNREADY,
   ZERO,
 } from "./testing_procedure.ts";
+import { SlotWait } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { LOST_MS, YIELD_MS } from "../../safety/timers.ts";
 import { create } from "@bufbuild/protobuf";
 import { ClusterDisruptions } from "../../../resources/maintenance/disruption.ts";
@@ -30,7 +32,7 @@ const NO_BUDGET = { budget: undefined };
 const WANTED = {
   slots: fakeResource(MachineSetSlots, "s", {
     reboots: ["m"],
-    reasonCode: "WaitingForRolloutSlot",
+    wait: SlotWait.TURN,
   }),
   nowMs: YIELD_MS,
 };
@@ -39,8 +41,8 @@ const CLOSED = { holds: { window: RolloutReason.OutsideMaintenanceWindow(undefin
 const PATCHED = {
   config: fakeResource(ClusterMachineConfigStatus, "m", { disruptionTicket: "t" }),
 };
-const DRAINING = { step: Step.DRAIN, cordoned: true, reasonCode: "DrainingNode" };
-const BLOCKED = { ...DRAINING, reasonCode: "DrainBlockedByPDB" };
+const DRAINING = { step: Step.DRAIN, cordoned: true };
+const BLOCKED = { ...DRAINING, drainWait: DrainWait.BLOCKED };
 const SENT = { step: Step.READY, reboot: { ...REBOOTING.reboot, sent: ZERO } };
 const ENDED = "UNCORDON UNSPECIFIED";
 
@@ -126,11 +128,20 @@ for (const [name, [fields, facts, expected]] of Object.entries(CASES)) {
   });
 }
 
+Deno.test("a reboot stores whether its machine is overdue", () => {
+  const isStalled = (facts: Partial<ProcedureFacts>) => {
+    const plan = planFor(SENT, { ...REBOOT, ...facts });
+    return plan.kind === "write" && plan.spec.reboot?.isStalled;
+  };
+  strictEqual(isStalled({}), false);
+  strictEqual(isStalled(LOST), true);
+});
+
 Deno.test("only a ready worker without a slot, far back in the queue, runs no timer", () => {
   const polls = (fields: Fields, facts: Partial<ProcedureFacts>, queue = "abcm") => {
-    const waits = [...queue].map((machine) => ({
+    const waits = [...queue].map((machine, place) => ({
       machine,
-      reasonCode: "WaitingForDisruptionBudget",
+      isFarBack: place >= 3,
     }));
     const plan = planFor(fields, {
       budget: create(ClusterDisruptions.schema, { waits }),

@@ -56,10 +56,10 @@ export function needsUncordon(drain: NodeDrain | undefined, request: string): bo
 }
 
 /** Whether a drain waits for a replica. Only an exemption overrides that, and no timeout does. */
-export function isReplicaWait(reasonCode: string | undefined): boolean {
+export function isReplicaWait(blockerCode: string | undefined): boolean {
   const { ChangeBreaksWorkload, ReplicaNotReady, WaitingForReplicas } = DisruptionReason;
   return [ChangeBreaksWorkload, ReplicaNotReady, WaitingForReplicas].some(({ code }) =>
-    code === reasonCode
+    code === blockerCode
   );
 }
 

@@ -55,7 +55,6 @@ import { asGuarded, findRefusal } from "../../safety/guards/guards.ts";
 import { HOLD_INPUTS, readHolds } from "../../safety/guards/holds.ts";
 import {
   isCanaryDrain,
-  isDrainBlocker,
   isInPlaceChange,
   isNetworkChange,
 } from "../../safety/guards/operation_ids.ts";
@@ -258,12 +257,12 @@ async function ofDisruption(
 
 /** The budget stops a drain if another machine has failed since its start. */
 async function waitsForBudget(
-  { metadata, spec }: Resource<typeof MachineDisruption>,
+  { metadata }: Resource<typeof MachineDisruption>,
   reader: Reader,
 ): Promise<boolean> {
   const budget = await reader.find(ClusterDisruptions, metadata.labels[LABEL_CLUSTER] ?? "");
   const wait = budget?.spec.waits.find(({ machine }) => machine === metadata.id);
-  return wait !== undefined && !isDrainBlocker(wait.reasonCode, spec);
+  return wait !== undefined && !wait.isDrainBlocker;
 }
 
 /** A drain that has begun outlasts its maintenance window. */

@@ -56,7 +56,7 @@ Deno.test("an upgrade that waits for the approval of a risk has not failed", asy
   await using cluster = await RecordedCluster.start(["a"]);
   await cluster.put(Cluster, "c", { ...VERSIONS, talosVersion: NEW.version });
   const unfit = { standing: UpgradeState.UNFIT, installed: OLD, target: NEW, error: "it is held" };
-  await cluster.put(MachineUpgrade, "a", { ...unfit, reasonCode: "ChangeUntested" });
+  await cluster.put(MachineUpgrade, "a", { ...unfit, isHeldByRisk: true });
   deepStrictEqual(await cluster.phases("a"), ["TALOS QUEUED"]);
   await cluster.put(MachineUpgrade, "a", unfit);
   deepStrictEqual(await cluster.phases("a"), ["TALOS REJECTED"]);

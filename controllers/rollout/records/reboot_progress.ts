@@ -15,7 +15,6 @@ import {
 import { type NewChange, rolloutChange } from "./desired_changes.ts";
 import type { RecordFacts } from "./record_facts.ts";
 import { isRequestFor } from "../../safety/guards/pending_operations.ts";
-import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { hasWorkLeft } from "../../../resources/rollout/participants.ts";
 
 function findTicket({ machine, request }: RecordFacts): string | undefined {
@@ -39,7 +38,7 @@ export function findRebootRequest(
 /** Moves a record to its present phase. */
 export function advanceReboot(record: MachineRollout, facts: RecordFacts): MachineRollout {
   if (isDone(record)) return record;
-  const { step = Step.QUEUED, purpose, reasonCode, reboot: last } = facts.disruption?.spec ?? {};
+  const { step = Step.QUEUED, purpose, reboot: last } = facts.disruption?.spec ?? {};
   const reboot = last?.ticket === record.target ? last : undefined;
   const isRequested = findTicket(facts) === record.target;
   const hasBooted = reboot !== undefined && reboot.boot !== facts.boot;
@@ -54,6 +53,6 @@ export function advanceReboot(record: MachineRollout, facts: RecordFacts): Machi
   if (!isRequested) {
     return at(reboot !== undefined && purpose === Purpose.REBOOT ? Phase.VERIFYING : Phase.PASSED);
   }
-  if (reasonCode === DisruptionReason.RebootStalled.code) return at(Phase.FAILED);
+  if (reboot?.isStalled) return at(Phase.FAILED);
   return at(hasBooted ? Phase.VERIFYING : Phase.APPLYING);
 }

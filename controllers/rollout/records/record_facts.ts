@@ -79,7 +79,14 @@ export const RECORD_INPUTS = {
     MachineDisruption,
     (spec) =>
       spec &&
-      [spec.step, spec.purpose, spec.reasonCode, spec.reboot && spec.reason, spec.reboot?.sent],
+      [
+        spec.step,
+        spec.purpose,
+        spec.reasonCode,
+        spec.reboot && spec.reason,
+        spec.reboot?.sent,
+        spec.reboot?.isStalled,
+      ],
   ),
   boot: quiet(BOOT),
   health: MACHINE_HEALTH,

@@ -17,7 +17,6 @@ import {
 import { isSameImage } from "../../config/image/system_image.ts";
 import { type RecordFacts, waitsForBudget } from "./record_facts.ts";
 import { hasWorkLeft } from "../../../resources/rollout/participants.ts";
-import { RiskReason } from "../../../resources/reasons/risk.ts";
 
 /** Moves a record to its present phase. */
 export function advanceUpgrade(record: MachineRollout, facts: RecordFacts): MachineRollout {
@@ -46,9 +45,7 @@ export function advanceUpgrade(record: MachineRollout, facts: RecordFacts): Mach
     return at(step === Step.NONE || waitsForBudget(facts) ? Phase.QUEUED : Phase.APPLYING);
   }
   if (spec.failure !== "") return at(Phase.FAILED, true);
-  const awaitsApproval = standing === UpgradeState.UNFIT &&
-    Object.hasOwn(RiskReason, spec.reasonCode);
-  if (awaitsApproval) return at(Phase.QUEUED);
+  if (standing === UpgradeState.UNFIT && spec.isHeldByRisk) return at(Phase.QUEUED);
   const hasRebooted = step === Step.RETURN || step === Step.RECOVER;
   if (spec.error !== "") return hasRebooted ? at(Phase.FAILED, true) : at(Phase.REJECTED);
   switch (step) {

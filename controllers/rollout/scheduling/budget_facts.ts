@@ -18,6 +18,7 @@ import { instantMs, type Resource } from "../../../lib/cosi/resource.ts";
 import type { KubernetesApi } from "../../../adapters/kubernetes/api.ts";
 import {
   DisruptionPurpose as Purpose,
+  DrainWait,
   type MachineDisruptionSpec,
   MachineDisruptionSpec_Step as Step,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
@@ -62,7 +63,7 @@ import { findUnobserved, OBSERVED_SOURCES } from "../../shared/observed.ts";
 import { type BudgetFacts, type Candidate, isGoverned } from "./budget_plan.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
-import { isDrainBlocker, isHookWait, lacksRolloutSlot } from "../../safety/guards/operation_ids.ts";
+import { isHookWait, lacksRolloutSlot } from "../../safety/guards/operation_ids.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { listRebootFreeRequests } from "./reboot_free.ts";
 import { parallelismOf } from "./parallelism.ts";
@@ -259,11 +260,10 @@ function findSlotWait(record: MachineDisruptionSpec, stop: string | undefined): 
  * not come back as a blocker: the two controllers would pass a wait that has ended back and forth.
  */
 function findDrainBlocker(record: MachineDisruptionSpec): Reason | undefined {
-  const { step, reason, reasonCode, blocker, blockerCode } = record;
+  const { drainWait, reason, reasonCode, blocker, blockerCode } = record;
   if (isHookWait(blockerCode)) return storedReason(blockerCode, blocker);
-  if (step !== Step.INSPECT && step !== Step.DRAIN) return undefined;
-  const wait = storedReason(reasonCode, reason);
-  return isDrainBlocker(reasonCode, record) && wait.severity !== "progress" ? wait : undefined;
+  const isBlocked = drainWait === DrainWait.BLOCKED || drainWait === DrainWait.TIMED_OUT;
+  return isBlocked ? storedReason(reasonCode, reason) : undefined;
 }
 
 /** For each machine that waits for the budget or its drain, what else waits for a rollout slot of its set. */

@@ -6,6 +6,7 @@ import { readNode } from "../../../adapters/kubernetes/objects.ts";
 import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
 import {
   DisruptionPurpose as Purpose,
+  DrainWait,
   MachineDisruptionSpec_Step as Step,
 } from "../../../proto/gen/batuta/disruption_pb.ts";
 import { MachineUpgradeSpec_Standing as UpgradeState } from "../../../proto/gen/batuta/upgrade_pb.ts";
@@ -123,7 +124,7 @@ Deno.test("a machine that is down uses the budget, unless its user or its remova
 });
 
 Deno.test("the other machines are read whenever they could make a candidate wait", async () => {
-  const blocked = { reasonCode: "DrainBlockedByPDB", blockerCode: "DrainBlockedByPDB" };
+  const blocked = { drainWait: DrainWait.BLOCKED };
   const unlimited = { [SETTINGS.maxUnavailable.key]: "unlimited" };
   const cases = [
     ["w", {}, SERIAL, true],
@@ -133,7 +134,7 @@ Deno.test("the other machines are read whenever they could make a candidate wait
     ["a", {}, unlimited, true],
     ["w", { purpose: Purpose.REMOVAL }, unlimited, true],
     ["w", { step: Step.INSPECT, ...blocked }, unlimited, true],
-    ["w", blocked, unlimited, false],
+    ["w", { blockerCode: "DrainBlockedByPDB" }, unlimited, false],
   ] as const;
   for (const [index, [id, candidate, annotations, isRead]] of cases.entries()) {
     const world = createWorld();

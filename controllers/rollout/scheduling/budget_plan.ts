@@ -157,15 +157,17 @@ export function assignBudgetSlots(facts: BudgetFacts): BudgetDecision {
   const spec = create(ClusterDisruptionsSpecSchema, {
     grants: [...slots.values()],
     waits: waits.map(({ candidate, reason }, place) => {
-      const { message, code } = isFarBack(place, reason.code)
-        ? DisruptionReason.WaitingForDisruptionBudget()
-        : reason;
+      const isFarBack = place >= FAR_BACK && OF_TURN.includes(reason.code);
+      const { message, code } = isFarBack ? DisruptionReason.WaitingForDisruptionBudget() : reason;
       const { machine } = candidate;
       return {
         machine,
         reason: message,
         reasonCode: code,
         mustYield: mustYield(candidate, reason, nowMs),
+        isDrainBlocker: reason === candidate.drainBlocker,
+        isFarBack,
+        mayLast: !isFarBack && !BRIEF.includes(reason.code),
       };
     }),
     unavailable: isExhausted ? facts.down.filter((machine) => !slots.has(machine)) : [],
@@ -184,12 +186,19 @@ const OF_TURN: readonly string[] = [
 ];
 
 /**
- * Whether a machine only waits for its turn, behind several others. They report the details, and its
- * own reason stays the same, so that their turns cost it no work.
+ * From this place in the queue on, a machine that only waits for its turn keeps one reason, so that
+ * the turns of the others cost it no work.
  */
-export function isFarBack(place: number, reasonCode: string): boolean {
-  return place >= 3 && OF_TURN.includes(reasonCode);
-}
+const FAR_BACK = 3;
+
+/** A machine keeps its request for the hooks during these waits. */
+const BRIEF: readonly string[] = [
+  DisruptionReason.HookFailed.code,
+  DisruptionReason.WaitingForHook.code,
+  DisruptionReason.WaitingForDisruptionBudget.code,
+  DisruptionReason.WaitingForHealthChecks.code,
+  RemovalReason.WaitingForReconnect.code,
+];
 
 function byTurn(a: Candidate, b: Candidate): number {
   return Number(b.hasStarted) - Number(a.hasStarted) || Number(b.isBroken) - Number(a.isBroken) ||

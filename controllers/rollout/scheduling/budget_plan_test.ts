@@ -200,3 +200,12 @@ Deno.test("assignBudgetSlots() lets a fix pass a failing check only to the machi
   strictEqual(after([candidate("a", fix)], 7_200_000), "a:HealthCheckFailed");
   ok(!decide([candidate("b")], { objectChecks: "passed", current: back }).lastMachine);
 });
+
+Deno.test("a wait says whether it is far back in the queue, and whether it may last", () => {
+  const queue = [..."abcde"].map((machine) => candidate(machine));
+  const paused = candidate("f", { holds: { lock: RolloutReason.ClusterLocked() } });
+  deepStrictEqual(
+    decide([...queue, paused]).waits.map(({ isFarBack, mayLast }) => [isFarBack, mayLast]),
+    [[false, false], [false, false], [false, false], [true, false], [false, true]],
+  );
+});

@@ -8,7 +8,7 @@
  */
 
 import type { CallOptions } from "../../../lib/cosi/plan.ts";
-import type { MachineSlot } from "../../../proto/gen/batuta/rollout_pb.ts";
+import { type MachineSlot, SlotWait } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
 import type { TalosApi } from "../../../talos/api.ts";
 import type { EtcdCheck } from "./slot_plan.ts";
@@ -24,6 +24,7 @@ interface Answer {
   readonly slots: MachineSlot[];
   readonly reason: string;
   readonly reasonCode: string;
+  readonly wait: SlotWait;
 }
 
 /** Returns `undefined` to accept the planned slots, or else the previous slots and the reason. */
@@ -48,5 +49,7 @@ export async function checkEtcd(
     : isBack
     ? undefined
     : EtcdReason.WaitingForEtcd(`the etcd member on ${machine} is not healthy yet`);
-  return refusal && { slots: [...slots], reason: refusal.message, reasonCode: refusal.code };
+  if (refusal === undefined) return undefined;
+  const wait = refusal.severity === "progress" ? SlotWait.NONE : SlotWait.BLOCKED;
+  return { slots: [...slots], wait, reason: refusal.message, reasonCode: refusal.code };
 }

@@ -22,6 +22,7 @@ import {
   type MachineSetSlotsSpec,
   type MachineSlot,
   MachineSlotSchema,
+  SlotWait,
 } from "../../../proto/gen/batuta/rollout_pb.ts";
 import type { MachineSetSlots } from "../../../resources/cluster/machine_set_statuses.ts";
 import { EtcdReason } from "../../../resources/reasons/etcd.ts";
@@ -169,7 +170,11 @@ function assignSlots(facts: SlotFacts): SlotPlan {
   const restarting = dependents.find((id) => facts.unsettled?.includes(id));
   if (restarting !== undefined) return waitForBaseline(restarting, facts);
   if (dependents.length > 0) {
-    return waitFor(RolloutReason.LastHealthyApiServer(first.id, dependents), facts);
+    return waitFor(
+      SlotWait.BLOCKED,
+      RolloutReason.LastHealthyApiServer(first.id, dependents),
+      facts,
+    );
   }
   const isReady = first.slotRequest === SlotRequest.HEALTHY &&
     !baselines?.get(first.id)?.some(({ check, isInconclusive }) =>
@@ -189,7 +194,7 @@ function assignSlots(facts: SlotFacts): SlotPlan {
 function waitForBaseline(id: string, facts: SlotFacts): SlotPlan {
   const finding = describeFindings(facts.baselines?.get(id) ?? []);
   const waiting = RolloutReason.WaitingForHealthBaseline(id, finding);
-  return { ...waitFor(waiting, facts), retryAfterMs: ASK_AGAIN_MS };
+  return { ...waitFor(SlotWait.NONE, waiting, facts), retryAfterMs: ASK_AGAIN_MS };
 }
 
 /** A repair needs no baseline, and a machine that this rollout has changed keeps its earlier one. */
@@ -217,31 +222,33 @@ function blocked(queue: readonly SlotMember[], facts: SlotFacts): SlotPlan {
   const { regressions = [] } = facts;
   const hold = queue[0]?.hold;
   if (hold !== undefined && queue.every((member) => member.hold !== undefined)) {
-    return { ...waitFor(hold.blocker, facts), retryAfterMs: hold.retryAfterMs };
+    const wait = hold.blocker.severity === "progress" ? SlotWait.NONE : SlotWait.BLOCKED;
+    return { ...waitFor(wait, hold.blocker, facts), retryAfterMs: hold.retryAfterMs };
   }
   const stop = findStop(facts) ?? facts.stoppedBy?.values().next().value;
   if (stop !== undefined) return stopped(stop, facts);
   const [unhealthy] = regressions;
   if (unhealthy !== undefined) {
-    return waitFor(RolloutReason.WaitingForHealthyMachine(describeRegression(unhealthy)), facts);
+    const waiting = RolloutReason.WaitingForHealthyMachine(describeRegression(unhealthy));
+    return waitFor(SlotWait.RECOVERY, waiting, facts);
   }
-  const plan = waitFor(RolloutReason.WaitingForRolloutSlot(busyMachines(facts)), facts);
+  const waiting = RolloutReason.WaitingForRolloutSlot(busyMachines(facts));
+  const plan = waitFor(SlotWait.TURN, waiting, facts);
   return isFinishingOnTime(facts) ? { ...plan, retryAfterMs: WAVE_END_MS } : plan;
 }
 
 function stopped(stop: Regression, facts: SlotFacts): SlotPlan {
   const { RolloutStopped, WaitingForHealthyMachine } = RolloutReason;
   // After a restart of the server every failure looks recent.
-  const mayBeRestart = stop.isRecent && facts.current.reasonCode !== RolloutStopped.code;
-  return waitFor(
-    (mayBeRestart ? WaitingForHealthyMachine : RolloutStopped)(describeRegression(stop)),
-    facts,
-  );
+  const mayBeRestart = stop.isRecent && facts.current.wait !== SlotWait.STOPPED;
+  return mayBeRestart
+    ? waitFor(SlotWait.RECOVERY, WaitingForHealthyMachine(describeRegression(stop)), facts)
+    : waitFor(SlotWait.STOPPED, RolloutStopped(describeRegression(stop)), facts);
 }
 
-function waitFor(waiting: Reason, facts: SlotFacts): SlotPlan {
+function waitFor(wait: SlotWait, waiting: Reason, facts: SlotFacts): SlotPlan {
   return {
-    ...write(facts, { reason: waiting.message, reasonCode: waiting.code }),
+    ...write(facts, { wait, reason: waiting.message, reasonCode: waiting.code }),
     waiting,
     retryAfterMs: RECHECK_MS,
   };
@@ -321,5 +328,6 @@ function write(
     lastNumber,
     ...changes,
   };
-  return { kind: "write", spec: spec.reason === "" ? spec : { reasonCode, ...spec } };
+  const { wait = SlotWait.NONE } = current;
+  return { kind: "write", spec: spec.reason === "" ? spec : { reasonCode, wait, ...spec } };
 }

@@ -4,7 +4,7 @@ import { create } from "@bufbuild/protobuf";
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { messageOf } from "../../../lib/base/reason.ts";
 import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
-import { MachineSlotSchema } from "../../../proto/gen/batuta/rollout_pb.ts";
+import { MachineSlotSchema, SlotWait } from "../../../proto/gen/batuta/rollout_pb.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { planSlots, withWaveReleased } from "./slot_plan.ts";
 import type { SlotFacts, SlotMember } from "./slot_queue.ts";
@@ -141,6 +141,7 @@ Deno.test("planSlots() assigns no slot while a control plane stays down", () => 
   const plan = planSlots({ ...FACTS, members, current, etcd: ETCD, nowMs: 1e10 });
   deepStrictEqual(plan.kind === "write" && plan.spec, {
     ...current,
+    wait: SlotWait.TURN,
     reboots: [],
     rebooted: [],
     stoppedSlots: {},
@@ -264,7 +265,7 @@ Deno.test("planSlots() reports a component that may be restarting as progress", 
   const regressions = [{ ...regression, isRecent: true }];
   strictEqual(severityOf({ current, regressions }), "progress");
   strictEqual(severityOf({ current, regressions: [regression] }), "blocked");
-  const stopped = { ...current, reasonCode: RolloutReason.RolloutStopped.code };
+  const stopped = { ...current, wait: SlotWait.STOPPED };
   strictEqual(severityOf({ current: stopped, regressions }), "blocked");
   const lastApiServer = { etcd: ETCD, baselines: new Map([["a", [NO_API]], ["b", []]]) };
   strictEqual(severityOf({ ...lastApiServer, unsettled: ["a"] }), "progress");

@@ -3,7 +3,11 @@
 /** The machines of a set that wait for a rollout slot, and the order in which they get one. @module */
 
 import { SlotRequest } from "../../../proto/gen/batuta/controller_state_pb.ts";
-import type { MachineSlot, OutcomeBaseline } from "../../../proto/gen/batuta/rollout_pb.ts";
+import type {
+  MachineSlot,
+  OutcomeBaseline,
+  SlotWait,
+} from "../../../proto/gen/batuta/rollout_pb.ts";
 import type { Hold } from "../../../resources/maintenance/hold.ts";
 import type { TalosTarget } from "../../../talos/target.ts";
 import { describeFindings, type Finding, servesApi } from "../../safety/evidence/checks.ts";
@@ -61,6 +65,7 @@ export interface SlotFacts {
     readonly stoppedSlots?: Readonly<Record<string, string>>;
     readonly reason: string;
     readonly reasonCode?: string;
+    readonly wait?: SlotWait;
     readonly lastNumber: bigint;
   };
   /** How many machines may be down at once. */

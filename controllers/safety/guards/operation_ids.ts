@@ -29,7 +29,6 @@ import {
 } from "../../../resources/maintenance/disruption.ts";
 import { storedReason } from "../../../resources/reasons/catalogue.ts";
 import { DisruptionReason } from "../../../resources/reasons/disruption.ts";
-import { RemovalReason } from "../../../resources/reasons/removal.ts";
 
 type Disruption = MachineDisruptionSpec | undefined;
 
@@ -96,18 +95,10 @@ export function findYield(disruption: Disruption, operationId: string): Reason |
     : undefined;
 }
 
-/** Whether a reason is the blocker of the drain itself, and no hold or wait for the budget. */
-export function isDrainBlocker(
-  reasonCode: string,
-  { blockerCode }: MachineDisruptionSpec,
-): boolean {
-  return reasonCode === blockerCode || reasonCode === RemovalReason.DrainTimedOut.code;
-}
-
-/** Whether a reason is about the Job of a hook. */
-export function isHookWait(reasonCode: string): boolean {
+/** Whether the blocker of a disruption is the Job of a hook. */
+export function isHookWait(blockerCode: string): boolean {
   const { HookFailed, WaitingForHook } = DisruptionReason;
-  return reasonCode === HookFailed.code || reasonCode === WaitingForHook.code;
+  return blockerCode === HookFailed.code || blockerCode === WaitingForHook.code;
 }
 
 /** Whether the node is uncordoned after an operation, or stays down for another one. */

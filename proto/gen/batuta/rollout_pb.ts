@@ -8,8 +8,8 @@
 // @generated from file batuta/rollout.proto (package batuta, syntax proto3)
 /* eslint-disable */
 
-import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
-import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
+import type { GenEnum, GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
+import { enumDesc, fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
 import type { Message } from "@bufbuild/protobuf";
@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file batuta/rollout.proto.
  */
 export const file_batuta_rollout: GenFile = /*@__PURE__*/
-  fileDesc("ChRiYXR1dGEvcm9sbG91dC5wcm90bxIGYmF0dXRhIswCChNNYWNoaW5lU2V0U2xvdHNTcGVjEiIKBXNsb3RzGAEgAygLMhMuYmF0dXRhLk1hY2hpbmVTbG90Eg4KBnJlYXNvbhgCIAEoCRITCgtsYXN0X251bWJlchgDIAEoBBIkCgdjaGFuZ2VkGAQgAygLMhMuYmF0dXRhLk1hY2hpbmVTbG90EhMKC3JlYXNvbl9jb2RlGAUgASgJEg8KB3JlYm9vdHMYBiADKAkSJQoIcmVib290ZWQYByADKAsyEy5iYXR1dGEuTWFjaGluZVNsb3QSRAoNc3RvcHBlZF9zbG90cxgIIAMoCzItLmJhdHV0YS5NYWNoaW5lU2V0U2xvdHNTcGVjLlN0b3BwZWRTbG90c0VudHJ5GjMKEVN0b3BwZWRTbG90c0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEimAIKC01hY2hpbmVTbG90Eg8KB21hY2hpbmUYASABKAkSEAoId2FzX3dlbGwYAiABKAgSKQoFc2luY2UYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBm51bWJlchgEIAEoBBIPCgdwdXJwb3NlGAUgASgJEhEKCXRvbGVyYXRlZBgGIAMoCRIRCglpc19jYW5hcnkYByABKAgSFgoOY29uZmlnX3ZlcnNpb24YCCABKAkSKQoIYmFzZWxpbmUYDCABKAsyFy5iYXR1dGEuT3V0Y29tZUJhc2VsaW5lEh4KBHdhdmUYDSABKAsyEC5iYXR1dGEuU2xvdFdhdmUSEQoJaW5oZXJpdGVkGBQgAygJIlYKCFNsb3RXYXZlEg4KBmNoYW5nZRgBIAEoCRIWCg5jb25maWdfdmVyc2lvbhgCIAEoCRIMCgRzaXplGAMgASgNEhQKDGFmdGVyX251bWJlchgEIAEoBCKBAQoTSGVhbHRoQ2hlY2tCYXNlbGluZRIOCgZwYXNzZWQYASADKAkSEgoKdW5hbnN3ZXJlZBgCIAMoCRIOCgZicm9rZW4YAyADKAkSKAoEdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDAoEYm9vdBgFIAEoCSKbAgoPT3V0Y29tZUJhc2VsaW5lEg4KBmNoZWNrcxgBIAMoCRIyCg1oZWFsdGhfY2hlY2tzGAkgASgLMhsuYmF0dXRhLkhlYWx0aENoZWNrQmFzZWxpbmUSDgoGZmF1bHRzGAIgAygJEhEKCW5vZGVfbmFtZRgDIAEoCRIVCg1uYW1lX3NldHRpbmdzGAQgASgJEhMKC2RhZW1vbl9zZXRzGAUgAygJEgwKBHBvZHMYBiADKAkSEQoJYWRtaXNzaW9uGAcgASgJEg4KBm93bmVycxgIIAMoCRIUCgxhcHBsaWNhdGlvbnMYFCADKAkSLgoKc2NoZWR1bGluZxgVIAEoCzIaLmJhdHV0YS5TY2hlZHVsaW5nQmFzZWxpbmUirAIKElNjaGVkdWxpbmdCYXNlbGluZRIOCgZ0YWludHMYASADKAkSFwoPc2VsZWN0ZWRfbGFiZWxzGAIgAygJEjYKBmxhYmVscxgDIAMoCzImLmJhdHV0YS5TY2hlZHVsaW5nQmFzZWxpbmUuTGFiZWxzRW50cnkSQAoLYWxsb2NhdGFibGUYBCADKAsyKy5iYXR1dGEuU2NoZWR1bGluZ0Jhc2VsaW5lLkFsbG9jYXRhYmxlRW50cnkSEAoIdGFrZW5fbXMYBSABKAEaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ARoyChBBbGxvY2F0YWJsZUVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoAToCOAFiBnByb3RvMw", [file_google_protobuf_timestamp]);
+  fileDesc("ChRiYXR1dGEvcm9sbG91dC5wcm90bxIGYmF0dXRhIuwCChNNYWNoaW5lU2V0U2xvdHNTcGVjEiIKBXNsb3RzGAEgAygLMhMuYmF0dXRhLk1hY2hpbmVTbG90Eg4KBnJlYXNvbhgCIAEoCRITCgtsYXN0X251bWJlchgDIAEoBBIkCgdjaGFuZ2VkGAQgAygLMhMuYmF0dXRhLk1hY2hpbmVTbG90EhMKC3JlYXNvbl9jb2RlGAUgASgJEg8KB3JlYm9vdHMYBiADKAkSJQoIcmVib290ZWQYByADKAsyEy5iYXR1dGEuTWFjaGluZVNsb3QSRAoNc3RvcHBlZF9zbG90cxgIIAMoCzItLmJhdHV0YS5NYWNoaW5lU2V0U2xvdHNTcGVjLlN0b3BwZWRTbG90c0VudHJ5Eh4KBHdhaXQYCSABKA4yEC5iYXR1dGEuU2xvdFdhaXQaMwoRU3RvcHBlZFNsb3RzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASKYAgoLTWFjaGluZVNsb3QSDwoHbWFjaGluZRgBIAEoCRIQCgh3YXNfd2VsbBgCIAEoCBIpCgVzaW5jZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGbnVtYmVyGAQgASgEEg8KB3B1cnBvc2UYBSABKAkSEQoJdG9sZXJhdGVkGAYgAygJEhEKCWlzX2NhbmFyeRgHIAEoCBIWCg5jb25maWdfdmVyc2lvbhgIIAEoCRIpCghiYXNlbGluZRgMIAEoCzIXLmJhdHV0YS5PdXRjb21lQmFzZWxpbmUSHgoEd2F2ZRgNIAEoCzIQLmJhdHV0YS5TbG90V2F2ZRIRCglpbmhlcml0ZWQYFCADKAkiVgoIU2xvdFdhdmUSDgoGY2hhbmdlGAEgASgJEhYKDmNvbmZpZ192ZXJzaW9uGAIgASgJEgwKBHNpemUYAyABKA0SFAoMYWZ0ZXJfbnVtYmVyGAQgASgEIoEBChNIZWFsdGhDaGVja0Jhc2VsaW5lEg4KBnBhc3NlZBgBIAMoCRISCgp1bmFuc3dlcmVkGAIgAygJEg4KBmJyb2tlbhgDIAMoCRIoCgR0aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIMCgRib290GAUgASgJIpsCCg9PdXRjb21lQmFzZWxpbmUSDgoGY2hlY2tzGAEgAygJEjIKDWhlYWx0aF9jaGVja3MYCSABKAsyGy5iYXR1dGEuSGVhbHRoQ2hlY2tCYXNlbGluZRIOCgZmYXVsdHMYAiADKAkSEQoJbm9kZV9uYW1lGAMgASgJEhUKDW5hbWVfc2V0dGluZ3MYBCABKAkSEwoLZGFlbW9uX3NldHMYBSADKAkSDAoEcG9kcxgGIAMoCRIRCglhZG1pc3Npb24YByABKAkSDgoGb3duZXJzGAggAygJEhQKDGFwcGxpY2F0aW9ucxgUIAMoCRIuCgpzY2hlZHVsaW5nGBUgASgLMhouYmF0dXRhLlNjaGVkdWxpbmdCYXNlbGluZSKsAgoSU2NoZWR1bGluZ0Jhc2VsaW5lEg4KBnRhaW50cxgBIAMoCRIXCg9zZWxlY3RlZF9sYWJlbHMYAiADKAkSNgoGbGFiZWxzGAMgAygLMiYuYmF0dXRhLlNjaGVkdWxpbmdCYXNlbGluZS5MYWJlbHNFbnRyeRJACgthbGxvY2F0YWJsZRgEIAMoCzIrLmJhdHV0YS5TY2hlZHVsaW5nQmFzZWxpbmUuQWxsb2NhdGFibGVFbnRyeRIQCgh0YWtlbl9tcxgFIAEoARotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBGjIKEEFsbG9jYXRhYmxlRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgBOgI4ASp4CghTbG90V2FpdBISCg5TTE9UX1dBSVRfTk9ORRAAEhIKDlNMT1RfV0FJVF9UVVJOEAESFgoSU0xPVF9XQUlUX1JFQ09WRVJZEAISFQoRU0xPVF9XQUlUX1NUT1BQRUQQAxIVChFTTE9UX1dBSVRfQkxPQ0tFRBAEYgZwcm90bzM", [file_google_protobuf_timestamp]);
 
 /**
  * The rollout slots of a machine set: the machines that may be changed now.
@@ -82,6 +82,11 @@ export type MachineSetSlotsSpec = Message<"batuta.MachineSetSlotsSpec"> & {
    * @generated from field: map<string, string> stopped_slots = 8;
    */
   stoppedSlots: { [key: string]: string };
+
+  /**
+   * @generated from field: batuta.SlotWait wait = 9;
+   */
+  wait: SlotWait;
 };
 
 /**
@@ -409,4 +414,52 @@ export type SchedulingBaseline = Message<"batuta.SchedulingBaseline"> & {
  */
 export const SchedulingBaselineSchema: GenMessage<SchedulingBaseline> = /*@__PURE__*/
   messageDesc(file_batuta_rollout, 5);
+
+/**
+ * What keeps the next change of a machine set from getting a slot.
+ *
+ * @generated from enum batuta.SlotWait
+ */
+export enum SlotWait {
+  /**
+   * Nothing, or only a check that is under way.
+   *
+   * @generated from enum value: SLOT_WAIT_NONE = 0;
+   */
+  NONE = 0,
+
+  /**
+   * Other machines have the slots.
+   *
+   * @generated from enum value: SLOT_WAIT_TURN = 1;
+   */
+  TURN = 1,
+
+  /**
+   * A changed machine is unhealthy, and may still recover.
+   *
+   * @generated from enum value: SLOT_WAIT_RECOVERY = 2;
+   */
+  RECOVERY = 2,
+
+  /**
+   * A changed machine has failed.
+   *
+   * @generated from enum value: SLOT_WAIT_STOPPED = 3;
+   */
+  STOPPED = 3,
+
+  /**
+   * A hold, or a guard of etcd or of the last API server.
+   *
+   * @generated from enum value: SLOT_WAIT_BLOCKED = 4;
+   */
+  BLOCKED = 4,
+}
+
+/**
+ * Describes the enum batuta.SlotWait.
+ */
+export const SlotWaitSchema: GenEnum<SlotWait> = /*@__PURE__*/
+  enumDesc(file_batuta_rollout, 0);
 
