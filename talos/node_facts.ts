@@ -12,6 +12,7 @@ import { NodenameSpecSchema } from "../proto/gen/talos/resource/k8s_pb.ts";
 import { HostnameStatusSpecSchema } from "../proto/gen/talos/resource/network_pb.ts";
 import {
   KernelCmdlineSpecSchema,
+  type MachineStatusSpec,
   MachineStatusSpecSchema,
   PlatformMetadataSpecSchema,
   SecurityStateSpecSchema,
@@ -47,6 +48,8 @@ export interface NodeFacts {
   /** Without a leading `v`. */
   readonly talosVersion: string;
   readonly isRunning: boolean;
+  /** The stage, and the unmet conditions of readiness. */
+  readonly status: MachineStatusSpec;
   /** Empty if Talos is not installed. */
   readonly systemDisk: string;
   readonly config: string;
@@ -116,6 +119,7 @@ export async function readNodeFacts(
     nodename: specOf(NodenameSpecSchema, node).nodename,
     talosVersion: tag.replace(/^v/, ""),
     isRunning: specOf(MachineStatusSpecSchema, status).stage === Stage.MACHINE_STAGE_RUNNING,
+    status: specOf(MachineStatusSpecSchema, status),
     systemDisk: specOf(SystemDiskSpecSchema, disk).devPath,
     config,
     storedConfig: stored || config,

@@ -4,15 +4,10 @@
 
 import { MachineType, MachineTypeSpecSchema } from "../../proto/gen/talos/config_pb.ts";
 import { findOnMachine, listAllOnMachine, specOf } from "../../talos/components.ts";
-import { type Survey, surveyEtcd } from "../../controllers/safety/etcd/survey.ts";
+import { isMemberAt, type Survey, surveyEtcd } from "../../controllers/safety/etcd/survey.ts";
 import { readVolumes, type ReportedVolume } from "../../talos/volumes.ts";
-import { type Tree } from "../../adapters/kubernetes/objects.ts";
 import { readPlacementNode } from "../../adapters/kubernetes/placement_objects.ts";
-import {
-  type KubernetesAccess,
-  kubernetesAccessOf,
-  listCollection,
-} from "../ctl/adoption/kubernetes_client.ts";
+import { type KubernetesAccess, kubernetesAccessOf } from "../ctl/adoption/kubernetes_client.ts";
 import { type FoundNodes, mapNodes, type ReadNode } from "../ctl/adoption/nodes.ts";
 import { tryList } from "../../controllers/safety/presets/detection.ts";
 import { CodedError, codeOf, formatError } from "../../lib/base/errors.ts";
@@ -25,7 +20,16 @@ import {
   LinkStatusSpecSchema,
   NodeAddressSpecSchema,
 } from "../../proto/gen/talos/resource/network_pb.ts";
-import { SecurityStateSpecSchema } from "../../proto/gen/talos/resource/runtime_pb.ts";
+import {
+  DiagnosticSpecSchema,
+  SecurityStateSpecSchema,
+} from "../../proto/gen/talos/resource/runtime_pb.ts";
+import { VolumeStatusSpecSchema } from "../../proto/gen/talos/resource/block_pb.ts";
+import { ipOf } from "../../controllers/safety/config_risk/node_addresses.ts";
+import { type ProblemFacts } from "../../controllers/safety/problems/problem_plan.ts";
+import { volumeErrorOf } from "../../resources/talos_cache/volume_error.ts";
+import { type EtcdMember } from "../../talos/etcd_member.ts";
+import { connectKubernetes, type KubernetesApi } from "./kubernetes_api.ts";
 import { etcdMembershipCalls } from "../../talos/etcd_membership.ts";
 
 /** `batuta check` waits this long for a node's first answer on each route. @limit Clusters */
@@ -34,7 +38,7 @@ export const NODE_ANSWER_MS = 5_000;
 const DEADLINE = { timeoutMs: 3 * NODE_ANSWER_MS };
 
 /** A node that has answered. Without the role `os:admin`, its configuration is empty. */
-export interface LiveNode extends ReadNode {
+export interface LiveNode extends ReadNode, Pick<ProblemFacts, "diagnostics" | "failedVolumes"> {
   readonly role: "controlplane" | "worker";
   readonly domainname: string;
   /** With their prefix lengths. */
@@ -48,16 +52,33 @@ export interface LiveNode extends ReadNode {
   readonly isSigned: boolean;
 }
 
-export interface LiveCluster {
+export interface LiveCluster extends KubernetesApi {
   readonly isAdmin: boolean;
+  /** The user has chosen the nodes, so others may exist. */
+  readonly isSelection: boolean;
   readonly nodes: readonly LiveNode[];
   readonly controlPlanes: readonly LiveNode[];
   /** One line for each node that did not answer. */
   readonly failures: readonly string[];
   /** Its machine IDs are the nodes' names. A text says why no member has answered. */
   readonly etcd: Survey | string;
-  /** Lists a Kubernetes collection once. Throws a `CodedError`. */
-  readonly list: (path: string) => Promise<readonly Tree[]>;
+}
+
+async function readFaults({ session: { state } }: ReadNode) {
+  const [diagnostics, volumes] = await Promise.all([
+    listAllOnMachine(state, ["runtime", "Diagnostics.runtime.talos.dev"], DEADLINE),
+    listAllOnMachine(state, ["runtime", "VolumeStatuses.block.talos.dev"], DEADLINE),
+  ]);
+  return {
+    diagnostics: diagnostics.map((each) => (
+      { id: each.metadata?.id ?? "", message: specOf(DiagnosticSpecSchema, each).message }
+    )),
+    failedVolumes: volumes.flatMap((each) => {
+      const id = each.metadata?.id ?? "";
+      const error = volumeErrorOf(id, specOf(VolumeStatusSpecSchema, each));
+      return error === undefined ? [] : { id, error };
+    }),
+  };
 }
 
 async function readLiveNode(node: ReadNode): Promise<LiveNode> {
@@ -75,6 +96,7 @@ async function readLiveNode(node: ReadNode): Promise<LiveNode> {
   const isSigned = secureBoot || pcrSigningKeyFingerprint !== "";
   return {
     ...node,
+    ...await readFaults(node),
     role: specOf(MachineTypeSpecSchema, type).machineType === MachineType.WORKER
       ? "worker"
       : "controlplane",
@@ -116,29 +138,11 @@ async function readEtcd(controlPlanes: readonly LiveNode[]): Promise<Survey | st
   return await surveyEtcd(calls, targets, new AbortController().signal).catch(causeOf);
 }
 
-/** Uses the API server that answers first. */
-async function connectKubernetes(
-  routes: readonly KubernetesAccess[],
-): Promise<LiveCluster["list"]> {
-  const route = await Promise.any(routes.map(async (each) => {
-    await listCollection(each, "/version");
-    return each;
-  })).catch(({ errors: [first] }: AggregateError) =>
-    first ? `cannot read Kubernetes (${causeOf(first)})` : "pass --kubeconfig to read Kubernetes"
-  );
-  const lists = new Map<string, Promise<readonly Tree[]>>();
-  return (path) => {
-    if (typeof route === "string") return Promise.reject(new CodedError("unavailable", route));
-    const list = lists.get(path) ?? listCollection(route, path);
-    lists.set(path, list);
-    return list;
-  };
-}
-
 export async function readLiveCluster(
-  found: FoundNodes,
-  { isAdmin, kubeconfig }: {
+  found: Pick<FoundNodes, "nodes" | "failures">,
+  { isAdmin, isSelection, kubeconfig }: {
     readonly isAdmin: boolean;
+    readonly isSelection: boolean;
     readonly kubeconfig: KubernetesAccess | undefined;
   },
 ): Promise<LiveCluster> {
@@ -152,8 +156,14 @@ export async function readLiveCluster(
   const routes = kubeconfig
     ? [kubeconfig]
     : await mapNodes(isAdmin ? controlPlanes : [], kubernetesAccessOf);
-  const [etcd, list] = await Promise.all([readEtcd(controlPlanes), connectKubernetes(routes)]);
-  const cluster = { isAdmin, nodes, controlPlanes, failures, etcd, list };
+  // Any other address may be a port forward for the Talos API alone.
+  const own = controlPlanes.flatMap(({ addresses }) => addresses.map(ipOf));
+  const expected = kubeconfig ? routes : routes.filter(({ host }) => own.includes(host));
+  const [etcd, api] = await Promise.all([
+    readEtcd(controlPlanes),
+    connectKubernetes(routes, expected),
+  ]);
+  const cluster = { isAdmin, isSelection, nodes, controlPlanes, failures, etcd, ...api };
   if (kubeconfig !== undefined) await requireSameCluster(cluster);
   return cluster;
 }
@@ -172,8 +182,31 @@ async function requireSameCluster({ nodes, list }: LiveCluster): Promise<void> {
   );
 }
 
-/** Whether etcd has members on nodes that `--nodes` or discovery has left out. */
-export function lacksControlPlanes({ etcd, controlPlanes, failures }: LiveCluster): boolean {
+/** Whether `--nodes` has left out members of etcd, or no control plane was found. */
+export function lacksControlPlanes(
+  { etcd, controlPlanes, failures, isSelection }: LiveCluster,
+): boolean {
   if (typeof etcd === "string") return controlPlanes.length === 0;
-  return etcd.members.length > controlPlanes.length + failures.length;
+  return isSelection && etcd.members.length > controlPlanes.length + failures.length;
+}
+
+/** The members of etcd that have not answered, except those of nodes that `--nodes` may leave out. */
+export function silentMembersOf({ etcd, isSelection }: LiveCluster): EtcdMember[] {
+  if (typeof etcd === "string" || isSelection) return [];
+  return etcd.members.filter(({ id }) => !etcd.alive.has(id));
+}
+
+/** Whether a member of etcd has the name or an address of a node. */
+export function isMemberOn(member: EtcdMember, { hostname, addresses }: LiveNode): boolean {
+  return member.hostname === hostname || isMemberAt(member, addresses.map(ipOf));
+}
+
+/** The addresses of etcd's members that no other list of nodes has led to. */
+export function unlistedMembersOf(cluster: LiveCluster): string[] {
+  return silentMembersOf(cluster).flatMap((member) => {
+    const address = URL.parse(member.peerUrls[0] ?? "")?.hostname.replace(/^\[|\]$/g, "");
+    const wasTried = cluster.nodes.some((node) => isMemberOn(member, node)) ||
+      cluster.failures.some((line) => [member.hostname, address].includes(line.split(": ")[0]));
+    return address && !wasTried ? [address] : [];
+  });
 }

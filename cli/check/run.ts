@@ -10,12 +10,22 @@
 
 import { X509Certificate } from "node:crypto";
 import { print } from "../ctl/output/print.ts";
-import { type AccessOptions, readAccess, talosRolesOf } from "../ctl/adoption/access.ts";
+import {
+  type AccessOptions,
+  type ClusterAccess,
+  readAccess,
+  talosRolesOf,
+} from "../ctl/adoption/access.ts";
 import { findNodes, unreachable } from "../ctl/adoption/nodes.ts";
 import { previewProposal } from "./change/preview.ts";
 import { type ProposalOptions, readProposal } from "./change/proposal.ts";
 import { readKubernetesAccess } from "./kubeconfig.ts";
-import { NODE_ANSWER_MS, readLiveCluster } from "./live_cluster.ts";
+import {
+  type LiveCluster,
+  NODE_ANSWER_MS,
+  readLiveCluster,
+  unlistedMembersOf,
+} from "./live_cluster.ts";
 import { formatCheckReport } from "./print.ts";
 import {
   CHECK_EXIT,
@@ -56,6 +66,28 @@ export async function runCheck(options: ClusterCheckOptions & OutputOptions): Pr
   }
 }
 
+/** Also calls the members of etcd that discovery and Kubernetes do not list. */
+async function readCluster(
+  access: ClusterAccess,
+  isAdmin: boolean,
+  connections: DisposableStack,
+): Promise<LiveCluster> {
+  const found = connections.use(await findNodes(access));
+  if (found.nodes.length === 0) throw unreachable(found.failures);
+  const options = { isAdmin, isSelection: access.nodes.length > 0, kubeconfig: access.kubeconfig };
+  const cluster = await readLiveCluster(found, options);
+  const unlisted = unlistedMembersOf(cluster);
+  if (unlisted.length === 0) return cluster;
+  const more = connections.use(await findNodes({ ...access, nodes: unlisted }));
+  const added = more.nodes.filter(({ nodeId }) =>
+    !found.nodes.some((one) => one.nodeId === nodeId)
+  );
+  return await readLiveCluster(
+    { nodes: [...found.nodes, ...added], failures: [...found.failures, ...more.failures] },
+    options,
+  );
+}
+
 /** @throws CodedError if a file is unusable, or if no node answers. */
 export async function reportOnCluster(
   options: ClusterCheckOptions,
@@ -67,12 +99,9 @@ export async function reportOnCluster(
     : await readKubernetesAccess(options.kubeconfig);
   const access = await readAccess({ ...options, allowsAnyRole: true }, nowMs);
   const isAdmin = talosRolesOf(new X509Certificate(access.credentials.crt)).includes("os:admin");
-  using found = await findNodes({
-    ...access,
-    reading: { skipsConfig: !isAdmin, answerMs: options.answerMs ?? NODE_ANSWER_MS },
-  });
-  if (found.nodes.length === 0) throw unreachable(found.failures);
-  const cluster = await readLiveCluster(found, { isAdmin, kubeconfig });
+  using connections = new DisposableStack();
+  const reading = { skipsConfig: !isAdmin, answerMs: options.answerMs ?? NODE_ANSWER_MS };
+  const cluster = await readCluster({ ...access, reading, kubeconfig }, isAdmin, connections);
 
   const change = proposal && await previewProposal(cluster, proposal);
   const sections: readonly (readonly [Section, readonly CheckLine[]])[] = [

@@ -90,11 +90,8 @@ export function healthOf(facts: HealthFacts): MachineHealth {
       reason: MachineReason.MachineNotReady(`Talos cannot open the volume ${volume}`),
     };
   }
-  const unmet = (status?.unmetConditions ?? []).map(({ name, reason }) => `${name}: ${reason}`);
-  if (health.stage !== Stage.RUNNING || status?.ready !== true) {
-    const ofStage = unmet.length === 0 ? STAGE_REASONS[health.stage] : undefined;
-    return { ...health, reason: ofStage ?? MachineReason.MachineNotReady(unmet.join("; ")) };
-  }
+  const reported = whyReportedUnready({ stage, status });
+  if (reported !== undefined) return { ...health, reason: reported };
   if (!isObserved(facts)) {
     return { ...health, reason: MachineReason.WaitingForMachineData("status") };
   }
@@ -110,8 +107,16 @@ export function healthOf(facts: HealthFacts): MachineHealth {
   return { ...health, isReady: true };
 }
 
+/** Why Talos itself does not report a machine as running and ready; absent if it does. */
+export function whyReportedUnready({ stage, status }: ReportedStatus): Reason | undefined {
+  if (stage === Stage.RUNNING && status?.ready === true) return undefined;
+  const unmet = (status?.unmetConditions ?? []).map(({ name, reason }) => `${name}: ${reason}`);
+  const ofStage = unmet.length === 0 ? STAGE_REASONS[stage as Stage] : undefined;
+  return ofStage ?? MachineReason.MachineNotReady(unmet.join("; "));
+}
+
 /** A status from an event or from a session. Both use the same stage numbers. */
-interface ReportedStatus {
+export interface ReportedStatus {
   readonly stage: number;
   readonly status?:
     | {

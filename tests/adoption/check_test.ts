@@ -6,6 +6,9 @@ import assert from "node:assert/strict";
 import { formatCheckReport } from "../../cli/check/print.ts";
 import { exitCodeOfReport } from "../../cli/check/report.ts";
 import { type ClusterCheckOptions, reportOnCluster } from "../../cli/check/run.ts";
+import { readAccess } from "../../cli/ctl/adoption/access.ts";
+import { applyWithoutReboot, findNodes } from "../../cli/ctl/adoption/nodes.ts";
+import { applyPatches } from "../../talos/config/patch/patch.ts";
 import { paceAt } from "../../lab/machine_core.ts";
 import { type StandaloneCluster, startStandaloneCluster } from "../../lab/standalone.ts";
 import { batutaCommand } from "../support/program.ts";
@@ -22,6 +25,7 @@ const DAY_MS = 86_400_000;
 const SECRETS_PATCH = `machine:
   env: {SITE: hidden-in-a-variable}
   files: [{path: /var/a, op: create, content: hidden-in-a-file}]`;
+const NO_DISCOVERY = "cluster: {discovery: {enabled: false}}";
 
 /** The emulator counts a GET as `Kubernetes`, and any other method as `KubernetesWrite`. */
 const READS = [
@@ -120,7 +124,8 @@ async function previewsUpgrades({ expect }: Fixture): Promise<void> {
   await assert.rejects(expect({ talos: "latest" }, 2, []), /must be a full version/);
 }
 
-async function limitsReaders({ cluster, config, file, expect }: Fixture): Promise<void> {
+/** A talosconfig with the role `os:reader` that names only the first node, and a kubeconfig. */
+async function readerOf({ cluster, config, file }: Fixture) {
   const { osCa, kubernetesCa } = configFacts(parseDocuments(config));
   assert.ok(osCa?.key && kubernetesCa?.key);
   const validity = { nowMs: Date.now(), lifetimeMs: 100 * DAY_MS };
@@ -128,22 +133,8 @@ async function limitsReaders({ cluster, config, file, expect }: Fixture): Promis
     roles: ["os:reader"],
     ...validity,
   });
-  const contexts = new Map([["a", {
-    endpoints: cluster.addresses.slice(0, 1),
-    ca: osCa.crt,
-    client,
-  }]]);
-  const talosconfig = file(writeTalosconfig({ context: "a", contexts }));
-  const text = await expect({ talosconfig }, 0, [
-    /not checked .*disk keys/,
-    /not checked .*PodDisruptionBudgets: pass --kubeconfig/,
-    /not checked +the quota/,
-  ]);
-  assert.deepEqual(text.match(/(?<=^ {2}ok +)\S+ \S+ \w+/gm), [
-    "etcd keeps its",
-    "etcd has no",
-    "of 5 certificates",
-  ]);
+  const first = cluster.addresses.slice(0, 1);
+  const contexts = new Map([["a", { endpoints: first, nodes: first, ca: osCa.crt, client }]]);
   const admin = await issueKubernetesAdminCertificate(
     { ...kubernetesCa, key: kubernetesCa.key },
     validity,
@@ -156,6 +147,22 @@ async function limitsReaders({ cluster, config, file, expect }: Fixture): Promis
       user: { kind: "certificate", client: admin },
     }),
   );
+  return { talosconfig: file(writeTalosconfig({ context: "a", contexts })), kubeconfig };
+}
+
+async function limitsReaders(fixture: Fixture): Promise<void> {
+  const { expect } = fixture;
+  const { talosconfig, kubeconfig } = await readerOf(fixture);
+  const text = await expect({ talosconfig }, 0, [
+    /not checked .*disk keys/,
+    /not checked .*PodDisruptionBudgets: pass --kubeconfig/,
+    /not checked +the quota/,
+  ]);
+  assert.deepEqual(text.match(/(?<=^ {2}ok +)\S+ \S+ \w+/gm), [
+    "etcd keeps its",
+    "etcd has no",
+    "of 5 certificates",
+  ]);
   await expect({ talosconfig, kubeconfig, kubernetes: "1.35.0" }, 3, [
     /ok +every node answers/,
     /not checked .*diff and risks/,
@@ -165,6 +172,10 @@ async function limitsReaders({ cluster, config, file, expect }: Fixture): Promis
     1,
     [/SERIOUS +the talosconfig's certificate expires/],
     Date.now() + 98 * DAY_MS,
+  );
+  await assert.rejects(
+    expect({ talosconfig }, 3, [], Date.now() + 101 * DAY_MS),
+    /expired on .*talosctl gen config/,
   );
 }
 
@@ -186,6 +197,58 @@ async function findsFaults({ cluster, expect }: Fixture): Promise<void> {
   ]);
 }
 
+async function findsUnlistedNodes(fixture: Fixture): Promise<void> {
+  const { talosconfig, kubeconfig } = await readerOf(fixture);
+  await fixture.expect({ talosconfig }, 0, [/ok +etcd keeps its quorum/]);
+  await fixture.expect({ talosconfig, kubeconfig }, 0, [/ok +every node answers/, / worker /]);
+}
+
+async function findsUnhealthyNodes(fixture: Fixture): Promise<void> {
+  const { cluster, expect } = fixture;
+  const { talosconfig } = await readerOf(fixture);
+  cluster.machines[1]?.failService("kubelet");
+  await expect({ talosconfig }, 1, [/SERIOUS .*kubelet not running/]);
+  cluster.machines[3]?.fillVar(90);
+  await eventually(() => expect({}, 1, [/SERIOUS .*the Node has DiskPressure/]));
+}
+
+async function findsUnlistedDeadMember(fixture: Fixture): Promise<void> {
+  const { cluster, expect } = fixture;
+  const { talosconfig } = await readerOf(fixture);
+  await cluster.machines[2]?.powerOff();
+  await expect({ talosconfig }, 1, [
+    /SERIOUS +the member \w+ "[\w-]+" does not answer/,
+    /SERIOUS +etcd would lose its quorum/,
+  ]);
+  await expect({ talosconfig, nodes: cluster.addresses.slice(0, 1) }, 0, []);
+}
+
+async function findsDeadApiServers(fixture: Fixture): Promise<void> {
+  const { cluster, expect } = fixture;
+  const { talosconfig } = await readerOf(fixture);
+  const access = await readAccess({ talosconfig: fixture.talosconfig }, Date.now());
+  using found = await findNodes({ ...access, nodes: cluster.addresses.slice(0, 3) });
+  const patch = "cluster: {apiServer: {extraArgs: {no-such-flag: '1'}}}";
+  for (const node of found.nodes) {
+    await applyWithoutReboot(node, applyPatches(node.config, [patch]));
+    const refused = new RegExp(`SERIOUS +kube-apiserver refuses .*${node.address}:6443`);
+    await eventually(() => expect({}, 1, [refused, /SERIOUS .*kube-apiserver-\S+ not ready/]));
+  }
+  await expect({ talosconfig }, 1, [/SERIOUS .*kube-apiserver-\S+ not ready/]);
+}
+
+/** Repeats an assertion until the emulated cluster has reacted. */
+async function eventually(assertion: () => Promise<unknown>): Promise<void> {
+  const deadline = AbortSignal.timeout(30_000);
+  for (;;) {
+    try {
+      return void await assertion();
+    } catch (error) {
+      if (deadline.aborted) throw error;
+    }
+  }
+}
+
 async function runsAsCommand({ talosconfig }: Fixture): Promise<void> {
   const run = (...args: string[]) =>
     batutaCommand({ args: ["check", "--talosconfig", ...args] }).output();
@@ -195,8 +258,10 @@ async function runsAsCommand({ talosconfig }: Fixture): Promise<void> {
   assert.equal((await run(`${talosconfig}.missing`)).code, 3);
 }
 
-/** Runs the steps on a new cluster, and asserts that no call was a write or a dry run. */
-async function onlyReading(...steps: ((fixture: Fixture) => Promise<void>)[]): Promise<void> {
+type Step = (fixture: Fixture) => Promise<void> | void;
+
+/** Runs the steps on a new cluster. */
+async function onCluster(patches: readonly string[], ...steps: Step[]): Promise<void> {
   await using cleanup = new AsyncDisposableStack();
   const folder = cleanup.adopt(
     await Deno.makeTempDir(),
@@ -207,20 +272,35 @@ async function onlyReading(...steps: ((fixture: Fixture) => Promise<void>)[]): P
       controlPlanes: 3,
       workers: 1,
       pace: paceAt(100),
-      patches: [SECRETS_PATCH],
+      patches: [SECRETS_PATCH, ...patches],
       hardware: ({ index }) => ({ isLeased: index === 1 }),
     }),
   );
   for (const step of steps) await step(fixtureOf(cluster, folder));
+}
+
+/** Asserts that no call was a write or a dry run. */
+function hasOnlyRead({ cluster }: Fixture): void {
   const calls = new Set(cluster.machines.flatMap(({ calls }) => [...calls.keys()]));
   assert.deepEqual([...calls.difference(new Set([...READS, ...OUTGOING]))], []);
   assert.ok(calls.has("Kubernetes") && calls.has("EtcdStatus"));
 }
 
 Deno.test("check reports on a cluster with each role, and only reads", () =>
-  onlyReading(passesHealthyCluster, limitsReaders, findsFaults));
+  onCluster([], passesHealthyCluster, limitsReaders, findsFaults, hasOnlyRead));
+
+Deno.test("check finds the members of etcd and their faults without discovery", () =>
+  onCluster(
+    [NO_DISCOVERY],
+    findsUnlistedNodes,
+    findsUnlistedDeadMember,
+    findsUnhealthyNodes,
+    hasOnlyRead,
+  ));
+
+Deno.test("check fails while API servers are down", () => onCluster([], findsDeadApiServers));
 
 fullTest(
   "check previews patches and upgrades, and only reads",
-  () => onlyReading(previewsPatches, previewsUpgrades, runsAsCommand),
+  () => onCluster([], previewsPatches, previewsUpgrades, runsAsCommand, hasOnlyRead),
 );

@@ -37,6 +37,9 @@ function clusterOf(
   };
   return {
     isAdmin: true,
+    isSelection: false,
+    hasApi: true,
+    refusing: [],
     nodes: [node as LiveNode],
     controlPlanes: [],
     failures: [],

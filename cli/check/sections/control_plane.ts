@@ -16,6 +16,7 @@ import {
 } from "../report.ts";
 import { readDnsPlacement } from "../../../controllers/kubernetes/dns_placement.ts";
 import { faultTolerance, findQuorumRisk } from "../../../controllers/safety/etcd/quorum.ts";
+import { isServing } from "../../../controllers/safety/evidence/condition.ts";
 import { bootFactsOf } from "../../../controllers/safety/independence/boot_facts.ts";
 import { checkBootEndpoint } from "../../../controllers/safety/independence/dependencies.ts";
 import { DoctorReason } from "../../../resources/reasons/doctor.ts";
@@ -84,7 +85,17 @@ function checkEndpoints(cluster: LiveCluster): readonly CheckLine[] {
   if (controlPlanes.length < members) {
     return [notChecked("the endpoint", "not all control planes have answered")];
   }
-  return onEachNode(nodes, (node) => checkEndpoint(node, cluster));
+  const isProven = cluster.hasApi && cluster.refusing.length === 0 &&
+    controlPlanes.every(({ status }) => isServing(status));
+  return onEachNode(
+    nodes,
+    (node) =>
+      checkEndpoint(node, cluster).map((line) =>
+        line.status === "ok" && !isProven
+          ? notChecked("the endpoint", "not all API servers are known to work")
+          : line
+      ),
+  );
 }
 
 async function checkDns({ list, controlPlanes }: LiveCluster): Promise<CheckLine[]> {

@@ -4,7 +4,7 @@
 
 import { EtcdAlarmSchema, EtcdDatabaseSchema } from "../../../proto/gen/batuta/etcd_database_pb.ts";
 import { create } from "@bufbuild/protobuf";
-import { type LiveCluster } from "../live_cluster.ts";
+import { isMemberOn, type LiveCluster, silentMembersOf } from "../live_cluster.ts";
 import {
   type CheckLine,
   lineOfReason,
@@ -18,10 +18,11 @@ import {
   describeSizes,
   findDatabaseProblem,
 } from "../../../controllers/safety/etcd/database_status.ts";
-import { memberHex } from "../../../controllers/safety/etcd/survey.ts";
+import { memberHex, memberName } from "../../../controllers/safety/etcd/survey.ts";
 import { formatSize } from "../../../lib/lang/size.ts";
 
-export function reportEtcd({ etcd, controlPlanes, isAdmin }: LiveCluster): readonly CheckLine[] {
+export function reportEtcd(cluster: LiveCluster): readonly CheckLine[] {
+  const { etcd, controlPlanes, isAdmin } = cluster;
   if (typeof etcd === "string") {
     return controlPlanes.length === 0 ? [notChecked("size and alarms", etcd)] : linesOf(
       "serious",
@@ -59,7 +60,20 @@ export function reportEtcd({ etcd, controlPlanes, isAdmin }: LiveCluster): reado
   const silent = controlPlanes.filter(({ name }) =>
     !databases.some(({ machine }) => machine === name)
   );
+  const lost = silentMembersOf(cluster).filter((member) =>
+    !silent.some((node) => isMemberOn(member, node))
+  );
   return [
+    ...lost.flatMap((member) =>
+      linesOf(
+        "serious",
+        "EtcdMemberDown",
+        `the member ${memberName(member)} does not answer`,
+        `Bring its node back. If the node is gone for good, run "talosctl etcd remove-member ${
+          memberHex(member.id)
+        }".`,
+      )
+    ),
     ...onEachNode(
       silent,
       () => linesOf("serious", "EtcdMemberDown", "etcd does not answer, or sees no leader"),

@@ -1,12 +1,23 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
-/** Reports the nodes that are down, or that the report does not cover. @module */
+/** Reports the nodes that are down or unhealthy, or that the report does not cover. @module */
 
 import { readPlacementNode } from "../../../adapters/kubernetes/placement_objects.ts";
-import { type LiveCluster } from "../live_cluster.ts";
+import { readPressure } from "../../../adapters/kubernetes/objects.ts";
+import { whyReportedUnready } from "../../../controllers/clusters/machine_health.ts";
+import {
+  diagnosticFaults,
+  pressureFaults,
+} from "../../../controllers/safety/evidence/machine_faults.ts";
+import { ClusterReason } from "../../../resources/reasons/cluster.ts";
+import { LastingReason } from "../../../resources/reasons/lasting.ts";
+import { MachineReason } from "../../../resources/reasons/machine.ts";
+import { type LiveCluster, type LiveNode } from "../live_cluster.ts";
 import {
   attemptCheck,
   type CheckLine,
+  lineOf,
+  lineOfReason,
   linesOf,
   notChecked,
   onEachNode,
@@ -14,14 +25,46 @@ import {
 } from "../report.ts";
 
 async function checkRegistered({ nodes, list }: LiveCluster): Promise<CheckLine[]> {
-  const registered = (await list("/api/v1/nodes")).map(readPlacementNode);
-  return onEachNode(registered, ({ name, isReady, isUnschedulable }) => [
+  const registered = (await list("/api/v1/nodes")).map((object) => (
+    { ...readPlacementNode(object), pressure: readPressure(object) }
+  ));
+  return onEachNode(registered, ({ name, isReady, isUnschedulable, pressure }) => [
     ...isReady ? [] : linesOf("serious", "NodeNotReady", "the Node is not Ready"),
+    ...pressureFaults(pressure).map(({ reason }) => lineOfReason("serious", reason)),
     ...isUnschedulable ? linesOf("warning", "NodeCordoned", "the Node is cordoned") : [],
     ...nodes.some(({ nodename }) => nodename === name)
       ? []
       : [notChecked("Talos", "the node was not read")],
   ]);
+}
+
+function checkReadiness({ status }: LiveNode): CheckLine[] {
+  const reason = whyReportedUnready(status);
+  if (reason === undefined) return [];
+  return [
+    reason.code === MachineReason.MachineNotReady.code
+      ? lineOfReason("serious", MachineReason.MachineUnhealthy(reason.message))
+      : lineOf("serious", reason, 'If this lasts, read "talosctl dmesg" and "talosctl services".'),
+  ];
+}
+
+function checkTalos(node: LiveNode): CheckLine[] {
+  const reasons = [
+    ...node.failedVolumes.map(({ id, error }) => LastingReason.VolumeFailed(id, error)),
+    ...diagnosticFaults(node.diagnostics).map(({ reason }) => reason),
+  ];
+  return [...reasons.map((reason) => lineOfReason("serious", reason)), ...checkReadiness(node)];
+}
+
+function checkApiServers({ refusing, hasApi, isSelection }: LiveCluster): CheckLine[] {
+  if (refusing.length === 0) return [];
+  const { KubernetesAPIDown, KubernetesAPINotReady } = ClusterReason;
+  return linesOf(
+    "serious",
+    hasApi || isSelection ? KubernetesAPINotReady.code : KubernetesAPIDown.code,
+    `kube-apiserver refuses connections at ${refusing.join(", ")}`,
+    'Find its container with "talosctl containers -k", and read its log. If it runs, pass a --kubeconfig with an address that this host can reach.',
+  );
 }
 
 export async function reportNodes(cluster: LiveCluster): Promise<readonly CheckLine[]> {
@@ -34,13 +77,8 @@ export async function reportNodes(cluster: LiveCluster): Promise<readonly CheckL
         "Check the node's power, and its port 50000. The other results leave it out.",
       )
     ),
-    ...onEachNode(
-      cluster.nodes,
-      ({ isRunning }) =>
-        isRunning
-          ? []
-          : linesOf("warning", "NodeNotRunning", 'Talos is not in the stage "running"'),
-    ),
+    ...onEachNode(cluster.nodes, checkTalos),
+    ...checkApiServers(cluster),
     ...await attemptCheck("the readiness of Nodes", () => checkRegistered(cluster)),
   ], "every node answers and is Ready");
 }

@@ -10,6 +10,7 @@ import { parseTalosconfig } from "../../../talos/config/secrets/talosconfig.ts";
 import { type NodeRoute, parseNodeAddress } from "../../../talos/direct.ts";
 import { readDecrypted } from "../../sops.ts";
 import { usageError } from "../../usage.ts";
+import type { KubernetesAccess } from "./kubernetes_client.ts";
 import { readList } from "../usage.ts";
 import { type NodeReadOptions } from "../../../talos/node_facts.ts";
 
@@ -32,6 +33,8 @@ export interface ClusterAccess extends Pick<NodeRoute, "credentials"> {
   /** The nodes of the command line. */
   readonly nodes: readonly string[];
   readonly reading?: NodeReadOptions;
+  /** Lists the Nodes in place of the API server of a control plane. */
+  readonly kubeconfig?: KubernetesAccess | undefined;
 }
 
 const HOUR_MS = 3_600_000;
@@ -84,10 +87,10 @@ async function fromTalosconfig(file: string, options: AccessOptions, nowMs: numb
   if (ca !== undefined && client !== undefined && problem === undefined) {
     return { credentials: { ca, ...client }, endpoints, knownNodes: nodes };
   }
-  throw unusable(
-    file,
-    `context "${name}" ${problem}; use another talosconfig, or --from-controlplane-config`,
-  );
+  const advice = options.allowsAnyRole
+    ? 'use another talosconfig, which "talosctl gen config --with-secrets" can issue'
+    : "use another talosconfig, or --from-controlplane-config";
+  throw unusable(file, `context "${name}" ${problem}; ${advice}`);
 }
 
 /** The Talos roles in a client certificate. */

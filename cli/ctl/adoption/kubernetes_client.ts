@@ -82,7 +82,7 @@ export async function listCollection(
     if (response.status !== 200) {
       throw new CodedError(
         response.status === 404 ? "notFound" : "unavailable",
-        `The API server of ${host} answered ${response.status}`,
+        `The API server of ${host} answered ${response.status} for ${path.split("?")[0]}`,
       );
     }
     const page = parseTree(await readText(response, MAX_PAGE_BYTES));

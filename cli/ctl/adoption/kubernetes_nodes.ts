@@ -9,7 +9,12 @@
 
 import { codeOf } from "../../../lib/base/errors.ts";
 import { asText, asTrees, type Tree, valueAt } from "../../../adapters/kubernetes/objects.ts";
-import { type ConfiguredNode, listFromNode } from "./kubernetes_client.ts";
+import {
+  type ConfiguredNode,
+  type KubernetesAccess,
+  listCollection,
+  listFromNode,
+} from "./kubernetes_client.ts";
 
 /** A Node of Kubernetes. */
 export interface KubernetesNode {
@@ -29,12 +34,18 @@ function talosNodesOf(nodes: readonly Tree[]): KubernetesNode[] {
     }));
 }
 
-/** Asks the API server of a node. Returns `undefined` for a worker, and if it does not answer. */
+/**
+ * Asks the API server of a node, or that of a kubeconfig. Returns `undefined` if there is none, if it
+ * does not answer, or if the kubeconfig belongs to another cluster.
+ */
 export async function listKubernetesNodes(
-  node: ConfiguredNode,
+  node: ConfiguredNode & { readonly nodename?: string },
+  kubeconfig?: KubernetesAccess,
 ): Promise<KubernetesNode[] | undefined> {
   try {
-    return talosNodesOf(await listFromNode(node, "/api/v1/nodes"));
+    if (kubeconfig === undefined) return talosNodesOf(await listFromNode(node, "/api/v1/nodes"));
+    const nodes = talosNodesOf(await listCollection(kubeconfig, "/api/v1/nodes"));
+    return nodes.some(({ name }) => name === node.nodename) ? nodes : undefined;
   } catch (error) {
     // A firewall may allow only the Talos API. The server lists the Nodes again before the unlock.
     if (codeOf(error) === undefined) throw error;

@@ -96,7 +96,7 @@ async function listNodes(access: ClusterAccess): Promise<readonly Wanted[]> {
     }
     first.session.channel.close();
     const { members } = first;
-    const registered = await listKubernetesNodes(first);
+    const registered = await listKubernetesNodes(first, access.kubeconfig);
     if (members.length > 1 || registered?.length) {
       const known = new Set(members.flatMap(({ addresses }) => addresses));
       const others = registered?.filter(({ addresses }) =>
