@@ -187,6 +187,8 @@ export class Oracle {
   /** A machine that is out of service keeps its cordon. */
   judgeUncordon(machine: Machine): void {
     this.#world.record("call: uncordon", machine.id);
+    // This ends the wait for the return of a machine, and nothing repeats it.
+    if (!machine.isReachable) this.#world.advancedMs = this.#world.nowMs;
     this.#reporter("uncordon", machine)(
       "out of service",
       this.#user.outOfService.isInEffect(machine) && "it is out of service",

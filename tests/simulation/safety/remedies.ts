@@ -37,6 +37,9 @@ type Step = (site: Site, reading: Reading) => unknown;
 
 const BOOT_DELAY_MS = 5_000;
 
+/** The user resumes a stopped staged upgrade this often, and then undoes it. */
+const STAGED_ATTEMPTS = 3;
+
 /** With these problems, the user also undoes a good change if nothing else helps. */
 const FAILED_CHANGES = [
   "ChangeFailedOnCanary",
@@ -71,8 +74,13 @@ function powerCycle(site: Site, { machines }: Pick<Reading, "machines">): void {
   }
 }
 
+/** A remedy that names no machine means all of them. */
 function powerOn({ world }: Site, { machines }: Pick<Reading, "machines">): void {
-  for (const machine of machines.filter(({ isSwitchedOff }) => isSwitchedOff)) {
+  for (
+    const machine of (machines.length > 0 ? machines : world.machines).filter(({ isSwitchedOff }) =>
+      isSwitchedOff
+    )
+  ) {
     world.command("switch on", machine.id);
     machine.switchOn();
   }
@@ -193,6 +201,9 @@ const resume: Step = (site, reading) => {
   if (hold !== undefined) return user.holds.lift(hold);
   const isRetry = !problem.code.endsWith("Paused") && !args.includes("--now");
   if (isRetry && isBadChange(site, reading)) return;
+  // A cluster can refuse a good version, as one with two control planes does.
+  const attempts = site.world.counts.get(`advice: ${problem.code}`) ?? 0;
+  if (problem.code === "StagedUpgradeStopped" && attempts >= STAGED_ATTEMPTS) return;
   user.hasUrgentRollout ||= args.includes("--now");
   user.holds.forget("talos");
   return run(site, reading);

@@ -146,9 +146,11 @@ class Run {
 
   /** The invariant that the unfinished operations violate, if they have had their time. */
   #findStall(restedMs: number): string | undefined {
-    const { nowMs, advancedMs } = this.#site.world;
+    const { nowMs, advancedMs, profile } = this.#site.world;
+    // The windows hold every operation for half of the time.
+    const deadlineMs = profile.hasWindows ? 2 * DEADLINE_MS : DEADLINE_MS;
     if (restedMs > ENDLESS_MS) return "endless";
-    if (nowMs - advancedMs <= DEADLINE_MS + REACTION_MS) return undefined;
+    if (nowMs - advancedMs <= deadlineMs + REACTION_MS) return undefined;
     if (listUnreverted(this.#site).length > 0) return "revert";
     return this.advice.isCalled ? "remedy" : "deadline";
   }
