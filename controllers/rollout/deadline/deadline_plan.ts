@@ -58,8 +58,8 @@ export function planTimers(facts: DeadlineFacts): Timer[] {
     const isExceeded = idleMs >= deadlineMs;
     const hold = findOwnHold(operation) ?? findHoldAhead(operation, operations);
     if (hold !== undefined) {
-      // Windows that are shorter than the deadline add up.
-      return { ...timer, idleMs: hold.kind === "window" && !isExceeded ? idleMs : 0 };
+      // Windows that are shorter than the deadline add up, and the end of one withdraws no call.
+      return hold.kind === "window" ? { ...timer, idleMs, isExceeded } : timer;
     }
     const isStored = !startsAgain && before.counted !== undefined && sinceMs <= nowMs &&
       before.isExceeded === isExceeded && (isExceeded || uncountedMs < STORE_MS);

@@ -90,6 +90,7 @@ Deno.test("a pause starts the time again, and short windows add up", () => {
   });
   deepStrictEqual(run(300, heldBy("pause")).late, {});
   deepStrictEqual(run(300, heldBy("window")).late, { talos: 70 });
+  deepStrictEqual(run(100, heldBy("window")).isLateNow, true, "the call outlasts its window");
 });
 
 Deno.test("a hold covers the machines and the upgrades that wait behind it, and no others", () => {
