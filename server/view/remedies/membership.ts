@@ -6,6 +6,7 @@ import { whyNotFree } from "../../../controllers/clusters/allocation/candidates.
 import { type Metadata, refOf } from "../../../lib/cosi/resource.ts";
 import { listResources, peekResource, selectionOf } from "../../../lib/cosi/typed.ts";
 import { MachineFlag } from "../../../proto/gen/batuta/view_pb.ts";
+import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSetNode } from "../../../resources/cluster/machine_set.ts";
 import {
   ANNOTATION_REPLACE,
@@ -124,11 +125,15 @@ function release(machine: Row): Remedy {
 }
 
 /** Forces the removal of those machines that are leaving already. */
-export function releaseLeaving(situation: Situation): Promise<Remedy[]> {
+export async function releaseLeaving(situation: Situation): Promise<Remedy[]> {
   const machines = situation.machines.filter(({ id }) =>
     situation.reader.peek(refOf(MachineSetNode, id))?.metadata.phase === "tearingDown"
   );
-  return replaceMachines({ ...situation, machines });
+  // The etcd of a cluster that is being deleted needs no quorum.
+  if (situation.reader.peek(refOf(Cluster, situation.cluster))?.metadata.phase === "tearingDown") {
+    return machines.slice(0, MAX_COMMANDS).map(release);
+  }
+  return await replaceMachines({ ...situation, machines });
 }
 
 /** Keeps the machines whose removal has taken no irreversible step. */
