@@ -6,6 +6,8 @@ import { put, remove } from "../../../server/changes/testing.ts";
 import { EtcdRecovery } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { nameOfBackup } from "../../../adapters/backups/archive.ts";
+import { MINUTE_MS } from "../world/site.ts";
+import type { Advice } from "./advice.ts";
 import { waitUntil } from "./commands.ts";
 import type { Site } from "./site.ts";
 import { CLUSTER } from "../world/world.ts";
@@ -51,7 +53,7 @@ export async function restoreEtcd(site: Site): Promise<void> {
 }
 
 /** Deletes the cluster, which names all its machines. */
-export async function deleteCluster(site: Site): Promise<void> {
+export async function deleteCluster(site: Site, advice: Advice): Promise<void> {
   const { world, user, client, ledger } = site;
   await prepare(site);
   await user.run("unprotect", ["cluster", "set", CLUSTER, "--deletion-protection", "off"]);
@@ -69,8 +71,14 @@ export async function deleteCluster(site: Site): Promise<void> {
     world.command("switch on", machine.id);
     machine.switchOn();
   }
-  const areWiped = (): boolean => members.every(({ config }) => config === undefined);
-  if (!await waitUntil(site, LIMIT_MS, areWiped)) {
-    world.violate("progress", "a machine of the deleted cluster is not wiped");
+  const areWiped = (): boolean =>
+    members.every((each) => each.config === undefined || user.released.has(each));
+  // A dead machine stalls the deletion until the deadline calls the user, who releases it.
+  const endMs = world.nowMs + (members.some(({ isDead }) => isDead) ? 3 : 1) * LIMIT_MS;
+  while (!await waitUntil(site, MINUTE_MS, areWiped) && world.problems.length === 0) {
+    await advice.follow();
+    if (world.nowMs > endMs) {
+      world.violate("progress", "a machine of the deleted cluster is not wiped");
+    }
   }
 }

@@ -59,7 +59,7 @@ export async function simulateSafety(seed: number, steps = 120): Promise<Simulat
     await run.disturb(steps);
     await run.rest();
     const lastOperation = world.problems.length === 0 ? world.profile.lastOperation : "none";
-    if (lastOperation === "deletion") await deleteCluster(site);
+    if (lastOperation === "deletion") await deleteCluster(site, run.advice);
     if (lastOperation === "etcd restore") {
       await restoreEtcd(site);
       await run.rest();

@@ -66,7 +66,7 @@ async function* troubleEtcd(site: Site): Commands {
   const lost = planes.findLast((each) => !patches.areAppliedTo(each));
   world.fault("partition, and a full etcd", lost?.id);
   if (lost !== undefined) lost.isolatedUntilMs = world.nowMs + 2 * REPAIR_MS;
-  world.databases.fill(world.etcd.members, world.nowMs);
+  if (world.hasApi) world.databases.fill(world.etcd.members, world.nowMs);
   await waitUntil(site, TIMEOUT_MS);
   await patches.change("kubelet");
   await holds.lift("pause");
