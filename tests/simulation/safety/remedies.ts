@@ -11,9 +11,10 @@
 
 import type { ManualStep, Remedy } from "../../../resources/reasons/remedy.ts";
 import { StagedUpgrade } from "../../../resources/staged_upgrades/staged_upgrade.ts";
-import type { Machine } from "../world/machine.ts";
+import { idsIn, type Machine } from "../world/machine.ts";
 import { SET_SIZE } from "../world/profile.ts";
 import { CLUSTER } from "../world/world.ts";
+import type { Hold } from "./holds.ts";
 import type { Site } from "./site.ts";
 
 /** A problem in the output of `explain -o json`. */
@@ -192,13 +193,20 @@ const undo: Step = async (site, reading) => {
   await (product === undefined ? user.patches.revert() : user.upgrade(product));
 };
 
+/** The end of a hold may start an installation over data, which its refusal names. */
+async function lift(site: Site, hold: Hold, reading: Reading): Promise<void> {
+  if (await site.user.holds.lift(hold)) return;
+  const machines = idsIn(site.client.refusal).map((id) => site.world.machine(id));
+  MANUAL_STEPS.emptyDisk(site, { ...reading, machines });
+}
+
 const resume: Step = (site, reading) => {
   const { user } = site;
   const { args, machines: [machine], problem } = reading;
   // The lock of a machine that will come back stays, unless something waits for the lock itself.
   if (machine?.isDead === false && problem.code === "MachineDisconnected") return;
   const hold = user.holds.findLiftedBy(args);
-  if (hold !== undefined) return user.holds.lift(hold);
+  if (hold !== undefined) return lift(site, hold, reading);
   const isRetry = !problem.code.endsWith("Paused") && !args.includes("--now");
   if (isRetry && isBadChange(site, reading)) return;
   // A cluster can refuse a good version, as one with two control planes does.

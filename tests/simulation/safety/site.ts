@@ -120,6 +120,7 @@ export class Site implements AsyncDisposable {
         `reply: ${isLost ? "interrupted" : "refused"}`,
         `${ctl(...args)}: ${output.slice(output.lastIndexOf("batuta: ")).trim()}`,
       );
+      this.client.refusal = output;
       if (!isLost) return undefined;
     }
   }
