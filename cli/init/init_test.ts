@@ -164,11 +164,12 @@ Deno.test("writeServerFiles() gives a server with a state no other join URL", as
     const config = Deno.readTextFileSync(layout.config);
     await rejects(
       write({ domain: "other.example.org" }),
-      /not find the server at \S+other\.example/,
+      /not find the server at other\.example/,
     );
     strictEqual(Deno.readTextFileSync(layout.config), config);
-    match(config, /^machineApiAdvertisedUrl: https:\S+:8090$/m);
-    Deno.writeTextFileSync(layout.config, config.replace(/(?<=^machineApi\w+: )https/m, "grpc"));
+    // A state that is restored here keeps its scheme.
+    match(config, /^machineApiAdvertisedUrl: [\w.]+:8090$/m);
+    Deno.writeTextFileSync(layout.config, config.replace(/(?<=^machineApi\w+: )/m, "grpc://"));
     await write({ acme: true });
     match(Deno.readTextFileSync(layout.config), /^machineApiAdvertisedUrl: grpc:\S+:8090$/m);
   } finally {
