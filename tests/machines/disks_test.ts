@@ -95,10 +95,17 @@ async function install(
   { server: { state }, plane, worker, run, talos }: Awaited<ReturnType<typeof startSite>>,
 ): Promise<void> {
   await createCluster(state, [plane.uuid], [worker.uuid], undefined, talos);
+  const listRisks = async () =>
+    (await findResource(state, ClusterRiskStatus, CLUSTER))?.spec.risks ?? [];
+  // The control plane has been used, so its disk of an unknown format needs consent too.
+  await within(DEADLINE_MS, "both disks are risks", async () => (await listRisks()).length === 2);
+  deepStrictEqual([plane.installation, worker.installation], [undefined, undefined]);
+  const proposed = (await listRisks()).find(({ machines }) => machines.includes(plane.uuid));
+  await run(0, "rollout", "approve", proposed?.id ?? "");
   await within(DEADLINE_MS, "the control plane runs", () => plane.view().stage === "running");
   deepStrictEqual([plane.installation?.disk, worker.installation], ["/dev/sdc", undefined]);
   match(await run(0, "risk", "list"), /InstallDiskHasData|erases \/dev\/sda/);
-  const [risk] = (await findResource(state, ClusterRiskStatus, CLUSTER))?.spec.risks ?? [];
+  const risk = (await listRisks()).find(({ machines }) => machines.includes(worker.uuid));
   await run(0, "rollout", "approve", risk?.id ?? "");
   await within(DEADLINE_MS, "the cluster is ready", () => isReady(state));
   await within(
