@@ -126,9 +126,14 @@ export async function followRollout(
   display: Display = createDisplay(),
 ): Promise<Ending> {
   let lastOkMs = Date.now();
+  let shown: Ending["progress"] | undefined;
+  // The display must also end after an error, or its timer would keep writing.
+  using cleanup = new DisposableStack();
+  cleanup.defer(() => shown && display(shown, true));
   for await (const { view, isChanged } of progressFrames(server, cluster)) {
+    shown = view;
     const end = (outcome: Ending["outcome"], progress = view, cause = ""): Ending => {
-      display(progress, true);
+      shown = progress;
       return { outcome, progress, cause };
     };
     if (await goal.isReached(view)) return end("reached");
