@@ -159,13 +159,17 @@ const MANUAL_STEPS: Readonly<Record<ManualStep, Step>> = {
     hooks.failing = undefined;
   },
   fixEtcd: powerCycle,
+  // Git sets no versions here, so the user returns to the good ones with the source paused.
+  async revertCommit({ user }) {
+    await user.upgrade("talos");
+    await user.upgrade("kubernetes");
+  },
   // No fault of this simulation needs these.
   powerOff: decline,
   bootFromDisk: decline,
   fixRegistry: decline,
   raiseEtcdQuota: decline,
   restoreAddress: decline,
-  revertCommit: decline,
 };
 
 /** The product whose upgrade a command of `rollout` names. */
