@@ -127,26 +127,28 @@ export async function followRollout(
 ): Promise<Ending> {
   let lastOkMs = Date.now();
   let shown: Ending["progress"] | undefined;
-  // The display must also end after an error, or its timer would keep writing.
-  using cleanup = new DisposableStack();
-  cleanup.defer(() => shown && display(shown, true));
-  for await (const { view, isChanged } of progressFrames(server, cluster)) {
-    shown = view;
-    const end = (outcome: Ending["outcome"], progress = view, cause = ""): Ending => {
-      shown = progress;
-      return { outcome, progress, cause };
-    };
-    if (await goal.isReached(view)) return end("reached");
-    if (Date.now() >= goal.untilMs) return end("timedOut");
-    if (isChanged) display(view, false);
-    const stop = view.blockers.includes(SERVER_AWAY) ? undefined : goal.findStop?.(view);
-    if (stop === undefined) lastOkMs = Date.now();
-    if (Date.now() - lastOkMs <= (stop?.graceMs ?? GRACE_MS)) continue;
-    // The progress of a large cluster is updated only every few seconds, so it is asked for again.
-    const fresh = await firstFrame(progressFrames(server, cluster));
-    const cause = isCurrent(fresh) ? goal.findStop?.(fresh)?.message : undefined;
-    if (cause !== undefined) return end("stopped", fresh, cause);
-    lastOkMs = Date.now();
+  try {
+    for await (const { view, isChanged } of progressFrames(server, cluster)) {
+      shown = view;
+      const end = (outcome: Ending["outcome"], progress = view, cause = ""): Ending => {
+        shown = progress;
+        return { outcome, progress, cause };
+      };
+      if (await goal.isReached(view)) return end("reached");
+      if (Date.now() >= goal.untilMs) return end("timedOut");
+      if (isChanged) display(view, false);
+      const stop = view.blockers.includes(SERVER_AWAY) ? undefined : goal.findStop?.(view);
+      if (stop === undefined) lastOkMs = Date.now();
+      if (Date.now() - lastOkMs <= (stop?.graceMs ?? GRACE_MS)) continue;
+      // The progress of a large cluster is updated only every few seconds, so it is asked for again.
+      const fresh = await firstFrame(progressFrames(server, cluster));
+      const cause = isCurrent(fresh) ? goal.findStop?.(fresh)?.message : undefined;
+      if (cause !== undefined) return end("stopped", fresh, cause);
+      lastOkMs = Date.now();
+    }
+  } finally {
+    // The display must also end after an error, or its timer would keep writing.
+    if (shown !== undefined) display(shown, true);
   }
   throw new TypeError("The frames of a watch have ended without an error");
 }
