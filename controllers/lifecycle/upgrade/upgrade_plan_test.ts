@@ -382,7 +382,6 @@ Deno.test("the installation does not start while a requested reboot may be about
 Deno.test("planMachineUpgrade() ends the drain of a machine that is locked meanwhile", () => {
   match(decide({ step: Step.DRAIN }, LOCKED), /^UPGRADING RELEASE/);
 });
-
 Deno.test("the next machine pulls its image once ahead of its turn, and again in it", () => {
   const [due, facts] = [{ standing: UpgradeState.DUE, boot: "" }, {
     isAdmitted: false,
@@ -394,7 +393,6 @@ Deno.test("the next machine pulls its image once ahead of its turn, and again in
   strictEqual(plan(pulled, facts).action, undefined);
   strictEqual(plan(recordAfter(pulled, {}), {}).action?.call, "pull");
 });
-
 Deno.test("only the undo of a failed image does not wait for the machine to get ready", () => {
   const facts = { live: running(false), slotState: { ...TURN, slot: undefined } };
   strictEqual(plan({}, facts).spec.slotRequest, SlotRequest.NONE);
