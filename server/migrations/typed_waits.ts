@@ -12,7 +12,7 @@ import {
   MachineDisruptionSpec_Step as Step,
 } from "../../proto/gen/batuta/disruption_pb.ts";
 import { SlotWait } from "../../proto/gen/batuta/rollout_pb.ts";
-import { MachineUpgradeSpec_Standing as Standing } from "../../proto/gen/batuta/upgrade_pb.ts";
+import { MachineUpgradeSpec_Standing as UpgradeState } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
@@ -45,7 +45,7 @@ export const typedWaits: Migration = {
       state,
       MachineUpgrade,
       ({ spec }) =>
-        spec.standing === Standing.UNFIT && Object.hasOwn(RiskReason, spec.reasonCode)
+        spec.standing === UpgradeState.UNFIT && Object.hasOwn(RiskReason, spec.reasonCode)
           ? { spec: { ...spec, isHeldByRisk: true } }
           : undefined,
     ),

@@ -7,7 +7,7 @@ import {
   MachineDisruptionSpec_Step as Step,
 } from "../../proto/gen/batuta/disruption_pb.ts";
 import { SlotWait } from "../../proto/gen/batuta/rollout_pb.ts";
-import { MachineUpgradeSpec_Standing as Standing } from "../../proto/gen/batuta/upgrade_pb.ts";
+import { MachineUpgradeSpec_Standing as UpgradeState } from "../../proto/gen/batuta/upgrade_pb.ts";
 import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
 import { MachineUpgrade } from "../../resources/machine/machine_upgrade.ts";
 import { MachineDisruption } from "../../resources/maintenance/disruption.ts";
@@ -29,7 +29,7 @@ Deno.test("a stop, a timeout and a risk's hold outlast the upgrade of the server
       await putResource(state, MachineDisruption, { id: `m${at}`, spec });
     }
     for (const [at, reasonCode] of ["ChangeUntested", ""].entries()) {
-      const spec = { standing: Standing.UNFIT, reasonCode };
+      const spec = { standing: UpgradeState.UNFIT, reasonCode };
       await putResource(state, MachineUpgrade, { id: `m${at}`, spec });
     }
   });
