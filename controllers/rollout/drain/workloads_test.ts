@@ -38,7 +38,7 @@ function startDegraded(operation: TestOperation, app: App): TestRollout {
 Deno.test("a missing pod is no scale-down, whatever its controller", async () => {
   for (const owner of [undefined, "replicaSet", "scalable", "operator"] as const) {
     const rollout = start("reboot", web("ab", { owner, fault: "quota" }));
-    strictEqual(await outcomeOf(rollout), "open ReplicaNotReady 1", owner);
+    strictEqual(await outcomeOf(rollout), "open ReplicaNotReady 1", `${owner}`);
   }
 });
 

@@ -93,7 +93,7 @@ Deno.test("a command decides about its exit code only in failed_when and until",
       ["failed_when: register.self.exit_code > 3", "ok"],
       ["failed_when: false", "ok"],
     ]
-  ) deepStrictEqual(statusOfCommand([exec("x", keys)]), status, keys);
+  ) deepStrictEqual(statusOfCommand([exec("x", keys)]), status, `${keys}`);
 });
 
 Deno.test("a command whose exit code a later expression reads is a probe", () => {
@@ -108,7 +108,7 @@ Deno.test("a command whose exit code a later expression reads is a probe", () =>
       [probe, noop("y", "vars: {v: '${ register.r }'}, when: vars.v.exit_code != 0")],
       [loop, when("register.r.exists(each, each.exit_code != 0)")],
     ]
-  ) deepStrictEqual(statusOfCommand(tasks), "ok", tasks[1]);
+  ) deepStrictEqual(statusOfCommand(tasks), "ok", tasks.join("\n"));
   for (
     const tasks of [
       [probe, when("register.r.stdout == ''")],
@@ -117,7 +117,7 @@ Deno.test("a command whose exit code a later expression reads is a probe", () =>
       [probe, told("onfail: [r]")],
       [`{block: [${probe}], always: [${told("")}]}`],
     ]
-  ) deepStrictEqual(statusOfCommand(tasks), "failed", tasks.at(-1));
+  ) deepStrictEqual(statusOfCommand(tasks), "failed", tasks.join("\n"));
   const stored = "state_changes: [{set: code, value: '${ register.r.exit_code }'}]";
   deepStrictEqual(statusOfCommand([probe], "", stored), "ok");
   deepStrictEqual(statusOfCommand([probe, tested], "fail_on_exit_code: true"), "failed");
