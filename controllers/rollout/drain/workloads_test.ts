@@ -39,6 +39,7 @@ Deno.test("a missing pod is no scale-down, whatever its controller", async () =>
   for (const owner of [undefined, "replicaSet", "scalable", "operator"] as const) {
     const rollout = start("reboot", web("ab", { owner, fault: "quota" }));
     strictEqual(await outcomeOf(rollout), "open ReplicaNotReady 1", `${owner}`);
+    strictEqual(rollout.stop?.machine, "a", `${owner}`);
   }
 });
 
