@@ -30,7 +30,8 @@ export const RemovalReason = defineReasons({
     severity: "actionRequired",
     message: (detail: string) => detail,
     description: "A drain has exceeded the drain timeout. Batuta keeps evicting.",
-    nextStep: "Add node capacity for the evicted pods, or relax the PodDisruptionBudget. To stop " +
+    nextStep:
+      "Fix the cause that the message names, or repair the node if it is not ready. To stop " +
       "the pods with the node, run `ctl cluster upgrade CLUSTER --reboot-anyway` in an upgrade, or " +
       "`ctl machine release` in a removal.",
   },

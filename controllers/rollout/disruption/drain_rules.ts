@@ -59,12 +59,14 @@ export function drainWaitOf({ blockerCode }: Situation["record"], isLate: boolea
 
 /** The reason of a drain that waits. */
 export function describeBlocker(
-  { blocker, blockerCode, hasListedPods }: Situation["record"],
+  { blocker, blockerCode }: Situation["record"],
   isLate: boolean,
   advice: string,
 ): Reason {
   if (!isLate) return storedReason(blockerCode, `draining the node: ${blocker}`);
-  const remedy = hasListedPods ? "add capacity or relax the PodDisruptionBudget" : "fix that error";
+  const remedy = blockerCode === RemovalReason.DrainBlockedByPDB.code
+    ? "add capacity or relax the PodDisruptionBudget"
+    : "fix that error";
   return RemovalReason.DrainTimedOut(
     `the node cannot be drained: ${blocker}; ${remedy}, or ${advice}`,
   );

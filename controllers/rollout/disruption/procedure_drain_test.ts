@@ -192,7 +192,8 @@ Deno.test("a drain says what it does, and what helps after its timeout", () => {
   const reason = (fields: Fields) => written(fields, LATE).spec.reason ?? "";
   match(reason({ step: Step.INSPECT }), /^cordoning/);
   match(reason({ step: Step.DRAIN }), /^draining/);
-  match(reason(BLOCKED), /relax the PodDisruptionBudget/);
+  match(reason({ ...BLOCKED, blockerCode: "DrainBlockedByPDB" }), /relax the PodDisruptionBudget/);
+  match(reason({ ...BLOCKED, blockerCode: "DrainingNode" }), /fix that error/);
   match(reason(NO_API), /fix that error/);
 });
 

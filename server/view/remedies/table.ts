@@ -23,6 +23,7 @@ import {
   RebootVerification,
 } from "../../../resources/config/config_verification.ts";
 import { HealthGateFailure } from "../../../resources/config/health_gate_failure.ts";
+import { MachineDisruption } from "../../../resources/maintenance/disruption.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import type { BackupReason } from "../../../resources/reasons/backup.ts";
 import type { ClusterReason } from "../../../resources/reasons/cluster.ts";
@@ -33,7 +34,7 @@ import type { JoinReason } from "../../../resources/reasons/join.ts";
 import type { LastingReason } from "../../../resources/reasons/lasting.ts";
 import type { MachineReason } from "../../../resources/reasons/machine.ts";
 import type { OperationReason } from "../../../resources/reasons/operation.ts";
-import type { RemovalReason } from "../../../resources/reasons/removal.ts";
+import { RemovalReason } from "../../../resources/reasons/removal.ts";
 import { RiskReason } from "../../../resources/reasons/risk.ts";
 import type { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import type { StagedUpgradeReason } from "../../../resources/reasons/staged_upgrade.ts";
@@ -192,13 +193,25 @@ const FAILED_CHECK = [
   cancelRemovals,
 ];
 const FORCED_DRAIN = [cancelRemovals, forNamed(rebootAnyway), releaseLeaving];
-const BLOCKED_DRAIN = [
-  fix(
-    "relaxPodDisruptionBudget",
-    "Add replicas or capacity until the PodDisruptionBudget allows the eviction.",
-  ),
-  ...FORCED_DRAIN,
-];
+const relaxBudget = fix(
+  "relaxPodDisruptionBudget",
+  "Add replicas or capacity until the PodDisruptionBudget allows the eviction.",
+);
+const fixRefusal = fix("fixWorkload", "Fix the cause that the API server names.");
+const fixBlocker = fix("fixWorkload", "Fix the cause that the message names.");
+
+/** A drain can time out for any blocker. Only a working kubelet ends a pod or detaches a volume. */
+async function adviseLateDrain(situation: Situation): Promise<Remedy[]> {
+  const { reader, machines, named } = situation;
+  const blockers = [...machines, ...named].map(({ id }) =>
+    peekResource(reader, MachineDisruption, id)?.spec.blockerCode
+  );
+  if (blockers.includes(RemovalReason.DrainBlockedByPDB.code)) return relaxBudget(situation);
+  if (blockers.includes(RemovalReason.EvictionRefused.code)) return fixRefusal(situation);
+  const repairs = await forNamed(repairMachines)(situation);
+  return repairs.length > 0 ? repairs : fixBlocker(situation);
+}
+
 const HELD_PATCH = [forNamed(undoHeld), retry("config")];
 const RISKY_CONFIG = [undoWaiting(Kind.PATCH, Kind.SETTINGS), approveRisks];
 const RISKY_IMAGE = [undoWaiting(Kind.TALOS, Kind.IMAGE), approveRisks];
@@ -319,12 +332,9 @@ const ADVISORS: { readonly [Name in Code]?: readonly Advisor[] } = {
     exemptFailing,
   ],
   ChangeBreaksWorkload: [undoBreaking, exemptFailing],
-  DrainBlockedByPDB: BLOCKED_DRAIN,
-  DrainTimedOut: BLOCKED_DRAIN,
-  EvictionRefused: [
-    fix("fixWorkload", "Fix the cause that the API server names."),
-    ...FORCED_DRAIN,
-  ],
+  DrainBlockedByPDB: [relaxBudget, ...FORCED_DRAIN],
+  DrainTimedOut: [adviseLateDrain, ...FORCED_DRAIN],
+  EvictionRefused: [fixRefusal, ...FORCED_DRAIN],
 
   // Membership
   NotEnoughMachines: [addMachine],

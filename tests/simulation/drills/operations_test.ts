@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 // Drills in which a machine dies during an operation, or something blocks the operation.
 
+import { doesNotMatch } from "node:assert/strict";
 import { OPERATIONS } from "../rollouts/operations.ts";
 import { drill } from "./drill.ts";
 import type { Fixture } from "../world/fixture.ts";
@@ -71,3 +72,12 @@ drill("a hook fails before a reboot", async (fixture) => {
   await fixture.addFailingHook("before");
   await fixture.ctl("machine reboot worker-1 --no-wait");
 });
+
+drill("a kubelet crashes while its machine is taken out of service", async (fixture) => {
+  await fixture.ctl("machine out-of-service worker-1 --reason disk --no-wait");
+  await fixture.nextCall("cordon", "worker");
+  fixture.crashKubelet("worker-1");
+  await fixture.wait(12);
+  const advice = await fixture.ctl("explain one");
+  doesNotMatch(advice, /PodDisruptionBudget/);
+}, { controlPlanes: 1 });
