@@ -123,3 +123,23 @@ Deno.test("without a second replica or a second usable node, nothing is evicted 
     deepStrictEqual([await settle(world), world.evicted], ["", []], String(change));
   }
 });
+
+Deno.test("a chosen CoreDNS replica is evicted only if a fresh list still allows it", async () => {
+  const changes: ((world: World) => unknown)[] = [
+    (world) => world.hasApi = false,
+    ({ pods }) => pods.forEach((pod) => pod.node = pod.name === "one" ? "b" : "a"),
+    ({ pods }) => pods.forEach((pod) => pod.isReady = pod.name === "two"),
+  ];
+  for (const change of changes) {
+    const world = createCluster();
+    world.put(ClusterDnsStatus, "c", {
+      sharedNode: "a",
+      pod: "two",
+      isSpreading: true,
+      evicted: ["two"],
+    });
+    change(world);
+    await settle(world);
+    deepStrictEqual(world.evicted, [], String(change));
+  }
+});

@@ -10,7 +10,12 @@ import { JoinRefusal, MachineReadmission } from "../../resources/link/admission.
 import { Link, NodeUniqueToken } from "../../resources/link/link.ts";
 import { MachineStatusSnapshot } from "../../resources/machine/machine.ts";
 import { JoinReason } from "../../resources/reasons/join.ts";
-import { collectGarbage, isUnusedLink, type LinkUse } from "./garbage_collection.ts";
+import {
+  collectGarbage,
+  garbageCollector,
+  isUnusedLink,
+  type LinkUse,
+} from "./garbage_collection.ts";
 import { createJoinRefusals } from "./refusals.ts";
 import {
   ANNOTATION_FORCE_VALID_NODE_UNIQUE_TOKEN,
@@ -132,6 +137,27 @@ Deno.test("collectGarbage() unregisters an installed machine after notice, if it
     "gone",
     "gone removed",
   ]);
+});
+
+Deno.test("a Link is kept if its silence is unknown, or only a jump of the clock", async () => {
+  for (const [silentMs, expected] of [[undefined, "running"], [DAY, "tearingDown"]] as const) {
+    await using state = await openTestState();
+    await putResource(state, Link, { id: ID, spec: { nodePublicKey: "k" } });
+    const clock = { nowMs: () => Date.now() + DAY, sleep: () => Promise.resolve() };
+    const collector = garbageCollector({
+      state,
+      clock,
+      monitor: { silentMs: () => silentMs },
+      refusals: createJoinRefusals(state, clock),
+      log: silentLogger,
+      forgetAfterMs: 0,
+    });
+    const phaseAfter = async (rounds: number) => {
+      while (rounds-- > 0) await collector.reconcile("all", new AbortController().signal, () => {});
+      return peekResource(state, Link, ID)?.metadata.phase;
+    };
+    deepStrictEqual([await phaseAfter(59), await phaseAfter(2)], ["running", expected]);
+  }
 });
 
 Deno.test("createJoinRefusals() shows the latest machines, however many are refused", async () => {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: AGPL-3.0-or-later
 
 import { deepStrictEqual } from "node:assert/strict";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { objectKey, parseManifests } from "../../../lib/lang/yaml/manifests.ts";
 import type { Tree } from "../objects.ts";
 import { OWNER, readInventory } from "./inventory.ts";
@@ -16,6 +17,23 @@ const OPTIONS: SyncOptions = {
   leftovers: "delete",
 };
 
+function clientOf(stored: Map<string, Tree>, deleted: string[]): ObjectClient {
+  return {
+    isNamespaced: ({ kind }: ObjectRef) => Promise.resolve(kind !== "Namespace"),
+    find: (ref: ObjectRef) => Promise.resolve(stored.get(objectKey(ref))),
+    apply: (ref: ObjectRef, object: Tree) => {
+      stored.set(objectKey(ref), object);
+      return Promise.resolve(object);
+    },
+    replace: (ref: ObjectRef, object: Tree) =>
+      Promise.resolve(void stored.set(objectKey(ref), object)),
+    remove: (ref: ObjectRef) => {
+      stored.delete(objectKey(ref));
+      return Promise.resolve(void deleted.push(ref.name));
+    },
+  } as unknown as ObjectClient;
+}
+
 /** Applies the objects and then an empty set. Returns what is deleted, and what is kept and why. */
 async function prune(
   objects: readonly string[],
@@ -23,18 +41,7 @@ async function prune(
   stored = new Map<string, Tree>(),
 ): Promise<string[]> {
   const deleted: string[] = [];
-  const client = {
-    isNamespaced: ({ kind }: ObjectRef) => Promise.resolve(kind !== "Namespace"),
-    find: (ref: ObjectRef) => Promise.resolve(stored.get(objectKey(ref))),
-    apply: (ref: ObjectRef, object: Tree) => {
-      stored.set(objectKey(ref), object);
-      return Promise.resolve(object);
-    },
-    remove: (ref: ObjectRef) => {
-      stored.delete(objectKey(ref));
-      return Promise.resolve(void deleted.push(ref.name));
-    },
-  } as unknown as ObjectClient;
+  const client = clientOf(stored, deleted);
   for (const manifests of [parseManifests(objects.join("\n---\n")), []]) {
     for await (const each of syncManifests(client, manifests, { ...OPTIONS, ...options })) {
       if (each.keptFor) deleted.push(`${each.ref.name} kept: ${each.keptFor}`);
@@ -129,4 +136,41 @@ Deno.test("a sync neither applies nor prunes an object of a deployment tool", as
   );
   const objects = Object.keys(writers).map((name) => objectOf("Secret", name));
   deepStrictEqual(await prune(objects, {}, stored), ["flux kept: foreign", "injected", "observed"]);
+});
+
+Deno.test("pruning needs an inventory, an object that is still its own, and an applied set", async () => {
+  const old = objectKey({ group: "", kind: "Secret", namespace: "default", name: "old" });
+  type Change = (stored: Map<string, Tree>, client: ObjectClient) => unknown;
+  const refuse = (call: "find" | "apply", name: string): Change => (_stored, client) => {
+    const real = client[call] as (ref: ObjectRef, ...rest: unknown[]) => Promise<unknown>;
+    Object.assign(client, {
+      [call]: (ref: ObjectRef, ...rest: unknown[]) =>
+        ref.name === name
+          ? Promise.reject(new CodedError("permissionDenied", "Forbidden"))
+          : real(ref, ...rest),
+    });
+  };
+  const recreate = (annotations: Tree): Change => (stored) =>
+    stored.set(old, { metadata: { name: "old", namespace: "default", annotations } });
+  const cases: Readonly<Record<string, readonly [Change, string[]]>> = {
+    "replaced by its successor": [() => {}, ["old"]],
+    "created again by a user": [recreate({}), []],
+    "moved to another inventory": [recreate({ [OWNER]: "other" }), []],
+    "the inventory is lost": [
+      (stored) => stored.forEach((_, key) => key === old || stored.delete(key)),
+      [],
+    ],
+    "unreadable": [refuse("find", "old"), []],
+    "its successor is refused": [refuse("apply", "new"), []],
+  };
+  for (const [name, [change, expected]] of Object.entries(cases)) {
+    const [stored, deleted] = [new Map<string, Tree>(), [] as string[]];
+    const client = clientOf(stored, deleted);
+    const sync = (secret: string) =>
+      Array.fromAsync(syncManifests(client, parseManifests(objectOf("Secret", secret)), OPTIONS));
+    await sync("old");
+    change(stored, client);
+    await sync("new");
+    deepStrictEqual(deleted, expected, name);
+  }
 });

@@ -229,3 +229,23 @@ Deno.test("a full etcd is defragmented on the only API server that the load bala
     strictEqual(await site.pass(90, true), calls, planes);
   }
 });
+
+Deno.test("a chosen member is not defragmented if it no longer gains from it", async () => {
+  const site = createSite();
+  await site.pass(5);
+  strictEqual((await site.status())?.run?.machine, "b");
+  for (const id of "abc") site.etcd.sizes[id] = site.etcd.inUse;
+  strictEqual(await site.pass(120), "");
+  strictEqual((await site.status())?.run, undefined);
+});
+
+Deno.test("nothing is compacted or disarmed for an alarm that ended while the run waited", async () => {
+  const site = createSite();
+  await site.pass(5);
+  site.etcd.learners = "c";
+  site.fill(1.9 * GIB);
+  await site.pass(60);
+  site.etcd.alarms.length = 0;
+  site.etcd.learners = "";
+  deepStrictEqual([await site.pass(120), site.history.calls], ["", 0]);
+});
