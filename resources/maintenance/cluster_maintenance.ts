@@ -31,6 +31,7 @@ export const ClusterMaintenance = defineResource({
     fields: {
       windows: SLOTS,
       pause: SLOTS,
+      pauseRevision: readBy("resources/maintenance/maintenance_rules.ts"),
       openUntil: SLOTS,
       rollouts: refused('is set by "batuta ctl rollout pause" and "rollout resume"; remove it'),
       networkTrial: APPLY,

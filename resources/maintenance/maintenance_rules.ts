@@ -28,6 +28,7 @@ import {
   GlobalPause,
 } from "./cluster_maintenance.ts";
 import { printTime } from "./pause.ts";
+import { checkRestorePause } from "./restore_pause.ts";
 
 type MaintenanceRule = Rule<typeof ClusterMaintenanceSpecSchema>;
 
@@ -169,7 +170,7 @@ export const clusterMaintenanceRules = defineRules({
     onWrite(checkProbes),
     onWrite(checkRepair),
   ],
-  meaning: [checkCluster, onWrite(checkExceptions)],
+  meaning: [checkCluster, onWrite(checkExceptions), checkRestorePause],
 });
 
 /** Rules of a ClusterRolloutControl. */

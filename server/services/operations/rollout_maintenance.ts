@@ -13,6 +13,7 @@ import {
   RolloutControlSchema,
 } from "../../../proto/gen/batuta/maintenance_pb.ts";
 import { type Change, Weight } from "../../../proto/gen/batuta/preview_pb.ts";
+import { RestoreCheck } from "../../../resources/backup/restore_check.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { listActiveHolds } from "../../../resources/maintenance/active_holds.ts";
 import {
@@ -20,6 +21,7 @@ import {
   ClusterRolloutControl,
 } from "../../../resources/maintenance/cluster_maintenance.ts";
 import type { HoldState } from "../../../resources/maintenance/hold.ts";
+import { revisionOf } from "../../../resources/maintenance/restore_pause.ts";
 import { RolloutReason } from "../../../resources/reasons/rollout.ts";
 import { changeMessageOf } from "../../../resources/templates/change_messages.ts";
 import type { Expansion } from "./expansion.ts";
@@ -49,8 +51,11 @@ export function editMaintenance(
   const spec = { ...before, ...fields };
   if (equals(ClusterMaintenance.schema, before, spec)) return [];
   const stored = context.state.peek(refOf(ClusterMaintenance, cluster))?.metadata;
+  const isRestored = peekResource(context.state, RestoreCheck, cluster) !== undefined;
   const resource = draftOf(ClusterMaintenance, stored ?? newMetadata(ClusterMaintenance, cluster), {
-    spec,
+    spec: stored && isRestored && "pause" in fields
+      ? { ...spec, pauseRevision: revisionOf(stored) }
+      : spec,
   });
   return [changeMessageOf({ verb: stored ? "update" : "create", resource })];
 }

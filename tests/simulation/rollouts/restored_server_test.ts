@@ -3,7 +3,7 @@
 
 /** A restored server continues nothing by itself, and counts the cordons that it finds. @module */
 
-import { doesNotMatch, match } from "node:assert/strict";
+import { doesNotMatch, match, rejects } from "node:assert/strict";
 import { type Fixture, startFixture } from "../world/fixture.ts";
 import { MINUTE_MS } from "../world/site.ts";
 
@@ -68,3 +68,25 @@ for (const verb of ["uncordon", "cordon"]) {
     doesNotMatch(await fixture.ctl("explain one"), /restored/);
   });
 }
+
+Deno.test("no file of maintenance windows ends the pause of a restore, nor does a deletion", async () => {
+  await using fixture = await startFixture(SMALL);
+  const { site, site: { calls } } = fixture;
+  await fixture.ctl("rollout pause --all --for 1m");
+  await fixture.ctl(UPGRADE);
+  await fixture.wait(0.5);
+  await fixture.backUpServer()();
+  await fixture.wait(1);
+  const { length } = calls.all;
+  const header = "metadata: {type: ClusterMaintenances.batuta.altlinux.org, id: one}\n";
+  const refusal = /restored[^]*rollout resume one/;
+  for (const spec of ["{}", '{pause: {until: "2020-01-01T00:00:00Z"}}']) {
+    await rejects(fixture.ctl("apply -f FILE", `${header}spec: ${spec}`), refusal);
+  }
+  await rejects(fixture.ctl("delete clustermaintenance one"), refusal);
+  await fixture.ctl("cluster window create one --cron '* * * * *' --for 2h");
+  await site.keeps("no machine is changed", () => calls.all.length === length, 2 * MINUTE_MS);
+  await fixture.ctl("rollout resume one");
+  await site.until("it goes on", () => calls.all.length > length);
+  await fixture.ctl("apply -f FILE", `${header}spec: {}`);
+});
