@@ -104,6 +104,7 @@ uiTest(
         await button(region(page, "one-workers-2"), "Scale").click();
         await page.getByLabel("Size").fill("0");
         await button(page, "Preview").click();
+        await page.getByText(/wipes 1 machine of one-workers-2\. \(\S+\)/).waitFor();
         await confirmPreview(page, "Apply", "one");
         await button(region(page, "one-workers"), "Scale").click();
         await page.getByRole("dialog").getByRole("row", { selected: true }).click();

@@ -20,6 +20,7 @@ import { Button } from "../parts/button.tsx";
 import { Conflict, Diff } from "../parts/diff.tsx";
 import { Code, Text, Time } from "../parts/text.tsx";
 import { count, formatNumber } from "../text/format.ts";
+import { describeAction, describeOtherDisks } from "./action_text.ts";
 import { commandOf, dataOf, masked, readableOf } from "./documents.ts";
 import { type PreviewResult, weightOf, type WriteConflict } from "./preview_result.ts";
 import type { Plan } from "./proposal.ts";
@@ -69,7 +70,9 @@ export function PreviewView({ forecast }: { forecast: PreviewResult }) {
     const { steps, skipped = [], notes = [], command = commandOf(steps) } = plan;
     const weight = weightOf(forecast);
     const said = (isWarning: boolean): string[] =>
-      actions.filter((one) => one.isWarning === isWarning).map(({ text }) => masked(plan, text));
+      actions.filter((one) => one.isWarning === isWarning).map((one) =>
+        masked(plan, describeAction(one))
+      );
     const isQuiet = notes.length + actions.length + effects.length === 0 && !plan.detail && !weight;
     return (
       <>
@@ -118,6 +121,7 @@ export function PreviewView({ forecast }: { forecast: PreviewResult }) {
               </Notice>
             )}
             <MessageList of={[...said(false), ...notes]} />
+            <MessageList of={describeOtherDisks(actions, forecast.installDisks)} />
             {effects.map((effect, at) => <Configured key={at} effect={effect} isOpen={at < 3} />)}
             {plan.detail}
             {!isComplete && (
