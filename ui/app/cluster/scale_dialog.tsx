@@ -6,6 +6,7 @@ import { useState } from "react";
 import { type LiveView, refOf } from "../../../lib/cosi/resource.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { MachineSet, MachineSetNode } from "../../../resources/cluster/machine_set.ts";
+import { lookUpSet } from "../../../resources/cluster/set_names.ts";
 import { Dialog } from "../../core/parts/dialog.tsx";
 import { Form } from "../../core/parts/form.tsx";
 import { Load } from "../../core/parts/load.tsx";
@@ -61,9 +62,9 @@ function ScaleForm({ cluster, set, onClose, view }: ScaleProps & { readonly view
     return before ??
       newSetDraft(!sets.some((one) => one.isControlPlane), sets.map(({ name }) => name));
   });
-  const title = before ? `Scale ${set}` : `Add set ${cluster}-${draft.name.trim()}`;
+  const title = before ? `Scale ${set}` : `Add set ${draft.name.trim()} to ${cluster}`;
   const value = { ...scalingOf(cluster, draft, before), ...before && { set } };
-  const isTaken = !before && view(MachineSet).has(`${cluster}-${value.set}`);
+  const isTaken = !before && !!lookUpSet([...view(MachineSet).values()], cluster, value.set);
   const preview = () =>
     propose({
       title,

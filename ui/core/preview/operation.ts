@@ -9,6 +9,7 @@ import {
   type RunRequestSchema,
 } from "../../../proto/gen/batuta/change_set_pb.ts";
 import { errorCodeOfStatus } from "../../../lib/rpc/grpc/status.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import type { Api } from "../connection/api.ts";
 import { ctl } from "../text/safe.ts";
 import type { Plan } from "./proposal.ts";
@@ -33,6 +34,15 @@ export async function operationPlan(
   if (typeof reply === "string") return { steps: [], problems: [reply] };
   const { preview, resources = [], hostnames = {}, fingerprint = "" } = reply.plan ?? {};
   const changed = resources.filter(({ outcome }) => outcome !== "unchanged");
+  // The server scales a set that exists, which a user who adds one does not expect.
+  if (
+    operation.case === "scale" && operation.value.createSet && !preview?.problems.length &&
+    !changed.some(({ ref, outcome }) => ref?.type === MachineSet.type && outcome === "created")
+  ) {
+    const problem =
+      `Machine set "${operation.value.set}" exists. Choose another name, or scale it.`;
+    return { steps: [], problems: [problem] };
+  }
   const parts = changed.map(({ ref: { type = "", id = "" } = {}, outcome, diff }) => ({
     text: `${type.split(".")[0]}/${hostnames[id] ?? id} ${outcome}`,
     diff,
