@@ -53,8 +53,12 @@ function WindowDialog({ id, onClose }: DialogProps) {
   const [length, setLength] = useState("4h");
   const [timeZone, setTimeZone] = useState(Intl.DateTimeFormat().resolvedOptions().timeZone);
   const { word, error } = parseDurationField(length);
-  const preview = () =>
-    propose({ ...windowAddition(id, cron, word, timeZone.trim() || "UTC"), onDone: onClose });
+  const added = {
+    cron: cron.trim().replace(/\s+/g, " ").toLowerCase(),
+    duration: word,
+    timeZone: timeZone.trim() || "UTC",
+  };
+  const preview = () => propose({ ...windowAddition(id, added), onDone: onClose });
   return (
     <Dialog title="Add a maintenance window" onClose={onClose}>
       <Form submit="Preview" needs={clusterOperatorRole(id)} disabled={error} onSubmit={preview}>
@@ -114,7 +118,7 @@ export function MaintenanceTab({ id }: { readonly id: string }) {
                     label="Remove"
                     kind="quiet"
                     needs={needs}
-                    run={() => propose(windowRemoval(id, cron))}
+                    run={() => propose(windowRemoval(id, { cron, duration, timeZone }))}
                   />
                 </li>
               ))}

@@ -8,13 +8,14 @@
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { CodedError } from "../../../lib/base/errors.ts";
 import {
   type ClusterMaintenanceSpec as Spec,
   ClusterMaintenanceSpecSchema as Schema,
+  type MaintenanceWindow,
   type RepairRule,
 } from "../../../proto/gen/batuta/maintenance_pb.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import { withoutWindows, withWindow } from "../../../resources/maintenance/windows.ts";
 import type { Proposal } from "../../core/preview/proposal.ts";
 import { creation, update } from "../../core/preview/steps.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
@@ -22,6 +23,8 @@ import { ctl } from "../../core/text/safe.ts";
 import { parseDurationField } from "./duration_field.ts";
 
 type Edit = (fields: Omit<Spec, "$typeName" | "$unknown">) => MessageInitShape<typeof Schema>;
+
+type Window = Pick<MaintenanceWindow, "cron" | "duration" | "timeZone">;
 
 function effectOf(spec: Spec): string {
   return findHold({ maintenance: spec }, "request", { nowMs: Date.now() }) === undefined
@@ -32,7 +35,7 @@ function effectOf(spec: Spec): string {
 function proposalOf(
   title: string,
   id: string,
-  words: readonly string[],
+  words: readonly string[] | undefined,
   edit: Edit,
   note?: string,
 ): Proposal {
@@ -48,7 +51,7 @@ function proposalOf(
             ? update(ClusterMaintenance, stored, content)
             : creation(ClusterMaintenance, id, content),
         ],
-        command: ctl("cluster", ...words),
+        command: words && ctl("cluster", ...words),
         notes: [note ?? effectOf(create(Schema, content.spec))],
       };
     },
@@ -59,35 +62,32 @@ function fromNow(length: string) {
   return timestampFromMs(Date.now() + parseDurationField(length).ms);
 }
 
-/** Adds a window. */
-export function windowAddition(
-  id: string,
-  cron: string,
-  duration: string,
-  timeZone: string,
-): Proposal {
-  const words = [
-    "window",
-    "create",
-    id,
-    "--cron",
-    cron,
-    "--for",
-    duration,
-    "--time-zone",
-    timeZone,
-  ];
-  const edit: Edit = (fields) => ({
-    ...fields,
-    windows: withWindow(fields.windows, { cron, duration, timeZone }),
-  });
-  return proposalOf(`Add a window to ${id}`, id, words, edit);
+function indexOfWindow(windows: readonly Window[], { cron, duration, timeZone }: Window): number {
+  return windows.findIndex((one) =>
+    one.cron === cron && one.duration === duration &&
+    (one.timeZone || "UTC") === (timeZone || "UTC")
+  );
 }
 
-/** Removes the windows that have this cron expression. */
-export function windowRemoval(id: string, cron: string): Proposal {
-  const edit: Edit = (fields) => ({ ...fields, windows: withoutWindows(fields.windows, cron) });
-  return proposalOf(`Remove a window of ${id}`, id, ["window", "delete", id, "--cron", cron], edit);
+/** Adds a window, and keeps all others. `ctl cluster window create` would replace a similar one. */
+export function windowAddition(id: string, window: Window): Proposal {
+  return proposalOf(`Add a window to ${id}`, id, undefined, (fields) => {
+    if (indexOfWindow(fields.windows, window) >= 0) {
+      throw new CodedError("alreadyExists", "Cannot add the window: the cluster has it already");
+    }
+    return { ...fields, windows: [...fields.windows, window] };
+  });
+}
+
+/** Removes one window. `ctl cluster window delete` would remove all with its cron expression. */
+export function windowRemoval(id: string, window: Window): Proposal {
+  return proposalOf(`Remove a window of ${id}`, id, undefined, (fields) => {
+    const at = indexOfWindow(fields.windows, window);
+    if (at < 0) {
+      throw new CodedError("notFound", "Cannot remove the window: it was changed or removed");
+    }
+    return { ...fields, windows: fields.windows.toSpliced(at, 1) };
+  });
 }
 
 /** Allows disruptive operations for one hour, regardless of the maintenance windows. */
