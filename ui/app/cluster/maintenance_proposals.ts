@@ -14,9 +14,12 @@ import {
   ClusterMaintenanceSpecSchema as Schema,
   type MaintenanceWindow,
   type RepairRule,
+  RepairRuleSchema,
 } from "../../../proto/gen/batuta/maintenance_pb.ts";
 import { ClusterMaintenance } from "../../../resources/maintenance/cluster_maintenance.ts";
-import type { Proposal } from "../../core/preview/proposal.ts";
+import type { Api } from "../../core/connection/api.ts";
+import { describeConflicts, mergeEdits } from "../../core/preview/merge.ts";
+import type { Plan, Proposal } from "../../core/preview/proposal.ts";
 import { creation, update } from "../../core/preview/steps.ts";
 import { findHold } from "../../../resources/maintenance/hold.ts";
 import { ctl } from "../../core/text/safe.ts";
@@ -97,19 +100,25 @@ export function windowOpening(id: string): Proposal {
   return proposalOf(`Open the window of ${id}`, id, ["window", "open", id, "--for", "1h"], edit);
 }
 
-/** Enables auto-repair, or changes its rule. */
-export function repairEnabling(id: string, repair: Omit<RepairRule, "$typeName">): Proposal {
-  const { after, replaceAfter, rebootOnly, outsideWindows } = repair;
-  const words = [
-    ...["repair", id, "--after", after],
-    ...replaceAfter ? ["--replace-after", replaceAfter] : [],
-    ...rebootOnly ? ["--reboot-only"] : [],
-    ...outsideWindows ? ["--outside-windows"] : [],
-  ];
-  const note = rebootOnly
-    ? "Machines that stay not ready are rebooted."
-    : "Machines that stay not ready are rebooted. If that does not help, machines of a class are replaced and wiped.";
-  return proposalOf(`Auto-repair ${id}`, id, words, (fields) => ({ ...fields, repair }), note);
+/** Enables auto-repair, or changes the fields of its rule that differ from the `opened` one. */
+export function repairEnabling(
+  id: string,
+  opened: RepairRule | undefined,
+  fields: Omit<RepairRule, "$typeName">,
+): Proposal {
+  const title = `Auto-repair ${id}`;
+  const plan = async (api: Api): Promise<Plan> => {
+    const current = (await api.find(ClusterMaintenance, id))?.spec.repair;
+    const edited = create(RepairRuleSchema, fields);
+    const merged = mergeEdits({ repair: opened }, { repair: edited }, { repair: current });
+    const { repair = edited } = merged.value;
+    const note = repair.rebootOnly
+      ? "Machines that stay not ready are rebooted."
+      : "Machines that stay not ready are rebooted. If that does not help, machines of a class are replaced and wiped.";
+    const proposal = proposalOf(title, id, undefined, (spec) => ({ ...spec, repair }), note);
+    return { ...await proposal.plan(api), problems: describeConflicts(merged) };
+  };
+  return { title, plan };
 }
 
 /** Disables auto-repair. */

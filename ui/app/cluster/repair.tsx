@@ -26,22 +26,24 @@ import { repairDisabling, repairEnabling } from "./maintenance_proposals.ts";
 const TYPES = { named: [ClusterMaintenance, ClusterRepairStatus], labelled: [] };
 
 function RepairDialog(
-  { id, rule, onClose }: { id: string; rule: RepairRule | undefined; onClose(): void },
+  { id, onClose, ...props }: { id: string; rule: RepairRule | undefined; onClose(): void },
 ) {
   const propose = usePropose();
+  const [rule] = useState(props.rule);
   const [afterText, setAfter] = useState(rule?.after ?? "10m");
   const [replaceText, setReplace] = useState(rule?.replaceAfter ?? "20m");
   const [replaces, setReplaces] = useState(!rule?.rebootOnly);
   const [outsideWindows, setOutside] = useState(rule?.outsideWindows ?? false);
   const [after, replace] = [afterText, replaces ? replaceText : ""].map(parseDurationField);
-  const words = { after: after?.word ?? "", replaceAfter: replace?.word ?? "" };
+  const replaceAfter = (replaces ? replace?.word : rule?.replaceAfter) ?? "";
+  const words = { after: after?.word ?? "", replaceAfter };
   const changed = { ...words, rebootOnly: !replaces, outsideWindows };
   return (
     <Dialog title="Auto-repair" onClose={onClose}>
       <Form
         needs={clusterOperatorRole(id)}
         disabled={after?.error || replace?.error}
-        onSubmit={() => propose({ ...repairEnabling(id, changed), onDone: onClose })}
+        onSubmit={() => propose({ ...repairEnabling(id, rule, changed), onDone: onClose })}
       >
         <TextField
           label="Reboot after"

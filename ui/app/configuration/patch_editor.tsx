@@ -117,7 +117,7 @@ export function PatchEditor({ outline, stored, isGone }: PatchEditorProps) {
             base={draft?.base ?? ""}
             theirs={stored?.spec.data ?? ""}
             mine={text}
-            onSettle={rebase}
+            {...{ rebase, discard }}
           />
         )}
         <Form onSubmit={preview.run} needs={preview.needs} disabled={preview.disabled}>
@@ -188,8 +188,9 @@ function readOnlyReason({ metadata: { owner }, spec }: Resource<typeof ConfigPat
 }
 
 function EditConflict(
-  { id, onSettle, ...texts }: Record<"id" | "base" | "theirs" | "mine", string> & {
-    onSettle(text: string): void;
+  { id, rebase, discard, ...texts }: Record<"id" | "base" | "theirs" | "mine", string> & {
+    rebase(text: string): void;
+    discard(): void;
   },
 ) {
   const { base, theirs, mine } = texts;
@@ -215,10 +216,10 @@ function EditConflict(
         <Button
           label="Keep both"
           disabled={merged === false && "Both edits touch the same lines"}
-          run={() => onSettle(merged || mine)}
+          run={() => rebase(merged || mine)}
         />
-        <Button label="Keep mine" run={() => onSettle(mine)} />
-        <Button label="Use theirs" run={() => onSettle(theirs)} />
+        <Button label="Keep mine" run={() => rebase(mine)} />
+        <Button label="Use theirs" run={discard} />
       </div>
     </>
   );

@@ -15,6 +15,7 @@ import { Notice } from "../../core/parts/badge.tsx";
 import { Dialog } from "../../core/parts/dialog.tsx";
 import { Checkbox, Form, Select, TextArea, TextField } from "../../core/parts/form.tsx";
 import { Code } from "../../core/parts/text.tsx";
+import { describeConflicts, mergeEdits } from "../../core/preview/merge.ts";
 import { withOwners } from "../../core/preview/owners.ts";
 import { type Plan, usePropose } from "../../core/preview/proposal.ts";
 import { call } from "../../core/preview/steps.ts";
@@ -45,6 +46,11 @@ function initialValues({ name = "", settings }: Partial<NotificationTargetInfo>)
   const routing = { selector, severity, events, delay: settings ? delayOf(settings) : "2m" };
   const email = { from, to: to.join(", "), username, plaintext };
   return { name, type, url: "", secret: "", ca, chat, ...email, ...routing };
+}
+
+/** The server never sends a stored secret to a new URL. */
+function keepsSecret({ type, url }: Values): boolean {
+  return type === "webhook" || url === "";
 }
 
 function planOf(values: Values, replace: boolean): Plan {
@@ -78,9 +84,14 @@ function planOf(values: Values, replace: boolean): Plan {
     "target-ca": ca && "ca.pem",
     ...{ chat, from, to, username, selector, severity, events: events.join(","), delay },
   };
+  const dropsSecret = replace && formOf(type).secret && secret === "" && !keepsSecret(values);
   return {
     steps: [step],
-    notes: ["The server stores the URL and the secret, and never shows them again."],
+    notes: [
+      dropsSecret
+        ? "A stored token or password is deleted, because the URL changes. To keep it, enter it again."
+        : "The server stores the URL and the secret, and never shows them again.",
+    ],
     command: ctl(
       ...["notification", "create", name],
       ...Object.entries(options).flatMap(([option, value]) => value ? [`--${option}`, value] : []),
@@ -88,6 +99,15 @@ function planOf(values: Values, replace: boolean): Plan {
       ...replace ? ["--replace"] : [],
     ),
   };
+}
+
+async function planEdit(api: Api, target: NotificationTargetInfo, values: Values): Promise<Plan> {
+  const { targets } = await api.client(NotificationService).list({});
+  const current = targets.find(({ name }) => name === target.name);
+  if (!current) return { steps: [], problems: [`${target.name} was deleted by another user`] };
+  const merged = mergeEdits(initialValues(target), values, initialValues(current));
+  const plan = { ...planOf(merged.value, true), problems: describeConflicts(merged) };
+  return withOwners(api, plan, NotificationTarget, target.name);
 }
 
 /** Renders the form; with `target`, it edits that target. */
@@ -108,12 +128,9 @@ export function TargetDialog(
   const delayError = !((parseDuration(values.delay) ?? -1) >= 0) &&
     "Enter a duration such as 90s or 5m";
   const plan = (api: Api) =>
-    withOwners(
-      api,
-      planOf(values, target !== undefined),
-      NotificationTarget,
-      ...target ? [target.name] : [],
-    );
+    target
+      ? planEdit(api, target, values)
+      : withOwners(api, planOf(values, false), NotificationTarget);
   return (
     <Dialog title={title} onClose={onClose}>
       <Form
@@ -168,8 +185,6 @@ export function TargetDialog(
 function DestinationFields({ values, field, update, isNew }: FieldsProps & { isNew: boolean }) {
   const { type, plaintext } = values;
   const { url, secret } = formOf(type);
-  // The server never sends a stored secret to a new URL.
-  const keepsSecret = !isNew && (type === "webhook" || values.url === "");
   return (
     <>
       <TextField
@@ -199,7 +214,7 @@ function DestinationFields({ values, field, update, isNew }: FieldsProps & { isN
         <TextField
           label={secret.label}
           type="password"
-          hint={keepsSecret ? KEPT : secret.hint}
+          hint={!isNew && keepsSecret(values) ? KEPT : secret.hint}
           {...field("secret")}
         />
       )}

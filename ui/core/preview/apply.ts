@@ -86,7 +86,7 @@ async function shrink(api: Api, step: Write, shown: ReadonlySet<string>): Promis
 /** Applies a previewed plan. Stops on abort, and on a failure unless the steps are independent. */
 export async function applyPreviewedPlan(
   api: Api,
-  { plan, clashes, actions }: Pick<PreviewResult, "plan" | "clashes" | "actions">,
+  { plan, actions }: Pick<PreviewResult, "plan" | "actions">,
   signal: AbortSignal,
   onProgress: (tried: number) => void,
 ): Promise<Outcome[]> {
@@ -100,10 +100,7 @@ export async function applyPreviewedPlan(
   await forEachConcurrently(plan.steps, async (step, at) => {
     if (hasFailed || signal.aborted) return;
     try {
-      const theirs = clashes.find(({ write }) => write === step)?.theirs;
-      const result = await (isWrite(step)
-        ? send(theirs && step.after ? rebased(step, theirs) : step)
-        : step.run(api));
+      const result = await (isWrite(step) ? send(step) : step.run(api));
       outcomes[at] = { step, status: "made", result: result ?? undefined };
     } catch (error) {
       const isUnknown = codeOf(error) === "unavailable" || codeOf(error) === "deadlineExceeded";

@@ -15,6 +15,7 @@ import {
   Operation,
   PreviewService,
   Reboot,
+  type Version,
 } from "../../../proto/gen/batuta/preview_pb.ts";
 import { type Risk, RiskVerdict } from "../../../proto/gen/batuta/risk_pb.ts";
 import { ResourceSchema } from "../../../proto/gen/cosi/resource_pb.ts";
@@ -22,11 +23,12 @@ import { LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { RiskAcknowledgement, unacknowledgedOf } from "../../../resources/risk/risk.ts";
 import type { Api } from "../connection/api.ts";
 import { contentOf, findSecretPlaceholders, toWire } from "./documents.ts";
+import { mergeEdits } from "./merge.ts";
 import type { Plan } from "./proposal.ts";
-import { creation, isWrite, titleOf, type Write } from "./steps.ts";
+import { creation, isWrite, type Step, titleOf, update, type Write } from "./steps.ts";
 import type { InstallDisk } from "../../../proto/gen/batuta/disk_pb.ts";
 
-/** A write to a resource that another user has changed since it was read. */
+/** An edit of a field, or a deletion of a resource, that another user has changed meanwhile. */
 export interface WriteConflict {
   readonly write: Write;
   readonly theirs: Resource<ResourceType>;
@@ -73,29 +75,54 @@ function isGuarded({ independent }: Plan, { after }: Write): boolean {
   return after !== undefined || !independent;
 }
 
-/** Asks the server to validate the plan's writes and to predict their effects. */
-export async function computePreview(api: Api, plan: Plan): Promise<PreviewResult> {
-  const writes = plan.steps.filter(isWrite);
-  const problems = [...plan.problems ?? [], ...writes.flatMap(findSecretPlaceholders)];
+function editableOf({ metadata: { labels, annotations }, spec }: Resource<ResourceType>) {
+  return { labels, annotations, spec };
+}
+
+/** Moves the edited fields of a plan onto the present version of each resource. */
+async function rebase(api: Api, plan: Plan, versions: readonly Version[]) {
+  const problems: string[] = [];
   const clashes: WriteConflict[] = [];
-  const reply = writes.length === 0
-    ? plan.preview
-    : await api.client(PreviewService).preview({ changes: changesOf(writes) });
-  if (reply === undefined) {
-    return { plan, problems, clashes, effects: [], actions: [], risks: [], isComplete: true };
-  }
-  problems.push(...reply.problems.map(({ text }) => text));
-  for (const [at, write] of problems.length > 0 ? [] : writes.entries()) {
+  const merged = new Map<Step, Write>();
+  for (const [at, write] of plan.steps.filter(isWrite).entries()) {
     const { type, id, before, after } = write;
-    if (
-      !before || !isGuarded(plan, write) || reply.versions[at]?.version === before.metadata.version
-    ) continue;
+    if (!before || !isGuarded(plan, write) || versions[at]?.version === before.metadata.version) {
+      continue;
+    }
     const theirs = await api.find(type, id);
     if (theirs === undefined) {
       if (after) problems.push(`${type.display.displayType} ${id} was deleted by another user`);
-    } // Compare contents, because a finalizer change also increases the version.
-    else if (contentOf(theirs) !== contentOf(before)) clashes.push({ write, theirs });
+      continue;
+    }
+    // Compare contents, because a finalizer change also increases the version.
+    if (contentOf(theirs) === contentOf(before)) continue;
+    const edits = after && mergeEdits(editableOf(before), editableOf(after), editableOf(theirs));
+    if (edits) merged.set(write, { ...write, ...update(type, theirs, edits.value) });
+    if (!edits || edits.conflicts.length > 0) clashes.push({ write, theirs });
   }
+  const steps = plan.steps.map((step) => merged.get(step) ?? step);
+  return { plan: merged.size > 0 ? { ...plan, steps } : plan, problems, clashes };
+}
+
+/**
+ * Asks the server to validate the plan's writes and to predict their effects. The plan of the result
+ * keeps what other users have changed in fields that the given plan does not change.
+ */
+export async function computePreview(api: Api, proposed: Plan): Promise<PreviewResult> {
+  const ask = ({ steps }: Plan) =>
+    api.client(PreviewService).preview({ changes: changesOf(steps.filter(isWrite)) });
+  const writes = proposed.steps.filter(isWrite);
+  const own = [...proposed.problems ?? [], ...writes.flatMap(findSecretPlaceholders)];
+  const first = writes.length === 0 ? proposed.preview : await ask(proposed);
+  if (first === undefined) {
+    const nothing = { clashes: [], effects: [], actions: [], risks: [] };
+    return { plan: proposed, problems: own, ...nothing, isComplete: true };
+  }
+  const { plan, clashes, problems: deleted } = own.length + first.problems.length > 0
+    ? { plan: proposed, clashes: [], problems: [] }
+    : await rebase(api, proposed, first.versions);
+  const reply = plan === proposed ? first : await ask(plan);
+  const problems = [...own, ...reply.problems.map(({ text }) => text), ...deleted];
   const { effects, actions, installDisks, complete: isComplete } = reply;
   const risks = [
     ...new Map([...plan.risks ?? [], ...reply.risks].map((risk) => [risk.id, risk])).values(),
