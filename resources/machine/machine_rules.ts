@@ -9,7 +9,8 @@ import type {
 } from "../../proto/gen/omni/specs_pb.ts";
 import { MachineSet } from "../cluster/machine_set.ts";
 import { defineRules, onRemoval, onWrite, requireMachineId, type Rule } from "../rules.ts";
-import { MachineClass, MachineLabel } from "./machine.ts";
+import { findFilterSyntax } from "./class_selector.ts";
+import { MachineClass, MachineLabel, MachineStatus } from "./machine.ts";
 import { MachineInstallDiskConfig } from "./installation.ts";
 import { checkProvisioningClass } from "../provider/machine_request_rules.ts";
 
@@ -18,9 +19,15 @@ const checkSelectors: Rule<typeof MachineClassSpecSchema> = ({ spec }, refuse) =
   refuse("spec.matchLabels", "must contain at least one selector");
 };
 
-const checkSelectorTexts: Rule<typeof MachineClassSpecSchema> = ({ spec }, refuse, context) => {
-  for (const [index, selector] of spec.matchLabels.entries()) {
-    const problem = context.problemOf.labelSelector(selector);
+const checkSelectorTexts: Rule<typeof MachineClassSpecSchema> = (change, refuse, context) => {
+  const isInUse = (label: string): boolean =>
+    [...context.list(MachineLabel), ...context.list(MachineStatus)]
+      .some(({ metadata }) => Object.hasOwn(metadata.labels, label));
+  for (const [index, selector] of change.spec.matchLabels.entries()) {
+    // A stored selector keeps its meaning, and does not block other edits of its class.
+    const isStored = change.stored?.spec.matchLabels.includes(selector);
+    const problem = context.problemOf.labelSelector(selector) ??
+      (isStored ? undefined : findFilterSyntax(selector, isInUse));
     if (problem !== undefined) refuse(`spec.matchLabels[${index}]`, `cannot be read: ${problem}`);
   }
 };

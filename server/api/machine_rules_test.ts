@@ -19,6 +19,12 @@ function compressed(text: string): Uint8Array {
 
 const CASES: readonly Case[] = [
   of({
+    type: MachineClass,
+    id: "quoted",
+    spec: { matchLabels: ["room!=hall 2", 'room!="hall 2"', "cores>=4"] },
+    refused: ["spec.matchLabels[1]", "spec.matchLabels[2]"],
+  }),
+  of({
     type: ConfigPatch,
     id: "500-a",
     labels: { [CLUSTER]: "a" },
