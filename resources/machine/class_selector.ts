@@ -5,7 +5,7 @@
 import { parseSelector } from "../../lib/cosi/state/label_selector.ts";
 import { LABEL_ARCH, LABEL_CORES, LABEL_MEM, LABEL_STORAGE } from "../labels.ts";
 
-const QUOTES = /^["'‘“„«]|["'’”“»]$/g;
+const QUOTES = /^["'\p{Pi}\u201e]|["'\p{Pf}\u201c]$/gu;
 const FILTER_FIELD = /^(?:name|id|cluster|set|role|state|stage|reason|talos|provider|serial):/i;
 const HARDWARE_LABELS = [LABEL_ARCH, LABEL_CORES, LABEL_MEM, LABEL_STORAGE];
 
