@@ -210,7 +210,7 @@ Deno.test("the machines of a wave share one list of all pods, and outlive its fi
   const ports = { kubernetes: { list }, clock: { nowMs: () => 0 } };
   const read = (signal = new AbortController().signal) =>
     readSharedPlacement(ports, { cluster: "c" } as KubernetesTarget, signal);
-  const empty = { nodes: [], pods: [], withoutSurge: new Set() };
+  const empty = { nodes: [], pods: [], templates: [], withoutSurge: new Set() };
   deepStrictEqual(await Promise.all([read(), read(), read()]), [empty, empty, empty]);
   strictEqual(lists, 1);
   const first = new AbortController();
