@@ -114,6 +114,24 @@ stackTest("a run masks the secrets that other runs have left on its hosts", asyn
     assert.match(await dumpRows(stack), /pushed\n@@.*\n a\n-word REDACTED/);
   });
 
+  await t.step("after another incarnation or a push has written to the same file", async () => {
+    await admin("incarnation.update-hosts", { name, mode: "replace", hosts: [{ sid: "a.test" }] });
+    const other = { name: "other", service: name, covens: ["web"] };
+    const input = { word: "MARKED-incarnation" };
+    await succeeds(stack, (await admin("incarnation.create", { ...other, input })).apply_id);
+    assert.match(await checkDiff(), /^-word REDACTED$/m);
+    Deno.writeTextFileSync(file, "word MARKED-push\n");
+    assert.match(await checkDiff(), /^-word REDACTED$/m);
+  });
+
+  await t.step("a diff does not confirm a guess of the secret of another host", async () => {
+    const hosts = [{ sid: "b.test" }];
+    await admin("incarnation.update-hosts", { name, mode: "replace", hosts });
+    Deno.writeTextFileSync(file, "word MARKED-incarnation\n");
+    assert.match(await checkDiff(), /^-word MARKED-incarnation$/m);
+    await stack.sql`delete from runs where kind = 'drift'`;
+  });
+
   await t.step("after the records of the incarnation were deleted", async () => {
     await admin("incarnation.destroy", { name, allow_destroy: true });
     await succeeds(stack, create());
@@ -152,6 +170,7 @@ stackTest("a run masks the secrets that other runs have left on its hosts", asyn
       { incarnation: "repaired", diff: edit("MARKED") },
       { incarnation: "vault", diff: "", notes: ["create /conf", hidden] },
       { incarnation: "vault", is_dry: true, diff: edit("MARKED") },
+      { incarnation: "neighbor", sid: "vault", diff: edit("MARKED") },
       { incarnation: "plain", diff: "", notes: ["create /other", hidden] },
       { incarnation: "plain", input: secret, options: sql.json({ keepsInput: true }), diff: "" },
       { incarnation: "plain", diff: edit("first") },
@@ -160,7 +179,7 @@ stackTest("a run masks the secrets that other runs have left on its hosts", asyn
     ];
     await sql`insert into audit_log (id, event, source, correlation_id, payload)
       values ('x', 'incarnation.run_completed', 'api', 'gone', '{"incarnation": "cleaned"}')`;
-    for (const [index, { diff, input = {}, notes = [], ...given }] of runs.entries()) {
+    for (const [index, { diff, input = {}, notes = [], sid, ...given }] of runs.entries()) {
       const [apply_id, started_at] = [String(index), new Date(index * 1000)];
       const source = { service: "app", ref: "main", commit: "" };
       const owner = { name: given.incarnation, state_schema_version: 1, spec: sql.json({}) };
@@ -169,9 +188,11 @@ stackTest("a run masks the secrets that other runs have left on its hosts", asyn
       await sql`insert into runs ${
         sql({ ...row, status: "success", is_dry: false, input: sql.json(input), ...given })
       }`;
+      const host = sid ?? given.incarnation;
+      await sql`insert into run_hosts (run, sid) values (${apply_id}, ${host})`;
       await sql`insert into task_results
           (run, sid, plan_index, name, module, place, status, attempts, notes, diff, created_at)
-        values (${apply_id}, 'a.test', 0, '', '', '', 'changed', 1, ${notes}, ${diff},
+        values (${apply_id}, ${host}, 0, '', '', '', 'changed', 1, ${notes}, ${diff},
           ${new Date(index * 1000 + 500)})`;
     }
     await migrate(sql);
@@ -183,9 +204,14 @@ stackTest("a run masks the secrets that other runs have left on its hosts", asyn
     const events = await sql`select payload from audit_log where event = 'run.diffs_removed'`;
     assert.deepEqual(
       events.map(({ payload }) => `${payload.incarnation} ${payload.files}`).sort(),
-      ["cleaned /conf", "limited /conf", "repaired /conf", "vault /conf"],
+      ["cleaned /conf", "limited /conf", "neighbor /conf", "repaired /conf", "vault /conf"],
     );
     const incomplete = await sql`select owner from known_secrets where is_incomplete`;
     assert.deepEqual(incomplete.map(({ owner }) => owner), ["incarnation limited"]);
+    const users = await sql`select owner from secret_hosts where sid = 'vault' order by 1`;
+    assert.deepEqual(users.map(({ owner }) => owner), [
+      "incarnation neighbor",
+      "incarnation vault",
+    ]);
   });
 });

@@ -48,8 +48,8 @@ interface KnownSecrets {
 
 /** The secrets that other runs may have left on the hosts of a run. */
 export interface SecretHistory {
-  /** Returns all of them, or `undefined` if they have not changed since the last call. */
-  readChanges(): Promise<KnownSecrets | undefined>;
+  /** Returns those of `sids` and of earlier calls, or `undefined` if there are no new ones. */
+  readChanges(sids: readonly string[]): Promise<KnownSecrets | undefined>;
   add(texts: ReadonlySet<string>): Promise<void>;
 }
 
@@ -147,9 +147,9 @@ export class Driver {
         (this.#answers.get(name) ?? new Map()).set(answer.place, answer.sealed_body),
       );
     }
-    // Another run stores its secrets before a host has them, so they are read after the replies.
-    if (answers.length > 0 || this.#run === undefined) await this.#readKnownSecrets();
     let heard = [...new Set(answers.map(({ sid }) => sid))];
+    // Another run stores its secrets before a host has them, so they are read after the replies.
+    if (heard.length > 0 || this.#run === undefined) await this.#readKnownSecrets(heard);
     while (true) {
       const run = this.#run ??= await this.#begin();
       const move = await this.#advance(run, heard);
@@ -183,8 +183,8 @@ export class Driver {
     if (ends.length > 0) await ledger.answer(ends, outcome, lease);
   }
 
-  async #readKnownSecrets(): Promise<void> {
-    const known = await this.#options.secretHistory?.readChanges();
+  async #readKnownSecrets(sids: readonly string[]): Promise<void> {
+    const known = await this.#options.secretHistory?.readChanges(sids);
     if (known === undefined) return;
     this.#known = known;
     this.#run?.plan.secrets.hideInReports(known.texts);

@@ -11,6 +11,9 @@ create table known_secrets (
   is_incomplete boolean not null default false
 );
 
+-- The hosts of each owner's runs. Owners can share a file there, so they mask each other's secrets.
+create table secret_hosts (sid text, owner text, primary key (sid, owner));
+
 -- Later runs masked the secret input of a creation, and of a complete run whose input was kept.
 create temporary table owned_runs on commit drop as
   select apply_id, incarnation, started_at,
@@ -22,12 +25,15 @@ create temporary table owned_runs on commit drop as
   from runs r left join incarnations i on name = incarnation where kind <> 'errand';
 create index on owned_runs (owner, started_at) where has_lost_secret;
 
+insert into secret_hosts select distinct sid, owner from run_hosts join owned_runs on apply_id = run;
+
 -- The tasks that wrote a secret to a file, also one from Vault. Their notes name the file.
 create temporary table secret_writes on commit drop as
-  select owner, run, created_at, array_to_string(notes, ' ') as notes
+  select owner, sid, run, created_at, array_to_string(notes, ' ') as notes
   from task_results join owned_runs on apply_id = run join runs using (apply_id)
   where not is_dry and 'the diff contains a secret and is not shown' = any(notes);
 create index on secret_writes (owner);
+create index on secret_writes (sid);
 
 -- Nothing is known about the runs that were cleaned up.
 create temporary table cleaned_up on commit drop as
@@ -45,8 +51,9 @@ with removed as (
     exists (select from cleaned_up c where c.incarnation is not distinct from r.incarnation)
     or exists (select from owned_runs e where e.owner = r.owner and e.has_lost_secret
       and e.apply_id <> t.run and e.started_at < t.created_at)
-    or exists (select from secret_writes w where w.owner = r.owner and w.run <> t.run
-      and w.created_at < t.created_at and strpos(w.notes, substring(diff from '^--- ([^\n]*)')) > 0))
+    or exists (select from secret_writes w where (w.owner = r.owner or w.sid = t.sid)
+      and w.run <> t.run and w.created_at < t.created_at
+      and strpos(w.notes, substring(diff from '^--- ([^\n]*)')) > 0))
   returning owner, apply_id, substring(diff from '^--- ([^\n]*)') as path)
 insert into audit_log (id, event, source, payload)
 select max(apply_id), 'run.diffs_removed', 'keeper_internal', jsonb_build_object(

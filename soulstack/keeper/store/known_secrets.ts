@@ -2,7 +2,9 @@
 
 /**
  * Stores the secrets that the runs of an incarnation (service instance) or a destiny have used. A
- * run stores its secrets before it sends a request, so later runs mask them however it ends.
+ * run stores its secrets before it sends a request, so later runs mask them however it ends: those
+ * of the same owner, and those on the same host. Other runs do not, because their diffs would
+ * confirm a guess.
  *
  * @module
  */
@@ -10,6 +12,7 @@
 import type { SecretHistory } from "../ledger/driver.ts";
 import type { Seal } from "../ledger/seal.ts";
 import type { Database, Queries } from "./database.ts";
+import { jsonb } from "./records.ts";
 import type { RunRow } from "./runs.ts";
 
 /** Bounds the row of an incarnation whose secrets change with each run. The oldest are dropped. */
@@ -24,22 +27,31 @@ function ownerOf({ incarnation, service }: Pick<RunRow, "incarnation" | "service
 
 export function secretHistory(database: Database, seal: Seal, run: RunRow): SecretHistory {
   const owner = ownerOf(run);
-  const open = (sealed: string | null | undefined) =>
-    sealed ? seal.openJson<string[]>(`${owner} secrets`, sealed) : [];
-  const holdsLock = run.incarnation !== null && !run.is_dry;
-  const stored = new Set<string>();
-  let version: string | undefined;
+  const open = (of: string, sealed: string | null | undefined) =>
+    sealed ? seal.openJson<string[]>(`${of} secrets`, sealed) : [];
+  const [stored, known, versions] = [
+    new Set<string>(),
+    new Set<string>(),
+    new Map<string, string>(),
+  ];
+  let isIncomplete = false;
   return {
-    async readChanges() {
-      if (holdsLock && version !== undefined) return undefined;
-      const [row] = await database`
-        select sealed_texts, is_incomplete from known_secrets where owner = ${owner}
-          and coalesce(left(sealed_texts, ${VERSION_LENGTH}), 'none') <> ${version ?? ""}`;
-      version = row ? row.sealed_texts?.slice(0, VERSION_LENGTH) ?? "none" : version ?? "";
-      if (row === undefined) return undefined;
-      const texts = open(row.sealed_texts);
-      for (const text of texts) stored.add(text);
-      return { texts, isIncomplete: row.is_incomplete };
+    async readChanges(sids) {
+      const rows = await database`
+        select owner, sealed_texts, is_incomplete, version from known_secrets,
+          lateral (select coalesce(left(sealed_texts, ${VERSION_LENGTH}), '') as version) nonce
+        where owner in (select ${owner}::text
+            union select owner from secret_hosts where sid = any(${[...sids]}))
+          and version is distinct from ${jsonb(database, Object.fromEntries(versions))} ->> owner`;
+      for (const row of rows) {
+        const texts = open(row.owner, row.sealed_texts);
+        versions.set(row.owner, row.version);
+        for (const text of texts) known.add(text);
+        if (row.owner !== owner) continue;
+        for (const text of texts) stored.add(text);
+        isIncomplete = row.is_incomplete;
+      }
+      return rows.length === 0 ? undefined : { texts: [...known], isIncomplete };
     },
     async add(texts) {
       if (texts.isSubsetOf(stored)) return;
@@ -47,7 +59,7 @@ export function secretHistory(database: Database, seal: Seal, run: RunRow): Secr
         const [row] = await sql`
           insert into known_secrets (owner) values (${owner})
           on conflict (owner) do update set owner = excluded.owner returning sealed_texts`;
-        const earlier = new Set(open(row?.sealed_texts));
+        const earlier = new Set(open(owner, row?.sealed_texts));
         // A check writes to no host, so its secrets must not displace others.
         const kept = run.is_dry
           ? [...earlier.union(texts)].slice(0, MAX_TEXTS)
@@ -61,6 +73,15 @@ export function secretHistory(database: Database, seal: Seal, run: RunRow): Secr
   };
 }
 
+/** Records that the owner of a run may leave secrets on these hosts. An ad-hoc command has none. */
+export async function addSecretHosts(sql: Queries, run: string, sids: string[]): Promise<void> {
+  await sql`
+    insert into secret_hosts (sid, owner)
+    select sid, coalesce('incarnation ' || incarnation, 'destiny ' || service)
+    from runs, unnest(${sids}::text[]) sid where apply_id = ${run} and kind <> 'errand'
+    order by sid on conflict do nothing`;
+}
+
 /** Call when a complete run has rewritten the files, so that they have no unrecorded secrets. */
 export async function markSecretsComplete(sql: Queries, run: RunRow): Promise<void> {
   await sql`
@@ -70,4 +91,5 @@ export async function markSecretsComplete(sql: Queries, run: RunRow): Promise<vo
 /** Call when the `destroy` scenario has removed an incarnation from its hosts. */
 export async function forgetSecrets(sql: Queries, run: RunRow): Promise<void> {
   await sql`delete from known_secrets where owner = ${ownerOf(run)}`;
+  await sql`delete from secret_hosts where owner = ${ownerOf(run)}`;
 }

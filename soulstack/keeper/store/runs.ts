@@ -5,6 +5,7 @@
 import type { JsonObject } from "@bufbuild/protobuf";
 import type { Actor } from "./audit.ts";
 import type { Queries } from "./database.ts";
+import { addSecretHosts } from "./known_secrets.ts";
 import { jsonb } from "./records.ts";
 
 export type SshTarget = {
@@ -117,6 +118,7 @@ export async function addRunHosts(
     jsonb(sql, rows)
   })
     on conflict do nothing`;
+  await addSecretHosts(sql, run, hosts.map(({ sid }) => sid));
 }
 
 /** Marks the hosts that a run could not reach as failed or skipped, each with its reason. */
