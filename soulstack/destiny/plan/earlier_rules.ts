@@ -11,10 +11,12 @@ import type { Action, Task } from "../source/task.ts";
 
 function actionOf(action: Action): Action {
   switch (action.kind) {
-    case "module": {
-      const { failsOnExitCode, protectsDependents } = action.declared;
-      return { ...action, protectsDependents, failsOnExitCode: () => failsOnExitCode };
-    }
+    case "module":
+      return {
+        ...action,
+        hasEarlierRules: true,
+        failsOnExitCode: () => action.declared.failsOnExitCode,
+      };
     case "block":
       return {
         ...action,

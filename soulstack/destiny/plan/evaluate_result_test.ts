@@ -124,13 +124,20 @@ Deno.test("a command whose exit code a later expression reads is a probe", () =>
 });
 
 Deno.test("a run that an earlier release began keeps its requests and its rules", () => {
-  const removal = "{name: z, module: core.pkg.absent, params: {name: a}}";
+  const removals = ["", "allow_remove: true", "allow_remove: false"].map((consent) =>
+    `{name: z, module: core.pkg.absent, params: {${consent ? `${consent}, ` : ""}name: a}}`
+  );
   const files = {
     ...scenario(["apply: {destiny: part}"]),
-    ...part([`{block: [${exec("x")}]}`, removal]),
+    ...part([`{block: [${exec("x")}]}`, ...removals]),
   };
   const { trace, end, params } = play(files, { ...EXITS_WITH_3, hasEarlierRules: true });
-  deepStrictEqual([trace, end.kind, params[1]?.allow_remove], ["a:x,z", "commit", true]);
+  deepStrictEqual([trace, end.kind], ["a:x,z,z,z", "commit"]);
+  // A Keeper that takes a run over compares a digest of this text with the stored one.
+  deepStrictEqual(
+    JSON.stringify(params.slice(1)),
+    '[{"name":"a"},{"name":"a"},{"name":"a","allow_remove":false}]',
+  );
 });
 
 Deno.test("core.debug.print shows values, and neither shows nor sends a secret", () => {

@@ -120,9 +120,14 @@ function verdictOf(condition: ModuleAction["changedWhen"]): Verdict {
   return condition ? Verdict.ALWAYS : Verdict.NEVER;
 }
 
-/** Always explicit, because agents up to 0.6.0 remove dependent packages by default. */
-function withConsent(params: ValueMap, action: ModuleAction): ValueMap {
-  return { ...params, allow_remove: params["allow_remove"] ?? !action.protectsDependents };
+/**
+ * Agents up to 0.6.0 remove dependent packages by default, so the parameter is explicit. Keepers up
+ * to 0.6.0 sent it only if false, and the replay of their runs must give the same requests.
+ */
+function withConsent({ allow_remove, ...rest }: ValueMap, action: ModuleAction): ValueMap {
+  if (!action.hasEarlierRules) return { ...rest, allow_remove: allow_remove ?? false };
+  const mayRemove = allow_remove ?? !action.declared.protectsDependents;
+  return mayRemove ? rest : { ...rest, allow_remove: false };
 }
 
 function withSource({ source, ...rest }: ValueMap, action: ModuleAction): ValueMap {

@@ -147,7 +147,7 @@ function readRules(
   state: ModuleState | undefined,
   reads: readonly Read[],
   { manifest, registers }: TaskListContext,
-): Pick<ModuleAction, "failsOnExitCode" | "protectsDependents" | "declared"> {
+): Pick<ModuleAction, "failsOnExitCode" | "declared"> {
   const isUnjudged = state?.result.includes("exit_code") === true && !node.get("failed_when");
   const isUnread = isUnjudged && !listExitCodeReads(reads).includes("self");
   const declared = {
@@ -158,7 +158,6 @@ function readRules(
   return {
     failsOnExitCode: () =>
       declared.failsOnExitCode || isUnread && !registers.isProbe(node.get("register")?.text),
-    protectsDependents: true,
     declared,
   };
 }

@@ -37,8 +37,8 @@ export interface ModuleAction {
   readonly failedWhen: Expression | boolean | undefined;
   /** Whether a non-zero exit code fails the task. It depends on the tasks that follow. */
   readonly failsOnExitCode: () => boolean;
-  /** Whether `allow_remove` of `core.pkg.absent` is false by default. */
-  readonly protectsDependents: boolean;
+  /** Set in the replay of a run that 0.6.0 or earlier began. */
+  readonly hasEarlierRules?: true;
   /** What the manifest asks for, which is all that 0.6.0 and earlier enforced. */
   readonly declared: { readonly failsOnExitCode: boolean; readonly protectsDependents: boolean };
   /** Those of all sources, from any of which a mode can come. */
