@@ -13,7 +13,6 @@ import type { SecretHistory } from "../ledger/driver.ts";
 import type { Seal } from "../ledger/seal.ts";
 import type { Database, Queries } from "./database.ts";
 import { jsonb } from "./records.ts";
-import type { RunRow } from "./runs.ts";
 
 /** Bounds the row of an incarnation whose secrets change with each run. The oldest are dropped. */
 const MAX_TEXTS = 100_000;
@@ -21,11 +20,18 @@ const MAX_TEXTS = 100_000;
 /** The start of an encrypted value is its nonce, which changes with each write. */
 const VERSION_LENGTH = 16;
 
-function ownerOf({ incarnation, service }: Pick<RunRow, "incarnation" | "service">): string {
+interface OwnedRun {
+  readonly incarnation: string | null;
+  /** Of a push: its destiny. */
+  readonly service: string;
+  readonly is_dry: boolean;
+}
+
+function ownerOf({ incarnation, service }: OwnedRun): string {
   return incarnation === null ? `destiny ${service}` : `incarnation ${incarnation}`;
 }
 
-export function secretHistory(database: Database, seal: Seal, run: RunRow): SecretHistory {
+export function secretHistory(database: Database, seal: Seal, run: OwnedRun): SecretHistory {
   const owner = ownerOf(run);
   const open = (of: string, sealed: string | null | undefined) =>
     sealed ? seal.openJson<string[]>(`${of} secrets`, sealed) : [];
@@ -83,13 +89,13 @@ export async function addSecretHosts(sql: Queries, run: string, sids: string[]):
 }
 
 /** Call when a complete run has rewritten the files, so that they have no unrecorded secrets. */
-export async function markSecretsComplete(sql: Queries, run: RunRow): Promise<void> {
+export async function markSecretsComplete(sql: Queries, run: OwnedRun): Promise<void> {
   await sql`
     update known_secrets set is_incomplete = false where owner = ${ownerOf(run)} and is_incomplete`;
 }
 
 /** Call when the `destroy` scenario has removed an incarnation from its hosts. */
-export async function forgetSecrets(sql: Queries, run: RunRow): Promise<void> {
+export async function forgetSecrets(sql: Queries, run: OwnedRun): Promise<void> {
   await sql`delete from known_secrets where owner = ${ownerOf(run)}`;
   await sql`delete from secret_hosts where owner = ${ownerOf(run)}`;
 }
