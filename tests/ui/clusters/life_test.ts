@@ -8,6 +8,7 @@ import { EtcdBackup } from "../../../resources/backup/etcd_backups.ts";
 import { EtcdRecoveryStatus, isRestoring } from "../../../resources/backup/etcd_recovery.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { OngoingTask } from "../../../resources/cluster/cluster_statuses.ts";
+import { MachineSet } from "../../../resources/cluster/machine_set.ts";
 import { KubernetesManifestGroup } from "../../../resources/kubernetes/manifests.ts";
 import { ANNOTATION_FROM_TEMPLATE, LABEL_ARCH, LABEL_CLUSTER } from "../../../resources/labels.ts";
 import { MachineClass } from "../../../resources/machine/machine.ts";
@@ -28,6 +29,11 @@ import {
   untilReady,
 } from "./page_actions.ts";
 
+async function editUpgradeLimit(page: Page, limit: number): Promise<void> {
+  await button(region(page, "one-workers-2"), "Update strategy").click();
+  await page.getByLabel("Upgrades at a time").fill(String(limit));
+}
+
 uiTest(
   "an empty server gets a cluster, which is operated and deleted in the browser",
   { secured: true },
@@ -38,6 +44,13 @@ uiTest(
     const tab = (name: string) => page.getByRole("tab", { name }).click();
     const members = () => machines.filter((one) => one.view().clusterName === "one");
     const maintenance = () => peekResource(ui.state, ClusterMaintenance, "one")?.spec;
+    const sizeAndLimit = () => {
+      const spec = peekResource(ui.state, MachineSet, "one-workers-2")?.spec;
+      return [
+        spec?.machineAllocation?.machineCount,
+        spec?.upgradeStrategyConfig?.rolling?.maxParallelism,
+      ];
+    };
     const hang = (some: typeof machines) => some.forEach((one) => one.hangApi("machined"));
     // Waits for the step at which the hanging machines hold an operation, lets them continue, and
     // waits for the end of the operation.
@@ -101,11 +114,28 @@ uiTest(
         await confirmPreview(page);
         await release(page, "Adding machines", "Installing");
         await untilReady(ui, 3);
+        const other = await ui.open("/ui/clusters/one?tab=machines");
+        await editUpgradeLimit(other, 2);
         await button(region(page, "one-workers-2"), "Scale").click();
         await page.getByLabel("Size").fill("0");
         await button(page, "Preview").click();
         await page.getByText(/wipes 1 machine of one-workers-2\. \(\S+\)/).waitFor();
         await confirmPreview(page, "Apply", "one");
+        // A form that was opened before the scaling keeps the new size.
+        await button(other, "Preview").click();
+        await confirmPreview(other);
+        deepStrictEqual(sizeAndLimit(), [0, 2]);
+        // Of two edits of one field, the second needs a confirmation.
+        await editUpgradeLimit(other, 3);
+        await editUpgradeLimit(page, 4);
+        await button(page, "Preview").click();
+        await confirmPreview(page);
+        await button(other, "Preview").click();
+        ok(await button(preview(other), "Apply").isDisabled());
+        await other.getByLabel("Overwrite their change").check();
+        await confirmPreview(other);
+        deepStrictEqual(sizeAndLimit(), [0, 3]);
+        await other.close();
         await button(region(page, "one-workers"), "Scale").click();
         await page.getByRole("dialog").getByRole("row", { selected: true }).click();
         await assertAccessible(page);
@@ -160,6 +190,11 @@ uiTest(
       await keyboard.press("Enter");
       await runInstead(ui, page);
       strictEqual(maintenance()?.pause?.reason, ODD_TEXT);
+      // The command's pause ends later than the previewed one, and a pause is never shortened.
+      await button(preview(page), "Apply").click();
+      await preview(page).getByText("No changes to apply.").waitFor();
+      await button(preview(page), "Cancel").click();
+      await button(page, "Preview").click();
       await confirmPreview(page);
       const notice = page.getByText(/paused by \S+ until 2.*<b>it's<\/b>/);
       ok(!(await notice.innerText()).includes("\u202e"));
