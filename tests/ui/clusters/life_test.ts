@@ -210,6 +210,13 @@ uiTest(
       await page.getByText("Outside the maintenance windows").waitFor({ state: "detached" });
       await button(page, "Remove").click();
       await confirmPreview(page);
+      await button(page, "Enable auto-repair").click();
+      await button(page, "Preview").click();
+      await confirmPreview(page);
+      await button(region(page, "Auto-repair"), "Disable").click();
+      await runInstead(ui, page);
+      strictEqual(maintenance()?.repair, undefined);
+      await button(preview(page), "Cancel").click();
       deepStrictEqual([
         maintenance()?.pause,
         maintenance()?.windows,

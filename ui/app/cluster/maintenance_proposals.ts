@@ -125,5 +125,6 @@ export function repairEnabling(
 export function repairDisabling(id: string): Proposal {
   const note = "The repair events are deleted. A replacement that has started continues.";
   const edit: Edit = ({ repair: _, ...fields }) => fields;
-  return proposalOf(`Disable auto-repair of ${id}`, id, ["repair", id, "--off"], edit, note);
+  const words = ["set", id, "--repair-after", "off"];
+  return proposalOf(`Disable auto-repair of ${id}`, id, words, edit, note);
 }
