@@ -233,6 +233,7 @@ Deno.test("ctl works in scripts", async (test) => {
       Object.entries(settings).map(([name, own]) => `--${name}=${value ?? own}`).join(" ");
     await ctl(`cluster set ${CLUSTER} ${flagsOf()}`);
     match(await shown(), /^9,1,\["dns"\]/);
+    await rejects(ctl(`cluster set ${CLUSTER} --replace-after default`), /need --repair-after/);
     await ctl(`cluster set ${CLUSTER} ${flagsOf("Default")} --hooks default`);
     deepStrictEqual([await annotations(), await shown()], [before, defaults]);
   });

@@ -99,7 +99,10 @@ export async function maintenanceChanges(
 ): Promise<Change[]> {
   const { repairAfter, replaceAfter = "", rebootOnly = false, outsideWindows = false } = options;
   const off = /^\s*(?:off|none)\s*$/i.test(repairAfter ?? "");
-  if ((off || repairAfter === undefined) && (replaceAfter || rebootOnly || outsideWindows)) {
+  // An empty --replace-after is a reset, which also changes the rule.
+  const resetsAlone = repairAfter === undefined && options.replaceAfter !== undefined;
+  const hasDetails = replaceAfter !== "" || rebootOnly || outsideWindows;
+  if (resetsAlone || hasDetails && (off || repairAfter === undefined)) {
     throw usageError(
       "the auto-repair options also need --repair-after, such as --repair-after 10m",
     );
