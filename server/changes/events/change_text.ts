@@ -117,6 +117,9 @@ const PHRASES: ReadonlyMap<string, Phrase> = new Map([
       return `paused the cluster${after.pause.reason && `: ${after.pause.reason}`}`;
     }
     if (before?.pause && !after?.pause) return "resumed the cluster";
+    // The history has changes of 0.6.0, which stored these decisions here.
+    const decision = describeRolloutControls(before?.rollouts, after?.rollouts);
+    if (decision !== undefined) return decision;
     const isRetry = (after?.patchAttempt ?? 0) > (before?.patchAttempt ?? 0);
     return isRetry ? "retried the rolled back patches" : "changed the cluster's maintenance rules";
   }),
