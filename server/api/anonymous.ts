@@ -13,7 +13,7 @@ import { CodedError } from "../../lib/base/errors.ts";
 import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 import { classifyHost } from "../../lib/lang/config/address.ts";
 import type { HttpRequest } from "../../lib/rpc/http1/routes.ts";
-import { checkOrigin, crossOriginError, headerOf, type Origins } from "./browsers.ts";
+import { checkOrigin, crossOriginError, headerOf, isBrowser, type Origins } from "./browsers.ts";
 
 /** The error for a call that requires authentication to be enabled. */
 export function needsAccounts(): CodedError {
@@ -30,10 +30,6 @@ export function needsAccounts(): CodedError {
  */
 function isThisHost(host: string): boolean {
   return classifyHost(host.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1")) === "loopback";
-}
-
-function isBrowser(caller: Caller): boolean {
-  return headerOf(caller, "user-agent")?.startsWith("Mozilla/") ?? false;
 }
 
 /** A DNS rebinding page sends no `Origin` with a GET, but its `Host` is the attacker's name. */

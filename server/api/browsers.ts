@@ -34,6 +34,11 @@ export function headerOf({ metadata }: Caller, name: string): string | undefined
   return findField(metadata.toFields(), name);
 }
 
+/** Whether the caller says that it is a browser. Any client can, so this must grant nothing. */
+export function isBrowser(caller: Caller): boolean {
+  return headerOf(caller, "user-agent")?.startsWith("Mozilla/") ?? false;
+}
+
 /** The error for a request from a page of another origin. */
 export function crossOriginError({ own }: Origins): CodedError {
   return new CodedError(

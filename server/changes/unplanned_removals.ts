@@ -18,7 +18,6 @@ import type { AccessPolicy } from "../../lib/cosi/remote/access_policy.ts";
 import type { Metadata, Ref } from "../../lib/cosi/resource.ts";
 import type { State, WriteOptions } from "../../lib/cosi/state/state.ts";
 import { draftOf, listResources, peekResource, type StateView } from "../../lib/cosi/typed.ts";
-import type { Caller } from "../../lib/rpc/grpc/caller.ts";
 import { Cluster } from "../../resources/cluster/cluster.ts";
 import { protectsMachines } from "../../resources/cluster/deletion_protection.ts";
 import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.ts";
@@ -26,7 +25,7 @@ import { unplannedStageOf, withUnplannedStage } from "../../resources/cluster/no
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { LABEL_CLUSTER, LABEL_MACHINE_SET } from "../../resources/labels.ts";
 import { RISK_POLICY_ID, RiskAcknowledgement, RiskPolicy } from "../../resources/risk/risk.ts";
-import { headerOf } from "../api/browsers.ts";
+import { isBrowser } from "../api/browsers.ts";
 
 /** The stored metadata, if the resource is of this type and is not being deleted. */
 function findRunning(
@@ -95,25 +94,24 @@ export function withDeletionProtection(
   policy: AccessPolicy,
   state: State & StateView,
 ): AccessPolicy {
-  const hasPlan = (caller: Caller) => headerOf(caller, "user-agent")?.startsWith("Mozilla/");
   return {
     ...policy,
     check(verb, target, caller, draft) {
       policy.check(verb, target, caller, draft);
       // Older clients start a deletion with an update.
       const isRemoval = verb === "teardown" || draft?.metadata.phase === "tearingDown";
-      if (!isRemoval || hasPlan(caller)) return;
+      if (!isRemoval || isBrowser(caller)) return;
       checkUnplannedRemoval(state, { ...target, id: target.id ?? "" });
     },
     complete(sent, caller) {
       const draft = policy.complete?.(sent, caller) ?? sent;
       const { metadata } = draft;
-      const isMarked = metadata.phase === "tearingDown" && !hasPlan(caller) &&
+      const isMarked = metadata.phase === "tearingDown" && !isBrowser(caller) &&
         isProtectedNode(state, findRunning(state, metadata, MachineSetNode));
       return isMarked ? { ...draft, metadata: withUnplannedStage(metadata, "pending") } : draft;
     },
     teardown: (ref, caller, options) =>
-      ref.type !== MachineSetNode.type || hasPlan(caller)
+      ref.type !== MachineSetNode.type || isBrowser(caller)
         ? undefined
         : tearDownUnplanned(state, ref, options),
   };
