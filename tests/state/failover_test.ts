@@ -11,6 +11,7 @@ import { generateKey } from "../../access/signature/new_key.ts";
 import { openSigner } from "../../access/signature/signer.ts";
 import { systemClock } from "../../lib/base/clock.ts";
 import { createRemoteState } from "../../lib/cosi/remote/client.ts";
+import { findResources } from "../../lib/cosi/typed.ts";
 import { startMachine } from "../../lab/machine.ts";
 import { createWorld } from "../../lab/world.ts";
 import { HistoryService } from "../../proto/gen/batuta/history_pb.ts";
@@ -19,10 +20,11 @@ import { ManagementService } from "../../proto/gen/omni/management_pb.ts";
 import { type Channel, createChannel, createClient } from "../../lib/rpc/client.ts";
 import { dialTcp } from "../../lib/rpc/stream/tcp.ts";
 import { wrapTlsClient } from "../../lib/rpc/stream/tls.ts";
+import { ConnectionParam } from "../../resources/link/join_config.ts";
 import { ANN } from "../support/sign_in_server.ts";
 import { hasProgram } from "../support/run_program.ts";
 import { CLUSTER, DEADLINE_MS, isReady } from "../support/emulated_cluster.ts";
-import { kernelArgs, TALOS_VERSION, within } from "../support/server_process.ts";
+import { TALOS_VERSION, within } from "../support/server_process.ts";
 import { bringUp, PACE, setVersion, untilStatus } from "../support/talos_site.ts";
 import { LEASE_TTL, NEXT_VERSION, startFailoverSite } from "./failover_site.ts";
 
@@ -70,7 +72,9 @@ Deno.test({
     await ann.useLink(await site.active.sees(/https:\S+#link=\S+(?=\n)/), ANN);
     const channel = cleanup.adopt(await logIn(site, ann), (open) => open.close());
     const [state, world] = [createRemoteState(channel), createWorld()];
-    const options = { kernelArgs: kernelArgs(site.ports.join), bindAddress: "127.0.0.1" };
+    // These arguments have the join CA, with which the standby must serve too.
+    const [connection] = await findResources(state, ConnectionParam);
+    const options = { kernelArgs: connection?.spec.args ?? "", bindAddress: "127.0.0.1" };
     const machines = [1, 2, 3].map(() => {
       const machine = startMachine({ ...options, world, pace: PACE });
       return cleanup.use(Object.assign(machine, { [Symbol.asyncDispose]: () => machine.close() }));
