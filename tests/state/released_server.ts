@@ -2,6 +2,7 @@
 
 /** Runs the server and the client of an earlier release with emulated machines. @module */
 
+import { existsSync } from "node:fs";
 import { shellWord } from "../../lib/base/shell.ts";
 import { writeProgram } from "../../lib/base/write_program.ts";
 import { BATUTA_IN_SHELL } from "../support/program.ts";
@@ -30,8 +31,17 @@ export async function startRelease(
     shellWord(Deno.execPath())
   } run -A --no-check main.ts "$@"\n`;
   for (const path of [old, program]) writeProgram(path, script);
+  // 0.2.0 refuses the key, and discovers nothing. Its successor must get the key back.
+  const knowsDiscovery = existsSync(`${source}/server/config/kubernetes_releases_section.ts`);
+  let config = "";
   const site = await startSite(cleanup, count, {
     program,
+    prepare: async (directory) => {
+      const path = `${directory}/batuta.yaml`;
+      config = await Deno.readTextFile(path);
+      if (knowsDiscovery) return;
+      await Deno.writeTextFile(path, config.replace(/^kubernetesReleases:.*\n/m, ""));
+    },
     versions: { [TALOS_VERSION]: ["1.34.1"], [NEXT]: ["1.34.1"] },
     settings: { etcdBackup: { folder: `${source}/etcd-backups`, ...etcdBackup } },
     machine: { pace: PACE },
@@ -39,7 +49,10 @@ export async function startRelease(
   const endpoint = `http://127.0.0.1:${site.server.apiPort}`;
   const ctl: OldCtl = (command) =>
     run(source, old, "ctl", ...command.split(" "), "--endpoint", endpoint);
-  const install = () => writeProgram(program, `#!/bin/sh\nexec ${BATUTA_IN_SHELL} "$@"\n`);
+  const install = (): void => {
+    if (!knowsDiscovery) Deno.writeTextFileSync(site.server.configPath, config);
+    writeProgram(program, `#!/bin/sh\nexec ${BATUTA_IN_SHELL} "$@"\n`);
+  };
   return { site, ctl, install };
 }
 

@@ -103,8 +103,8 @@ await releaseTest("23b901b7", async (source, t) => {
   const liftBudget = await startOperations(site, ctl);
   await server.end("SIGKILL");
   const before = traceOf(site);
-  await killMigration(server);
   install();
+  await killMigration(server);
   await server.start();
 
   await t.step("operations continue at their step", async () => {
