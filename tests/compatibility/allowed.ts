@@ -32,6 +32,8 @@ const SENTENCES = [
 const VARIABLE_VALUES = [
   /\.(created|updated|joined|time|since|until|openUntil|(time|since|started)Ms)$/,
   /\.(change|number|metadata\.version)$/,
+  // This sentence contains the end of a pause.
+  /^\.maintenance\.reason$/,
   // These contain the ID of a rollout.
   /\.(rollouts\[\]|operation\.target|remedies\[\]\.args\[\])$/,
   /(\.factory|\.diff|\.labels\.omni\.sidero\.dev\/address)$/,
