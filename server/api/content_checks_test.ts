@@ -10,7 +10,7 @@ import { LABEL_MACHINE } from "../../resources/labels.ts";
 import { createContentChecks } from "./content_checks.ts";
 import { MACHINE } from "./testing_rules.ts";
 
-Deno.test("a placeholder in a secret field is refused where acknowledgements are required", () => {
+Deno.test("a placeholder in a secret field is refused", () => {
   const state = createState({ store: openMemoryStore() }, []);
   const check = createContentChecks([ConfigPatch], state, { decompress: (bytes) => bytes }, false);
   const data = "machine: {registries: {config: {a.org: {auth: {password: '${A}'}}}}}";

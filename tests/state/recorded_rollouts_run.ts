@@ -165,9 +165,9 @@ async function main([release, folder = ""]: string[]): Promise<void> {
   });
   if (release === "0.6.0") {
     expectConfigurations({});
-    const release = await ctl("rollout resume --all --yes");
-    doesNotMatch(release, /Releases staged upgrade/);
-    match(release, /25673047 is paused by root: until Monday/);
+    const resumed = await ctl("rollout resume --all --yes");
+    doesNotMatch(resumed, /Releases staged upgrade/);
+    match(resumed, /25673047 is paused by root: until Monday/);
     await ctl("rollout status fleet");
     match(await ctl("rollout status shop", 1), /rolled back/);
     match(await ctl("fleet status upgrade-2"), /paused by root\S*: after the outage/);

@@ -9,12 +9,10 @@ import { hasProgram, runProgram } from "../support/run_program.ts";
 import { RELEASES } from "./release.ts";
 import { recordingTest } from "../../lib/base/testing_recordings.ts";
 
-const COMMITS = { ...RELEASES, "0.6.0": "8d8cb508" };
-
 for (const release of ["0.4.0", "0.5.0", "0.6.0"] as const) {
   recordingTest(
     `the half-finished rollouts of ${release} go on`,
-    `data/released/${COMMITS[release]}/sqlite`,
+    `data/released/${RELEASES[release]}/sqlite`,
     async (recording, t) => {
       await t.step({
         name: "with the recorded machines",

@@ -71,7 +71,7 @@ const EMPTY_CA: string[] = [];
 /** Enough for the Talos and Kubernetes credentials of 500 clusters. */
 const MAX_CLIENT_CONTEXTS = 1_000;
 
-/** The most recently used last. Creating a context parses the key, and a cluster has one key. */
+/** Creating a context parses the key, and a cluster has one key. */
 const clientContexts = new LRUCache<string, tls.SecureContext>({ max: MAX_CLIENT_CONTEXTS });
 
 function clientContextOf({ ca, cert, key }: TlsClientOptions): tls.SecureContext {

@@ -10,7 +10,7 @@ import { ResourceSchema } from "../../../proto/gen/cosi/resource_pb.ts";
 import { Cluster } from "../../../resources/cluster/cluster.ts";
 import { expandRevert } from "./revert.ts";
 
-Deno.test("a revert leaves out a misspelled key only if the server would refuse it", async () => {
+Deno.test("a revert leaves out a misspelled key, because the server would refuse it", async () => {
   const valid = { "batuta.altlinux.org/health-checks": "longhorn", team: "a" };
   const annotations = { ...valid, "batuta.altlinux.org/drian": "none" };
   const change = create(PastChangeSchema, {

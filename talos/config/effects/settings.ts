@@ -75,7 +75,7 @@ function keyOf(id: string): string {
   return ALIASES.reduce((key, [pattern, field]) => key.replace(pattern, field), id);
 }
 
-/** A change compares the same few texts many times. The least recently used one is first. */
+/** A change compares the same few texts many times. */
 const RECENT = new LRUCache<string, Settings>({ max: 16 });
 
 /** Reads the settings of a configuration. An invalid one has none. */

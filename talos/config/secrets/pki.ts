@@ -11,9 +11,9 @@
  */
 
 // @peculiar/x509 finds its implementations through decorators, which need this polyfill first.
-import { LRUCache } from "lru-cache";
 import "reflect-metadata";
 import * as x509 from "@peculiar/x509";
+import { LRUCache } from "lru-cache";
 import { limitConcurrency } from "../../../lib/base/concurrency_limit.ts";
 import { CodedError } from "../../../lib/base/errors.ts";
 import {
