@@ -272,7 +272,10 @@ class Life {
       world.machines.every((machine) => machine.version === version);
   }
 
-  /** Resumes after a restore, and acknowledges every risk that the health gate must also catch. */
+  /**
+   * After a restore, resumes and lifts the cordons that the server has forgotten. Acknowledges every
+   * risk that the health gate must also catch.
+   */
   async #actAsOperator(): Promise<void> {
     const { world } = this;
     const [{ spec: check } = {}] = this.site.list(RestoreCheck);
@@ -283,6 +286,7 @@ class Life {
         spec: { ...maintenance.spec, pause: undefined },
       });
     }
+    for (const id of check?.cordoned ?? []) await this.site.user.uncordon(id);
     for (const { id, verdict, message } of this.site.list(ClusterRiskStatus)[0]?.spec.risks ?? []) {
       if (verdict !== RiskVerdict.UNACKNOWLEDGED || /service subnet/.test(message)) continue;
       world.note(`the user acknowledges that ${message}`);

@@ -182,6 +182,11 @@ export class RolloutUser {
     await this.client.send(({ machines }) => machines.cancelReboot({ machine: id }));
   }
 
+  async uncordon(id: string): Promise<void> {
+    this.#world.command("uncordon", id);
+    await this.client.send(({ machines }) => machines.uncordon({ machine: id }));
+  }
+
   async takeOutOfService({ id }: Machine): Promise<void> {
     this.#world.command("out-of-service --power-off", id);
     await this.client.send(({ machines }) =>
