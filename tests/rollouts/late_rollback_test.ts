@@ -40,7 +40,11 @@ Deno.test("a kubelet that fails after the rollout takes the patch from its worke
         async () => (await rollbacks()).join() === "true",
       );
       ok(isOld(failing) && isNew(other) && areReady());
-      const [, text] = await ctl(server, "explain", "cluster", "one");
+      let text = "";
+      await within(DEADLINE_MS, "the explanation follows the rollback", async () => {
+        [, text] = await ctl(server, "explain", "cluster", "one");
+        return !text.includes("is being rolled back");
+      });
       match(text, /a change was rolled back: kubelet .*\(config patch "500-pods"\)/);
       match(text, /batuta ctl rollout resume one\/config/);
     },
