@@ -167,6 +167,9 @@ async function cutOffWithReboot(site: Site): Promise<void> {
 
 async function repair(site: Site): Promise<void> {
   const [cured, lost] = await settled(site);
+  // One of them was rebooted as the canary of an earlier patch.
+  const countReboots = () => [cured, lost].map(({ calls }) => calls.get("Reboot") ?? 0);
+  const earlier = countReboots();
   const untilEvent = (what: string) =>
     within(
       DEADLINE_MS,
@@ -189,7 +192,7 @@ async function repair(site: Site): Promise<void> {
   const workers = await settled(site);
   stopFailing();
   assert.deepEqual([cured, lost].map((one) => workers.includes(one)), [true, false]);
-  assert.deepEqual([cured, lost].map(({ calls }) => calls.get("Reboot")), [1, 1]);
+  assert.deepEqual(countReboots(), earlier.map((count) => count + 1));
   await expectOutput(site, "cluster set one --repair-after off", /updated/);
 }
 
