@@ -50,7 +50,7 @@ export const LATE_VERDICT = partitioned(RolloutWatch, LABEL_CLUSTER, (spec) => (
 /** The state of one machine. */
 export interface LateFacts {
   readonly watch?: Found<typeof RolloutWatch>;
-  /** Absent while automatic rollback is off. */
+  /** Absent until the machine is configured. */
   readonly applied: Found<typeof AppliedPatches>;
   readonly desired: Found<typeof ClusterMachineConfigPatch>;
   readonly status: Found<typeof ClusterMachineConfigStatus>;

@@ -81,7 +81,7 @@ Deno.test("only the machine that has failed is rolled back, and none on a suspic
     "edited since": [{ desired: patches({ a: "fixed" }) }, "nothing"],
     "undone, while a hold keeps it desired": [{ written: patches({ a: "good" }) }, "nothing"],
     "retried": [{ maintenance: retried }, "nothing"],
-    "automatic rollback is off": [{ applied: undefined }, "nothing"],
+    "no record of the patches": [{ applied: undefined }, "nothing"],
   };
   for (const [name, [facts, expected]] of Object.entries(cases)) {
     strictEqual(decide(facts), expected, name);

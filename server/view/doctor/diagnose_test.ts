@@ -152,7 +152,7 @@ Deno.test("createVersionCheck() finds the shortest way to supported versions", (
   strictEqual(judge({ talosVersion: "1.11.6", kubernetesVersion: "1.35.0" }).isIncompatible, true);
 });
 
-Deno.test("diagnose() counts an open problem as serious only where acknowledgements are required", async () => {
+Deno.test("diagnose() counts an open problem as serious", async () => {
   const { find } = await setUp();
   const reason = { ...ClusterReason.KubernetesAPIDown(), severity: "actionRequired" } as const;
   const { metadata } = fakeResource(Cluster, "prod", {});
