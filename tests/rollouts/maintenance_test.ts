@@ -199,7 +199,7 @@ async function repair(site: Site): Promise<void> {
 async function operate(site: Site): Promise<void> {
   const [replaced, wiped] = await settled(site);
   await expectOutput(site, `rollout skip ${replaced.uuid}`, /Skipped/);
-  await expectOutput(site, `machine replace ${replaced.uuid}`, /it is locked/, 1);
+  await expectOutput(site, `machine wipe ${replaced.uuid} --yes`, /it is locked/, 1);
   await expectOutput(site, `rollout resume ${replaced.uuid}`, /Resumed/);
   await expectOutput(site, "rollout pause", /Paused/);
   const waiting = expectOutput(
