@@ -14,6 +14,7 @@ import { MachineSet, MachineSetNode } from "../../resources/cluster/machine_set.
 import { MachineSetSlots } from "../../resources/cluster/machine_set_statuses.ts";
 import { ConfigRollback } from "../../resources/config/config_rollback.ts";
 import { ConfigPatch } from "../../resources/config/config_patch.ts";
+import { errorOf } from "../../resources/config/health_gate_failure.ts";
 import { ConfigVerification } from "../../resources/config/config_verification.ts";
 import {
   LABEL_CLUSTER,
@@ -103,7 +104,7 @@ export async function startEmptyCluster(
         const rollbacks = await listResources(state, ConfigRollback);
         return rollbacks.some(({ metadata: { labels }, spec: { isComplete, failure } }) =>
           labels[LABEL_MACHINE_SET] === `${CLUSTER}-${set}` && isComplete &&
-          finding.test(`${failure?.summary}: ${failure?.detail}`)
+          finding.test(`${failure?.summary}: ${failure && errorOf(failure)}`)
         );
       }),
     /** A pause also holds rollbacks. */
