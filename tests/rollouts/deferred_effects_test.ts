@@ -9,6 +9,7 @@ import type { EmulatedMachine } from "../../lab/machine.ts";
 import { ClusterMachineConfigStatus } from "../../resources/config/machine_config.ts";
 import { ClusterCanaries, ConfigVerification } from "../../resources/config/config_verification.ts";
 import { ClusterMaintenance } from "../../resources/maintenance/cluster_maintenance.ts";
+import { approveRisk } from "../support/approve_risk.ts";
 import { ctl, listResources, RECENT_TALOS_VERSION, within } from "../support/server_process.ts";
 import { DEADLINE_MS, has, servesApi, startEmptyCluster } from "./empty_cluster.ts";
 
@@ -75,6 +76,8 @@ Deno.test("a change that takes effect later is tested on one machine of the clus
       each.onChange(() => void (has(text)(each) && reached.add(each)))
     );
     await site.patch("500-bad", document(fields));
+    // The risk check knows the kubelet's port.
+    if (text === "NetworkRuleConfig") await approveRisk(site.server);
     let failure = "";
     await within(DEADLINE_MS, `${text} fails`, async () => !!(failure = await findFailure() ?? ""));
     await site.revert("500-bad");
