@@ -59,8 +59,12 @@ export function advanceUpgrade(record: MachineRollout, facts: RecordFacts): Mach
     case Step.DRAIN:
       return at(waitsForBudget(facts) ? Phase.QUEUED : Phase.APPLYING);
     case Step.RECOVER:
-    case Step.RELEASE:
-      return at(Phase.VERIFYING, hasRebooted);
+      return at(Phase.VERIFYING, true);
+    case Step.RELEASE: {
+      // A hold also releases a machine that was only drained, and that one still lacks the change.
+      const hasChanged = record.received !== undefined || isSameImage(spec.installed, target);
+      return at(hasChanged ? Phase.VERIFYING : Phase.APPLYING);
+    }
     default:
       return at(Phase.APPLYING, hasRebooted);
   }
