@@ -3,6 +3,7 @@
 /** The user's commands that add, remove and keep machines. Each tells the ledger what the user has read. @module */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { CodedError } from "../../../lib/base/errors.ts";
 import { refOf } from "../../../lib/cosi/resource.ts";
 import { draftOf, newMetadata } from "../../../lib/cosi/typed.ts";
 import type { ChangePlan, ScaleOperationSchema } from "../../../proto/gen/batuta/change_set_pb.ts";
@@ -228,7 +229,13 @@ export class Membership {
       "removal",
       async ({ machines }) => {
         const request = { machine: id, dataDisks: named.map((disk) => disks.pathOf(disk)) };
-        const { fingerprint } = await machines.wipe({ ...request, dryRun: true });
+        const { fingerprint, effects } = await machines.wipe({ ...request, dryRun: true });
+        // A boot can rename the disks before the preview, whose sizes then show that to the user.
+        const isMistaken = named.some((disk, at) =>
+          disks.pathOf(disk) !== request.dataDisks[at] &&
+          !effects.some((effect) => effect.includes(`(${disk.size / 10n ** 9n} GB`))
+        );
+        if (isMistaken) throw new CodedError("aborted", "the user declines to wipe another disk");
         await machines.wipe({ ...request, fingerprint });
       },
     );
