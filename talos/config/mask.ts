@@ -30,7 +30,8 @@ const SECRET_WORD =
 const SWITCH = /^(?:true|false|yes|no|on|off|null|[|>][-+]?|\[\]?|\{\}?)$/i;
 /** A small quantity, or a text that is too short to be a secret. */
 const SHORT = /^(?:\d{1,5}(?:\.\d{1,2})?(?:[smh%]|ms|[kMG]i?B?)?|.{1,3})$/;
-const REFERENCE = /^\$\(secret:[\w.@-]+\)$/;
+const REFERENCE_SOURCE = String.raw`\$\(secret:[\w.@-]+\)`;
+const REFERENCE = new RegExp(`^${REFERENCE_SOURCE}$`);
 
 /** A line with a name and a value. The padding of base64 is no assignment. */
 const ASSIGNMENT =
@@ -47,8 +48,10 @@ const KERNEL_VARIABLE = /(\btalos\.environment=(\w+)=)(\S+)/g;
 
 const MASK = new RegExp(`${REDACTED}[0-9a-f]{16}`, "g");
 
-/** The masked password of a URL, a mask, and the digest of an image. */
-const SAFE_PARTS = new RegExp(`:${MASK.source}@|${MASK.source}|@sha256:[0-9a-f]{64}`, "g");
+const HIDDEN = `(?:${MASK.source}|${REFERENCE_SOURCE})`;
+
+/** A mask or a reference, also as the password of a URL, and the digest of an image. */
+const SAFE_PARTS = new RegExp(`:${HIDDEN}@|${HIDDEN}|@sha256:[0-9a-f]{64}`, "g");
 /** Further settings, a login, or a word that is long enough to be a token. */
 const MORE_THAN_A_SETTING = /[\s?&;@]|[a-z\d]{24}/i;
 

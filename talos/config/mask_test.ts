@@ -91,6 +91,18 @@ Deno.test("a harmless name does not show a value that has more than a setting", 
   match(diff, /registry\.test\/app@sha256:abab/);
 });
 
+Deno.test("a URL whose password is a reference to a secret stays readable", () => {
+  const env = {
+    http_proxy: "http://me:$(secret:_site-proxy@1)@proxy:3128",
+    https_proxy: "http://me:$(secret:proxy)@proxy:3128",
+    ftp_proxy: "http://me:$(secret:proxy)hush@proxy:3128",
+    all_proxy: "http://me:$(secret:proxy)@proxy:3128?a=hush",
+  };
+  const diff = diffOf("", configOf({ env }));
+  for (const url of [env.http_proxy, env.https_proxy]) ok(diff.includes(url), diff);
+  doesNotMatch(diff, /hush/);
+});
+
 Deno.test("a diff masks the configuration and the variables in kernel arguments, and signed URLs", () => {
   const extraKernelArgs = [
     "talos.config.inline=KLUv/hush+hush==",
