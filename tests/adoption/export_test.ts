@@ -289,11 +289,11 @@ Deno.test({
     await t.step(
       "talosctl reproduces the export of a cluster that moved to another endpoint",
       async () => {
-        await runClusterSet(NAME, {
-          ...connection,
-          yes: true,
-          controlPlaneEndpoint: " LocalHost:1 ",
-        });
+        const move = { ...connection, yes: true, controlPlaneEndpoint: " LocalHost:1 " };
+        const refusal = await runClusterSet(NAME, move).then(() => "", formatError);
+        const [, risk] = /is neither a VIP[^]*--accept-risk (\S+)/.exec(refusal) ?? [];
+        assert.ok(risk, refusal);
+        await runClusterSet(NAME, { ...move, acceptRisk: [risk] });
         await untilDetachable(site, "https://localhost:1");
         await exportTo(site, {});
         await checkFiles(site);

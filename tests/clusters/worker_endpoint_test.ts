@@ -41,7 +41,10 @@ async function callThroughServer(worker: EmulatedMachine): Promise<void> {
 
 Deno.test("workers get their control planes' addresses, follow replacements, and go back", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const { server, state, world, startMachine } = await startSite(cleanup, 0);
+  const { server, state, world, startMachine } = await startSite(cleanup, 0, {
+    // The cluster starts as an adopted or an older one does.
+    settings: { risks: { bootWithoutServer: false } },
+  });
   const start = (index: number) => startMachine({ hardware: hardwareOf("routes", index) });
   const [first, second, workers] = [start(1), start(2), [start(3), start(4)]];
   for (const { uuid } of [first, second, ...workers]) await untilInventoried(state, uuid);
