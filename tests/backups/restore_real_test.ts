@@ -3,6 +3,8 @@
 
 import { deepStrictEqual, match, notDeepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { findKubernetesPrograms } from "../../lab/kubernetes/real/programs.ts";
+import { findResource } from "../../lib/cosi/typed.ts";
+import { ClusterUUID } from "../../resources/cluster/cluster_identity.ts";
 import { hasProgram } from "../support/lab_server.ts";
 import { CLUSTER, isReady } from "../support/emulated_cluster.ts";
 import { startBackupSite } from "../support/backup_site.ts";
@@ -64,9 +66,10 @@ Deno.test("a restored cluster has the same objects (needs Kubernetes, etcd and e
   await kubectl("create service clusterip web --tcp=80");
   await kubectl("create role clerk --verb=get --resource=pods");
   const before = await objects();
-  await site.run(0, "backup create");
+  const name = /verified: (\S+)/.exec(await site.run(0, "backup create"))?.[1] ?? "";
   await t.step("the backup file is encrypted, and the recovery key decrypts it", async () => {
-    const file = onlyIn(onlyIn(settings.folder));
+    const uuid = (await findResource(site.server.state, ClusterUUID, CLUSTER))?.spec.uuid;
+    const file = `${settings.folder}/${uuid}/${name}`;
     ok(!(await Deno.readTextFile(file)).includes("open-sesame"));
     await batuta("backup", "open", file, "--identity", `${home}/key`, "--output", `${home}/open`);
     ok((await Deno.readTextFile(`${home}/open/etcd.snapshot`)).includes("open-sesame"));
@@ -80,7 +83,7 @@ Deno.test("a restored cluster has the same objects (needs Kubernetes, etcd and e
       await kubectl("create secret generic later");
       notDeepStrictEqual(await objects(), before);
       match(
-        await site.run(0, "restore", "latest", "--confirm", CLUSTER),
+        await site.run(0, "restore", name, "--confirm", CLUSTER),
         /previous etcd data is saved as backup/,
       );
       deepStrictEqual(await objects(), before);

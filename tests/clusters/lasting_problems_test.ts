@@ -144,10 +144,10 @@ Deno.test("old boot media fail the plan, and a pinned installer shows as the run
     /Talos 1\.10 on the boot media would refuse .*boot from media with Talos 1\.12/s,
   );
   const patch = 'machine: {install: {image: "registry.example/installer:v1.12.4"}}';
-  match(
-    await run(...create, "--control-planes", machine.uuid, "--patch", patch),
-    /would run Talos 1\.12\.4, not 1\.12\.11/,
-  );
+  const pinned = [...create, "--control-planes", machine.uuid, "--patch", patch];
+  const refusal = await say(...pinned);
+  match(refusal, /would run Talos 1\.12\.4, not 1\.12\.11[^]*nothing was changed/);
+  await run(...pinned, "--accept-risk", /--accept-risk (\S+)/.exec(refusal)?.[1] ?? "");
   await until("TalosVersionDiffers", 1);
   match(
     await run("cluster", "status", CLUSTER, "--wait"),

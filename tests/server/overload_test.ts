@@ -2,7 +2,7 @@
 
 // @tier full
 
-import { doesNotMatch, match, strictEqual } from "node:assert/strict";
+import { match, strictEqual } from "node:assert/strict";
 import { systemClock } from "../../lib/base/clock.ts";
 import { ctl, startServerProcess, within } from "../support/server_process.ts";
 
@@ -21,15 +21,21 @@ Deno.test("a server that hardly runs reports an overload and stale statuses, unt
     Deno.kill(server.pid, "SIGCONT");
   };
   await within(DEADLINE_MS, "the overload is reported", () => stall().then(isOverloaded));
-  const [[code, list], [, doctor], [, explained]] = await Promise.all([
+  // The finding comes from a status, which the server writes after `/readyz` has changed.
+  await within(DEADLINE_MS, "doctor reports the overload", async () => {
+    await stall();
+    return (await ctl(server, "doctor", "-o", "json"))[1].includes('"ServerOverloaded"');
+  });
+  const [[code, list], [, explained]] = await Promise.all([
     ctl(server, "get", "clusters"),
-    ctl(server, "doctor", "-o", "json"),
     ctl(server, "explain"),
   ]);
   strictEqual(code, 0);
   match(list, /Warning: the server is overloaded, so its statuses may be stale/);
   strictEqual(explained.match(/Warning: the server is overloaded/g)?.length, 1);
-  match(doctor, /"ServerOverloaded"/);
   await within(DEADLINE_MS, "the overload has ended", async () => !await isOverloaded());
-  doesNotMatch((await ctl(server, "doctor"))[1], /overloaded/);
+  await within(DEADLINE_MS, "doctor no longer reports the overload", async () => {
+    const [, doctor] = await ctl(server, "doctor", "-o", "json");
+    return doctor.includes('"findings"') && !doctor.includes("overloaded");
+  });
 });
