@@ -118,6 +118,7 @@ export interface MachineCore {
   /** The name that the system on the boot media reports. */
   readonly mediaName: string;
   mediaSchematic: string;
+  readonly hasSecureBootMedia: boolean;
   /** Empty if the machine does not report it. */
   mediaSchematicText: string;
   readonly extensions: readonly string[];

@@ -58,6 +58,8 @@ export interface MachineOptions {
   readonly isAirGapped?: boolean;
   /** The boot media has an image cache, so an air-gapped machine needs no registry mirror. */
   readonly hasImageCache?: boolean;
+  /** The boot media is a Secure Boot image. */
+  readonly hasSecureBootMedia?: boolean;
   /** Boots from this iPXE script instead of boot media, as if DHCP had named it. */
   readonly netbootUrl?: string;
   /** Replaces port 123 of time servers, which a test cannot open without privileges. */
@@ -96,6 +98,7 @@ export function createCore(options: MachineOptions): MachineCore {
     mediaName: systemNameOf(media),
     mediaSchematic: options.schematic ?? "",
     mediaSchematicText: options.schematicText ?? "",
+    hasSecureBootMedia: options.hasSecureBootMedia === true,
     netbootUrl: options.netbootUrl,
     extensions: options.extensions ?? [],
     world,

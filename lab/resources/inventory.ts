@@ -162,9 +162,10 @@ function publishSystem(boot: Boot): void {
     create(SecurityStateSpecSchema, {
       seLinuxState: SeLinux.SE_LINUX_STATE_PERMISSIVE,
       // A signed image has its PCR key also when the firmware does not enforce Secure Boot.
-      pcrSigningKeyFingerprint: core.disk.installation?.image.includes("-secureboot")
-        ? "5A:1C:93:0E"
-        : "",
+      pcrSigningKeyFingerprint:
+        (core.disk.installation?.image.includes("-secureboot") ?? core.hasSecureBootMedia)
+          ? "5A:1C:93:0E"
+          : "",
     }),
   );
   if (isRecentTalos(boot.version)) {

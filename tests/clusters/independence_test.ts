@@ -19,7 +19,7 @@ import { startSite } from "../support/site.ts";
 Deno.test("an encrypted cluster with TPM keys boots without the server and a time server", async () => {
   await using cleanup = new AsyncDisposableStack();
   const { server, state, startMachine } = await startSite(cleanup, 0, {
-    machine: { isAirGapped: true, hasImageCache: true },
+    machine: { isAirGapped: true, hasImageCache: true, hasSecureBootMedia: true },
     settings: { kms: { enabled: true } },
   });
   const machines = [1, 2].map((at) => startMachine({ hardware: hardwareOf("tpm", at) }));
