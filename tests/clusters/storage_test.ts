@@ -64,17 +64,13 @@ function untilRest(site: StorageSite): Promise<void> {
   );
 }
 
-async function suggestsThePreset(site: StorageSite): Promise<void> {
+async function showsThePreset(site: StorageSite): Promise<void> {
   const plan = await run(site, `cluster upgrade ${CLUSTER} --talos 1.13.9 --dry-run`);
   match(plan, /at most 1 machine of one at once/);
-  match(plan, /No health check waits for rook-ceph, .* --health-checks rook-ceph/);
+  match(plan, /Each machine waits for the health check rook-ceph/);
   match(
     await run(site, `cluster set ${CLUSTER} --health-checks rook`, 1),
     /none of the presets/,
-  );
-  match(
-    await run(site, `cluster set ${CLUSTER} --health-checks rook-ceph`),
-    /cluster \S+ updated/,
   );
 }
 
@@ -215,7 +211,7 @@ Deno.test(
     await using cleanup = new AsyncDisposableStack();
     const site = await startStorageSite(cleanup, programs);
     const steps = {
-      "the plan shows the budget, and suggests the preset": suggestsThePreset,
+      "the plan shows the budget, and the preset that applies": showsThePreset,
       "never two replicas are down in an upgrade, a patch, a repair and a removal, across kills":
         overlapsAllOperations,
       "a drain evicts the storage after the application's volume is detached": drainsInOrder,

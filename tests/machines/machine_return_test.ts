@@ -178,6 +178,7 @@ Deno.test("clients can delete a lost machine through its Link or its Machine", a
   await settledKey(state, id);
   await makeCluster(state, id);
   await machine.powerOff();
+  await unprotect(state, "one");
   // Clients that delete a cluster with lost machines destroy the Link first and wait for that.
   await state.teardownAndDestroy(refOf(Link, id));
   strictEqual((await listResources(state, Machine)).length, 0);
