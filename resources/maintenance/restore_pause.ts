@@ -19,7 +19,7 @@ export function revisionOf({ version, updated }: Metadata): string {
   return `${version}-${instantMs(updated)}`;
 }
 
-/** Refuses to end that pause, or to give it an end time, without the stored revision. */
+/** Refuses to end that pause, or to give it an end time or an exception, without the stored revision. */
 export const checkRestorePause: Rule<typeof ClusterMaintenanceSpecSchema> = (
   change,
   refuse,
@@ -29,7 +29,9 @@ export const checkRestorePause: Rule<typeof ClusterMaintenanceSpecSchema> = (
   if (stored?.spec.pause === undefined || stored.spec.pause.until !== undefined) return;
   if (context.find(RestoreCheck, id)?.spec.isResumed !== false) return;
   if (context.find(Cluster, id) === undefined || context.isLeaving(Cluster, id)) return;
-  const isKept = pause !== undefined && pause.until === undefined;
+  const { except } = stored.spec.pause;
+  const isKept = pause !== undefined && pause.until === undefined &&
+    pause.except.every((machine) => except.includes(machine));
   const isByVerb = pauseRevision === revisionOf(stored.metadata);
   if (isWrite(change) && (isKept || isByVerb)) return;
   refuse(

@@ -80,7 +80,8 @@ Deno.test("no file of maintenance windows ends the pause of a restore, nor does 
   const { length } = calls.all;
   const header = "metadata: {type: ClusterMaintenances.batuta.altlinux.org, id: one}\n";
   const refusal = /restored[^]*rollout resume one/;
-  for (const spec of ["{}", '{pause: {until: "2020-01-01T00:00:00Z"}}']) {
+  const except = `{pause: {except: [${fixture.machine("cp-1").id}]}}`;
+  for (const spec of ["{}", '{pause: {until: "2020-01-01T00:00:00Z"}}', except]) {
     await rejects(fixture.ctl("apply -f FILE", `${header}spec: ${spec}`), refusal);
   }
   await rejects(fixture.ctl("delete clustermaintenance one"), refusal);
